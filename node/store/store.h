@@ -15,6 +15,7 @@ struct store_options {
     uint64_t map_size;      /* the most it can ever hold */
     uint64_t patience_ms;   /* for looking at what is there before it is used; 0: as long as it takes; */
     uint64_t rested_ms;     /* the same, of what was closed in order: what was damaged since is found as it is read */
+    bool bulk;              /* values are large and seldom read: what is appended does not stay in the page cache */
     uint32_t segment_bytes; /* of the files of a write-ahead log */
 };
 

@@ -26,6 +26,7 @@
 #define SPARE_KEPT ((uint64_t)64 << 20)      /* is not given back, */
 #define SPARE_PART 10                        /* nor is a tenth of what is used, */
 #define GIVEN_BACK_MAX ((uint64_t)256 << 20) /* nor more than that at once */
+#define CACHED_TAIL ((uint64_t)16 << 20)     /* the end of a bulk store leaves the page cache in steps of this size */
 #define LOCK_NAME "exclusive.lock"
 #define FORMAT_TABLE "format"
 #define FORMAT_KEY "format"
@@ -38,6 +39,8 @@ struct lmdb_store {
     const uint8_t *map;
     int lock_fd;
     bool rests; /* says so when it is closed */
+    bool bulk;
+    uint64_t evicted_bytes; /* of a bulk store: up to this offset nothing is left to evict */
     MDB_dbi tables[TABLE_COUNT];
     struct heap heap;
     struct holes holes;
@@ -63,6 +66,25 @@ static MDB_val to_val(struct slice s) {
         void *out;
     } bytes = {.in = s.bytes};
     return (MDB_val){.mv_size = s.size, .mv_data = bytes.out};
+}
+
+static uint64_t file_bytes(const struct lmdb_store *s) {
+    MDB_envinfo info;
+    MDB_stat stat;
+    CHECK(mdb_env_info(s->env, &info) == 0 && mdb_env_stat(s->env, &stat) == 0);
+    return (uint64_t)(info.me_last_pgno + 1) * stat.ms_psize;
+}
+
+/* Without this, one large file would push everything else out of the page cache, the names among it. The pages are
+ * synced already, and the kernel keeps those of the tree that are mapped. */
+static void evict_appended(struct lmdb_store *s) {
+    uint64_t end = file_bytes(s) / CACHED_TAIL * CACHED_TAIL;
+    mdb_filehandle_t fd;
+    if (end > s->evicted_bytes + CACHED_TAIL && mdb_env_get_fd(s->env, &fd) == 0) {
+        uint64_t size = end - CACHED_TAIL - s->evicted_bytes;
+        (void)posix_fadvise(fd, (off_t)s->evicted_bytes, (off_t)size, POSIX_FADV_DONTNEED);
+        s->evicted_bytes += size;
+    }
 }
 
 /* ---- transactions ---- */
@@ -187,6 +209,9 @@ static int lmdb_txn_commit(struct txn *base) {
     } else {
         mdb_txn_abort(t->txn);
     }
+    if (rc == 0 && base->write && t->store->bulk) {
+        evict_appended(t->store);
+    }
     heap_end(&t->heap, rc == 0);
     map_read_release(&t->read);
     free(t);
@@ -274,11 +299,7 @@ static uint64_t lmdb_store_used_bytes(const struct store *base) {
  * holes is the file system's, and counted there. */
 static uint64_t lmdb_store_spare_bytes(const struct store *base) {
     const struct lmdb_store *s = (const struct lmdb_store *)base;
-    uint64_t used;
-    MDB_envinfo info;
-    MDB_stat stat;
-    CHECK(mdb_env_info(s->env, &info) == 0 && mdb_env_stat(s->env, &stat) == 0);
-    uint64_t file = (uint64_t)(info.me_last_pgno + 1) * stat.ms_psize, held = holes_allocated(s->env);
+    uint64_t used, file = file_bytes(s), held = holes_allocated(s->env);
     file = held < file ? held : file;
     return look_at_used(s, &used) && file > used ? file - used : 0;
 }
@@ -474,7 +495,14 @@ int store_open_lmdb(const struct store_options *options, struct store_report *re
                                          .patience_ns = options->patience_ms * UINT64_C(1000000),
                                          .rested_ns = options->rested_ms * UINT64_C(1000000),
                                          .fill = fill};
-    return open_store(&env, 0, report ? report : &unseen, ret_store);
+    /* Only the tree is read through the map, and in a bulk store its pages lie far apart. */
+    int rc = open_store(&env, options->bulk ? MDB_NORDAHEAD : 0, report ? report : &unseen, ret_store);
+    if (rc == 0) {
+        struct lmdb_store *s = (struct lmdb_store *)*ret_store;
+        s->bulk = options->bulk;
+        s->evicted_bytes = file_bytes(s);
+    }
+    return rc;
 }
 
 /* LMDB's lock is one between threads and processes: the former are the caller's matter, the latter exclusive.lock's.

@@ -245,6 +245,7 @@ static void open_store(void *arg) {
                                           .map_size = d->maps.bytes[use_of(o->env)],
                                           .patience_ms = o->env == DISK_CHUNKS ? LOOK_AT_CHUNKS_MS : 0,
                                           .rested_ms = o->env == DISK_META ? LOOK_AT_RESTED_MS : 0,
+                                          .bulk = o->env == DISK_CHUNKS,
                                           .segment_bytes = room_segment(d->capacity)};
     o->status = o->env == DISK_LOG ? store_open_log(&options, &d->reports[o->env], &d->stores[o->env])
                                    : store_open_lmdb(&options, &d->reports[o->env], &d->stores[o->env]);
