@@ -133,35 +133,41 @@ static bool keep_copy(struct chunk_write *c, struct copy *copy) {
     return true;
 }
 
-static void send_copy(struct chunk_write *c, struct copy *copy) {
-    struct buf body;
-    struct chunk_put_request req = {.group = c->group, .digest = c->digest};
-    copy->given = copy->given || !c->claims;
+static void encode_request(const struct chunk_write *c, bool with_bytes, struct buf *out) {
+    struct chunk_put_request req = {
+        .group = c->group, .digest = c->digest, .bytes = c->bytes->bytes, .size = with_bytes ? c->bytes->size : 0};
+    memcpy(req.version, c->writer->reference.u.refs.version.bytes, sizeof(req.version));
+    chunk_put_encode(&req, out);
+}
+
+/* request: empty, or as it was sent for another copy. */
+static void send_copy(struct chunk_write *c, struct copy *copy, struct buf *request) {
     if (copy->given && keep_copy(c, copy)) {
         return;
     }
-    if (copy->given) {
-        req.bytes = c->bytes->bytes;
-        req.size = c->bytes->size;
+    if (request->size == 0) {
+        encode_request(c, copy->given, request);
     }
-    memcpy(req.version, c->writer->reference.u.refs.version.bytes, sizeof(req.version));
-    buf_init(&body, PEER_BODY_MAX);
-    chunk_put_encode(&req, &body);
     copy->state = COPY_ASKED;
     c->refs++;
-    peers_request(c->chunks->params.peers, copy->node, LANE_BULK, OP_CHUNK_PUT, &body, CHUNKS_ATTEMPT_MS, sent, copy);
-    buf_release(&body);
+    peers_request(c->chunks->params.peers, copy->node, LANE_BULK, OP_CHUNK_PUT, request, CHUNKS_ATTEMPT_MS, sent, copy);
 }
 
 static void send_all(struct chunk_write *c) {
     const struct chunks_params *p = &c->chunks->params;
+    struct buf claim, bytes;
+    buf_init(&claim, PEER_BODY_MAX);
+    buf_init(&bytes, PEER_BODY_MAX);
     copies_plan(&c->copies, groups_route(p->groups, c->group));
     for (uint32_t i = 0; i < c->copies.count; i++) {
         struct copy *copy = &c->copies.all[i];
         if (copy->state == COPY_IDLE && peers_reaches(p->peers, copy->node)) {
-            send_copy(c, copy);
+            copy->given = copy->given || !c->claims;
+            send_copy(c, copy, copy->given ? &bytes : &claim);
         }
     }
+    buf_release(&claim);
+    buf_release(&bytes);
 }
 
 static void write_fire(struct timer *t) {

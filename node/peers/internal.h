@@ -296,6 +296,10 @@ void link_knock_key(const uint8_t swarm[SWARM_ID_SIZE], const uint8_t dh[32], ui
 void link_open_as(struct link *l, enum link_role role, size_t frame_limit);
 void link_close(struct link *l, const char *why); /* why: a line for the log, or NULL */
 void link_queue(struct link *l);                  /* l->out is not empty: it leaves once l is open */
+/* A large body is sealed from where it lies, without a copy into l->out. Its frame is written there with an empty body,
+ * at `mark`, and link_send_body sends both at once. */
+bool link_seals_apart(const struct link *l, size_t body_size);
+void link_send_body(struct link *l, size_t mark, const uint8_t *body, size_t size);
 /* From `opened`, instead of link_open_as: whoever dialled is called now, on the same connection. */
 void link_turn(struct link *l, const struct link_events *events);
 void link_flush_fire(struct timer *t);

@@ -130,19 +130,32 @@ static void clear_out(struct link *l) {
     }
 }
 
+static int seal_out(struct link *l) {
+    l->sent_ms = clock_now_ms(l->peers->params.clock);
+    return l->out.error ? l->out.error : session_send(l->session, l->out.bytes, l->out.size, link_room, l);
+}
+
+bool link_seals_apart(const struct link *l, size_t body_size) {
+    return l->state == LINK_OPEN && l->lane == LANE_BULK && body_size >= SESSION_PLAIN_MAX;
+}
+
+void link_send_body(struct link *l, size_t mark, const uint8_t *body, size_t size) {
+    CHECK(link_seals_apart(l, size));
+    peer_frame_announce(&l->out, mark, size);
+    if (seal_out(l) || session_send(l->session, body, size, link_room, l)) {
+        link_close(l, NULL);
+    }
+    clear_out(l);
+}
+
 void link_flush_fire(struct timer *t) {
     struct peers *p = CONTAINER(t, struct peers, flush);
     while (!TAILQ_EMPTY(&p->dirty)) {
         struct link *l = TAILQ_FIRST(&p->dirty);
         TAILQ_REMOVE(&p->dirty, l, out_link);
         l->out_queued = false;
-        if (l->state == LINK_OPEN && l->out.size) {
-            int rc = l->out.error;
-            l->sent_ms = clock_now_ms(p->params.clock);
-            rc = rc ? rc : session_send(l->session, l->out.bytes, l->out.size, link_room, l);
-            if (rc) {
-                link_close(l, NULL);
-            }
+        if (l->state == LINK_OPEN && l->out.size && seal_out(l)) {
+            link_close(l, NULL);
         }
         clear_out(l);
     }

@@ -41,7 +41,9 @@ static void request_later(struct request *r, int status) {
 }
 
 static int send_on(struct link *l, struct request *r, const struct buf *body) {
-    struct peer_request req = {.id = r->id, .op = r->op, .body = body->bytes, .body_size = body->size};
+    bool apart = link_seals_apart(l, body->size);
+    size_t mark = l->out.size;
+    struct peer_request req = {.id = r->id, .op = r->op, .body = body->bytes, .body_size = apart ? 0 : body->size};
     if (l->lane == LANE_BULK && net_unsent(l->conn) + l->out.size > PEERS_BULK_UNSENT_MAX) {
         return ERR_BUSY;
     }
@@ -49,7 +51,11 @@ static int send_on(struct link *l, struct request *r, const struct buf *body) {
         return ERR_BUSY;
     }
     peer_request_frame(&req, &l->out);
-    link_queue(l);
+    if (apart) {
+        link_send_body(l, mark, body->bytes, body->size);
+    } else {
+        link_queue(l);
+    }
     return l->out.error;
 }
 
@@ -266,7 +272,11 @@ static void send_reply(struct link *l, uint64_t id, int status, const void *body
     if (!room) {
         reply = (struct peer_reply){.id = id, .status = ERR_BUSY};
     }
-    if (net_unsent(l->conn) + l->out.size <= PEERS_BULK_UNSENT_MAX + FRAME_MAX) {
+    if (reply.status == 0 && link_seals_apart(l, size)) {
+        size_t mark = l->out.size;
+        peer_reply_frame(&(const struct peer_reply){.id = id}, &l->out);
+        link_send_body(l, mark, body, size);
+    } else if (net_unsent(l->conn) + l->out.size <= PEERS_BULK_UNSENT_MAX + FRAME_MAX) {
         peer_reply_frame(&reply, &l->out);
         link_queue(l);
     }

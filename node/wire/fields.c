@@ -99,19 +99,6 @@ void field_put_bytes_head(struct buf *b, size_t size) {
     put_head(b, MAJOR_BYTES, size);
 }
 
-size_t field_head_size(uint64_t argument) {
-    if (argument < 24) {
-        return 1;
-    }
-    if (argument <= UINT8_MAX) {
-        return 2;
-    }
-    if (argument <= UINT16_MAX) {
-        return 3;
-    }
-    return argument <= UINT32_MAX ? 5 : HEAD_MAX;
-}
-
 static void wrap(struct buf *b, size_t at, enum major major, uint64_t argument) {
     size_t end = b->size;
     CHECK(at <= end);

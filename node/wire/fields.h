@@ -22,7 +22,6 @@ extern const struct field_codec field_config;
 
 /* The head of a byte string whose `size` bytes the caller appends next, and how long such a head is. */
 void field_put_bytes_head(struct buf *b, size_t size);
-size_t field_head_size(uint64_t argument);
 /* What was appended from `at` on becomes a byte string, or the items of an array. Canonical heads vary in length
  * (RFC 8949 §4.2.1), so one that depends on what follows it can only be put in afterwards. */
 void field_wrap_bytes(struct buf *b, size_t at);

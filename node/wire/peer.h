@@ -320,8 +320,9 @@ PEER_SIMPLE_FRAMES(PEER_FRAME_DECLARE)
 extern const struct schema members_delta_schema;
 
 int peer_kind_of(const uint8_t *frame, size_t size, enum peer_kind *ret_kind);
-/* The same bytes as peer_request_frame of OP_CHUNK_PUT with chunk_put_encode's body, with one copy of the chunk. */
-void peer_chunk_put_frame(uint64_t id, const struct chunk_put_request *put, struct buf *out);
+/* The last frame in `out` begins at `mark`, and is a request or a reply with an empty body. It becomes the beginning of
+ * one with a body of this size, which the caller sends behind it. */
+void peer_frame_announce(struct buf *out, size_t mark, size_t body_size);
 
 /* Raft batch: begin, add each, end. At most PEER_RAFT_MAX and about FRAME_MAX/2 bytes: add returns false when the
  * batch is full (nothing was added: end this frame and begin another). A single message always fits. After an error

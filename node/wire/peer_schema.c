@@ -307,25 +307,14 @@ int peer_kind_of(const uint8_t *frame, size_t size, enum peer_kind *ret_kind) {
     return 0;
 }
 
-void peer_chunk_put_frame(uint64_t id, const struct chunk_put_request *put, struct buf *out) {
-    struct chunk_put_request empty = *put;
-    struct buf around;
-    empty.size = 0;
-    buf_init(&around, PEER_BODY_MAX);
-    chunk_put_encode(&empty, &around);
-    size_t body_size = around.size - field_head_size(0) + field_head_size(put->size) + put->size;
-    int error = around.error ? around.error : body_size > PEER_BODY_MAX ? ERR_TOO_LARGE : 0;
-    buf_release(&around);
-    if (error) {
-        out->error = out->error ? out->error : error;
-        return;
+void peer_frame_announce(struct buf *out, size_t mark, size_t body_size) {
+    if (!out->error && body_size > PEER_BODY_MAX) {
+        out->error = ERR_TOO_LARGE;
     }
-    size_t mark = frame_open(PEER_REQUEST, &peer_request_schema, out);
-    cbor_put_uint(out, id);
-    cbor_put_uint(out, OP_CHUNK_PUT);
-    field_put_bytes_head(out, body_size);
-    size_t body_at = out->size;
-    chunk_put_encode(put, out);
-    CHECK(out->error || out->size - body_at == body_size);
-    frame_end(out, mark);
+    if (!out->error) {
+        CHECK(out->size > mark + FRAME_PREFIX_SIZE);
+        out->size--; /* the head of the empty body */
+        field_put_bytes_head(out, body_size);
+        put_u32(out->bytes + mark, (uint32_t)(out->size - mark - FRAME_PREFIX_SIZE + body_size));
+    }
 }

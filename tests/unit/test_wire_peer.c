@@ -193,26 +193,27 @@ static void test_body_limit_is_exact(void **state) {
     buf_release(&b);
 }
 
-static void test_chunk_put_frame_equals_its_two_steps(void **state) {
+static void test_an_announced_body_completes_the_frame(void **state) {
     (void)state;
     static const size_t sizes[] = {0, 1, 23, 24, 255, 256, 65535, 65536, 1024 * 1024 + 64};
-    static const uint32_t groups[] = {0, 24, 1024, UINT32_MAX};
     uint8_t *bytes = malloc(sizes[8]);
     assert_non_null(bytes);
     sample_fill(bytes, sizes[8], 3);
-    for (size_t i = 0; i < 9 * 4; i++) {
-        struct buf body = scratch();
+    for (size_t i = 0; i < 9; i++) {
         struct buf two = scratch();
         struct buf one = scratch();
-        struct chunk_put_request put = {.group = groups[i % 4], .bytes = bytes, .size = sizes[i / 4]};
-        chunk_put_encode(&put, &body);
-        struct peer_request request = {300, OP_CHUNK_PUT, body.bytes, body.size};
-        peer_request_frame(&request, &two);
-        peer_chunk_put_frame(300, &put, &one);
+        peer_request_frame(&(struct peer_request){300, OP_CHUNK_PUT, bytes, sizes[i]}, &two);
+        peer_reply_frame(&(struct peer_reply){.id = 7, .body = bytes, .body_size = sizes[i] / 2}, &two);
+        peer_request_frame(&(struct peer_request){.id = 300, .op = OP_CHUNK_PUT}, &one);
+        peer_frame_announce(&one, 0, sizes[i]);
+        buf_append(&one, bytes, sizes[i]);
+        size_t mark = one.size;
+        peer_reply_frame(&(struct peer_reply){.id = 7}, &one);
+        peer_frame_announce(&one, mark, sizes[i] / 2);
+        buf_append(&one, bytes, sizes[i] / 2);
         assert_int_equal(one.error, 0);
         assert_int_equal(one.size, two.size);
         assert_memory_equal(one.bytes, two.bytes, one.size);
-        buf_release(&body);
         buf_release(&two);
         buf_release(&one);
     }
@@ -673,7 +674,7 @@ static void test_encoders_stop_at_a_full_buffer(void **state) {
         struct buf b;
         struct raft_batch batch;
         buf_init(&b, limit);
-        peer_chunk_put_frame(1, &put, &b);
+        chunk_put_encode(&put, &b);
         assert_int_equal(b.error, ERR_TOO_LARGE);
         buf_clear(&b);
         propose_reply_encode(&reply, &b);
@@ -698,7 +699,7 @@ int main(void) {
         cmocka_unit_test(test_reply_carries_every_status),
         cmocka_unit_test(test_reply_refuses_what_is_no_status),
         cmocka_unit_test(test_body_limit_is_exact),
-        cmocka_unit_test(test_chunk_put_frame_equals_its_two_steps),
+        cmocka_unit_test(test_an_announced_body_completes_the_frame),
         cmocka_unit_test(test_chunk_put_and_get),
         cmocka_unit_test(test_group_request),
         cmocka_unit_test(test_propose_reply),
