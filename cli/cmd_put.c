@@ -152,7 +152,7 @@ static int put_file(struct put *p, const char *dir) {
     if (exit_code == CLI_DONE) {
         struct local local;
         int rc = local_open(&local, command_put.name, dir, -1);
-        p->upload.block = malloc(CLIENT_DATA_MAX);
+        p->upload.block = malloc(LOCAL_BLOCK);
         CHECK(p->upload.block);
         p->upload.local = &local;
         exit_code = rc ? local_complain(&local, rc) : upload_run(&p->upload);

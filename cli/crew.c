@@ -1,29 +1,38 @@
 #include "cli/crew.h"
 
 #include <stdlib.h>
+#include <sys/resource.h>
 
+#include "cli/interrupt.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+
+#define WORKER_DESCRIPTORS 6 /* its connection, a file, directories on the way to it, and some for everything else */
 
 /* NULL: there is nothing more to do. */
 static void *take(struct crew *c) {
     void *job = NULL;
     pthread_mutex_lock(&c->lock);
     while (c->count == 0 && !c->over) {
-        pthread_cond_wait(&c->changed, &c->lock);
+        pthread_cond_wait(&c->has_job, &c->lock);
     }
     if (c->count > 0) {
         job = c->line[c->first];
         c->first = (c->first + 1) % CREW_LINE;
-        c->count--;
-        pthread_cond_broadcast(&c->changed);
+        if (--c->count == CREW_LINE / 2) {
+            pthread_cond_signal(&c->has_room);
+        }
     }
     pthread_mutex_unlock(&c->lock);
     return job;
 }
 
 static bool has_given_up(struct crew *c) {
+    bool interrupted = interrupt_came(c->params.interrupt_fd);
     pthread_mutex_lock(&c->lock);
+    if (interrupted && c->gave_up == CLI_DONE) {
+        c->gave_up = CLI_FAILED;
+    }
     bool gave_up = c->gave_up != CLI_DONE;
     pthread_mutex_unlock(&c->lock);
     return gave_up;
@@ -54,7 +63,7 @@ static void *worker_main(void *arg) {
     while ((job = take(c)) != NULL) {
         if (has_given_up(c) || !has_node(w)) {
             c->params.drop(job);
-        } else if (c->params.work(c->params.ctx, w, job) != CLI_DONE) {
+        } else if (c->params.work(c->params.ctx, w, job) != CLI_DONE && !interrupt_came(c->params.interrupt_fd)) {
             pthread_mutex_lock(&c->lock);
             c->failed++;
             pthread_mutex_unlock(&c->lock);
@@ -64,31 +73,41 @@ static void *worker_main(void *arg) {
 }
 
 void crew_start(struct crew *c, const struct crew_params *params) {
-    *c = (struct crew){.params = *params};
-    CHECK(pthread_mutex_init(&c->lock, NULL) == 0 && pthread_cond_init(&c->changed, NULL) == 0);
-    for (uint32_t i = 0; i < CREW_WORKERS; i++) {
-        struct crew_worker *w = &c->workers[i];
-        *w = (struct crew_worker){.crew = c, .local.fd = -1, .block = malloc(CLIENT_DATA_MAX)};
-        client_side_init(&w->local.side);
-        buf_init(&w->local.out, 0);
-        if (!w->block || pthread_create(&w->thread, NULL, worker_main, w) != 0) {
-            free(w->block);
-            break; /* fewer will do */
-        }
+    struct rlimit files;
+    *c = (struct crew){.params = *params, .workers_max = CREW_WORKERS};
+    CHECK(pthread_mutex_init(&c->lock, NULL) == 0);
+    CHECK(pthread_cond_init(&c->has_job, NULL) == 0 && pthread_cond_init(&c->has_room, NULL) == 0);
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur / WORKER_DESCRIPTORS < CREW_WORKERS) {
+        c->workers_max = 1 + (uint32_t)(files.rlim_cur / WORKER_DESCRIPTORS);
+    }
+}
+
+static void add_worker(struct crew *c) {
+    struct crew_worker *w = &c->workers[c->worker_count];
+    *w = (struct crew_worker){.crew = c, .local.fd = -1, .block = malloc(LOCAL_BLOCK)};
+    client_side_init(&w->local.side);
+    buf_init(&w->local.out, 0);
+    if (w->block && pthread_create(&w->thread, NULL, worker_main, w) == 0) {
         c->worker_count++;
+    } else {
+        free(w->block);
+        c->workers_max = c->worker_count; /* fewer will do */
     }
     CHECK(c->worker_count > 0);
 }
 
 bool crew_give(struct crew *c, void *job) {
+    if (c->worker_count < c->workers_max) {
+        add_worker(c);
+    }
     pthread_mutex_lock(&c->lock);
     while (c->count == CREW_LINE && c->gave_up == CLI_DONE) {
-        pthread_cond_wait(&c->changed, &c->lock);
+        pthread_cond_wait(&c->has_room, &c->lock);
     }
     bool takes = c->gave_up == CLI_DONE;
     if (takes) {
         c->line[(c->first + c->count++) % CREW_LINE] = job;
-        pthread_cond_broadcast(&c->changed);
+        pthread_cond_signal(&c->has_job);
     }
     pthread_mutex_unlock(&c->lock);
     if (!takes) {
@@ -100,14 +119,15 @@ bool crew_give(struct crew *c, void *job) {
 int crew_end(struct crew *c) {
     pthread_mutex_lock(&c->lock);
     c->over = true;
-    pthread_cond_broadcast(&c->changed);
+    pthread_cond_broadcast(&c->has_job);
     pthread_mutex_unlock(&c->lock);
     for (uint32_t i = 0; i < c->worker_count; i++) {
         CHECK(pthread_join(c->workers[i].thread, NULL) == 0);
         local_close(&c->workers[i].local);
         free(c->workers[i].block);
     }
-    pthread_cond_destroy(&c->changed);
+    pthread_cond_destroy(&c->has_job);
+    pthread_cond_destroy(&c->has_room);
     pthread_mutex_destroy(&c->lock);
     return c->gave_up != CLI_DONE ? c->gave_up : c->failed > 0 ? CLI_FAILED : CLI_DONE;
 }

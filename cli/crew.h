@@ -6,14 +6,14 @@
 
 #include "cli/local.h"
 
-#define CREW_WORKERS 32
+#define CREW_WORKERS 128 /* at most: the more files are in flight, the more of them share one sync */
 #define CREW_LINE 1024
 
 struct crew_worker {
     struct crew *crew;
     pthread_t thread;
     struct local local;
-    uint8_t *block; /* CLIENT_DATA_MAX */
+    uint8_t *block; /* LOCAL_BLOCK */
 };
 
 struct crew_params {
@@ -29,13 +29,13 @@ struct crew_params {
 struct crew {
     struct crew_params params;
     pthread_mutex_t lock;
-    pthread_cond_t changed;
+    pthread_cond_t has_job, has_room;
     void *line[CREW_LINE];
     uint32_t first, count;
     bool over;   /* nothing more comes */
-    int gave_up; /* there is no node to work with: the exit code */
+    int gave_up; /* there is no node to work with, or the user has interrupted: the exit code */
     uint64_t failed;
-    uint32_t worker_count;
+    uint32_t worker_count, workers_max;
     struct crew_worker workers[CREW_WORKERS];
 };
 

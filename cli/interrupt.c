@@ -1,5 +1,6 @@
 #include "cli/interrupt.h"
 
+#include <poll.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
 
@@ -26,6 +27,10 @@ void interrupt_open(struct interrupt *in) {
     if (in->fd < 0) {
         CHECK(sigprocmask(SIG_SETMASK, &in->before, NULL) == 0);
     }
+}
+
+bool interrupt_came(int fd) {
+    return fd >= 0 && poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 0) > 0;
 }
 
 void interrupt_take(struct interrupt *in) {

@@ -3,6 +3,7 @@
 #define SHOAL_INTERRUPT_H
 
 #include <signal.h>
+#include <stdbool.h>
 
 struct interrupt {
     int fd; /* readable once SIGINT, SIGTERM or SIGHUP came; -1 when it could not be made: signals act as ever */
@@ -10,6 +11,7 @@ struct interrupt {
 };
 
 void interrupt_open(struct interrupt *in);
+bool interrupt_came(int fd); /* of a struct interrupt, or -1 */
 /* A signal that came has done what it was to do, and has no other effect. */
 void interrupt_take(struct interrupt *in);
 /* Lets the signals act again; one that came takes its usual effect here, so that the caller's shell sees it. */

@@ -110,10 +110,12 @@ static void local_remember(struct local *l, const struct client_message *m) {
     snprintf(l->what, sizeof(l->what), "%s%s%.*s", l->command, name.size > 0 ? " " : "", (int)name.size, name.bytes);
 }
 
-int local_send(struct local *l, const struct client_message *m) {
+void local_queue(struct local *l, const struct client_message *m) {
     local_remember(l, m);
-    buf_clear(&l->out);
     client_ask(&l->side, m, &l->out);
+}
+
+static int send_queued(struct local *l) {
     if (l->out.error != 0) {
         return local_fail(l, l->out.error, "the request: %s", err_text(l->out.error));
     }
@@ -134,6 +136,13 @@ int local_send(struct local *l, const struct client_message *m) {
         }
     }
     return 0;
+}
+
+int local_send(struct local *l, const struct client_message *m) {
+    local_queue(l, m);
+    int rc = send_queued(l);
+    buf_clear(&l->out);
+    return rc;
 }
 
 /* Some of the answer: as much as there is. */

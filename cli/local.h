@@ -11,7 +11,8 @@
 #define LOCAL_SOCKET "shoal.sock" /* in the data directory */
 #define LOCAL_PATH_SIZE 108       /* of a Unix socket's path, with its terminator, unix(7) */
 #define LOCAL_SILENCE_MS 120000
-#define LOCAL_LINE_MS 1800000 /* in which the node takes nothing more: many may store something at once */
+#define LOCAL_LINE_MS 1800000            /* in which the node takes nothing more: many may store something at once */
+#define LOCAL_BLOCK ((size_t)128 * 1024) /* of a file in one message: it stays in the cache of the processor */
 #define LOCAL_ERROR_MAX 1024
 #define LOCAL_WHAT_MAX 256
 #define LOCAL_ANSWERED 1 /* local_send: the node answered before it had everything */
@@ -33,6 +34,8 @@ int local_open(struct local *l, const char *command, const char *dir, int interr
 void local_close(struct local *l);
 /* 0, an error, or LOCAL_ANSWERED. */
 int local_send(struct local *l, const struct client_message *m);
+/* The message leaves with the next local_send, so that the node is woken once for both. */
+void local_queue(struct local *l, const struct client_message *m);
 /* The next message; what it points to is valid until the next call. rows may be NULL. */
 int local_receive(struct local *l, struct client_message *ret_message, struct rows_reader *ret_rows);
 /* Receives an answer of the kind expected. A RESULT that tells of a failure is that failure, with its message. */

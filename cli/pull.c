@@ -86,7 +86,7 @@ static int take_content(struct pulling *p, struct crew_worker *w, struct target 
         if (m.kind != CLIENT_DATA) {
             return local_refused(&w->local, &m);
         }
-        if (m.u.data.size > size - taken || (place->fd < 0 && size > CLIENT_DATA_MAX)) {
+        if (m.u.data.size > size - taken || (place->fd < 0 && size > LOCAL_BLOCK)) {
             return local_broken(&w->local);
         }
         file_digester_add(&digester, m.u.data.bytes, m.u.data.size);

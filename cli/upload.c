@@ -46,15 +46,15 @@ static int read_block(struct upload *u, size_t *ret_size, bool *ret_end) {
     size_t size = 0;
     struct pollfd input = {.fd = u->fd, .events = POLLIN};
     *ret_end = false;
-    while (size < CLIENT_DATA_MAX && !*ret_end) {
-        int ready = poll(&input, 1, PAUSE_MS);
+    while (size < LOCAL_BLOCK && !*ret_end) {
+        int ready = S_ISREG(u->opened.st_mode) ? 1 : poll(&input, 1, PAUSE_MS);
         if (ready == 0) {
             break;
         }
         if (ready < 0) {
             continue; /* interrupted: nothing else can be wrong with one descriptor */
         }
-        ssize_t got = read(u->fd, u->block + size, CLIENT_DATA_MAX - size);
+        ssize_t got = read(u->fd, u->block + size, LOCAL_BLOCK - size);
         if (got < 0 && errno != EINTR) {
             return ERR_IO;
         }
@@ -97,7 +97,10 @@ static int send_file(struct upload *u, int *ret_exit) {
             return 0;
         }
         struct client_message m = {.kind = CLIENT_DATA, .u.data = {.bytes = u->block, .size = size}};
-        int status = size > 0 || !end ? local_send(u->local, &m) : 0;
+        if (end && size > 0) {
+            local_queue(u->local, &m);
+        }
+        int status = end ? 0 : local_send(u->local, &m);
         if (status != 0) {
             return status;
         }
@@ -109,7 +112,12 @@ static int send_file(struct upload *u, int *ret_exit) {
 int upload_run(struct upload *u) {
     struct client_message answer;
     int exit_code = CLI_DONE;
-    int rc = local_send(u->local, &u->request);
+    int rc = 0;
+    if (S_ISREG(u->opened.st_mode)) {
+        local_queue(u->local, &u->request); /* the first block follows at once */
+    } else {
+        rc = local_send(u->local, &u->request);
+    }
     if (rc == 0) {
         rc = send_file(u, &exit_code);
     }

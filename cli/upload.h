@@ -12,7 +12,7 @@
 struct upload {
     struct local *local;
     struct progress *progress;
-    uint8_t *block; /* CLIENT_DATA_MAX */
+    uint8_t *block; /* LOCAL_BLOCK */
     const char *path;
     struct piped command; /* whose output is stored, in place of a path */
     int fd;
