@@ -84,6 +84,6 @@ const struct cli_command command_mv = {
              "  --fence L:TOKEN refused when somebody had lock L after the one with this token (see shoal lock);\n"
              "                  none: the name needs no lock any more\n"
              "  -d, --data DIR  data directory of the node to use\n\n"
-             "At no time is there neither name; for a moment there may be both.\n",
+             "It is one transaction: whatever fails, the file has one of the two names.\n",
     .run = mv_run,
 };

@@ -1,7 +1,6 @@
 /* shoal get: takes a file from the node, and lets it appear under its name only when it is whole. */
 #include <errno.h>
 #include <limits.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,13 +21,13 @@
 
 #define PART_SIZE 4 /* bytes of a version that tell its part from that of another */
 
-enum { OPTION_RANGE = 256, OPTION_RESUME, OPTION_VERSION };
+enum { OPTION_RANGE = 256, OPTION_RESUME, OPTION_VERSION, OPTION_NO_METADATA };
 
 struct get {
     const char *name;
     const char *base; /* the last part of the name */
     const char *path;
-    bool recursive, partial, resumes;
+    bool recursive, partial, resumes, no_metadata;
     uint64_t had; /* bytes of it that came before */
     struct filter filter;
     char tree[CLIENT_NAME_MAX + 2]; /* what all names begin with */
@@ -86,6 +85,7 @@ static int get_read_options(struct cli_args *args, struct get *g) {
         if (option == CLI_STOP || filter_read(args, &g->filter, option) == CLI_STOP) {
             return CLI_STOP;
         }
+        g->no_metadata |= option == OPTION_NO_METADATA;
         g->resumes |= option == OPTION_RESUME;
         if (option == OPTION_RANGE && get_read_range(args, g) == CLI_STOP) {
             return CLI_STOP;
@@ -173,9 +173,8 @@ static int get_add_part(struct get *g) {
     uint8_t *bytes = malloc(CLIENT_DATA_MAX);
     CHECK(bytes);
     ssize_t got = 1;
-    struct pollfd interrupt = {.fd = g->local.interrupt_fd, .events = POLLIN};
     for (uint64_t left = g->had; left > 0 && got > 0; left -= got > 0 ? (uint64_t)got : 0) {
-        if (poll(&interrupt, 1, 0) > 0) {
+        if (interrupt_came(g->local.interrupt_fd)) {
             free(bytes);
             return CLI_FAILED;
         }
@@ -205,9 +204,10 @@ static int get_into_output(struct get *g, uint64_t size, const struct client_mes
     struct digest digest; /* of what is announced: the head itself goes with the next message */
     bool composed = head->u.head.composed;
     memcpy(digest.bytes, head->u.head.digest, sizeof(digest.bytes));
-    progress_init(&g->progress, g->name, size);
     digest_thread_begin(&g->digest, g->had + size);
     int exit_code = get_add_part(g);
+    progress_init(&g->progress, g->name, g->had + size);
+    g->progress.moved = g->progress.before = g->had;
     int rc = exit_code ? 0 : get_take(g, size, &exit_code);
     bool matches = digest_thread_end(&g->digest, &digest) || g->partial ||
                    composed; /* of these the node has compared all there is */
@@ -222,6 +222,9 @@ static int get_into_output(struct get *g, uint64_t size, const struct client_mes
     if (rc != 0 || exit_code != CLI_DONE) {
         int failed = get_give_up(g);
         return exit_code ? exit_code : failed;
+    }
+    if (!g->partial && !g->no_metadata) {
+        output_restore(&g->output, &head->u.head.attributes);
     }
     if (output_commit(&g->output) == 0) {
         return CLI_DONE;
@@ -304,6 +307,7 @@ static int get_run(int argc, char **argv) {
                                             {"range", required_argument, NULL, OPTION_RANGE},
                                             {"resume", no_argument, NULL, OPTION_RESUME},
                                             {"version", required_argument, NULL, OPTION_VERSION},
+                                            {"no-metadata", no_argument, NULL, OPTION_NO_METADATA},
                                             FILTER_OPTIONS,
                                             {0}};
     struct cli_args args = {.command = &command_get,
@@ -316,8 +320,12 @@ static int get_run(int argc, char **argv) {
         return args.exit;
     }
     if (g.recursive) {
-        return pull_run(&(const struct pull_params){
-            .command = command_get.name, .dir = args.dir, .from = g.tree, .to = g.path, .filter = &g.filter});
+        return pull_run(&(const struct pull_params){.command = command_get.name,
+                                                    .dir = args.dir,
+                                                    .from = g.tree,
+                                                    .to = g.path,
+                                                    .filter = &g.filter,
+                                                    .no_metadata = g.no_metadata});
     }
     struct interrupt interrupt;
     interrupt_open(&interrupt);
@@ -367,8 +375,8 @@ const struct cli_command command_get = {
     .name = "get",
     .summary = "fetch a file from the swarm",
     .usage =
-        "  shoal get [-d DIR] [--version V] [--range A-B | --resume] NAME [FILE|-]\n"
-        "  shoal get [-d DIR] [--exclude P] [--include P] -r NAME/ [DIRECTORY]\n\n"
+        "  shoal get [-d DIR] [--version V] [--range A-B | --resume] [--no-metadata] NAME [FILE|-]\n"
+        "  shoal get [-d DIR] [--exclude P] [--include P] [--no-metadata] -r NAME/ [DIRECTORY]\n\n"
         "  NAME             a stored file\n"
         "  FILE             where to; a directory takes it under the last part of NAME; - is standard output;\n"
         "                   default: the last part of NAME, here\n"
@@ -376,6 +384,7 @@ const struct cli_command command_get = {
         "  --range A-B      only the bytes from A to B, counted from 0; A-: to the end\n"
         "  --resume         what comes is kept when this is interrupted, beside FILE, and the next time with --resume\n"
         "                   only the rest is fetched; of some composed files all of it: see 'shoal compose'\n"
+        "  --no-metadata    modes and times are those of new files, not the stored ones\n"
         "  -r, --recursive  all whose names begin with NAME/, into DIRECTORY; default: the last part of NAME, "
         "here\n" FILTER_USAGE "  -d, --data DIR   data directory of the node to use\n\n"
         "FILE is there whole or not at all, also when this is interrupted.\n",

@@ -56,9 +56,9 @@ static int put_set_name(struct cli_args *args, struct put *p) {
 
 /* What makes no sense together. */
 static int put_check_options(struct cli_args *args, const struct put *p) {
-    if (p->recursive && (p->upload.request.u.put.condition != CLIENT_ANY || p->meta.count > 0 || p->from_command ||
+    if (p->recursive && (p->upload.request.u.put.condition != CLIENT_ANY || p->from_command ||
                          p->upload.request.u.put.fence.token > 0)) {
-        return cli_refuse(args, "put: -r takes neither conditions nor --fence, --meta or --stdin-from");
+        return cli_refuse(args, "put: -r takes neither conditions nor --fence or --stdin-from");
     }
     return !p->recursive && p->filter.count > 0 ? cli_refuse(args, "put: --exclude and --include go with -r") : CLI_END;
 }
@@ -191,6 +191,7 @@ static int put_run(int argc, char **argv) {
                                                          .from = p.upload.path,
                                                          .to = p.name,
                                                          .filter = &p.filter,
+                                                         .attached = p.upload.request.u.put.attributes,
                                                          .json = p.json});
     } else {
         exit_code = put_file(&p, args.dir);
@@ -206,7 +207,7 @@ const struct cli_command command_put = {
         "  shoal put [-d DIR] [--if-absent | --if-version V] [--meta KEY=VALUE]... [--json] FILE|- [NAME]\n"
         "  shoal put [-d DIR] [--if-absent | --if-version V] [--meta KEY=VALUE]... [--json] --stdin-from NAME -- "
         "COMMAND...\n"
-        "  shoal put [-d DIR] [--exclude P] [--include P] [--json] -r DIRECTORY [NAME/]\n\n"
+        "  shoal put [-d DIR] [--exclude P] [--include P] [--meta KEY=VALUE]... [--json] -r DIRECTORY [NAME/]\n\n"
         "  FILE             what to store; - is standard input\n"
         "  NAME             under which name; default: the last part of FILE; one that ends in a slash is followed\n"
         "                   by that part\n"

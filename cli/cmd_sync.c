@@ -8,10 +8,10 @@
 #include "cli/push.h"
 #include "node/wire/client.h"
 
-enum { OPTION_BACK = 256, OPTION_DELETE, OPTION_CHECKSUM, OPTION_DRY_RUN };
+enum { OPTION_BACK = 256, OPTION_DELETE, OPTION_CHECKSUM, OPTION_DRY_RUN, OPTION_NO_METADATA };
 
 struct sync {
-    bool back, remove, checksum, dry_run;
+    bool back, remove, checksum, dry_run, no_metadata;
     struct filter filter;
     char name[CLIENT_NAME_MAX + 2]; /* ends in a slash */
 };
@@ -34,6 +34,7 @@ static int sync_run(int argc, char **argv) {
                                             {"delete", no_argument, NULL, OPTION_DELETE},
                                             {"checksum", no_argument, NULL, OPTION_CHECKSUM},
                                             {"dry-run", no_argument, NULL, OPTION_DRY_RUN},
+                                            {"no-metadata", no_argument, NULL, OPTION_NO_METADATA},
                                             FILTER_OPTIONS,
                                             {0}};
     struct cli_args args = {.command = &command_sync,
@@ -50,6 +51,11 @@ static int sync_run(int argc, char **argv) {
         s.remove |= option == OPTION_DELETE;
         s.checksum |= option == OPTION_CHECKSUM;
         s.dry_run |= option == OPTION_DRY_RUN;
+        s.no_metadata |= option == OPTION_NO_METADATA;
+    }
+    if (s.no_metadata && !s.back) {
+        (void)cli_refuse(&args, "sync: --no-metadata goes with --back");
+        return args.exit;
     }
     if (cli_expect_operands(&args, 2, 2) == CLI_STOP || sync_read_name(&args, &s, args.operands[1]) == CLI_STOP) {
         return args.exit;
@@ -59,6 +65,7 @@ static int sync_run(int argc, char **argv) {
                                                     .dir = args.dir,
                                                     .from = s.name,
                                                     .to = args.operands[0],
+                                                    .no_metadata = s.no_metadata,
                                                     .filter = &s.filter,
                                                     .changed = true,
                                                     .checksum = s.checksum,
@@ -81,9 +88,10 @@ const struct cli_command command_sync = {
     .summary = "make a part of the swarm like a directory, or back",
     .usage =
         "  shoal sync [-d DIR] [--back] [--delete] [--checksum] [--dry-run] [--exclude P] [--include P]\n"
-        "             DIRECTORY NAME/\n\n"
+        "             [--no-metadata] DIRECTORY NAME/\n\n"
         "  DIRECTORY        what is below it is stored under NAME/ and its path there, unless it is there already\n"
         "  --back           the other way: what is below NAME/ comes into DIRECTORY\n"
+        "  --no-metadata    with --back: modes and times are not restored, and files are compared by content\n"
         "  --delete         what the one has and the other lacks is removed, but for what is excluded\n"
         "  --checksum       what is alike is told by the content, not by size and time\n"
         "  --dry-run        nothing is done, but what would be is shown\n" FILTER_USAGE

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdbool.h>
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -106,6 +107,12 @@ void format_name(FILE *out, const char *text, size_t size) {
             putc(text[i], out);
         }
     }
+}
+
+void format_planned(const char *verb, const char *name) {
+    printf("%s ", verb);
+    format_name(stdout, name, strlen(name));
+    putchar('\n');
 }
 
 void format_json(FILE *out, const char *text, size_t size) {

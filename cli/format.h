@@ -22,6 +22,8 @@ void format_duration(uint64_t ms, char out[FORMAT_DURATION_MAX]);
 size_t format_hidden(const char *text, size_t size);
 /* The text; on a terminal with such characters by their numbers. */
 void format_name(FILE *out, const char *text, size_t size);
+/* A line of standard output: what would be done, and to which name. */
+void format_planned(const char *verb, const char *name);
 /* A JSON string with its quotes (RFC 8259 §7), such characters by their numbers. The text is UTF-8. */
 void format_json(FILE *out, const char *text, size_t size);
 /* A pair in a JSON object: "name":"text". */

@@ -57,26 +57,16 @@ static mode_t new_file_mode(void) {
     return 0666 & ~mask;
 }
 
-/* A file without a name leaves no trace however this process ends; not every file system has them. */
-static void open_temp(struct output *o) {
-    char directory[PATH_MAX + 1];
-    (void)snprintf(directory, sizeof(directory), "%.*s.", directory_size(o->path), o->path);
-    o->fd = open(directory, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
-    o->unnamed = o->fd >= 0;
-    if (!o->unnamed) {
-        o->fd = open(o->temp, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    }
-}
-
 static int output_open_temp(struct output *o, mode_t mode) {
-    char name[TEMP_NAME_SIZE];
+    char name[TEMP_NAME_SIZE], directory[PATH_MAX + 1];
     place_temp_name(name);
     int size = snprintf(o->temp, sizeof(o->temp), "%.*s%s", directory_size(o->path), o->path, name);
     if (size < 0 || (size_t)size >= sizeof(o->temp)) {
         o->temp[0] = '\0';
         return output_fail(o, ERR_INVALID, "the name of the file is too long");
     }
-    open_temp(o);
+    (void)snprintf(directory, sizeof(directory), "%.*s.", directory_size(o->path), o->path);
+    o->fd = place_temp_open(AT_FDCWD, directory, o->temp, 0600, &o->unnamed);
     if (o->fd < 0) {
         o->temp[0] = '\0';
         return output_fail_errno(o);
@@ -197,12 +187,12 @@ static int sync_directory(const char *path) {
     return result;
 }
 
-/* Under a name of its own first, for only a rename replaces what is there. */
-static int name_unnamed(struct output *o) {
-    char fd[32];
-    (void)snprintf(fd, sizeof(fd), "/proc/self/fd/%d", o->fd);
-    o->unnamed = o->unnamed && linkat(AT_FDCWD, fd, AT_FDCWD, o->temp, AT_SYMLINK_FOLLOW) != 0;
-    return o->unnamed ? -1 : 0;
+void output_restore(struct output *o, const struct attributes *stored) {
+    struct attributes a = *stored;
+    if (o->temp[0] != '\0' && S_ISREG(a.mode)) {
+        a.mode = access(o->path, F_OK) == 0 ? 0 : a.mode;
+        (void)place_restore(o->fd, &a); /* some file systems keep neither */
+    }
 }
 
 int output_commit(struct output *o) {
@@ -212,7 +202,9 @@ int output_commit(struct output *o) {
         o->fd = -1;
         return fd <= STDERR_FILENO || close(fd) == 0 ? 0 : output_fail_errno(o);
     }
-    if (fsync(fd) != 0 || name_unnamed(o) != 0 || rename(o->temp, o->path) != 0) {
+    int error = fsync(fd) != 0 ? errno : place_temp_finish(fd, o->unnamed, AT_FDCWD, o->temp, o->path);
+    if (error) {
+        errno = error;
         int rc = output_fail_errno(o);
         output_abandon(o);
         return rc;

@@ -13,8 +13,6 @@
 
 #include "crypto/check.h"
 
-#define PERMISSIONS 01777 /* whose it was is not kept, so nobody gets rights by it */
-
 /* Neither `..` nor a link leads out: openat2(2). */
 static int open_below(int root, const char *path, uint64_t flags) {
     const struct open_how how = {.flags = flags | O_CLOEXEC, .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS};
@@ -87,7 +85,7 @@ void place_close(struct target *p) {
     if (p->fd >= 0) {
         close(p->fd);
     }
-    if (p->temp[0] != '\0') {
+    if (p->temp[0] != '\0' && !p->unnamed) {
         (void)unlinkat(p->parent, p->temp, 0);
     }
     if (p->parent >= 0) {
@@ -102,12 +100,34 @@ void place_temp_name(char out[TEMP_NAME_SIZE]) {
     (void)snprintf(out, TEMP_NAME_SIZE, ".shoal-%016" PRIx64, number);
 }
 
-static int put_in_place(struct target *p) {
-    if (renameat(p->parent, p->temp, p->parent, p->base) != 0) {
+int place_temp_open(int at, const char *directory, const char *temp, mode_t mode, bool *ret_unnamed) {
+    int fd = openat(at, directory, O_TMPFILE | O_WRONLY | O_CLOEXEC, mode);
+    *ret_unnamed = fd >= 0;
+    return fd >= 0 ? fd : openat(at, temp, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+}
+
+int place_temp_finish(int fd, bool unnamed, int at, const char *temp, const char *name) {
+    char self[32];
+    (void)snprintf(self, sizeof(self), "/proc/self/fd/%d", fd);
+    if (unnamed && linkat(AT_FDCWD, self, at, name, AT_SYMLINK_FOLLOW) == 0) {
+        return 0;
+    }
+    if (unnamed && linkat(AT_FDCWD, self, at, temp, AT_SYMLINK_FOLLOW) != 0) {
         return errno;
     }
-    p->temp[0] = '\0';
-    return 0;
+    int error = renameat(at, temp, at, name) == 0 ? 0 : errno; /* only a rename replaces what is there */
+    if (error && unnamed) {
+        (void)unlinkat(at, temp, 0);
+    }
+    return error;
+}
+
+static int put_in_place(struct target *p) {
+    int error = place_temp_finish(p->fd, p->unnamed, p->parent, p->temp, p->base);
+    if (!error) {
+        p->temp[0] = '\0';
+    }
+    return error;
 }
 
 static void times_of(const struct attributes *a, struct timespec out[2]) {
@@ -115,15 +135,21 @@ static void times_of(const struct attributes *a, struct timespec out[2]) {
     part += part < 0 ? 1000000000 : 0;
     out[0] = (struct timespec){.tv_nsec = UTIME_OMIT};
     out[1] = (struct timespec){.tv_sec = (ns - part) / 1000000000, .tv_nsec = part};
-    if (a->mode == 0) {
+    if (a->changed_ns == 0 && (a->mode & PLACE_PERMISSIONS) == 0) {
         out[1].tv_nsec = UTIME_OMIT; /* nothing is known */
     }
+}
+
+int place_restore(int fd, const struct attributes *a) {
+    struct timespec times[2];
+    times_of(a, times);
+    return (a->mode != 0 && fchmod(fd, a->mode & PLACE_PERMISSIONS) != 0) || futimens(fd, times) != 0 ? errno : 0;
 }
 
 int place_file_begin(struct target *p, const struct attributes *a) {
     mode_t mode = a->mode != 0 ? a->mode & 0600 : 0666; /* nobody sees more of it than of the whole file */
     place_temp_name(p->temp);
-    p->fd = openat(p->parent, p->temp, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+    p->fd = place_temp_open(p->parent, ".", p->temp, mode, &p->unnamed);
     if (p->fd < 0) {
         p->temp[0] = '\0';
         return errno;
@@ -132,14 +158,12 @@ int place_file_begin(struct target *p, const struct attributes *a) {
 }
 
 int place_file_end(struct target *p, const struct attributes *a) {
-    struct timespec times[2];
-    times_of(a, times);
-    if ((a->mode != 0 && fchmod(p->fd, a->mode & PERMISSIONS) != 0) || futimens(p->fd, times) != 0) {
-        return errno;
+    int error = place_restore(p->fd, a);
+    if (!error && !p->unnamed) { /* a file system over a network tells of failed writes when the file is closed */
+        error = close(p->fd) == 0 ? 0 : errno;
+        p->fd = -1;
     }
-    int fd = p->fd;
-    p->fd = -1;
-    return close(fd) == 0 ? put_in_place(p) : errno;
+    return error ? error : put_in_place(p);
 }
 
 int place_link(struct target *p, const char *target, const struct attributes *a) {
@@ -158,11 +182,6 @@ int place_directory(struct target *p) {
 }
 
 int place_attributes(struct target *p, const struct attributes *a) {
-    struct timespec times[2];
-    times_of(a, times);
     p->fd = open_below(p->parent, p->base, O_RDONLY | O_DIRECTORY);
-    if (p->fd < 0 || (a->mode != 0 && fchmod(p->fd, a->mode & PERMISSIONS) != 0) || futimens(p->fd, times) != 0) {
-        return errno;
-    }
-    return 0;
+    return p->fd < 0 ? errno : place_restore(p->fd, a);
 }

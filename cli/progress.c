@@ -1,6 +1,7 @@
 #include "cli/progress.h"
 
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -25,19 +26,29 @@ void progress_init(struct progress *p, const char *name, uint64_t total) {
     p->enabled = isatty(STDERR_FILENO) == 1;
 }
 
+static void show_name(const char *name) {
+    size_t size = strnlen(name, PROGRESS_NAME_WIDTH);
+    while (size > 0 && (name[size] & 0xc0) == 0x80) {
+        size--; /* no character of UTF-8 is cut in two */
+    }
+    fputs("\r\033[K", stderr);
+    format_name(stderr, name, size);
+    fputs("  ", stderr);
+}
+
 static void progress_show(struct progress *p, uint64_t now) {
     char moved[FORMAT_SIZE_MAX], rate[FORMAT_SIZE_MAX], total[FORMAT_SIZE_MAX];
     uint64_t took_ms = now - p->started_ms;
     CHECK(took_ms > 0);
-    double per_ms = (double)p->moved / (double)took_ms;
+    double per_ms = (double)(p->moved - p->before) / (double)took_ms;
     format_size(p->moved, moved);
     format_size((uint64_t)(per_ms * 1000), rate);
-    fprintf(stderr, "\r\033[K%.*s  ", PROGRESS_NAME_WIDTH, p->name);
+    show_name(p->name);
     if (p->files > 0) {
         fprintf(stderr, "%llu files  ", (unsigned long long)p->files);
     }
     fputs(moved, stderr);
-    if (p->total != PROGRESS_SIZE_UNKNOWN && p->total >= p->moved && p->moved > 0) {
+    if (p->total != PROGRESS_SIZE_UNKNOWN && p->total >= p->moved && p->moved > p->before) {
         uint64_t left_s = (uint64_t)((double)(p->total - p->moved) / per_ms / 1000);
         format_size(p->total, total);
         fprintf(stderr, " of %s  %.0f %%  %s/s  %llu:%02llu left", total, 100 * (double)p->moved / (double)p->total,

@@ -15,7 +15,8 @@ struct progress {
     const char *name;
     uint64_t total; /* PROGRESS_SIZE_UNKNOWN: a pipe */
     uint64_t moved;
-    uint64_t files; /* that are done, of many */
+    uint64_t before; /* of these, by an earlier command */
+    uint64_t files;  /* that are done, of many */
     uint64_t started_ms;
     uint64_t shown_ms;
     bool enabled;

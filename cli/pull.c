@@ -28,7 +28,9 @@ struct pull_directory {
 
 struct pulling {
     const struct pull_params *params;
-    int root;
+    int root, interrupt_fd;
+    bool made; /* the directory was not there, so it gets the attributes of `top` */
+    struct attributes top;
     struct crew crew;
     struct progress progress;
     struct known_names known;
@@ -159,14 +161,26 @@ static int work(void *ctx, struct crew_worker *w, void *job) {
 
 /* ---- what there is to do ----------------------------------------------------------------------------------------- */
 
-/* Whether it is here as it is in the swarm. */
+/* What is restored of it. A link stays a link. */
+static struct attributes attributes_of(const struct pulling *p, const struct known_file *k) {
+    if (p->params->no_metadata) {
+        return (struct attributes){.mode = S_ISLNK(k->mode) ? S_IFLNK : 0};
+    }
+    return (struct attributes){.mode = k->mode, .changed_ns = k->changed_ns};
+}
+
+/* Whether it is here as it would be fetched. Where no time is restored, only the content can tell. */
 static bool is_same(const struct pulling *p, const struct known_file *k, const char *below) {
+    uint32_t mode = attributes_of(p, k).mode;
     struct stat st;
-    if (!p->params->changed || fstatat(p->root, below, &st, AT_SYMLINK_NOFOLLOW) != 0 || st.st_mode != k->mode ||
-        (S_ISREG(st.st_mode) && (uint64_t)st.st_size != k->size)) {
+    if (!p->params->changed || fstatat(p->root, below, &st, AT_SYMLINK_NOFOLLOW) != 0) {
         return false;
     }
-    if (p->params->checksum && S_ISREG(st.st_mode)) {
+    bool same_mode = mode == 0 ? S_ISREG(st.st_mode) : ((st.st_mode ^ mode) & (S_IFMT | PLACE_PERMISSIONS)) == 0;
+    if (!same_mode || (S_ISREG(st.st_mode) && (uint64_t)st.st_size != k->size)) {
+        return false;
+    }
+    if ((p->params->checksum || mode == 0) && S_ISREG(st.st_mode)) {
         char path[PATH_MAX];
         int size = snprintf(path, sizeof(path), "%s/%s", p->params->to, below);
         return size > 0 && (size_t)size < sizeof(path) && known_matches(k, path);
@@ -180,7 +194,7 @@ static void add_directory(struct pulling *p, const struct known_file *k, const c
     struct target place;
     CHECK(d);
     memcpy(d->below, below, size);
-    d->attributes = (struct attributes){.mode = k->mode, .changed_ns = k->changed_ns};
+    d->attributes = attributes_of(p, k);
     d->next = p->directories;
     p->directories = d;
     int error = place_open(&place, p->root, below);
@@ -198,7 +212,8 @@ static bool take_name(struct pulling *p, const struct known_file *k) {
     const char *below = strncmp(k->name, p->params->from, from) == 0 ? k->name + from : k->name;
     bool is_directory = below[0] != '\0' && below[strlen(below) - 1] == '/';
     if (below[0] == '\0') {
-        return true; /* the directory itself */
+        p->top = attributes_of(p, k);
+        return true;
     }
     if (!is_directory && is_same(p, k, below)) {
         p->same++;
@@ -206,7 +221,7 @@ static bool take_name(struct pulling *p, const struct known_file *k) {
     }
     if (p->params->dry_run) {
         if (!is_directory) {
-            printf("get %s\n", k->name);
+            format_planned("get", k->name);
         }
         return true;
     }
@@ -218,7 +233,7 @@ static bool take_name(struct pulling *p, const struct known_file *k) {
     CHECK(j);
     memcpy(j->name, k->name, size);
     j->below = j->name + (below - k->name);
-    j->attributes = (struct attributes){.mode = k->mode, .changed_ns = k->changed_ns};
+    j->attributes = attributes_of(p, k);
     return crew_give(&p->crew, j);
 }
 
@@ -236,6 +251,11 @@ static void finish_directories(struct pulling *p) {
         p->directories = d->next;
         free(d);
     }
+    int error = p->made && S_ISDIR(p->top.mode) ? place_restore(p->root, &p->top) : 0;
+    if (error) {
+        (void)complain(p, ".", error);
+        p->refused++;
+    }
 }
 
 /* ---- what has no name in the swarm ------------------------------------------------------------------------------ */
@@ -250,7 +270,7 @@ static void remove_unknown(struct pulling *p, const FTSENT *e, const char *below
     }
     if (p->params->dry_run) {
         if (!is_directory) {
-            printf("remove %s\n", e->fts_path);
+            format_planned("remove", e->fts_path);
         }
     } else if ((is_directory ? rmdir(e->fts_accpath) : unlink(e->fts_accpath)) == 0) {
         p->removed++;
@@ -270,7 +290,7 @@ static void remove_all_unknown(struct pulling *p) {
     char *const roots[] = {to, NULL};
     FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR | FTS_COMFOLLOW, NULL);
     FTSENT *e;
-    while (tree && (e = fts_read(tree)) != NULL) {
+    while (tree && !interrupt_came(p->interrupt_fd) && (e = fts_read(tree)) != NULL) {
         const char *below = e->fts_path + size;
         if (e->fts_info == FTS_DP || e->fts_info == FTS_F || e->fts_info == FTS_SL || e->fts_info == FTS_SLNONE) {
             remove_unknown(p, e, below + (*below == '/'));
@@ -298,18 +318,18 @@ static void tell(const struct pulling *p) {
     puts("");
 }
 
-static int run(struct pulling *p, int interrupt_fd) {
+static int run(struct pulling *p) {
     const struct known_file *k;
     if (p->params->remove) {
         remove_all_unknown(p);
     }
     crew_start(&p->crew, &(const struct crew_params){.command = p->params->command,
                                                      .dir = p->params->dir,
-                                                     .interrupt_fd = interrupt_fd,
+                                                     .interrupt_fd = p->interrupt_fd,
                                                      .work = work,
                                                      .drop = free,
                                                      .ctx = p});
-    while ((k = known_take(&p->known, NULL)) != NULL && take_name(p, k)) {
+    while (!interrupt_came(p->interrupt_fd) && (k = known_take(&p->known, NULL)) != NULL && take_name(p, k)) {
     }
     int exit_code = crew_end(&p->crew);
     finish_directories(p);
@@ -332,9 +352,7 @@ int pull_run(const struct pull_params *params) {
         exit_code = CLI_NOT_FOUND;
     }
     if (exit_code == CLI_DONE) {
-        if (!params->dry_run) {
-            (void)mkdir(params->to, 0777);
-        }
+        p->made = !params->dry_run && mkdir(params->to, 0777) == 0;
         p->root = open(params->to, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         if (p->root < 0 && !(params->dry_run && errno == ENOENT)) {
             cli_error("%s: %s", params->to, strerror(errno));
@@ -342,7 +360,8 @@ int pull_run(const struct pull_params *params) {
         } else {
             interrupt_open(&interrupt);
             progress_init(&p->progress, params->from, PROGRESS_SIZE_UNKNOWN);
-            exit_code = run(p, interrupt.fd);
+            p->interrupt_fd = interrupt.fd;
+            exit_code = run(p);
             close(p->root);
             known_release(&p->known);
             interrupt_close(&interrupt);

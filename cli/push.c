@@ -97,7 +97,9 @@ static int work(void *ctx, struct crew_worker *w, void *job) {
     struct push *p = ctx;
     struct push_job *j = job;
     struct client_message m = {.kind = CLIENT_PUT, .u.put.name = client_text_of(j->name)};
-    m.u.put.attributes = (struct attributes){.mode = j->st.st_mode, .changed_ns = changed_ns(&j->st)};
+    m.u.put.attributes = p->params->attached;
+    m.u.put.attributes.mode = j->st.st_mode;
+    m.u.put.attributes.changed_ns = changed_ns(&j->st);
     int exit_code = j->removes               ? remove_name(p, w, j)
                     : S_ISREG(j->st.st_mode) ? put_file(p, w, j, &m)
                                              : put_text(p, w, &m, j->target);
@@ -123,7 +125,7 @@ static bool give(struct push *p, struct push_job *j) {
     if (!p->params->dry_run) {
         return crew_give(&p->crew, j);
     }
-    printf("%s %s\n", j->removes ? "remove" : "store", j->name);
+    format_planned(j->removes ? "remove" : "store", j->name);
     free(j);
     return true;
 }
@@ -180,19 +182,20 @@ static bool offer(struct push *p, const FTSENT *e, const char *below) {
 static bool visit(struct push *p, FTSENT *e, size_t from_size) {
     const char *below = e->fts_path + from_size;
     below += *below == '/';
+    if (!filter_takes(p->params->filter, below)) {
+        return true;
+    }
     switch (e->fts_info) {
     case FTS_D:
     case FTS_F:
     case FTS_SL:
     case FTS_SLNONE:
-        return !filter_takes(p->params->filter, below) || offer(p, e, below);
+        return offer(p, e, below);
     case FTS_DNR:
     case FTS_ERR:
     case FTS_NS:
-        if (filter_takes(p->params->filter, below)) {
-            complain(p, e->fts_path, strerror(e->fts_errno));
-            p->refused++;
-        }
+        complain(p, e->fts_path, strerror(e->fts_errno));
+        p->refused++;
         return true;
     case FTS_DEFAULT:
         complain(p, e->fts_path, "it is neither a file, nor a directory, nor a link: left out");
@@ -274,6 +277,9 @@ static void tell(struct push *p) {
     if (removed > 0) {
         printf("; %llu removed", removed);
     }
+    if (p->skipped > 0) {
+        printf("; %llu left out", (unsigned long long)p->skipped);
+    }
     if (failed > 0) {
         printf("; %llu failed", failed);
     }
@@ -283,8 +289,9 @@ static void tell(struct push *p) {
 /* Whether there is a directory to read. */
 static int check_source(const struct push_params *params) {
     struct stat st;
-    if (stat(params->from, &st) != 0 || !S_ISDIR(st.st_mode)) {
-        cli_error("%s: %s", params->from, strerror(S_ISDIR(st.st_mode) ? errno : ENOTDIR));
+    int error = stat(params->from, &st) != 0 ? errno : S_ISDIR(st.st_mode) ? 0 : ENOTDIR;
+    if (error) {
+        cli_error("%s: %s", params->from, strerror(error));
         return CLI_FAILED;
     }
     return CLI_DONE;

@@ -73,7 +73,8 @@ static bool same_time(const struct timespec *a, const struct timespec *b) {
 static bool has_changed(const struct upload *u) {
     struct stat st;
     return S_ISREG(u->opened.st_mode) && fstat(u->fd, &st) == 0 &&
-           (st.st_size != u->opened.st_size || !same_time(&st.st_mtim, &u->opened.st_mtim));
+           (st.st_size != u->opened.st_size || !same_time(&st.st_mtim, &u->opened.st_mtim) ||
+            !same_time(&st.st_ctim, &u->opened.st_ctim));
 }
 
 /* 0, LOCAL_ANSWERED or an error of the connection; *ret_exit is set when the file could not be read. */

@@ -68,6 +68,40 @@ refused 1 'Not a directory' "a file is no directory, and nothing is removed for 
 "$SHOAL" get -d "$work/2" -r tree/ "$work/still" >"$work/said" || fail "what was stored is gone"
 alike "$work/still"
 
+# --- modes and times ------------------------------------------------------------------------------------------------
+
+umask 022
+shown() { # FILE: its mode and year
+    find "$1" -maxdepth 0 -printf '%m %TY'
+}
+mkdir -m 700 "$work/private"
+echo key >"$work/private/key" && chmod 600 "$work/private/key"
+echo tool >"$work/private/tool" && chmod 4755 "$work/private/tool"
+ln -s key "$work/private/link"
+mkfifo "$work/private/pipe"
+touch -d 2001-06-01 "$work/private/key" "$work/private"
+tells "1 left out" "$SHOAL" put -d "$work/1" --meta owner=me -r "$work/private" modes/private/
+tells "owner" "$SHOAL" stat -d "$work/2" modes/private/key
+echo piped | "$SHOAL" put -d "$work/1" - modes/private/piped
+tells "4 fetched" "$SHOAL" get -d "$work/2" -r modes/private/ "$work/private.back"
+[ "$(shown "$work/private.back")" = "700 2001" ] || fail "a private directory comes back as $(shown "$work/private.back")"
+tells "0 fetched" "$SHOAL" sync -d "$work/2" --back "$work/private.back" modes/private/
+get 3 modes/private/key "$work/key" && [ "$(shown "$work/key")" = "600 2001" ] || fail "one file loses its mode or time"
+"$SHOAL" get -d "$work/3" --no-metadata modes/private/key "$work/plain.key"
+tells "4 fetched" "$SHOAL" get -d "$work/2" --no-metadata -r modes/private/ "$work/plain"
+for file in plain.key plain/key; do
+    [ -n "$(find "$work/$file" -perm 644 -newer "$work/key")" ] || fail "--no-metadata gives $(shown "$work/$file")"
+done
+[ -L "$work/plain/link" ] || fail "--no-metadata makes a file of a link"
+ok "modes and times are restored unless --no-metadata, and sync --back comes to rest"
+refused 1 'No such file' "a directory that is missing" "$SHOAL" put -d "$work/1" -r "$work/missing" tree/
+
+# The limit on the size of a file ends the command by a signal, in the middle of the large one.
+(ulimit -c 0 && ulimit -f 1000 && "$SHOAL" get -d "$work/1" -r tree/deep/er/ "$work/killed" || exit) 2>/dev/null &&
+    fail "get -r passes the limit"
+[ -z "$(ls -A "$work/killed")" ] || fail "get -r that is killed leaves $(ls -A "$work/killed")"
+ok "get -r that is killed leaves no part of a file"
+
 # --- what is no file, or leads out ----------------------------------------------------------------------------------
 
 printf x >"$src/$(printf 'not-\377-utf8')"
