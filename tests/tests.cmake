@@ -66,6 +66,9 @@ if(TARGET shoal-simnet)
   endif()
   add_test(NAME sim_scenarios COMMAND shoal-simnet --scenarios --seeds 1..${scenario_seeds})
   set_tests_properties(sim_scenarios PROPERTIES LABELS sim TIMEOUT 600)
+  # So many seeds reach each step of each operation once.
+  add_test(NAME sim_steps COMMAND sh ${tests}/sim/steps.sh $<TARGET_FILE:shoal-simnet> 1 34)
+  set_tests_properties(sim_steps PROPERTIES LABELS "sim;slow" TIMEOUT 600)
 endif()
 
 # Each script gets the program as $SHOAL, and beside it the programs of the same folder: peers that misbehave. They wait

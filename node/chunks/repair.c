@@ -33,8 +33,10 @@
 #define REPAIR_BACKOFF_MIN_MS 500
 #define REPAIR_BACKOFF_MAX_MS 16000
 #define REPAIR_AUDIT_RETRY_MS 1000
-#define SHOWN_DIGEST 8   /* bytes, for people */
-#define FOUND_BY_AUDIT 0 /* the index of an item whose reference may be of any age */
+#define REPAIR_GRACES 16                     /* for a chunk that may be on its way, at most */
+#define REPAIR_FLOWING (CHUNK_PLAIN_MAX / 4) /* bytes that arrive within a grace where a queue of chunks moves */
+#define SHOWN_DIGEST 8                       /* bytes, for people */
+#define FOUND_BY_AUDIT 0                     /* the index of an item whose reference may be of any age */
 
 enum item_state { ITEM_WAITING, ITEM_READY, ITEM_CHECKING, ITEM_MISSING, ITEM_PULLING };
 
@@ -49,6 +51,8 @@ struct repair_item {
     uint32_t group;
     uint64_t index; /* of the oldest reference it stands for */
     uint32_t backoff_ms;
+    uint32_t graces;                              /* that are left */
+    uint64_t received_at_first, received_at_look; /* see bulk_received */
     enum item_state state;
     bool missing;    /* known to be */
     bool unverified; /* not looked for yet, of a group that is */
@@ -308,6 +312,25 @@ static int check_run(struct txn *t, struct disk_op *op) {
     return rc;
 }
 
+/* Bytes that have come over the bulk lanes. */
+static uint64_t bulk_received(const struct repair *r) {
+    return r->chunks->params.metrics->peer_received_bytes[LANE_BULK];
+}
+
+/* On a narrow link a reference arrives long before its chunk, and a pull would only lengthen the queue. The chunk may
+ * still come while bytes flow, and fewer have arrived since the reference than a queue holds. */
+static bool may_be_on_its_way(const struct repair_item *it) {
+    uint64_t received = bulk_received(it->repair);
+    return it->graces > 0 && !it->bad && !it->missing && received - it->received_at_look >= REPAIR_FLOWING &&
+           received - it->received_at_first < PEERS_BULK_UNSENT_MAX;
+}
+
+static void item_grace(struct repair_item *it) {
+    it->graces--;
+    it->received_at_look = bulk_received(it->repair);
+    item_wait(it, it->repair->chunks->params.tuning.grace_ms);
+}
+
 static void check_done(struct disk_op *op, int status) {
     struct check *c = check_of(op);
     struct repair *r = CONTAINER(c, struct repair, check);
@@ -325,6 +348,8 @@ static void check_done(struct disk_op *op, int status) {
             item_failed(it);
         } else if (c->here[i] && !it->bad) {
             item_settled(it);
+        } else if (may_be_on_its_way(it)) {
+            item_grace(it);
         } else {
             item_missing(it);
         }
@@ -655,7 +680,10 @@ void repair_referenced(struct chunks *c, uint32_t group, uint64_t index, const s
     if (it) {
         item_renew(it, index);
     } else if (r->item_count < c->params.tuning.repair_items) {
-        item_wait(item_new(r, group, index, digest), c->params.tuning.grace_ms);
+        it = item_new(r, group, index, digest);
+        it->graces = REPAIR_GRACES;
+        it->received_at_first = bulk_received(r);
+        item_grace(it);
     } else {
         audit_request(r, g);
     }

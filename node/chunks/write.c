@@ -89,6 +89,15 @@ static void check(struct chunk_write *c) {
     }
 }
 
+/* Later chunks wait behind this one, on the links and at the disks: so they have come nearer, too. */
+static void note_progress(struct chunk_write *c) {
+    for (uint64_t now = clock_now_ms(c->chunks->params.clock); c; c = TAILQ_NEXT(c, link)) {
+        if (c->writer) {
+            c->writer->progress_ms = now;
+        }
+    }
+}
+
 static void answered(void *ctx, int status, bool before) {
     struct copy *copy = ctx;
     struct chunk_write *c = CONTAINER(copy->copies, struct chunk_write, copies);
@@ -103,7 +112,7 @@ static void answered(void *ctx, int status, bool before) {
     copy->given = copy->given || lacks;
     if (wanted(c)) {
         if (status == 0) {
-            c->writer->progress_ms = clock_now_ms(c->chunks->params.clock);
+            note_progress(c);
         }
         check(c);
     }

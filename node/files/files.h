@@ -25,7 +25,7 @@ struct files_tuning {
     uint64_t settle_ms;       /* age at which an unconfirmed reference is settled; sooner while room is scarce */
     uint64_t settle_every_ms; /* how often a leader looks */
     uint64_t past_every_ms;   /* likewise, for kept versions that are over */
-    uint32_t put_window;      /* chunks of one put under way */
+    uint32_t put_window;      /* chunks of one put under way, at most */
     uint32_t list_chunks; /* of a file stand in one list, at most COMMAND_CHUNKS_MAX; what is more, in lists of lists */
     uint32_t gets_chunks; /* of all gets, here or on their way: beyond, they wait for each other */
     uint32_t ref_dels;    /* removals of references that are not answered, of all groups together */
@@ -231,6 +231,10 @@ void files_leader(struct files *f, uint32_t group, bool leading);
 
 /* Does a user wait for a file? */
 bool files_busy(const struct files *f);
+/* For simulation: how far the oldest operation here has come. RELEASING: references of removed versions are given up.
+ */
+enum files_step { FILES_IDLE, FILES_FILLING, FILES_DRAINING, FILES_CLOSING, FILES_NAMING, FILES_RELEASING };
+enum files_step files_step(const struct files *f);
 /* Of a row that is what was written: is it what was put? 0, ERR_CORRUPT, ERR_NOMEM. On any thread. */
 int files_judge(enum txn_table table, struct slice value);
 

@@ -435,9 +435,10 @@ static void named(void *ctx, int status, const struct raft_config *config, const
     get_unref(g);
 }
 
+/* A version that was announced is read to its end for as long as it is kept, whatever has the name by then. */
 static void get_name(struct files_get *g) {
     struct groups *groups = g->files->params.groups;
-    const struct query q = files_query_of(&g->name, &g->params.version);
+    const struct query q = files_query_of(&g->name, g->headed ? &g->head.version : &g->params.version);
     CHECK(!g->looking);
     g->looking = true;
     g->refs++;

@@ -7,12 +7,15 @@
 #include "node/machine/file_digest.h"
 
 #define PUT_MAGIC 0x50555421u
-#define PUT_REFERENCES 32 /* unanswered commands for chunks that are stored already */
+#define PUT_SLOW_MS 2000   /* a chunk that takes longer has stood in a queue */
+#define PUT_WINDOW_LEAST 2 /* one is sent while the other is synced */
+#define PUT_REFERENCES 32  /* unanswered commands for chunks that are stored already */
 
 /* A chunk, from when it is cut until all before it are durable, too. */
 struct put_chunk {
     struct chunk_ref ref;
     TAILQ_ENTRY(put_chunk) link;
+    uint64_t cut_ms;
     bool is_list;   /* of others: in no order, and gone when it is durable */
     bool is_stored; /* already: durable when all of these are referenced */
     bool durable;
@@ -48,6 +51,7 @@ struct files_put {
     struct sequence_writer sequence;
     struct digest digest; /* of the content */
     struct chunk_writer writer;
+    uint32_t window;      /* so many chunks may be under way */
     uint32_t active;      /* chunks that are not durable, */
     size_t storing;       /* and bytes of them */
     struct walk stored;   /* those that are to be referenced; */
@@ -286,6 +290,7 @@ static struct put_chunk *write_chunk(struct files_put *p, uint8_t *stored, size_
     struct put_chunk *c = calloc(1, sizeof(*c));
     CHECK(c);
     TAILQ_INSERT_TAIL(&p->chunks, c, link);
+    c->cut_ms = clock_now_ms(p->files->params.clock);
     p->active++;
     p->refs++;
     p->storing += size;
@@ -349,7 +354,7 @@ void files_put_data(struct files_put *p, const uint8_t *bytes, size_t size) {
 }
 
 bool files_put_wants(const struct files_put *p) {
-    return p->state == PUT_FILLING && p->active < p->files->params.tuning.put_window && p->stored.level_count == 0;
+    return p->state == PUT_FILLING && p->active < p->window && p->stored.level_count == 0;
 }
 
 size_t files_put_held(const struct files_put *p) {
@@ -394,6 +399,15 @@ static void chunk_failed(struct chunk_writer *w, int status) {
     put_fail(CONTAINER(w, struct files_put, writer), status, NULL);
 }
 
+/* Additive increase, multiplicative decrease (RFC 5681 §3.1): a longer queue is no faster, and others wait behind it.
+ */
+static void adapt_window(struct files_put *p, uint64_t took_ms) {
+    uint32_t most = p->files->params.tuning.put_window;
+    uint32_t window = took_ms > PUT_SLOW_MS ? p->window / 2 : p->window + 1;
+    window = window > PUT_WINDOW_LEAST ? window : PUT_WINDOW_LEAST;
+    p->window = window < most ? window : most;
+}
+
 static void chunk_ended(struct chunk_writer *w, struct chunk_ref *ref, size_t size, bool durable) {
     struct files_put *p = CONTAINER(w, struct files_put, writer);
     CHECK(p->magic == PUT_MAGIC && p->active > 0 && p->storing >= size);
@@ -404,6 +418,7 @@ static void chunk_ended(struct chunk_writer *w, struct chunk_ref *ref, size_t si
         c->durable = true;
         p->before += w->before && !c->is_list ? ref->size : 0;
         p->active--;
+        adapt_window(p, clock_now_ms(p->files->params.clock) - c->cut_ms);
         go_on(p);
     }
     put_unref(p);
@@ -531,7 +546,7 @@ static void put_fire(struct timer *t) {
         return;
     }
     keep_on(p);
-    bool waits_for_user = p->state == PUT_FILLING && p->active < p->files->params.tuning.put_window;
+    bool waits_for_user = p->state == PUT_FILLING && p->active < p->window;
     if (waits_for_user && p->active == 0) {
         put_progress(p);
     }
@@ -592,6 +607,7 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
     p->params = *params;
     attributes_keep(&p->attributes, &params->attributes);
     p->timer.fire = put_fire;
+    p->window = f->params.tuning.put_window;
     buf_init(&p->fill, CHUNK_STORED_MAX);
     put_u64(p->version.bytes, random_u64(f->params.random));
     put_u64(p->version.bytes + sizeof(uint64_t), random_u64(f->params.random));
@@ -633,6 +649,21 @@ void files_put_abandon(struct files_put *p) {
     if (p->state != PUT_OVER) {
         put_fail(p, ERR_CLOSED, NULL);
     }
+}
+
+enum files_step files_step(const struct files *f) {
+    static const enum files_step steps[PUT_OVER + 1] = {[PUT_FILLING] = FILES_FILLING,
+                                                        [PUT_DRAINING] = FILES_DRAINING,
+                                                        [PUT_CLOSING] = FILES_CLOSING,
+                                                        [PUT_ASKING] = FILES_CLOSING,
+                                                        [PUT_NAMING] = FILES_NAMING};
+    if (duty_busy(f->outbox)) {
+        return FILES_RELEASING;
+    }
+    if (!TAILQ_EMPTY(&f->puts)) {
+        return steps[TAILQ_FIRST(&f->puts)->state];
+    }
+    return TAILQ_EMPTY(&f->smalls) ? FILES_IDLE : FILES_NAMING;
 }
 
 void put_release(struct files *f) {

@@ -221,6 +221,10 @@ static void duty_work(struct duty *d) {
 
 /* ---- from outside ----------------------------------------------------------------------------------------------- */
 
+bool duty_busy(const struct duty *d) {
+    return d->command_count > 0;
+}
+
 void duty_due(struct duty *d, uint32_t group) {
     struct duty_walk *w;
     HASH_FIND(hh, d->walks, &group, sizeof(group), w);

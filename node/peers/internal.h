@@ -100,7 +100,7 @@ struct request {
     struct peer *peer; /* on whose list it is; NULL: on none (to ourselves, or to nobody known) */
     enum lane lane;
     enum peer_op op;
-    uint64_t deadline_ms;
+    uint64_t began_ms, timeout_ms;
     struct timer timer;
     struct buf body; /* LOOP, QUEUED: the question; DONE: the answer */
     int status;

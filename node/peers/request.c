@@ -5,6 +5,7 @@
 #include "node/base/container.h"
 #include "node/peers/internal.h"
 
+#define TOGETHER_MS 1000   /* requests that are made within this time may be answered in any order */
 #define RELAY_MS_MAX 10000 /* for which a question of somebody else's is kept */
 #define RELAY_BYTES_MAX (32 * 1024 * 1024)
 #define RELAY_COSTS (32 * 1024) /* each, besides its bytes */
@@ -92,7 +93,7 @@ static void deliver_loop(struct request *r) {
     enum peer_op op = r->op;
     buf_init(&r->body, PEER_BODY_MAX);
     r->state = REQUEST_WAITING;
-    timer_start(p->params.timers, &r->timer, r->deadline_ms);
+    timer_start(p->params.timers, &r->timer, r->began_ms + r->timeout_ms);
     ev->request(ev->ctx, &c->pub, op, body.bytes, body.size);
     buf_release(&body);
 }
@@ -141,7 +142,8 @@ static uint64_t request_begin(struct peers *p, uint32_t node, enum lane lane, en
     CHECK(r && p->known);
     *r = (struct request){
         .id = p->next_request++, .peers = p, .node = node, .lane = lane, .op = op, .cb = cb, .ctx = ctx};
-    r->deadline_ms = now + timeout_ms;
+    r->timeout_ms = timeout_ms;
+    r->began_ms = now;
     r->timer.fire = request_fire;
     buf_init(&r->body, PEER_BODY_MAX);
     bool full = HASH_COUNT(p->requests) >= PEERS_REQUESTS_MAX;
@@ -159,7 +161,7 @@ static uint64_t request_begin(struct peers *p, uint32_t node, enum lane lane, en
     } else if (!peer || peer->gone) {
         request_later(r, ERR_UNREACHABLE);
     } else {
-        timer_start(p->params.timers, &r->timer, r->deadline_ms);
+        timer_start(p->params.timers, &r->timer, r->began_ms + r->timeout_ms);
         request_route(r, peer, body);
     }
     return r->id;
@@ -219,6 +221,17 @@ void requests_lost(struct peer *peer, enum lane lane, int status) {
     }
 }
 
+/* On a narrow link a bulk request waits long behind earlier ones. While these are answered, that is no sign of a fault.
+ */
+static void restart_later_timeouts(const struct request *answered) {
+    const struct peers_params *p = &answered->peers->params;
+    for (struct request *r = TAILQ_FIRST(&answered->peer->requests); r; r = TAILQ_NEXT(r, link)) {
+        if (r->lane == LANE_BULK && r->state == REQUEST_WAITING && r->began_ms + TOGETHER_MS >= answered->began_ms) {
+            timer_start(p->timers, &r->timer, clock_now_ms(p->clock) + r->timeout_ms);
+        }
+    }
+}
+
 int reply_frame(struct link *l, const uint8_t *frame, size_t size) {
     struct peers *p = l->peers;
     struct peer_reply reply;
@@ -230,6 +243,9 @@ int reply_frame(struct link *l, const uint8_t *frame, size_t size) {
     bool heard = l->role != LINK_REFUSED || (r && (r->op == OP_MEMBERS || r->op == OP_REPLICA_ASK));
     if (r && heard && r->node == l->node && r->state == REQUEST_WAITING) {
         bool hearsay = r->op == OP_RELAY && reply.status != 0; /* who serves a group, its members say themselves */
+        if (r->lane == LANE_BULK && r->peer && reply.status == 0) {
+            restart_later_timeouts(r);
+        }
         request_finish(r, reply.status, reply.body, hearsay ? 0 : reply.body_size);
     }
     return 0; /* an answer that nobody waits for any more is no offence */

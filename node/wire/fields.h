@@ -20,7 +20,7 @@ bool field_are_nodes(const uint32_t *nodes, uint32_t count);
 /* Of a struct raft_config: index, and the rest as raft_config_encode writes it in a byte string. */
 extern const struct field_codec field_config;
 
-/* The head of a byte string whose `size` bytes the caller appends next, and how long such a head is. */
+/* The head of a byte string whose `size` bytes the caller appends next. */
 void field_put_bytes_head(struct buf *b, size_t size);
 /* What was appended from `at` on becomes a byte string, or the items of an array. Canonical heads vary in length
  * (RFC 8949 §4.2.1), so one that depends on what follows it can only be put in afterwards. */

@@ -177,6 +177,9 @@ static void say_links(struct plan_fault *f) {
     plan_say(f, ", delay %.1f ms, jitter %.1f ms, loss %.2f %%, resets %.2f %%, garbled %.2f %%",
              f->link.delay_us / 1e3, f->link.jitter_us / 1e3, f->link.loss_millionths / 1e4,
              f->link.reset_millionths / 1e4, f->link.garble_millionths / 1e4);
+    if (f->link.bytes_per_ms > 0) {
+        plan_say(f, ", %" PRIu32 " kB/s", f->link.bytes_per_ms);
+    }
 }
 
 void begin_lossy(struct plan_fault *f) {
@@ -191,10 +194,11 @@ void begin_lossy(struct plan_fault *f) {
     say_links(f);
 }
 
-/* On the other side of the earth: nothing is lost, and everything is late. */
+/* On the other side of the earth: nothing is lost, and everything is late. Half of such links are narrow, too. */
 void begin_far(struct plan_fault *f) {
     f->link = (struct sim_link){.delay_us = (uint32_t)prng_range(&f->prng, 50 * SIM_MS, 500 * SIM_MS),
                                 .jitter_us = (uint32_t)prng_range(&f->prng, 1 * SIM_MS, 50 * SIM_MS)};
+    f->link.bytes_per_ms = prng_chance(&f->prng, PRNG_MILLION / 2) ? (uint32_t)prng_range(&f->prng, 100, 2000) : 0;
     f->everywhere = false;
     f->linked = true;
     fault_set_links(f->plan);

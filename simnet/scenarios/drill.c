@@ -8,6 +8,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/store/store.h"
+#include "simnet/world/content.h"
 #include "simnet/world/sim.h"
 
 #define CAPACITY ((uint64_t)4 << 30)
@@ -63,6 +64,7 @@ struct drill *drill_new(struct script *s, const struct drill_options *o) {
                                      .trace = s->options->trace,
                                      .trace_ctx = s->options->trace_ctx};
     d->script = s;
+    d->unique = o->unique;
     d->first = calloc(1, sizeof(*d->first));
     d->answer = calloc(1, sizeof(*d->answer));
     CHECK(d->first && d->answer);
@@ -227,7 +229,7 @@ struct drill_call *drill_ask(struct drill *d, uint32_t node, enum user_kind kind
                              enum client_condition condition) {
     struct user_request q = {.kind = kind, .size = size, .condition = condition, .now = true};
     snprintf(q.name, sizeof(q.name), "%s", name);
-    q.content = prng_mix(d->script->seed ^ prng_mix(d->call_count));
+    q.content = prng_mix(d->script->seed ^ prng_mix(d->call_count)) & ~(d->unique ? CONTENT_REPEATS : 0);
     return begin_call(d, node, &q);
 }
 
@@ -296,6 +298,25 @@ int drill_set(struct drill *d, uint32_t node, uint32_t member, const struct memb
     return finish(d, begin_call(d, node, &q));
 }
 
+static bool is_true(const void *ctx) {
+    return *(const bool *)ctx;
+}
+
+static void aside_heard(void *ctx, const struct user_result *result) {
+    *(struct drill_aside *)ctx = (struct drill_aside){.heard = true, .result = *result};
+}
+
+void drill_aside(struct drill *d, uint32_t node, const struct user_request *request, struct drill_aside *a) {
+    struct user_request q = *request;
+    q.timeout_us = STAGE_CALL_US;
+    a->heard = false;
+    user_call(drill_host(d, node), &q, aside_heard, a);
+}
+
+void drill_await(struct drill *d, const struct drill_aside *a) {
+    (void)drill_until(d, CALL_MS, is_true, &a->heard);
+}
+
 /* ---- what is done to it ------------------------------------------------------------------------------------------ */
 
 void drill_crash(struct drill *d, uint32_t node, enum sim_crash how) {
@@ -307,10 +328,6 @@ void drill_crash(struct drill *d, uint32_t node, enum sim_crash how) {
 
 static void may_end(void *ctx) {
     *(bool *)ctx = true;
-}
-
-static bool is_true(const void *ctx) {
-    return *(const bool *)ctx;
 }
 
 void drill_stop(struct drill *d, uint32_t node) {

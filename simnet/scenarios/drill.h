@@ -18,6 +18,7 @@ struct drill_options {
     bool named;                                                /* a domain names them */
     uint32_t intake_bytes;                                     /* 0: as usual */
     uint32_t list_chunks;                                      /* in one list; 0: as usual */
+    bool unique;                                               /* no content repeats itself */
 };
 
 struct drill_call { /* one request, asked while the script goes on */
@@ -35,6 +36,7 @@ struct drill {
     struct stage stage;
     struct drill_call *calls[DRILL_CALLS_MAX];
     uint32_t call_count;
+    bool unique;
     struct user_result *first, *answer; /* space */
 };
 
@@ -70,6 +72,15 @@ int drill_restore(struct drill *d, uint32_t node, const struct drill_call *put);
 int drill_bucket(struct drill *d, uint32_t node, const char *name, const struct bucket_settings *settings);
 int drill_set(struct drill *d, uint32_t node, uint32_t member, const struct member_settings *settings);
 int drill_member(struct drill *d, uint32_t node, enum client_action action, uint32_t member, bool force);
+
+/* A request that the histories of names know nothing of, as they know nothing of names that move. */
+struct drill_aside {
+    bool heard;
+    struct user_result result;
+};
+void drill_aside(struct drill *d, uint32_t node, const struct user_request *request,
+                 struct drill_aside *a); /* begins */
+void drill_await(struct drill *d, const struct drill_aside *a);
 
 /* ---- what is done to it ------------------------------------------------------------------------------------------ */
 

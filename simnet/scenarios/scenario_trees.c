@@ -21,7 +21,6 @@
 #define MOVES 16
 #define MOVE_SLOWNESS 2
 #define RACED_STEP_MS 50
-#define MOVE_TIMEOUT_MS 20000
 #define ALONE_MS 5000
 #define MOVED (3 * (uint64_t)CHUNK_PLAIN_MAX)
 #define TINY 100
@@ -87,24 +86,8 @@ void scenario_tree_removed(struct script *s) {
 
 /* ---- other names ------------------------------------------------------------------------------------------------- */
 
-/* Names that move are not what the histories of names are about: they are asked for beside them. */
-struct asked {
-    bool heard;
-    struct user_result result;
-};
-
-static void hear(void *ctx, const struct user_result *result) {
-    struct asked *a = ctx;
-    a->heard = true;
-    a->result = *result;
-}
-
-static bool is_heard(const void *ctx) {
-    return ((const struct asked *)ctx)->heard;
-}
-
 static struct user_request request(enum user_kind kind, const char *name) {
-    struct user_request q = {.kind = kind, .timeout_us = MOVE_TIMEOUT_MS * 1000};
+    struct user_request q = {.kind = kind};
     (void)snprintf(q.name, sizeof(q.name), "%s", name);
     return q;
 }
@@ -116,18 +99,13 @@ static struct user_request put_of(const char *name, uint64_t content) {
     return q;
 }
 
-static void ask_aside(struct drill *d, uint32_t node, const struct user_request *q, struct asked *a) {
-    a->heard = false;
-    user_call(drill_host(d, node), q, hear, a);
-}
-
-static void ask(struct drill *d, uint32_t node, const struct user_request *q, struct asked *a) {
-    ask_aside(d, node, q, a);
-    (void)drill_until(d, 2 * MOVE_TIMEOUT_MS, is_heard, a);
+static void ask(struct drill *d, uint32_t node, const struct user_request *q, struct drill_aside *a) {
+    drill_aside(d, node, q, a);
+    drill_await(d, a);
 }
 
 /* It is there as it was stored; or there is none, or something else is wrong. */
-static bool is_there(struct script *s, struct drill *d, const char *name, uint64_t content, struct asked *a) {
+static bool is_there(struct script *s, struct drill *d, const char *name, uint64_t content, struct drill_aside *a) {
     const struct user_request q = request(USER_GET, name);
     ask(d, 2, &q, a);
     bool whole = a->result.status == 0 && !a->result.broken && a->result.size == MOVED;
@@ -136,19 +114,19 @@ static bool is_there(struct script *s, struct drill *d, const char *name, uint64
     return whole && a->result.content == content_identity(content, MOVED);
 }
 
-static void must_put(struct script *s, struct drill *d, uint32_t node, uint64_t content, struct asked *a) {
+static void must_put(struct script *s, struct drill *d, uint32_t node, uint64_t content, struct drill_aside *a) {
     const struct user_request q = put_of("moves/old", content);
     ask(d, node, &q, a);
     script_expect(s, a->result.status == 0, "a file cannot be stored");
 }
 
-static void begin_move(struct drill *d, struct asked *a) {
+static void begin_move(struct drill *d, struct drill_aside *a) {
     struct user_request q = request(USER_MOVE, "moves/old");
     (void)snprintf(q.after, sizeof(q.after), "moves/new");
-    ask_aside(d, 1, &q, a);
+    drill_aside(d, 1, &q, a);
 }
 
-static void remove_new(struct drill *d, struct asked *a) {
+static void remove_new(struct drill *d, struct drill_aside *a) {
     const struct user_request q = request(USER_REMOVE, "moves/new");
     ask(d, 2, &q, a);
 }
@@ -156,7 +134,7 @@ static void remove_new(struct drill *d, struct asked *a) {
 /* Whoever moves a file dies a little later each time: it has the old name or the new one, never both. */
 void scenario_move_dies(struct script *s) {
     struct drill *d = drill_new(s, &trees);
-    struct asked *a = calloc(1, sizeof(*a));
+    struct drill_aside *a = calloc(1, sizeof(*a));
     uint32_t old = 0, new = 0;
     CHECK(a);
     for (uint32_t i = 0; i < MOVES && !s->failed; i++) {
@@ -164,7 +142,7 @@ void scenario_move_dies(struct script *s) {
         begin_move(d, a);
         drill_pass(d, i * i / MOVE_SLOWNESS);
         drill_crash(d, 1, SIM_CRASH_PROCESS);
-        (void)drill_until(d, MOVE_TIMEOUT_MS, is_heard, a);
+        drill_await(d, a);
         drill_pass(d, 1000);
         drill_start(d, 1);
         drill_pass(d, 2000);
@@ -184,7 +162,7 @@ void scenario_move_dies(struct script *s) {
  * there, whoever came first. */
 void scenario_move_onto(struct script *s) {
     struct drill *d = drill_new(s, &trees);
-    struct asked *move = calloc(1, sizeof(*move)), *put = calloc(1, sizeof(*put)), *a = calloc(1, sizeof(*a));
+    struct drill_aside *move = calloc(1, sizeof(*move)), *put = calloc(1, sizeof(*put)), *a = calloc(1, sizeof(*a));
     uint32_t moved = 0, refused = 0;
     CHECK(move && put && a);
     for (uint32_t i = 0; i < MOVES && !s->failed; i++) {
@@ -194,11 +172,11 @@ void scenario_move_onto(struct script *s) {
         small.content = 1000 + i;
         small.size = TINY;
         must_put(s, d, 2, i + 1, a);
-        ask_aside(d, 1, &q, move);
+        drill_aside(d, 1, &q, move);
         drill_pass(d, i);
-        ask_aside(d, 3, &small, put);
-        (void)drill_until(d, MOVE_TIMEOUT_MS, is_heard, move);
-        (void)drill_until(d, MOVE_TIMEOUT_MS, is_heard, put);
+        drill_aside(d, 3, &small, put);
+        drill_await(d, move);
+        drill_await(d, put);
         small.kind = USER_GET;
         ask(d, 2, &small, a);
         script_expect(s, put->result.status == 0, "a file cannot be stored");
@@ -220,7 +198,7 @@ void scenario_move_onto(struct script *s) {
  * becomes of the first. Its chunks are others, so those of the first are given up meanwhile. */
 void scenario_move_raced(struct script *s) {
     struct drill *d = drill_new(s, &trees);
-    struct asked *move = calloc(1, sizeof(*move)), *put = calloc(1, sizeof(*put)), *a = calloc(1, sizeof(*a));
+    struct drill_aside *move = calloc(1, sizeof(*move)), *put = calloc(1, sizeof(*put)), *a = calloc(1, sizeof(*a));
     uint32_t moved = 0, refused = 0;
     CHECK(move && put && a);
     for (uint32_t i = 0; i < MOVES && !s->failed; i++) {
@@ -229,16 +207,16 @@ void scenario_move_raced(struct script *s) {
         drill_far(d, 1, true);
         const struct user_request q = put_of("moves/old", second);
         if (i % 2 == 0) {
-            ask_aside(d, 3, &q, put);
+            drill_aside(d, 3, &q, put);
             drill_pass(d, (uint64_t)i * RACED_STEP_MS);
             begin_move(d, move);
         } else {
             begin_move(d, move);
             drill_pass(d, (uint64_t)i * RACED_STEP_MS);
-            ask_aside(d, 3, &q, put);
+            drill_aside(d, 3, &q, put);
         }
-        (void)drill_until(d, MOVE_TIMEOUT_MS, is_heard, move);
-        (void)drill_until(d, MOVE_TIMEOUT_MS, is_heard, put);
+        drill_await(d, move);
+        drill_await(d, put);
         script_expect(s, put->result.status == 0, "a file cannot be stored");
         drill_far(d, 1, false);
         drill_pass(d, 2000);
@@ -260,7 +238,7 @@ void scenario_move_raced(struct script *s) {
 /* ---- composed of others ------------------------------------------------------------------------------------------ */
 
 /* Sizes that leave a few bytes between chunks, and two small chunks side by side. */
-static void put_parts(struct script *s, struct drill *d, uint64_t content, struct asked *a) {
+static void put_parts(struct script *s, struct drill *d, uint64_t content, struct drill_aside *a) {
     static const uint64_t ends[PARTS + 1] = {0, FEW - 10, FEW, FEW + SMALL, FEW + 2 * SMALL, MOVED};
     for (unsigned i = 0; i < PARTS; i++) {
         struct user_request q = put_of("moves/part", content);
@@ -272,13 +250,13 @@ static void put_parts(struct script *s, struct drill *d, uint64_t content, struc
     }
 }
 
-static void begin_compose(struct drill *d, struct asked *a) {
+static void begin_compose(struct drill *d, struct drill_aside *a) {
     struct user_request q = request(USER_COMPOSE, "moves/new");
     (void)snprintf(q.after, sizeof(q.after), "moves/part0\nmoves/part1\nmoves/part2\nmoves/part3\nmoves/part4");
-    ask_aside(d, 1, &q, a);
+    drill_aside(d, 1, &q, a);
 }
 
-static void remove_parts(struct drill *d, struct asked *a) {
+static void remove_parts(struct drill *d, struct drill_aside *a) {
     for (unsigned i = 0; i < PARTS; i++) {
         struct user_request q = request(USER_REMOVE, "");
         (void)snprintf(q.name, sizeof(q.name), "moves/part%u", i);
@@ -291,7 +269,7 @@ static void remove_parts(struct drill *d, struct asked *a) {
  * parts are gone. */
 void scenario_compose_dies(struct script *s) {
     struct drill *d = drill_new(s, &trees);
-    struct asked *compose = calloc(1, sizeof(*compose)), *a = calloc(1, sizeof(*a));
+    struct drill_aside *compose = calloc(1, sizeof(*compose)), *a = calloc(1, sizeof(*a));
     uint32_t there = 0, missing = 0;
     CHECK(compose && a);
     for (uint32_t i = 0; i < MOVES && !s->failed; i++) {
@@ -299,7 +277,7 @@ void scenario_compose_dies(struct script *s) {
         begin_compose(d, compose);
         drill_pass(d, (uint64_t)i * i);
         drill_crash(d, 1, SIM_CRASH_PROCESS);
-        (void)drill_until(d, MOVE_TIMEOUT_MS, is_heard, compose);
+        drill_await(d, compose);
         drill_pass(d, 1000);
         drill_start(d, 1);
         drill_pass(d, 2000);
@@ -323,7 +301,7 @@ void scenario_compose_dies(struct script *s) {
 void scenario_compose_alone(struct script *s) {
     static const struct drill_options many = {.nodes = 5, .bits = 4, .settle_ms = 20000, .list_chunks = 2};
     struct drill *d = drill_new(s, &many);
-    struct asked *compose = calloc(1, sizeof(*compose)), *a = calloc(1, sizeof(*a));
+    struct drill_aside *compose = calloc(1, sizeof(*compose)), *a = calloc(1, sizeof(*a));
     CHECK(compose && a);
     for (uint32_t i = 0; i < MOVES && !s->failed; i++) {
         put_parts(s, d, i + 1, a);
@@ -334,7 +312,7 @@ void scenario_compose_alone(struct script *s) {
         drill_pass(d, ALONE_MS);
         drill_isolate(d, 1, false);
         drill_far(d, 1, false);
-        (void)drill_until(d, MOVE_TIMEOUT_MS, is_heard, compose);
+        drill_await(d, compose);
         script_expect(s, compose->result.status == 0, "a file is not composed by a node that was alone for a while");
         script_expect(s, is_there(s, d, "moves/new", i + 1, a), "a composed file is not there");
         remove_parts(d, a);

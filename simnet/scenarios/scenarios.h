@@ -111,7 +111,12 @@
     X(lease_renewed_late, "lease-renewed-late", "a lease that is renewed while its end is on its way")                \
     X(slow_put, "slow-put", "I7, a file that takes longer to come than references may be unconfirmed")                \
     X(tree_put, "tree-put", "lists of chunks in lists of chunks, whose put dies at any moment")                       \
-    X(tree_removed, "tree-removed", "the same, removed, while those die who give up the chunks")                      \
+    X(steps, "steps", "I6, I7, the same of put, compose, cp, mv and rm, at the step that the seed chooses")           \
+    X(narrow_put, "narrow-put", "I14, a large file that is stored over links of 3 Mbit/s")                            \
+    X(narrow_many, "narrow-many", "I14, many files that are stored over such links at once")                          \
+    X(narrow_get, "narrow-get", "I14, a large file that is read over such links")                                     \
+    X(get_replaced, "get-replaced", "a file that is replaced while it is read, and connections that break")           \
+    X(tree_removed, "tree-removed", "a deep file, removed, while those die who give up the chunks")                   \
     X(txn_began, "txn-began", "a transaction of two spaces, and whoever began it dies at any moment")                 \
     X(txn_decides, "txn-decides", "the same, and whoever leads the group that decides it dies")                       \
     X(txn_hears, "txn-hears", "the same, and whoever leads the group that is to hear of it dies")                     \

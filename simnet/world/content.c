@@ -12,9 +12,8 @@
 #define CHUNK_MARK 16 /* bytes before a chunk's own: "SHC1", four of zero, its length in eight */
 #define ENTRY 36
 
-/* Some contents repeat themselves, chunk by chunk. */
 static uint64_t word_at(uint64_t number, uint64_t index) {
-    index = number >> 63 == 1 ? index % (CHUNK_MAX / WORD) : index;
+    index = number & CONTENT_REPEATS ? index % (CHUNK_MAX / WORD) : index;
     return index == 0 ? number : prng_mix(number + index * 0xd1342543de82ef95u);
 }
 

@@ -9,6 +9,8 @@
 
 #include "crypto/digest.h"
 
+#define CONTENT_REPEATS (UINT64_C(1) << 63) /* in its number: all of its chunks are alike */
+
 /* The bytes [offset, offset + size) of the content with this number. */
 void content_fill(uint64_t number, uint64_t offset, uint8_t *out, size_t size);
 

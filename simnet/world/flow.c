@@ -96,17 +96,22 @@ static struct segment *segment_for(struct flow *f, size_t size, uint64_t now_us)
     return g;
 }
 
+static uint64_t transmission_us(const struct path *p, size_t size) {
+    return p && p->link.bytes_per_ms > 0 ? (uint64_t)size * SIM_MS / p->link.bytes_per_ms : 0;
+}
+
 static void launch(struct net_conn *from, struct segment *g) {
     struct flow *f = &from->out;
     struct stream *st = from->stream;
     uint64_t at = st->sim->now_us + stream_delay(st, from, g->size) + 1;
+    struct path *p = stream_path(st, from);
     g->at_us = at > f->last_at_us ? at : f->last_at_us;
+    g->at_us += transmission_us(p, g->size);
     CHECK(g->at_us > 0);
     f->last_at_us = g->at_us;
     f->flying += g->size;
     f->unsent -= g->size;
     f->waiting = STAILQ_NEXT(g, next);
-    struct path *p = stream_path(st, from);
     if (p && prng_chance(prng_at(&p->loss, st->sim->now_us), p->link.reset_millionths)) {
         end_fail(from, ERR_IO, g->at_us);
         end_fail(end_peer(from), ERR_IO, g->at_us);
@@ -160,6 +165,7 @@ uint8_t *flow_extend(struct net_conn *from, size_t size) {
         f->unsent += size;
     } else {
         f->flying += size;
+        f->last_at_us += transmission_us(stream_path(from->stream, from), size); /* what follows waits for these */
     }
     flow_push(from);
     return room;

@@ -236,6 +236,7 @@ struct sim_link {
     uint32_t loss_millionths;   /* per flight: sent again after 200 ms, doubling */
     uint32_t reset_millionths;  /* per flight: the connection breaks, seen at both ends */
     uint32_t garble_millionths; /* per delivery: one bit is another, and the checksums do not show it */
+    uint32_t bytes_per_ms;      /* that one connection carries at most; 0: there is no such limit */
 };
 void sim_link_get(const struct sim *s, uint32_t from, uint32_t to, struct sim_link *ret_link);
 void sim_link_set(struct sim *s, uint32_t from, uint32_t to, const struct sim_link *link);

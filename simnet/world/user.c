@@ -128,10 +128,11 @@ static void ask(struct client_side *side, const struct user_request *q, struct b
         m.u.bucket.settings = q->bucket;
         break;
     case USER_MOVE:
+    case USER_COPY:
         m.kind = CLIENT_COPY;
         m.u.copy.from = client_text_of(q->name);
         m.u.copy.to = client_text_of(q->after);
-        m.u.copy.moves = true;
+        m.u.copy.moves = q->kind == USER_MOVE;
         m.u.copy.condition = (uint8_t)q->condition;
         break;
     case USER_COMPOSE:
@@ -257,7 +258,7 @@ static void take_result(struct user_call *c, const struct client_message *m, str
     c->result.size = m->u.result.size;
     enum user_kind kind = c->request.kind;
     bool says_done = kind == USER_PUT || kind == USER_REMOVE || kind == USER_MEMBER || kind == USER_MOVE ||
-                     kind == USER_COMPOSE || kind == USER_RESTORE || kind == USER_BUCKET;
+                     kind == USER_COPY || kind == USER_COMPOSE || kind == USER_RESTORE || kind == USER_BUCKET;
     if (m->u.result.status == 0 && !says_done) {
         call_broken(c, "a result of 0 where an answer was due");
     } else {

@@ -21,6 +21,7 @@ enum user_kind {
     USER_INVITE,
     USER_MEMBER,
     USER_MOVE,
+    USER_COPY,
     USER_COMPOSE,
     USER_RESTORE, /* the version `match` */
     USER_BUCKET   /* its settings: the name is that of any file in it */
@@ -36,7 +37,7 @@ struct user_request {
     uint64_t from;              /* it begins with this byte of the content, */
     uint32_t pieces;            /* and is composed of so many files, which are stored first; 0: it is stored at once */
     uint64_t gap_us;            /* PUT: before each block of the content; 0: it is sent at once */
-    char after[USER_NAME_SIZE]; /* LIST; MOVE: the new name; COMPOSE: the parts, one a line */
+    char after[USER_NAME_SIZE]; /* LIST; MOVE, COPY: the new name; COMPOSE: the parts, one a line */
     uint32_t limit;             /* LIST: at most USER_LIST_MAX */
     uint32_t uses;              /* INVITE */
     uint64_t lasts_ms;          /* INVITE; 0: an hour */

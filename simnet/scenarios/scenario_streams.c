@@ -1,0 +1,95 @@
+/* Files that take long to go in or to come out. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "node/store/chunks.h"
+#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/scenarios.h"
+
+#define SIZE (12 * (uint64_t)CHUNK_PLAIN_MAX)
+#define NARROW_BYTES_PER_MS 400 /* a chunk takes half the time of an attempt */
+#define SMALL 40000
+#define FILES 12
+#define ANSWER_MS 90000
+
+static void narrow(struct drill *d, uint32_t bytes_per_ms) {
+    struct swarm *w = &d->stage.swarm;
+    for (uint32_t i = 0; i < w->count * w->count; i++) {
+        struct sim_link link;
+        sim_link_get(w->sim, 1 + i / w->count, 1 + i % w->count, &link);
+        link.bytes_per_ms = bytes_per_ms;
+        sim_link_set(w->sim, 1 + i / w->count, 1 + i % w->count, &link);
+    }
+}
+
+static uint64_t bulk_bytes(struct drill *d) {
+    struct metrics all = {0};
+    swarm_metrics(&d->stage.swarm, &all);
+    return all.peer_sent_bytes[LANE_BULK];
+}
+
+static bool succeeds(struct drill *d, const struct drill_call *call, uint64_t ms) {
+    return drill_heard(d, call, ms) && call->result.status == 0;
+}
+
+/* A chunk waits behind others for longer than an attempt lasts. To send it again would only make the queue longer. */
+void scenario_narrow_put(struct script *s) {
+    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 3, .unique = true});
+    narrow(d, NARROW_BYTES_PER_MS);
+    struct drill_call *put = drill_ask(d, 1, USER_PUT, "large", SIZE + SIZE / 4, CLIENT_ANY);
+    drill_pass(d, 20000); /* its window has shrunk */
+    struct drill_call *small = drill_ask(d, 1, USER_PUT, "small", SMALL, CLIENT_ANY);
+    script_expect(s, succeeds(d, small, 8000), "a small file waits behind more than three chunks of a large one");
+    script_expect(s, succeeds(d, put, ANSWER_MS), "a file cannot be stored over narrow links");
+    uint64_t sent = bulk_bytes(d);
+    script_expect(s, sent < 3 * SIZE, "chunks are sent again and again: %" PRIu64 " bytes", sent);
+    narrow(d, 0);
+    drill_end(d);
+}
+
+/* The last of them waits behind the others for longer than a put may be without progress. */
+void scenario_narrow_many(struct script *s) {
+    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 2, .bits = 3, .unique = true});
+    struct drill_call *calls[FILES];
+    narrow(d, NARROW_BYTES_PER_MS);
+    for (int i = 0; i < FILES; i++) {
+        char name[USER_NAME_SIZE];
+        (void)snprintf(name, sizeof(name), "file %d", i);
+        calls[i] = drill_ask(d, 1, USER_PUT, name, CHUNK_PLAIN_MAX, CLIENT_ANY);
+    }
+    for (int i = 0; i < FILES; i++) {
+        script_expect(s, succeeds(d, calls[i], ANSWER_MS), "one of many files cannot be stored over narrow links");
+    }
+    narrow(d, 0);
+    drill_end(d);
+}
+
+/* With one replica, half of the chunks come from the other node. */
+void scenario_narrow_get(struct script *s) {
+    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 2, .bits = 3, .unique = true, .replicas = 1});
+    script_expect(s, drill_put(d, 1, "large", SIZE) == 0, "a file cannot be stored");
+    uint64_t before = bulk_bytes(d);
+    narrow(d, NARROW_BYTES_PER_MS);
+    script_expect(s, drill_get(d, 1, "large") == 0, "a file cannot be read over narrow links");
+    uint64_t sent = bulk_bytes(d) - before;
+    script_expect(s, sent < before + CHUNK_PLAIN_MAX, "%" PRIu64 " bytes went out, and %" PRIu64 " came back", before,
+                  sent);
+    narrow(d, 0);
+    drill_end(d);
+}
+
+/* The reader has to ask again for some chunks, after the name was given to another version. Its own is still kept. */
+void scenario_get_replaced(struct script *s) {
+    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 2, .bits = 3, .unique = true, .replicas = 1});
+    script_expect(s, drill_put(d, 1, "large", SIZE) == 0, "a file cannot be stored");
+    uint32_t reader = bulk_bytes(d) > SIZE / 2 ? 1 : 2; /* who has fewer of the chunks */
+    narrow(d, NARROW_BYTES_PER_MS);
+    struct drill_call *get = drill_ask(d, reader, USER_GET, "large", 0, CLIENT_ANY);
+    drill_pass(d, 9000);
+    script_expect(s, drill_put(d, reader, "large", 100) == 0, "a file cannot be replaced");
+    script_arose(s, get && !get->done, "a file is replaced while it is read");
+    narrow(d, 0);
+    sim_host_reset(drill_host(d, reader));
+    script_expect(s, succeeds(d, get, ANSWER_MS), "a version that is kept cannot be read to its end");
+    drill_end(d);
+}
