@@ -19,7 +19,7 @@ export LC_ALL=C
 
 packages='gcc libc6-dev binutils cmake ninja-build pkg-config clang clang-format clang-tidy llvm
     libsodium-dev libuv1-dev liblmdb-dev libisal-dev libcbor-dev libjansson-dev libbsd-dev uthash-dev libcmocka-dev jq iproute2 faketime
-    dnsmasq-base python3-prometheus-client'
+    dnsmasq-base lmdb-utils python3-prometheus-client'
 
 say() {
     printf '%s\n' "$*"

@@ -62,3 +62,22 @@ await_healthy 1 3
 [ "$(status_json 2 '[.damage[].found] | add')" = 0 ] || fail "a node that was scrubbed takes its own notes for damaged"
 wait_for 10 "the others hear when the node was scrubbed, before its start" scrubbed ".last == \"$last\""
 ok "a node that is killed remembers the scrub"
+
+# A chunk is deleted with LMDB's own tools. The keys of its rows are its digest and the number of the piece.
+chunks_of_two() {
+    mdb_dump -s chunks "$work/2/chunks" | grep -xE ' [0-9a-f]{66}' | cut -c 2-65 | uniq
+}
+repaired_one() {
+    "$SHOAL" metrics -d "$work/2" | grep -qx 'shoal_chunks_repaired_total 1'
+}
+stop_node 2
+digest=$(chunks_of_two | head -n 1)
+mkdir "$work/edited"
+mdb_dump -a "$work/2/chunks" | sed "/^ $digest..\$/,+1d" | mdb_load "$work/edited" 2>"$work/stderr"
+cp "$work/edited/data.mdb" "$work/2/chunks/data.mdb"
+[ "$(chunks_of_two | wc -l)" -eq 2 ] || fail "no chunk was deleted: $(cat "$work/stderr")"
+start 2
+wait_for 60 "the missing chunk is fetched, and counted" repaired_one
+stop_node 2
+chunks_of_two | grep -qx "$digest" || fail "the chunk is still missing on the disk"
+ok "a chunk that was deleted by hand comes back, and is counted"
