@@ -164,15 +164,14 @@ large_plain() {
     rm "$dir/plain"
 }
 
-# Of a byte that is put, the node that is asked makes a digest, and so does each of the three that keep it, before they
-# believe it; two of these get it sealed, and open it. Of one that is got, the node that reads it from its disk makes a
-# digest, and so does the command.
+# Of a byte that is put, the node that is asked makes a digest; the two others get it sealed, open it, and make a digest
+# before they believe it. Of one that is got, the node that reads it from its disk makes a digest, and so does the command.
 large_bound() {
     "$(dirname "$shoal")/bench_session" --json --seconds 0.3 >"$dir/speeds"
     # The last lines are of the best cipher, and of the largest records.
     jq -rs --argjson mib "$size" --argjson cores "$(nproc)" '
         (map({(.what): .mib_per_s}) | add) as $speed |
-        [4 / $speed.digest + 2 / $speed.seal + 2 / $speed.open, 2 / $speed.digest] |
+        [3 / $speed.digest + 2 / $speed.seal + 2 / $speed.open, 2 / $speed.digest] |
         map(. * $mib) | "\(.[0] * 1000 / $cores) \(.[0]) \(.[1] * 1000 / $cores) \(.[1])"' "$dir/speeds" >"$dir/bound"
     # shellcheck disable=SC2046 # four numbers
     large_row "digests and ciphers alone" $(cat "$dir/bound")
