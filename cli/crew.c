@@ -2,12 +2,15 @@
 
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 
 #include "cli/interrupt.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
-#define WORKER_DESCRIPTORS 6 /* its connection, a file, directories on the way to it, and some for everything else */
+/* One worker for so many file descriptors. A worker needs four, and half of the node's are for all its clients. */
+#define OWN_DESCRIPTORS 6
+#define NODE_DESCRIPTORS 16
 
 /* NULL: there is nothing more to do. */
 static void *take(struct crew *c) {
@@ -72,14 +75,31 @@ static void *worker_main(void *arg) {
     return NULL;
 }
 
-void crew_start(struct crew *c, const struct crew_params *params) {
+static void fit_descriptors(struct crew *c, pid_t process, uint32_t per_worker) {
     struct rlimit files;
+    if (prlimit(process, RLIMIT_NOFILE, NULL, &files) == 0 && files.rlim_cur / per_worker < c->workers_max) {
+        c->workers_max = 1 + (uint32_t)(files.rlim_cur / per_worker);
+    }
+}
+
+/* If there is no node, the first worker says so. */
+static void fit_node(struct crew *c) {
+    struct local l;
+    struct ucred node;
+    socklen_t size = sizeof(node);
+    if (local_open(&l, c->params.command, c->params.dir, -1) == 0 &&
+        getsockopt(l.fd, SOL_SOCKET, SO_PEERCRED, &node, &size) == 0) {
+        fit_descriptors(c, node.pid, NODE_DESCRIPTORS);
+    }
+    local_close(&l);
+}
+
+void crew_start(struct crew *c, const struct crew_params *params) {
     *c = (struct crew){.params = *params, .workers_max = CREW_WORKERS};
     CHECK(pthread_mutex_init(&c->lock, NULL) == 0);
     CHECK(pthread_cond_init(&c->has_job, NULL) == 0 && pthread_cond_init(&c->has_room, NULL) == 0);
-    if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur / WORKER_DESCRIPTORS < CREW_WORKERS) {
-        c->workers_max = 1 + (uint32_t)(files.rlim_cur / WORKER_DESCRIPTORS);
-    }
+    fit_descriptors(c, 0, OWN_DESCRIPTORS);
+    fit_node(c);
 }
 
 static void add_worker(struct crew *c) {

@@ -51,10 +51,10 @@ static int output_set_path(struct output *o, const char *path, const char *base)
     return 0;
 }
 
-static mode_t new_file_mode(void) {
+static mode_t less_umask(mode_t mode) {
     mode_t mask = umask(0);
     umask(mask);
-    return 0666 & ~mask;
+    return mode & ~mask;
 }
 
 static int output_open_temp(struct output *o, mode_t mode) {
@@ -115,7 +115,7 @@ int output_open(struct output *o, const char *path, const char *base) {
     }
     bool exists = stat(o->path, &st) == 0;
     if (!exists || S_ISREG(st.st_mode)) {
-        return output_open_temp(o, exists ? st.st_mode & 0777 : new_file_mode());
+        return output_open_temp(o, exists ? st.st_mode & 0777 : less_umask(0666));
     }
     o->fd = open(o->path, O_WRONLY | O_CLOEXEC);
     return o->fd < 0 ? output_fail_errno(o) : 0;
@@ -138,7 +138,7 @@ int output_resume(struct output *o, const char *path, const char *base, const ch
         o->temp[0] = '\0';
         return output_fail(o, ERR_INVALID, "the name of the file is too long");
     }
-    o->fd = open(o->temp, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, new_file_mode());
+    o->fd = open(o->temp, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, less_umask(0666));
     o->kept = true;
     if (o->fd < 0 || (replaces && fchmod(o->fd, st.st_mode & 0777) != 0) || fstat(o->fd, &st) != 0) {
         return output_fail_errno(o);
@@ -190,7 +190,7 @@ static int sync_directory(const char *path) {
 void output_restore(struct output *o, const struct attributes *stored) {
     struct attributes a = *stored;
     if (o->temp[0] != '\0' && S_ISREG(a.mode)) {
-        a.mode = access(o->path, F_OK) == 0 ? 0 : a.mode;
+        a.mode = access(o->path, F_OK) == 0 ? 0 : less_umask(a.mode);
         (void)place_restore(o->fd, &a); /* some file systems keep neither */
     }
 }

@@ -32,7 +32,8 @@ int output_open(struct output *o, const char *path, const char *base);
  * until it is whole. *ret_size: so many bytes are there already, and can be read from fd. */
 int output_resume(struct output *o, const char *path, const char *base, const char *part, uint64_t *ret_size);
 int output_write(struct output *o, const uint8_t *bytes, size_t size);
-/* After the last write, a regular file gets the stored time, and the stored mode unless it replaces another. */
+/* After the last write, a regular file gets the stored time, and the stored mode less the umask unless it replaces
+ * another. */
 void output_restore(struct output *o, const struct attributes *stored);
 /* Everything is on the disk and under its name. After an error the output was abandoned. */
 int output_commit(struct output *o);

@@ -135,7 +135,7 @@ static void times_of(const struct attributes *a, struct timespec out[2]) {
     part += part < 0 ? 1000000000 : 0;
     out[0] = (struct timespec){.tv_nsec = UTIME_OMIT};
     out[1] = (struct timespec){.tv_sec = (ns - part) / 1000000000, .tv_nsec = part};
-    if (a->changed_ns == 0 && (a->mode & PLACE_PERMISSIONS) == 0) {
+    if (a->changed_ns == 0 && a->mode == 0) {
         out[1].tv_nsec = UTIME_OMIT; /* nothing is known */
     }
 }

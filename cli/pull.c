@@ -161,10 +161,10 @@ static int work(void *ctx, struct crew_worker *w, void *job) {
 
 /* ---- what there is to do ----------------------------------------------------------------------------------------- */
 
-/* What is restored of it. A link stays a link. */
+/* What is restored of it. A link is always restored as it was. */
 static struct attributes attributes_of(const struct pulling *p, const struct known_file *k) {
-    if (p->params->no_metadata) {
-        return (struct attributes){.mode = S_ISLNK(k->mode) ? S_IFLNK : 0};
+    if (p->params->no_metadata && !S_ISLNK(k->mode)) {
+        return (struct attributes){0};
     }
     return (struct attributes){.mode = k->mode, .changed_ns = k->changed_ns};
 }
@@ -213,6 +213,9 @@ static bool take_name(struct pulling *p, const struct known_file *k) {
     bool is_directory = below[0] != '\0' && below[strlen(below) - 1] == '/';
     if (below[0] == '\0') {
         p->top = attributes_of(p, k);
+        if (p->made && S_ISDIR(p->top.mode)) {
+            (void)fchmod(p->root, (p->top.mode & PLACE_PERMISSIONS) | S_IRWXU); /* as private as it will be */
+        }
         return true;
     }
     if (!is_directory && is_same(p, k, below)) {

@@ -69,12 +69,17 @@ static bool same_time(const struct timespec *a, const struct timespec *b) {
     return a->tv_sec == b->tv_sec && a->tv_nsec == b->tv_nsec;
 }
 
-/* A file that is written or rotated while it is read would be stored as it never was. */
+/* A file that is written or rotated while it is read would be stored as it never was. A writer can restore its mtime,
+ * but not its ctime; that also changes with the mode and the number of links, which is harmless. */
 static bool has_changed(const struct upload *u) {
+    const struct stat *was = &u->opened;
     struct stat st;
-    return S_ISREG(u->opened.st_mode) && fstat(u->fd, &st) == 0 &&
-           (st.st_size != u->opened.st_size || !same_time(&st.st_mtim, &u->opened.st_mtim) ||
-            !same_time(&st.st_ctim, &u->opened.st_ctim));
+    if (!S_ISREG(was->st_mode) || fstat(u->fd, &st) != 0) {
+        return false;
+    }
+    bool explained = st.st_nlink != was->st_nlink || st.st_mode != was->st_mode;
+    return st.st_size != was->st_size || !same_time(&st.st_mtim, &was->st_mtim) ||
+           (!explained && !same_time(&st.st_ctim, &was->st_ctim));
 }
 
 /* 0, LOCAL_ANSWERED or an error of the connection; *ret_exit is set when the file could not be read. */

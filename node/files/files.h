@@ -231,8 +231,8 @@ void files_leader(struct files *f, uint32_t group, bool leading);
 
 /* Does a user wait for a file? */
 bool files_busy(const struct files *f);
-/* For simulation: how far the oldest operation here has come. RELEASING: references of removed versions are given up.
- */
+/* For simulation: what this node is doing. RELEASING while it gives up references of removed versions; otherwise the
+ * step of its oldest put; otherwise NAMING while it waits for a single command or query, such as a removal. */
 enum files_step { FILES_IDLE, FILES_FILLING, FILES_DRAINING, FILES_CLOSING, FILES_NAMING, FILES_RELEASING };
 enum files_step files_step(const struct files *f);
 /* Of a row that is what was written: is it what was put? 0, ERR_CORRUPT, ERR_NOMEM. On any thread. */

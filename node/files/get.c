@@ -252,7 +252,7 @@ static int ask_ahead(struct files_get *g) {
     return rc == ERR_BUSY ? 0 : rc;
 }
 
-/* A part that was nowhere to be had is asked for again, after a look whether the name still means this version. */
+/* A part that was nowhere to be had is asked for again, after a look whether this version is still there. */
 static void part_failed(struct files_get *g, int status) {
     char remedy[FILES_MESSAGE_MAX / 2];
     uint64_t now = clock_now_ms(g->files->params.clock);

@@ -399,8 +399,7 @@ static void chunk_failed(struct chunk_writer *w, int status) {
     put_fail(CONTAINER(w, struct files_put, writer), status, NULL);
 }
 
-/* Additive increase, multiplicative decrease (RFC 5681 §3.1): a longer queue is no faster, and others wait behind it.
- */
+/* A longer queue is no faster, and other users wait behind it. */
 static void adapt_window(struct files_put *p, uint64_t took_ms) {
     uint32_t most = p->files->params.tuning.put_window;
     uint32_t window = took_ms > PUT_SLOW_MS ? p->window / 2 : p->window + 1;

@@ -185,7 +185,7 @@ void peers_break(struct peers *p, uint32_t node);
 typedef void peers_reply_cb(void *ctx, int status, const uint8_t *body, size_t size);
 /* A request to ourselves is delivered as any other, without touching the net. body is copied. A request to a peer
  * whose session is being dialled waits for it within its timeout. On the bulk lane the timeout begins anew whenever
- * an earlier request to the same peer succeeds. */
+ * a request to the same peer succeeds that was made earlier, or within a second. */
 uint64_t peers_request(struct peers *p, uint32_t node, enum lane lane, enum peer_op op, const struct buf *body,
                        uint64_t timeout_ms, peers_reply_cb *cb, void *ctx);
 /* The request with this id, which was not answered yet, never will be: cb is not called. Whether the peer has acted on

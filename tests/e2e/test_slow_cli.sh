@@ -210,20 +210,29 @@ ok "a get goes on without its terminal when it is to"
 
 # --- a file that is cut short while it is read ----------------------------------------------------------------------
 
-cp "$work/large" "$work/shrinks"
-signal STOP "$(pid_of 1)" # so that the put waits after its first block
-put 1 "$work/shrinks" cut/shrinks 2>"$work/stderr" &
-shrinks=$!
 reads() {
     local counted
     counted=$(sed -n 's/^rchar: //p' "/proc/$(pgrep -P "$shrinks" || echo "$shrinks")/io" 2>/dev/null)
-    [ "${counted:-0}" -gt 1048576 ]
+    [ "${counted:-0}" -gt 131072 ]
 }
-wait_for 10 "a put reads" reads
-: >"$work/shrinks"
-signal CONT "$(pid_of 1)"
-wait "$shrinks" && fail "a part of a file is stored as if it were the whole"
-said_once "was changed while" "a put of a file that is cut short" "$work/stderr"
+cut_short() {
+    : >"$work/shrinks"
+}
+rewritten_with_its_old_time() {
+    printf other 1<>"$work/shrinks" && touch -r "$work/large" "$work/shrinks"
+}
+for change in cut_short rewritten_with_its_old_time; do
+    cp -p "$work/large" "$work/shrinks"
+    wait_for 10 "the clock of files has ticked" sh -c ': >"$1.tick" && find "$1.tick" -newercc "$1" | grep -q .' sh "$work/shrinks"
+    signal STOP "$(pid_of 1)" # so that the put waits after its first block
+    put 1 "$work/shrinks" cut/shrinks 2>"$work/stderr" &
+    shrinks=$!
+    wait_for 10 "a put reads" reads
+    "$change"
+    signal CONT "$(pid_of 1)"
+    wait "$shrinks" && fail "a file is stored as it never was: $change"
+    said_once "was changed while" "a put of a file that changes" "$work/stderr"
+done
 refused 3 "no such file" "a file that was cut short while it was read is not stored" get 2 cut/shrinks -
 
 # A get that is told to stop when it has written something. What it writes has no name until it is whole.

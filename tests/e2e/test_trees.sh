@@ -93,12 +93,13 @@ for file in plain.key plain/key; do
     [ -n "$(find "$work/$file" -perm 644 -newer "$work/key")" ] || fail "--no-metadata gives $(shown "$work/$file")"
 done
 [ -L "$work/plain/link" ] || fail "--no-metadata makes a file of a link"
+tells "0 fetched" "$SHOAL" sync -d "$work/2" --back --no-metadata "$work/plain" modes/private/
 ok "modes and times are restored unless --no-metadata, and sync --back comes to rest"
 refused 1 'No such file' "a directory that is missing" "$SHOAL" put -d "$work/1" -r "$work/missing" tree/
 
 # The limit on the size of a file ends the command by a signal, in the middle of the large one.
-(ulimit -c 0 && ulimit -f 1000 && "$SHOAL" get -d "$work/1" -r tree/deep/er/ "$work/killed" || exit) 2>/dev/null &&
-    fail "get -r passes the limit"
+(ulimit -c 0 && ulimit -f 1000 && "$SHOAL" get -d "$work/1" -r tree/deep/er/ "$work/killed" || exit) 2>/dev/null
+[ "$(kill -l $?)" = XFSZ ] || fail "get -r is not ended by the limit"
 [ -z "$(ls -A "$work/killed")" ] || fail "get -r that is killed leaves $(ls -A "$work/killed")"
 ok "get -r that is killed leaves no part of a file"
 
@@ -118,6 +119,16 @@ echo evil | "$SHOAL" put -d "$work/1" - bad/way/evil
 [ -z "$(ls "$work/elsewhere")" ] || fail "a file was written outside of the directory"
 [ "$(grep -c 'outside of' "$work/said")" -eq 2 ] || fail "what would lie outside is not named: $(cat "$work/said")"
 ok "neither names nor links lead out of the directory that is written to"
+
+stop_node 2
+printf '#!/bin/sh\nulimit -n 128 && exec "%s" "$@"\n' "$SHOAL" >"$work/limited" && chmod +x "$work/limited"
+program=$SHOAL SHOAL=$work/limited
+start 2
+SHOAL=$program
+await_healthy 1 3
+tells "stored" "$SHOAL" put -d "$work/2" -r "$src" few/
+tells "fetched" "$work/limited" get -d "$work/1" -r few/ "$work/few"
+ok "with few file descriptors, in the node or in the command, fewer files are in flight"
 
 # --- a node dies meanwhile ------------------------------------------------------------------------------------------
 

@@ -17,6 +17,7 @@
 
 #include <cmocka.h>
 
+#include "cli/local.h"
 #include "crypto/errors.h"
 #include "node/base/buf.h"
 #include "node/machine/file_digest.h"
@@ -65,7 +66,7 @@ static void write_file(const char *path, size_t size) {
 
 static void put_sends_the_file_in_blocks_and_waits_for_the_answer(void **state) {
     struct fixture *f = *state;
-    size_t size = CLIENT_DATA_MAX + 1000;
+    size_t size = LOCAL_BLOCK + 1000;
     write_file(f->file, size);
     START(f, &command_put, f->file);
     accept_command(f);
@@ -73,7 +74,7 @@ static void put_sends_the_file_in_blocks_and_waits_for_the_answer(void **state) 
     assert_text(m->u.put.name, "file");
     assert_int_equal(m->u.put.condition, CLIENT_ANY);
     assert_int_equal(m->u.put.size, size);
-    assert_int_equal(receive(f, CLIENT_DATA)->u.data.size, CLIENT_DATA_MAX);
+    assert_int_equal(receive(f, CLIENT_DATA)->u.data.size, LOCAL_BLOCK);
     m = receive(f, CLIENT_DATA);
     assert_int_equal(m->u.data.size, 1000);
     assert_int_equal(m->u.data.bytes[999], 'a' + (size - 1) % 23);
