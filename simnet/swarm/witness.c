@@ -341,7 +341,8 @@ static bool entry_held(struct txn *t, const struct witness_log *log, uint32_t gr
                        uint64_t term) {
     struct hard_row hard;
     size_t at = index % WITNESS_ENTRIES;
-    bool found = log->replica == replica && log->entries[at].index == index && log->entries[at].term == term;
+    /* A later entry of the same term may have taken its slot: a log that has that one has this one (Raft §5.3). */
+    bool found = log->replica == replica && log->entries[at].index >= index && log->entries[at].term == term;
     if (hard_row_get(t, group, &hard) != 0) {
         return false;
     }
