@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "cli/cli.h"
 #include "cli/format.h"
@@ -18,13 +19,14 @@ enum {
     OPTION_AT,
     OPTION_STALE,
     OPTION_ID,
+    OPTION_BEFORE,
     OPTION_LEASE
 };
 
 struct kv {
     struct cli_args args;
     struct local local;
-    const char *space, *key, *id;
+    const char *space, *key, *before, *id;
     bool json, if_absent, conditional, prefix, stale, any;
     uint64_t revision;        /* --if-revision, --at */
     uint64_t lease, lease_ms; /* --lease: one that there is, or how long a new one lasts */
@@ -63,27 +65,48 @@ static int print_line(void *ctx, const struct space_row *row) {
     return 0;
 }
 
-static int kv_get(struct kv *kv) {
+/* The key alone or all that begin with it, unless the options say otherwise. */
+static struct space_keys keys_of(const struct kv *kv, enum space_span span) {
+    const struct space_text key = space_text_of(kv->key);
+    if (kv->before) {
+        return (struct space_keys){.span = SPACE_UNTIL, .key = key, .last = space_text_of(kv->before)};
+    }
+    return (struct space_keys){.span = kv->prefix || key.size == 0 ? SPACE_PREFIX : (uint8_t)span, .key = key};
+}
+
+/* On standard error, so that the output is the same with --stale and without. */
+static void print_age(const struct kv *kv, const struct space_answer *a) {
+    char age[24] = "null";
+    if (a->age_ms != SPACE_AGE_UNKNOWN) {
+        (void)snprintf(age, sizeof(age), "%" PRIu64, a->age_ms);
+    }
+    if (kv->json) {
+        fprintf(stderr, "{\"revision\":%" PRIu64 ",\"age_ms\":%s}\n", a->revision, age);
+    } else if (a->age_ms == SPACE_AGE_UNKNOWN) {
+        cli_error("as of revision %" PRIu64 "; this node has not heard from the others since its start", a->revision);
+    } else {
+        cli_error("as of revision %" PRIu64 "; this node heard from the others %s ms ago", a->revision, age);
+    }
+}
+
+static int read_keys(struct kv *kv, struct space_keys keys, int (*each)(void *ctx, const struct space_row *row)) {
     struct space_answer a;
-    const struct spaces_read r = {.space = kv->space,
-                                  .keys = {.span = SPACE_ONE, .key = space_text_of(kv->key)},
-                                  .revision = kv->revision,
-                                  .stale = kv->stale,
-                                  .each = print_value,
-                                  .ctx = kv};
+    const struct spaces_read r = {
+        .space = kv->space, .keys = keys, .revision = kv->revision, .stale = kv->stale, .each = each, .ctx = kv};
     int rc = spaces_read_all(&kv->local, &r, &a);
+    if (rc == 0 && kv->stale) {
+        print_age(kv, &a);
+    }
+    return rc;
+}
+
+static int kv_get(struct kv *kv) {
+    int rc = read_keys(kv, (struct space_keys){.span = SPACE_ONE, .key = space_text_of(kv->key)}, print_value);
     return rc == 0 && !kv->any ? refuse(kv, ERR_NOT_FOUND, "there is no such key") : rc;
 }
 
 static int kv_ls(struct kv *kv) {
-    struct space_answer a;
-    const struct spaces_read r = {.space = kv->space,
-                                  .keys = {.span = SPACE_PREFIX, .key = space_text_of(kv->key)},
-                                  .revision = kv->revision,
-                                  .stale = kv->stale,
-                                  .each = print_line,
-                                  .ctx = kv};
-    int rc = spaces_read_all(&kv->local, &r, &a);
+    int rc = read_keys(kv, keys_of(kv, SPACE_PREFIX), print_line);
     if (rc == 0 && kv->json) {
         puts(kv->any ? "]" : "[]");
     }
@@ -127,7 +150,11 @@ static int kv_put(struct kv *kv) {
         step.value.bytes = read_in;
     }
     if (rc == 0 && step.value.size > SPACE_VALUE_MAX) {
-        rc = refuse(kv, ERR_TOO_LARGE, "a value has at most 32 KiB: 'shoal put' stores files");
+        char why[SPACE_REASON_SIZE];
+        (void)snprintf(why, sizeof(why),
+                       "the value has %s%zu bytes, and the limit is %d (32 KiB): 'shoal put' stores files",
+                       step.value.bytes == read_in ? "at least " : "", step.value.size, SPACE_VALUE_MAX);
+        rc = refuse(kv, ERR_TOO_LARGE, why);
     }
     rc = rc ? rc : change(kv, step, &a);
     if (rc == 0 && kv->json) {
@@ -152,10 +179,7 @@ static int kv_renew(struct kv *kv) {
 }
 
 static int kv_rm(struct kv *kv) {
-    const struct space_step step = {
-        .when = SPACE_THEN,
-        .kind = SPACE_REMOVE,
-        .keys = {.span = kv->prefix ? SPACE_PREFIX : SPACE_ONE, .key = space_text_of(kv->key)}};
+    const struct space_step step = {.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys = keys_of(kv, SPACE_ONE)};
     struct space_answer a;
     int rc = change(kv, step, &a);
     if (rc == 0 && a.changes == 0) {
@@ -169,35 +193,59 @@ static int kv_rm(struct kv *kv) {
 
 /* ---- watching ---------------------------------------------------------------------------------------------------- */
 
+/* When the watch was last known to be current, in milliseconds since 1970. */
+static void print_time(const char *name, uint64_t age_ms) {
+    struct timespec now;
+    if (age_ms == SPACE_AGE_UNKNOWN || clock_gettime(CLOCK_REALTIME, &now) != 0) {
+        printf(",\"%s\":null", name);
+    } else {
+        printf(",\"%s\":%" PRIu64, name, (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000 - age_ms);
+    }
+}
+
+static bool is_reset(const struct space_answer *a) {
+    return a->held && a->since == 0;
+}
+
 /* One line for each key, and one that says up to where all is told. */
 static void print_changes(const struct space_answer *a, struct rows_reader *rows) {
     struct space_row row;
+    if (is_reset(a)) {
+        puts("{\"reset\":true}");
+    }
     while (rows_next(rows, &row) == 0) {
         spaces_print_json(&row);
         putchar('\n');
     }
     if (a->status != 0) {
-        puts("{\"cut_off\":true}");
+        fputs("{\"cut_off\":true", stdout);
     } else {
-        printf("{\"since\":%" PRIu64 ",\"until\":%" PRIu64 ",\"incarnation\":%" PRIu64 "%s}\n", a->since, a->revision,
+        printf("{\"since\":%" PRIu64 ",\"until\":%" PRIu64 ",\"incarnation\":%" PRIu64 "%s", a->since, a->revision,
                a->incarnation, a->held ? a->more ? ",\"listing\":true" : ",\"listed\":true" : "");
     }
+    print_time(a->status ? "cut_off_since_ms" : "as_of_ms", a->age_ms);
+    puts("}");
     (void)fflush(stdout);
 }
 
 static int kv_watch(struct kv *kv) {
     struct interrupt in;
-    const struct client_message m = {.kind = CLIENT_WATCH,
-                                     .u.space = {.name = space_text_of(kv->space),
-                                                 .keys = {.span = SPACE_PREFIX, .key = space_text_of(kv->key)},
-                                                 .revision = kv->revision}};
+    const struct client_message m = {
+        .kind = CLIENT_WATCH,
+        .u.space = {.name = space_text_of(kv->space), .keys = keys_of(kv, SPACE_ONE), .revision = kv->revision}};
     struct client_message answer;
     struct rows_reader rows;
     interrupt_open(&in);
     kv->local.interrupt_fd = in.fd;
     int rc = local_send(&kv->local, &m);
     while (rc >= 0 && !ferror(stdout) && (rc = local_expect(&kv->local, CLIENT_CHANGES, &answer, &rows)) == 0) {
-        print_changes(&answer.u.answer, &rows);
+        const struct space_answer *a = &answer.u.answer;
+        if (!is_reset(a) && a->since != kv->revision) {
+            rc = refuse(kv, ERR_PROTOCOL, "the node has left out revisions: go on with --at and the last 'until'");
+            break;
+        }
+        kv->revision = a->revision;
+        print_changes(a, &rows);
     }
     interrupt_close(&in);
     return rc;
@@ -239,6 +287,10 @@ static int take_option(struct kv *kv, int option) {
         kv->id = optarg;
         return CLI_END;
     }
+    if (option == OPTION_BEFORE) {
+        kv->before = optarg;
+        return spaces_check_key(&kv->args, optarg);
+    }
     kv->json |= option == OPTION_JSON;
     kv->if_absent |= option == OPTION_IF_ABSENT;
     kv->conditional |= option == OPTION_IF_REVISION;
@@ -267,6 +319,10 @@ static const struct kv_verb *check(struct kv *kv) {
         (void)cli_refuse(&kv->args, "kv: --lease is for 'put'");
         return NULL;
     }
+    if (kv->before && (kv->prefix || (verb->run != kv_ls && verb->run != kv_watch))) {
+        (void)cli_refuse(&kv->args, "kv: --before is for 'ls' and 'watch', in place of --prefix");
+        return NULL;
+    }
     kv->space = kv->args.operands[1];
     kv->key = kv->args.operand_count > 2 ? kv->args.operands[2] : "";
     bool needs_key = kv->key[0] != '\0' || verb->least == 3;
@@ -281,6 +337,7 @@ static int kv_run(int argc, char **argv) {
                                             {"if-absent", no_argument, NULL, OPTION_IF_ABSENT},
                                             {"if-revision", required_argument, NULL, OPTION_IF_REVISION},
                                             {"prefix", no_argument, NULL, OPTION_PREFIX},
+                                            {"before", required_argument, NULL, OPTION_BEFORE},
                                             {"at", required_argument, NULL, OPTION_AT},
                                             {"stale", no_argument, NULL, OPTION_STALE},
                                             {"id", required_argument, NULL, OPTION_ID},
@@ -315,8 +372,8 @@ const struct cli_command command_kv = {
         "  shoal kv [-d DIR] [--json] put SPACE KEY [VALUE] [--if-absent | --if-revision REVISION]\n"
         "                             [--lease TIME|LEASE] [--id ID]\n"
         "  shoal kv [-d DIR] [--json] rm SPACE KEY [--prefix] [--if-revision REVISION] [--id ID]\n"
-        "  shoal kv [-d DIR] [--json] ls SPACE [PREFIX] [--at REVISION | --stale]\n"
-        "  shoal kv [-d DIR] watch SPACE [PREFIX] [--at REVISION]\n"
+        "  shoal kv [-d DIR] [--json] ls SPACE [PREFIX | KEY --before END] [--at REVISION | --stale]\n"
+        "  shoal kv [-d DIR] watch SPACE [KEY [--prefix | --before END]] [--at REVISION]\n"
         "  shoal kv [-d DIR] renew SPACE LEASE\n\n"
         "  SPACE            a map of keys, named as a file is; it exists from its first key on\n"
         "  VALUE            at most 32 KiB; without one, or with -, standard input\n"
@@ -327,18 +384,21 @@ const struct cli_command command_kv = {
         "                   which other keys may be put with\n"
         "  --id ID          the same said again with it within a day, by whomever: it was done once, and the first "
         "answer comes again\n"
-        "  --prefix         all keys that begin with KEY, at most 4096, at once\n"
+        "  --prefix         all keys that begin with KEY; rm takes at most 4096, at once\n"
+        "  --before END     all keys from KEY on that come before END\n"
         "  --at R           as it was then, if that is remembered (10 minutes, or 10000 changes); watch: from "
         "there on\n"
-        "  --stale          as this node knows it, without asking the others\n"
+        "  --stale          as this node knows it, without asking the others; standard error says how long ago\n"
+        "                   it heard from them, with --json as {revision, age_ms}\n"
         "  --json           {key, value, revision, created, version}; watch always speaks so, one object a line\n"
         "  -d, --data DIR   data directory of the node to ask\n\n"
         "All changes in a space have one order, their revision, and every reader sees them in it. Of a key that was\n"
-        "removed 'watch' says \"removed\": true. Behind what belongs together it prints {since, until, incarnation}: "
-        "up to "
-        "revision\n"
-        "'until' all is told, and --at takes it to go on from there. When what was asked for is not remembered any "
-        "more,\n"
-        "it first lists what there is, up to \"listed\": true. It ends when its node does: begin again, at any node.\n",
+        "removed 'watch' says \"removed\": true. Behind what belongs together, and every five seconds, it prints\n"
+        "{since, until, incarnation, as_of_ms}: up to revision 'until' all is told, and --at takes it to go on from\n"
+        "there; so is all that was changed before 'as_of_ms' (since 1970; null: not known yet). 'since' is the last\n"
+        "'until': at a gap it stops. A node that cannot reach the others prints {cut_off, cut_off_since_ms}.\n\n"
+        "Without --at, when that revision is forgotten, or when the space was removed, it prints {\"reset\": true}:\n"
+        "drop what you know. It then lists what there is, up to \"listed\": true; do not go on from an 'until' before\n"
+        "that. It ends when its node does: begin again, at any node.\n",
     .run = kv_run,
 };

@@ -25,8 +25,10 @@ static void print_json(const struct client_space *e) {
     putchar('{');
     format_json_pair(stdout, "name", e->name.bytes, e->name.size);
     printf(",\"keys\":%" PRIu64 ",\"size\":%" PRIu64 ",\"size_max\":%" PRIu64 ",\"revision\":%" PRIu64
-           ",\"incarnation\":%" PRIu64 ",\"oldest\":%" PRIu64 ",\"changes\":%" PRIu64 ",\"changes_size\":%" PRIu64 "}",
+           ",\"incarnation\":%" PRIu64 ",\"oldest\":%" PRIu64 ",\"changes\":%" PRIu64 ",\"changes_size\":%" PRIu64,
            s->keys, s->bytes, s->bytes_max, s->revision, s->incarnation, s->trimmed, s->changes, s->past_bytes);
+    printf(",\"leases\":%" PRIu64 ",\"late_ends\":%" PRIu64 ",\"watchers\":%" PRIu32 "}", s->leases, s->late_ends,
+           e->watchers);
 }
 
 static void print_line(void *ctx, const struct client_space *e) {
@@ -59,6 +61,8 @@ static void print_state(void *ctx, const struct client_space *e) {
            " change%s, %s, back to revision %" PRIu64 "\n",
            (int)e->name.size, e->name.bytes, e->state.keys, e->state.keys == 1 ? "" : "s", size, most,
            e->state.revision, e->state.changes, e->state.changes == 1 ? "" : "s", past, e->state.trimmed);
+    printf("leases    %" PRIu64 " of %d; %" PRIu64 " ended late\nwatchers  %" PRIu32 " at this node\n", e->state.leases,
+           SPACE_LEASES_MAX, e->state.late_ends, e->watchers);
 }
 
 static int space_ls(struct space_command *c) {
@@ -108,41 +112,45 @@ static int space_set(struct space_command *c) {
     return set(c, bytes_max, false);
 }
 
-/* So many keys at a time. */
-struct range {
-    char first[SPACE_KEY_MAX], last[SPACE_KEY_MAX];
-    size_t first_size, last_size;
-    uint32_t count;
+/* A key with a lease may be somebody's place in a lock: without it a second holder would get in. */
+static int refuse_leased(struct space_command *c) {
+    return refuse(c, ERR_PRECONDITION, "a key in it has a lease, as that of a lock that is held: wait until that ends");
+}
+
+static int check_unleased(void *ctx, const struct space_row *row) {
+    return row->lease != 0 ? refuse_leased(ctx) : 0;
+}
+
+/* The keys of one transaction. Each is removed on the condition that it has got no lease meanwhile. */
+struct key_removal {
+    char keys[SPACE_STEPS_MAX / 2][SPACE_KEY_MAX];
+    struct space_step steps[SPACE_STEPS_MAX];
+    uint32_t count; /* of the steps */
 };
 
 static int note_key(void *ctx, const struct space_row *row) {
-    struct range *r = ctx;
-    if (r->count++ == 0) {
-        r->first_size = row->key.size;
-        memcpy(r->first, row->key.bytes, row->key.size);
-    }
-    r->last_size = row->key.size;
-    memcpy(r->last, row->key.bytes, row->key.size);
-    return r->count == SPACES_PAGE ? ERR_EXISTS : 0;
+    struct key_removal *r = ctx;
+    const struct space_text key = {memcpy(r->keys[r->count / 2], row->key.bytes, row->key.size), row->key.size};
+    r->steps[r->count++] = (struct space_step){.when = SPACE_IF, .kind = SPACE_IF_LEASE, .keys.key = key};
+    r->steps[r->count++] = (struct space_step){.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys.key = key};
+    return r->count == SPACE_STEPS_MAX ? ERR_EXISTS : 0;
 }
 
 static int remove_keys(struct space_command *c) {
-    struct range r;
+    struct key_removal r;
     struct space_answer a;
     struct rows_reader rows;
-    const struct spaces_read read = {.space = c->space, .keys = {.span = SPACE_PREFIX}, .each = note_key, .ctx = &r};
-    int rc;
-    do {
-        r = (struct range){.count = 0};
+    const struct spaces_read check = {.space = c->space, .keys.span = SPACE_PREFIX, .each = check_unleased, .ctx = c};
+    const struct spaces_read read = {.space = c->space, .keys.span = SPACE_PREFIX, .each = note_key, .ctx = &r};
+    int rc = spaces_read_all(&c->local, &check, &a);
+    for (bool more = true; rc == 0 && more; more = r.count > 0) {
+        r.count = 0;
         rc = spaces_read_all(&c->local, &read, &a);
-        const struct space_text first = {r.first, r.first_size}, last = {r.last, r.last_size};
-        const struct space_step steps[] = {
-            {.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys.key = last},
-            {.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys = {.span = SPACE_UNTIL, .key = first, .last = last}}};
         if ((rc == 0 || rc == ERR_EXISTS) && r.count > 0) {
-            rc = spaces_ask(&c->local, c->space, steps, r.count > 1 ? 2 : 1, &a, &rows);
+            rc = spaces_ask(&c->local, c->space, r.steps, r.count, &a, &rows);
+            rc = rc == 0 && !a.held ? refuse_leased(c) : rc;
         }
-    } while (rc == 0 && r.count > 0);
+    }
     return rc;
 }
 
@@ -197,15 +205,17 @@ static int space_run(int argc, char **argv) {
 const struct cli_command command_space = {
     .name = "space",
     .summary = "the maps that keys, locks and counters lie in",
-    .usage = "  shoal space [-d DIR] [--json] ls\n"
-             "  shoal space [-d DIR] [--json] stat SPACE\n"
-             "  shoal space [-d DIR] set SPACE size=SIZE\n"
-             "  shoal space [-d DIR] rm SPACE [--all]\n\n"
-             "  size=SIZE       how much it may hold, with 64 bytes for each key; 64MiB if nobody says otherwise\n"
-             "  --all           with all keys that are in it\n"
-             "  --json          {name, keys, size, size_max, revision, incarnation, oldest, changes, changes_size}\n"
-             "  -d, --data DIR  data directory of the node to ask\n\n"
-             "A space is there from its first key on. 'shoal kv' reads and changes what is in it. Each lock, counter,\n"
-             "semaphore and election is a space, too: lock/NAME, counter/NAME and so on.\n",
+    .usage =
+        "  shoal space [-d DIR] [--json] ls\n"
+        "  shoal space [-d DIR] [--json] stat SPACE\n"
+        "  shoal space [-d DIR] set SPACE size=SIZE\n"
+        "  shoal space [-d DIR] rm SPACE [--all]\n\n"
+        "  size=SIZE       how much it may hold, with 64 bytes for each key; 64MiB if nobody says otherwise\n"
+        "  --all           with all keys that are in it; refused while one of them has a lease\n"
+        "  --json          {name, keys, size, size_max, revision, incarnation, oldest, changes, changes_size,\n"
+        "                  leases, late_ends, watchers}: leases that ended over a second late; watches at this node\n"
+        "  -d, --data DIR  data directory of the node to ask\n\n"
+        "A space is there from its first key on. 'shoal kv' reads and changes what is in it. Each lock, counter,\n"
+        "semaphore and election is a space, too: lock/NAME, counter/NAME and so on.\n",
     .run = space_run,
 };

@@ -231,9 +231,10 @@ static bool take_space(struct txn_command *t, const char *space) {
             return true;
         }
     }
+    char reason[SPACE_REASON_SIZE];
     const char *refusal = t->space_count + t->part_count == CLIENT_PARTS_MAX
                               ? "it has more than 128 files and spaces"
-                              : space_steps_refusal(steps, steps_of(t, space, steps));
+                              : space_steps_reason(steps, steps_of(t, space, steps), reason);
     if (refusal) {
         (void)snprintf(t->error, sizeof(t->error), "%s: %s", space, refusal);
         return false;

@@ -91,7 +91,8 @@ int spaces_ask_once(struct local *l, const char *space, const char *id, const st
     struct client_message m = {.kind = CLIENT_TRANSACT,
                                .u.space = {.name = space_text_of(space), .once = id ? number_of(id) : 0}};
     struct client_message answer;
-    const char *refusal = space_steps_refusal(steps, count);
+    char reason[SPACE_REASON_SIZE];
+    const char *refusal = space_steps_reason(steps, count, reason);
     struct buf encoded;
     if (refusal) {
         (void)snprintf(l->error, sizeof(l->error), "%s: %s", space, refusal);

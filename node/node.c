@@ -472,7 +472,7 @@ void node_free(struct node *n) {
     free(n);
 }
 
-const struct groups *node_groups(const struct node *n) {
+struct groups *node_groups(const struct node *n) {
     return n->groups;
 }
 

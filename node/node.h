@@ -81,7 +81,7 @@ void node_stop(struct node *n);
 void node_free(struct node *n);
 
 /* For simulation and tests. */
-const struct groups *node_groups(const struct node *n);
+struct groups *node_groups(const struct node *n);
 const struct files *node_files(const struct node *n);
 const struct members *node_members(const struct node *n);
 struct damage_count node_damage(const struct node *n); /* found and mended here, of all kinds */

@@ -11,6 +11,8 @@
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
+#define WAIT_BACKOFF_MAX_MS 160
+
 struct group_call {
     TAILQ_ENTRY(group_call) link;
     struct groups *groups;
@@ -93,6 +95,12 @@ static void call_pause(struct group_call *c) {
     }
 }
 
+/* The leader is there, and what is in the way goes soon: a long pause would only add to the wait. */
+static void call_wait(struct group_call *c) {
+    c->backoff_ms = c->backoff_ms < WAIT_BACKOFF_MAX_MS ? c->backoff_ms : WAIT_BACKOFF_MAX_MS;
+    call_pause(c);
+}
+
 /* Nothing was done, for a transaction over several groups is about to. Who is part of one deals with that himself. */
 static bool is_to_wait(const struct group_call *c, const struct propose_reply *reply) {
     struct group_request req;
@@ -108,7 +116,7 @@ static void finish_propose(struct group_call *c, const uint8_t *body, size_t siz
     if (rc) {
         call_finish(c, rc, NULL, NULL, 0);
     } else if (is_to_wait(c, &reply)) {
-        call_pause(c);
+        call_wait(c);
     } else {
         call_finish(c, 0, &reply.config, reply.result, reply.result_size);
     }
@@ -162,6 +170,8 @@ static void call_reply(void *ctx, int status, const uint8_t *body, size_t size) 
         call_pause(c);
         break;
     case ERR_BUSY:
+        (c->op == OP_QUERY ? call_wait : call_pause)(c);
+        break;
     case ERR_NOMEM:
         call_pause(c);
         break;

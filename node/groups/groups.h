@@ -164,6 +164,10 @@ uint64_t groups_stamp_ms(const struct groups *g, uint32_t group);
 /* Whether the group's last command came here since this node's start: else nobody here knows how long ago that was. */
 bool groups_is_timed(const struct groups *g, uint32_t group);
 
+/* How long ago the replica here last heard from its leader's node; if it leads or knows no leader, from a majority.
+ * UINT64_MAX: not since this node's start. */
+uint64_t groups_contact_age_ms(const struct groups *g, uint32_t group);
+
 uint32_t groups_of(const struct groups *g, uint64_t position); /* the group that serves a position */
 uint32_t groups_count(const struct groups *g);
 unsigned groups_bits(const struct groups *g);

@@ -213,6 +213,7 @@ void serve_query(struct groups *g, struct peers_call *call, const struct group_r
     rd->call = call;
     TAILQ_INSERT_TAIL(&r->reads, rd, link);
     struct raft_event ev = {.kind = RAFT_EV_READ, .read = (uint64_t)(uintptr_t)rd};
+    ev.read_by_quorum = query_needs_quorum(req->bytes, req->size);
     int rc = rd->query.error ? rd->query.error : replica_step(r, &ev);
     if (rc) {
         read_fail(r, rd, rc);

@@ -95,7 +95,7 @@ enum command_kind {
         COMMAND_KINDS
 };
 
-enum leases_verdict { LEASES_ENDED, LEASES_DOUBTED, LEASES_TRUSTED, LEASES_VERDICTS };
+enum leases_verdict { LEASES_ENDED, LEASES_DOUBTED, LEASES_TRUSTED, LEASES_ENDED_LATE, LEASES_VERDICTS };
 
 struct swarm_settings {
     uint8_t swarm[32];
@@ -333,6 +333,8 @@ struct query {
 void query_encode(const struct query *q, struct buf *out);
 int query_decode(const uint8_t *bytes, size_t size, struct query *out);
 bool query_renews(const uint8_t *bytes, size_t size, struct space_bytes *ret_leases); /* a QUERY_RENEW */
+/* A lock may depend on its answer, so the leader's read lease, which trusts clocks, must not serve it. */
+bool query_needs_quorum(const uint8_t *bytes, size_t size);
 
 /* A live version. */
 struct name_row {

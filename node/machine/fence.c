@@ -1,14 +1,12 @@
 /* Fences: what a name remembers of the locks that its writers had. The token of a lock only rises, so whoever comes
  * with a lower one has lost the lock, however he came to believe that he still has it; and whoever comes without any is
- * refused, too, unless he says that no lock is needed any more. What nobody has used for a month is forgotten: each
- * command with a token looks at the one that follows. */
+ * refused, too, unless he says that no lock is needed any more. A fence never expires, because a writer
+ * may be paused for any time. */
 #include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/command_row_internal.h"
-
-#define FENCE_LASTS_MS ((uint64_t)30 * 24 * 3600 * 1000)
 
 struct fence_value {
     struct fence fence;
@@ -20,10 +18,6 @@ static const struct schema value_schema = {SCHEMA(struct fence_value, value_fiel
 
 static int decode(struct slice value, struct fence_value *out) {
     return schema_decode(&value_schema, value.bytes, value.size, out) == 0 ? 0 : ERR_CORRUPT;
-}
-
-static bool is_over(const struct applying *a, const struct fence_value *v) {
-    return a->stamp_ms > v->stamp_ms && a->stamp_ms - v->stamp_ms > FENCE_LASTS_MS;
 }
 
 int machine_fence_check(struct applying *a, const struct name *n, const struct fence *f, int *ret_status) {
@@ -38,7 +32,7 @@ int machine_fence_check(struct applying *a, const struct name *n, const struct f
     int rc = applying_get(a, TABLE_FENCES, &key, &value);
     rc = rc ? rc : decode(value, &seen);
     if (rc == 0 && f->token == 0) {
-        *ret_status = is_over(a, &seen) ? 0 : ERR_REFUSED;
+        *ret_status = ERR_REFUSED;
     } else if (rc == 0 && memcmp(&seen.fence.lock, &f->lock, sizeof(f->lock)) != 0) {
         *ret_status = ERR_IN_USE;
     } else if (rc == 0 && f->token < seen.fence.token) {
@@ -50,8 +44,6 @@ int machine_fence_check(struct applying *a, const struct name *n, const struct f
 int machine_fence_see(struct applying *a, const struct name *n, const struct fence *f) {
     const struct fence_value seen = {.fence = *f, .stamp_ms = a->stamp_ms};
     struct row_key key;
-    struct slice next, value;
-    struct fence_value other;
     if (f->token == 0) {
         return 0;
     }
@@ -60,17 +52,7 @@ int machine_fence_see(struct applying *a, const struct name *n, const struct fen
         return applying_del(a, TABLE_FENCES, &key);
     }
     schema_encode(&value_schema, &seen, &a->row);
-    int rc = applying_put_row(a, TABLE_FENCES, &key);
-    rc = rc ? rc : txn_next(a->t, TABLE_FENCES, row_key_slice(&key), &next, &value);
-    if (rc != 0 || !machine_arc_holds(a->arc, get_u64(next.bytes))) {
-        return rc == ERR_NOT_FOUND ? 0 : rc;
-    }
-    rc = decode(value, &other);
-    if (rc == 0 && is_over(a, &other)) {
-        row_key_set(&key, next);
-        rc = applying_del(a, TABLE_FENCES, &key);
-    }
-    return rc;
+    return applying_put_row(a, TABLE_FENCES, &key);
 }
 
 int fence_row_check(struct slice value) {

@@ -132,7 +132,8 @@ static int leases(struct applying *a, const struct command *c, struct command_re
         if (a->changes > 0 && (a->changes + v.keys > SPACE_REMOVE_MAX || removed_bytes > SPACE_REMOVE_BYTES)) {
             break;
         }
-        bool ends = c->u.leases.verdict == LEASES_ENDED, held = false;
+        bool late = c->u.leases.verdict == LEASES_ENDED_LATE;
+        bool ends = late || c->u.leases.verdict == LEASES_ENDED, held = false;
         if (rc == 0 && ends) {
             rc = machine_claim_lease(a, &all[i].space, all[i].lease, &held);
         }
@@ -143,7 +144,7 @@ static int leases(struct applying *a, const struct command *c, struct command_re
         if (rc == ERR_NOT_FOUND) {
             rc = ends ? lease_tell(a, &all[i].space, all[i].lease, NULL) : 0;
         } else if (rc == 0) {
-            rc = ends ? machine_lease_over(a, &all[i].space, all[i].lease)
+            rc = ends ? machine_lease_over(a, &all[i].space, all[i].lease, late)
                       : doubt(a, &all[i], &v, c->u.leases.verdict == LEASES_DOUBTED);
         }
     }

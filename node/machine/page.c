@@ -334,9 +334,11 @@ int page_space_next(struct page_reader *p, struct space_entry *out) {
     if (rc != 0) {
         return rc;
     }
-    cbor_expect_array(&r, 1 + schema_items(&space_state_schema));
+    uint64_t least = 1 + schema_items(&space_state_schema), items = cbor_get_array(&r, least + 1);
+    cbor_require(&r, items >= least);
     const char *name = cbor_get_text(&r, SPACE_NAME_MAX, &e.name_size);
     schema_get(&space_state_schema, &r, &e.state);
+    e.state.late_ends = items > least ? cbor_get_uint(&r, UINT64_MAX) : 0;
     rc = row_end(p, &r);
     if (rc == 0) {
         memcpy(e.name, name, e.name_size);

@@ -680,12 +680,22 @@ int query_decode(const uint8_t *bytes, size_t size, struct query *out) {
     return rc;
 }
 
-bool query_renews(const uint8_t *bytes, size_t size, struct space_bytes *ret_leases) {
+static uint64_t kind_of(const uint8_t *bytes, size_t size) {
     struct cbor_reader r;
-    struct query q;
     cbor_reader_init(&r, bytes, size);
     (void)cbor_get_array(&r, UINT8_MAX);
-    bool renews = cbor_get_uint(&r, UINT64_MAX) == QUERY_RENEW && !r.error && query_decode(bytes, size, &q) == 0;
+    uint64_t kind = cbor_get_uint(&r, UINT64_MAX);
+    return r.error ? QUERY_KINDS : kind;
+}
+
+bool query_needs_quorum(const uint8_t *bytes, size_t size) {
+    uint64_t kind = kind_of(bytes, size);
+    return kind == QUERY_SPACE || kind == QUERY_CHANGES || kind == QUERY_LEASES || kind == QUERY_RENEW;
+}
+
+bool query_renews(const uint8_t *bytes, size_t size, struct space_bytes *ret_leases) {
+    struct query q;
+    bool renews = kind_of(bytes, size) == QUERY_RENEW && query_decode(bytes, size, &q) == 0;
     *ret_leases = renews ? q.leases : (struct space_bytes){0};
     return renews;
 }

@@ -88,7 +88,7 @@ int lease_first_key(struct applying *a, const struct digest *space, uint64_t lea
                     struct space_text *ret_key);
 int lease_end(struct applying *a, const struct digest *space, uint64_t lease); /* that no key goes with any more */
 /* space_txn.c: it ends with its keys. */
-int machine_lease_over(struct applying *a, const struct digest *space, uint64_t lease);
+int machine_lease_over(struct applying *a, const struct digest *space, uint64_t lease, bool late);
 
 /* space_query.c */
 int machine_space_keys(struct txn *t, const struct query *q, struct buf *out);

@@ -189,6 +189,20 @@ static int read_changes(struct space_reading *x) {
 
 /* ---- the answer ---- */
 
+/* A read of keys needs a revision of this incarnation. One that is still to come would not give the same twice. */
+static int check_revision(const struct query *q, const struct space_state *s) {
+    if (q->kind == QUERY_SPACE && q->revision == 0) {
+        return 0;
+    }
+    if (q->kind == QUERY_SPACE && q->revision > s->revision) {
+        return ERR_INVALID;
+    }
+    if (q->kind == QUERY_SPACE && q->revision < s->incarnation) {
+        return ERR_STALE;
+    }
+    return q->revision < s->trimmed ? ERR_STALE : 0;
+}
+
 static int answer(struct txn *t, const struct query *q, int (*fill)(struct space_reading *x), struct buf *out) {
     struct space_head head;
     struct space_reading x = {.t = t, .q = q, .count_max = SPACE_ROWS_MAX / 2};
@@ -202,8 +216,7 @@ static int answer(struct txn *t, const struct query *q, int (*fill)(struct space
         x.answer.revision = past && fill == read_keys ? q->revision : head.state.revision;
         x.answer.since = fill == read_changes ? q->revision : 0;
         x.past = past;
-        bool forgotten = q->revision < head.state.trimmed && (past || fill == read_changes);
-        x.answer.status = forgotten ? ERR_STALE : 0;
+        x.answer.status = check_revision(q, &head.state);
         rc = x.answer.status == 0 ? fill(&x) : 0;
     } else if (rc == ERR_NOT_FOUND) {
         x.answer.status = ERR_NOT_FOUND;

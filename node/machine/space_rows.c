@@ -15,8 +15,9 @@ _Static_assert(KEY_AT + SPACE_KEY_MAX + 1 + REVISION_SIZE + 5 <= TXN_KEY_MAX,
 /* ---- values ---- */
 
 static const struct field head_fields[] = {F_TEXT(struct space_head, name, SPACE_NAME_MAX),
-                                           F_PART(struct space_head, state, space_state_schema)};
-const struct schema space_head_schema = {SCHEMA(struct space_head, head_fields)};
+                                           F_PART(struct space_head, state, space_state_schema),
+                                           F_UINT(struct space_head, state.late_ends)};
+const struct schema space_head_schema = {SCHEMA(struct space_head, head_fields), .later = 1};
 
 static const struct field item_fields[] = {F_BYTES(struct space_item, value.bytes, value.size, SPACE_VALUE_MAX),
                                            F_NONZERO(struct space_item, created),

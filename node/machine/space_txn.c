@@ -28,6 +28,12 @@ struct transacting {
     int64_t growth;                   /* bytes */
     uint64_t granted;                 /* lease; 0: none */
     bool leases;                      /* some were granted or released */
+    struct space_excess excess;       /* for which it is refused */
+    struct {
+        uint64_t lease;
+        size_t key_size;
+    } attached[SPACE_STEPS_MAX]; /* keys that come to a lease */
+    uint32_t attached_count;
 };
 
 /* ---- what is there ---- */
@@ -86,6 +92,14 @@ static int compare(struct transacting *x, const struct space_step *steps, uint32
 }
 
 /* ---- what may refuse it ---- */
+
+/* The first limit that is passed refuses the transaction. */
+static void check_limit(struct transacting *x, enum space_limit limit, uint64_t asked, uint64_t most) {
+    if (x->answer.status == 0 && asked > most) {
+        x->answer.status = limit == SPACE_LIMIT_BYTES || limit == SPACE_LIMIT_LEASES ? ERR_FULL : ERR_TOO_LARGE;
+        x->excess = (struct space_excess){(uint8_t)limit, asked, most};
+    }
+}
 
 static void answer_row(struct transacting *x, uint32_t step, struct space_text key, const struct space_item *item) {
     const struct space_row row = {.step = step,
@@ -181,17 +195,32 @@ static int write_of(const struct transacting *x, const struct space_step *s, str
     return rc;
 }
 
-/* The keys that this transaction adds are few beside those that a lease may have. */
-static int check_lease(struct transacting *x, uint64_t lease) {
+/* The lease has to live, and to have room for all keys that this transaction attaches to it. */
+static int check_lease(struct transacting *x, const struct writing *w) {
     struct lease_value v = {0};
-    int rc = lease == 0 || lease == x->granted ? 0 : lease_get(x->a, x->id, lease, &v);
-    bool full =
-        v.keys + SPACE_STEPS_MAX > LEASE_KEYS_MAX || v.bytes + SPACE_STEPS_MAX * SPACE_KEY_MAX > SPACE_REMOVE_BYTES;
-    if (rc == ERR_NOT_FOUND || full) {
-        x->answer.status = rc == 0 ? ERR_TOO_LARGE : ERR_EXPIRED;
-        rc = 0;
+    uint64_t lease = w->next.lease;
+    if (lease == 0 || lease == x->granted) {
+        return 0;
     }
-    return rc;
+    int rc = lease_get(x->a, x->id, lease, &v);
+    if (rc == ERR_NOT_FOUND) {
+        x->answer.status = ERR_EXPIRED;
+        return 0;
+    }
+    if (rc != 0 || lease == w->now.lease) {
+        return rc;
+    }
+    x->attached[x->attached_count].lease = lease;
+    x->attached[x->attached_count++].key_size = w->key.size;
+    for (uint32_t i = 0; i < x->attached_count; i++) {
+        if (x->attached[i].lease == lease) {
+            v.keys++;
+            v.bytes += (uint32_t)x->attached[i].key_size;
+        }
+    }
+    check_limit(x, SPACE_LIMIT_LEASE_KEYS, v.keys, LEASE_KEYS_MAX);
+    check_limit(x, SPACE_LIMIT_LEASE_BYTES, v.bytes, SPACE_REMOVE_BYTES);
+    return 0;
 }
 
 static int plan_put(struct transacting *x, uint32_t step, const struct space_step *s) {
@@ -206,7 +235,7 @@ static int plan_put(struct transacting *x, uint32_t step, const struct space_ste
     if (s->kind != SPACE_PUT) {
         answer_row(x, step, w.key, &w.next);
     }
-    return check_lease(x, w.next.lease);
+    return check_lease(x, &w);
 }
 
 static int plan_lease(struct transacting *x, uint32_t step, const struct space_step *s) {
@@ -218,8 +247,8 @@ static int plan_lease(struct transacting *x, uint32_t step, const struct space_s
         x->removals += v.keys;
         x->removed_bytes += v.bytes;
     }
-    if (s->kind == SPACE_GRANT && x->state.leases >= SPACE_LEASES_MAX) {
-        x->answer.status = ERR_FULL;
+    if (s->kind == SPACE_GRANT) {
+        check_limit(x, SPACE_LIMIT_LEASES, x->state.leases + 1, SPACE_LEASES_MAX);
     }
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
@@ -250,12 +279,10 @@ static int plan(struct transacting *x, const struct space_step *steps, uint32_t 
     for (uint32_t i = 0; i < count && rc == 0 && x->answer.status == 0; i++) {
         rc = is_done(x, &steps[i]) ? plan_step(x, i, &steps[i]) : 0;
     }
-    if (x->answer.status == 0 && (x->removals > SPACE_REMOVE_MAX || x->removed_bytes > SPACE_REMOVE_BYTES)) {
-        x->answer.status = ERR_TOO_LARGE;
-    }
-    uint64_t room = x->state.bytes_max > x->state.bytes ? x->state.bytes_max - x->state.bytes : 0;
-    if (x->answer.status == 0 && x->growth > 0 && (uint64_t)x->growth > room && !x->a->decided) {
-        x->answer.status = ERR_FULL;
+    check_limit(x, SPACE_LIMIT_REMOVED_KEYS, x->removals, SPACE_REMOVE_MAX);
+    check_limit(x, SPACE_LIMIT_REMOVED_BYTES, x->removed_bytes, SPACE_REMOVE_BYTES);
+    if (x->growth > 0 && !x->a->decided) {
+        check_limit(x, SPACE_LIMIT_BYTES, x->state.bytes + (uint64_t)x->growth, x->state.bytes_max);
     }
     return rc;
 }
@@ -448,7 +475,7 @@ static int transact(struct transacting *x, const struct space_step *steps, uint3
     return rc;
 }
 
-int machine_lease_over(struct applying *a, const struct digest *space, uint64_t lease) {
+int machine_lease_over(struct applying *a, const struct digest *space, uint64_t lease, bool late) {
     struct space_head head;
     char name[SPACE_NAME_MAX];
     int rc = space_head_get(a->t, space, &head);
@@ -457,6 +484,7 @@ int machine_lease_over(struct applying *a, const struct digest *space, uint64_t 
     }
     memcpy(name, head.name.bytes, head.name.size); /* the row moves */
     struct transacting x = {.a = a, .id = space, .name = {name, head.name.size}, .state = head.state};
+    x.state.late_ends += late;
     rc = release(&x, lease);
     return rc ? rc : write_state(&x);
 }
@@ -474,6 +502,10 @@ static int space_txn(struct applying *a, const struct command *c, struct command
     if (rc == 0 && x.answer.status != 0) {
         buf_clear(&x.rows);
         x.row_count = 0;
+    }
+    if (rc == 0 && x.excess.asked > 0) {
+        space_excess_encode(&x.excess, &x.rows);
+        x.row_count++;
     }
     rc = rc ? rc : x.rows.error;
     if (rc == 0) {

@@ -189,7 +189,10 @@ struct raft_event {
             size_t size;
         } propose;
         const struct raft_config *config;
-        uint64_t read; /* the host's handle, given back */
+        struct {
+            uint64_t read;       /* the host's handle, given back */
+            bool read_by_quorum; /* the leader's lease is not enough for this read */
+        };
         uint64_t seq;
         uint64_t index;
         struct {
@@ -225,6 +228,7 @@ struct raft_read {
     uint64_t handle;
     uint64_t index; /* serve when applied >= index */
     int status;     /* 0, ERR_NOT_LEADER */
+    bool by_quorum;
 };
 
 /* Everything the host must do, in this order: make durable (one batch: install, hard state, truncation and entries)

@@ -290,7 +290,7 @@ bool raft_own_term_committed(const struct raft *r);
 uint64_t raft_ms_since(const struct raft *r, uint64_t then_ms);
 
 /* reads.c */
-int raft_reads_add(struct raft *r, uint64_t handle);
+int raft_reads_add(struct raft *r, uint64_t handle, bool by_quorum);
 void raft_round_begin(struct raft *r);
 void raft_reads_settle(struct raft *r);
 void raft_reads_fail(struct raft *r); /* the leadership is over */

@@ -27,7 +27,7 @@ void raft_reads_drop_answered(struct raft *r) {
     }
 }
 
-int raft_reads_add(struct raft *r, uint64_t handle) {
+int raft_reads_add(struct raft *r, uint64_t handle, bool by_quorum) {
     struct raft_reads *reads = &r->reads;
     CHECK(reads->answered == 0);
     if (r->role != RAFT_LEADER) {
@@ -45,7 +45,7 @@ int raft_reads_add(struct raft *r, uint64_t handle) {
         reads->slots = slots;
         reads->capacity = capacity;
     }
-    reads->slots[reads->count++] = (struct raft_read){.handle = handle};
+    reads->slots[reads->count++] = (struct raft_read){.handle = handle, .by_quorum = by_quorum};
     return 0;
 }
 
@@ -98,6 +98,16 @@ static bool lease_holds(const struct raft *r) {
     return r->timing.lease_ms > 0 && r->now_ms < r->lease_ms && !r->lease_void && r->transfer_to == 0;
 }
 
+/* Reads are answered in order, so the others share the round of one that needs it. */
+static bool needs_quorum(const struct raft_reads *reads) {
+    for (size_t i = reads->answered; i < reads->count; i++) {
+        if (reads->slots[i].by_quorum) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void answer_by_lease(struct raft *r) {
     struct raft_reads *reads = &r->reads;
     for (size_t i = reads->answered + reads->asked; i < reads->count; i++) {
@@ -127,7 +137,7 @@ static void start_round(struct raft *r) {
 void raft_reads_settle(struct raft *r) {
     struct raft_reads *reads = &r->reads;
     renew_lease(r);
-    if (lease_holds(r) && raft_own_term_committed(r)) {
+    if (lease_holds(r) && raft_own_term_committed(r) && !needs_quorum(reads)) {
         answer_by_lease(r);
         return;
     }

@@ -220,7 +220,7 @@ static int dispatch(struct raft *r, const struct raft_event *event, struct raft_
         r->leave_index = r->role == RAFT_LEADER ? event->index : 0;
         return r->role == RAFT_LEADER ? 0 : ERR_NOT_LEADER;
     case RAFT_EV_READ:
-        return raft_reads_add(r, event->read);
+        return raft_reads_add(r, event->read, event->read_by_quorum);
     case RAFT_EV_PERSISTED:
         return on_persisted(r, event->seq, out);
     case RAFT_EV_APPLIED:

@@ -85,7 +85,12 @@ static void committed(void *ctx, int status, uint32_t which, const struct comman
         return;
     }
     if (status) {
-        refuse(c, status, &c->parts[which], reason_of(status));
+        struct space_answer a;
+        struct rows_reader rows;
+        char reason[SPACE_REASON_SIZE];
+        bool limited = (status == ERR_FULL || status == ERR_TOO_LARGE) && results[which].answer.size > 0 &&
+                       space_answer_decode(results[which].answer, &a, &rows) == 0 && space_excess_reason(rows, reason);
+        refuse(c, status, &c->parts[which], limited ? reason : reason_of(status));
         return;
     }
     for (uint32_t asked = 0; asked < c->count; asked++) {

@@ -188,6 +188,7 @@ void local_server_accepted(struct local_server *s, struct net_conn *net) {
     client_reader_init(&c->reader);
     asker_init(&c->asker, s->service, &events, RIGHT_ALL); /* the socket is its owner's alone */
     c->asker.crowded = s->open >= s->conns_max - kept;
+    c->asker.watches_max = SERVICE_WATCHES_OF(s->conns_max - kept);
     c->since_ms = clock_now_ms(s->clock);
     TAILQ_INSERT_TAIL(&s->conns, c, link);
     s->open++;

@@ -79,6 +79,7 @@ void asker_heard(struct asker *a, size_t kept) {
 
 void asker_init(struct asker *a, struct service *s, const struct asker_events *events, unsigned rights) {
     *a = (struct asker){.service = s, .events = events, .rights = rights, .clients = &s->clients};
+    a->watches_max = SERVICE_WATCHES_OF(SERVICE_REQUESTS_MAX);
     clients_flow(a);
 }
 

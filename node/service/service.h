@@ -20,6 +20,8 @@
 /* Under way at once, also of askers that have gone away; the last ones are for whoever looks after the node. */
 #define SERVICE_REQUESTS_MAX 4096
 #define SERVICE_REQUESTS_KEPT 64
+/* Watches never end by themselves. They get only this share of the places, so that leases can still be renewed. */
+#define SERVICE_WATCHES_OF(places) ((places)*7 / 8)
 
 enum service_right {
     RIGHT_READ = 1,   /* what is stored */
@@ -53,6 +55,7 @@ struct asker { /* in a struct of whoever reaches it */
     struct service_request *request; /* NULL: it may ask */
     bool streams;                    /* more of its stream is to come */
     bool crowded;                    /* no place was left but those for whoever looks after the node */
+    uint32_t watches_max;            /* it may not begin a watch while the node has so many */
     size_t most;                     /* may be read of it in one go */
     struct clients *clients;
     struct intake_source source; /* while its stream is taken */

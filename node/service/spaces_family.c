@@ -1,4 +1,5 @@
 /* Spaces: transactions, reads, watches, leases. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,10 +17,6 @@ static const char *reason_of(int status) {
     switch (status) {
     case ERR_PRECONDITION:
         return "what is there is no number, or would pass its bound: nothing was changed";
-    case ERR_FULL:
-        return "the space would hold more than it may: remove something first, or see 'shoal help space'";
-    case ERR_TOO_LARGE:
-        return "it removes more than 4096 keys, or a lease would have more than that: do it in parts";
     case ERR_EXPIRED:
         return "the lease has ended, and with it all keys that went with it";
     case ERR_STALE:
@@ -69,7 +66,13 @@ static void answer(struct service_request *r, enum client_kind kind, const struc
 }
 
 static void answered(void *ctx, int status, const struct space_answer *a, struct rows_reader *rows) {
-    if (status) {
+    char reason[SPACE_REASON_SIZE];
+    if (a && status == ERR_INVALID) {
+        (void)snprintf(reason, sizeof(reason), "that revision is still to come: the space is at %" PRIu64, a->revision);
+        request_refuse(ctx, status, reason);
+    } else if (a && status && space_excess_reason(*rows, reason)) {
+        request_refuse(ctx, status, reason);
+    } else if (status) {
         refuse(ctx, status);
     } else {
         answer(ctx, CLIENT_SPACE_REPLY, a, rows, true);
@@ -152,15 +155,22 @@ static void transact_abandon(struct service_request *r) {
 
 static void changed(void *ctx, int status, const struct space_answer *a, struct rows_reader *rows) {
     struct service_request *r = ctx;
-    const struct space_answer nobody = {.status = status};
-    answer(r, CLIENT_CHANGES, status ? &nobody : a, rows, false);
+    (void)status; /* it is in the answer */
+    answer(r, CLIENT_CHANGES, a, rows, false);
     if (request_is_full(r)) {
         spaces_watch_hold(r->work, true);
     }
 }
 
 static void watch_begin(struct service_request *r, const struct client_message *m) {
-    if (makes_sense(r, m)) {
+    char reason[SPACE_REASON_SIZE];
+    uint32_t count = spaces_watchers(r->node->spaces, NULL);
+    if (count >= r->asker->watches_max) {
+        (void)snprintf(reason, sizeof(reason),
+                       "this node would have %" PRIu32 " watches, and the limit is %" PRIu32 ": ask another node",
+                       count + 1, r->asker->watches_max);
+        request_refuse(r, ERR_BUSY, reason);
+    } else if (makes_sense(r, m)) {
         r->work =
             spaces_watch(r->node->spaces, &(const struct spaces_watch_params){.space = m->u.space.name,
                                                                               .keys = m->u.space.keys,
@@ -182,12 +192,14 @@ static void watch_abandon(struct service_request *r) {
 /* ---- all of them ------------------------------------------------------------------------------------------------- */
 
 static void listed(void *ctx, int status, const struct space_entry *entries, uint32_t count, bool more) {
+    const struct service_request *r = ctx;
     struct client_space *rows = calloc(count + 1, sizeof(*rows));
     CHECK(rows);
     for (uint32_t i = 0; i < count; i++) {
         rows[i].name = (struct space_text){entries[i].name, entries[i].name_size};
         rows[i].state = entries[i].state;
         space_id_of(rows[i].name, &rows[i].id);
+        rows[i].watchers = spaces_watchers(r->node->spaces, &rows[i].id);
     }
     if (status) {
         refuse(ctx, status);

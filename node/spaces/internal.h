@@ -19,6 +19,8 @@ struct spaces {
     TAILQ_HEAD(, space_call) calls;
     TAILQ_HEAD(, space_list) lists;
     struct watched *watched; /* by the digest of the space */
+    uint32_t watch_count;
+    TAILQ_HEAD(, renewal_round) rounds; /* those that still gather renewals come first */
     struct leases *leases;
 };
 
@@ -27,6 +29,8 @@ bool spaces_here(const struct spaces *s, uint32_t group); /* and its state is wh
 void space_calls_release(struct spaces *s);
 
 void space_lists_release(struct spaces *s);
+
+void space_renewals_release(struct spaces *s);
 
 /* watch.c */
 void space_changed(struct spaces *s, const struct digest *space);

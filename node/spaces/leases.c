@@ -30,9 +30,10 @@ struct lease {
     TAILQ_ENTRY(lease) link; /* of those that need something */
     struct timer timer;
     uint64_t lasts_ms, until_ms;
-    uint32_t due; /* its time was over so often */
-    bool doubted; /* in the state, or it will be */
-    bool saying;  /* what it needs is on its way */
+    uint64_t late_ms; /* an end that is proposed after this counts as late */
+    uint32_t due;     /* its time was over so often */
+    bool doubted;     /* in the state, or it may come to be */
+    bool saying;      /* what it needs is on its way */
     enum lease_need need;
 };
 
@@ -98,6 +99,7 @@ static void lease_needs(struct lease *l, enum lease_need need) {
 static void lease_until(struct lease *l, uint64_t until_ms) {
     l->due = 0;
     l->until_ms = until_ms + l->lasts_ms / LEASES_DRIFT;
+    l->late_ms = l->until_ms + LEASE_LATE_MS;
     timer_start(timers_of(l->group), &l->timer, l->until_ms);
 }
 
@@ -217,8 +219,12 @@ static void said(void *ctx, int status, const struct raft_config *config, const 
     }
 }
 
-static const enum leases_verdict verdicts[] = {
-    [LEASE_DOUBT] = LEASES_DOUBTED, [LEASE_TRUST] = LEASES_TRUSTED, [LEASE_END] = LEASES_ENDED};
+static enum leases_verdict verdict_of(const struct lease *l) {
+    if (l->need == LEASE_END) {
+        return now_of(l->group) > l->late_ms ? LEASES_ENDED_LATE : LEASES_ENDED;
+    }
+    return l->need == LEASE_DOUBT ? LEASES_DOUBTED : LEASES_TRUSTED;
+}
 
 /* All that need the same as the first. */
 static void say(struct lease_group *g) {
@@ -228,9 +234,10 @@ static void say(struct lease_group *g) {
     if (g->saying || g->over || !l || g->timer.slot != 0 || g->all->spaces->stopped) {
         return;
     }
-    enum lease_need need = l->need;
+    enum leases_verdict verdict = verdict_of(l);
     for (; l && count < LEASES_MAX; l = TAILQ_NEXT(l, link)) {
-        if (l->need == need) {
+        if (verdict_of(l) == verdict) {
+            l->doubted = l->doubted || verdict == LEASES_DOUBTED; /* a command that times out may still commit */
             l->saying = true;
             names[count++] = l->name;
         }
@@ -239,7 +246,7 @@ static void say(struct lease_group *g) {
     buf_init(&b, SPACE_TXN_MAX);
     leases_encode(names, count, &b);
     const struct command c = {.kind = COMMAND_LEASES,
-                              .u.leases = {.verdict = verdicts[need], .term = g->term, .leases = {b.bytes, b.size}}};
+                              .u.leases = {.verdict = verdict, .term = g->term, .leases = {b.bytes, b.size}}};
     g->saying = true;
     groups_command(g->all->spaces->params.groups, g->group, &c, SPACES_TIMEOUT_MS, said, g);
     buf_release(&b);
@@ -372,7 +379,8 @@ int spaces_renewed(struct spaces *s, uint32_t group, struct space_bytes leases) 
         lease_until(l, now_of(g) + l->lasts_ms);
         if (l->need == LEASE_DOUBT && !l->saying) {
             lease_needs(l, LEASE_NOTHING);
-        } else if (l->doubted || l->need != LEASE_NOTHING) {
+        }
+        if (l->doubted || l->need != LEASE_NOTHING) {
             rc = ERR_BUSY;
             if (l->need == LEASE_NOTHING) {
                 lease_needs(l, LEASE_TRUST);

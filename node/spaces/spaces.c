@@ -16,6 +16,7 @@ int spaces_new(const struct spaces_params *params, struct spaces **ret_spaces) {
     s->params = *params;
     TAILQ_INIT(&s->calls);
     TAILQ_INIT(&s->lists);
+    TAILQ_INIT(&s->rounds);
     int rc = leases_new(s);
     if (rc) {
         spaces_free(s);
@@ -31,6 +32,7 @@ void spaces_free(struct spaces *s) {
         leases_free(s);
         space_calls_release(s);
         space_lists_release(s);
+        space_renewals_release(s);
         free(s);
     }
 }
@@ -66,7 +68,7 @@ struct space_call {
     uint64_t once;    /* 0: the node's own numbers tell a repeat, */
     uint64_t seq;     /* when it is under way */
     spaces_cb *cb;
-    spaces_renew_cb *renewed;
+    uint64_t age_ms; /* of a stale read */
     spaces_set_cb *set;
     uint64_t bytes_max;
     bool removes;
@@ -99,6 +101,7 @@ static void answer(struct space_call *c, int status, struct space_bytes encoded)
     struct space_answer a = {0};
     struct rows_reader rows = {0};
     int rc = status ? status : space_answer_decode(encoded, &a, &rows);
+    a.age_ms = c->age_ms;
     if (c->cb) {
         c->cb(c->ctx, rc ? rc : a.status, rc ? NULL : &a, &rows);
     }
@@ -188,33 +191,11 @@ void spaces_read(struct spaces *s, const struct query *q, enum spaces_age age, s
     query.kind = QUERY_SPACE;
     call->cb = cb;
     if (age == SPACES_STALE && spaces_here(s, group)) {
+        call->age_ms = groups_contact_age_ms(s->params.groups, group);
         groups_query_local(s->params.groups, group, &query, have_read, call);
     } else {
         groups_query(s->params.groups, group, &query, SPACES_TIMEOUT_MS, have_read, call);
     }
-}
-
-static void have_renewed(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
-    struct space_call *c = ctx;
-    struct lease_name left[LEASES_MAX];
-    uint32_t count = 0;
-    (void)config;
-    int rc = status ? status : leases_decode((struct space_bytes){result, size}, left, &count);
-    c->renewed(c->ctx, rc ? rc : count == 0 ? ERR_EXPIRED : 0);
-    call_free(c);
-}
-
-void spaces_renew(struct spaces *s, struct space_text space, uint64_t lease, spaces_renew_cb *cb, void *ctx) {
-    struct space_call *call = call_new(s, ctx);
-    struct lease_name name = {.lease = lease};
-    struct buf b;
-    call->renewed = cb;
-    uint32_t group = spaces_group(s, space, &name.space);
-    buf_init(&b, SPACE_TXN_MAX);
-    leases_encode(&name, 1, &b);
-    const struct query q = {.kind = QUERY_RENEW, .leases = {b.bytes, b.size}};
-    groups_query(s->params.groups, group, &q, SPACES_TIMEOUT_MS, have_renewed, call);
-    buf_release(&b);
 }
 
 static void send_set(struct space_call *c);

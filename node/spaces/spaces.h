@@ -70,8 +70,11 @@ void spaces_renew(struct spaces *s, struct space_text space, uint64_t lease, spa
  * asks for what is there first: answers that are `held` list it, and the last of them has no `more`. The same comes
  * when the changes since then are forgotten, or the space is another one: what was known before is to be dropped.
  *
- * An answer without rows says that up to its revision there is nothing more, as of now; one with ERR_UNAVAILABLE, that
- * nobody can say so. */
+ * The first answer of a listing has `since` 0. Every other one has there the revision of the answer before it. Revision
+ * 1 is before all spaces, and asks for every change of the present incarnation.
+ *
+ * An answer without rows says that up to its revision there is nothing more; one with ERR_UNAVAILABLE, that the leader
+ * cannot be reached. There always is an answer, with its `age_ms`. */
 struct space_watch;
 struct spaces_watch_params {
     struct space_text space;
@@ -83,5 +86,6 @@ struct spaces_watch_params {
 struct space_watch *spaces_watch(struct spaces *s, const struct spaces_watch_params *params);
 void spaces_watch_hold(struct space_watch *w, bool held); /* no more is asked for meanwhile */
 void spaces_watch_end(struct space_watch *w);
+uint32_t spaces_watchers(const struct spaces *s, const struct digest *space); /* at this node; NULL: of all spaces */
 
 #endif

@@ -4,7 +4,7 @@
  *   LISTING ──all of it is told──▶ FOLLOWING ──what came since is forgotten, or the space is another──▶ LISTING
  *
  * That nothing comes does not prove that there is nothing: the replica here may be cut off. So the leader is asked for
- * the revision now and then, once for all watches of a space. What a replica here says that would make a watch begin
+ * the changes now and then, once for all watches of a space. What a replica here says that would make a watch begin
  * anew is not believed either: it may be late. */
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +15,9 @@
 #define WATCH_FRESH_MS 5000    /* without news, until the leader is asked */
 #define WATCH_ELSEWHERE_MS 250 /* the same for a space that no replica here has */
 #define WATCH_RETRY_MS 1000
+#define WATCH_ANSWER_MS 3000 /* without an answer of the leader, until a watch says that it is cut off */
+#define WATCH_ORIGIN 1       /* no space is as old as this revision */
+#define WATCH_NEVER UINT64_MAX
 
 enum watch_state { WATCH_LISTING, WATCH_FOLLOWING };
 
@@ -26,11 +29,13 @@ struct watched {
     uint32_t group;
     TAILQ_HEAD(, space_watch) watches;
     struct timer timer;
-    bool asking;       /* for its revision */
-    bool feeding;      /* its changes are being read, */
+    uint32_t count;    /* of the watches */
+    uint64_t asked_ms; /* when the leader was asked last */
+    bool asking;       /* the leader */
+    bool feeding;      /* its changes are being read here, */
     bool hungry;       /* and there are others */
     uint64_t revision; /* up to which they were; 0: not known */
-    uint64_t told_ms;  /* that nothing is new */
+    uint64_t tell_ms;  /* when the watches say next how far they are */
 };
 
 struct space_watch {
@@ -42,10 +47,14 @@ struct space_watch {
     size_t after_size;
     enum watch_state state;
     uint64_t revision; /* up to which all was told; LISTING: as of which, 0: as of now */
+    uint64_t told;     /* the revision of its last answer */
     uint64_t incarnation;
-    uint32_t busy; /* a question is under way, or an answer is being told */
+    uint64_t asked_ms;   /* of its own last question */
+    uint64_t current_ms; /* all that was changed before this time has been told; or WATCH_NEVER */
+    uint32_t busy;       /* a question is under way, or an answer is being told */
     bool again, held, ended;
-    bool elsewhere; /* only the leader is believed */
+    bool elsewhere; /* its next question goes to the leader */
+    bool by_leader; /* its last question did */
 };
 
 static void watched_free(struct watched *d) {
@@ -64,6 +73,8 @@ static void watched_over(struct watched *d) {
 static void watch_free(struct space_watch *w) {
     struct watched *d = w->of;
     TAILQ_REMOVE(&d->watches, w, link);
+    d->count--;
+    d->spaces->watch_count--;
     free(w);
     if (TAILQ_EMPTY(&d->watches)) {
         watched_over(d);
@@ -83,34 +94,43 @@ static void go_on(struct space_watch *w) {
     }
 }
 
-static void tell(struct space_watch *w, int status, const struct space_answer *a, struct rows_reader *rows) {
+static uint64_t now_of(const struct watched *d) {
+    return clock_now_ms(d->spaces->params.clock);
+}
+
+/* Each answer begins where the last one ended, also when revisions in between had nothing for this watch. */
+static void tell(struct space_watch *w, struct space_answer a, struct rows_reader *rows) {
     struct rows_reader none = {.row = &space_row_schema};
+    a.incarnation = w->incarnation;
+    a.since = w->told;
+    a.revision = w->told = a.status ? w->told : w->revision;
+    a.age_ms = w->current_ms == WATCH_NEVER ? SPACE_AGE_UNKNOWN : now_of(w->of) - w->current_ms;
     if (!w->ended) {
-        w->params.changed(w->params.ctx, status, a, rows ? rows : &none);
+        w->params.changed(w->params.ctx, a.status, &a, rows ? rows : &none);
     }
 }
 
 /* ---- what is asked ----------------------------------------------------------------------------------------------- */
 
 static void look_again(struct watched *d, uint64_t in_ms) {
-    timer_start(d->spaces->params.timers, &d->timer, clock_now_ms(d->spaces->params.clock) + in_ms);
+    timer_start(d->spaces->params.timers, &d->timer, now_of(d) + in_ms);
 }
 
 static void begin_anew(struct space_watch *w) {
     w->state = WATCH_LISTING;
-    w->revision = w->after_size = 0;
-    w->elsewhere = false;
+    w->revision = w->told = w->after_size = 0;
     w->again = true;
 }
 
 /* Each listed key is told once: the pages are as of one revision. */
-static void have_keys(struct space_watch *w, struct space_answer *a, struct rows_reader *rows) {
+static void have_keys(struct space_watch *w, const struct space_answer *a, struct rows_reader *rows) {
     struct rows_reader walk = *rows;
     struct space_row row;
-    if (a->status == ERR_STALE || (w->after_size > 0 && a->incarnation != w->incarnation)) {
+    if (w->after_size > 0 && (a->status != 0 || a->incarnation != w->incarnation)) {
         begin_anew(w);
         return;
     }
+    w->current_ms = w->after_size == 0 ? w->asked_ms : w->current_ms;
     while (rows_next(&walk, &row) == 0) {
         memcpy(w->after, row.key.bytes, row.key.size);
         w->after_size = row.key.size;
@@ -119,29 +139,35 @@ static void have_keys(struct space_watch *w, struct space_answer *a, struct rows
     w->revision = a->revision;
     w->incarnation = a->incarnation;
     w->again = true;
-    a->status = 0; /* a space that is not there is empty */
-    a->held = true;
-    tell(w, 0, a, rows);
+    tell(w, (struct space_answer){.held = true, .more = a->more}, rows); /* a space that is not there is empty */
 }
 
-static void have_changes(struct space_watch *w, struct space_answer *a, struct rows_reader *rows) {
-    bool other = w->incarnation != 0 && a->incarnation != w->incarnation;
-    if (a->status == ERR_STALE || other) {
-        if (w->elsewhere) {
+/* Without its incarnation the revision decides: a removal takes an entry between it and the new space's first one. */
+static bool is_other_space(const struct space_watch *w, const struct space_answer *a) {
+    if (w->incarnation != 0) {
+        return a->incarnation != w->incarnation;
+    }
+    return w->revision > WATCH_ORIGIN && w->revision + 1 < a->incarnation;
+}
+
+static void have_changes(struct space_watch *w, const struct space_answer *a, struct rows_reader *rows) {
+    bool ahead = w->revision > WATCH_ORIGIN && w->revision > a->revision;
+    if (a->status == ERR_STALE || ahead || is_other_space(w, a)) {
+        if (w->by_leader) {
             begin_anew(w);
         }
         w->elsewhere = w->again = true;
         return;
     }
-    w->elsewhere = false;
     w->incarnation = a->incarnation;
-    if (a->revision <= w->revision) {
-        return; /* as late as what is known, or later */
-    }
-    w->revision = a->revision;
+    w->revision = a->status == 0 ? a->revision : w->revision;
     w->again = w->again || a->more;
+    w->current_ms = w->by_leader && !a->more ? w->asked_ms : w->current_ms;
+    if (w->of->revision == 0 && !a->more) {
+        w->of->revision = a->revision;
+    }
     if (rows->left > 0) {
-        tell(w, 0, a, rows);
+        tell(w, *a, rows);
     }
 }
 
@@ -152,7 +178,7 @@ static void answered(void *ctx, int status, const struct raft_config *config, co
     (void)config;
     int rc = status ? status : space_answer_decode((struct space_bytes){result, size}, &a, &rows);
     if (rc != 0) {
-        tell(w, ERR_UNAVAILABLE, NULL, NULL);
+        tell(w, (struct space_answer){.status = ERR_UNAVAILABLE}, NULL);
         look_again(w->of, WATCH_RETRY_MS); /* which finds that it is not current */
     } else if (w->state == WATCH_LISTING) {
         have_keys(w, &a, &rows);
@@ -177,10 +203,15 @@ static void ask(struct space_watch *w) {
                             .limit = s->params.tuning.page_rows};
     w->again = false;
     w->busy++;
-    if (w->state == WATCH_FOLLOWING && !w->elsewhere && spaces_here(s, w->of->group)) {
-        groups_query_local(g, w->of->group, &q, answered, w);
+    w->asked_ms = now_of(w->of);
+    /* A watch that knows no revision of the space could take a late replica's removed one for it. */
+    w->by_leader =
+        w->state == WATCH_LISTING || w->elsewhere || w->revision <= WATCH_ORIGIN || !spaces_here(s, w->of->group);
+    w->elsewhere = false;
+    if (w->by_leader) {
+        groups_query(g, w->of->group, &q, WATCH_ANSWER_MS, answered, w);
     } else {
-        groups_query(g, w->of->group, &q, SPACES_TIMEOUT_MS, answered, w);
+        groups_query_local(g, w->of->group, &q, answered, w);
     }
 }
 
@@ -188,7 +219,6 @@ static void ask(struct space_watch *w) {
 
 /* Of a page of all changes behind `since`, what the watch has not been told and asks for. */
 static void pick(struct space_watch *w, const struct space_answer *page, struct rows_reader rows) {
-    struct space_answer a = *page;
     struct space_row row;
     struct buf picked;
     uint32_t count = 0;
@@ -200,26 +230,35 @@ static void pick(struct space_watch *w, const struct space_answer *page, struct 
         }
     }
     CHECK(!picked.error);
-    a.since = w->revision;
-    w->revision = a.revision;
+    w->revision = page->revision;
     if (count > 0) {
         struct rows_reader left = {&space_row_schema, picked.bytes, picked.size, 0, count};
-        tell(w, 0, &a, &left);
+        tell(w, *page, &left);
     }
     buf_release(&picked);
 }
 
-/* Whoever is further back than the page asks for himself. */
-static void share(struct space_watch *w, const struct space_answer *page, const struct rows_reader *rows) {
-    bool idle = w->busy == 0 && !w->held && !w->ended && w->state == WATCH_FOLLOWING;
-    bool same = page && page->status == 0 && page->incarnation == w->incarnation && page->since <= w->revision;
-    w->busy++;
-    if (!idle || !same) {
-        w->again = true;
-    } else if (page->revision > w->revision) {
+/* False: the page does not continue what the watch has told, so it has to ask for itself. The caller keeps it busy. */
+static bool share(struct space_watch *w, const struct space_answer *page, const struct rows_reader *rows) {
+    bool idle = w->busy == 1 && !w->held && !w->ended && w->state == WATCH_FOLLOWING;
+    bool same = page->incarnation == w->incarnation && (page->status == 0 || w->revision <= WATCH_ORIGIN);
+    bool behind = w->revision < page->since && w->revision < page->revision;
+    if (!idle || !same || behind || page->status == ERR_STALE) {
+        return false;
+    }
+    if (page->revision > w->revision) {
         pick(w, page, *rows);
     }
-    go_on(w);
+    return true;
+}
+
+/* All changes that were not read yet. Until it is known where they begin, this only asks for the revision. */
+static struct query next_page(const struct watched *d) {
+    return (struct query){.kind = QUERY_CHANGES,
+                          .space = TAILQ_FIRST(&d->watches)->params.space,
+                          .keys = {.span = SPACE_PREFIX},
+                          .revision = d->revision > 0 ? d->revision : INT64_MAX,
+                          .limit = d->spaces->params.tuning.page_rows};
 }
 
 static void feed(struct watched *d);
@@ -233,10 +272,14 @@ static void have_page(void *ctx, int status, const struct raft_config *config, c
     int rc = status ? status : space_answer_decode((struct space_bytes){result, size}, &a, &rows);
     for (w = TAILQ_FIRST(&d->watches); w; w = next) {
         next = TAILQ_NEXT(w, link);
-        share(w, rc ? NULL : &a, &rows);
+        w->busy++;
+        if (rc != 0 || !share(w, &a, &rows)) {
+            w->again = true;
+        }
+        go_on(w);
     }
     d->feeding = false;
-    d->revision = rc == 0 && a.status == 0 ? a.revision : 0;
+    d->revision = a.revision > d->revision ? a.revision : d->revision;
     if (TAILQ_EMPTY(&d->watches)) {
         watched_over(d);
     } else if (d->hungry || a.more) {
@@ -247,16 +290,11 @@ static void have_page(void *ctx, int status, const struct raft_config *config, c
 /* What was changed is read once for all watches of the space that are up to date. */
 static void feed(struct watched *d) {
     struct spaces *s = d->spaces;
-    const struct space_watch *w = TAILQ_FIRST(&d->watches);
     d->hungry = true;
     if (d->feeding || s->stopped) {
         return;
     }
-    const struct query q = {.kind = QUERY_CHANGES,
-                            .space = w->params.space,
-                            .keys = {.span = SPACE_PREFIX},
-                            .revision = d->revision > 0 ? d->revision : w->revision,
-                            .limit = s->params.tuning.page_rows};
+    const struct query q = next_page(d);
     d->hungry = false;
     d->feeding = true;
     groups_query_local(s->params.groups, d->group, &q, have_page, d);
@@ -270,45 +308,54 @@ void space_changed(struct spaces *s, const struct digest *space) {
     }
 }
 
-static void have_revision(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+static void confirm(struct space_watch *w, const struct space_answer *page, const struct rows_reader *rows) {
+    if (!share(w, page, rows)) {
+        w->elsewhere = w->again = true;
+    } else if (!page->more) {
+        w->current_ms = w->of->asked_ms;
+    }
+}
+
+static void have_leaders_page(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                              size_t size) {
     struct watched *d = ctx;
-    struct space_answer a;
+    struct space_answer a = {0};
     struct rows_reader rows;
     struct space_watch *w, *next;
     (void)config;
     int rc = status ? status : space_answer_decode((struct space_bytes){result, size}, &a, &rows);
-    uint64_t now = clock_now_ms(d->spaces->params.clock);
-    bool tells = rc != 0 || now >= d->told_ms + WATCH_FRESH_MS;
-    d->told_ms = tells ? now : d->told_ms;
+    bool tells = rc != 0 || now_of(d) >= d->tell_ms;
+    d->tell_ms = rc ? 0 : tells ? now_of(d) + WATCH_FRESH_MS : d->tell_ms;
     for (w = TAILQ_FIRST(&d->watches); w; w = next) {
         next = TAILQ_NEXT(w, link);
-        bool current = rc != 0 || (w->state == WATCH_FOLLOWING && w->revision >= a.revision);
-        const struct space_answer same = {.incarnation = w->incarnation, .since = w->revision, .revision = w->revision};
-        w->again = w->again || !current;
-        w->elsewhere = w->elsewhere || !current; /* the replica here has not said so */
         w->busy++;
-        if (current && tells && w->busy == 1 && !w->held) {
-            tell(w, rc ? ERR_UNAVAILABLE : 0, rc ? NULL : &same, NULL);
+        if (rc == 0) {
+            confirm(w, &a, &rows);
+        }
+        if (tells && !w->held && (rc != 0 || w->state == WATCH_FOLLOWING)) {
+            tell(w, (struct space_answer){.status = rc ? ERR_UNAVAILABLE : 0}, NULL);
         }
         go_on(w);
     }
     d->asking = false;
+    d->revision = a.revision > d->revision ? a.revision : d->revision;
+    uint64_t pause_ms = spaces_here(d->spaces, d->group) ? WATCH_FRESH_MS : WATCH_ELSEWHERE_MS;
     if (TAILQ_EMPTY(&d->watches)) {
         watched_over(d);
     } else {
-        look_again(d, rc ? WATCH_RETRY_MS : spaces_here(d->spaces, d->group) ? WATCH_FRESH_MS : WATCH_ELSEWHERE_MS);
+        look_again(d, rc ? WATCH_RETRY_MS : a.more ? 0 : pause_ms);
     }
 }
 
 static void watched_fire(struct timer *t) {
     struct watched *d = CONTAINER(t, struct watched, timer);
-    const struct space_watch *w = TAILQ_FIRST(&d->watches);
-    if (!w || d->asking || d->spaces->stopped) {
+    if (TAILQ_EMPTY(&d->watches) || d->asking || d->spaces->stopped) {
         return;
     }
-    const struct query q = {.kind = QUERY_SPACE, .space = w->params.space, .keys = {.span = SPACE_PREFIX}, .limit = 1};
+    const struct query q = next_page(d);
     d->asking = true;
-    groups_query(d->spaces->params.groups, d->group, &q, SPACES_TIMEOUT_MS, have_revision, d);
+    d->asked_ms = now_of(d);
+    groups_query(d->spaces->params.groups, d->group, &q, WATCH_ANSWER_MS, have_leaders_page, d);
 }
 
 /* ---- from outside ------------------------------------------------------------------------------------------------ */
@@ -324,6 +371,8 @@ static struct watched *watched_of(struct spaces *s, struct space_text space) {
         *d = (struct watched){.id = id, .spaces = s, .group = group, .timer.fire = watched_fire};
         TAILQ_INIT(&d->watches);
         HASH_ADD(hh, s->watched, id, sizeof(d->id), d);
+    }
+    if (d->count == 0) { /* its timer may have run out while it waited for its last answer */
         look_again(d, WATCH_ELSEWHERE_MS);
     }
     return d;
@@ -344,10 +393,13 @@ struct space_watch *spaces_watch(struct spaces *s, const struct spaces_watch_par
     w->params.keys.key = keep(w->key, params->keys.key);
     w->params.keys.last = keep(w->last, params->keys.last);
     w->state = params->revision > 0 ? WATCH_FOLLOWING : WATCH_LISTING;
-    w->revision = params->revision;
+    w->revision = w->told = params->revision;
+    w->current_ms = WATCH_NEVER;
     w->incarnation = params->incarnation;
     w->of = watched_of(s, w->params.space);
     TAILQ_INSERT_TAIL(&w->of->watches, w, link);
+    w->of->count++;
+    s->watch_count++;
     ask(w);
     return w;
 }
@@ -364,6 +416,15 @@ void spaces_watch_end(struct space_watch *w) {
     if (w->busy == 0) {
         watch_free(w);
     }
+}
+
+uint32_t spaces_watchers(const struct spaces *s, const struct digest *space) {
+    struct watched *d;
+    if (!space) {
+        return s->watch_count;
+    }
+    HASH_FIND(hh, s->watched, space, sizeof(*space), d);
+    return d ? d->count : 0;
 }
 
 void space_watches_release(struct spaces *s) {

@@ -8,6 +8,9 @@
 #include "node/txns/internal.h"
 
 #define LATE_LOOK_MS 1000 /* after something came to wait */
+#define LATE_AGAIN_MS 200 /* while something waits */
+/* With the next look, two commits and the next try of a plain operation that waits, this is within TXNS_PATIENCE_MS. */
+#define LATE_AFTER_MS 1400
 #define LATE_GROUPS_MAX 8
 #define LATE_COMMANDS_MAX 256
 
@@ -43,7 +46,7 @@ static int late_row(void *ctx, struct duty_page *p) {
     l->intent = row.intent;
     l->decided = l->commits = row.decided;
     l->step = row.decided ? LATE_TELLS : LATE_ASKS;
-    l->item.failed = groups_stamp_ms(t->params.groups, p->group) < row.stamp_ms + TXNS_PATIENCE_MS;
+    l->item.failed = groups_stamp_ms(t->params.groups, p->group) < row.stamp_ms + LATE_AFTER_MS;
     if (!row.decided) {
         l->count = 1;
         l->parts[0] = row.intent.part;
@@ -99,7 +102,7 @@ int late_new(struct txns *t) {
     const struct duty_params params = {.groups = t->params.groups,
                                        .pages_max = LATE_GROUPS_MAX,
                                        .commands_max = LATE_COMMANDS_MAX,
-                                       .retry_ms = LATE_LOOK_MS,
+                                       .retry_ms = LATE_AGAIN_MS,
                                        .delay_ms = LATE_LOOK_MS,
                                        .ask = late_ask,
                                        .row = late_row,

@@ -65,7 +65,7 @@
     X(KEYS, SPACE_REPLY, "a page; ask again with its last key as `after`, and its revision")                      \
     X(WATCH, CHANGES,                                                                                             \
       "one after the other, until the asker goes: held ones say what there is, the others what changed")          \
-    X(CHANGES, NOTHING, "without rows: up to this revision nothing else, as of now. UNAVAILABLE: nobody can say") \
+    X(CHANGES, NOTHING, "without rows: up to this revision nothing else. UNAVAILABLE: the leader is not reached") \
     X(RENEW, RESULT, "a lease; EXPIRED: it is gone, with its keys")                                               \
     X(SPACES, SPACES_REPLY, "a page; ask again with its last id")                                                 \
     X(SPACES_REPLY, NOTHING, "")                                                                                  \
@@ -291,6 +291,7 @@ struct client_space {
     struct digest id;
     struct space_text name;
     struct space_state state;
+    uint32_t watchers; /* at the node that answers */
 };
 
 /* Of a COMMIT: what is to be done in one space, or to one file. All of it happens together, or nothing. */

@@ -124,11 +124,13 @@ static const struct field renew_fields[] = {F_TEXT(message, u.space.name, SPACE_
                                             F_NONZERO(message, u.space.lease)};
 static const struct field space_set_fields[] = {F_TEXT(message, u.space.name, SPACE_NAME_MAX),
                                                 F_UINT(message, u.space.bytes_max), F_BOOL(message, u.space.removes)};
-static const struct field answer_fields[] = {F_PART(message, u.answer, space_answer_schema)};
+static const struct field answer_fields[] = {F_PART(message, u.answer, space_answer_schema),
+                                             F_UINT(message, u.answer.age_ms)};
 static const struct field spaces_fields[] = {F_BOOL(message, u.spaces.from_start), F_FIXED(message, u.spaces.id)};
-static const struct field space_fields[] = {F_FIXED(struct client_space, id),
-                                            F_TEXT(struct client_space, name, SPACE_NAME_MAX),
-                                            F_PART(struct client_space, state, space_state_schema)};
+static const struct field space_fields[] = {
+    F_FIXED(struct client_space, id), F_TEXT(struct client_space, name, SPACE_NAME_MAX),
+    F_PART(struct client_space, state, space_state_schema), F_UINT(struct client_space, state.late_ends),
+    F_UINT(struct client_space, watchers)};
 static const struct schema space_schema = {SCHEMA(struct client_space, space_fields)};
 
 static const struct field part_fields[] = {

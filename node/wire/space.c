@@ -1,5 +1,7 @@
 #include "node/wire/space.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "crypto/check.h"
@@ -39,6 +41,53 @@ static const struct field keys_fields[] = {F_RANGE(struct space_keys, span, 0, S
                                            F_TEXT(struct space_keys, key, SPACE_KEY_MAX),
                                            F_TEXT(struct space_keys, last, SPACE_KEY_MAX)};
 const struct schema space_keys_schema = {SCHEMA(struct space_keys, keys_fields)};
+
+/* ---- limits ---- */
+
+#define EXCESS_BYTES_MAX 32 /* encoded */
+
+/* The words before and behind the size that was asked for, and those behind the limit. */
+static const struct {
+    const char *subject, *unit, *advice;
+} limits[SPACE_LIMITS] = {
+    [SPACE_LIMIT_KEY] = {"a key has", "bytes", ""},
+    [SPACE_LIMIT_VALUE] = {"a value has", "bytes", " (32 KiB)"},
+    [SPACE_LIMIT_STEPS] = {"the transaction has", "operations", ""},
+    [SPACE_LIMIT_TXN_BYTES] = {"the transaction has", "bytes", " (128 KiB)"},
+    [SPACE_LIMIT_REMOVED_KEYS] = {"it removes at least", "keys at once", ": do it in parts"},
+    [SPACE_LIMIT_REMOVED_BYTES] = {"the keys that it removes have", "bytes", ": do it in parts"},
+    [SPACE_LIMIT_LEASE_KEYS] = {"the lease would have", "keys", ": take another lease"},
+    [SPACE_LIMIT_LEASE_BYTES] = {"the keys of the lease would have", "bytes", ": take another lease"},
+    [SPACE_LIMIT_LEASES] = {"the space would have", "leases", ": let keys share a lease, or wait until one ends"},
+    [SPACE_LIMIT_BYTES] = {"the space would hold more than it may,", "bytes",
+                           ": remove something first, or see 'shoal help space'"}};
+
+static const struct field excess_fields[] = {F_RANGE(struct space_excess, limit, 0, SPACE_LIMITS - 1),
+                                             F_UINT(struct space_excess, asked), F_UINT(struct space_excess, most)};
+static const struct schema excess_schema = {SCHEMA(struct space_excess, excess_fields)};
+
+static const char *excess_text(const struct space_excess *e, char out[SPACE_REASON_SIZE]) {
+    (void)snprintf(out, SPACE_REASON_SIZE, "%s %" PRIu64 " %s, and the limit is %" PRIu64 "%s",
+                   limits[e->limit].subject, e->asked, limits[e->limit].unit, e->most, limits[e->limit].advice);
+    return out;
+}
+
+void space_excess_encode(const struct space_excess *e, struct buf *out) {
+    struct buf b;
+    buf_init(&b, EXCESS_BYTES_MAX);
+    schema_encode(&excess_schema, e, &b);
+    space_row_encode(&(const struct space_row){.value = {b.bytes, b.size}}, out);
+    out->error = out->error ? out->error : b.error;
+    buf_release(&b);
+}
+
+const char *space_excess_reason(struct rows_reader rows, char out[SPACE_REASON_SIZE]) {
+    struct space_row row;
+    struct space_excess e;
+    bool named = rows.left == 1 && rows_next(&rows, &row) == 0 &&
+                 schema_decode(&excess_schema, row.value.bytes, row.value.size, &e) == 0;
+    return named ? excess_text(&e, out) : NULL;
+}
 
 /* ---- steps ---- */
 
@@ -105,16 +154,27 @@ static bool lacks_grant(const struct space_step *steps, uint32_t count, const st
     return asks;
 }
 
-const char *space_steps_refusal(const struct space_step *steps, uint32_t count) {
+static bool steps_exceed(const struct space_step *steps, uint32_t count, struct space_excess *out) {
     size_t bytes = 0;
-    if (count > SPACE_STEPS_MAX) {
-        return "it has more than 128 operations";
+    *out = (struct space_excess){SPACE_LIMIT_STEPS, count, SPACE_STEPS_MAX};
+    for (uint32_t i = 0; i < count && out->asked <= out->most; i++) {
+        bytes += SPACE_ENTRY_BYTES + steps[i].keys.key.size + steps[i].value.size;
+        *out = steps[i].keys.key.size > SPACE_KEY_MAX
+                   ? (struct space_excess){SPACE_LIMIT_KEY, steps[i].keys.key.size, SPACE_KEY_MAX}
+                   : (struct space_excess){SPACE_LIMIT_VALUE, steps[i].value.size, SPACE_VALUE_MAX};
+    }
+    if (out->asked <= out->most) {
+        *out = (struct space_excess){SPACE_LIMIT_TXN_BYTES, bytes, SPACE_TXN_MAX};
+    }
+    return out->asked > out->most;
+}
+
+const char *space_steps_refusal(const struct space_step *steps, uint32_t count) {
+    struct space_excess e;
+    if (steps_exceed(steps, count, &e)) {
+        return "it is too large";
     }
     for (uint32_t i = 0; i < count; i++) {
-        bytes += SPACE_ENTRY_BYTES + steps[i].keys.key.size + steps[i].value.size;
-        if (steps[i].keys.key.size > SPACE_KEY_MAX || steps[i].value.size > SPACE_VALUE_MAX) {
-            return "a key has at most 384 bytes, and a value 32 KiB";
-        }
         if (!step_valid(&steps[i])) {
             return "an operation makes no sense";
         }
@@ -127,7 +187,12 @@ const char *space_steps_refusal(const struct space_step *steps, uint32_t count) 
             }
         }
     }
-    return bytes > SPACE_TXN_MAX ? "it is larger than 128 KiB" : NULL;
+    return NULL;
+}
+
+const char *space_steps_reason(const struct space_step *steps, uint32_t count, char out[SPACE_REASON_SIZE]) {
+    struct space_excess e;
+    return steps_exceed(steps, count, &e) ? excess_text(&e, out) : space_steps_refusal(steps, count);
 }
 
 void space_steps_encode(const struct space_step *steps, uint32_t count, struct buf *out) {
@@ -178,7 +243,7 @@ void space_answer_encode(const struct space_answer *a, struct space_bytes rows, 
 
 int space_answer_decode(struct space_bytes answer, struct space_answer *out, struct rows_reader *ret_rows) {
     struct cbor_reader r;
-    struct space_answer a;
+    struct space_answer a = {0};
     cbor_reader_init(&r, answer.bytes, answer.size);
     cbor_expect_array(&r, schema_items(&encoded_schema));
     schema_get(&encoded_schema, &r, &a);

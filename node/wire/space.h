@@ -22,6 +22,7 @@
 #define SPACE_ENTRY_BYTES 64                   /* what a key costs beside its own bytes and those of its value */
 #define LEASE_LEAST_MS 2000
 #define LEASE_MOST_MS (24 * 3600 * 1000)
+#define LEASE_LATE_MS 1000
 #define LEASE_KEYS_MAX 4096
 #define SPACE_LEASES_MAX 10000
 #define LEASES_MAX 256 /* that are ended, or kept alive, at once */
@@ -46,6 +47,33 @@ struct space_keys {
 bool space_keys_valid(const struct space_keys *k);
 bool space_keys_hold(const struct space_keys *k, struct space_text key);
 bool space_keys_meet(const struct space_keys *a, const struct space_keys *b); /* some key is in both */
+
+/* ---- limits ---- */
+
+/* Their numbers lie in kept answers: new ones come at the end. */
+enum space_limit {
+    SPACE_LIMIT_KEY,
+    SPACE_LIMIT_VALUE,
+    SPACE_LIMIT_STEPS,
+    SPACE_LIMIT_TXN_BYTES,
+    SPACE_LIMIT_REMOVED_KEYS,
+    SPACE_LIMIT_REMOVED_BYTES,
+    SPACE_LIMIT_LEASE_KEYS,
+    SPACE_LIMIT_LEASE_BYTES,
+    SPACE_LIMIT_LEASES,
+    SPACE_LIMIT_BYTES,
+    SPACE_LIMITS
+};
+/* More was asked for than a limit allows. */
+struct space_excess {
+    uint8_t limit; /* enum space_limit */
+    uint64_t asked, most;
+};
+#define SPACE_REASON_SIZE 192
+/* An answer that is FULL or TOO_LARGE has this as its only row. */
+void space_excess_encode(const struct space_excess *e, struct buf *out);
+/* The limit and the size that was asked for, in words. Returns `out`, or NULL if the rows name no limit. */
+const char *space_excess_reason(struct rows_reader rows, char out[SPACE_REASON_SIZE]);
 
 /* ---- transactions ---- */
 
@@ -90,6 +118,8 @@ struct space_step {
 struct space_keys space_step_keys(const struct space_step *s); /* that it may change, if it changes some */
 /* Why they are no transaction, in words; NULL: they are one. */
 const char *space_steps_refusal(const struct space_step *steps, uint32_t count);
+/* The same for a person: a limit is named with the size that was asked for. The words may lie in `out`. */
+const char *space_steps_reason(const struct space_step *steps, uint32_t count, char out[SPACE_REASON_SIZE]);
 void space_steps_encode(const struct space_step *steps, uint32_t count, struct buf *out);
 /* What the steps point to lies in the input. ERR_PROTOCOL also when they are no transaction. */
 int space_steps_decode(struct space_bytes encoded, struct space_step out[SPACE_STEPS_MAX], uint32_t *ret_count);
@@ -107,14 +137,19 @@ struct space_row {
 
 struct space_answer {
     int status;           /* 0; PRECONDITION: a number would pass its bound, or is none; FULL; TOO_LARGE; STALE: what is
-                             asked for is not remembered any more; NOT_FOUND: there is no such space; EXPIRED: nor such a lease */
+                             asked for is not remembered any more; NOT_FOUND: there is no such space; EXPIRED: nor such a lease;
+ INVALID: the space has not reached that revision */
     uint64_t incarnation; /* of the space: another one was removed, and has nothing to do with it */
-    uint64_t since;       /* of a watch: what is told is all between this revision and the next */
+    uint64_t since;       /* of a watch: the `revision` of its answer before; 0 with `held`: a listing begins */
     uint64_t revision;    /* of its last change; of a page, as of which it is */
     bool held;            /* the steps IF did; of a watch: this is what there is, and not what was changed */
     uint32_t changes;     /* keys that were changed */
     bool more;            /* other rows follow these */
+    /* Only from a node to its asker. Of a watch: how long ago the leader last confirmed that it had told everything. Of
+     * a stale read: how long ago the node last heard from the leader. */
+    uint64_t age_ms;
 };
+#define SPACE_AGE_UNKNOWN UINT64_MAX
 /* rows: encoded by space_row_encode, one behind the other. */
 void space_row_encode(const struct space_row *row, struct buf *out);
 void space_answer_encode(const struct space_answer *a, struct space_bytes rows, uint32_t count, struct buf *out);
@@ -131,6 +166,7 @@ struct space_state {
     uint64_t changes, past_bytes; /* that are remembered */
     uint64_t bytes_max;
     uint64_t leases;
+    uint64_t late_ends; /* of leases, by more than LEASE_LATE_MS; it follows the fields of the schema */
 };
 extern const struct schema space_state_schema;
 

@@ -56,7 +56,35 @@ shoal 2 kv put app/settings other 3 --id x && [ "$(shoal 1 kv get app/settings o
 refused 2 "for 'put'" "a lease of nothing" shoal 1 kv rm app/settings once --lease 5s
 refused 2 "at most 96" "a queue with a long name" shoal 1 queue push "$(printf '%095d' 0)" lost
 refused 1 "standard input" "a value that cannot be read" sh -c "'$SHOAL' queue -d '$work/1' push jobs <'$work'"
+refused 1 "still to come" "a revision of the future" shoal 1 kv get app/settings colour --at 99999999
+refused 1 "40000 bytes, and the limit is 32768" "a long value" shoal 1 kv put app/settings big "$(printf '%040000d' 0)"
+shoal 2 kv get --json --stale app/settings colour 2>age >/dev/null && [ "$(jq -r '.age_ms | type' age)" = number ] ||
+    fail "a stale read has no age: $(cat age)"
 ok "keys are the same at every node, and change only as they are asked to"
+
+for key in a ab b; do shoal 1 kv put app/watched $key v; done
+shoal 1 kv put app/watched c v --lease 1h >/dev/null
+refused 4 "has a lease" "a space with a lease" shoal 2 space rm --all app/watched
+counted() {
+    [ "$(shoal 1 space stat --json app/watched | jq -c '[.leases, .late_ends, .watchers]')" = "[1,0,1]" ]
+}
+watch_lists() { # KEYS ARGUMENT...
+    keys=$1
+    shift
+    : >listing
+    "$SHOAL" kv watch -d 1 app/watched "$@" >listing &
+    watcher=$!
+    wait_for 10 "a watch lists its keys" grep -q '"listed":true,"as_of_ms":[0-9]' listing
+    wait_for 10 "leases and watchers are counted" counted
+    signal TERM $watcher
+    wait $watcher 2>/dev/null
+    [ "$(jq -r '.reset // .key // empty' listing | xargs)" = "true $keys" ] || fail "a watch of $*: $(cat listing)"
+}
+watch_lists "a ab b c"
+watch_lists "a" a
+watch_lists "a ab" a --prefix
+watch_lists "ab b" ab --before c
+ok "a space with a lease keeps its keys, and a watch is of a key, a prefix or a range"
 
 # --- counters, while nodes are killed -------------------------------------------------------------------------------
 

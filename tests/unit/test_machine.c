@@ -909,11 +909,10 @@ static void test_who_has_no_lock_is_refused(void **state) {
     assert_int_equal(status_of(w, put_inline("a", 6, "x")), 0);
     assert_int_equal(status_of(w, fenced(put_inline("a", 7, "x"), 1, 10)), 0);
     w->stamp_ms += (uint64_t)31 * 24 * 3600 * 1000;
-    assert_int_equal(status_of(w, put_inline("a", 8, "x")), 0);
+    assert_int_equal(status_of(w, put_inline("a", 8, "x")), ERR_REFUSED);
 }
 
-/* Each command looks at the one that follows its own. */
-static void test_old_fences_are_forgotten(void **state) {
+static void test_old_fences_still_hold(void **state) {
     struct world *w = *state;
     for (int i = 0; i < 40; i++) {
         char name[16];
@@ -924,9 +923,8 @@ static void test_old_fences_are_forgotten(void **state) {
     for (uint8_t i = 0; i < 40; i++) {
         w->stamp_ms += (uint64_t)24 * 3600 * 1000;
         assert_int_equal(status_of(w, fenced(put_inline("0", 2 + i, "x"), 1, 10)), 0);
-        assert_true(i > 28 || world_rows(w, TABLE_FENCES) == 40);
     }
-    assert_in_range(world_rows(w, TABLE_FENCES), 1, 39);
+    assert_int_equal(world_rows(w, TABLE_FENCES), 40);
 }
 
 int main(void) {
@@ -950,7 +948,7 @@ int main(void) {
         TEST(test_aborted_versions_are_forgotten),
         TEST(test_a_name_remembers_the_highest_token),
         TEST(test_who_has_no_lock_is_refused),
-        TEST(test_old_fences_are_forgotten),
+        TEST(test_old_fences_still_hold),
         TEST(test_what_is_being_written_is_not_settled),
         TEST(test_ref_add),
         TEST(test_ref_del_drops_the_chunk_with_its_last_reference),

@@ -382,6 +382,25 @@ static void keys_go_with_their_lease(void **state) {
     assert_int_equal(world_rows(w, TABLE_LEASES), 0);
 }
 
+static void a_lease_is_filled_to_its_limit(void **state) {
+    struct world *w = *state;
+    struct rows_reader rows;
+    char key[16], reason[SPACE_REASON_SIZE];
+    uint64_t lease = grant(w, "a");
+    for (int i = 2; i < LEASE_KEYS_MAX; i++) {
+        (void)snprintf(key, sizeof(key), "%d", i);
+        assert_int_equal(do_one(w, put_with(key, lease)).status, 0);
+    }
+    const struct space_step two[] = {put_with("b", lease), put_with("c", lease)};
+    assert_int_equal(transact(w, two, 2, &rows).status, ERR_TOO_LARGE);
+    assert_string_equal(space_excess_reason(rows, reason),
+                        "the lease would have 4097 keys, and the limit is 4096: take another lease");
+    assert_int_equal(do_one(w, two[0]).status, 0);
+    assert_int_equal(do_one(w, two[1]).status, ERR_TOO_LARGE);
+    assert_int_equal(do_one(w, put_with("a", lease)).status, 0);
+    assert_int_equal(do_one(w, of_lease(SPACE_RELEASE, lease)).changes, LEASE_KEYS_MAX);
+}
+
 static void the_first_doubt_counts(void **state) {
     struct world *w = *state;
     uint64_t doubted_ms = 1, lease = grant(w, "a");
@@ -554,7 +573,7 @@ static void the_past_is_as_it_was(void **state) {
         w->stamp_ms += SPACE_HISTORY_MS / 50;
         if (revision % 20 == 0) {
             uint64_t first = trimmed(w);
-            for (uint64_t at = first > 0 ? first : 1; at <= revision; at++) {
+            for (uint64_t at = first > 0 ? first : 1; at <= last; at++) {
                 check_as_of(w, m, at, 1 + (uint32_t)(at % KEYS));
                 check_changes(w, m, at, last, 1 + (uint32_t)(at % 9));
             }
@@ -588,6 +607,7 @@ int main(void) {
         TEST(what_is_forgotten_is_said),
         TEST(a_space_is_used_while_it_goes),
         TEST(a_release_comes_last),
+        TEST(a_lease_is_filled_to_its_limit),
         TEST(the_first_doubt_counts),
         TEST(who_lines_up_later_stands_behind),
     };

@@ -1,0 +1,36 @@
+/* How long ago a replica was last in contact with its group: the age of what is read from it without asking anybody.
+ * It goes by nodes, because their pings stand for the heartbeats of a quiesced group. */
+#include "node/groups/internal.h"
+
+static uint64_t silent_ms(const struct groups *g, uint32_t node) {
+    struct peers_way way;
+    return node == g->self ? 0 : peers_way_to(g->params.peers, node, &way) ? way.silent_ms : UINT64_MAX;
+}
+
+static bool majority_within(const struct groups *g, const struct raft_config *c, uint64_t age_ms) {
+    uint32_t voters = 0, heard = 0;
+    for (uint32_t i = 0; i < c->count; i++) {
+        if (c->replicas[i].flags & RAFT_VOTER) {
+            voters++;
+            heard += silent_ms(g, c->replicas[i].node) <= age_ms;
+        }
+    }
+    return 2 * heard > voters;
+}
+
+uint64_t groups_contact_age_ms(const struct groups *g, uint32_t group) {
+    CHECK(group < g->count && g->replicas[group]);
+    const struct replica *r = g->replicas[group];
+    const struct raft_config *c = raft_config(r->raft);
+    struct raft_status st;
+    uint64_t least_ms = UINT64_MAX;
+    raft_status(r->raft, &st);
+    if (!r->leading && st.leader_node != 0) {
+        return silent_ms(g, st.leader_node);
+    }
+    for (uint32_t i = 0; i < c->count; i++) {
+        uint64_t age_ms = silent_ms(g, c->replicas[i].node);
+        least_ms = age_ms < least_ms && majority_within(g, c, age_ms) ? age_ms : least_ms;
+    }
+    return least_ms;
+}

@@ -1,0 +1,111 @@
+/* Renewals of leases, from the asking side. Those of one group that come in the same turn of the loop travel as one
+ * query. None waits for an earlier query, because its lease could end meanwhile. The leader holds back its answer while
+ * any of the leases needs a commit, so renewals that are not answered soon are asked for again one by one. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/base/container.h"
+#include "node/spaces/internal.h"
+
+#define RENEWALS_SHARED_MS 300 /* for the answer to several */
+
+struct renewal {
+    struct lease_name name;
+    spaces_renew_cb *cb;
+    void *ctx;
+};
+
+struct renewal_round {
+    struct spaces *spaces;
+    TAILQ_ENTRY(renewal_round) link;
+    struct timer timer; /* runs while it gathers renewals */
+    uint32_t group, count;
+    struct renewal *renewals;
+};
+
+static void round_fire(struct timer *t);
+
+static struct renewal_round *round_new(struct spaces *s, uint32_t group) {
+    struct renewal_round *r = calloc(1, sizeof(*r));
+    CHECK(r);
+    *r = (struct renewal_round){.spaces = s, .group = group, .timer.fire = round_fire};
+    TAILQ_INSERT_HEAD(&s->rounds, r, link);
+    timer_start(s->params.timers, &r->timer, clock_now_ms(s->params.clock));
+    return r;
+}
+
+static void round_add(struct renewal_round *r, const struct renewal *renewal) {
+    r->renewals = realloc(r->renewals, (r->count + 1) * sizeof(*r->renewals));
+    CHECK(r->renewals && r->count < LEASES_MAX);
+    r->renewals[r->count++] = *renewal;
+}
+
+static void round_free(struct renewal_round *r) {
+    timer_stop(r->spaces->params.timers, &r->timer);
+    TAILQ_REMOVE(&r->spaces->rounds, r, link);
+    free(r->renewals);
+    free(r);
+}
+
+/* The answer names the leases that live, in the order in which they were asked for. */
+static void have_renewed(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct renewal_round *r = ctx;
+    struct lease_name left[LEASES_MAX];
+    uint32_t count = 0, next = 0;
+    (void)config;
+    int rc = status ? status : leases_decode((struct space_bytes){result, size}, left, &count);
+    for (uint32_t i = 0; i < r->count; i++) {
+        const struct renewal *x = &r->renewals[i];
+        bool lives = rc == 0 && next < count && memcmp(&left[next], &x->name, sizeof(x->name)) == 0;
+        next += lives;
+        if (rc != 0 && r->count > 1) {
+            struct renewal_round *alone = round_new(r->spaces, r->group);
+            round_add(alone, x);
+            round_fire(&alone->timer);
+        } else {
+            x->cb(x->ctx, rc ? rc : lives ? 0 : ERR_EXPIRED);
+        }
+    }
+    round_free(r);
+}
+
+static void round_fire(struct timer *t) {
+    struct renewal_round *r = CONTAINER(t, struct renewal_round, timer);
+    struct spaces *s = r->spaces;
+    struct lease_name names[LEASES_MAX];
+    struct buf b;
+    timer_stop(s->params.timers, t);
+    TAILQ_REMOVE(&s->rounds, r, link);
+    TAILQ_INSERT_TAIL(&s->rounds, r, link);
+    if (s->stopped) {
+        return;
+    }
+    CHECK(r->count > 0);
+    for (uint32_t i = 0; i < r->count; i++) {
+        names[i] = r->renewals[i].name;
+    }
+    buf_init(&b, SPACE_TXN_MAX);
+    leases_encode(names, r->count, &b);
+    const struct query q = {.kind = QUERY_RENEW, .leases = {b.bytes, b.size}};
+    groups_query(s->params.groups, r->group, &q, r->count > 1 ? RENEWALS_SHARED_MS : SPACES_TIMEOUT_MS, have_renewed,
+                 r);
+    buf_release(&b);
+}
+
+void spaces_renew(struct spaces *s, struct space_text space, uint64_t lease, spaces_renew_cb *cb, void *ctx) {
+    struct renewal renewal = {.name.lease = lease, .cb = cb, .ctx = ctx};
+    uint32_t group = spaces_group(s, space, &renewal.name.space);
+    for (struct renewal_round *r = TAILQ_FIRST(&s->rounds); r && r->timer.slot != 0; r = TAILQ_NEXT(r, link)) {
+        if (r->group == group && r->count < LEASES_MAX) {
+            round_add(r, &renewal);
+            return;
+        }
+    }
+    round_add(round_new(s, group), &renewal);
+}
+
+void space_renewals_release(struct spaces *s) {
+    while (!TAILQ_EMPTY(&s->rounds)) {
+        round_free(TAILQ_FIRST(&s->rounds));
+    }
+}
