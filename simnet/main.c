@@ -34,6 +34,7 @@ static void usage(FILE *out) {
           "       shoal-simnet SCENARIO... | --scenarios | --list\n" OPTIONS_HELP
           "  --jobs N        seeds run at once, each in its own process (1)\n"
           "  --schedule      the faults, and what users ask and hear, one line each, on standard output\n"
+          "  --history       what the users of spaces asked and heard, one JSON object a line, on standard output\n"
           "  --metrics       at the end what the nodes of all runs have counted together, as by `shoal metrics`; of a\n"
           "                  gauge, the highest value that a node had when it ended\n"
           "  --twice         run every seed twice and compare the hashes\n"
@@ -183,6 +184,9 @@ static bool take_option(int option, const char *text, struct job_options *o) {
     case 'l':
         o->run.schedule = print_schedule;
         return true;
+    case 'H':
+        o->run.history = stdout;
+        return true;
     case '2':
         return (o->twice = true);
     case 'v':
@@ -211,6 +215,7 @@ static bool take_options(int argc, char **argv, struct job_options *o) {
         {"seeds", required_argument, NULL, 'r'},
         {"jobs", required_argument, NULL, 'j'},
         {"schedule", no_argument, NULL, 'l'},
+        {"history", no_argument, NULL, 'H'},
         {"trace", no_argument, NULL, 't'},
         {"twice", no_argument, NULL, '2'},
         {"verbose", no_argument, NULL, 'v'},

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "simnet/runner/history_json.h"
 #include "simnet/runner/stage.h"
 #include "simnet/swarm/lockers.h"
 #include "simnet/swarm/tenants.h"
@@ -142,6 +143,11 @@ void run_seed(const struct run_options *options, struct run_result *result) {
     result->trades = r->traders.op_count;
     result->answered = r->stage.history.answered;
     result->unanswered = r->stage.history.unanswered;
+    if (options->history) {
+        history_json_space(&r->tenants.space, options->history);
+        history_json_trades(r->traders.ops, r->traders.op_count, options->history);
+        (void)fflush(options->history);
+    }
     swarm_metrics(&r->stage.swarm, &result->metrics);
     workload_stop(&r->stage.load);
     swarm_release(&r->stage.swarm);

@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include "node/base/metrics.h"
 #include "simnet/world/select.h"
@@ -50,6 +51,7 @@ struct run_options {
     /* Only what is done to the swarm: faults, and what users ask and hear; NULL: none. */
     void (*schedule)(void *ctx, uint64_t now_us, const char *line);
     void *trace_ctx; /* of both */
+    FILE *history;   /* takes what the users of spaces asked and heard (history_json.h); NULL: nobody does */
 };
 
 /* Filled in as the run goes on; complete at its end. */
