@@ -59,6 +59,7 @@ struct drill *drill_new(struct script *s, const struct drill_options *o) {
                                      .hidden = o->hidden,
                                      .near = o->near,
                                      .named = o->named,
+                                     .read_lease = o->read_lease,
                                      .intake_bytes = o->intake_bytes,
                                      .list_chunks = o->list_chunks,
                                      .trace = s->options->trace,
@@ -82,6 +83,19 @@ struct drill *drill_new(struct script *s, const struct drill_options *o) {
     return d;
 }
 
+struct drill_memory {
+    struct drill_memory *next;
+    max_align_t bytes[];
+};
+
+void *drill_alloc(struct drill *d, size_t size) {
+    struct drill_memory *m = calloc(1, sizeof(*m) + size);
+    CHECK(m);
+    m->next = d->memory;
+    d->memory = m;
+    return m->bytes;
+}
+
 static void release(struct drill *d) {
     struct script *s = d->script;
     stage_note_extent(&d->stage);
@@ -97,6 +111,11 @@ static void release(struct drill *d) {
     history_release(&d->stage.history);
     for (uint32_t i = 0; i < d->call_count; i++) {
         free(d->calls[i]);
+    }
+    while (d->memory) {
+        struct drill_memory *m = d->memory;
+        d->memory = m->next;
+        free(m);
     }
     free(d->first);
     free(d->answer);

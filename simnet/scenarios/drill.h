@@ -16,6 +16,7 @@ struct drill_options {
     uint32_t hidden;                                           /* nobody can connect to this node */
     bool near;                                                 /* all are on one local network */
     bool named;                                                /* a domain names them */
+    bool read_lease;                                           /* leaders may answer reads by their lease */
     uint32_t intake_bytes;                                     /* 0: as usual */
     uint32_t list_chunks;                                      /* in one list; 0: as usual */
     bool unique;                                               /* no content repeats itself */
@@ -38,6 +39,7 @@ struct drill {
     uint32_t call_count;
     bool unique;
     struct user_result *first, *answer; /* space */
+    struct drill_memory *memory;        /* of drill_alloc */
 };
 
 /* The founders have come together, and every arc is healthy. */
@@ -45,6 +47,9 @@ struct drill *drill_new(struct script *s, const struct drill_options *options);
 /* Everything is healed, every host that belongs is up; then all that must hold of a swarm that is whole and quiet has
  * to hold. Frees. */
 void drill_end(struct drill *d);
+
+/* Zeroed memory that lasts until the end, for what may be called back after the script has gone on. */
+void *drill_alloc(struct drill *d, size_t size);
 
 /* Users at work on names of their own, as in runs from seeds, until drill_rest or the end. */
 void drill_work(struct drill *d);

@@ -1,220 +1,174 @@
-/* Scenarios about leases: what a leader knows of them, and what the next one does not. */
-#include <stdlib.h>
+/* Scenarios about one space: its revisions, its limits, and the locks and fences that are made of it. */
 #include <string.h>
 
-#include "crypto/check.h"
 #include "crypto/errors.h"
-#include "dht/ring.h"
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/asking.h"
 #include "simnet/scenarios/scenarios.h"
-#include "simnet/swarm/say_steps.h"
 
-#define SPACE "drill/held"
-#define BITS 3
-#define SOON_MS 15000
-#define ANSWER_MS 30000
-#define NOBODY INT32_MIN /* there was no answer */
+#define SPACE "drill/keys"
+#define WAITERS 4
+#define DAY_MS ((int64_t)24 * 3600 * 1000)
 
-/* ---- asking ------------------------------------------------------------------------------------------------------ */
-
-/* On the heap: it may outlive whoever asked, when something else goes wrong meanwhile. */
-struct answered {
-    struct talk *talk;
-    bool over, forgotten;
-    int status;
-    uint64_t revision;
-};
-
-static void on_heard(void *ctx, const struct client_message *m, struct rows_reader *rows) {
-    struct answered *a = ctx;
-    (void)rows;
-    a->status = m->kind == CLIENT_RESULT ? m->u.result.status : 0;
-    a->revision = m->kind == CLIENT_SPACE_REPLY ? m->u.answer.revision : 0;
-    talk_close(a->talk);
-}
-
-static void on_closed(void *ctx, int status) {
-    struct answered *a = ctx;
-    (void)status;
-    a->over = true;
-    if (a->forgotten) {
-        free(a);
-    }
-}
-
-static struct answered *begin_talk(struct drill *d, uint32_t node) {
-    struct answered *a = calloc(1, sizeof(*a));
-    const struct talk_events events = {.heard = on_heard, .closed = on_closed, .ctx = a};
-    CHECK(a);
-    a->status = NOBODY;
-    a->talk = talk_open(drill_host(d, node), &events);
-    return a;
-}
-
-static bool is_over(const void *ctx) {
-    return ((const struct answered *)ctx)->over;
-}
-
-/* NULL: something was wrong before it was asked. */
-static int end_talk(struct drill *d, struct answered *a, uint64_t *ret_revision) {
-    int status = 0;
-    if (a && drill_until(d, ANSWER_MS, is_over, a)) {
-        status = a->status;
-        *ret_revision = a->revision;
-        free(a);
-    } else if (a) {
-        status = NOBODY;
-        a->forgotten = true;
-    }
-    return d->script->failed ? 0 : status;
-}
-
-/* A key that goes with a lease of so long. Its revision; 0 when something is wrong. */
-static uint64_t take_lease(struct drill *d, uint32_t node, uint64_t lasts_ms) {
-    const struct space_step steps[] = {
-        {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = {"key", 3}, .number = LEASE_NEW},
-        {.when = SPACE_THEN, .kind = SPACE_GRANT, .keys.span = SPACE_PREFIX, .number = lasts_ms}};
-    struct answered *a = d->script->failed ? NULL : begin_talk(d, node);
-    uint64_t lease = 0;
-    if (a) {
-        say_steps(a->talk, SPACE, 0, steps, 2);
-    }
-    int status = end_talk(d, a, &lease);
-    script_expect(d->script, status == 0, "no lease is granted: %d", status);
-    return lease;
-}
-
-static struct answered *begin_renewal(struct drill *d, uint32_t node, uint64_t lease) {
-    const struct client_message m = {.kind = CLIENT_RENEW, .u.space = {.name = {SPACE, strlen(SPACE)}, .lease = lease}};
-    struct answered *a = d->script->failed ? NULL : begin_talk(d, node);
-    if (a) {
-        talk_say(a->talk, &m);
-    }
-    return a;
-}
-
-static int renew(struct drill *d, uint32_t node, uint64_t lease) {
-    uint64_t revision = 0;
-    return end_talk(d, begin_renewal(d, node, lease), &revision);
-}
-
-static struct drill *begin(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = BITS});
-    drill_pass(d, SOON_MS); /* leadership has gone where the placement wants it */
-    return d;
-}
-
-static uint32_t leader_of(struct drill *d) {
-    struct digest id;
-    space_id_of((struct space_text){SPACE, strlen(SPACE)}, &id);
-    return drill_leader(d, 1 + ring_arc(ring_position(&id), BITS));
-}
-
-/* ---- the stories ------------------------------------------------------------------------------------------------- */
-
-/* Each leader goes before the lease would end, and the next one gives it its whole time. */
-void scenario_lease_flapping(struct script *s) {
-    struct drill *d = begin(s);
-    uint64_t lease = take_lease(d, 1, 9000);
-    for (int i = 0; i < 6; i++) {
-        uint32_t leader = leader_of(d);
-        drill_isolate(d, leader, true);
-        drill_pass(d, 4000);
-        drill_isolate(d, leader, false);
-        script_expect(s, renew(d, drill_other(d, leader, 0), lease) == 0, "a lease that is renewed ends");
-    }
-    for (int i = 0; i < 6; i++) {
-        uint32_t leader = leader_of(d);
-        drill_isolate(d, leader, true);
-        drill_pass(d, 4000);
-        drill_isolate(d, leader, false);
-    }
-    script_expect(s, renew(d, 1, lease) == ERR_EXPIRED, "a lease that nobody renews outlives its time by leaders");
+void scenario_space_recreated(struct script *s) {
+    struct drill *d = ask_drill(s, 1);
+    uint64_t old = ask_put(d, 1, SPACE, "a", "1");
+    ask_removal(d, 1, SPACE);
+    (void)ask_put(d, 1, SPACE, "a", "2");
+    const struct question *q = ask_keys(d, 1, SPACE, 0);
+    question_tells(q, "a=2 ");
+    script_expect(s, q->created > old && q->answer.incarnation > old, "the numbers of a space begin anew with it");
+    script_expect(s, question_status(ask_keys(d, 1, SPACE, old)) == ERR_STALE, "the new space answers for the old one");
     drill_end(d);
 }
 
-/* All nodes restart, with clocks that say it took them a minute: nobody knows better. */
-void scenario_lease_restarts(struct script *s) {
-    struct drill *d = begin(s);
-    uint64_t lease = take_lease(d, 1, 9000);
-    uint32_t leader = leader_of(d);
-    drill_isolate(d, leader, true); /* the next one doubts the lease */
-    drill_pass(d, 2500);
-    drill_isolate(d, leader, false);
-    for (uint32_t node = 1; node <= 3; node++) {
-        drill_crash(d, node, SIM_CRASH_PROCESS);
-        drill_set_clock(d, node, 60000);
-    }
-    for (uint32_t node = 1; node <= 3; node++) {
-        drill_start(d, node);
-    }
+/* It holds far more than its new limit, also after the first removals. */
+void scenario_space_full(struct script *s) {
+    struct drill *d = ask_drill(s, 1);
+    const struct client_message set = {.kind = CLIENT_SPACE_SET, .u.space = {.name = ask_text(SPACE), .bytes_max = 70}};
+    const struct space_step fill[] = {step_put("a", "1", 0), step_put("b", "1", 0), step_put("c", "1", 0)};
+    (void)question_done(ask_steps(d, 1, SPACE, 0, fill, 3));
+    (void)ask_lease(d, 1, SPACE, 2000);
+    (void)question_done(ask_message(d, 1, &set));
+    const struct question *q = ask_step(d, 1, SPACE, step_put("d", "1", 0));
+    script_expect(s, question_status(q) == ERR_FULL, "a full space takes more");
+    script_expect(s, strstr(q->text, "335 bytes, and the limit is 70") != NULL, "a full space says: %s", q->text);
+    (void)question_done(ask_step(d, 1, SPACE, step_of(SPACE_REMOVE, "a", 0)));
     drill_pass(d, 3000);
-    for (int i = 0; i < 4; i++) {
-        script_expect(s, renew(d, 1, lease) == 0, "a lease ends with its time as a clock has it");
-        drill_pass(d, 2000);
-    }
+    question_tells(ask_keys(d, 1, SPACE, 0), "b=1 c=1 ");
+    (void)question_done(ask_step(d, 1, SPACE, step_of(SPACE_REMOVE, "", 0)));
+    (void)ask_put(d, 1, SPACE, "d", "1");
     drill_end(d);
 }
 
-/* The first leader after that says how late it is, as far as it knows; and the next one believes that. */
-void scenario_lease_guessed(struct script *s) {
-    struct drill *d = begin(s);
-    uint64_t lease = take_lease(d, 1, 9000);
-    uint32_t leader = leader_of(d);
-    drill_isolate(d, leader, true);
-    drill_pass(d, 2500);
-    drill_isolate(d, leader, false);
+/* The last change that is forgotten is a removal: a watch from just before it would never hear of it. */
+void scenario_space_trimmed(struct script *s) {
+    struct drill *d = ask_drill(s, 1);
+    (void)ask_put(d, 1, SPACE, "a", "1");
+    uint64_t removed = question_done(ask_step(d, 1, SPACE, step_of(SPACE_REMOVE, "a", 0)));
+    drill_pause(d, SPACE_HISTORY_MS + 1000);
+    (void)ask_put(d, 1, SPACE, "b", "1");
+    question_tells(ask_watch(d, 1, SPACE, "", removed - 1), "reset b=1 ");
+    question_tells(ask_watch(d, 1, SPACE, "", removed), "b=1 ");
+    question_tells(ask_keys(d, 1, SPACE, removed), "");
+    script_expect(s, question_status(ask_keys(d, 1, SPACE, removed - 1)) == ERR_STALE, "a forgotten revision is read");
+    drill_end(d);
+}
+
+void scenario_space_once(struct script *s) {
+    struct drill *d = ask_drill(s, 3);
+    const struct space_step add = step_add("n", 1);
+    uint32_t leader = drill_leader(d, ask_group_of(d, SPACE)), other = drill_other(d, leader, 0);
+    question_tells(ask_steps(d, leader, SPACE, 7, &add, 1), "n=1 ");
+    drill_crash(d, leader, SIM_CRASH_POWER);
+    question_tells(ask_steps(d, other, SPACE, 9, &add, 1), "n=2 ");
+    question_tells(ask_steps(d, other, SPACE, 7, &add, 1), "n=1 ");
+    question_tells(ask_keys(d, other, SPACE, 0), "n=2 ");
+    drill_end(d);
+}
+
+/* Both keys have to be absent. */
+void scenario_space_compared(struct script *s) {
+    struct drill *d = ask_drill(s, 1);
+    struct space_step steps[] = {{.kind = SPACE_IF_CREATED, .keys.key = {"a", 1}},
+                                 {.kind = SPACE_IF_CREATED, .keys.key = {"b", 1}},
+                                 step_add("b", 1),
+                                 step_add("c", 1)};
+    steps[3].when = SPACE_ELSE;
+    question_tells(ask_steps(d, 1, SPACE, 0, steps, 4), "b=1 ");
+    question_tells(ask_steps(d, 1, SPACE, 0, steps, 4), "c=1 ");
+    drill_end(d);
+}
+
+void scenario_space_pages(struct script *s) {
+    struct drill *d = ask_drill(s, 1);
+    const struct space_step fill[] = {step_put("a", "1", 0), step_put("b", "1", 0), step_put("c", "1", 0),
+                                      step_put("d", "1", 0)};
+    const struct space_step change[] = {step_put("bb", "2", 0), step_put("c", "2", 0), step_of(SPACE_REMOVE, "d", 0)};
+    struct client_message page = {.kind = CLIENT_KEYS,
+                                  .u.space = {.name = ask_text(SPACE), .keys.span = SPACE_PREFIX, .limit = 2}};
+    (void)question_done(ask_steps(d, 1, SPACE, 0, fill, 4));
+    const struct question *first = ask_message(d, 1, &page);
+    question_tells(first, "a=1 b=1 ");
+    uint64_t last = question_done(ask_steps(d, 1, SPACE, 0, change, 3));
+    page.u.space.revision = first->answer.revision;
+    page.u.space.after = ask_text("b");
+    question_tells(ask_message(d, 1, &page), "c=1 d=1 ");
+    script_expect(s, question_status(ask_keys(d, 1, SPACE, last + 1)) == ERR_INVALID, "a future revision is read");
+    drill_end(d);
+}
+
+/* Each node in turn, so also the leader. */
+void scenario_space_stale(struct script *s) {
+    struct drill *d = ask_drill(s, 3);
+    const struct client_message m = {.kind = CLIENT_KEYS,
+                                     .u.space = {.name = ask_text(SPACE), .keys.span = SPACE_PREFIX, .stale = true}};
+    (void)ask_put(d, 1, SPACE, "a", "1");
     for (uint32_t node = 1; node <= 3; node++) {
-        drill_crash(d, node, SIM_CRASH_PROCESS);
-        drill_set_clock(d, node, 60000);
-        drill_start(d, node);
-    }
-    drill_pass(d, 2000);
-    (void)take_lease(d, 1, 2000);
-    leader = leader_of(d);
-    drill_isolate(d, leader, true);
-    drill_pass(d, 2000);
-    script_expect(s, renew(d, drill_other(d, leader, 0), lease) == 0, "a lease ends by what another leader guessed");
-    drill_isolate(d, leader, false);
-    drill_end(d);
-}
-
-/* What a leader decided when it was cut off comes to the next one, who knows better. */
-void scenario_lease_ended_late(struct script *s) {
-    struct drill *d = begin(s);
-    uint32_t leader = leader_of(d), other = drill_other(d, leader, 0);
-    uint64_t lease = take_lease(d, leader, 2000);
-    drill_pass(d, 2100);
-    drill_isolate(d, leader, true); /* just before it ends the lease, which nobody else hears */
-    for (int i = 0; i < 8; i++) {
-        drill_pass(d, 900);
-        script_expect(s, renew(d, other, lease) == 0, "a lease ends with its leader");
-    }
-    drill_isolate(d, leader, false);
-    for (int i = 0; i < 12; i++) {
-        drill_pass(d, 900);
-        script_expect(s, renew(d, other, lease) == 0, "a leader that is none any more ends a lease");
+        drill_pass(d, 10000);
+        const struct question *fresh = ask_message(d, node, &m);
+        question_tells(fresh, "a=1 ");
+        drill_isolate(d, node, true);
+        drill_pass(d, 5000);
+        const struct question *old = ask_message(d, node, &m);
+        question_tells(old, "a=1 ");
+        script_expect(s, fresh->answer.age_ms < 2000 && old->answer.age_ms > 4900, "a stale read has the wrong age");
+        drill_isolate(d, node, false);
     }
     drill_end(d);
 }
 
-/* The end of a lease is on its way to slow disks when a renewal comes. Whatever that is told must be true. */
-void scenario_lease_renewed_late(struct script *s) {
-    struct drill *d = begin(s);
-    bool lost = false;
-    for (uint64_t late_ms = 0; late_ms < 1500; late_ms += 100) {
-        uint64_t lease = take_lease(d, 1, 2000), revision = 0;
-        drill_pass(d, 1500);
-        drill_slow(d, DISK_LOG, 200);
-        drill_pass(d, 700 + late_ms);
-        struct answered *a = begin_renewal(d, 1, lease);
-        drill_pass(d, 300);
-        drill_slow(d, DISK_LOG, 1);
-        int status = end_talk(d, a, &revision);
-        drill_pass(d, 500);
-        lost = lost || status == ERR_EXPIRED;
-        script_expect(s, status != 0 || renew(d, 1, lease) == 0, "a lease ends after it was renewed");
+/* Waiters line up at different nodes. The line is used twice, with a removal of its space in between. */
+void scenario_lock_fair(struct script *s) {
+    struct drill *d = ask_drill(s, 3);
+    uint64_t token = 0, leases[WAITERS];
+    for (int round = 0; round < 2; round++) {
+        for (uint32_t i = 0; i < WAITERS; i++) {
+            const char who[] = {(char)('0' + i), '\0'};
+            struct space_step steps[] = {step_put("line/", who, LEASE_NEW), step_of(SPACE_GRANT, "", 60000)};
+            steps[0].kind = SPACE_LINE_UP;
+            leases[i] = question_done(ask_steps(d, 1 + i % 3, SPACE, 0, steps, 2));
+        }
+        for (uint32_t i = 0; i < WAITERS; i++) {
+            const struct question *holder = ask_step(d, 1, SPACE, step_of(SPACE_GET, "line/", 1));
+            (void)question_done(holder);
+            script_expect(s, holder->values[0] == i, "a waiter gets the lock out of turn");
+            script_expect(s, holder->created > token, "the token of a lock does not rise");
+            token = holder->created;
+            (void)question_done(ask_step(d, 2, SPACE, step_of(SPACE_RELEASE, "", leases[i])));
+        }
+        ask_removal(d, 3, SPACE);
     }
-    script_arose(s, lost, "a renewal comes too late");
+    drill_end(d);
+}
+
+static void expect_fenced(struct drill *d, enum client_kind kind, uint8_t lock, uint64_t token, int expected) {
+    const struct client_message m = {
+        .kind = kind, .u.put = {.name = client_text_of("fenced/file"), .fence = {.lock = {{lock}}, .token = token}}};
+    const struct question *q = ask_message(d, 1, &m);
+    if (q->talk && kind == CLIENT_PUT) {
+        talk_say(q->talk, &(const struct client_message){.kind = CLIENT_END});
+    }
+    int status = question_status(q);
+    script_expect(d->script, status == expected, "%s with token %u is answered %s, and not %s", client_kind_name(kind),
+                  (unsigned)token, err_name(status), err_name(expected));
+}
+
+void scenario_lock_fenced(struct script *s) {
+    struct drill *d = ask_drill(s, 1);
+    expect_fenced(d, CLIENT_PUT, 1, 10, 0);
+    expect_fenced(d, CLIENT_GUARD, 1, 11, 0);
+    expect_fenced(d, CLIENT_PUT, 1, 10, ERR_STALE); /* before the successor has written anything */
+    expect_fenced(d, CLIENT_RM, 1, 10, ERR_STALE);
+    expect_fenced(d, CLIENT_PUT, 2, 99, ERR_IN_USE);
+    expect_fenced(d, CLIENT_PUT, 1, 11, 0);
+    expect_fenced(d, CLIENT_RM, 1, 12, 0);
+    drill_crash(d, 1, SIM_CRASH_POWER);
+    drill_set_clock(d, 1, 40 * DAY_MS);
+    drill_start(d, 1);
+    (void)drill_ready(d, 1, ASK_ANSWER_MS);
+    expect_fenced(d, CLIENT_PUT, 1, 11, ERR_STALE);
+    expect_fenced(d, CLIENT_PUT, 0, 0, ERR_REFUSED);
+    expect_fenced(d, CLIENT_PUT, 0, FENCE_NONE, 0);
+    expect_fenced(d, CLIENT_RM, 0, 0, 0);
     drill_end(d);
 }

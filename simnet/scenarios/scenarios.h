@@ -117,6 +117,37 @@
     X(narrow_get, "narrow-get", "I14, a large file that is read over such links")                                     \
     X(get_replaced, "get-replaced", "a file that is replaced while it is read, and connections that break")           \
     X(tree_removed, "tree-removed", "a deep file, removed, while those die who give up the chunks")                   \
+    X(lease_doubt_unanswered, "lease-doubt-unanswered", "a lease that is renewed after its doubt has timed out")      \
+    X(lease_clock_step, "lease-clock-step", "a lease while all wall clocks step by an hour")                          \
+    X(lease_sleep, "lease-sleep", "a lease whose leader sleeps for longer than it lasts")                             \
+    X(lease_sync_hangs, "lease-sync-hangs", "a lease whose leader's sync hangs for longer than it lasts")             \
+    X(lease_kept_alive, "lease-kept-alive", "leases that are renewed together, which writes nothing")                 \
+    X(lease_detached, "lease-detached", "keys that are put again without their lease before it ends")                 \
+    X(lease_mass_end, "lease-mass-end", "a thousand leases that end together, and late")                              \
+    X(lease_by_quorum, "lease-by-quorum", "renewals and reads of a space while the read lease holds")                 \
+    X(space_recreated, "space-recreated", "a space that is removed and made again")                                   \
+    X(space_full, "space-full", "a space that holds more than it may")                                                \
+    X(space_trimmed, "space-trimmed", "reads and watches at the edge of the history")                                 \
+    X(space_once, "space-once", "a change that is asked for again by its id, at another node")                        \
+    X(space_compared, "space-compared", "a transaction that compares two absent keys")                                \
+    X(space_pages, "space-pages", "keys that change between two pages, and a revision of the future")                 \
+    X(space_stale, "space-stale", "the age of stale reads at a node that is cut off")                                 \
+    X(lock_fair, "lock-fair", "waiters in a line, and their tokens over a removal of the space")                      \
+    X(lock_fenced, "lock-fenced", "writers with old tokens: after a guard, a removal, and forty days")                \
+    X(watch_filtered, "watch-filtered", "watches that match some changes or none, and go on elsewhere")               \
+    X(watch_recreated, "watch-recreated", "watches of a space that is removed and made again")                        \
+    X(watch_cut_off, "watch-cut-off", "watches at a node without a replica that is cut off")                          \
+    X(watch_late_replica, "watch-late-replica", "a watch that goes on at a replica that is behind it")                \
+    X(watch_pages, "watch-pages", "changes of several pages, and a listing that has to begin anew")                   \
+    X(watch_crowd, "watch-crowd", "as many watches as a node has connections, and a renewal")                         \
+    X(intent_locks, "intent-locks", "plain operations on absent keys and ranges that a transaction has")              \
+    X(intent_wound_wait, "intent-wound-wait", "a transaction that meets an older one, and a younger one")             \
+    X(intent_repeated, "intent-repeated", "a prepare that comes again after its transaction has finished")            \
+    X(intent_decided_late, "intent-decided-late", "a decision that comes after its intent was given up")              \
+    X(intent_hidden, "intent-hidden", "a watch and a read of the past beside intents")                                \
+    X(intent_all_resolved, "intent-all-resolved", "a decision that two intents wait for, and no coordinator")         \
+    X(intent_abandoned, "intent-abandoned", "a thousand transactions that nobody ends")                               \
+    X(intent_no_root, "intent-no-root", "transactions over two groups, of which the root hears nothing")              \
     X(txn_began, "txn-began", "a transaction of two spaces, and whoever began it dies at any moment")                 \
     X(txn_decides, "txn-decides", "the same, and whoever leads the group that decides it dies")                       \
     X(txn_hears, "txn-hears", "the same, and whoever leads the group that is to hear of it dies")                     \

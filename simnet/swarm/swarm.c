@@ -118,6 +118,9 @@ static void tune(const struct swarm *w, uint32_t host, struct node_tuning *t) {
     } else {
         tuning_usual(t);
     }
+    if (w->read_lease) {
+        node_tuning_lease(t);
+    }
     t->files.settle_ms = w->settle_ms != 0 ? w->settle_ms : t->files.settle_ms;
     t->members.join_after_ms = w->join_after_ms != 0 ? w->join_after_ms : t->members.join_after_ms;
     t->chunks.scrub_period_ms = w->scrub_ms != 0 ? w->scrub_ms : t->chunks.scrub_period_ms;
@@ -376,6 +379,7 @@ void swarm_init(struct swarm *w, const struct swarm_options *options) {
         sim_event_init(&n->down, go_down, 0);
         draw_identity(n, &prng);
     }
+    w->read_lease = options->read_lease;
     uint32_t hidden = options->odd ? tuning_hidden(options->seed, w->count) : options->hidden;
     if (options->odd ? tuning_near(options->seed) : options->near) {
         sim_set_near(w->sim);

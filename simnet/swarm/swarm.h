@@ -60,7 +60,7 @@ struct swarm {
     uint8_t id[32]; /* of the swarm, once it is founded */
     uint64_t seed, capacity, settle_ms, scrub_ms, compare_ms, out_after_ms, join_after_ms;
     uint32_t intake_bytes, list_chunks;
-    bool odd;
+    bool odd, read_lease;
     bool founded;
     struct witness *witness;
     struct metrics ended;         /* of all nodes that ended */
@@ -87,6 +87,7 @@ struct swarm_options {
     uint32_t hidden;        /* nobody can connect to this host; 0: to all */
     bool near;              /* all hosts are on one local network */
     bool named;             /* a domain names them */
+    bool read_lease;        /* leaders may answer reads by their lease */
     bool odd;               /* the tuning is drawn from the seed: tuning.h */
     void (*trace)(void *ctx, uint64_t now_us, const char *line);
     void *trace_ctx;

@@ -275,7 +275,7 @@ static void watch_heard(void *ctx, const struct client_message *m, struct rows_r
     if (a->held) {
         fail(w->all, "a watch began anew", ERR_STALE);
     }
-    if (!a->held && a->since > w->revision) {
+    if (!a->held && a->since != w->revision) {
         fail(w->all, "a watch left something out", ERR_STALE);
     }
     while (rows_next(rows, &row) == 0) {

@@ -1,0 +1,226 @@
+/* Scenarios about what meets a transaction that is prepared. The script is its coordinator, and stops where it likes.
+ */
+#include <stdio.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "dht/ring.h"
+#include "simnet/scenarios/asking.h"
+#include "simnet/scenarios/scenarios.h"
+
+#define COORDINATOR 77 /* as a client of the groups */
+#define OLDEST 1
+#define YOUNGEST INT64_MAX
+#define AT_ONCE_MS 500
+#define PATIENCE_MS 2000
+#define ABANDONED 1000
+
+/* In different groups. */
+#define HOME "drill/a"
+#define PART "drill/b"
+static const char *const both[] = {HOME, PART};
+
+struct coordinator {
+    struct drill *d;
+    uint32_t waiting; /* answers to come */
+    uint64_t age_ms;  /* of its transactions */
+    uint64_t ack_below;
+    int expected;      /* as the answer to its commands */
+    const char *space; /* of the parts that are prepared */
+};
+
+/* ---- the coordinator --------------------------------------------------------------------------------------------- */
+
+static struct coordinator *begin(struct script *s) {
+    struct drill *d = ask_drill(s, 3);
+    struct coordinator *c = drill_alloc(d, sizeof(*c));
+    *c = (struct coordinator){.d = d, .age_ms = OLDEST, .space = PART};
+    return c;
+}
+
+static void command_answered(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
+    struct coordinator *c = ctx;
+    (void)config;
+    (void)r;
+    c->waiting--;
+    script_expect(c->d->script, status == c->expected, "a command of a transaction is answered %s", err_name(status));
+}
+
+static uint64_t position_of(const char *space) {
+    struct digest id;
+    space_id_of(ask_text(space), &id);
+    return ring_position(&id);
+}
+
+/* Prepares a step of transaction `number` as its part `part`, from 1 on. Part 0 decides it, with so many parts that
+ * wait. */
+static void send_part(struct coordinator *c, uint64_t number, uint32_t part, uint32_t parts, struct space_step step) {
+    const char *space = part == 0 ? HOME : c->space;
+    const struct txn_part all[] = {{position_of(c->space), 1}, {position_of(c->space), 2}};
+    struct buf steps, inner, waiting;
+    CHECK(part <= 2 && parts <= 2);
+    if (c->d->script->failed) {
+        return;
+    }
+    buf_init(&steps, SPACE_TXN_MAX);
+    buf_init(&inner, SPACE_TXN_MAX);
+    buf_init(&waiting, SPACE_TXN_MAX);
+    space_steps_encode(&step, 1, &steps);
+    command_encode(
+        &(const struct command){.kind = COMMAND_SPACE_TXN, .u.space = {ask_text(space), {steps.bytes, steps.size}}},
+        &inner);
+    struct txn_intent intent = {.id = {COORDINATOR, 3 * number}, .home = position_of(HOME), .age_ms = c->age_ms};
+    if (part == 0) {
+        txn_parts_encode(all, parts, &waiting);
+    } else {
+        intent.part = all[part - 1];
+    }
+    const struct command command = {
+        .client = COORDINATOR,
+        .seq = intent.id.seq + part,
+        .ack_below = c->ack_below,
+        .kind = part == 0 ? COMMAND_TXN_DECIDE : COMMAND_TXN_PREPARE,
+        .u.txn = {.intent = intent, .command = {inner.bytes, inner.size}, .waiting = {waiting.bytes, waiting.size}}};
+    c->waiting++;
+    groups_command(node_groups(swarm_node(&c->d->stage.swarm, 1)->node), ask_group_of(c->d, space), &command,
+                   ASK_ANSWER_MS, command_answered, c);
+    buf_release(&steps);
+    buf_release(&inner);
+    buf_release(&waiting);
+}
+
+static bool is_answered(const void *ctx) {
+    return ((const struct coordinator *)ctx)->waiting == 0;
+}
+
+static void await_answers(struct coordinator *c) {
+    script_expect(c->d->script, drill_until(c->d, ASK_ANSWER_MS, is_answered, c), "a command is not answered");
+}
+
+static void prepare(struct coordinator *c, uint64_t number, uint32_t part, struct space_step step) {
+    send_part(c, number, part, 0, step);
+    await_answers(c);
+}
+
+static void decide(struct coordinator *c, uint64_t number, uint32_t parts) {
+    send_part(c, number, 0, parts, step_add("n", 1));
+    await_answers(c);
+}
+
+static void expect_at_once(const struct question *q, const char *who) {
+    script_expect(q->drill->script, question_over(q, AT_ONCE_MS) && q->status == 0, "%s has to wait", who);
+}
+
+static void expect_wait(const struct question *q, const char *who) {
+    struct script *s = q->drill->script;
+    script_expect(s, !question_over(q, AT_ONCE_MS), "%s does not wait", who);
+    script_expect(s, question_over(q, PATIENCE_MS - AT_ONCE_MS) && q->status == 0, "%s waits too long", who);
+}
+
+/* ---- the stories ------------------------------------------------------------------------------------------------- */
+
+void scenario_intent_locks(struct script *s) {
+    struct coordinator *c = begin(s);
+    prepare(c, 1, 1, (struct space_step){.kind = SPACE_IF_CREATED, .keys.key = ask_text("absent")});
+    expect_wait(ask_step(c->d, 2, PART, step_put("absent", "1", 0)), "a put of a key that was found absent");
+    prepare(c, 2, 1, step_of(SPACE_GET, "range/", 0));
+    expect_at_once(ask_step(c->d, 2, PART, step_put("other", "1", 0)), "a put beside a range that was read");
+    expect_wait(ask_step(c->d, 2, PART, step_put("range/new", "1", 0)), "a put into a range that was read");
+    prepare(c, 3, 1, step_add("n", 1));
+    expect_wait(ask_keys(c->d, 2, PART, 0), "a read of a key with an intent");
+    drill_end(c->d);
+}
+
+void scenario_intent_wound_wait(struct script *s) {
+    struct coordinator *c = begin(s);
+    const struct space_step steps[] = {step_add("n", 1), step_add("n", 1)};
+    prepare(c, 1, 1, steps[1]);
+    expect_wait(ask_joint(c->d, 2, both, steps, 2), "the younger transaction");
+    c->age_ms = YOUNGEST;
+    prepare(c, 2, 1, steps[1]);
+    expect_at_once(ask_joint(c->d, 2, both, steps, 2), "the older transaction");
+    question_tells(ask_keys(c->d, 3, PART, 0), "n=2 ");
+    drill_end(c->d);
+}
+
+void scenario_intent_repeated(struct script *s) {
+    struct coordinator *c = begin(s);
+    prepare(c, 1, 1, step_add("n", 1));
+    decide(c, 1, 1);
+    drill_pass(c->d, 2 * PATIENCE_MS);
+    prepare(c, 1, 1, step_add("n", 1));
+    question_tells(ask_keys(c->d, 2, PART, 0), "n=1 ");
+    drill_end(c->d);
+}
+
+void scenario_intent_decided_late(struct script *s) {
+    struct coordinator *c = begin(s);
+    prepare(c, 1, 1, step_add("n", 1));
+    drill_pass(c->d, 2 * PATIENCE_MS);
+    c->expected = ERR_ABORTED;
+    decide(c, 1, 1);
+    drill_end(c->d);
+}
+
+/* The first transaction is given up, and the second is decided after a plain put. */
+void scenario_intent_hidden(struct script *s) {
+    struct coordinator *c = begin(s);
+    const struct question *watch = ask_watch(c->d, 2, PART, "", ask_put(c->d, 2, PART, "a", "1"));
+    prepare(c, 1, 1, step_put("never", "1", 0));
+    prepare(c, 2, 1, step_put("later", "1", 0));
+    uint64_t between = ask_put(c->d, 2, PART, "b", "1");
+    decide(c, 2, 1);
+    drill_pass(c->d, 2 * PATIENCE_MS);
+    question_tells(watch, "b=1 later=1 ");
+    question_tells(ask_keys(c->d, 2, PART, between), "a=1 b=1 ");
+    drill_end(c->d);
+}
+
+/* The home group has dropped its kept answer, and ends the transaction before the group of the intents asks: they are
+ * prepared out of order here only to be the younger rows. */
+void scenario_intent_all_resolved(struct script *s) {
+    struct coordinator *c = begin(s);
+    decide(c, 1, 2);
+    drill_pass(c->d, 700);
+    prepare(c, 1, 1, step_put("a", "1", 0));
+    prepare(c, 1, 2, step_put("b", "1", 0));
+    c->ack_below = 6;
+    decide(c, 2, 1);
+    question_tells(ask_keys(c->d, 2, PART, 0), "a=1 b=1 ");
+    drill_end(c->d);
+}
+
+/* They count as abandoned after 1.4 s, and have to be gone a second later. */
+void scenario_intent_abandoned(struct script *s) {
+    struct coordinator *c = begin(s);
+    const char *const spaces[] = {"left/a", "left/b", "left/c", "left/d", "left/e", "left/f", "left/g", "left/h"};
+    const size_t count = sizeof(spaces) / sizeof(spaces[0]);
+    for (unsigned i = 1; i <= ABANDONED; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof(key), "%u", i);
+        c->space = spaces[i % count];
+        send_part(c, i, 1, 0, step_put(key, "1", 0));
+    }
+    await_answers(c);
+    drill_pass(c->d, 1400 + 1000);
+    for (size_t i = 0; i < count; i++) {
+        const struct question *q = ask_keys(c->d, 2, spaces[i], 0);
+        script_expect(s, question_over(q, 100) && q->status == ERR_NOT_FOUND, "abandoned transactions are still there");
+    }
+    drill_end(c->d);
+}
+
+void scenario_intent_no_root(struct script *s) {
+    struct coordinator *c = begin(s);
+    const struct space_step steps[] = {step_add("n", 1), step_add("n", 1)};
+    uint32_t leader = drill_leader(c->d, GROUPS_ROOT);
+    uint64_t commit = drill_info(c->d, leader, GROUPS_ROOT).commit;
+    prepare(c, 1, 1, steps[1]);
+    for (int i = 0; i < 3; i++) {
+        (void)question_done(ask_joint(c->d, 2, both, steps, 2));
+    }
+    /* One entry may be that of a comparison of the replicas. */
+    script_expect(s, drill_info(c->d, leader, GROUPS_ROOT).commit <= commit + 1,
+                  "a transaction writes to the root group");
+    drill_end(c->d);
+}

@@ -1,0 +1,290 @@
+/* Scenarios about leases: what a leader knows of them, and what the next one does not. */
+#include "crypto/errors.h"
+#include "simnet/scenarios/asking.h"
+#include "simnet/scenarios/scenarios.h"
+
+#define SPACE "drill/held"
+#define MANY 1000
+
+static int renew(struct drill *d, uint32_t node, uint64_t lease) {
+    return question_status(ask_renewal(d, node, SPACE, lease));
+}
+
+static uint32_t leader_of(struct drill *d) {
+    return drill_leader(d, ask_group_of(d, SPACE));
+}
+
+static uint64_t commit_of(struct drill *d) {
+    return drill_info(d, leader_of(d), ask_group_of(d, SPACE)).commit;
+}
+
+/* Each leader goes before the lease would end, and the next one gives it its whole time. */
+void scenario_lease_flapping(struct script *s) {
+    struct drill *d = ask_drill(s, 3);
+    uint64_t lease = ask_lease(d, 1, SPACE, 9000);
+    for (int i = 0; i < 6; i++) {
+        uint32_t leader = leader_of(d);
+        drill_isolate(d, leader, true);
+        drill_pass(d, 4000);
+        drill_isolate(d, leader, false);
+        script_expect(s, renew(d, drill_other(d, leader, 0), lease) == 0, "a lease that is renewed ends");
+    }
+    for (int i = 0; i < 6; i++) {
+        uint32_t leader = leader_of(d);
+        drill_isolate(d, leader, true);
+        drill_pass(d, 4000);
+        drill_isolate(d, leader, false);
+    }
+    script_expect(s, renew(d, 1, lease) == ERR_EXPIRED, "a lease that nobody renews outlives its time by leaders");
+    drill_end(d);
+}
+
+/* All nodes restart, with clocks that say it took them a minute: nobody knows better. */
+void scenario_lease_restarts(struct script *s) {
+    struct drill *d = ask_drill(s, 3);
+    uint64_t lease = ask_lease(d, 1, SPACE, 9000);
+    uint32_t leader = leader_of(d);
+    drill_isolate(d, leader, true); /* the next one doubts the lease */
+    drill_pass(d, 2500);
+    drill_isolate(d, leader, false);
+    for (uint32_t node = 1; node <= 3; node++) {
+        drill_crash(d, node, SIM_CRASH_PROCESS);
+        drill_set_clock(d, node, 60000);
+    }
+    for (uint32_t node = 1; node <= 3; node++) {
+        drill_start(d, node);
+    }
+    drill_pass(d, 3000);
+    for (int i = 0; i < 4; i++) {
+        script_expect(s, renew(d, 1, lease) == 0, "a lease ends with its time as a clock has it");
+        drill_pass(d, 2000);
+    }
+    drill_end(d);
+}
+
+/* The first leader after that says how late it is, as far as it knows; and the next one believes that. */
+void scenario_lease_guessed(struct script *s) {
+    struct drill *d = ask_drill(s, 3);
+    uint64_t lease = ask_lease(d, 1, SPACE, 9000);
+    uint32_t leader = leader_of(d);
+    drill_isolate(d, leader, true);
+    drill_pass(d, 2500);
+    drill_isolate(d, leader, false);
+    for (uint32_t node = 1; node <= 3; node++) {
+        drill_crash(d, node, SIM_CRASH_PROCESS);
+        drill_set_clock(d, node, 60000);
+        drill_start(d, node);
+    }
+    drill_pass(d, 2000);
+    (void)ask_lease(d, 1, SPACE, 2000);
+    leader = leader_of(d);
+    drill_isolate(d, leader, true);
+    drill_pass(d, 2000);
+    script_expect(s, renew(d, drill_other(d, leader, 0), lease) == 0, "a lease ends by what another leader guessed");
+    drill_isolate(d, leader, false);
+    drill_end(d);
+}
+
+/* What a leader decided when it was cut off comes to the next one, who knows better. */
+void scenario_lease_ended_late(struct script *s) {
+    struct drill *d = ask_drill(s, 3);
+    uint32_t leader = leader_of(d), other = drill_other(d, leader, 0);
+    uint64_t lease = ask_lease(d, leader, SPACE, 2000);
+    drill_pass(d, 2100);
+    drill_isolate(d, leader, true); /* just before it ends the lease, which nobody else hears */
+    for (int i = 0; i < 8; i++) {
+        drill_pass(d, 900);
+        script_expect(s, renew(d, other, lease) == 0, "a lease ends with its leader");
+    }
+    drill_isolate(d, leader, false);
+    for (int i = 0; i < 12; i++) {
+        drill_pass(d, 900);
+        script_expect(s, renew(d, other, lease) == 0, "a leader that is none any more ends a lease");
+    }
+    drill_end(d);
+}
+
+/* The end of a lease is on its way to slow disks when a renewal comes. Whatever that is told must be true. */
+void scenario_lease_renewed_late(struct script *s) {
+    struct drill *d = ask_drill(s, 3);
+    bool lost = false;
+    for (uint64_t late_ms = 0; late_ms < 1500; late_ms += 100) {
+        uint64_t lease = ask_lease(d, 1, SPACE, 2000);
+        drill_pass(d, 1500);
+        drill_slow(d, DISK_LOG, 200);
+        drill_pass(d, 700 + late_ms);
+        const struct question *q = ask_renewal(d, 1, SPACE, lease);
+        drill_pass(d, 300);
+        drill_slow(d, DISK_LOG, 1);
+        int status = question_status(q);
+        drill_pass(d, 500);
+        lost = lost || status == ERR_EXPIRED;
+        script_expect(s, status != 0 || renew(d, 1, lease) == 0, "a lease ends after it was renewed");
+    }
+    script_arose(s, lost, "a renewal comes too late");
+    drill_end(d);
+}
+
+struct log_end {
+    struct drill *drill;
+    uint32_t node;
+    uint64_t index;
+};
+
+static bool log_reaches(const void *ctx) {
+    const struct log_end *e = ctx;
+    struct groups_glance glance;
+    struct raft_status st;
+    groups_glance(node_groups(swarm_node(&e->drill->stage.swarm, e->node)->node), ask_group_of(e->drill, SPACE),
+                  &glance);
+    raft_status(glance.raft, &st);
+    return st.last >= e->index;
+}
+
+/* A new leader's doubt is committed after the leader has given up waiting for it. The renewal that comes then has to
+ * take it back, or the next leader counts from the doubt. */
+static void renew_after_doubt(struct drill *d) {
+    struct script *s = d->script;
+    uint64_t lease = ask_lease(d, 1, SPACE, 40000);
+    drill_pass(d, 1000);
+    uint32_t first = leader_of(d);
+    drill_crash(d, first, SIM_CRASH_PROCESS);
+    uint32_t second = leader_of(d);
+    const struct log_end doubt = {d, second, lease + 2}; /* behind the entry that begins its term */
+    script_arose(s, drill_until(d, ASK_ANSWER_MS, log_reaches, &doubt), "the new leader doubts the lease");
+    drill_pause_one(d, second, 21000);
+    drill_pause_one(d, drill_other(d, first, second), 21000);
+    drill_pass(d, 21050);
+    script_expect(s, renew(d, second, lease) == 0, "a lease ends after half of its time");
+    drill_start(d, first);
+    (void)ask_put(d, second, SPACE, "other", "1"); /* by which the restarted node learns the time of the group */
+    drill_pass(d, 3000);
+    drill_isolate(d, second, true);
+    drill_pass(d, 30000);
+    script_expect(s, renew(d, first, lease) == 0, "a lease ends by a doubt from before its renewal");
+    drill_isolate(d, second, false);
+    drill_pass(d, 15000);
+}
+
+/* Several times, because a leader often loses its term in such a pause. */
+void scenario_lease_doubt_unanswered(struct script *s) {
+    struct drill *d = ask_drill(s, 3);
+    for (int i = 0; i < 4; i++) {
+        renew_after_doubt(d);
+    }
+    drill_end(d);
+}
+
+/* A lease that is renewed lives through what happens to its leader; afterwards, left alone, it ends. */
+static void outlive(struct script *s, void (*happens)(struct drill *d, uint32_t leader)) {
+    struct drill *d = ask_drill(s, 3);
+    uint32_t leader = leader_of(d), other = drill_other(d, leader, 0);
+    uint64_t lease = ask_lease(d, other, SPACE, 4000);
+    happens(d, leader);
+    for (int i = 0; i < 20; i++) {
+        drill_pass(d, 1000);
+        script_expect(s, renew(d, other, lease) == 0, "a lease that is renewed ends");
+    }
+    drill_pass(d, 10000);
+    script_expect(s, renew(d, other, lease) == ERR_EXPIRED, "a lease outlives twice its time");
+    drill_end(d);
+}
+
+static void clocks_step(struct drill *d, uint32_t leader) {
+    (void)leader;
+    for (uint32_t node = 1; node <= 3; node++) {
+        drill_set_clock(d, node, 3600000);
+    }
+}
+
+static void leader_sleeps(struct drill *d, uint32_t leader) {
+    if (!d->script->failed) {
+        sim_host_sleep(drill_host(d, leader), sim_now_us(d->stage.swarm.sim) + 10 * (uint64_t)SIM_SECOND);
+    }
+}
+
+static void sync_hangs(struct drill *d, uint32_t leader) {
+    drill_hang_one(d, leader, DISK_LOG, 10000);
+    (void)ask_step(d, leader, SPACE, step_put("other", "1", 0)); /* so that there is something to sync */
+}
+
+void scenario_lease_clock_step(struct script *s) {
+    outlive(s, clocks_step);
+}
+
+void scenario_lease_sleep(struct script *s) {
+    outlive(s, leader_sleeps);
+}
+
+void scenario_lease_sync_hangs(struct script *s) {
+    outlive(s, sync_hangs);
+}
+
+/* The renewals come while the node is held up, so they share a query; one in the middle is of no lease. */
+void scenario_lease_kept_alive(struct script *s) {
+    struct drill *d = ask_drill(s, 3);
+    uint64_t first = ask_lease(d, 1, SPACE, 8000), second = ask_lease(d, 1, SPACE, 8000), commit = commit_of(d);
+    for (int i = 0; i < 3; i++) {
+        drill_pass(d, 7700);
+        const struct question *a = ask_renewal(d, 1, SPACE, first);
+        const struct question *none = ask_renewal(d, 1, SPACE, second + 1);
+        const struct question *b = ask_renewal(d, 1, SPACE, second);
+        drill_pause_one(d, 1, 10);
+        script_expect(s, question_status(a) == 0 && question_status(b) == 0, "a lease ends before its time");
+        script_expect(s, question_status(none) == ERR_EXPIRED, "a lease that was never granted is renewed");
+    }
+    /* One entry may be that of a comparison of the replicas. */
+    script_expect(s, commit_of(d) <= commit + 1, "renewals are written to the log");
+    drill_end(d);
+}
+
+void scenario_lease_detached(struct script *s) {
+    struct drill *d = ask_drill(s, 1);
+    uint64_t other = ask_lease(d, 1, SPACE, 60000), lease = ask_lease(d, 1, SPACE, 2000);
+    const struct space_step attach[] = {step_put("a", "1", lease), step_put("b", "1", lease)};
+    const struct space_step detach[] = {step_put("a", "2", 0), step_put("b", "2", other)};
+    (void)question_done(ask_steps(d, 1, SPACE, 0, attach, 2));
+    (void)question_done(ask_steps(d, 1, SPACE, 0, detach, 2));
+    drill_pass(d, 3000);
+    question_tells(ask_keys(d, 1, SPACE, 0), "a=2 b=2 ");
+    script_expect(s, question_status(ask_step(d, 1, SPACE, attach[0])) == ERR_EXPIRED, "an ended lease takes a key");
+    drill_end(d);
+}
+
+/* One lease ends on time. The time of all others runs out while the node is held up. */
+void scenario_lease_mass_end(struct script *s) {
+    struct drill *d = ask_drill(s, 1);
+    const struct client_message list = {.kind = CLIENT_SPACES, .u.spaces.from_start = true};
+    (void)ask_lease(d, 1, SPACE, 2000);
+    for (int i = 0; i < MANY; i++) {
+        (void)ask_step(d, 1, SPACE, step_of(SPACE_GRANT, "", 5000));
+    }
+    drill_pass(d, 4000);
+    uint64_t commit = commit_of(d);
+    drill_pause(d, 6000);
+    drill_pass(d, 300);
+    script_expect(s, question_over(ask_step(d, 1, SPACE, step_put("a", "1", 0)), 200), "a user waits for the ends");
+    drill_pass(d, 700);
+    const struct question *q = ask_message(d, 1, &list);
+    (void)question_done(q);
+    script_expect(s, q->state.leases == 0, "leases that end together take more than a second");
+    script_expect(s, q->state.late_ends == MANY, "%u ends are counted as late", (unsigned)q->state.late_ends);
+    script_expect(s, commit_of(d) <= commit + MANY / 100, "leases that end together take many entries");
+    drill_end(d);
+}
+
+/* The leader is cut off while its read lease holds: it still answers for files, and for nothing that a lock needs. */
+void scenario_lease_by_quorum(struct script *s) {
+    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .read_lease = true});
+    drill_pass(d, 15000);
+    uint32_t leader = leader_of(d);
+    uint64_t lease = ask_lease(d, leader, SPACE, 9000);
+    for (int i = 0; i < 2; i++) {
+        (void)renew(d, leader, lease); /* its round renews the read lease */
+    }
+    drill_isolate(d, leader, true);
+    script_arose(s, drill_heard(d, drill_ask(d, leader, USER_STAT, "file", 0, CLIENT_ANY), 50), "the read lease holds");
+    const struct question *q = s->seed % 2 ? ask_renewal(d, leader, SPACE, lease) : ask_keys(d, leader, SPACE, 0);
+    script_expect(s, !question_over(q, 1000), "the read lease answers what a lock depends on");
+    drill_end(d);
+}
