@@ -381,7 +381,9 @@ static int go_on_alone(const struct groups *g, uint32_t group, struct load_row *
     if (now.config.count > 1 || now.config.replicas[0].id != row->hard.replica) {
         rc = append_config(g, row, &now.config);
     }
-    return rc || group != GROUPS_ROOT ? rc : append_command(row, &g->rescue);
+    /* Between two rescues somebody has joined, so the next number of a member rises with each. */
+    const struct command era = {.kind = COMMAND_SPACE_ERA, .u.era = g->rescue.u.rescue.next_node};
+    return rc ? rc : append_command(row, group == GROUPS_ROOT ? &g->rescue : &era);
 }
 
 /* ---- begun ------------------------------------------------------------------------------------------------------- */

@@ -86,7 +86,8 @@ enum name_removal {
     X(TXN_DECIDE, txn_decide)           /* the last command of one is carried out: with it, all are decided */         \
     X(TXN_RESOLVE, txn_resolve)         /* one that waited is carried out, or given up */                              \
     X(TXN_PUSH, txn_push)               /* whether it was decided: if not, it never will be */                         \
-    X(TXN_FORGET, txn_forget)           /* nobody waits for the decision any more */
+    X(TXN_FORGET, txn_forget)           /* nobody waits for the decision any more */                                   \
+    X(SPACE_ERA, space_era)             /* after a rescue, revisions go on above all that were given out */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -186,6 +187,7 @@ struct command {
             uint64_t bytes_max;
             bool removes; /* it is to go, when there is nothing in it */
         } space_set;
+        uint32_t era; /* higher than that of any earlier rescue */
         struct {
             enum leases_verdict verdict;
             uint64_t term;             /* in which the proposer leads, and knows this */

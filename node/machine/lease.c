@@ -41,8 +41,8 @@ int lease_tell(struct applying *a, const struct digest *space, uint64_t lease, c
 
 int lease_grant(struct applying *a, const struct digest *space, uint64_t lasts_ms) {
     const struct lease_value v = {.lasts_ms = lasts_ms};
-    int rc = lease_put(a, space, a->index, &v);
-    return rc ? rc : lease_tell(a, space, a->index, &v);
+    int rc = lease_put(a, space, a->revision, &v);
+    return rc ? rc : lease_tell(a, space, a->revision, &v);
 }
 
 int lease_hold(struct applying *a, const struct digest *space, uint64_t lease, struct space_text key, bool held) {

@@ -117,6 +117,7 @@ static int check_arc_row(const struct machine_arc *arc, enum txn_table table, st
                          struct chunk_ref *space) {
     struct ref_value ref;
     struct version_value version;
+    uint64_t era;
     if (key.size < POSITION_SIZE || !machine_arc_holds(arc, get_u64(key.bytes))) {
         return ERR_PROTOCOL;
     }
@@ -127,7 +128,8 @@ static int check_arc_row(const struct machine_arc *arc, enum txn_table table, st
     case TABLE_BUCKETS:
         return check_bucket(key, value);
     case TABLE_SPACES:
-        return space_row_check(key, value);
+        return key.size == POSITION_SIZE && get_u64(key.bytes) == arc->first ? space_era_decode(value, &era)
+                                                                             : space_row_check(key, value);
     case TABLE_FENCES:
         return fence_row_check(value);
     case TABLE_TXNS:

@@ -14,13 +14,23 @@
 #include "node/machine/page_internal.h"
 #include "node/wire/space.h"
 
-enum space_tag { SPACE_TAG_HEAD = 0, SPACE_TAG_HISTORY = 'h', SPACE_TAG_KEY = 'k', SPACE_TAG_PAST = 'p' };
+enum space_tag {
+    SPACE_TAG_HEAD = 0,
+    SPACE_TAG_HISTORY = 'h',
+    SPACE_TAG_KEY = 'k',
+    SPACE_TAG_PAST = 'p',
+    SPACE_TAG_END = UINT8_MAX /* behind all rows of a space */
+};
 
 struct space_head {
     struct space_text name;
     struct space_state state;
 };
 extern const struct schema space_head_schema;
+
+/* space_era.c. An arc that was rescued has one more row in SPACES, under its first position: its era. */
+int space_era_decode(struct slice value, uint64_t *ret_era); /* ERR_PROTOCOL */
+int space_revision_load(struct applying *a); /* sets a->revision, from the era and the index of the entry */
 
 struct space_item {
     struct space_bytes value;

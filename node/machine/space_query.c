@@ -244,10 +244,9 @@ int machine_spaces(struct txn *t, const struct machine_arc *arc, const struct qu
     struct slice row, value;
     machine_range(arc, &at, &last);
     if (!q->from_start) {
-        space_key_of(&q->after_digest, SPACE_TAG_PAST, &at);
-        at.bytes[at.size - 1] = UINT8_MAX; /* behind all rows of that space */
+        space_key_of(&q->after_digest, SPACE_TAG_END, &at);
     }
-    int rc = txn_seek(t, TABLE_SPACES, row_key_slice(&at), &row, &value);
+    int rc = txn_next(t, TABLE_SPACES, row_key_slice(&at), &row, &value); /* not the era */
     while (rc == 0 && machine_arc_holds(arc, get_u64(row.bytes)) && page_room(page)) {
         struct digest id;
         CHECK(row.size > sizeof(id.bytes));
@@ -256,8 +255,7 @@ int machine_spaces(struct txn *t, const struct machine_arc *arc, const struct qu
         }
         memcpy(id.bytes, row.bytes, sizeof(id.bytes));
         page_put_space(page, value);
-        space_key_of(&id, SPACE_TAG_PAST, &at);
-        at.bytes[at.size - 1] = UINT8_MAX;
+        space_key_of(&id, SPACE_TAG_END, &at);
         rc = txn_seek(t, TABLE_SPACES, row_key_slice(&at), &row, &value);
     }
     return rc;

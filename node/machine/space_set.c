@@ -46,12 +46,13 @@ static int space_set(struct applying *a, const struct command *c, struct command
     struct digest id;
     struct space_head head;
     space_id_of(c->u.space_set.name, &id);
-    int rc = space_head_get(a->t, &id, &head);
+    int rc = space_revision_load(a);
+    rc = rc ? rc : space_head_get(a->t, &id, &head);
     if (rc == 0 && c->u.space_set.removes) {
         return remove_space(a, &id, c->u.space_set.name, &head, r);
     }
     if (rc == ERR_NOT_FOUND && !c->u.space_set.removes) {
-        head.state = (struct space_state){.incarnation = a->index, .revision = a->index};
+        head.state = (struct space_state){.incarnation = a->revision, .revision = a->revision};
         rc = 0;
     }
     if (rc != 0) {

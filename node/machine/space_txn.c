@@ -175,8 +175,8 @@ static int write_of(const struct transacting *x, const struct space_step *s, str
     int64_t sum = 0;
     w->key = s->keys.key;
     if (s->kind == SPACE_LINE_UP) {
-        int size =
-            snprintf(w->line_key, sizeof(w->line_key), "%.*s%016" PRIx64, (int)w->key.size, w->key.bytes, x->a->index);
+        int size = snprintf(w->line_key, sizeof(w->line_key), "%.*s%016" PRIx64, (int)w->key.size, w->key.bytes,
+                            x->a->revision);
         w->key = (struct space_text){w->line_key, (size_t)size};
     }
     int rc = get_item(x, w->key, &w->now);
@@ -184,8 +184,8 @@ static int write_of(const struct transacting *x, const struct space_step *s, str
         rc = ERR_PRECONDITION;
     }
     w->next = (struct space_item){.value = s->value,
-                                  .created = w->now.version > 0 ? w->now.created : x->a->index,
-                                  .changed = x->a->index,
+                                  .created = w->now.version > 0 ? w->now.created : x->a->revision,
+                                  .changed = x->a->revision,
                                   .version = w->now.version + 1,
                                   .lease = s->number == LEASE_NEW ? x->granted : s->number};
     if (s->kind == SPACE_ADD) {
@@ -274,7 +274,7 @@ static bool is_done(const struct transacting *x, const struct space_step *s) {
 static int plan(struct transacting *x, const struct space_step *steps, uint32_t count) {
     int rc = 0;
     for (uint32_t i = 0; i < count; i++) {
-        x->granted = is_done(x, &steps[i]) && steps[i].kind == SPACE_GRANT ? x->a->index : x->granted;
+        x->granted = is_done(x, &steps[i]) && steps[i].kind == SPACE_GRANT ? x->a->revision : x->granted;
     }
     for (uint32_t i = 0; i < count && rc == 0 && x->answer.status == 0; i++) {
         rc = is_done(x, &steps[i]) ? plan_step(x, i, &steps[i]) : 0;
@@ -302,7 +302,7 @@ static int change(struct transacting *x, struct space_text key, const struct spa
     int rc = get_item(x, key, &now);
     size_t value = now.value.size;
     if (rc == 0 && now.version > 0) {
-        now.until = x->a->index;
+        now.until = x->a->revision;
         c.before = now.changed;
         space_key_past(x->id, key, now.changed, &at);
         rc = put_row(x, &space_item_schema, &now, &at);
@@ -312,7 +312,7 @@ static int change(struct transacting *x, struct space_text key, const struct spa
     rc = rc == 0 && now.lease != 0 ? lease_hold(x->a, x->id, now.lease, key, false) : rc;
     rc = rc == 0 && next && next->lease != 0 ? lease_hold(x->a, x->id, next->lease, key, true) : rc;
     c.bytes = 2 * space_cost(key, value);
-    space_key_change(x->id, x->a->index, x->a->changes++, &at);
+    space_key_change(x->id, x->a->revision, x->a->changes++, &at);
     x->answer.changes++;
     rc = rc ? rc : put_row(x, &space_change_schema, &c, &at);
     space_key_item(x->id, key, &at);
@@ -449,7 +449,7 @@ static int write_state(struct transacting *x) {
     if (x->answer.changes == 0 && !x->leases) {
         return 0;
     }
-    x->state.revision = x->a->index;
+    x->state.revision = x->a->revision;
     int rc = forget(x);
     const struct space_head head = {.name = x->name, .state = x->state};
     struct row_key at;
@@ -460,8 +460,9 @@ static int write_state(struct transacting *x) {
 
 static int transact(struct transacting *x, const struct space_step *steps, uint32_t count) {
     struct space_head head;
-    int rc = space_head_get(x->a->t, x->id, &head);
-    x->state = rc == 0 ? head.state : (struct space_state){.incarnation = x->a->index, .bytes_max = SPACE_BYTES_MAX};
+    int rc = space_revision_load(x->a);
+    rc = rc ? rc : space_head_get(x->a->t, x->id, &head);
+    x->state = rc == 0 ? head.state : (struct space_state){.incarnation = x->a->revision, .bytes_max = SPACE_BYTES_MAX};
     rc = rc == ERR_NOT_FOUND ? 0 : rc;
     rc = rc ? rc : compare(x, steps, count);
     rc = rc ? rc : plan(x, steps, count);
@@ -478,7 +479,8 @@ static int transact(struct transacting *x, const struct space_step *steps, uint3
 int machine_lease_over(struct applying *a, const struct digest *space, uint64_t lease, bool late) {
     struct space_head head;
     char name[SPACE_NAME_MAX];
-    int rc = space_head_get(a->t, space, &head);
+    int rc = space_revision_load(a);
+    rc = rc ? rc : space_head_get(a->t, space, &head);
     if (rc != 0) {
         return rc == ERR_NOT_FOUND ? lease_end(a, space, lease) : rc;
     }

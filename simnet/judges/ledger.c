@@ -6,15 +6,27 @@
 #include "crypto/check.h"
 #include "simnet/world/sim.h"
 
-void ledger_release(struct ledger *l) {
-    for (uint64_t i = 0; i < l->slot_count; i++) {
+void ledger_cut(struct ledger *l, uint64_t index, uint64_t term) {
+    for (uint64_t i = index; i < l->slot_count; i++) {
         struct ledger_entry *e = l->slots[i].seen;
         while (e) {
             struct ledger_entry *other = e->other;
             free(e);
             e = other;
         }
+        l->slots[i] = (struct ledger_slot){0};
     }
+    l->committed = l->committed < index ? l->committed : index;
+    while (l->config_count > 0 && l->configs[l->config_count - 1].index > index) {
+        l->config_count--;
+    }
+    while (l->leader_count > 0 && l->leaders[l->leader_count - 1].term > term) {
+        l->leader_count--;
+    }
+}
+
+void ledger_release(struct ledger *l) {
+    ledger_cut(l, 0, 0);
     free(l->slots);
     free(l->leaders);
     free(l->holders);

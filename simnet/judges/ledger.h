@@ -40,6 +40,8 @@ struct ledger {
 };
 
 void ledger_release(struct ledger *l);
+/* Later entries and terms are given up, as if they had never been. */
+void ledger_cut(struct ledger *l, uint64_t index, uint64_t term);
 /* Each: NULL when it agrees with everything before, otherwise what is wrong, in a few words. */
 
 /* The first replica of all: the group begins with this snapshot. */

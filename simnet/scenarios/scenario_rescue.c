@@ -3,8 +3,9 @@
 #include <stdio.h>
 
 #include "crypto/errors.h"
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/asking.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/witness.h"
 
 #define CHUNKY 300000 /* bytes: in a chunk, not inline */
 #define FILES 12
@@ -62,6 +63,29 @@ void scenario_rescued(struct script *s) {
     serves(d, 2);
     join_anew(d, 1, 2);
     join_anew(d, 3, 1);
+    drill_end(d);
+}
+
+/* The last node has missed changes whose revisions were heard. */
+void scenario_space_rescued(struct script *s) {
+    struct drill *d = ask_drill(s, 3);
+    uint64_t heard = ask_put(d, 2, "tokens", "a", "kept");
+    drill_pass(d, 1000);
+    drill_crash(d, 2, SIM_CRASH_POWER);
+    for (int i = 0; i < 10; i++) {
+        heard = ask_put(d, 1, "tokens", "b", "lost");
+    }
+    drill_crash(d, 1, SIM_CRASH_POWER);
+    drill_crash(d, 3, SIM_CRASH_POWER);
+    witness_give_up_missed(d->stage.swarm.witness, 2);
+    drill_start_alone(d, 2);
+    script_expect(s, drill_ready(d, 2, SOON_MS), "the last node does not start alone");
+    script_expect(s, ask_put(d, 2, "tokens", "c", "new") > heard, "a revision is given out again after a rescue");
+    join_anew(d, 1, 2);
+    join_anew(d, 3, 1);
+    question_tells(ask_watch(d, 3, "tokens", "", heard), "reset a=kept c=new ");
+    (void)question_done(
+        ask_message(d, 1, &(const struct client_message){.kind = CLIENT_SPACES, .u.spaces.from_start = true}));
     drill_end(d);
 }
 

@@ -126,6 +126,7 @@
     X(lease_mass_end, "lease-mass-end", "a thousand leases that end together, and late")                              \
     X(lease_by_quorum, "lease-by-quorum", "renewals and reads of a space while the read lease holds")                 \
     X(space_recreated, "space-recreated", "a space that is removed and made again")                                   \
+    X(space_rescued, "space-rescued", "I15, a space that goes on from a node which has missed changes")               \
     X(space_full, "space-full", "a space that holds more than it may")                                                \
     X(space_trimmed, "space-trimmed", "reads and watches at the edge of the history")                                 \
     X(space_once, "space-once", "a change that is asked for again by its id, at another node")                        \

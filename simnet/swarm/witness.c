@@ -60,6 +60,14 @@ static void trouble(struct witness *w, uint32_t host, uint32_t group, const char
     }
 }
 
+void witness_give_up_missed(struct witness *w, uint32_t host) {
+    for (uint32_t i = 0; i < w->groups; i++) {
+        const struct witness_view *v = &w->hosts[host - 1].views[i];
+        ledger_cut(&w->ledgers[i], v->last, v->hard.term);
+        w->tables[i] = (struct witness_tables){0};
+    }
+}
+
 void witness_rescued(struct witness *w) {
     for (uint32_t i = 0; i < w->groups; i++) {
         ledger_rescued(&w->ledgers[i]);

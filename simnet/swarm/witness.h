@@ -85,6 +85,8 @@ void witness_restored(struct witness *w, uint32_t host);
 void witness_outlived(struct witness *w, uint32_t host);
 /* A host goes on without all others, in every group. */
 void witness_rescued(struct witness *w);
+/* Before that, while the host is down: what it has missed is given up with the others. */
+void witness_give_up_missed(struct witness *w, uint32_t host);
 /* What this replica promised may have gone with the disk it was on. */
 bool witness_forgot(struct witness *w, uint32_t host, uint32_t group, uint64_t replica);
 /* After every event of a host that is up. Trouble goes to swarm_fail. */

@@ -13,7 +13,7 @@ static void make_chunks(void) {
     two_chunks[1] = chunked(2);
 }
 
-#define SAMPLES 32
+#define SAMPLES 33
 
 /* Those of the root. */
 static struct command root_sample(unsigned i) {
@@ -220,6 +220,9 @@ static struct command sample(unsigned i) {
                                                       .names_max = 2,
                                                       .bytes_max = 3});
         break;
+    case 32:
+        c = (struct command){.kind = COMMAND_SPACE_ERA, .u.era = MEMBERS_MAX + 1};
+        break;
     default:
         c = i >= 26 ? txn_sample(i) : i >= 22 ? space_sample(i) : root_sample(i);
         break;
@@ -400,6 +403,9 @@ static void check_fields(const struct command *a, const struct command *b) {
     case COMMAND_SPACE_TXN:
     case COMMAND_SPACE_SET:
         check_space(a, b);
+        break;
+    case COMMAND_SPACE_ERA:
+        assert_int_equal(a->u.era, b->u.era);
         break;
     case COMMAND_LEASES:
         assert_int_equal(a->u.leases.verdict, b->u.leases.verdict);

@@ -150,6 +150,7 @@ static void golden_space_commands(struct golden *g) {
     c = (struct command){.kind = COMMAND_SPACE_SET,
                          .u.space_set = {.name = {"locks/a", 7}, .bytes_max = 1 << 20, .removes = true}};
     golden_command(g, "space-set", &c);
+    golden_command(g, "space-era", &(const struct command){.kind = COMMAND_SPACE_ERA, .u.era = 300});
     buf_release(&b);
 }
 
@@ -444,7 +445,7 @@ static void test_encodings_are_as_checked_in(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 69);
+    assert_int_equal(g.count, 70);
     assert_int_equal(g.faults, 0);
 }
 
@@ -452,7 +453,7 @@ static void test_commands_withstand_damage(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, damage);
-    assert_int_equal(g.count, 69);
+    assert_int_equal(g.count, 70);
 }
 
 int main(void) {

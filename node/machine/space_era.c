@@ -1,0 +1,83 @@
+/* A rescue goes on from one node's log, which may lack entries whose revisions somebody has heard. So each rescue
+ * begins an era, which is the high part of all later revisions: tokens still rise, and every space is another
+ * incarnation. */
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/machine/command_row_internal.h"
+#include "node/machine/space_internal.h"
+
+#define ERA_SHIFT 40 /* a group needs decades for so many entries */
+#define ERA_MAX (MEMBERS_MAX + 1)
+
+int space_era_decode(struct slice value, uint64_t *ret_era) {
+    struct cbor_reader r;
+    cbor_reader_init(&r, value.bytes, value.size);
+    *ret_era = cbor_get_uint(&r, ERA_MAX);
+    return cbor_finish(&r);
+}
+
+int space_revision_load(struct applying *a) {
+    struct row_key key, last;
+    struct slice value;
+    uint64_t era = 0;
+    machine_range(a->arc, &key, &last);
+    int rc = applying_get(a, TABLE_SPACES, &key, &value);
+    if (rc == 0 && space_era_decode(value, &era) != 0) {
+        return ERR_CORRUPT;
+    }
+    a->revision = (era << ERA_SHIFT) + a->index;
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+/* A head that is damaged stays as it is: nobody else has it, and its space answers nothing. */
+static int reincarnate(struct applying *a, const struct digest *id) {
+    struct space_head head;
+    struct row_key key;
+    int rc = space_head_get(a->t, id, &head);
+    if (rc != 0) {
+        return rc == ERR_NOT_FOUND || applying_alone(a, rc) ? 0 : rc;
+    }
+    head.state.incarnation = head.state.revision = a->revision;
+    schema_encode(&space_head_schema, &head, &a->row);
+    space_key_of(id, SPACE_TAG_HEAD, &key);
+    return applying_put_row(a, TABLE_SPACES, &key);
+}
+
+/* A repeat, after a start that was interrupted, gives new incarnations once more. */
+static int space_era(struct applying *a, const struct command *c, struct command_result *r) {
+    struct row_key at, last;
+    struct slice row;
+    struct digest id;
+    (void)r;
+    machine_range(a->arc, &at, &last);
+    cbor_put_uint(&a->row, c->u.era);
+    int rc = applying_put_row(a, TABLE_SPACES, &at);
+    rc = rc ? rc : space_revision_load(a);
+    rc = rc ? rc : txn_next(a->t, TABLE_SPACES, row_key_slice(&at), &row, NULL);
+    while (rc == 0 && row.size > sizeof(id.bytes) && machine_arc_holds(a->arc, get_u64(row.bytes))) {
+        memcpy(id.bytes, row.bytes, sizeof(id.bytes));
+        space_key_of(&id, SPACE_TAG_END, &at);
+        rc = reincarnate(a, &id);
+        rc = rc ? rc : txn_seek(a->t, TABLE_SPACES, row_key_slice(&at), &row, NULL);
+    }
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+static void put_era(const struct command *c, struct buf *out) {
+    cbor_put_uint(out, c->u.era);
+}
+
+static void get_era(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
+    (void)space;
+    out->u.era = (uint32_t)cbor_get_uint(r, ERA_MAX);
+}
+
+static bool era_belongs(const struct machine_arc *arc, const struct command *c) {
+    (void)c;
+    return !arc->root;
+}
+
+const struct command_row command_space_era = {
+    .fields = 1, .put = put_era, .get = get_era, .belongs = era_belongs, .apply = space_era, .traits = COMMAND_OFFLINE};
