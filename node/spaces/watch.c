@@ -118,7 +118,7 @@ static void look_again(struct watched *d, uint64_t in_ms) {
 
 static void begin_anew(struct space_watch *w) {
     w->state = WATCH_LISTING;
-    w->revision = w->told = w->after_size = 0;
+    w->revision = w->after_size = 0;
     w->again = true;
 }
 
@@ -130,7 +130,10 @@ static void have_keys(struct space_watch *w, const struct space_answer *a, struc
         begin_anew(w);
         return;
     }
-    w->current_ms = w->after_size == 0 ? w->asked_ms : w->current_ms;
+    if (w->after_size == 0) {
+        w->current_ms = w->asked_ms;
+        w->told = 0; /* that marks the reset */
+    }
     while (rows_next(&walk, &row) == 0) {
         memcpy(w->after, row.key.bytes, row.key.size);
         w->after_size = row.key.size;
@@ -309,7 +312,7 @@ void space_changed(struct spaces *s, const struct digest *space) {
 }
 
 static void confirm(struct space_watch *w, const struct space_answer *page, const struct rows_reader *rows) {
-    if (!share(w, page, rows)) {
+    if ((w->current_ms == WATCH_NEVER && w->revision > page->revision) || !share(w, page, rows)) {
         w->elsewhere = w->again = true;
     } else if (!page->more) {
         w->current_ms = w->of->asked_ms;

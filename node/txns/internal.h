@@ -10,7 +10,7 @@
 #include "node/txns/txns.h"
 
 #define TXNS_TIMEOUT_MS 20000
-#define TXNS_PATIENCE_MS 2000 /* what is not decided by then may have been left alone: whoever waits for it ends it */
+#define TXNS_PATIENCE_MS 2000 /* nobody waits longer for an undecided transaction; late.c ends it a little sooner */
 
 struct txns {
     struct txns_params params;

@@ -78,6 +78,24 @@ void scenario_watch_recreated(struct script *s) {
     drill_end(w.d);
 }
 
+/* The cut comes a little later each time. Once, the node knows by then that it must list the keys, and has not got
+ * them. */
+void scenario_watch_reset_cut(struct script *s) {
+    const struct watching w = begin(s);
+    uint64_t ahead = put(&w, "a", "1") + 1000;
+    drill_far(w.d, w.outsider, true);
+    for (uint64_t ms = 100; ms < 700; ms += 200) {
+        const struct question *q = ask_watch(w.d, w.outsider, SPACE, "", ahead);
+        drill_pass(w.d, ms);
+        drill_isolate(w.d, w.outsider, true);
+        drill_pass(w.d, CUT_OFF_MS);
+        drill_isolate(w.d, w.outsider, false);
+        question_tells(q, "reset a=1 ");
+    }
+    drill_far(w.d, w.outsider, false);
+    drill_end(w.d);
+}
+
 /* The second watch begins during the cut, further back than the changes that the node reads next for the first. */
 void scenario_watch_cut_off(struct script *s) {
     const struct watching w = begin(s);

@@ -138,6 +138,7 @@
     X(watch_filtered, "watch-filtered", "watches that match some changes or none, and go on elsewhere")               \
     X(watch_recreated, "watch-recreated", "watches of a space that is removed and made again")                        \
     X(watch_cut_off, "watch-cut-off", "watches at a node without a replica that is cut off")                          \
+    X(watch_reset_cut, "watch-reset-cut", "a watch that is cut off while it begins anew")                             \
     X(watch_late_replica, "watch-late-replica", "a watch that goes on at a replica that is behind it")                \
     X(watch_pages, "watch-pages", "changes of several pages, and a listing that has to begin anew")                   \
     X(watch_crowd, "watch-crowd", "as many watches as a node has connections, and a renewal")                         \
