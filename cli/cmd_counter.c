@@ -1,36 +1,38 @@
 /* shoal counter: a number that many may change at once. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "cli/cli.h"
+#include "cli/format.h"
 #include "cli/spaces.h"
 #include "crypto/errors.h"
 
-#define COUNTERS "counter/" /* each is a space of its own */
+#define COUNTERS "counter" /* each is a space of its own */
 #define COUNTER_KEY "value"
 
-enum { OPTION_LEAST = 256, OPTION_MOST, OPTION_ID };
+enum { OPTION_LEAST = 256, OPTION_MOST, OPTION_ID, OPTION_JSON };
 
-static bool is_number(const char *text, int64_t *ret_number) {
-    char again[24];
-    *ret_number = strtoll(text, NULL, 10);
-    (void)snprintf(again, sizeof(again), "%" PRId64, *ret_number);
-    return strcmp(text, again) == 0;
-}
-
-static int print(struct rows_reader *rows) {
+static int print(const struct space_step *step, const struct space_answer *a, struct rows_reader *rows, bool json) {
     struct space_row row;
+    char text[24] = "0";
+    int64_t number = step->add;
     if (rows_next(rows, &row) == 0) {
-        printf("%.*s\n", (int)row.value.size, (const char *)row.value.bytes);
-    } else {
-        puts("0");
+        (void)snprintf(text, sizeof(text), "%.*s", (int)row.value.size, (const char *)row.value.bytes);
+    }
+    if (step->kind != SPACE_PUT && !spaces_parse_number(text, &number)) {
+        cli_error("counter: it holds '%s', which is no number: 'shoal counter set' gives it one", text);
+        return CLI_PRECONDITION;
+    }
+    if (json) {
+        printf("{\"value\":%s,\"revision\":%s}\n", format_json_int(number).text, format_json_uint(a->revision).text);
+    } else if (step->kind != SPACE_PUT) {
+        printf("%" PRId64 "\n", number);
     }
     return cli_finish_output();
 }
 
-static int run(const struct cli_args *args, const char *space, const char *id, struct space_step step) {
+static int run(const struct cli_args *args, const char *space, const char *id, struct space_step step, bool json) {
     struct local l;
     struct space_answer a;
     struct rows_reader rows;
@@ -43,7 +45,7 @@ static int run(const struct cli_args *args, const char *space, const char *id, s
                        "counter: the sum would pass its bounds, or what is in %s is no number: nothing was changed",
                        space);
     }
-    int exit_code = rc ? local_complain(&l, rc) : step.kind == SPACE_PUT ? CLI_DONE : print(&rows);
+    int exit_code = rc ? local_complain(&l, rc) : print(&step, &a, &rows, json);
     local_close(&l);
     return exit_code;
 }
@@ -53,6 +55,7 @@ static int counter_run(int argc, char **argv) {
                                             {"least", required_argument, NULL, OPTION_LEAST},
                                             {"most", required_argument, NULL, OPTION_MOST},
                                             {"id", required_argument, NULL, OPTION_ID},
+                                            {"json", no_argument, NULL, OPTION_JSON},
                                             {0}};
     struct cli_args args = {.command = &command_counter,
                             .argc = argc,
@@ -60,8 +63,9 @@ static int counter_run(int argc, char **argv) {
                             .short_options = CLI_SHORT_OPTIONS,
                             .long_options = options};
     struct space_step step = {.kind = SPACE_ADD, .add = 1, .least = INT64_MIN, .most = INT64_MAX};
-    char space[SPACE_NAME_MAX + 2];
+    char space[SPACE_NAME_MAX + 1];
     const char *id = NULL;
+    bool json = false;
     for (int option; (option = cli_next(&args)) != CLI_END;) {
         int64_t *bound = option == OPTION_LEAST ? &step.least : &step.most;
         if (option == CLI_STOP) {
@@ -69,7 +73,9 @@ static int counter_run(int argc, char **argv) {
         }
         if (option == OPTION_ID) {
             id = optarg;
-        } else if (!is_number(optarg, bound)) {
+        } else if (option == OPTION_JSON) {
+            json = true;
+        } else if (!spaces_parse_number(optarg, bound)) {
             (void)cli_refuse(&args, "counter: '%s' is no number", optarg);
             return args.exit;
         }
@@ -77,12 +83,11 @@ static int counter_run(int argc, char **argv) {
     if (cli_expect_operands(&args, 2, 3) == CLI_STOP) {
         return args.exit;
     }
-    (void)snprintf(space, sizeof(space), COUNTERS "%s", args.operands[1]);
-    if (spaces_check_name(&args, space) == CLI_STOP) {
+    if (spaces_name(&args, COUNTERS, args.operands[1], space) == CLI_STOP) {
         return args.exit;
     }
     const char *verb = args.operands[0], *number = args.operand_count > 2 ? args.operands[2] : NULL;
-    if (number && !is_number(number, &step.add)) {
+    if (number && !spaces_parse_number(number, &step.add)) {
         (void)cli_refuse(&args, "counter: '%s' is no number", number);
         return args.exit;
     }
@@ -95,20 +100,21 @@ static int counter_run(int argc, char **argv) {
         (void)cli_refuse(&args, "counter: there are 'add NAME [N]', 'get NAME' and 'set NAME N'");
         return args.exit;
     }
-    return run(&args, space, id, step);
+    return run(&args, space, id, step, json);
 }
 
 const struct cli_command command_counter = {
     .name = "counter",
     .summary = "numbers that many change at once",
     .usage =
-        "  shoal counter [-d DIR] add NAME [N] [--least N] [--most N] [--id ID]\n"
-        "  shoal counter [-d DIR] get NAME\n"
-        "  shoal counter [-d DIR] set NAME N\n\n"
+        "  shoal counter [-d DIR] [--json] add NAME [N] [--least N] [--most N] [--id ID]\n"
+        "  shoal counter [-d DIR] [--json] get NAME\n"
+        "  shoal counter [-d DIR] [--json] set NAME N\n\n"
         "  N               a whole number, of 63 bits and a sign; 'add' without one adds 1\n"
         "  --least, --most a sum beyond these is refused, with status 4, and changes nothing\n"
         "  --id ID         the same said again with it within a day, by whomever: it was added once, and the same "
         "number is printed\n"
+        "  --json          {value, revision}; a number beyond 2^53 is a string\n"
         "  -d, --data DIR  data directory of the node to ask\n\n"
         "'add' and 'get' print the number. One that was never set is 0. A negative one is written behind --, as in\n"
         "'shoal counter add NAME -- -5'.\n",

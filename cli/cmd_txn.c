@@ -12,7 +12,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
-enum { OPTION_ID = 256 };
+enum { OPTION_ID = 256, OPTION_JSON };
 
 struct txn_step {
     struct space_step step;
@@ -30,6 +30,7 @@ struct txn_command {
     const char *spaces[CLIENT_PARTS_MAX];
     uint32_t space_count;
     uint32_t number; /* of the step that is read */
+    bool more;       /* rows were left out of the answer */
     char error[200];
 };
 
@@ -40,18 +41,55 @@ static bool wrong(struct txn_command *t, const char *what) {
     return false;
 }
 
-/* A misspelt condition is not left out in silence. */
-static bool knows(struct txn_command *t, json_t *o, const char *const known[]) {
+/* A number may come as a string, which is how those beyond 2^53 are printed. */
+static bool number_of(const json_t *v, int64_t *out) {
+    *out = json_integer_value(v);
+    return json_is_integer(v) || (json_is_string(v) && spaces_parse_number(json_string_value(v), out));
+}
+
+/* The members that an object may have, by their types. Each list has a blank behind every name. */
+struct txn_shape {
+    const char *texts, *numbers, *counts, *flags, *lists;
+};
+
+static bool is_among(const char *names, const char *name) {
+    for (const char *at = names; at && *at; at += strcspn(at, " ") + 1) {
+        if (strcspn(at, " ") == strlen(name) && strncmp(at, name, strlen(name)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* NULL: the member is as it should be. */
+static const char *fault_of(const struct txn_shape *shape, const char *name, const json_t *v) {
+    int64_t number;
+    if (is_among(shape->texts, name)) {
+        return json_is_string(v) ? NULL : "is a text, numbers too: \"100\"";
+    }
+    if (is_among(shape->numbers, name)) {
+        return number_of(v, &number) ? NULL : "is a whole number";
+    }
+    if (is_among(shape->counts, name)) {
+        return number_of(v, &number) && number >= 0 ? NULL : "is a whole number, from 0 on";
+    }
+    if (is_among(shape->flags, name)) {
+        return json_is_boolean(v) ? NULL : "is true or false";
+    }
+    if (is_among(shape->lists, name)) {
+        return json_is_array(v) ? NULL : "is a list";
+    }
+    return "is not known there: see 'shoal help txn'";
+}
+
+/* Nothing that a user wrote is left out in silence. */
+static bool has_shape(struct txn_command *t, json_t *o, const struct txn_shape *shape) {
     const char *name;
     const json_t *value;
     json_object_foreach(o, name, value) {
-        size_t i = 0;
-        while (known[i] && strcmp(known[i], name) != 0) {
-            i++;
-        }
-        if (!known[i]) {
-            (void)snprintf(t->error, sizeof(t->error), "step %" PRIu32 ": \"%.40s\" is not known there", t->number,
-                           name);
+        const char *fault = fault_of(shape, name, value);
+        if (fault) {
+            (void)snprintf(t->error, sizeof(t->error), "step %" PRIu32 ": \"%.40s\" %s", t->number, name, fault);
             return false;
         }
     }
@@ -66,66 +104,96 @@ static bool take_text(const json_t *o, const char *name, struct space_text *out)
     return json_is_string(v);
 }
 
-static bool take_number(const json_t *o, const char *name, int64_t usual, int64_t *out) {
-    const json_t *v = json_object_get(o, name);
-    *out = json_is_integer(v) ? json_integer_value(v) : usual;
-    return !v || json_is_integer(v);
+static int64_t take_number(const json_t *o, const char *name, int64_t usual) {
+    int64_t number;
+    return number_of(json_object_get(o, name), &number) ? number : usual;
 }
 
-static bool take_value(struct txn_command *t, const json_t *o, struct space_step *s) {
+static bool take_value(const json_t *o, struct space_step *s) {
     struct space_text value = {"", 0};
     bool taken = take_text(o, "value", &value);
     s->value = (struct space_bytes){(const uint8_t *)value.bytes, value.size};
-    return taken || wrong(t, "a \"value\" is a text, numbers too: \"100\"");
+    return taken;
 }
 
-/* One of: value, revision, created, version, absent. */
-static bool take_comparison(struct txn_command *t, const json_t *o, struct space_step *s) {
+/* Steps beyond the limit are only counted, so that the refusal can say how many there are. */
+static void add_step(struct txn_command *t, const struct txn_step *s) {
+    if (t->count < SPACE_STEPS_MAX) {
+        t->steps[t->count] = *s;
+    }
+    t->count++;
+}
+
+/* Each member that compares something is a step of its own. */
+static bool take_comparisons(struct txn_command *t, json_t *o, struct txn_step of_key) {
+    static const struct txn_shape shape = {
+        .texts = "space key value ", .counts = "revision created version lease ", .flags = "absent "};
     static const struct {
         const char *name;
         enum space_compared kind;
-    } numbers[] = {{"revision", SPACE_IF_CHANGED}, {"created", SPACE_IF_CREATED}, {"version", SPACE_IF_VERSION}};
-    s->when = SPACE_IF;
-    if (!take_text(o, "key", &s->keys.key)) {
+    } compared[] = {{"value", SPACE_IF_VALUE},     {"revision", SPACE_IF_CHANGED}, {"created", SPACE_IF_CREATED},
+                    {"version", SPACE_IF_VERSION}, {"lease", SPACE_IF_LEASE},      {"absent", SPACE_IF_CREATED}};
+    const uint32_t before = t->count;
+    if (!has_shape(t, o, &shape)) {
+        return false;
+    }
+    if (!take_text(o, "key", &of_key.step.keys.key)) {
         return wrong(t, "a comparison has a \"key\"");
     }
-    if (json_is_true(json_object_get(o, "absent"))) {
-        s->kind = SPACE_IF_CREATED;
-        return true;
-    }
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
-        int64_t number = -1;
-        if (json_object_get(o, numbers[i].name)) {
-            s->kind = (uint8_t)numbers[i].kind;
-            bool taken = take_number(o, numbers[i].name, -1, &number) && number >= 0;
-            s->number = (uint64_t)number;
-            return taken || wrong(t, "that is no number");
+    for (size_t i = 0; i < sizeof(compared) / sizeof(compared[0]); i++) {
+        const json_t *v = json_object_get(o, compared[i].name);
+        struct txn_step s = of_key;
+        s.step.kind = (uint8_t)compared[i].kind;
+        s.step.relation = json_is_false(v) ? SPACE_UNEQUAL : SPACE_EQUAL;
+        if (s.step.kind == SPACE_IF_VALUE) {
+            (void)take_value(o, &s.step);
+        } else {
+            s.step.number = (uint64_t)take_number(o, compared[i].name, 0);
+        }
+        if (v) {
+            add_step(t, &s);
         }
     }
-    s->kind = SPACE_IF_VALUE;
-    return json_object_get(o, "value")
-               ? take_value(t, o, s)
-               : wrong(t, "compare \"value\", \"revision\", \"created\", \"version\" or \"absent\"");
+    return t->count > before ||
+           wrong(t, "compare \"value\", \"revision\", \"created\", \"version\", \"lease\" or \"absent\"");
 }
 
-static bool take_operation(struct txn_command *t, const json_t *o, struct space_step *s) {
-    s->keys.span = json_is_true(json_object_get(o, "prefix")) ? SPACE_PREFIX : SPACE_ONE;
-    if (take_text(o, "put", &s->keys.key)) {
-        s->kind = SPACE_PUT;
-        return take_value(t, o, s);
+static bool take_operands(struct txn_command *t, const json_t *o, struct txn_step *of_space) {
+    struct space_step *s = &of_space->step;
+    bool prefix = json_is_true(json_object_get(o, "prefix")), range = take_text(o, "until", &s->keys.last);
+    if (prefix && range) {
+        return wrong(t, "give \"prefix\" or \"until\", not both");
     }
-    if (take_text(o, "add", &s->keys.key)) {
-        s->kind = SPACE_ADD;
-        return (take_number(o, "by", 1, &s->add) && take_number(o, "least", INT64_MIN, &s->least) &&
-                take_number(o, "most", INT64_MAX, &s->most)) ||
-               wrong(t, "\"by\", \"least\" and \"most\" are whole numbers");
+    if (s->kind == SPACE_PUT && !take_value(o, s)) {
+        return wrong(t, "a \"put\" has a \"value\"");
     }
-    if (take_text(o, "remove", &s->keys.key)) {
-        s->kind = SPACE_REMOVE;
-        return true;
+    s->keys.span = prefix ? SPACE_PREFIX : range ? SPACE_UNTIL : SPACE_ONE;
+    s->number = (uint64_t)take_number(o, "lease", 0);
+    if (s->kind == SPACE_ADD) {
+        s->add = take_number(o, "by", 1);
+        s->least = take_number(o, "least", INT64_MIN);
+        s->most = take_number(o, "most", INT64_MAX);
     }
-    s->kind = SPACE_GET;
-    return take_text(o, "get", &s->keys.key) || wrong(t, "there are \"put\", \"add\", \"remove\" and \"get\"");
+    add_step(t, of_space);
+    return true;
+}
+
+static bool take_operation(struct txn_command *t, json_t *o, struct txn_step s) {
+    static const struct {
+        const char *name;
+        enum space_done kind;
+        struct txn_shape shape;
+    } operations[] = {{"put", SPACE_PUT, {.texts = "space put value ", .counts = "lease "}},
+                      {"add", SPACE_ADD, {.texts = "space add ", .numbers = "by least most "}},
+                      {"remove", SPACE_REMOVE, {.texts = "space remove until ", .flags = "prefix "}},
+                      {"get", SPACE_GET, {.texts = "space get until ", .flags = "prefix "}}};
+    for (size_t i = 0; i < sizeof(operations) / sizeof(operations[0]); i++) {
+        if (take_text(o, operations[i].name, &s.step.keys.key)) {
+            s.step.kind = (uint8_t)operations[i].kind;
+            return has_shape(t, o, &operations[i].shape) && take_operands(t, o, &s);
+        }
+    }
+    return wrong(t, "there are \"put\", \"add\", \"remove\" and \"get\", each with a key");
 }
 
 /* Of a file there is one part, whatever is said of it. */
@@ -146,6 +214,9 @@ static struct client_part *part_of_file(struct txn_command *t, struct space_text
 
 static bool take_condition(struct txn_command *t, const json_t *o, struct client_part *p) {
     struct space_text version = {"", 0};
+    if (p->condition != CLIENT_ANY) {
+        return wrong(t, "the file is compared twice");
+    }
     if (json_is_true(json_object_get(o, "absent"))) {
         p->condition = CLIENT_ABSENT;
         return true;
@@ -155,11 +226,19 @@ static bool take_condition(struct txn_command *t, const json_t *o, struct client
            wrong(t, "of a file compare \"version\", as 'shoal stat' shows it, or \"absent\"");
 }
 
-static bool take_file(struct txn_command *t, const json_t *o, enum space_when when, struct space_text file) {
+static bool take_file(struct txn_command *t, json_t *o, enum space_when when, struct space_text file) {
+    static const struct txn_shape compared = {.texts = "file version ", .flags = "absent "};
+    static const struct txn_shape changed = {.texts = "file text ", .flags = "remove "};
     struct client_part *p = part_of_file(t, file);
     struct space_text text;
     if (!p || when == SPACE_ELSE) {
         return wrong(t, p ? "files are in \"if\" and \"then\" only" : "at most 128 files and spaces");
+    }
+    if (!has_shape(t, o, when == SPACE_IF ? &compared : &changed)) {
+        return false;
+    }
+    if (json_object_size(o) > 2) {
+        return wrong(t, "a step says one thing of a file");
     }
     if (when == SPACE_IF) {
         return take_condition(t, o, p);
@@ -178,34 +257,24 @@ static bool take_file(struct txn_command *t, const json_t *o, enum space_when wh
 }
 
 static bool take_step(struct txn_command *t, json_t *o, enum space_when when) {
-    static const char *const compared[] = {"space",   "key",    "value", "revision", "created",
-                                           "version", "absent", "file",  NULL};
-    static const char *const done[] = {"space", "put",    "value", "add",    "by",   "least", "most",
-                                       "get",   "remove", "file",  "prefix", "text", NULL};
-    struct txn_step *s = &t->steps[t->count];
     struct space_text file, space = {t->space, t->space ? strlen(t->space) : 0};
     if (!json_is_object(o)) {
         return wrong(t, "it is no object");
-    }
-    if (!knows(t, o, when == SPACE_IF ? compared : done)) {
-        return false;
     }
     if (take_text(o, "file", &file)) {
         return take_file(t, o, when, file);
     }
     (void)take_text(o, "space", &space);
-    if (!space.bytes || t->count == SPACE_STEPS_MAX) {
-        return wrong(t, space.bytes ? "at most 128 of them" : "it has no \"space\", and there is none for all");
+    if (!space.bytes) {
+        return wrong(t, "it has no \"space\", and there is none for all");
     }
-    *s = (struct txn_step){.step = {.when = (uint8_t)when}, .space = space.bytes};
-    bool taken = when == SPACE_IF ? take_comparison(t, o, &s->step) : take_operation(t, o, &s->step);
-    t->count += taken;
-    return taken;
+    const struct txn_step s = {.step = {.when = (uint8_t)when}, .space = space.bytes};
+    return when == SPACE_IF ? take_comparisons(t, o, s) : take_operation(t, o, s);
 }
 
 static bool take_steps(struct txn_command *t, const json_t *all, const char *name, enum space_when when) {
     const json_t *list = json_object_get(all, name);
-    bool good = !list || json_is_array(list) || wrong(t, "\"if\", \"then\" and \"else\" are lists");
+    bool good = true;
     for (size_t i = 0; good && i < json_array_size(list); i++) {
         t->number++;
         good = take_step(t, json_array_get(list, i), when);
@@ -244,13 +313,18 @@ static bool take_space(struct txn_command *t, const char *space) {
 }
 
 static bool take_all(struct txn_command *t, json_t *all) {
-    static const char *const parts[] = {"space", "if", "then", "else", NULL};
+    static const struct txn_shape shape = {.texts = "space ", .lists = "if then else "};
     if (!json_is_object(all)) {
         return wrong(t, "it is an object with \"if\", \"then\" and \"else\"");
     }
     t->space = json_string_value(json_object_get(all, "space"));
-    bool good = knows(t, all, parts) && take_steps(t, all, "if", SPACE_IF) && take_steps(t, all, "then", SPACE_THEN) &&
-                take_steps(t, all, "else", SPACE_ELSE);
+    bool good = has_shape(t, all, &shape) && take_steps(t, all, "if", SPACE_IF) &&
+                take_steps(t, all, "then", SPACE_THEN) && take_steps(t, all, "else", SPACE_ELSE);
+    if (good && t->count > SPACE_STEPS_MAX) {
+        (void)snprintf(t->error, sizeof(t->error), "it has %" PRIu32 " operations, and the limit is %d", t->count,
+                       SPACE_STEPS_MAX);
+        return false;
+    }
     for (uint32_t i = 0; good && i < t->count; i++) {
         good = take_space(t, t->steps[i].space);
     }
@@ -267,10 +341,12 @@ static bool take_all(struct txn_command *t, json_t *all) {
 
 /* ---- what comes of it -------------------------------------------------------------------------------------------- */
 
-static void print_rows(const struct space_answer *a, struct rows_reader *rows) {
+static void print_rows(struct txn_command *t, const struct space_answer *a, struct rows_reader *rows) {
     struct space_row row;
     const char *between = "";
-    printf("\"revision\":%" PRIu64 ",\"changes\":%" PRIu32 ",\"rows\":[", a->revision, a->changes);
+    t->more |= a->more;
+    printf("\"revision\":%s,\"changes\":%" PRIu32 ",\"more\":%s,\"rows\":[", format_json_uint(a->revision).text,
+           a->changes, a->more ? "true" : "false");
     while (rows_next(rows, &row) == 0) {
         fputs(between, stdout);
         spaces_print_json(&row);
@@ -288,7 +364,7 @@ static int in_one_space(struct txn_command *t, struct local *l) {
         return local_complain(l, rc);
     }
     printf("{\"held\":%s,", a.held ? "true" : "false");
-    print_rows(&a, &rows);
+    print_rows(t, &a, &rows);
     putchar('\n');
     int exit_code = cli_finish_output();
     return exit_code == CLI_DONE && !a.held ? CLI_PRECONDITION : exit_code;
@@ -329,7 +405,7 @@ static int in_several(struct txn_command *t, struct local *l) {
             fputs(i == 0 ? "{\"held\":true,\"spaces\":[{" : ",\n{", stdout);
             format_json_pair(stdout, "space", t->spaces[i], strlen(t->spaces[i]));
             putchar(',');
-            print_rows(&m.u.answer, &rows);
+            print_rows(t, &m.u.answer, &rows);
         }
     }
     rc = rc ? rc : local_expect(l, CLIENT_RESULT, &m, NULL);
@@ -354,12 +430,17 @@ static int run(struct txn_command *t) {
     int exit_code = rc                                          ? local_complain(&l, rc)
                     : t->space_count == 1 && t->part_count == 0 ? in_one_space(t, &l)
                                                                 : in_several(t, &l);
+    if (t->more) {
+        cli_error("txn: it was done, but rows beyond %d KiB of a space are left out: 'shoal kv ls' reads any number",
+                  SPACE_ANSWER_MAX / 1024);
+    }
     local_close(&l);
     return exit_code;
 }
 
 static int txn_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS, {"id", required_argument, NULL, OPTION_ID}, {0}};
+    static const struct option options[] = {
+        CLI_LONG_OPTIONS, {"id", required_argument, NULL, OPTION_ID}, {"json", no_argument, NULL, OPTION_JSON}, {0}};
     struct txn_command *t = calloc(1, sizeof(*t));
     json_error_t error;
     CHECK(t);
@@ -369,8 +450,8 @@ static int txn_run(int argc, char **argv) {
                                 .short_options = CLI_SHORT_OPTIONS,
                                 .long_options = options};
     int option;
-    while ((option = cli_next(&t->args)) == OPTION_ID) {
-        t->id = optarg;
+    while ((option = cli_next(&t->args)) >= 0) {
+        t->id = option == OPTION_ID ? optarg : t->id;
     }
     if (option != CLI_END || cli_expect_operands(&t->args, 0, 1) == CLI_STOP) {
         int exit_code = t->args.exit;
@@ -397,24 +478,25 @@ const struct cli_command command_txn = {
     .name = "txn",
     .summary = "several changes of spaces and files that happen together or not at all",
     .usage =
-        "  shoal txn [-d DIR] [--id ID] [FILE|-]\n\n"
+        "  shoal txn [-d DIR] [--id ID] [--json] [FILE|-]\n\n"
         "  FILE            JSON: {\"space\": S, \"if\": [...], \"then\": [...], \"else\": [...]}; default: "
         "standard input\n"
         "  --id ID         the same said again with it within a day, by whomever: it was done once, and the first "
         "answer comes again\n"
+        "  --json          changes nothing: the answer is always JSON\n"
         "  -d, --data DIR  data directory of the node to ask\n\n"
-        "  if    {\"key\": K, and one of \"value\": V, \"revision\": N, \"created\": N, \"version\": N, "
-        "\"absent\": true}\n"
-        "        {\"file\": F, and \"version\": V or \"absent\": true}\n"
-        "  then  {\"put\": K, \"value\": V}, {\"add\": K, \"by\": N, \"least\": N, \"most\": N},\n"
-        "  else  {\"remove\": K, \"prefix\": true} or {\"get\": K, \"prefix\": true}\n"
+        "  if    {\"key\": K, and any of \"value\": V, \"revision\": N, \"created\": N, \"version\": N,\n"
+        "        \"lease\": N, \"absent\": true or false}\n"
+        "        {\"file\": F, and \"version\": V or \"absent\": true}, once for a file\n"
+        "  then  {\"put\": K, \"value\": V, \"lease\": N}, {\"add\": K, \"by\": N, \"least\": N, \"most\": N},\n"
+        "  else  {\"remove\": K} or {\"get\": K}; with \"prefix\": true all keys that begin with K, with\n"
+        "        \"until\": L those from K on and before L\n"
         "        {\"file\": F, \"text\": T} or {\"file\": F, \"remove\": true}\n\n"
         "When all of 'if' holds, all of 'then' is done, otherwise all of 'else', which is for transactions in one\n"
-        "space. Every step sees what was there before. Each may name a \"space\" of its own. It prints {held, "
-        "revision,\n"
-        "changes, rows}, for several spaces a list of that, and ends with status 4 when 'if' did not hold. Ten go "
-        "from\n"
-        "one account to another, unless it has less:\n\n"
+        "space. Every step sees what was there before. Each may name a \"space\" of its own. It prints {held,\n"
+        "revision, changes, more, rows}, for several spaces a list of that; 'more' says that rows beyond 64 KiB\n"
+        "are left out. It ends with status 4 when 'if' did not hold, and with 8 when it may have been done.\n"
+        "Ten go from one account to another, unless it has less:\n\n"
         "  {\"space\": \"bank\", \"then\": [{\"add\": \"anna\", \"by\": -10, \"least\": 0}, "
         "{\"add\": \"ben\", \"by\": 10}]}\n",
     .run = txn_run,

@@ -29,4 +29,11 @@ void format_json(FILE *out, const char *text, size_t size);
 /* A pair in a JSON object: "name":"text". */
 void format_json_pair(FILE *out, const char *name, const char *text, size_t size);
 
+/* A whole number in JSON. Beyond 2^53 it is a string, because many readers would round it (RFC 7493 §2.2). */
+struct format_number {
+    char text[24];
+};
+struct format_number format_json_uint(uint64_t number);
+struct format_number format_json_int(int64_t number);
+
 #endif

@@ -13,6 +13,8 @@
 #include "crypto/errors.h"
 #include "node/machine/name.h"
 
+#define COUNTED_MAX ((size_t)1 << 26) /* bytes of a value that is too large: the input may have no end */
+
 struct space_text space_text_of(const char *text) {
     return (struct space_text){text, strlen(text)};
 }
@@ -21,16 +23,24 @@ struct space_bytes space_bytes_of(const char *text) {
     return (struct space_bytes){(const uint8_t *)text, strlen(text)};
 }
 
+static int refuse_name(struct cli_args *args, const char *name, size_t size) {
+    return cli_refuse(args, "'%.40s...' has %zu bytes: the name of a space has at most %d", name, size, SPACE_NAME_MAX);
+}
+
 int spaces_check_name(struct cli_args *args, const char *name) {
     struct name parsed;
     size_t size = strlen(name);
     if (size > SPACE_NAME_MAX) {
-        return cli_refuse(args, "'%.40s...' has %zu bytes: the name of a space has at most %d", name, size,
-                          SPACE_NAME_MAX);
+        return refuse_name(args, name, size);
     }
     return name_parse(name, size, &parsed) == 0
                ? CLI_END
                : cli_refuse(args, "'%s' is no name: spaces are named as files are", name);
+}
+
+int spaces_name(struct cli_args *args, const char *kind, const char *name, char out[SPACE_NAME_MAX + 1]) {
+    int size = snprintf(out, SPACE_NAME_MAX + 1, "%s/%s", kind, name);
+    return size > SPACE_NAME_MAX ? refuse_name(args, out, (size_t)size) : spaces_check_name(args, out);
 }
 
 int spaces_check_key(struct cli_args *args, const char *key) {
@@ -44,6 +54,13 @@ int spaces_check_key(struct cli_args *args, const char *key) {
 int spaces_parse_lease(const char *text, uint64_t *ret_ms) {
     int rc = parse_duration(text, ret_ms);
     return rc == 0 && (*ret_ms < LEASE_LEAST_MS || *ret_ms > LEASE_MOST_MS) ? ERR_INVALID : rc;
+}
+
+bool spaces_parse_number(const char *text, int64_t *ret_number) {
+    char again[24];
+    *ret_number = strtoll(text, NULL, 10);
+    (void)snprintf(again, sizeof(again), "%" PRId64, *ret_number);
+    return strcmp(text, again) == 0;
 }
 
 static uint64_t number_of(const char *id) {
@@ -171,18 +188,51 @@ int spaces_read_all(struct local *l, const struct spaces_read *r, struct space_a
     return rc;
 }
 
+static int note_lease(void *ctx, const struct space_row *row) {
+    *(uint64_t *)ctx = row->lease;
+    return 0;
+}
+
+int spaces_check_leased(struct local *l, const char *space, const char *key, uint64_t lease) {
+    uint64_t found = 0;
+    struct space_answer a;
+    struct spaces_read r = {
+        .space = space, .keys.key = space_text_of(key), .stale = true, .each = note_lease, .ctx = &found};
+    int rc = spaces_read_all(l, &r, &a);
+    if (found != lease && local_usable(l)) {
+        r.stale = false;
+        rc = spaces_read_all(l, &r, &a);
+    }
+    if (rc == 0 && found != lease) {
+        (void)snprintf(l->error, sizeof(l->error), "%s: somebody has removed or replaced %s", space, key);
+        return ERR_NOT_FOUND;
+    }
+    return rc;
+}
+
 int spaces_read_value(struct local *l, uint8_t value[SPACE_VALUE_MAX + 1], size_t *ret_size) {
-    ssize_t got = 1;
-    *ret_size = 0;
-    while (got > 0 && *ret_size <= SPACE_VALUE_MAX) {
-        got = read(STDIN_FILENO, value + *ret_size, SPACE_VALUE_MAX + 1 - *ret_size);
-        got = got < 0 && errno == EINTR ? 1 : got;
-        *ret_size += got > 0 ? (size_t)got : 0;
+    size_t size = 0;
+    for (ssize_t got = 1; got != 0 && size < COUNTED_MAX;) {
+        size_t at = size > SPACE_VALUE_MAX ? 0 : size; /* what is too much is only counted */
+        got = read(STDIN_FILENO, value + at, SPACE_VALUE_MAX + 1 - at);
+        if (got < 0 && errno != EINTR) {
+            (void)snprintf(l->error, sizeof(l->error), "%s: standard input: %s", l->command, strerror(errno));
+            return ERR_IO;
+        }
+        size += got > 0 ? (size_t)got : 0;
     }
-    if (got < 0) {
-        (void)snprintf(l->error, sizeof(l->error), "%s: standard input: %s", l->command, strerror(errno));
+    if (size > SPACE_VALUE_MAX) {
+        return spaces_refuse_value(l, size);
     }
-    return got < 0 ? ERR_IO : 0;
+    *ret_size = size;
+    return 0;
+}
+
+int spaces_refuse_value(struct local *l, size_t size) {
+    (void)snprintf(l->error, sizeof(l->error),
+                   "%s: the value has %zu bytes%s, and the limit is %d KiB: 'shoal put' stores what is larger",
+                   l->command, size, size >= COUNTED_MAX ? " or more" : "", SPACE_VALUE_MAX / 1024);
+    return ERR_TOO_LARGE;
 }
 
 uint64_t spaces_number(const struct space_row *row) {
@@ -191,27 +241,31 @@ uint64_t spaces_number(const struct space_row *row) {
     return strtoull(text, NULL, 10);
 }
 
+void spaces_print_value(struct space_bytes value) {
+    if (cbor_is_text(value.bytes, value.size)) {
+        format_json_pair(stdout, "value", (const char *)value.bytes, value.size);
+    } else {
+        fputs("\"hex\":\"", stdout);
+        for (size_t i = 0; i < value.size; i++) {
+            printf("%02x", value.bytes[i]);
+        }
+        putchar('"');
+    }
+}
+
 void spaces_print_json(const struct space_row *row) {
     putchar('{');
     format_json_pair(stdout, "key", row->key.bytes, row->key.size);
     if (row->version == 0) {
-        printf(",\"removed\":true,\"revision\":%" PRIu64 "}", row->changed);
+        printf(",\"removed\":true,\"revision\":%s}", format_json_uint(row->changed).text);
         return;
     }
     putchar(',');
-    if (cbor_is_text(row->value.bytes, row->value.size)) {
-        format_json_pair(stdout, "value", (const char *)row->value.bytes, row->value.size);
-    } else {
-        fputs("\"hex\":\"", stdout);
-        for (size_t i = 0; i < row->value.size; i++) {
-            printf("%02x", row->value.bytes[i]);
-        }
-        putchar('"');
-    }
-    printf(",\"revision\":%" PRIu64 ",\"created\":%" PRIu64 ",\"version\":%" PRIu64, row->changed, row->created,
-           row->version);
+    spaces_print_value(row->value);
+    printf(",\"revision\":%s,\"created\":%s,\"version\":%s", format_json_uint(row->changed).text,
+           format_json_uint(row->created).text, format_json_uint(row->version).text);
     if (row->lease != 0) {
-        printf(",\"lease\":%" PRIu64, row->lease);
+        printf(",\"lease\":%s", format_json_uint(row->lease).text);
     }
     putchar('}');
 }

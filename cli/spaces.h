@@ -11,9 +11,13 @@ struct space_text space_text_of(const char *text);
 struct space_bytes space_bytes_of(const char *text);
 /* CLI_END, or complains, sets args->exit, gives CLI_STOP. */
 int spaces_check_name(struct cli_args *args, const char *name);
+/* The same of the name KIND/NAME, which it writes to `out`. */
+int spaces_name(struct cli_args *args, const char *kind, const char *name, char out[SPACE_NAME_MAX + 1]);
 int spaces_check_key(struct cli_args *args, const char *key);
 /* How long a lease lasts: from 2s to 24h, else ERR_INVALID. */
 int spaces_parse_lease(const char *text, uint64_t *ret_ms);
+/* Whether the text is a decimal number of 63 bits and a sign, as a space keeps them. */
+bool spaces_parse_number(const char *text, int64_t *ret_number);
 
 /* The rows lie in the connection until its next question. */
 int spaces_ask(struct local *l, const char *space, const struct space_step *steps, uint32_t count,
@@ -21,6 +25,8 @@ int spaces_ask(struct local *l, const char *space, const struct space_step *step
 
 /* It lasts for its time from now on. ERR_EXPIRED: it has ended. */
 int spaces_renew_lease(struct local *l, const char *space, uint64_t lease);
+/* ERR_NOT_FOUND: the key is gone, or does not go with this lease. The leader is asked only to confirm that. */
+int spaces_check_leased(struct local *l, const char *space, const char *key, uint64_t lease);
 /* What to make of a failure after changes were asked for: ERR_UNSURE when the node has not said what came of them. */
 int spaces_unsure(struct local *l, const char *what, int status);
 
@@ -43,8 +49,12 @@ int spaces_read_all(struct local *l, const struct spaces_read *r, struct space_a
 /* All that there are. */
 int spaces_each(struct local *l, void (*each)(void *ctx, const struct client_space *space), void *ctx);
 
-/* A value, from standard input until its end; a byte more than SPACE_VALUE_MAX: it is too large. */
+/* A value, from standard input until its end; ERR_TOO_LARGE beyond SPACE_VALUE_MAX. */
 int spaces_read_value(struct local *l, uint8_t value[SPACE_VALUE_MAX + 1], size_t *ret_size);
+/* Says that a value of this size is beyond the limit, and gives ERR_TOO_LARGE. */
+int spaces_refuse_value(struct local *l, size_t size);
+/* The member "value" or, for a value that is no text, "hex" of a JSON object. */
+void spaces_print_value(struct space_bytes value);
 uint64_t spaces_number(const struct space_row *row); /* that is its value */
 
 /* {"key":..., "value":..., "revision":..., "created":..., "version":...}. A value that is no text is in "hex"; of a

@@ -212,6 +212,12 @@ said_once() {
     fail "$2: should say why in one line, with: $1"
 }
 
+shoal() { # N COMMAND [ARGUMENT...]
+    local node=$1 command=$2
+    shift 2
+    "$SHOAL" "$command" -d "$work/$node" "$@"
+}
+
 put() { # N FILE NAME [OPTION...]
     local n=$1 file=$2 name=$3
     shift 3

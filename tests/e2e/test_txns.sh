@@ -3,16 +3,9 @@
 # that moves has one name at any time.
 . "$(dirname "$0")/lib.sh"
 
-MOVES=${MOVES:-12}
+MOVES=${MOVES:-6}
 TRADERS=4
 TRADES=25
-
-shoal() { # N COMMAND [ARGUMENT...]
-    node=$1
-    command=$2
-    shift 2
-    "$SHOAL" "$command" -d "$work/$node" "$@"
-}
 
 txn() { # N JSON: leaves $status and what it said
     echo "$2" | shoal "$1" txn >answer 2>why
@@ -47,6 +40,28 @@ refused 1 "changed twice" "a file that is changed twice" sh -c \
 refused 1 "has no \"space\"" "a key of no space" sh -c "echo '{\"then\": [{\"put\": \"x\", \"value\": \"\"}]}' | '$SHOAL' txn -d '$work/1'"
 ok "spaces and files change together"
 
+ends() { # STATUS WHAT MEMBERS: of a transaction in one space
+    txn 1 "{\"space\": \"app/strict\", $3}"
+    [ "$status" -eq "$1" ] || fail "$2: status $status: $(cut -c 1-200 answer why)"
+}
+lease=$(shoal 1 kv put app/strict a 1 --lease 1h)
+ends 4 "a wrong value beside a right version" '"if": [{"key": "a", "version": 1, "value": "2"}]'
+ends 0 "all that can be compared" '"if": [{"key": "a", "version": 1, "value": "1", "absent": false, "lease": "'"$lease"'"}]'
+ends 4 "another lease" '"if": [{"key": "a", "lease": 0}]'
+ends 1 "two operations in a step" '"then": [{"put": "b", "value": "", "remove": "a"}]'
+ends 1 "a bound of a put" '"then": [{"put": "b", "value": "", "least": 0}]'
+ends 1 "a space that is no text" '"then": [{"space": 7, "remove": "a"}]'
+ends 1 "a file that is compared twice" '"if": [{"file": "x", "version": "'"$version"'"}, {"file": "x", "absent": true}]'
+ends 1 "a file that is stored and removed" '"then": [{"file": "x", "text": "", "remove": true}]'
+ends 1 "too many operations" "\"then\": $(jq -nc '[range(130) | {get: "a"}]')"
+grep -q '130 operations.*128' why || fail "a refusal names no sizes: $(cat why)"
+for key in b c d; do printf '%030000d' 0 | shoal 1 kv put app/strict $key; done
+ends 0 "a range" '"then": [{"get": "b", "until": "d"}]'
+[ "$(jq -c '[.more, .rows[].key]' answer)" = '[false,"b","c"]' ] || fail "a range has other keys"
+ends 0 "a large read" '"then": [{"get": "", "prefix": true}]'
+[ "$(jq .more answer)" = true ] && grep -q "left out" why || fail "rows are left out without a word"
+ok "nothing of a transaction is left out in silence"
+
 # --- while nodes are killed -----------------------------------------------------------------------------------------
 
 trade() { # TRADER: from one to the other and back; each ends within its time
@@ -56,7 +71,7 @@ trade() { # TRADER: from one to the other and back; each ends within its time
         echo "{\"then\": [{\"space\": \"bank/a\", \"add\": \"n\", \"by\": $((i - 10))}, {\"space\": \"bank/b\", \"add\": \"n\", \"by\": $((10 - i))}]}" |
             shoal 3 txn >/dev/null 2>>"trades.$1"
         case $? in
-        0 | 5) ;;
+        0 | 5 | 8) ;;
         *) fail "a transaction: $(tail -n 1 "trades.$1")" ;;
         esac
     done
@@ -78,27 +93,51 @@ ok "what one has less another one has more, whoever is killed"
 
 # --- files that move ------------------------------------------------------------------------------------------------
 
-at() { # NAME: whether it is there, as node 2 says
-    shoal 2 stat "$1" >/dev/null 2>&1
+answers() { # N NAME: the node says whether it is there, in $status
+    run shoal "$1" stat "$2"
+    [ "$status" -eq 0 ] || [ "$status" -eq 3 ]
+}
+at() { # N NAME
+    wait_for 30 "an answer about $2" answers "$@"
+    [ "$status" -eq 0 ]
+}
+leads() { # NAME: $victim leads its group. The nodes have joined in their order, so they have these numbers.
+    victim=$(stat_json 1 "$1" '.leader // empty') && [ -n "$victim" ]
 }
 echo content >file
 old=moves/0 moved=0
 shoal 2 put file "$old" >/dev/null || fail "a file cannot be stored"
 for i in $(seq "$MOVES"); do
     new=moves/$i
-    shoal 1 mv "$old" "$new" >/dev/null 2>&1 &
+    while shoal 2 put file "$new" && [ "$(stat_json 2 "$new" .arc)" = "$(stat_json 2 "$old" .arc)" ]; do
+        new=$new+
+    done
+    # In turn: the node of the mover, the leader of the old name, and that of the new name.
+    case $((i % 3)) in
+    0) victim=1 ;;
+    1) wait_for 30 "a leader of $old" leads "$old" ;;
+    2) wait_for 30 "a leader of $new" leads "$new" ;;
+    esac
+    shoal 2 rm "$new" >/dev/null || fail "a file cannot be removed"
+    other=$((victim % 3 + 1))
+    doomed=$(pid_of "$victim")
+    after=$((i * 5 % 13))
+    pause=0.0$(printf '%02d' $after)
+    shoal $((i % 3 == 0 ? victim : other)) mv "$old" "$new" >/dev/null 2>&1 &
     mover=$!
-    after=$((i * 5 % 12))
-    sleep "0.0$(printf '%02d' $after)"
-    kill_nodes 1
+    sleep "$pause"
+    signal KILL "$doomed"
+    wait "$doomed" 2>/dev/null
     wait "$mover"
+    said=$?
     here=0
-    at "$old" && here=$((here + 1)) && left=$old
-    at "$new" && here=$((here + 1)) && left=$new
+    at $other "$old" && here=$((here + 1)) && left=$old
+    at $other "$new" && here=$((here + 1)) && left=$new
     [ $here -eq 1 ] || fail "a file that moved has $here names, after $after ms"
+    [ $said -ne 0 ] || [ "$left" = "$new" ] || fail "a move that was acknowledged is undone"
     [ "$left" = "$old" ] || moved=$((moved + 1))
-    [ "$(shoal 3 get "$left" -)" = content ] || fail "a file that moved has lost its content"
+    [ "$(shoal $((other % 3 + 1)) get "$left" -)" = content ] || fail "a file that moved has lost its content"
     old=$left
-    start 1
+    start "$victim"
 done
 ok "a file that moves has one name, whoever is killed: $moved of $MOVES had the new one"
