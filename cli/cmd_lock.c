@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "cli/cli.h"
 #include "cli/format.h"
@@ -10,21 +11,35 @@
 #include "cli/parse.h"
 #include "cli/turn.h"
 #include "crypto/errors.h"
+#include "node/base/container.h"
 
 #define LASTS_MS 15000
-#define PLACES_MAX 1000
+#define LOCKS "lock/"
+#define NAMES_BYTES_MAX (64u << 20) /* of all locks that are listed */
 #define GUARDED_MAX 64
 
-enum { OPTION_TTL = 256, OPTION_WAIT, OPTION_SHARED, OPTION_LIMIT, OPTION_AS, OPTION_GUARD, OPTION_JSON };
+enum {
+    OPTION_TTL = 256,
+    OPTION_WAIT,
+    OPTION_SHARED,
+    OPTION_LIMIT,
+    OPTION_AS,
+    OPTION_GUARD,
+    OPTION_JSON,
+    OPTION_NODE,
+    OPTION_OWNER
+};
 
 struct turns {
     struct cli_args args;
     struct line line;
-    const char *as;
-    uint64_t wait_ms, limit;
+    const char *name, *as;
+    uint64_t wait_ms, limit, owner;
     const char *guarded[GUARDED_MAX];
     uint32_t guarded_count;
     bool json;
+    bool all;                /* the lines of all locks are listed */
+    bool any;                /* a place was printed */
     uint64_t passed, before; /* of those who are listed */
     bool alone;              /* one of them is */
 };
@@ -49,33 +64,63 @@ static int print_place(void *ctx, const struct space_row *row) {
     }
     bool holds = !t->line.gathers && (t->before < (t->limit > 0 ? t->limit : 1) || (shared && !t->alone));
     if (t->json) {
-        printf("%s{\"token\":%" PRIu64 ",\"holds\":%s,\"shared\":%s,", t->before > 0 ? ",\n " : "[", row->created,
+        fputs(t->any ? ",\n {" : "[{", stdout);
+        format_json_pair(stdout, "name", t->name, strlen(t->name));
+        printf(",\"token\":%s,\"holds\":%s,\"shared\":%s,", format_json_uint(row->created).text,
                holds ? "true" : "false", shared ? "true" : "false");
         format_json_pair(stdout, "who", who, size);
         putchar('}');
     } else {
-        printf("%12" PRIu64 "  %s  %s", row->created, holds ? "has it" : "waits ", shared ? "shared  " : "");
+        format_name(stdout, t->name, t->all ? strlen(t->name) : 0);
+        printf(" %11" PRIu64 "  %s  %s", row->created, holds ? "has it" : "waits ", shared ? "shared  " : "");
         format_name(stdout, who, size);
         putchar('\n');
     }
     t->before++;
+    t->any = true;
     t->alone = t->alone || !shared;
     return 0;
 }
 
+static int list_line(struct turns *t, struct local *l, const char *space) {
+    struct space_answer a;
+    const struct spaces_read r = {
+        .space = space, .keys = {.span = SPACE_PREFIX, .key = space_text_of("li")}, .each = print_place, .ctx = t};
+    t->name = space + strlen(t->args.command->name) + 1;
+    t->limit = t->passed = t->before = 0;
+    t->alone = false;
+    int rc = spaces_read_all(l, &r, &a);
+    return rc == ERR_NOT_FOUND ? 0 : rc; /* nobody ever was there */
+}
+
+static void note_lock(void *ctx, const struct client_space *e) {
+    if (e->name.size > strlen(LOCKS) && memcmp(e->name.bytes, LOCKS, strlen(LOCKS)) == 0 && e->state.leases > 0) {
+        buf_append(ctx, e->name.bytes, e->name.size);
+        buf_append(ctx, "", 1);
+    }
+}
+
+static int list_locks(struct turns *t, struct local *l) {
+    struct buf names;
+    buf_init(&names, NAMES_BYTES_MAX);
+    int rc = spaces_each(l, note_lock, &names);
+    if (rc == 0 && (rc = names.error) != 0) {
+        (void)snprintf(l->error, sizeof(l->error), "lock ls: there are too many locks to list: name one");
+    }
+    for (size_t at = 0; rc == 0 && at < names.size; at += strlen((const char *)names.bytes + at) + 1) {
+        rc = list_line(t, l, (const char *)names.bytes + at);
+    }
+    buf_release(&names);
+    return rc;
+}
+
 static int list(struct turns *t) {
     struct local l;
-    struct space_answer a;
-    const struct spaces_read r = {.space = t->line.space,
-                                  .keys = {.span = SPACE_PREFIX, .key = space_text_of("li")},
-                                  .each = print_place,
-                                  .ctx = t};
     int rc = local_open(&l, t->args.command->name, t->args.dir, -1);
-    rc = rc ? rc : spaces_read_all(&l, &r, &a);
-    rc = rc == ERR_NOT_FOUND ? 0 : rc; /* nobody ever was */
+    rc = rc ? rc : t->all ? list_locks(t, &l) : list_line(t, &l, t->line.space);
     if (rc == 0 && t->json) {
-        puts(t->before > 0 ? "]" : "[]");
-    } else if (rc == 0 && t->before == 0) {
+        puts(t->any ? "]" : "[]");
+    } else if (rc == 0 && !t->any && !t->all) {
         puts("nobody");
     }
     int exit_code = rc ? local_complain(&l, rc) : cli_finish_output();
@@ -87,7 +132,7 @@ static int list(struct turns *t) {
 
 /* The first who comes says it, for all. */
 static int agree_on_limit(struct turns *t) {
-    struct local l;
+    uint32_t tries = 0;
     struct space_answer a;
     struct rows_reader rows;
     struct space_row row;
@@ -97,11 +142,13 @@ static int agree_on_limit(struct turns *t) {
         {.kind = SPACE_IF_CREATED, .keys.key = space_text_of(LINE_LIMIT)},
         {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = space_text_of(LINE_LIMIT), .value = space_bytes_of(limit)},
         {.when = SPACE_ELSE, .kind = SPACE_GET, .keys.key = space_text_of(LINE_LIMIT)}};
-    int rc = local_open(&l, t->args.command->name, t->args.dir, -1);
-    rc = rc ? rc : spaces_ask(&l, t->line.space, steps, 3, &a, &rows);
+    int rc;
+    do {
+        rc = line_ask(&t->line, steps, 3, &a, &rows);
+    } while (line_tries_next(&t->line, rc, &tries));
     int exit_code = rc ? (int)TURN_FAILED : CLI_DONE;
     if (rc != 0) {
-        (void)local_complain(&l, rc);
+        cli_error("%s", t->line.error);
     } else if (!a.held && rows_next(&rows, &row) == 0 &&
                (row.value.size != strlen(limit) || memcmp(row.value.bytes, limit, row.value.size) != 0)) {
         cli_error("%s %s: others say %.*s, not %s: 'shoal kv rm %s " LINE_LIMIT "' lets you say it anew",
@@ -109,7 +156,7 @@ static int agree_on_limit(struct turns *t) {
                   t->line.space);
         exit_code = TURN_FAILED;
     }
-    local_close(&l);
+    line_close(&t->line);
     return exit_code;
 }
 
@@ -123,10 +170,19 @@ static int take_option(struct turns *t, int option) {
     } else if (option == OPTION_WAIT) {
         rc = parse_duration(optarg, &t->wait_ms);
     } else if (option == OPTION_LIMIT) {
-        rc = parse_count(optarg, 1, PLACES_MAX, &t->limit);
+        rc = parse_count(optarg, 1, LINE_PLACES_MAX, &t->limit);
     } else if (option == OPTION_AS) {
         t->as = optarg;
         rc = strlen(optarg) < LINE_WHO_MAX ? 0 : ERR_INVALID;
+    }
+    if (option == OPTION_OWNER && parse_count(optarg, 1, INT32_MAX, &t->owner) != 0) {
+        return cli_refuse(&t->args, "lock: --owner-pid %s: that is no process", optarg);
+    }
+    if (option == OPTION_NODE) {
+        if (l->other_count == LINE_OTHERS_MAX) {
+            return cli_refuse(&t->args, "%s: --node at most %d times", t->args.command->name, LINE_OTHERS_MAX);
+        }
+        l->others[l->other_count++] = optarg;
     }
     if (option == OPTION_GUARD) {
         struct client_text name;
@@ -144,6 +200,48 @@ static int take_option(struct turns *t, int option) {
               : CLI_END;
 }
 
+/* Standard output is the command's. A candidate is unsure since it sent the last renewal that was answered. */
+static void tell_candidate(struct line *l, enum turn_state state) {
+    static const char *const names[] = {[TURN_IS_HELD] = "held", [TURN_IS_UNSURE] = "unsure", [TURN_IS_LOST] = "lost"};
+    const struct turns *t = CONTAINER(l, struct turns, line);
+    uint64_t ago_ms = state == TURN_IS_UNSURE ? line_now_ms() - (l->until_ms - l->lasts_ms) : 0;
+    char since[FORMAT_TIME_MAX];
+    struct timespec now;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    format_date(now.tv_sec - (int64_t)(ago_ms / 1000), since);
+    if (t->json) {
+        fprintf(stderr, "{\"state\":\"%s\",\"since\":\"%s\"}\n", names[state], since);
+    } else {
+        fprintf(stderr, "elect %s: %s since %s\n", t->name, names[state], since);
+    }
+}
+
+static bool has_verb(const struct turns *t, const char *verb) {
+    return t->args.command == &command_lock && t->args.operand_count > 0 && strcmp(t->args.operands[0], verb) == 0;
+}
+
+static int take_operands(struct turns *t) {
+    struct cli_args *args = &t->args;
+    bool acquires = has_verb(t, "acquire"), changes = has_verb(t, "renew") || has_verb(t, "release");
+    int least = changes ? 3 : acquires ? 2 : 1;
+    t->all = has_verb(t, "ls");
+    t->line.gathers = args->command == &command_barrier;
+    if (cli_expect_operands(args, least, least > 1 || t->all || t->line.gathers ? least : args->argc) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (changes && parse_count(args->operands[2], 1, INT64_MAX, &t->line.token) != 0) {
+        return cli_refuse(args, "lock: '%s' is no token: 'acquire' prints it", args->operands[2]);
+    }
+    if (t->owner > 0 && !acquires) {
+        return cli_refuse(args, "lock: --owner-pid is for 'acquire'");
+    }
+    if (args->command == &command_semaphore && t->limit == 0 && args->operand_count > 1) {
+        return cli_refuse(args, "semaphore: say how many may run at once, with --limit N");
+    }
+    t->name = args->operands[least > 1];
+    return spaces_name(args, args->command->name, t->name, t->line.space);
+}
+
 static int run(const struct cli_command *command, const struct option *options, int argc, char **argv) {
     struct turns t = {.args = {.command = command,
                                .argc = argc,
@@ -157,47 +255,44 @@ static int run(const struct cli_command *command, const struct option *options, 
             return t.args.exit;
         }
     }
-    if (cli_expect_operands(&t.args, 1, command == &command_barrier ? 1 : argc) == CLI_STOP) {
+    if (take_operands(&t) == CLI_STOP) {
         return t.args.exit;
     }
-    (void)snprintf(t.line.space, sizeof(t.line.space), "%s/%s", command->name, t.args.operands[0]);
-    if (spaces_check_name(&t.args, t.line.space) == CLI_STOP) {
-        return t.args.exit;
-    }
-    if (command == &command_semaphore && t.limit == 0 && t.args.operand_count > 1) {
-        (void)cli_refuse(&t.args, "semaphore: say how many may run at once, with --limit N");
-        return t.args.exit;
-    }
-    t.line.gathers = command == &command_barrier;
     if (t.args.operand_count == 1 && (!t.line.gathers || t.limit == 0)) {
         return list(&t);
     }
     t.line.command = command->name;
     t.line.dir = t.args.dir;
     t.line.places = t.limit > 0 ? (uint32_t)t.limit : 1;
-    line_say_who(&t.line, t.as);
+    t.line.impatient = command == &command_elect;
+    line_say_who(&t.line, t.as, (pid_t)t.owner);
+    if (t.line.token != 0) {
+        return lock_kept_change(&t.line, t.name, has_verb(&t, "release"), t.json);
+    }
+    const bool stays = has_verb(&t, "acquire");
+    const struct turn_params p = {.line = &t.line,
+                                  .name = t.name,
+                                  .wait_ms = t.wait_ms,
+                                  .guarded = t.guarded,
+                                  .guarded_count = t.guarded_count,
+                                  .argv = t.line.gathers || stays ? NULL : t.args.operands + 1,
+                                  .stays = stays,
+                                  .tell = command == &command_elect ? tell_candidate : NULL};
     int exit_code = t.limit > 0 ? agree_on_limit(&t) : CLI_DONE;
-    return exit_code ? exit_code
-                     : turn_run(&(const struct turn_params){.line = &t.line,
-                                                            .name = t.args.operands[0],
-                                                            .wait_ms = t.wait_ms,
-                                                            .guarded = t.guarded,
-                                                            .guarded_count = t.guarded_count,
-                                                            .argv = t.line.gathers ? NULL : t.args.operands + 1});
+    return exit_code ? exit_code : stays ? lock_kept_acquire(&p, (pid_t)t.owner, t.json) : turn_run(&p);
 }
 
-#define TURN_OPTIONS                                                                                                  \
-    CLI_LONG_OPTIONS, {"ttl", required_argument, NULL, OPTION_TTL}, {"wait", required_argument, NULL, OPTION_WAIT}, { \
-        "json", no_argument, NULL, OPTION_JSON                                                                        \
+#define TURN_OPTIONS                                                                                                \
+    CLI_LONG_OPTIONS, {"ttl", required_argument, NULL, OPTION_TTL}, {"wait", required_argument, NULL, OPTION_WAIT}, \
+        {"node", required_argument, NULL, OPTION_NODE}, {                                                           \
+        "json", no_argument, NULL, OPTION_JSON                                                                      \
     }
 
 static int lock_run(int argc, char **argv) {
-    if (lock_is_kept(argc, argv)) {
-        return lock_kept_run(&command_lock, argc, argv);
-    }
     static const struct option options[] = {TURN_OPTIONS,
                                             {"shared", no_argument, NULL, OPTION_SHARED},
                                             {"guard", required_argument, NULL, OPTION_GUARD},
+                                            {"owner-pid", required_argument, NULL, OPTION_OWNER},
                                             {0}};
     return run(&command_lock, options, argc, argv);
 }
@@ -220,7 +315,8 @@ static int elect_run(int argc, char **argv) {
 #define TURN_USAGE                                                                                        \
     "  --ttl TIME      how long the others wait when this machine falls silent: 2s to 24h; default 15s\n" \
     "  --wait TIME     give up when its turn has not come by then; default: wait\n"                       \
-    "  --json          [{token, holds, shared, who}], the first one first\n"                              \
+    "  --node DIR      of another node here, which is asked when one fails; may be repeated\n"            \
+    "  --json          [{name, token, holds, shared, who}], the first one first\n"                        \
     "  -d, --data DIR  data directory of the node to ask\n\n"
 
 #define TURN_EXITS                                                                                                 \
@@ -235,14 +331,14 @@ const struct cli_command command_lock = {
     .usage =
         "  shoal lock [-d DIR] [--ttl TIME] [--wait TIME] [--shared] [--guard FILE]... NAME -- COMMAND...\n"
         "  shoal lock [-d DIR] [--json] NAME\n"
-        "  shoal lock [-d DIR] [...] --owner-pid PID acquire NAME\n"
-        "  shoal lock [-d DIR] renew|release NAME TOKEN\n"
-        "  shoal lock [-d DIR] ls\n\n"
-        "  acquire         for scripts: prints a token when it has the lock, and keeps it until it is released, or "
-        "until\n"
-        "                  process PID ends: in a script that is --owner-pid $$\n"
+        "  shoal lock [-d DIR] [--json] [...] [--owner-pid PID] acquire NAME\n"
+        "  shoal lock [-d DIR] [--json] renew|release NAME TOKEN\n"
+        "  shoal lock [-d DIR] [--json] ls\n\n"
+        "  acquire         for scripts: prints a token when it has the lock, with --json {token, holds}. The lock\n"
+        "                  lasts for --ttl from then, and from each 'renew'\n"
+        "  --owner-pid PID it is renewed for as long as this process lives: in a script that is --owner-pid $$\n"
         "  renew, release  say with status 4 that the lock was lost: what was done since may not count\n"
-        "  ls              locks that somebody has, and how many stand there\n"
+        "  ls              the holders and the waiters of all locks\n"
         "  --shared        beside others who say so, too; whoever came first goes first\n"
         "  --guard FILE    a stored name, which 'shoal put --fence NAME:$SHOAL_FENCE' writes: from now on it is "
         "refused to\n"
@@ -271,7 +367,9 @@ const struct cli_command command_elect = {
         "  shoal elect [-d DIR] [--json] NAME\n\n"
         "  --as ID         what the others see of this one; default: its host and process\n" TURN_USAGE
         "Every machine runs this; the command runs on the one that was there first, and when it ends or falls silent,\n"
-        "on the next. Without a command it says who that is, and who would follow.\n\n" TURN_EXITS,
+        "on the next. Without a command it says who that is, and who would follow. The elected one says on\n"
+        "standard error since when its office is held, unsure (no node confirms it) or lost; with --json as\n"
+        "{state, since}.\n\n" TURN_EXITS,
     .run = elect_run,
 };
 

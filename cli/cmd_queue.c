@@ -19,7 +19,7 @@
 #include "node/base/buf.h"
 #include "node/base/container.h"
 
-#define QUEUES "queue/"
+#define QUEUES "queue"
 #define ITEMS "item/"
 #define TAKEN "taken/"
 #define TRIED "tried/"
@@ -74,10 +74,7 @@ static int queue_push(struct queue *q) {
         step.value = (struct space_bytes){q->value, q->value_size};
     }
     if (step.value.size > SPACE_VALUE_MAX) {
-        (void)snprintf(q->local.error, sizeof(q->local.error),
-                       "queue push: a value has at most 32 KiB: 'shoal put' "
-                       "stores files, and their names go here");
-        return ERR_TOO_LARGE;
+        return spaces_refuse_value(&q->local, step.value.size);
     }
     struct space_step again = step;
     again.when = SPACE_ELSE;
@@ -88,7 +85,11 @@ static int queue_push(struct queue *q) {
                                         .value = {reserve, sizeof(reserve)}},
                                        step,
                                        again};
-    return spaces_ask_once(&q->local, q->line.space, q->id, steps, 4, &a, &rows);
+    int rc = spaces_ask_once(&q->local, q->line.space, q->id, steps, 4, &a, &rows);
+    if (rc == 0 && q->json) {
+        printf("{\"revision\":%s}\n", format_json_uint(a.revision).text);
+    }
+    return rc;
 }
 
 /* ---- which one is next ------------------------------------------------------------------------------------------- */
@@ -226,12 +227,29 @@ static void for_good(struct steps *s, struct queue *q) {
     (void)add_step(s, q, SPACE_REMOVE, TRIED);
 }
 
+/* With its receipt, when it is still to be acknowledged. */
+static void print_value(const struct queue *q) {
+    if (!q->json) {
+        if (q->line.token != 0) {
+            printf("%" PRIu64 " %" PRIu64 "\n", q->line.token, q->tries);
+        }
+        (void)fwrite(q->value, 1, q->value_size, stdout);
+        return;
+    }
+    putchar('{');
+    spaces_print_value((struct space_bytes){q->value, q->value_size});
+    if (q->line.token != 0) {
+        printf(",\"receipt\":%s,\"try\":%" PRIu64, format_json_uint(q->line.token).text, q->tries);
+    }
+    puts("}");
+}
+
 static int queue_pop(struct queue *q) {
     struct space_answer a;
     struct rows_reader rows;
     int rc = take(q, for_good, &a, &rows);
     if (rc == 0) {
-        (void)fwrite(q->value, 1, q->value_size, stdout);
+        print_value(q);
     }
     return rc;
 }
@@ -290,10 +308,10 @@ static int give_value(const struct queue *q) {
     return given ? 0 : -1;
 }
 
-static int work(struct queue *q) {
+/* The next value that was not tried too often; the others are put aside on the way. */
+static int take_work(struct queue *q) {
     struct space_answer a;
     struct rows_reader rows;
-    char tries[24];
     int rc = take(q, to_be_done, &a, &rows);
     while (rc == 0) {
         q->line.token = a.revision;
@@ -301,13 +319,19 @@ static int work(struct queue *q) {
         if (q->tries <= q->tries_max) {
             break;
         }
-        rc = leave(&q->line, false); /* whoever tried it last did not live to say so */
+        rc = leave(&q->line, false); /* whoever tried it last has not put it aside */
         if (rc != 0 && rc != ERR_EXPIRED) {
-            cli_error("%s", q->line.error);
-            return TURN_FAILED;
+            (void)snprintf(q->local.error, sizeof(q->local.error), "%s", q->line.error);
+            return rc;
         }
         rc = take(q, to_be_done, &a, &rows);
     }
+    return rc;
+}
+
+static int work(struct queue *q) {
+    char tries[24];
+    int rc = take_work(q);
     if (rc != 0) {
         (void)local_complain(&q->local, rc);
         return rc == ERR_NOT_FOUND ? TURN_TOO_LATE : TURN_FAILED;
@@ -322,6 +346,48 @@ static int work(struct queue *q) {
     line_close(&q->line);
     return turn_run(&(const struct turn_params){
         .line = &q->line, .name = q->args.operands[1], .leave = leave, .argv = q->args.operands + 2});
+}
+
+/* ---- out, until a script says what came of it -------------------------------------------------------------------- */
+
+static int queue_take(struct queue *q) {
+    int rc = take_work(q);
+    if (rc == 0) {
+        print_value(q);
+    }
+    return rc;
+}
+
+static int find_receipt(void *ctx, const struct space_row *row) {
+    struct queue *q = ctx;
+    return row->lease == q->line.token && place_of(row, TAKEN, &q->place) ? ERR_EXISTS : 0;
+}
+
+/* Both 'ack' and 'nack'. */
+static int queue_settle(struct queue *q) {
+    const bool done = strcmp(q->args.operands[0], "ack") == 0;
+    struct space_answer a;
+    const struct spaces_read r = {.space = q->line.space,
+                                  .keys = {.span = SPACE_PREFIX, .key = space_text_of(TAKEN)},
+                                  .each = find_receipt,
+                                  .ctx = q};
+    int rc = spaces_read_all(&q->local, &r, &a);
+    if (rc == ERR_EXISTS) {
+        rc = leave(&q->line, done);
+        (void)snprintf(q->local.error, sizeof(q->local.error), "%s", q->line.error);
+    } else if (rc == 0 || rc == ERR_NOT_FOUND) {
+        rc = ERR_EXPIRED;
+    }
+    if (rc == ERR_EXPIRED) {
+        (void)snprintf(q->local.error, sizeof(q->local.error),
+                       "queue %s: receipt %s was used, or its time is over: another one may have the value",
+                       q->args.operands[1], q->args.operands[2]);
+        return ERR_PRECONDITION;
+    }
+    if (rc == 0 && q->json) {
+        printf("{\"done\":%s}\n", done ? "true" : "false");
+    }
+    return rc;
 }
 
 /* ---- what is in it ----------------------------------------------------------------------------------------------- */
@@ -369,8 +435,16 @@ static int take_option(struct queue *q, int option) {
               : CLI_END;
 }
 
-static int (*verb_of(const struct queue *q))(struct queue *) {
+static int (*verb_of(struct queue *q))(struct queue *) {
     const char *verb = q->args.operands[0];
+    if (strcmp(verb, "ack") == 0 || strcmp(verb, "nack") == 0) {
+        bool has_receipt =
+            q->args.operand_count == 3 && parse_count(q->args.operands[2], 1, INT64_MAX, &q->line.token) == 0;
+        return has_receipt ? queue_settle : NULL;
+    }
+    if (strcmp(verb, "take") == 0) {
+        return q->args.operand_count == 2 && !q->failed ? queue_take : NULL;
+    }
     return strcmp(verb, "push") == 0 && q->args.operand_count <= 3  ? queue_push
            : strcmp(verb, "pop") == 0 && q->args.operand_count == 2 ? queue_pop
            : strcmp(verb, "ls") == 0 && q->args.operand_count == 2  ? queue_ls
@@ -403,15 +477,15 @@ static int queue_run(int argc, char **argv) {
     bool works = strcmp(q.args.operands[0], "pop") == 0 && q.args.operand_count > 2 && !q.failed;
     int (*run)(struct queue *) = verb_of(&q);
     if (!run && !works) {
-        return cli_refuse(&q.args, "queue: there are 'push NAME [VALUE]', 'pop NAME [-- COMMAND...]' and 'ls NAME'"),
+        return cli_refuse(&q.args, "queue: there are 'push NAME [VALUE]', 'pop NAME [-- COMMAND...]', 'take NAME', "
+                                   "'ack|nack NAME RECEIPT' and 'ls NAME'"),
                q.args.exit;
     }
-    (void)snprintf(q.line.space, sizeof(q.line.space), QUEUES "%s", q.args.operands[1]);
-    if (spaces_check_name(&q.args, q.line.space) == CLI_STOP) {
+    if (spaces_name(&q.args, QUEUES, q.args.operands[1], q.line.space) == CLI_STOP) {
         return q.args.exit;
     }
     q.line.dir = q.args.dir;
-    line_say_who(&q.line, NULL);
+    line_say_who(&q.line, NULL, 0);
     buf_init(&q.taken, TAKEN_MAX);
     int rc = local_open(&q.local, command_queue.name, q.args.dir, -1);
     int exit_code = rc ? local_complain(&q.local, rc) : 0;
@@ -423,6 +497,7 @@ static int queue_run(int argc, char **argv) {
         exit_code = rc ? local_complain(&q.local, rc) : cli_finish_output();
     }
     local_close(&q.local);
+    line_close(&q.line);
     buf_release(&q.taken);
     return exit_code;
 }
@@ -431,15 +506,21 @@ const struct cli_command command_queue = {
     .name = "queue",
     .summary = "values that are handed out one by one",
     .usage =
-        "  shoal queue [-d DIR] push NAME [VALUE] [--id ID]\n"
+        "  shoal queue [-d DIR] [--json] push NAME [VALUE] [--id ID]\n"
         "  shoal queue [-d DIR] pop NAME [--ttl TIME] [--tries N] -- COMMAND...\n"
-        "  shoal queue [-d DIR] pop NAME [--failed]\n"
+        "  shoal queue [-d DIR] [--json] pop NAME [--failed]\n"
+        "  shoal queue [-d DIR] [--json] take NAME [--ttl TIME] [--tries N]\n"
+        "  shoal queue [-d DIR] [--json] ack|nack NAME RECEIPT\n"
         "  shoal queue [-d DIR] [--json] ls NAME [--failed]\n\n"
+        "  take            for scripts: prints a line with a receipt and the number of the try, and then the\n"
+        "                  value, which nobody else gets for --ttl\n"
+        "  ack, nack       the value is done, or is to be handed out again; status 4 when that comes too late\n"
         "  VALUE           at most 32 KiB; without one, or with -, standard input\n"
         "  --id ID         the same said again with it within a day, by whomever: it was pushed once\n"
         "  --ttl TIME      how long the others wait when this machine falls silent: 2s to 24h; default 15s\n"
         "  --tries N       after so many a value is put aside; default 5\n"
         "  --failed        those that were put aside\n"
+        "  --json          push: {revision}; pop: {value}; take: {value, receipt, try}; ack and nack: {done}\n"
         "  -d, --data DIR  data directory of the node to ask\n\n"
         "The first that came goes first. COMMAND reads it from standard input. When that ends with status 0 the value "
         "is\n"

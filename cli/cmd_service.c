@@ -1,10 +1,7 @@
-/* shoal service: where services run, and which of them answer. An instance is a key in the space of its service, and
- * goes with a lease that whoever registers it keeps. Another space has the same key for longer: so it is known what has
- * gone without a word, and when that is most of them, it is rather the list that fails than they. */
+/* shoal service: where services run, and which of them answer. When most instances have gone without a word, it is
+ * rather the list that fails than they. */
 #include <inttypes.h>
 #include <jansson.h>
-#include <limits.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,20 +13,18 @@
 #include "cli/interrupt.h"
 #include "cli/parse.h"
 #include "cli/probe.h"
+#include "cli/registration.h"
 #include "cli/spaces.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
 
 #define SPACE "service/"
-#define KNOWN "known-service/"
+#define KNOWN "known-service"
 #define KNOWN_TURN "turn" /* of round-robin; all others there are addresses */
 #define LASTS_MS 15000
-#define KNOWN_MS 600000
-#define KNOWN_SILENCE_MS 2000 /* that may cost: the lease of the list is shorter than some wait for an answer */
-#define KNOWN_AGAIN_MS 30000
-#define RETRY_MS 500
-#define PROBE_MS 2000 /* that an answer may take */
+#define CRITICAL_MS 3600000
+#define ANSWER_MS 2000 /* that a leader has before the list is taken as the node knows it */
 #define INSTANCES_MAX 4096
 #define WEIGHT_MAX 1000
 
@@ -41,6 +36,9 @@ enum {
     OPTION_FALL,
     OPTION_RISE,
     OPTION_PICK,
+    OPTION_TTL,
+    OPTION_REMOVE_AFTER,
+    OPTION_FOREGROUND,
     OPTION_JSON
 };
 
@@ -51,167 +49,25 @@ struct service_instance {
     uint64_t weight;
 };
 
-struct service_list {
-    char space[sizeof(KNOWN) + SPACE_NAME_MAX];
-    uint64_t lasts_ms;
-    uint64_t lease, renewed_ms; /* of what is registered there */
-};
-
 struct service_command {
     struct cli_args args;
     struct local local;
-    const char *name, *address, *check, *pick;
-    struct service_list listed, known;
-    json_t *tags;
-    uint64_t weight, every_ms, fall, rise;
-    bool json, any;
-
-    struct interrupt interrupt; /* register */
-    uint64_t probed_ms;
-    uint64_t known_ms; /* no sooner is it tried again */
-    uint64_t same;     /* answers, one after the other, that are not as the state says */
-    bool passing, said;
+    struct registration_params given;
+    const char *pick;
+    bool any;
 
     struct service_instance *instances; /* ls, resolve */
     uint32_t count;
     bool reads_known;
+    bool stale; /* no leader has confirmed the list */
 };
 
-static uint64_t now_ms(void) {
-    struct timespec t;
-    CHECK(clock_gettime(CLOCK_BOOTTIME, &t) == 0);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
-/* ---- register ---------------------------------------------------------------------------------------------------- */
-
-/* The first answer counts at once; later it takes several that differ. */
-static void look(struct service_command *s) {
-    bool answers = !s->check || probe_check(s->check, s->address, PROBE_MS);
-    s->same = answers == s->passing ? 0 : s->same + 1;
-    if (s->same >= (s->probed_ms == 0 ? 1 : answers ? s->rise : s->fall)) {
-        s->passing = answers;
-        s->same = 0;
-        s->said = false;
-    }
-    s->probed_ms = now_ms();
-}
-
-/* With the lease that it has, or with a new one. */
-static int say_in(struct service_command *s, struct service_list *l, bool passing) {
-    json_t *about = json_pack("{s:s,s:I,s:O}", "state", passing ? "passing" : "critical", "weight",
-                              (json_int_t)s->weight, "tags", s->tags);
-    char *text = json_dumps(about, JSON_COMPACT);
-    CHECK(text);
-    struct space_answer a;
-    struct rows_reader rows;
-    const struct space_step steps[] = {
-        {.when = SPACE_THEN,
-         .kind = SPACE_PUT,
-         .keys.key = space_text_of(s->address),
-         .value = space_bytes_of(text),
-         .number = l->lease ? l->lease : LEASE_NEW},
-        {.when = SPACE_THEN, .kind = SPACE_GRANT, .keys.span = SPACE_PREFIX, .number = l->lasts_ms}};
-    uint64_t began = now_ms();
-    int rc = spaces_ask(&s->local, l->space, steps, l->lease ? 1 : 2, &a, &rows);
-    if (rc == 0 && !l->lease) {
-        l->renewed_ms = began;
-        l->lease = a.revision;
-    }
-    free(text);
-    json_decref(about);
-    return rc;
-}
-
-static int say(struct service_command *s) {
-    int rc = say_in(s, &s->listed, s->passing);
-    if (rc == 0) {
-        s->said = true;
-        printf("%s %s: %s\n", s->name, s->address, s->passing ? "passing" : "critical");
-        (void)fflush(stdout);
-    }
-    return rc;
-}
-
-/* When it is time. What has ended is said anew. */
-static int renew(struct service_command *s, struct service_list *l) {
-    uint64_t began = now_ms();
-    if (began < l->renewed_ms + l->lasts_ms / 3) {
-        return 0;
-    }
-    int rc = spaces_renew_lease(&s->local, l->space, l->lease);
-    l->renewed_ms = rc == 0 ? began : l->renewed_ms;
-    return rc;
-}
-
-static void reach(struct service_command *s) {
-    if (!local_usable(&s->local)) {
-        local_close(&s->local);
-        (void)local_open(&s->local, command_service.name, s->args.dir, s->interrupt.fd);
-    }
-}
-
-/* As well as that can be done: the list does not wait for it. */
-static void keep_known(struct service_command *s) {
-    if (now_ms() < s->known_ms) {
-        return;
-    }
-    s->local.patience_ms = KNOWN_SILENCE_MS;
-    int rc = s->known.lease ? renew(s, &s->known) : say_in(s, &s->known, true);
-    s->known.lease = rc == ERR_EXPIRED ? 0 : s->known.lease;
-    s->known_ms = rc == 0 || rc == ERR_EXPIRED ? 0 : now_ms() + KNOWN_AGAIN_MS;
-    s->local.patience_ms = 0;
-    reach(s);
-}
-
-/* What could not be said to the node is said again; without its lease it is registered anew. */
-static int keep(struct service_command *s) {
-    int rc = s->said ? renew(s, &s->listed) : say(s);
-    if (rc == ERR_EXPIRED) {
-        s->listed.lease = 0;
-        s->said = false;
-        return 0;
-    }
-    reach(s);
-    if (rc == 0) {
-        keep_known(s);
-    }
-    return rc;
-}
-
-static int leave(struct service_command *s, const struct service_list *l) {
-    const struct space_step step = {
-        .when = SPACE_THEN, .kind = SPACE_RELEASE, .keys.span = SPACE_PREFIX, .number = l->lease};
-    struct space_answer a;
-    struct rows_reader rows;
-    return l->lease ? spaces_ask(&s->local, l->space, &step, 1, &a, &rows) : 0;
-}
-
 static int service_register(struct service_command *s) {
-    interrupt_open(&s->interrupt);
-    s->local.interrupt_fd = s->interrupt.fd;
-    look(s);
-    int rc = say(s);
-    bool began = rc == 0, stopped = false;
-    while (began && !stopped) {
-        if (s->check && now_ms() >= s->probed_ms + s->every_ms) {
-            look(s);
-        }
-        rc = keep(s);
-        stopped = poll(&(struct pollfd){.fd = s->interrupt.fd, .events = POLLIN}, 1, rc ? RETRY_MS : RETRY_MS / 2) > 0;
-    }
-    if (began) {
-        local_close(&s->local);
-        rc = local_open(&s->local, command_service.name, s->args.dir, -1);
-        rc = rc ? rc : leave(s, &s->listed);
-        if (rc == 0) {
-            s->local.patience_ms = KNOWN_SILENCE_MS;
-            (void)leave(s, &s->known);
-        }
-        interrupt_take(&s->interrupt);
-    }
-    interrupt_close(&s->interrupt);
-    return rc;
+    return registration_run(&s->local, &s->given);
+}
+
+static int service_deregister(struct service_command *s) {
+    return registration_remove(&s->local, &s->given);
 }
 
 /* ---- what there is ----------------------------------------------------------------------------------------------- */
@@ -253,26 +109,48 @@ static int take_instance(void *ctx, const struct space_row *row) {
         *i = (struct service_instance){.passing = strcmp(state, "passing") == 0,
                                        .lost = s->reads_known,
                                        .weight = weight > 0 && weight <= WEIGHT_MAX ? (uint64_t)weight : 1,
-                                       .tagged = has_tag(json_object_get(about, "tags"), s->tags)};
+                                       .tagged = has_tag(json_object_get(about, "tags"), s->given.tags)};
         memcpy(i->address, row->key.bytes, row->key.size);
     }
     json_decref(about);
     return 0;
 }
 
-static int read_instances(struct service_command *s) {
+static int reach(struct service_command *s) {
+    if (local_usable(&s->local)) {
+        return 0;
+    }
+    local_close(&s->local);
+    return local_open(&s->local, command_service.name, s->args.dir, -1);
+}
+
+static int read_list(struct service_command *s, const char *space) {
     struct space_answer a;
-    struct spaces_read r = {
-        .space = s->listed.space, .keys.span = SPACE_PREFIX, .stale = true, .each = take_instance, .ctx = s};
+    const struct spaces_read r = {
+        .space = space, .keys.span = SPACE_PREFIX, .stale = s->stale, .each = take_instance, .ctx = s};
+    int rc = reach(s);
+    s->local.patience_ms = s->stale && !s->reads_known ? 0 : ANSWER_MS;
+    rc = rc ? rc : spaces_read_all(&s->local, &r, &a);
+    s->local.patience_ms = 0;
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+static int read_instances(struct service_command *s) {
     s->instances = calloc(INSTANCES_MAX, sizeof(*s->instances));
     CHECK(s->instances);
-    int rc = spaces_read_all(&s->local, &r, &a);
-    if (rc == 0 || rc == ERR_NOT_FOUND) {
+    int rc = read_list(s, s->given.listed);
+    if (cli_exit_of(rc) == CLI_UNAVAILABLE) {
+        s->stale = true;
+        s->count = 0;
+        rc = read_list(s, s->given.listed);
+    }
+    if (rc == 0 && s->stale) {
+        cli_error("service %s: no leader answers: the list is as this node knew it last, and may be old",
+                  s->given.name);
+    }
+    if (rc == 0) {
         s->reads_known = true;
-        r.space = s->known.space;
-        s->local.patience_ms = KNOWN_SILENCE_MS;
-        (void)spaces_read_all(&s->local, &r, &a); /* the list is worth something without it */
-        rc = 0;
+        (void)read_list(s, s->given.known); /* the list is worth something without it */
     }
     return rc;
 }
@@ -281,12 +159,17 @@ static const char *state_of(const struct service_instance *i) {
     return i->lost ? "lost" : i->passing ? "passing" : "critical";
 }
 
+static void print_json(const struct service_command *s, const struct service_instance *i) {
+    putchar('{');
+    format_json_pair(stdout, "address", i->address, strlen(i->address));
+    printf(",\"state\":\"%s\",\"weight\":%" PRIu64 ",\"stale\":%s}", state_of(i), i->weight,
+           s->stale ? "true" : "false");
+}
+
 static void print_instance(struct service_command *s, const struct service_instance *i) {
-    if (s->json) {
+    if (s->given.json) {
         fputs(s->any ? ",\n " : "[", stdout);
-        putchar('{');
-        format_json_pair(stdout, "address", i->address, strlen(i->address));
-        printf(",\"state\":\"%s\",\"weight\":%" PRIu64 "}", state_of(i), i->weight);
+        print_json(s, i);
     } else {
         printf("%-8s  %4" PRIu64 "  ", state_of(i), i->weight);
         format_name(stdout, i->address, strlen(i->address));
@@ -302,7 +185,7 @@ static void print_service(void *ctx, const struct client_space *e) {
         return;
     }
     size_t size = e->name.size - (sizeof(SPACE) - 1);
-    if (s->json) {
+    if (s->given.json) {
         printf(s->any ? ",\n {" : "[{");
         format_json_pair(stdout, "name", name, size);
         printf(",\"instances\":%" PRIu64 "}", e->state.keys);
@@ -315,13 +198,13 @@ static void print_service(void *ctx, const struct client_space *e) {
 }
 
 static int service_ls(struct service_command *s) {
-    int rc = s->name ? read_instances(s) : spaces_each(&s->local, print_service, s);
+    int rc = s->given.name ? read_instances(s) : spaces_each(&s->local, print_service, s);
     for (uint32_t i = 0; i < s->count && rc == 0; i++) {
         if (s->instances[i].tagged) {
             print_instance(s, &s->instances[i]);
         }
     }
-    if (rc == 0 && s->json) {
+    if (rc == 0 && s->given.json) {
         puts(s->any ? "]" : "[]");
     }
     return rc;
@@ -350,10 +233,13 @@ static const struct service_instance *pick_weighted(const struct service_command
 
 /* The better of two (Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing", 2001). */
 static const struct service_instance *pick_fast(const struct service_command *s) {
-    uint32_t a = (uint32_t)draw(s->count), b = (uint32_t)draw(s->count);
+    if (s->count == 1) {
+        return s->instances;
+    }
+    uint32_t a = (uint32_t)draw(s->count), b = (a + 1 + (uint32_t)draw(s->count - 1)) % s->count;
     uint64_t ms_a = 0, ms_b = 0;
-    bool takes_a = probe_tcp(s->instances[a].address, PROBE_MS, &ms_a);
-    bool takes_b = a != b && probe_tcp(s->instances[b].address, PROBE_MS, &ms_b);
+    bool takes_a = probe_tcp(s->instances[a].address, REGISTRATION_PROBE_MS, &ms_a);
+    bool takes_b = probe_tcp(s->instances[b].address, REGISTRATION_PROBE_MS, &ms_b);
     return takes_b && (!takes_a || ms_b < ms_a) ? &s->instances[b] : &s->instances[a];
 }
 
@@ -381,7 +267,8 @@ static int take_turn(struct service_command *s, uint64_t *ret_turn) {
     struct space_answer a;
     struct rows_reader rows;
     struct space_row row;
-    int rc = spaces_ask(&s->local, s->known.space, &step, 1, &a, &rows);
+    int rc = reach(s);
+    rc = rc ? rc : spaces_ask(&s->local, s->given.known, &step, 1, &a, &rows);
     *ret_turn = rc == 0 && rows_next(&rows, &row) == 0 ? spaces_number(&row) : 0;
     return rc;
 }
@@ -403,7 +290,7 @@ static void choose(struct service_command *s) {
     if (all && count > 0) {
         cli_error("service %s: %" PRIu32 " of %" PRIu32 " instances have gone without a word: this is one of the last "
                   "that were known",
-                  s->name, lost, tagged);
+                  s->given.name, lost, tagged);
     }
     s->count = count;
 }
@@ -416,10 +303,10 @@ static int service_resolve(struct service_command *s) {
     }
     uint32_t count = s->count;
     if (rc == 0 && count == 0) {
-        (void)snprintf(s->local.error, sizeof(s->local.error), "service %s: no instance of it answers", s->name);
+        (void)snprintf(s->local.error, sizeof(s->local.error), "service %s: no instance of it answers", s->given.name);
         return ERR_NOT_FOUND;
     }
-    if (rc == 0 && strcmp(s->pick, "round-robin") == 0) {
+    if (rc == 0 && !s->stale && strcmp(s->pick, "round-robin") == 0) { /* turns need a leader */
         rc = take_turn(s, &turn);
     }
     if (rc == 0) {
@@ -428,36 +315,78 @@ static int service_resolve(struct service_command *s) {
                                            : strcmp(s->pick, "least-time") == 0 ? pick_fast(s)
                                            : strncmp(s->pick, "hash=", 5) == 0  ? pick_by_key(s, s->pick + 5)
                                                                                 : pick_weighted(s);
-        puts(i->address);
+        if (s->given.json) {
+            print_json(s, i);
+        }
+        puts(s->given.json ? "" : i->address);
     }
     return rc;
 }
 
 /* ---- watch ------------------------------------------------------------------------------------------------------- */
 
+struct service_news {
+    uint64_t listing;        /* the revision of a list whose end is still to come; 0: none */
+    struct timespec current; /* the last time that the watch was */
+    bool cut_off;
+};
+
+static void print_change(const struct space_row *row) {
+    json_t *about = json_loadb((const char *)row->value.bytes, row->value.size, 0, NULL);
+    putchar('{');
+    format_json_pair(stdout, "address", row->key.bytes, row->key.size);
+    if (row->version > 0 && about) {
+        fputs(",\"is\":", stdout);
+        (void)json_dumpf(about, stdout, JSON_COMPACT);
+    } else {
+        fputs(",\"gone\":true", stdout);
+    }
+    puts("}");
+    json_decref(about);
+}
+
+static void print_news(struct service_news *n, const struct space_answer *a, struct rows_reader *rows) {
+    struct space_row row;
+    char since[FORMAT_TIME_MAX];
+    if (a->status == 0) {
+        (void)clock_gettime(CLOCK_REALTIME, &n->current);
+    }
+    if (n->cut_off != (a->status != 0)) {
+        n->cut_off = !n->cut_off;
+        format_date(n->current.tv_sec, since);
+        printf("{\"cut_off\":%s,\"since\":\"%s\"}\n", n->cut_off ? "true" : "false", since);
+    }
+    if (n->cut_off) {
+        return;
+    }
+    if (a->held && (n->listing == 0 || n->listing != a->revision)) {
+        puts("{\"reset\":true}");
+    }
+    while (rows_next(rows, &row) == 0) {
+        print_change(&row);
+    }
+    if (a->held && !a->more) {
+        puts("{\"listed\":true}");
+    }
+    n->listing = a->held && a->more ? a->revision : 0;
+}
+
 static int service_watch(struct service_command *s) {
     const struct client_message m = {.kind = CLIENT_WATCH,
-                                     .u.space = {.name = space_text_of(s->listed.space), .keys.span = SPACE_PREFIX}};
+                                     .u.space = {.name = space_text_of(s->given.listed), .keys.span = SPACE_PREFIX}};
     struct client_message answer;
     struct rows_reader rows;
-    struct space_row row;
-    interrupt_open(&s->interrupt);
-    s->local.interrupt_fd = s->interrupt.fd;
+    struct service_news news = {0};
+    struct interrupt in;
+    (void)clock_gettime(CLOCK_REALTIME, &news.current);
+    interrupt_open(&in);
+    s->local.interrupt_fd = in.fd;
     int rc = local_send(&s->local, &m);
-    s->local.silence_ms = INT_MAX;
     while (rc >= 0 && !ferror(stdout) && (rc = local_expect(&s->local, CLIENT_CHANGES, &answer, &rows)) == 0) {
-        while (rows_next(&rows, &row) == 0) {
-            putchar('{');
-            format_json_pair(stdout, "address", row.key.bytes, row.key.size);
-            if (row.version == 0) {
-                fputs(",\"gone\":true}\n", stdout);
-            } else {
-                printf(",\"is\":%.*s}\n", (int)row.value.size, (const char *)row.value.bytes);
-            }
-        }
+        print_news(&news, &answer.u.answer, &rows);
         (void)fflush(stdout);
     }
-    interrupt_close(&s->interrupt);
+    interrupt_close(&in);
     return rc;
 }
 
@@ -468,6 +397,7 @@ static const struct service_verb {
     int least, most; /* operands, with the verb */
     int (*run)(struct service_command *s);
 } verbs[] = {{"register", 3, 3, service_register},
+             {"deregister", 3, 3, service_deregister},
              {"ls", 1, 2, service_ls},
              {"resolve", 2, 2, service_resolve},
              {"watch", 2, 2, service_watch}};
@@ -476,23 +406,32 @@ static int take_option(struct service_command *s, int option) {
     int rc = 0;
     switch (option) {
     case OPTION_TAG:
-        rc = json_array_append_new(s->tags, json_string(optarg)) == 0 ? 0 : ERR_INVALID;
+        rc = json_array_append_new(s->given.tags, json_string(optarg)) == 0 ? 0 : ERR_INVALID;
         break;
     case OPTION_WEIGHT:
-        rc = parse_count(optarg, 1, WEIGHT_MAX, &s->weight);
+        rc = parse_count(optarg, 1, WEIGHT_MAX, &s->given.weight);
         break;
     case OPTION_CHECK:
-        s->check = optarg;
+        s->given.check = optarg;
         break;
     case OPTION_EVERY:
-        rc = parse_duration(optarg, &s->every_ms);
-        rc = rc == 0 && s->every_ms < 100 ? ERR_INVALID : rc;
+        rc = parse_duration(optarg, &s->given.every_ms);
+        rc = rc == 0 && s->given.every_ms < 100 ? ERR_INVALID : rc;
         break;
     case OPTION_FALL:
-        rc = parse_count(optarg, 1, 100, &s->fall);
+        rc = parse_count(optarg, 1, 100, &s->given.fall);
         break;
     case OPTION_RISE:
-        rc = parse_count(optarg, 1, 100, &s->rise);
+        rc = parse_count(optarg, 1, 100, &s->given.rise);
+        break;
+    case OPTION_TTL:
+        rc = spaces_parse_lease(optarg, &s->given.lasts_ms);
+        break;
+    case OPTION_REMOVE_AFTER:
+        rc = parse_duration(optarg, &s->given.critical_ms);
+        break;
+    case OPTION_FOREGROUND:
+        s->given.foreground = true;
         break;
     case OPTION_PICK:
         s->pick = optarg;
@@ -502,7 +441,7 @@ static int take_option(struct service_command *s, int option) {
                  : ERR_INVALID;
         break;
     default:
-        s->json = true;
+        s->given.json = true;
     }
     return rc ? cli_refuse(&s->args, "service: '%s' makes no sense there", optarg) : CLI_END;
 }
@@ -517,22 +456,23 @@ static const struct service_verb *check_operands(struct service_command *s) {
         verb = strcmp(verbs[i].name, s->args.operands[0]) == 0 ? &verbs[i] : verb;
     }
     if (!verb) {
-        (void)cli_refuse(&s->args, "service: there are register, ls, resolve and watch, not '%s'", s->args.operands[0]);
+        (void)cli_refuse(&s->args, "service: there are register, deregister, ls, resolve and watch, not '%s'",
+                         s->args.operands[0]);
         return NULL;
     }
     if (cli_expect_operands(&s->args, verb->least, verb->most) == CLI_STOP) {
         return NULL;
     }
-    s->name = s->args.operand_count > 1 ? s->args.operands[1] : NULL;
-    s->address = s->args.operand_count > 2 ? s->args.operands[2] : NULL;
-    const char *name = s->name ? s->name : "x";
-    (void)snprintf(s->listed.space, sizeof(s->listed.space), SPACE "%s", name);
-    (void)snprintf(s->known.space, sizeof(s->known.space), KNOWN "%s", name);
-    if (s->address && !probe_splits(s->address, host, port)) {
-        (void)cli_refuse(&s->args, "service: '%s' is no address: give HOST:PORT", s->address);
+    s->given.name = s->args.operand_count > 1 ? s->args.operands[1] : NULL;
+    s->given.address = s->args.operand_count > 2 ? s->args.operands[2] : NULL;
+    const char *name = s->given.name ? s->given.name : "x";
+    (void)snprintf(s->given.listed, sizeof(s->given.listed), SPACE "%s", name);
+    s->given.dir = s->args.dir;
+    if (s->given.address && !probe_splits(s->given.address, host, port)) {
+        (void)cli_refuse(&s->args, "service: '%s' is no address: give HOST:PORT", s->given.address);
         return NULL;
     }
-    return spaces_check_name(&s->args, s->known.space) == CLI_STOP ? NULL : verb;
+    return spaces_name(&s->args, KNOWN, name, s->given.known) == CLI_STOP ? NULL : verb;
 }
 
 static int service_run(int argc, char **argv) {
@@ -544,6 +484,9 @@ static int service_run(int argc, char **argv) {
                                             {"fall", required_argument, NULL, OPTION_FALL},
                                             {"rise", required_argument, NULL, OPTION_RISE},
                                             {"pick", required_argument, NULL, OPTION_PICK},
+                                            {"ttl", required_argument, NULL, OPTION_TTL},
+                                            {"remove-after", required_argument, NULL, OPTION_REMOVE_AFTER},
+                                            {"foreground", no_argument, NULL, OPTION_FOREGROUND},
                                             {"json", no_argument, NULL, OPTION_JSON},
                                             {0}};
     struct service_command s = {.args = {.command = &command_service,
@@ -551,14 +494,14 @@ static int service_run(int argc, char **argv) {
                                          .argv = argv,
                                          .short_options = CLI_SHORT_OPTIONS,
                                          .long_options = options},
-                                .listed.lasts_ms = LASTS_MS,
-                                .known.lasts_ms = KNOWN_MS,
-                                .tags = json_array(),
-                                .pick = "weighted",
-                                .weight = 1,
-                                .every_ms = 5000,
-                                .fall = 3,
-                                .rise = 2};
+                                .given = {.lasts_ms = LASTS_MS,
+                                          .critical_ms = CRITICAL_MS,
+                                          .tags = json_array(),
+                                          .weight = 1,
+                                          .every_ms = 5000,
+                                          .fall = 3,
+                                          .rise = 2},
+                                .pick = "weighted"};
     int option = CLI_END;
     while ((option = cli_next(&s.args)) >= 0 && take_option(&s, option) == CLI_END) {
     }
@@ -571,7 +514,7 @@ static int service_run(int argc, char **argv) {
         local_close(&s.local);
     }
     free(s.instances);
-    json_decref(s.tags);
+    json_decref(s.given.tags);
     return exit_code;
 }
 
@@ -579,31 +522,32 @@ const struct cli_command command_service = {
     .name = "service",
     .summary = "say where a service runs, and find one that answers",
     .usage =
-        "  shoal service [-d DIR] [--tag TAG]... [--weight N] [--check CHECK] [--every TIME] [--fall N] [--rise N]\n"
-        "                register NAME HOST:PORT\n"
+        "  shoal service [-d DIR] [--json] register NAME HOST:PORT [--tag TAG]... [--weight N] [--check CHECK]\n"
+        "                [--every TIME] [--fall N] [--rise N] [--remove-after TIME] [--ttl TIME] [--foreground]\n"
+        "  shoal service [-d DIR] [--json] deregister NAME HOST:PORT\n"
         "  shoal service [-d DIR] [--json] [--tag TAG]... ls [NAME]\n"
-        "  shoal service [-d DIR] [--tag TAG]... [--pick HOW] resolve NAME\n"
+        "  shoal service [-d DIR] [--json] [--tag TAG]... [--pick HOW] resolve NAME\n"
         "  shoal service [-d DIR] watch NAME\n\n"
         "  --tag TAG       what sets it apart; ls and resolve: only those that have all of them\n"
         "  --weight N      how much it takes beside the others, from 1 to 1000; default 1\n"
         "  --check CHECK   tcp: it takes a connection; http://...: that is answered; else a command that ends with 0.\n"
-        "                  Each has two seconds. Without one it always passes\n"
+        "                  Each has two seconds, or a third of --ttl if that is less. Without one it always passes\n"
         "  --every TIME    between checks; default 5s\n"
         "  --fall N        failed ones in a row make it critical; default 3\n"
         "  --rise N        good ones in a row let it pass again; default 2\n"
+        "  --remove-after TIME  it is removed when it was critical for so long; default 1h\n"
+        "  --ttl TIME      it is lost when its node was silent for so long: 2s to 24h; default 15s\n"
+        "  --foreground    do not return, and remove the instance when interrupted: for supervisors\n"
         "  --pick HOW      weighted, random, least-time (the better of two), round-robin (one after the other, for all "
         "who\n"
         "                  ask), or hash=KEY: the same one for the same KEY; default weighted\n"
-        "  --json          [{address, state, weight}], or [{name, instances}]\n"
+        "  --json          {address, state, weight, stale}; ls: a list of that, or [{name, instances}]\n"
         "  -d, --data DIR  data directory of the node to ask\n\n"
-        "'register' goes on for as long as the service is to be found, and checks it: run it beside the service, under "
-        "the\n"
-        "same supervisor. It is gone from the list when this ends, and 15 seconds after this machine or its node "
-        "falls\n"
-        "silent; 'ls' then shows it as lost, for ten minutes. 'resolve' prints one address that passes, as the node "
-        "knows it,\n"
-        "and ends with status 3 when there is none. When more than half have gone without a word, it gives one of the "
-        "last\n"
-        "that were known, and says so.\n",
+        "'register' returns when the instance is listed. A process stays beside the node and checks it, until it is\n"
+        "deregistered or registered anew, or the node drains or ends. 'ls' shows a lost one for ten minutes.\n"
+        "'resolve' prints one address that passes, and ends with status 3 when there is none. When more than half\n"
+        "are lost, or no leader answers for two seconds, it gives one of the last that were known, and says so.\n"
+        "'watch' prints a line for each change: {address, is} or {address, gone}. What comes between {reset} and\n"
+        "{listed} is the whole list, and replaces what was known. {cut_off, since} says whether news can come.\n",
     .run = service_run,
 };

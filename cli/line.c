@@ -13,6 +13,12 @@
 #define MINE "mine/" /* goes with a place, and is known before the place is */
 #define SHARED 's'
 #define ALONE 'x'
+#define PLACE_KEYS 2     /* its own, and that below MINE */
+#define STEP_OF_FIRST 1  /* of those that join: it reads who is first */
+#define PATIENCE_SHARE 6 /* A node has this part of the lease to answer before the next one is asked, */
+#define PATIENCE_MS 2000 /* and at most this. */
+#define DOUBLINGS_MAX 3  /* When all nodes were too slow, each gets twice the time. */
+#define ROUNDS 3         /* over all nodes, for a question that has no deadline */
 
 uint64_t line_now_ms(void) {
     struct timespec t;
@@ -20,26 +26,48 @@ uint64_t line_now_ms(void) {
     return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
 }
 
-void line_say_who(struct line *l, const char *as) {
+void line_say_who(struct line *l, const char *as, pid_t process) {
     char host[LINE_WHO_MAX / 2] = "";
     (void)gethostname(host, sizeof(host) - 1);
-    (void)snprintf(l->who, sizeof(l->who), as ? "%s" : "%s, process %ld", as ? as : host, (long)getpid());
+    (void)snprintf(l->who, sizeof(l->who), as ? "%s" : "%s, process %ld", as ? as : host,
+                   (long)(process ? process : getpid()));
 }
 
 /* ---- asking ------------------------------------------------------------------------------------------------------ */
 
+static bool is_of_node(int status) {
+    return status == ERR_UNSURE || cli_exit_of(status) == CLI_UNAVAILABLE;
+}
+
+bool line_tries_next(const struct line *l, int status, uint32_t *tries) {
+    return is_of_node(status) && (l->other_count > 0 || l->impatient) && ++*tries < ROUNDS * (l->other_count + 1);
+}
+
+/* After a failure of the node, the next question goes to the next node. */
 static int fail(struct line *l, int rc) {
     (void)snprintf(l->error, sizeof(l->error), "%s", l->local.error);
+    l->silences += rc == ERR_TIMEOUT || rc == ERR_UNSURE;
+    if (is_of_node(rc)) {
+        line_close(l);
+        l->node = (l->node + 1) % (l->other_count + 1);
+    }
     return rc;
 }
 
+static int patience_ms(const struct line *l) {
+    uint64_t ms = l->lasts_ms / PATIENCE_SHARE < PATIENCE_MS ? l->lasts_ms / PATIENCE_SHARE : PATIENCE_MS;
+    uint32_t rounds = l->silences / (l->other_count + 1);
+    return l->other_count > 0 || l->impatient ? (int)(ms << (rounds < DOUBLINGS_MAX ? rounds : DOUBLINGS_MAX)) : 0;
+}
+
 static int reach(struct line *l) {
-    if (l->local.fd >= 0 && local_usable(&l->local)) {
-        return 0;
+    int rc = 0;
+    if (!local_usable(&l->local)) {
+        line_close(l);
+        rc = local_open(&l->local, l->command, l->node > 0 ? l->others[l->node - 1] : l->dir, l->interrupt_fd);
     }
-    line_close(l);
-    int rc = local_open(&l->local, l->command, l->dir, l->interrupt_fd);
-    return rc ? fail(l, rc) : 0;
+    l->local.patience_ms = patience_ms(l);
+    return rc;
 }
 
 void line_close(struct line *l) {
@@ -52,10 +80,28 @@ void line_close(struct line *l) {
 int line_ask(struct line *l, const struct space_step *steps, uint32_t count, struct space_answer *a,
              struct rows_reader *rows) {
     int rc = reach(l);
-    if (rc == 0 && (rc = spaces_ask(&l->local, l->space, steps, count, a, rows)) != 0) {
-        (void)fail(l, rc);
-    }
-    return rc;
+    rc = rc ? rc : spaces_ask(&l->local, l->space, steps, count, a, rows);
+    return rc ? fail(l, rc) : 0;
+}
+
+int line_guard(struct line *l, const char *name) {
+    struct client_message answer;
+    struct client_message m = {.kind = CLIENT_GUARD, .u.put = {.name = client_text_of(name), .fence.token = l->token}};
+    space_id_of(space_text_of(l->space), &m.u.put.fence.lock);
+    int rc = reach(l);
+    rc = rc ? rc : local_send(&l->local, &m);
+    rc = rc < 0 ? rc : local_expect(&l->local, CLIENT_RESULT, &answer, NULL);
+    return rc ? fail(l, rc) : 0;
+}
+
+static const char *key_of(uint64_t token, char key[LINE_KEY_SIZE]) {
+    (void)snprintf(key, LINE_KEY_SIZE, LINE_PLACES "%016" PRIx64, token);
+    return key;
+}
+
+struct space_keys line_up_to(uint64_t token, char last[LINE_KEY_SIZE]) {
+    return (struct space_keys){
+        .span = SPACE_UNTIL, .key = space_text_of(LINE_PLACES), .last = space_text_of(key_of(token + 1, last))};
 }
 
 /* The place of before: it lasts for as long as its lease did. */
@@ -68,26 +114,41 @@ static int take_again(struct line *l, struct rows_reader *rows) {
     return line_renew(l);
 }
 
+void line_joining_init(struct line_joining *j, const char *who, bool shared, uint64_t nonce, uint64_t lasts_ms) {
+    (void)snprintf(j->value, sizeof(j->value), "%c%s", shared ? SHARED : ALONE, who);
+    (void)snprintf(j->mine, sizeof(j->mine), MINE "%016" PRIx64, nonce);
+    const struct space_step steps[LINE_JOIN_STEPS] = {
+        {.kind = SPACE_IF_CREATED, .keys.key = space_text_of(j->mine)},
+        {.when = SPACE_THEN,
+         .kind = SPACE_GET,
+         .keys = {.span = SPACE_PREFIX, .key = space_text_of(LINE_PLACES)},
+         .number = 1},
+        {.when = SPACE_THEN, .kind = SPACE_GRANT, .keys.span = SPACE_PREFIX, .number = lasts_ms},
+        {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = space_text_of(j->mine), .number = LEASE_NEW},
+        {.when = SPACE_THEN,
+         .kind = SPACE_LINE_UP,
+         .keys.key = space_text_of(LINE_PLACES),
+         .value = space_bytes_of(j->value),
+         .number = LEASE_NEW},
+        {.when = SPACE_ELSE, .kind = SPACE_GET, .keys.key = space_text_of(j->mine)}};
+    memcpy(j->steps, steps, sizeof(steps));
+}
+
+bool line_was_empty(struct rows_reader *rows) {
+    struct space_row row;
+    return rows_next(rows, &row) == 0 && row.step > STEP_OF_FIRST;
+}
+
 int line_join(struct line *l) {
-    char value[LINE_WHO_MAX + 2], mine[sizeof(MINE) + 2 * sizeof(l->nonce)];
+    struct line_joining j;
     struct space_answer a;
     struct rows_reader rows;
     uint64_t sent_ms = line_now_ms();
     while (l->nonce == 0 && getrandom(&l->nonce, sizeof(l->nonce), 0) != (ssize_t)sizeof(l->nonce)) {
     }
-    (void)snprintf(value, sizeof(value), "%c%s", l->shared ? SHARED : ALONE, l->who);
-    (void)snprintf(mine, sizeof(mine), MINE "%016" PRIx64, l->nonce);
-    const struct space_step steps[] = {
-        {.kind = SPACE_IF_CREATED, .keys.key = space_text_of(mine)},
-        {.when = SPACE_THEN, .kind = SPACE_GRANT, .keys.span = SPACE_PREFIX, .number = l->lasts_ms},
-        {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = space_text_of(mine), .number = LEASE_NEW},
-        {.when = SPACE_THEN,
-         .kind = SPACE_LINE_UP,
-         .keys.key = space_text_of(LINE_PLACES),
-         .value = space_bytes_of(value),
-         .number = LEASE_NEW},
-        {.when = SPACE_ELSE, .kind = SPACE_GET, .keys.key = space_text_of(mine)}};
-    int rc = line_ask(l, steps, 5, &a, &rows);
+    line_joining_init(&j, l->who, l->shared, l->nonce, l->lasts_ms);
+    int rc = line_ask(l, j.steps, LINE_JOIN_STEPS, &a, &rows);
+    l->first = rc == 0 && a.held && line_was_empty(&rows);
     if (rc != 0 || !a.held) {
         return rc ? rc : take_again(l, &rows);
     }
@@ -97,10 +158,19 @@ int line_join(struct line *l) {
 }
 
 int line_renew(struct line *l) {
+    char key[LINE_KEY_SIZE];
     uint64_t sent_ms = line_now_ms();
     int rc = reach(l);
     rc = rc ? rc : spaces_renew_lease(&l->local, l->space, l->token);
+    if (rc == 0 && l->places > 0) {
+        rc = spaces_check_leased(&l->local, l->space, key_of(l->token, key), l->token);
+    }
+    if (rc == ERR_NOT_FOUND) {
+        l->nonce = 0; /* or joining again would find the lease that has no place */
+        rc = ERR_EXPIRED;
+    }
     if (rc == 0) {
+        l->silences = 0;
         l->until_ms = sent_ms + l->lasts_ms;
     }
     return rc ? fail(l, rc) : 0;
@@ -115,16 +185,17 @@ int line_leave(struct line *l) {
     if (rc == 0) {
         l->token = 0;
     }
-    return rc == 0 && rows.left == 0 ? ERR_EXPIRED : rc;
+    return rc == 0 && (rows.left == 0 || (l->places > 0 && a.changes < PLACE_KEYS)) ? ERR_EXPIRED : rc;
 }
 
 /* ---- waiting ----------------------------------------------------------------------------------------------------- */
 
 struct looking {
     const struct line *line;
-    uint32_t before;   /* how many are */
-    bool found, alone; /* alone: one of them is */
-    char *last;        /* the key of whoever has to go */
+    uint32_t before;                   /* how many are */
+    bool found, alone;                 /* alone: one of them is */
+    char *last;                        /* the key of whoever has to go */
+    uint64_t nearest[LINE_PLACES_MAX]; /* a ring: the tokens of the last `places` of them */
 };
 
 static int look_at(void *ctx, const struct space_row *row) {
@@ -140,7 +211,7 @@ static int look_at(void *ctx, const struct space_row *row) {
         memcpy(k->last, row->key.bytes, row->key.size);
         k->last[row->key.size] = '\0';
     }
-    k->before++;
+    k->nearest[k->before++ % l->places] = row->created;
     return 0;
 }
 
@@ -200,20 +271,20 @@ int line_look(struct line *l, struct line_seen *ret_seen) {
         return line_look_around(l, ret_seen);
     }
     struct looking k = {.line = l, .last = ret_seen->before};
+    char last[LINE_KEY_SIZE];
     struct space_answer a = {0};
-    const struct spaces_read r = {.space = l->space,
-                                  .keys = {.span = SPACE_PREFIX, .key = space_text_of(LINE_PLACES)},
-                                  .each = look_at,
-                                  .ctx = &k};
-    ret_seen->before[0] = '\0';
+    const struct spaces_read r = {.space = l->space, .keys = line_up_to(l->token, last), .each = look_at, .ctx = &k};
+    *ret_seen = (struct line_seen){0};
     int rc = reach(l);
     rc = rc ? rc : spaces_read_all(&l->local, &r, &a);
     ret_seen->revision = a.revision;
     if (rc != 0 && !k.found) {
         return fail(l, rc);
     }
+    /* Its turn cannot come while the nearest `places` are all there. So one who leaves wakes at most that many. */
     if (l->places > 1) {
-        ret_seen->before[0] = '\0';
+        (void)key_of(k.nearest[k.before % l->places], ret_seen->before);
+        (void)key_of(l->token, ret_seen->until);
     }
     ret_seen->turn = k.before < l->places || !k.alone;
     return k.found ? 0 : ERR_EXPIRED;
@@ -230,11 +301,11 @@ static bool somebody_went(const struct line *l, const struct space_answer *a, st
 }
 
 int line_wait(struct line *l, const struct line_seen *seen) {
-    bool any = seen->before[0] == '\0';
     const struct client_message m = {.kind = CLIENT_WATCH,
                                      .u.space = {.name = space_text_of(l->space),
-                                                 .keys = {.span = any ? SPACE_PREFIX : SPACE_ONE,
-                                                          .key = space_text_of(any ? LINE_PLACES : seen->before)},
+                                                 .keys = {.span = seen->until[0] ? SPACE_UNTIL : SPACE_ONE,
+                                                          .key = space_text_of(seen->before),
+                                                          .last = space_text_of(seen->until)},
                                                  .revision = seen->revision}};
     struct client_message answer;
     struct rows_reader rows;

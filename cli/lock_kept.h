@@ -2,10 +2,15 @@
 #ifndef SHOAL_LOCK_KEPT_H
 #define SHOAL_LOCK_KEPT_H
 
-#include "cli/cli.h"
+#include <sys/types.h>
 
-/* Whether the first word of 'shoal lock' is one of these verbs. */
-bool lock_is_kept(int argc, char **argv);
-int lock_kept_run(const struct cli_command *lock, int argc, char **argv);
+#include "cli/turn.h"
+
+/* Each gives the exit code. */
+
+/* Waits for the lock and prints its token. A process stays behind and renews it while `owner` lives; 0: none does. */
+int lock_kept_acquire(const struct turn_params *p, pid_t owner, bool json);
+/* Renews the place that has the line's token, or gives it back. */
+int lock_kept_change(struct line *l, const char *name, bool releases, bool json);
 
 #endif

@@ -34,6 +34,7 @@ struct turn {
     struct line *line;
     struct turn_events events;
     uint64_t until_ms; /* its turn has to come; UINT64_MAX: it waits */
+    enum turn_state told;
 };
 
 /* ---- what is waited for ------------------------------------------------------------------------------------------ */
@@ -134,6 +135,8 @@ static int await(struct turn *t) {
         if (now >= due_ms(l)) {
             events_alarm(&t->events, sure_ms);
             rc = line_renew(l);
+        } else if (l->first && !l->gathers) {
+            return 0;
         } else if (!current) {
             events_alarm(&t->events, earlier(sure_ms, now + ANSWER_MS));
             rc = line_look(l, &seen);
@@ -163,6 +166,7 @@ static bool has_passed(const struct turn *t) {
 /* Without a node there is no line; but whoever stood in one comes back to it, and a busy node is asked again. */
 static int line_up(struct turn *t) {
     bool stood = false;
+    uint32_t tries = 0;
     int rc;
     do {
         if (stood && has_passed(t)) {
@@ -173,7 +177,7 @@ static int line_up(struct turn *t) {
         stood = stood || rc == 0;
         if (rc == 0) {
             rc = await(t);
-        } else if ((stood || rc == ERR_BUSY) && line_now_ms() < t->until_ms) {
+        } else if (((stood || rc == ERR_BUSY) && line_now_ms() < t->until_ms) || line_tries_next(t->line, rc, &tries)) {
             events_wait(&t->events, line_now_ms() + RETRY_MS);
             rc = ERR_EXPIRED;
         } else if (rc == ERR_BUSY) {
@@ -211,7 +215,14 @@ static void pass_on(const struct turn *t, struct guard *g) {
     }
 }
 
-static bool renew(const struct turn *t, struct guard *g) {
+static void tell(struct turn *t, enum turn_state state) {
+    if (t->p->tell && state != t->told) {
+        t->p->tell(t->line, state);
+    }
+    t->told = state;
+}
+
+static bool renew(struct turn *t, struct guard *g) {
     struct guard_time time = time_of(t->line);
     events_alarm(&t->events, time.warn_ms);
     int rc = line_renew(t->line);
@@ -222,7 +233,9 @@ static bool renew(const struct turn *t, struct guard *g) {
     if (rc == 0) {
         time = time_of(t->line);
         guard_allow(g, &time);
+        tell(t, TURN_IS_HELD);
     } else if (rc != ERR_ABORTED) {
+        tell(t, TURN_IS_UNSURE);
         events_wait(&t->events, line_now_ms() + RETRY_MS);
     }
     return true;
@@ -232,6 +245,7 @@ static bool renew(const struct turn *t, struct guard *g) {
 static int guarded(struct turn *t, bool *ret_lost) {
     const struct guard_time time = time_of(t->line);
     struct guard g;
+    tell(t, TURN_IS_HELD);
     events_of_command(&t->events);
     if (guard_start(&g, t->p->argv, &time) != 0) {
         cli_error("%s: %s", t->p->argv[0], strerror(errno));
@@ -252,31 +266,24 @@ static int guarded(struct turn *t, bool *ret_lost) {
 }
 
 /* Who had the turn before and does not know that it is over writes there no more. */
-static int guard_name(struct turn *t, struct local *l, const char *name) {
-    struct client_message answer;
-    struct client_message m = {.kind = CLIENT_GUARD,
-                               .u.put = {.name = client_text_of(name), .fence.token = t->line->token}};
-    space_id_of(space_text_of(t->line->space), &m.u.put.fence.lock);
-    events_alarm(&t->events, time_of(t->line).warn_ms);
-    int rc = local_send(l, &m);
-    rc = rc < 0 ? rc : local_expect(l, CLIENT_RESULT, &answer, NULL);
-    if (rc == 0 && line_now_ms() >= due_ms(t->line) && (rc = line_renew(t->line)) != 0) {
-        (void)snprintf(l->error, sizeof(l->error), "%s", t->line->error);
-    }
+static int guard_name(struct turn *t, const char *name) {
+    uint32_t tries = 0;
+    int rc;
+    do {
+        events_alarm(&t->events, time_of(t->line).warn_ms);
+        rc = line_guard(t->line, name);
+        rc = rc == 0 && line_now_ms() >= due_ms(t->line) ? line_renew(t->line) : rc;
+    } while (line_tries_next(t->line, rc, &tries));
     return rc;
 }
 
 static int guard_names(struct turn *t) {
-    struct local l;
-    int rc = t->p->guarded_count > 0 ? local_open(&l, t->line->command, t->line->dir, t->events.all) : 0;
+    int rc = 0;
     for (uint32_t i = 0; i < t->p->guarded_count && rc == 0; i++) {
-        rc = guard_name(t, &l, t->p->guarded[i]);
+        rc = guard_name(t, t->p->guarded[i]);
     }
     if (rc != 0 && !is_ready(t->events.signals)) {
-        (void)local_complain(&l, rc);
-    }
-    if (t->p->guarded_count > 0) {
-        local_close(&l);
+        cli_error("%s", t->line->error);
     }
     return rc;
 }
@@ -297,7 +304,9 @@ static int run(struct turn *t) {
         return TURN_LOST; /* nobody knows that it was done */
     }
     if (rc == ERR_EXPIRED || lost) {
-        cli_error("%s %s: it was lost before '%s' had ended: no node answered in time, or this machine stood still",
+        tell(t, TURN_IS_LOST);
+        cli_error("%s %s: it was lost before '%s' had ended: no node answered in time, this machine stood still, or "
+                  "somebody took it away",
                   t->line->command, p->name, p->argv[0]);
         return TURN_LOST;
     }
@@ -305,7 +314,7 @@ static int run(struct turn *t) {
 }
 
 int turn_run(const struct turn_params *p) {
-    struct turn t = {.p = p, .line = p->line};
+    struct turn t = {.p = p, .line = p->line, .told = TURN_IS_LOST};
     t.until_ms = p->wait_ms > UINT64_MAX / 2 ? UINT64_MAX : line_now_ms() + p->wait_ms;
     int rc = events_open(&t.events), exit_code = TURN_FAILED;
     if (rc != 0) {
@@ -316,8 +325,10 @@ int turn_run(const struct turn_params *p) {
     t.line->interrupt_fd = t.events.all;
     rc = p->line->token == 0 ? line_up(&t) : 0;
     if (rc == 0 && !p->argv) {
-        (void)leave(&t, true);
-        exit_code = CLI_DONE;
+        exit_code = guard_names(&t) == 0 ? CLI_DONE : (int)TURN_FAILED;
+        if (!p->stays || exit_code != CLI_DONE) {
+            (void)leave(&t, true);
+        }
     } else if (rc == 0) {
         exit_code = run(&t);
     } else if (t.line->token != 0) {
@@ -330,13 +341,32 @@ int turn_run(const struct turn_params *p) {
         }
     }
     if (rc == ERR_BUSY) {
-        cli_error(p->argv ? "%s %s: others had it all the time: '%s' was not run" : "%s %s: not all have come",
+        cli_error(p->argv    ? "%s %s: others had it all the time: '%s' was not run"
+                  : p->stays ? "%s %s: others had it all the time"
+                             : "%s %s: not all have come",
                   p->line->command, p->name, p->argv ? p->argv[0] : "");
         exit_code = TURN_TOO_LATE;
     } else if (rc != 0 && rc != ERR_ABORTED) {
         cli_error("%s", rc == ERR_TIMEOUT ? "the node does not answer: see what it logs" : t.line->error);
     }
     line_close(t.line);
+    t.line->interrupt_fd = -1;
     events_close(&t.events);
     return exit_code;
+}
+
+void turn_keep(struct line *l, int until_fd) {
+    struct turn t = {.p = &(const struct turn_params){0}, .line = l};
+    int rc = events_open(&t.events) == 0 && events_add(&t.events, until_fd) == 0 ? 0 : ERR_EXPIRED;
+    l->interrupt_fd = t.events.all;
+    while (rc != ERR_EXPIRED && line_now_ms() < l->until_ms && !is_ready(until_fd) && !is_ready(t.events.signals)) {
+        events_wait(&t.events, rc == 0 ? due_ms(l) : line_now_ms() + RETRY_MS);
+        events_alarm(&t.events, l->until_ms);
+        rc = line_renew(l);
+    }
+    if (is_ready(until_fd)) { /* otherwise the owner may still count on the rest of the lease */
+        (void)leave(&t, true);
+    }
+    line_close(l);
+    events_close(&t.events);
 }

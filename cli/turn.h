@@ -11,6 +11,8 @@ enum turn_exit {
     TURN_FAILED = 77    /* no node answers, or what was asked for cannot be: the command was not run */
 };
 
+enum turn_state { TURN_IS_HELD, TURN_IS_UNSURE, TURN_IS_LOST };
+
 /* In the command's environment: SHOAL_LOCK, the name as it was given, and SHOAL_FENCE, the token. */
 struct turn_params {
     struct line *line;
@@ -21,8 +23,14 @@ struct turn_params {
     /* Instead of line_leave, which it calls or not; done: the command ended with 0, in time. It may be called again. */
     int (*leave)(struct line *l, bool done);
     char **argv; /* NULL: the turn itself is all */
+    bool stays;  /* without a command: the place is not left, and is the caller's to renew */
+    /* Called when the command begins, when a renewal fails or succeeds again, and when the turn is lost. May be NULL.
+     */
+    void (*tell)(struct line *l, enum turn_state state);
 };
 /* A line with a token has its turn already. */
 int turn_run(const struct turn_params *p);
+/* Renews the place until the descriptor is readable, and leaves then; or until the place is lost. */
+void turn_keep(struct line *l, int until_fd);
 
 #endif

@@ -1,16 +1,10 @@
 #!/bin/sh
 # Services are found as long as they answer, and locks that a script keeps are its own for as long as it lives.
+# With LONG=1 a node drains, too, and a watch is cut off.
 . "$(dirname "$0")/lib.sh"
 
-shoal() { # N COMMAND [ARGUMENT...]
-    node=$1
-    command=$2
-    shift 2
-    "$SHOAL" "$command" -d "$work/$node" "$@"
-}
-
 register() { # N FILE OPTION VALUE ADDRESS: it answers while the file is there; $! is the registration
-    "$SHOAL" service -d "$work/$1" --every 100ms --check "test -e $work/$2" "$3" "$4" register web "$5" >"$work/$2.said" 2>&1 &
+    "$SHOAL" service -d "$work/$1" --foreground --ttl 5s --every 100ms --check "test -e $work/$2" "$3" "$4" register web "$5" >"$work/$2.said" 2>&1 &
     pids="$pids $!"
 }
 
@@ -18,6 +12,15 @@ resolves() { # ADDRESS [OPTION...]
     wanted=$1
     shift
     [ "$(shoal 2 service "$@" resolve web 2>/dev/null)" = "$wanted" ]
+}
+
+run_ok() {
+    run "$@"
+    [ "$status" -eq 0 ]
+}
+
+has_ended() { # SERVICE: its processes have given back their leases, or that space could not be removed
+    [ "$(shoal 2 service ls --json "$1")" = "[]" ] && run_ok shoal 2 space rm "known-service/$1"
 }
 
 swarm 3 --arcs 64
@@ -50,6 +53,9 @@ wait_for 5 "who ends it is gone at once" sh -c "[ \"\$('$SHOAL' service -d 3 --j
 rm two
 wait_for 10 "none answers" sh -c "'$SHOAL' service -d 2 resolve web; [ \$? -eq 3 ]"
 signal KILL "$second"
+register 1 sick --tag sick 10.0.0.3:80 && sick=$!
+wait_for 10 "a critical one is known" run_ok shoal 1 kv get known-service/web 10.0.0.3:80
+signal KILL "$sick"
 for n in 1 2 3; do
     : >"n$n"
     register $n n$n --tag many "10.0.1.$n:80"
@@ -61,22 +67,39 @@ turns=$(for n in 1 2 3; do shoal $n service --tag many --pick round-robin resolv
 [ "$turns" -eq 3 ] || fail "of three $turns came to their turn"
 # shellcheck disable=SC2154 # set by eval
 signal KILL "$many1" "$many2" "$many3"
-lost() { [ "$(shoal 3 service --json ls web | jq '[.[] | select(.state == "lost")] | length')" = 4 ]; }
+lost() { [ "$(shoal 3 service --json ls web | jq '[.[] | select(.state == "lost")] | length')" = 5 ]; }
 wait_for 40 "those that are killed are lost" lost
 shoal 2 service resolve --tag many web 2>said | grep -q '^10.0.1.[123]:80$' && grep -q "last that were known" said ||
     fail "most are lost, and none is given: $(cat said)"
+expect 3 "one that was critical when it was lost is not given" shoal 2 service resolve --tag sick web
+[ "$(head -n 1 watched)" = '{"reset":true}' ] && grep -q '"listed":true' watched || fail "a watch marks no list: $(cat watched)"
 grep -q '"gone":true' watched && grep -q critical watched || fail "a watch tells: $(cat watched)"
 refused 2 "HOST:PORT" "an address that is none" shoal 1 service register web nowhere
 ok "a service is found where it answers"
 
+open=127.0.0.1:$(cat 2.port)
+[ "$(shoal 1 service register db "$open" --check tcp --ttl 3s --json | jq -r .state)" = passing ] || fail "an open port does not pass"
+shoal 2 service register db 127.0.0.1:1 --ttl 3s >/dev/null || fail "an instance without a check"
+for _ in $(seq 20); do
+    [ "$(shoal 3 service resolve db --pick least-time)" = "$open" ] || fail "of two the one that does not answer is given"
+done
+shoal 3 service deregister db "$open" && shoal 3 service deregister db 127.0.0.1:1 || fail "instances cannot be taken back"
+refused 3 "no such instance" "an instance that was taken back" shoal 1 service deregister db "$open"
+refused 1 "critical for too long" "a closed port" shoal 1 service register db 127.0.0.1:2 --check tcp --remove-after 300ms --foreground
+wait_for 20 "registrations that were taken back end" has_ended db
+shoal 2 service register kept 10.0.2.1:80 --ttl 3s >/dev/null
+ok "a registration outlives its command, until it is taken back"
+
 # --- locks of scripts -----------------------------------------------------------------------------------------------
 
-refused 2 "say whose lock it is" "a lock of nobody" shoal 1 lock acquire build
+unkept=$(shoal 1 lock acquire unkept --ttl 2s) || fail "a lock without an owner cannot be taken"
 refused 1 "no such process" "a lock of a process that is none" shoal 1 lock acquire build --owner-pid 2147483647
-token=$(shoal 1 lock acquire build --ttl 5s --owner-pid $$) || fail "a lock cannot be taken"
-sleep 7 # longer than it lasts when nobody keeps it
+token=$(shoal 1 lock acquire build --ttl 3s --owner-pid $$) || fail "a lock cannot be taken"
+sleep 4 # longer than it lasts when nobody keeps it
 shoal 2 lock renew build "$token" || fail "a lock that is kept is lost"
-[ "$(shoal 3 lock ls | awk '{print $2}')" = build ] || fail "a list of locks: $(shoal 3 lock ls)"
+shoal 2 lock --wait 20s unkept -- true || fail "a lock that nobody renews stays"
+refused 4 "does not have it any more" "a lock that nobody has renewed" shoal 1 lock renew unkept "$unkept"
+[ "$(shoal 3 lock ls | awk '{print $1, $2, $3}')" = "build $token has" ] || fail "a list of locks: $(shoal 3 lock ls)"
 refused 75 "others had it" "a lock that somebody has" shoal 3 lock acquire build --wait 0s --owner-pid $$
 shoal 3 lock release build "$token" || fail "a lock cannot be given back"
 refused 4 "does not have it any more" "a lock that was given back" shoal 1 lock release build "$token"
@@ -88,3 +111,29 @@ later=$(shoal 2 lock acquire build --ttl 5s --owner-pid $owner) || fail "a lock 
 signal KILL $owner
 wait_for 10 "the lock of one that has ended is free" sh -c "[ \"\$('$SHOAL' lock -d 1 build)\" = nobody ]"
 ok "a lock of a script is its own until it gives it back, or ends"
+
+# --- nodes that leave -------------------------------------------------------------------------------------------------
+
+[ "$(shoal 1 service resolve --json kept | jq -r .state)" = passing ] || fail "a registration is not kept beyond its lease"
+if [ -n "${LONG:-}" ]; then
+    join 4 1
+    wait_for 60 "node 4 has its share" sh -c "'$SHOAL' status -d 4 --json | jq -e '.members[3].replicas >= 32' >/dev/null"
+    await_healthy 4 4
+    shoal 4 service register leaving 10.0.3.1:80 >/dev/null
+    kill_nodes 1 # the drain cannot end without it
+    shoal 4 drain --no-wait >/dev/null || fail "a node does not drain"
+    wait_for 20 "the services of a node that drains are removed" has_ended leaving
+    refused 1 "node drains" "a registration at a node that drains" shoal 4 service register leaving 10.0.3.1:80
+    start 1
+    wait_for 60 "the node has left" gone "$(pid_of 4)"
+fi
+
+"$SHOAL" service -d 1 register last 10.0.4.1:80 --ttl 2s --foreground >last 2>&1 &
+pids="$pids $!"
+wait_for 10 "node 3 knows the last one" run_ok shoal 3 kv get --stale service/last 10.0.4.1:80
+kill_nodes 1 2
+[ "$(shoal 3 service resolve --json last 2>said | jq -c '[.address, .stale]')" = '["10.0.4.1:80",true]' ] &&
+    grep -q "may be old" said || fail "without a leader: $(cat said)"
+wait_for 20 "a registration ends with its node" grep -q "its node has ended" last
+[ -z "${LONG:-}" ] || wait_for 60 "a watch says that it is cut off" grep -q '"cut_off":true' watched
+ok "services end with their nodes, and what no leader confirms is marked"

@@ -2,8 +2,9 @@
 # The node that leads is killed, stopped for 10 s and cut off for 10 s, in turn, FAILOVER_ROUNDS times (default 6), while
 # 64 clients read and write through all three nodes, and 32 add to numbers. Whatever happens, writes go on without it
 # before it is back, the histories are linearizable, and what was acknowledged can be read from every node at the end. A
-# watch is told each change of a number once, and a command under a lock runs all the time. How long a fault was felt is
-# printed, not judged:
+# watch at each node is told each change of a number once. A command under a lock with the default lease runs all the time,
+# and its rival never. The holder of another lock meets the same fault as the leader, and has ended before his successor
+# begins. HISTORIES may name a directory that gets what was recorded. How long a fault was felt is printed, not judged:
 #
 #   the time from just before the fault until the first return of a successful write that was called just after it.
 #
@@ -39,8 +40,17 @@ build_network() {
         plug_in 1 && plug_in 2 && plug_in 3
 }
 
+keep_histories() {
+    local file to=${HISTORIES:-}/until-round-${round:-0}
+    [ -n "${HISTORIES:-}" ] && mkdir -p "$to" || return 0
+    for file in history finals added told1 told2 told3 tokens faults; do
+        [ ! -e "$work/$file" ] || cp "$work/$file" "$to"
+    done
+}
+
 at_end() {
     local n
+    [ "$status" -eq 0 ] || keep_histories
     for n in 1 2 3 hub; do
         ip netns del "shoal-$$-$n" 2>/dev/null
     done
@@ -84,8 +94,8 @@ steady() {
 
 start_fault() { # KIND N
     case $1 in
-    kill) kill -KILL "$(pid_of "$2")" ;;
-    stop) kill -STOP "$(pid_of "$2")" ;;
+    kill) signal KILL "$(pid_of "$2")" "$target" ;;
+    stop) signal STOP "$(pid_of "$2")" "$target" ;;
     cut) ip -n "$hub" link set "port$2" down ;;
     esac
 }
@@ -103,11 +113,35 @@ can_write() { # N
     timeout 5 "$SHOAL" put -d "$work/$1" "$work/probe" probe 2>/dev/null
 }
 
+# A holder that knows only the leader's node, and a successor at another one. Both write their tokens to one file.
+start_rivals() {
+    : >"$work/beats"
+    "$SHOAL" lock -d "$work/$leader" --ttl 3s contested -- \
+        sh -c 'trap "" TERM; while echo $SHOAL_FENCE; do sleep 0.05; done & wait' >>"$work/beats" 2>/dev/null &
+    target=$!
+    pids="$pids $target"
+    wait_for 30 'a holder' test -s "$work/beats"
+    "$SHOAL" lock -d "$work/$((leader % 3 + 1))" --node "$work/$(((leader + 1) % 3 + 1))" contested -- \
+        sh -c 'echo $SHOAL_FENCE; sleep 0.2' >>"$work/beats" &
+    successor=$!
+    pids="$pids $successor"
+}
+
+end_rivals() {
+    wait_for 60 'the successor to have had the lock' gone "$successor"
+    wait "$successor" || fail "the successor ended with status $?"
+    signal CONT "$target"
+    wait_for 30 'the holder to end' gone "$target"
+    cat "$work/beats" >>"$work/tokens"
+    sort -nc "$work/tokens" || fail 'a holder went on beside his successor, or a token fell'
+}
+
 fault() { # KIND
     local kind=$1 before after since
     await_healthy 1 3
     leader=
     wait_for 30 'a leader that stays' steady
+    start_rivals
     before=$("$TOOLS/monotonic")
     start_fault "$kind" "$leader"
     after=$("$TOOLS/monotonic")
@@ -119,6 +153,7 @@ fault() { # KIND
     done
     end_fault "$kind" "$leader"
     await_healthy $((leader % 3 + 1)) 3
+    end_rivals
 }
 
 # --- the clients ----------------------------------------------------------------------------------------------------
@@ -141,43 +176,62 @@ start_clients() {
     wait_for 20 'numbers to be added to' test -s "$work/added"
     counter=$(head -n 1 "$work/added" | jq -r .key)
     counter=${counter%?}0
-    : >"$work/told"
-    watch_on &
-    watcher=$!
-    pids="$pids $watcher"
+    watchers=
+    for n in 1 2 3; do
+        : >"$work/told$n"
+        watch_on "$n" &
+        watchers="$watchers $!"
+    done
+    pids="$pids $watchers"
 }
 
 # At the next node, when one ends, from where it was.
-watch_on() {
-    local n=0
+watch_on() { # N
+    local n=$(($1 - 1)) told=$work/told$1
     trap 'kill "$watch" 2>/dev/null; exit' TERM
     while n=$((n % 3 + 1)); do
         set --
-        [ ! -s "$work/told" ] || set -- --at "$(jq -s 'map(.until // 0) | max' "$work/told")"
-        "$SHOAL" kv watch -d "$work/$n" "$@" "$counter" >>"$work/told" 2>>"$work/watch.err" &
+        [ ! -s "$told" ] || set -- --at "$(jq -s 'map(.until // 0) | max' "$told")"
+        "$SHOAL" kv watch -d "$work/$n" "$@" "$counter" >>"$told" 2>>"$work/watch.err" &
         watch=$!
         wait "$watch"
         sleep 0.2
     done
 }
 
-told_all() { # the last sum
-    [ "$(jq -r 'select(.key) | .value' "$work/told" | tail -n 1)" = "$("$SHOAL" kv get -d "$work/1" "$counter" n)" ]
+told_all() { # FILE: it has the last sum
+    [ "$(jq -r 'select(.key) | .value' "$1" | tail -n 1)" = "$("$SHOAL" kv get -d "$work/1" "$counter" n)" ]
+}
+
+# An add that was acknowledged counts once, and one without an answer once at most.
+check_count() { # SPACE
+    local sure unknown final
+    sure=$(grep -c "\"$1\".*\"result\":\"ok\"" "$work/added")
+    unknown=$(grep -c "\"$1\".*\"result\":\"unknown\"" "$work/added")
+    final=$(shoal 1 kv get "$1" n)
+    [ "$sure" -le "$final" ] && [ "$final" -le $((sure + unknown)) ] ||
+        fail "$1 is $final after $sure adds, and $unknown that may have happened"
 }
 
 # Each sum is there once, and none that was told before another add was called is greater than what came of that.
 check_sums() {
     kill -INT "$adders"
     wait "$adders" || fail "the adders: $(cat "$work/adders.err")"
-    wait_for 20 'the last change to be told' told_all
-    signal TERM "$watcher"
-    jq -r 'select(.key) | .value' "$work/told" >"$work/told.sums"
-    awk 'NR > 1 && $1 != last + 1 { exit 1 } { last = $1 }' "$work/told.sums" || fail 'a watch left something out, or told it twice'
+    for n in 1 2 3; do
+        wait_for 20 "the last change to be told to watch $n" told_all "$work/told$n"
+        jq -r 'select(.key) | .value' "$work/told$n" >"$work/told.sums"
+        awk 'NR > 1 && $1 != last + 1 { exit 1 } { last = $1 }' "$work/told.sums" || fail "watch $n left something out, or told it twice"
+    done
+    # shellcheck disable=SC2086 # a list
+    signal TERM $watchers
+    for n in 0 1 2 3; do
+        check_count "${counter%?}$n"
+    done
     jq -r 'select(.result == "ok") | "\(.key) \(.value) \(.call) \(.return)"' "$work/added" | sort -k1,1 -k2,2nr |
         awk '$1 != key { key = $1; least = ""; last = "" }
             $2 == last || (least != "" && least < $3 + 0) { print; exit 1 }
             { last = $2; if (least == "" || $4 + 0 < least) least = $4 + 0 }' || fail 'sums that cannot be'
-    ok "$(wc -l <"$work/added") sums fit together, a watch told $(wc -l <"$work/told.sums") of one number, each once"
+    ok "$(wc -l <"$work/added") sums fit together, three watches told $(wc -l <"$work/told.sums") of one number, each once"
 }
 
 # KIND MS of each fault: appended to $work/times.
@@ -207,6 +261,7 @@ end_clients() {
         fail 'what the clients saw cannot be'
     }
     check_sums
+    keep_histories
     felt
     ok "$(tr '\n' ',' <"$work/felt") ms; $(cat "$work/verdict"); $(jq -r '"\(.ops_per_second) operations/s, \(.errors) errors"' "$work/figures")"
 }
@@ -235,9 +290,13 @@ for n in 1 2 3; do
 done
 can_write 1 || fail 'the first write'
 
-"$SHOAL" lock -d "$work/1" --ttl 40s held -- sleep 3600 &
+"$SHOAL" lock -d "$work/1" --node "$work/2" --node "$work/3" held -- sh -c 'echo held; exec sleep 3600' >"$work/held" &
 holder=$!
 pids="$pids $holder"
+wait_for 30 'the lock to be held' test -s "$work/held"
+"$SHOAL" lock -d "$work/2" held -- echo rival >>"$work/held" &
+rival=$!
+pids="$pids $rival"
 round=0
 while [ "$round" -lt "$FAILOVER_ROUNDS" ]; do
     [ $((round % EPISODE)) -ne 0 ] || start_clients
@@ -251,6 +310,9 @@ while [ "$round" -lt "$FAILOVER_ROUNDS" ]; do
     fi
 done
 running "$holder" || fail 'a command under a lock has ended'
+! grep -q rival "$work/held" || fail 'a rival had the lock beside its holder'
+signal TERM "$holder"
+wait_for 60 'the rival to have the lock' grep -q rival "$work/held"
 ok 'a command under a lock runs all the time'
 for kind in $kinds; do
     echo "$kind: $(sed -n "s/^$kind //p" "$work/times" | quantiles)"

@@ -7,14 +7,8 @@ ADDERS=8
 ADDS=40
 LOCKERS=6
 TURNS=5
-FENCES=${FENCES:-10}
-
-shoal() { # N COMMAND [ARGUMENT...]
-    node=$1
-    command=$2
-    shift 2
-    "$SHOAL" "$command" -d "$work/$node" "$@"
-}
+FENCES=${FENCES:-6}
+ABREAST=20 # rounds of them at once
 
 swarm 3 --arcs 64
 cd "$work" || exit 1
@@ -281,23 +275,56 @@ ok "a barrier, and a space that goes"
 
 # --- fences ---------------------------------------------------------------------------------------------------------
 
-# Who had the lock and comes late is refused, whether the next one has written already or not.
-round=0
-while [ $round -lt "$FENCES" ]; do
-    round=$((round + 1))
-    n=$((round % 3 + 1))
-    old=$(shoal $n lock --guard ledger fenced -- sh -c 'echo $SHOAL_FENCE')
-    new=$(shoal $(((round + 1) % 3 + 1)) lock --guard ledger fenced -- sh -c 'echo $SHOAL_FENCE')
-    echo "old $round" | shoal $n put --fence "fenced:$old" - ledger 2>err && fail "round $round: a late writer is not refused"
-    grep -q "somebody has had the lock since" err || fail "a late writer hears: $(cat err)"
-    echo "new $round" | shoal 1 put --fence "fenced:$new" - ledger || fail "round $round: who has the lock is refused"
-    echo "old $round" | shoal 2 put --fence "fenced:$old" - ledger 2>err && fail "round $round: a late writer overwrites"
-    shoal $n rm --fence "fenced:$old" ledger 2>err && fail "round $round: a late writer removes"
-    [ "$(shoal 3 cat ledger)" = "new $round" ] || fail "round $round: the file is not what its owner wrote"
+is_late() { # N COMMAND [ARGUMENT...]: with the token $old it is refused
+    ! echo old | shoal "$@" --fence "fenced$round:$old" 2>"err.$round" &&
+        grep -q "somebody has had the lock since" "err.$round" || fail "round $round: a late $2: $(cat "err.$round")"
+}
+
+# The holder is stopped beyond its lease, between two puts. Its command has left the process group, or it would be
+# killed in time and the fence would not be tried. It goes on when the successor has read, and is refused.
+fence_round() { # ROUND
+    round=$1 first=$(($1 % 3 + 1)) next=$((($1 + 1) % 3 + 1)) ledger=ledger$1
+    "$SHOAL" lock -d $first --ttl 3s --guard "$ledger" "fenced$round" -- setsid -fw sh holder.sh $first "$round" 2>/dev/null &
+    holder=$! writer=
+    trap 'kill -KILL $holder $writer' EXIT
+    wait_for 30 "round $round: the first one has written" test -s "holds.$round"
+    read -r old writer <"holds.$round"
+    kill -STOP $holder
+    new=$(shoal $next lock acquire --ttl 10m --wait 1m --guard "$ledger" "fenced$round") || fail "round $round: no successor"
+    [ "$(shoal $next cat "$ledger")" = first ] || fail "round $round: the successor reads something else"
+    kill -CONT $holder "$writer"
+    trap - EXIT
+    wait $holder
+    [ $? -eq 76 ] || fail "round $round: the first one does not hear that the lock was lost"
+    wait_for 30 "round $round: the first one is refused" grep -qs "somebody has had the lock since" "late.$round"
+    echo new | shoal $next put --fence "fenced$round:$new" - "$ledger" || fail "round $round: who has the lock is refused"
+    is_late $first put - "$ledger"
+    is_late $first rm "$ledger"
+    is_late $first mv "$ledger" "moved$round"
+    [ "$(shoal 3 cat "$ledger")" = new ] || fail "round $round: the file is not what its owner wrote"
+    echo "$old $new" >"fenced.$round"
+}
+cat >holder.sh <<'END'
+echo first | "$SHOAL" put -d "$1" --fence "$SHOAL_LOCK:$SHOAL_FENCE" - "ledger$2" || exit
+echo "$SHOAL_FENCE $$" >"holds.$2"
+kill -STOP $$
+echo old | "$SHOAL" put -d "$1" --fence "$SHOAL_LOCK:$SHOAL_FENCE" - "ledger$2" 2>"late.$2"
+END
+rounds=
+for round in $(seq "$FENCES"); do
+    fence_round "$round" &
+    rounds="$rounds $!"
+    [ $((round % ABREAST)) -eq 0 ] || [ "$round" -eq "$FENCES" ] || continue
+    for pid in $rounds; do
+        wait "$pid" || fail "a round with a stopped holder"
+    done
+    rounds=
 done
+read -r old new <fenced.1
+shoal 1 mv --fence "fenced1:$new" ledger1 ledger || fail "who has the lock cannot move the file"
 refused 1 "guarded by a lock" "a writer without a lock" sh -c "echo nobody | '$SHOAL' put -d '$work/2' - ledger"
-shoal 1 rm --fence "fenced:$new" ledger
-echo late | shoal 2 put --fence "fenced:$old" - ledger 2>err && fail "a name forgets its lock when it is removed"
+shoal 1 rm --fence "fenced1:$new" ledger
+echo late | shoal 2 put --fence "fenced1:$old" - ledger 2>err && fail "a name forgets its lock when it is removed"
 echo free | shoal 3 put --fence none - ledger && echo again | shoal 1 put - ledger || fail "a name is guarded for ever"
 ok "$FENCES rounds: who comes with an old token changes nothing"
 
