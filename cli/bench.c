@@ -17,18 +17,24 @@
 #define TICK_NS 5000000
 #define TICK_MS 5
 #define SHOW_NS 200000000
-#define FILL_PATIENCE_NS 60000000000ull /* without a single key filled */
+#define FILL_PATIENCE_NS 60000000000ull   /* without a single key filled */
+#define EXPIRY_PATIENCE_NS 60000000000ull /* until all leases are gone */
+
+const char *bench_mode_name(enum bench_mode mode) {
+    static const char *const names[BENCH_MODES] = {"write", "read",  "mixed", "counter",  "txn",
+                                                   "lock",  "lease", "watch", "handover", "expiry"};
+    CHECK(mode < BENCH_MODES);
+    return names[mode];
+}
 
 /* ---- the loop ---------------------------------------------------------------------------------------------------- */
 
 static void show_progress(struct bench *b) {
-    static const char *const names[BENCH_MODES] = {"write", "read", "mixed", "counter",
-                                                   "txn",   "lock", "lease", "watch"};
     CHECK(b->phase != BENCH_MEASURING || b->now_ns > b->began_ns);
     if (b->phase == BENCH_FILLING) {
-        fprintf(stderr, "\r\033[Kfilling  %u of %u keys", b->filled, b->params->keys);
+        fprintf(stderr, "\r\033[Kfilling  %u of %u keys", b->filled, b->to_fill);
     } else {
-        fprintf(stderr, "\r\033[K%s  %.0f of %.0f s  %.0f operations/s  %llu errors", names[b->params->mode],
+        fprintf(stderr, "\r\033[K%s  %.0f of %.0f s  %.0f operations/s  %llu errors", bench_mode_name(b->params->mode),
                 (double)(b->now_ns - b->began_ns) / 1e9, (double)b->params->duration_ns / 1e9,
                 (double)b->result->operations / ((double)(b->now_ns - b->began_ns) / 1e9),
                 (unsigned long long)b->result->errors);
@@ -92,9 +98,9 @@ static int fill(struct bench *b) {
     b->phase = BENCH_FILLING;
     start_clients(b);
     b->progress_ns = b->now_ns;
-    while (b->filled < b->params->keys && b->fatal == 0 && !b->result->interrupted) {
+    while ((b->filled < b->to_fill || b->now_ns < b->expiry_ns) && b->fatal == 0 && !b->result->interrupted) {
         turn(b);
-        if (b->now_ns - b->progress_ns >= FILL_PATIENCE_NS) {
+        if (b->filled < b->to_fill && b->now_ns - b->progress_ns >= FILL_PATIENCE_NS) {
             return b->result->status != 0 ? b->result->status : ERR_TIMEOUT;
         }
     }
@@ -104,9 +110,12 @@ static int fill(struct bench *b) {
 static void measure(struct bench *b) {
     b->phase = BENCH_MEASURING;
     b->began_ns = bench_clock_ns();
-    b->deadline_ns = b->began_ns + b->params->duration_ns;
+    b->deadline_ns = b->began_ns + (b->expiry_ns ? EXPIRY_PATIENCE_NS : b->params->duration_ns);
+    for (uint32_t i = 0; i < b->params->clients; i++) { /* clients that pause do not all come at once */
+        b->clients[i].due_ns = b->params->every_ns ? b->began_ns + b->params->every_ns / b->params->clients * i : 0;
+    }
     start_clients(b);
-    while (b->now_ns < b->deadline_ns && b->fatal == 0 && !b->result->interrupted) {
+    while (b->now_ns < b->deadline_ns && !b->expired && b->fatal == 0 && !b->result->interrupted) {
         turn(b);
     }
     if (b->now_ns < b->deadline_ns) {
@@ -158,7 +167,8 @@ static int bench_init(struct bench *b, const struct bench_params *params, struct
     b->clients = calloc(params->clients, sizeof(*b->clients));
     b->content = malloc(params->size);
     b->leases = params->mode == BENCH_LEASE ? calloc(params->keys, sizeof(*b->leases)) : NULL;
-    if (!b->clients || !b->content || (params->mode == BENCH_LEASE && !b->leases)) {
+    b->released_ns = calloc(params->clients, sizeof(*b->released_ns));
+    if (!b->clients || !b->released_ns || !b->content || (params->mode == BENCH_LEASE && !b->leases)) {
         return ERR_NOMEM;
     }
     if (b->epoll < 0 || watch_interrupt(b) != 0 || getrandom(&b->random, sizeof(b->random), 0) != sizeof(b->random)) {
@@ -176,6 +186,9 @@ static int bench_init(struct bench *b, const struct bench_params *params, struct
     }
     b->terminal = isatty(STDERR_FILENO) == 1;
     b->shown_ns = bench_clock_ns();
+    b->expiry_ns = params->mode == BENCH_EXPIRY ? b->shown_ns + params->duration_ns : 0;
+    bool fills = params->mode == BENCH_READ || params->mode == BENCH_MIXED || b->leases || b->expiry_ns;
+    b->to_fill = params->mode == BENCH_WATCH ? params->clients - 1 : fills ? params->keys : 0;
     return 0;
 }
 
@@ -191,6 +204,7 @@ static void bench_release(struct bench *b) {
     free(b->clients);
     free(b->content);
     free(b->leases);
+    free(b->released_ns);
     if (b->shown) {
         fputs("\r\033[K", stderr);
     }
@@ -204,7 +218,7 @@ int bench_run(const struct bench_params *params, struct bench_result *out) {
     CHECK(params->size >= BENCH_SIZE_MIN && params->size <= BENCH_SIZE_MAX);
     memset(out, 0, sizeof(*out));
     int rc = bench_init(&b, params, out);
-    if (rc == 0 && (params->mode == BENCH_READ || params->mode == BENCH_MIXED || params->mode == BENCH_LEASE)) {
+    if (rc == 0 && b.to_fill > 0) {
         rc = fill(&b);
     }
     if (rc == 0) {

@@ -31,14 +31,22 @@ enum bench_mode {
     BENCH_LOCK,
     BENCH_LEASE,
     BENCH_WATCH,
+    BENCH_HANDOVER,
+    BENCH_EXPIRY,
     BENCH_MODES
 };
+
+const char *bench_mode_name(enum bench_mode mode);
 
 struct bench_params {
     enum bench_mode mode;
     const char *dirs[BENCH_NODES_MAX]; /* data directories: clients are spread over them in turn */
     uint32_t dir_count;
     uint32_t clients, keys, size;
+    uint32_t spaces;           /* over which the keys, or the watchers, are spread; 0: as the mode has it */
+    bool own_keys;             /* TXN: each client has two numbers of its own, */
+    uint32_t conflict_percent; /* and so often it takes from one that all share instead */
+    uint64_t every_ns;         /* between the beginnings of a client's operations; 0: no pause */
     uint64_t duration_ns;
     uint64_t timeout_ns; /* an operation that takes longer is given up */
     FILE *history;       /* NULL: none */

@@ -107,7 +107,7 @@ static void lose(struct bench_client *c, int status, const char *text, bool stra
     set_state(c, BENCH_PARKED);
     bench_ended(c->bench, c, c->writes ? "unknown" : "fail");
     c->number += c->bench->params->clients;
-    c->token = 0;
+    c->part = BENCH_JOINS;
     c->told = c->watches = false;
     disconnect(c);
     if (stray) {
@@ -220,6 +220,10 @@ static void put_digits(struct bench_request *r, uint32_t number) {
 void bench_client_start(struct bench_client *c) {
     client_check(c);
     CHECK(c->state != BENCH_BUSY);
+    if (c->bench->now_ns < c->due_ns) {
+        rest(c, c->due_ns - c->bench->now_ns);
+        return;
+    }
     if (!connected(c)) {
         rest(c, PAUSE_NS);
         return;
@@ -342,7 +346,7 @@ static void receive(struct bench_client *c) {
         fail_plain(c, ERR_PROTOCOL, "the node answered something unexpected");
         b->fatal = ERR_PROTOCOL;
     } else if (c->state == BENCH_BUSY && (c->told || client_is_over(&c->side)) && bench_space_goes_on(c)) {
-        if (c->told && !connect_at(c, c->node)) { /* whoever watches hears nothing else on that connection */
+        if ((c->told || c->part == BENCH_WAITS) && !connect_at(c, c->node)) { /* a watch has its own connection */
             hung_up(c);
             return;
         }

@@ -6,6 +6,7 @@
 #include <sys/un.h>
 
 #include "cli/bench.h"
+#include "cli/line.h"
 #include "node/client/client_side.h"
 
 #define BENCH_MAGIC 0x62656e63u
@@ -13,13 +14,20 @@
 #define BENCH_DIGITS 8        /* of a key's number, with leading zeros: all requests of a kind have one length */
 #define BENCH_REQUEST_MAX 192 /* bytes of a request before the content */
 #define BENCH_TAIL_MAX 16
-#define BENCH_PLACE_MAX 32 /* a key in a line, with its end */
+#define BENCH_NS_PER_MS 1000000ull
 
 /*   PARKED ──start──▶ BUSY ──answer──▶ BUSY with the next operation, or PARKED when there is none
  *     ▲                │
  *     │                └─ failed, lost ─▶ RESTING ──a moment──▶ BUSY
  *     └───────────────────────────────────────┘ the run is over                                          */
 enum bench_client_state { BENCH_PARKED, BENCH_BUSY, BENCH_RESTING };
+
+/* The parts of one operation on a lock, as in turn.c.
+ *
+ *   JOINS ──▶ LOOKS ◀──▶ WAITS
+ *     │         └─ nobody is before it ─▶ LEAVES
+ *     └─ the line was empty ────────────────┘     */
+enum bench_lock_part { BENCH_JOINS, BENCH_LOOKS, BENCH_WAITS, BENCH_LEAVES };
 
 /* A request whose number is written in place. */
 struct bench_request {
@@ -39,6 +47,7 @@ struct bench_client {
     uint32_t node;   /* and the one it uses */
     uint64_t strayed_ns;
     uint64_t wake_ns; /* RESTING: until then */
+    uint64_t due_ns;  /* its next operation begins no sooner */
     int fd;           /* -1: not connected */
     bool blocked;     /* waits for room to send */
     struct client_side side;
@@ -58,13 +67,16 @@ struct bench_client {
 
     /* Of spaces. */
     struct buf request;
-    struct rows_reader rows;      /* of the message that is read */
-    uint64_t revision;            /* of the last answer, */
-    uint64_t sum;                 /* and what the number is since then */
-    uint64_t token;               /* of the lock that it has, or waits for */
-    char before[BENCH_PLACE_MAX]; /* the place of whoever has to leave the line first; "": nobody */
-    bool watches;                 /* it is told what happens, until it hangs up */
-    bool told;                    /* what it waited for */
+    struct rows_reader rows;    /* of the message that is read */
+    uint64_t revision;          /* of the last answer, */
+    uint64_t sum;               /* and what the number is since then */
+    uint64_t token;             /* of the lock that it has, or waits for */
+    char before[LINE_KEY_SIZE]; /* the place of whoever has to leave the line first; "": nobody */
+    enum bench_lock_part part;
+    bool first;   /* the line was empty */
+    bool more;    /* the line has another page */
+    bool watches; /* it is told what happens, until it hangs up */
+    bool told;    /* what it waited for */
 };
 
 enum bench_phase { BENCH_FILLING, BENCH_MEASURING, BENCH_DRAINING };
@@ -78,7 +90,10 @@ struct bench {
     struct bench_client *clients;
     uint32_t busy; /* clients */
     uint64_t random;
-    uint32_t next_fill, filled;
+    uint32_t next_fill, filled, to_fill;
+    uint64_t *released_ns;                    /* HANDOVER, by key: when the lock was last given back */
+    uint64_t expiry_ns;                       /* EXPIRY: when the leases end */
+    bool expired;                             /* and all of them are gone */
     uint64_t *leases;                         /* by key; NULL: they have none */
     uint64_t now_ns, tick_ns, progress_ns;    /* tick: when clients are looked at next */
     uint64_t began_ns, deadline_ns, shown_ns; /* progress: when a key was filled last */

@@ -6,6 +6,7 @@
 #include "crypto/check.h"
 
 #define NS_PER_SECOND 1000000000ull
+#define EXPIRY_LOOK_NS 100000000 /* between two looks whether all leases are gone */
 
 uint64_t bench_clock_ns(void) {
     struct timespec t;
@@ -23,6 +24,9 @@ uint64_t bench_random(struct bench *b) {
 
 static bool pick_fill(struct bench *b, struct bench_client *c) {
     c->writes = true;
+    if (b->params->mode == BENCH_WATCH) {
+        return c != b->clients; /* all watch before the first one writes */
+    }
     if (c->refill) {
         return true;
     }
@@ -59,11 +63,13 @@ void bench_ended(struct bench *b, struct bench_client *c, const char *result) {
         b->progress_ns = done ? b->now_ns : b->progress_ns;
         return;
     }
+    bool looks = b->params->mode == BENCH_EXPIRY && c == b->clients;
+    c->due_ns = c->call_ns + (looks ? EXPIRY_LOOK_NS : b->params->every_ns);
     if (!done) {
         r->errors++;
         return;
     }
-    if (b->params->mode != BENCH_WATCH) { /* where what is told counts */
+    if (b->params->mode != BENCH_WATCH && b->params->mode != BENCH_HANDOVER && !looks) { /* those count by themselves */
         histogram_add(&r->latency, b->now_ns - c->call_ns);
         r->operations += b->now_ns <= b->deadline_ns;
     }

@@ -20,11 +20,13 @@ enum {
     OPTION_KEYS,
     OPTION_TIMEOUT,
     OPTION_HISTORY,
+    OPTION_SPACES,
+    OPTION_CONFLICTS,
+    OPTION_EVERY,
     OPTION_JSON
 };
 
 #define SECONDS_MAX 86400
-#define LOCK_CLIENTS_MAX 1000 /* the line is read at once */
 #define LEASE_KEYS 100000
 #define NS_PER_SECOND 1000000000ull
 #define NS_PER_MS 1000000ull
@@ -70,12 +72,25 @@ static int bench_read_number(struct cli_args *args, struct bench_params *p, int 
         }
         p->keys = (uint32_t)v;
         return CLI_END;
-    default:
-        CHECK(option == OPTION_TIMEOUT);
-        if (parse_duration(optarg, &v) != 0 || v == 0 || v > SECONDS_MAX * 1000ull) {
-            return bench_refuse(args, "timeout", "give a time like 500ms or 10s");
+    case OPTION_SPACES:
+        if (parse_count(optarg, 1, BENCH_KEYS_MAX, &v) != 0) {
+            return bench_refuse(args, "spaces", "give a number from 1 to 100000000");
         }
-        p->timeout_ns = v * NS_PER_MS;
+        p->spaces = (uint32_t)v;
+        return CLI_END;
+    case OPTION_CONFLICTS:
+        if (parse_count(optarg, 0, 100, &v) != 0) {
+            return bench_refuse(args, "conflicts", "give a number from 0 to 100");
+        }
+        p->own_keys = true;
+        p->conflict_percent = (uint32_t)v;
+        return CLI_END;
+    default:
+        CHECK(option == OPTION_TIMEOUT || option == OPTION_EVERY);
+        if (parse_duration(optarg, &v) != 0 || v == 0 || v > SECONDS_MAX * 1000ull) {
+            return bench_refuse(args, option == OPTION_EVERY ? "every" : "timeout", "give a time like 500ms or 10s");
+        }
+        *(option == OPTION_EVERY ? &p->every_ns : &p->timeout_ns) = v * NS_PER_MS;
         return CLI_END;
     }
 }
@@ -100,21 +115,49 @@ static int bench_read_option(struct cli_args *args, struct bench_options *o, int
 }
 
 static int bench_read_mode(struct cli_args *args, struct bench_params *p) {
-    static const char *const names[BENCH_MODES] = {
-        [BENCH_WRITE] = "write", [BENCH_READ] = "read", [BENCH_MIXED] = "mixed", [BENCH_COUNTER] = "counter",
-        [BENCH_TXN] = "txn",     [BENCH_LOCK] = "lock", [BENCH_LEASE] = "lease", [BENCH_WATCH] = "watch"};
     if (cli_expect_operands(args, 1, 1) == CLI_STOP) {
         return CLI_STOP;
     }
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+    for (size_t i = 0; i < BENCH_MODES; i++) {
         p->mode = (enum bench_mode)i;
-        if (strcmp(args->operands[0], names[i]) == 0) {
+        if (strcmp(args->operands[0], bench_mode_name(p->mode)) == 0) {
             return CLI_END;
         }
     }
     return cli_refuse(args,
-                      "bench: '%s' is nothing to measure: give write, read, mixed, counter, txn, lock, lease or watch",
+                      "bench: '%s' is nothing to measure: give write, read, mixed, counter, txn, lock, handover, "
+                      "lease, expiry or watch",
                       args->operands[0]);
+}
+
+/* Why the options do not go together; NULL: they do. */
+static const char *bench_refusal(const struct bench_options *o) {
+    const struct bench_params *p = &o->params;
+    if (p->mode == BENCH_TXN && p->keys < 2) {
+        return "a transaction needs two --keys";
+    }
+    if (p->mode > BENCH_COUNTER && o->history) {
+        return "--history is of files and counters";
+    }
+    if (p->mode != BENCH_TXN && p->own_keys) {
+        return "--conflicts is for txn";
+    }
+    if (p->spaces && p->mode != BENCH_TXN && p->mode != BENCH_LEASE && p->mode != BENCH_WATCH) {
+        return "--spaces is for txn, lease and watch";
+    }
+    if (p->mode == BENCH_HANDOVER && p->clients <= p->keys) {
+        return "nobody waits unless there are more --clients than --keys";
+    }
+    if (p->mode == BENCH_LEASE && p->keys > LEASE_KEYS) {
+        return "at most 100000 --keys: their leases last a minute";
+    }
+    if (p->mode == BENCH_EXPIRY && p->keys > SPACE_LEASES_MAX) {
+        return "at most 10000 --keys: a space has no more leases";
+    }
+    if ((p->mode == BENCH_WATCH || p->mode == BENCH_EXPIRY) && p->clients < 2) {
+        return "at least two --clients: one writes, and one watches";
+    }
+    return NULL;
 }
 
 static int bench_read_options(struct cli_args *args, struct bench_options *o) {
@@ -127,21 +170,11 @@ static int bench_read_options(struct cli_args *args, struct bench_options *o) {
     if (bench_read_mode(args, p) == CLI_STOP) {
         return CLI_STOP;
     }
-    if (p->mode == BENCH_TXN && p->keys < 2) {
-        return bench_refuse(args, "keys", "a transaction needs two of them");
+    const char *refusal = bench_refusal(o);
+    if (refusal) {
+        return cli_refuse(args, "bench: %s", refusal);
     }
-    if (p->mode > BENCH_COUNTER && o->history) {
-        return cli_refuse(args, "bench: --history is of files and counters");
-    }
-    if (p->mode == BENCH_LOCK && p->clients / p->keys > LOCK_CLIENTS_MAX) {
-        return bench_refuse(args, "keys", "at most 1000 clients to a lock");
-    }
-    if (p->mode == BENCH_LEASE && p->keys > LEASE_KEYS) {
-        return bench_refuse(args, "keys", "at most 100000 leases: they last a minute");
-    }
-    if (p->mode == BENCH_WATCH && p->clients < 2) {
-        return bench_refuse(args, "clients", "one writes, and the others watch");
-    }
+    p->spaces = p->mode == BENCH_EXPIRY ? 1 : p->spaces;
     /* The default directory is for those who name no node at all. */
     if (args->dir_given || o->node_count == 0) {
         p->dirs[p->dir_count++] = args->dir;
@@ -195,10 +228,12 @@ static void bench_print_text(const struct bench_params *p, const struct bench_re
                                                   "reads",
                                                   "reads and writes, half and half,",
                                                   "numbers added to",
-                                                  "numbers moved from one space to another",
+                                                  "transfers from one number to another",
                                                   "locks taken and given back",
                                                   "leases renewed",
-                                                  "changes told to those who watch"};
+                                                  "changes told to those who watch",
+                                                  "locks handed over",
+                                                  "writes while the leases ended"};
     bool of_files = p->mode < BENCH_COUNTER;
     char size[FORMAT_SIZE_MAX], mib[32] = "";
     format_size(p->size, size);
@@ -308,6 +343,9 @@ static int bench_command_run(int argc, char **argv) {
                                             {"keys", required_argument, NULL, OPTION_KEYS},
                                             {"timeout", required_argument, NULL, OPTION_TIMEOUT},
                                             {"history", required_argument, NULL, OPTION_HISTORY},
+                                            {"spaces", required_argument, NULL, OPTION_SPACES},
+                                            {"conflicts", required_argument, NULL, OPTION_CONFLICTS},
+                                            {"every", required_argument, NULL, OPTION_EVERY},
                                             {"json", no_argument, NULL, OPTION_JSON},
                                             {0}};
     struct cli_args args = {.command = &command_bench,
@@ -342,13 +380,17 @@ const struct cli_command command_bench = {
     .summary = "measure a running swarm: operations a second, latency",
     .usage =
         "  shoal bench [-d DIR] [--node DIR]... [--size SIZE] [--clients N] [--seconds N]\n"
-        "              [--keys N] [--timeout TIME] [--history FILE] [--json] WHAT\n\n"
+        "              [--keys N] [--spaces N] [--conflicts PERCENT] [--every TIME]\n"
+        "              [--timeout TIME] [--history FILE] [--json] WHAT\n\n"
         "  write           put files, whole and durable\n"
         "  read            get files, which are stored before the clock starts\n"
         "  mixed           either, as a coin falls\n"
         "  counter         add to a number, each in a space of its own\n"
         "  txn             move from one of them to another, by a transaction over both spaces\n"
-        "  lock            take a lock and give it back; who comes to the same one waits for his turn\n"
+        "  lock            take a lock and give it back, with the requests of 'shoal lock'\n"
+        "  handover        the same; the latency is from giving it back until the next one has it\n"
+        "  expiry          write to a space while --keys leases in it end, all within one second, --seconds after\n"
+        "                  the start; measured from then until the last one is gone, for a minute at most\n"
         "  lease           renew leases, which are granted before the clock starts; each lasts a minute\n"
         "  watch           one client changes a key, and the others are told: how many of them, and how long after "
         "it\n"
@@ -358,6 +400,9 @@ const struct cli_command command_bench = {
         "  --clients N     connections, each with one operation under way; default 64\n"
         "  --seconds N     how long; default 10\n"
         "  --keys N        over how many names; default 10000\n"
+        "  --spaces N      txn, lease: over how many spaces the keys are spread; watch: the watchers\n"
+        "  --conflicts PERCENT  txn: so many take from one number that all share; otherwise clients have their own\n"
+        "  --every TIME    a client begins an operation only so often; lease: its own, which lasts three times that\n"
         "  --timeout TIME  give an operation up after that; default 10s\n"
         "  --history FILE  write down every operation, one JSON object a line:\n"
         "                  {client, op, key, value, call, return, result}; value is the digest,\n"

@@ -5,6 +5,9 @@
 #
 #   --what WHAT         write, counter, txn (two numbers change together), lock, lease (renewed) or watch (one client
 #                       writes, the others are told) (write)
+#   --recipes           instead: one table of all that spaces are for, in under five minutes. Each row is one run of
+#                       --seconds (3); its clients and keys are in "rows" below. 10,000 leases have to be granted within
+#                       EXPIRY_LEAD seconds (20); SETS may name some of the sets of rows
 #   --clients N[,N...]  clients, each with one write at a time (64,500)
 #   --size SIZE         of a value (4KiB)
 #   --seconds N         that each run lasts (10)
@@ -34,7 +37,8 @@ shoal=${SHOAL:-$here/build/release/shoal}
 packages='golang-go golang-etcd-server-dev jq'
 clients=64,500
 size=4KiB
-seconds=10
+seconds=
+recipes=
 keys=10000
 rounds=3
 dir=
@@ -43,6 +47,8 @@ way=
 only=
 json=
 what=write
+conflicts=
+spaces=
 # A run of a trial, and how long a driver may take beyond its time, in seconds.
 trial=3
 grace=60
@@ -106,7 +112,7 @@ all_gone() {
 
 stop_servers() {
     # shellcheck disable=SC2086 # a list
-    kill $servers 2>/dev/null || true
+    kill ${recipes:+-KILL} $servers 2>/dev/null || true
     until_true 20 all_gone || {
         say "a node of $system does not stop when told to; killed"
         # shellcheck disable=SC2086 # a list
@@ -130,6 +136,7 @@ parse() {
         case $1 in
         --tmpfs) in_memory=yes ;;
         --json) json=yes ;;
+        --recipes) recipes=yes ;;
         -h | --help)
             sed -n '2,/^set /s/^# \{0,1\}//p' "$0"
             exit 0
@@ -153,6 +160,10 @@ parse() {
         esac
         shift
     done
+    if [ -n "$recipes" ]; then
+        what=counter clients=64 size=16 trial=1 grace=120 seconds=${seconds:-3}
+    fi
+    seconds=${seconds:-10}
     clients=$(printf %s "$clients" | tr , ' ')
     for count in $clients; do
         number --clients "$count"
@@ -289,7 +300,7 @@ drive_etcd() {
     connections=${way%:*}
     [ "$connections" -le "$1" ] || connections=$1
     drive "$client" --endpoints "$endpoints" --connections "$connections" $to --clients "$1" --seconds "$2" \
-        --size "$size" --keys "$keys" --what "$what"
+        --size "$size" --keys "$keys" --what "$what" ${conflicts:+--conflicts "$conflicts"}
 }
 
 # choose_way CLIENTS: few connections that many clients share make large batches, which etcd likes, and the leader need
@@ -346,7 +357,8 @@ start_shoal() {
 
 drive_shoal() { # CLIENTS SECONDS
     drive "$shoal" bench "$what" -d "$work/nodes/0" --node "$work/nodes/1" --node "$work/nodes/2" --clients "$1" \
-        --seconds "$2" --size "$size" --keys "$keys" --json
+        --seconds "$2" --size "$size" --keys "$keys" --json ${conflicts:+--conflicts "$conflicts"} \
+        ${spaces:+--spaces "$spaces"} ${recipes:+--timeout 60s}
 }
 
 # --- measuring ------------------------------------------------------------------------------------------------------
@@ -374,7 +386,8 @@ drive() {
     wait "$driver" || {
         driver=
         tail -n 5 "$work/err" >&2
-        fail "the run failed: $*"
+        [ -n "$recipes" ] || fail "the run failed: $*"
+        echo '{"ops_per_second": 0, "errors": "failed"}' >"$work/out" # the other rows are still worth having
     }
     driver=
     times >"$work/times.after"
@@ -475,6 +488,68 @@ table() {
         awk -F '\t' 'NF < 2 {print; next} {for (i = 1; i <= NF; i++) printf (i < NF ? "%-12s" : "%s\n"), $i}'
 }
 
+# --- all recipes in one table -----------------------------------------------------------------------------------------
+
+# The rows of one set follow each other on the same nodes; a row that leaves leases behind is the last of its set.
+rows() { # SET:WHAT:CLIENTS:KEYS:SPACES:CONFLICTS:SECONDS:TITLE
+    cat <<END
+1:lock:64:64::::lock and unlock, 64 locks
+1:lock:64:1::::lock and unlock, one lock
+1:handover:8:1::::hand-over, 8 clients
+1:lock:1000:1:::$((3 * seconds)):one lock, 1,000 waiters
+2:counter:64:64::::adds, 64 counters
+2:counter:64:1::::adds, one counter
+2:txn:64:2:1:0::txn in a space, 0 % conflicts
+2:txn:64:2:1:10::txn in a space, 10 % conflicts
+2:txn:64:2:1:50::txn in a space, 50 % conflicts
+2:txn:64:2::0::txn over two, 0 % conflicts
+2:txn:64:2::10::txn over two, 10 % conflicts
+2:txn:64:2::50::txn over two, 50 % conflicts
+3:watch:2:1::::events, 1 watcher
+3:watch:101:1::::events, 100 watchers
+3:watch:10001:1::::events, 10,000 watchers
+4:lease:64:1000::::keep-alives, 1,000 leases
+5:expiry:65:10000:::${EXPIRY_LEAD:-20}:writes while 10,000 leases end
+END
+}
+
+measure_set() { # SET
+    mkdir "$work/nodes"
+    "start_$system"
+    rows | grep -n "^$1:" >"$work/rows"
+    while IFS=: read -r row _ what count keys spaces conflicts length title; do
+        say "$system: $title"
+        "drive_$system" "$count" "${length:-$seconds}"
+        jq -c --argjson row "$row" --arg title "$title" --arg what "$what" --arg system "$system" \
+            '{$row, $title, $what, ($system): .}' "$work/out" >>"$work/runs"
+    done <"$work/rows"
+    stop_servers
+}
+
+measure_recipes() {
+    # shellcheck disable=SC3045 # dash has it; each watcher of Shoal is a connection
+    ulimit -n "$(ulimit -H -n)"
+    order='etcd shoal'
+    for set in ${SETS:-$(rows | cut -d : -f 1 | uniq)}; do
+        for system in $order; do
+            ! wanted "$system" || measure_set "$set"
+        done
+        order="${order#* } ${order% *}"
+    done
+    jq -s 'group_by(.row) | map(add)' "$work/runs" >"$work/summary"
+}
+
+recipes_table() {
+    echo "$version over $way; $(nproc) processors; $filesystem, one synced write of 4 KiB in $disk ms"
+    jq -r '.[] | [.title, .what, ((.shoal, .etcd) | .ops_per_second, .latency_ms.p50, .latency_ms.p99, .errors, .seconds)] | @tsv' |
+        awk -F '\t' 'BEGIN { printf "%-31s %9s %8s %8s %9s %8s %8s %6s %7s\n", "", "shoal/s", "p50 ms", "p99 ms", "etcd/s", "p50 ms", "p99 ms", "ratio", "errors" }
+            { printf "%-31s %9.0f %8.1f %8.1f %9.0f %8.1f %8.1f %6.2f %3s/%s\n", $1, $3, $4, $5, $8, $9, $10, ($8 > 0 ? $3 / $8 : 0), $6, $11 }
+            $2 == "expiry" { printf "the last lease was gone after %.1f s (shoal) and %.1f s (etcd)\n", $7, $12 }'
+    echo "Shoal adds at the leader; etcd's client reads, compares and tries again (STM), and etcd has only one space."
+    echo "A lock of Shoal takes a new lease each time; etcd's Mutex uses one session for all."
+    echo "A client of etcd that still waits 20 s after the end of its run counts as an error."
+}
+
 parse "$@"
 command -v dpkg-query >/dev/null 2>&1 || fail "this is for Debian: there is no dpkg-query"
 if wanted shoal; then
@@ -497,10 +572,16 @@ if wanted etcd; then
     done
 fi
 disk=$(disk_ms)
-measure_all
-summary >"$work/summary"
+if [ -n "$recipes" ]; then
+    measure_recipes
+else
+    measure_all
+    summary >"$work/summary"
+fi
 if [ -n "$json" ]; then
     cat "$work/summary"
+elif [ -n "$recipes" ]; then
+    recipes_table <"$work/summary"
 else
     table <"$work/summary"
 fi

@@ -21,6 +21,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/clientv3"
@@ -28,7 +29,7 @@ import (
 )
 
 const (
-	clientsMax = 10000
+	clientsMax = 12000
 	sizeMax    = 1 << 20 // etcd takes requests of at most 1.5 MiB
 	secondsMax = 3600
 	keysMax    = 100 * 1000 * 1000
@@ -37,10 +38,16 @@ const (
 	drainLimit = 20 * time.Second
 	dialLimit  = 10 * time.Second
 	grantLimit = 120 * time.Second
+	granters   = 500 // at once, before the clock starts
+	putsMax    = 100 // of their keys in one transaction
 	// So that a cluster that refuses everything is not asked as fast as the processor can.
 	errorPause = 10 * time.Millisecond
 	// Between two questions whether the cluster is there.
 	waitPause = 100 * time.Millisecond
+	// Leases that end together are waited for so long, and looked for so often.
+	expiryLimit = 60 * time.Second
+	expiryPause = 100 * time.Millisecond
+	leased      = "leased/"
 )
 
 type options struct {
@@ -53,6 +60,7 @@ type options struct {
 	keys        int
 	wait        int
 	what        string
+	conflicts   int // percent; -1: keys are drawn by chance
 }
 
 // latencies in milliseconds.
@@ -75,14 +83,18 @@ type report struct {
 
 // writer is one client of the closed loop. It shares its connection, as gRPC is meant to be used, and nothing else.
 type writer struct {
-	kv     *clientv3.Client
-	random *rand.Rand
-	words  []byte // whole words, at least a value's size
-	lock   *concurrency.Mutex
-	leases []clientv3.LeaseID // of all writers
-	took   []time.Duration    // of each write that was acknowledged
-	errors int
-	first  error
+	kv       *clientv3.Client
+	random   *rand.Rand
+	words    []byte // whole words, at least a value's size
+	lock     *concurrency.Mutex
+	index    int
+	released *atomic.Int64      // when its lock was last given back
+	over     *atomic.Bool       // the run ends before its time
+	late     int                // operations that ended after the run
+	leases   []clientv3.LeaseID // of all writers
+	took     []time.Duration    // of each write that was acknowledged
+	errors   int
+	first    error
 }
 
 // parseSize takes bytes, or a number with the suffix KiB or MiB.
@@ -118,7 +130,8 @@ func parseOptions() (*options, error) {
 	flag.IntVar(&o.seconds, "seconds", 10, "how long to write")
 	flag.IntVar(&o.keys, "keys", 10000, "keys to draw from")
 	flag.IntVar(&o.wait, "wait", 0, "wait at most so many seconds until every endpoint serves, and end")
-	flag.StringVar(&o.what, "what", "write", "write, counter, txn, lock, lease or watch")
+	flag.StringVar(&o.what, "what", "write", "write, counter, txn, lock, handover, lease, expiry or watch")
+	flag.IntVar(&o.conflicts, "conflicts", -1, "txn: percent that take from one number that all share")
 	flag.Parse()
 	if *endpoints == "" || flag.NArg() > 0 {
 		return nil, errors.New("usage: etcd_client --endpoints A,B,C [OPTION...]")
@@ -139,6 +152,7 @@ func parseOptions() (*options, error) {
 		{"connections", o.connections, 1, o.clients},
 		{"seconds", o.seconds, 1, secondsMax},
 		{"keys", o.keys, 1, keysMax},
+		{"conflicts", o.conflicts, -1, 100},
 		{"wait", o.wait, 0, waitMax},
 	} {
 		if err = inRange(limit.name, limit.value, limit.least, limit.most); err != nil {
@@ -249,9 +263,16 @@ func (w *writer) once(ctx context.Context, o *options, key, other, value string)
 			add(stm, key, -1)
 			add(stm, other, 1)
 			return nil
-		}, concurrency.WithAbortContext(ctx))
-	case "lock":
+		}, concurrency.WithAbortContext(ctx), concurrency.WithPrefetch(key, other))
+	case "expiry":
+		_, err = w.kv.Put(ctx, key, "")
+	case "lock", "handover":
+		asked := time.Now().UnixNano()
 		if err = w.lock.Lock(ctx); err == nil {
+			now := time.Now().UnixNano()
+			if released := w.released.Swap(now); o.what == "handover" && released > asked {
+				w.took = append(w.took, time.Duration(now-released))
+			}
 			err = w.lock.Unlock(ctx)
 		}
 	case "lease":
@@ -264,18 +285,31 @@ func (w *writer) once(ctx context.Context, o *options, key, other, value string)
 	return err
 }
 
-// grantAll gives a lease to each key. It lasts a minute.
-func grantAll(ctx context.Context, o *options, connections []*clientv3.Client) ([]clientv3.LeaseID, error) {
+// grantAll gives a lease to each key. It lasts a minute, or until the second that begins at the expiry, if there is one.
+func grantAll(ctx context.Context, o *options, connections []*clientv3.Client, expiry time.Time) ([]clientv3.LeaseID, error) {
 	leases := make([]clientv3.LeaseID, o.keys)
-	failures := make(chan error, o.clients)
-	for i := 0; i < o.clients; i++ {
+	failures := make(chan error, granters)
+	for i := 0; i < granters; i++ {
 		go func(i int) {
 			kv := connections[i%len(connections)]
-			for key := i; key < o.keys; key += o.clients {
-				lease, err := kv.Grant(ctx, 60)
+			var puts []clientv3.Op
+			for key := i; key < o.keys; key += granters {
+				seconds := 60.0
+				if !expiry.IsZero() {
+					seconds = time.Until(expiry).Seconds()
+				}
+				if seconds < 2 {
+					failures <- errors.New("the leases were not granted in time: give more --seconds")
+					return
+				}
+				lease, err := kv.Grant(ctx, int64(math.Ceil(seconds)))
 				if err == nil {
 					leases[key] = lease.ID
-					_, err = kv.Put(ctx, fmt.Sprintf("bench/%08d", key), "", clientv3.WithLease(lease.ID))
+					puts = append(puts, clientv3.OpPut(fmt.Sprintf(leased+"%08d", key), "", clientv3.WithLease(lease.ID)))
+				}
+				if err == nil && (len(puts) == putsMax || key+granters >= o.keys) {
+					_, err = kv.Txn(ctx).Then(puts...).Commit()
+					puts = nil
 				}
 				if err != nil {
 					failures <- err
@@ -285,7 +319,7 @@ func grantAll(ctx context.Context, o *options, connections []*clientv3.Client) (
 			failures <- nil
 		}(i)
 	}
-	for i := 0; i < o.clients; i++ {
+	for i := 0; i < granters; i++ {
 		if err := <-failures; err != nil {
 			return nil, err
 		}
@@ -309,15 +343,33 @@ func (w *writer) listen(news clientv3.WatchChan, end time.Time) {
 	}
 }
 
+// awaitExpiry ends the run when no key with a lease is left.
+func (w *writer) awaitExpiry(ctx context.Context, end time.Time) {
+	for time.Now().Before(end) {
+		left, err := w.kv.Get(ctx, leased, clientv3.WithPrefix(), clientv3.WithLimit(1))
+		if err == nil && len(left.Kvs) == 0 {
+			break
+		}
+		time.Sleep(expiryPause)
+	}
+	w.over.Store(true)
+}
+
 // run goes on until the end, one operation after the other.
 func (w *writer) run(ctx context.Context, o *options, end time.Time) {
 	for {
 		number := w.random.Intn(o.keys)
-		key := fmt.Sprintf("bench/%08d", number)
-		other := fmt.Sprintf("bench/%08d", (number+1+w.random.Intn(o.keys))%o.keys)
+		second := (number + 1 + w.random.Intn(o.keys)) % o.keys
+		if o.conflicts >= 0 {
+			number, second = 2*w.index+1, 2*w.index+2
+			if w.random.Intn(100) < o.conflicts {
+				number = 0
+			}
+		}
+		key, other := fmt.Sprintf("bench/%08d", number), fmt.Sprintf("bench/%08d", second)
 		value := w.nextValue(o.size)
 		began := time.Now()
-		if !began.Before(end) {
+		if !began.Before(end) || w.over.Load() {
 			return
 		}
 		if err := w.once(ctx, o, key, other, value); err != nil {
@@ -328,7 +380,12 @@ func (w *writer) run(ctx context.Context, o *options, end time.Time) {
 			time.Sleep(errorPause)
 			continue
 		}
-		w.took = append(w.took, time.Since(began))
+		if o.what != "handover" {
+			w.took = append(w.took, time.Since(began))
+		}
+		if time.Now().After(end) {
+			w.late++
+		}
 	}
 }
 
@@ -336,13 +393,18 @@ func (w *writer) run(ctx context.Context, o *options, end time.Time) {
 func measure(o *options, connections []*clientv3.Client) ([]*writer, time.Duration, error) {
 	seed := time.Now().UnixNano()
 	writers := make([]*writer, o.clients)
+	released := make([]atomic.Int64, o.clients)
+	var over atomic.Bool
 	for i := range writers {
 		writers[i] = &writer{
-			kv:     connections[i%len(connections)],
-			random: rand.New(rand.NewSource(seed + int64(i))),
-			words:  make([]byte, (o.size+7)/8*8),
+			kv:       connections[i%len(connections)],
+			random:   rand.New(rand.NewSource(seed + int64(i))),
+			words:    make([]byte, (o.size+7)/8*8),
+			index:    i,
+			released: &released[i%o.keys],
+			over:     &over,
 		}
-		if o.what == "lock" {
+		if o.what == "lock" || o.what == "handover" {
 			session, err := concurrency.NewSession(writers[i].kv)
 			if err != nil {
 				return nil, 0, err
@@ -351,15 +413,19 @@ func measure(o *options, connections []*clientv3.Client) ([]*writer, time.Durati
 		}
 	}
 	length := time.Duration(o.seconds) * time.Second
-	ctx, cancel := context.WithTimeout(context.Background(), length+drainLimit)
+	var expiry time.Time
+	if o.what == "expiry" {
+		expiry, length = time.Now().Add(length), expiryLimit
+	}
+	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	var leases []clientv3.LeaseID
 	news := make([]clientv3.WatchChan, o.clients)
-	if o.what == "lease" {
+	if o.what == "lease" || o.what == "expiry" {
 		grant, done := context.WithTimeout(context.Background(), grantLimit)
 		defer done()
 		var err error
-		if leases, err = grantAll(grant, o, connections); err != nil {
+		if leases, err = grantAll(grant, o, connections, expiry); err != nil {
 			return nil, 0, err
 		}
 	}
@@ -369,6 +435,8 @@ func measure(o *options, connections []*clientv3.Client) ([]*writer, time.Durati
 			news[i] = w.kv.Watch(ctx, "bench/news")
 		}
 	}
+	time.Sleep(time.Until(expiry))
+	time.AfterFunc(length+drainLimit, cancel)
 	began := time.Now()
 	var all sync.WaitGroup
 	for i, w := range writers {
@@ -377,6 +445,8 @@ func measure(o *options, connections []*clientv3.Client) ([]*writer, time.Durati
 			defer all.Done()
 			if news != nil {
 				w.listen(news, began.Add(length))
+			} else if o.what == "expiry" && w.index == 0 {
+				w.awaitExpiry(ctx, began.Add(length))
 			} else {
 				w.run(ctx, o, began.Add(length))
 			}
@@ -384,8 +454,11 @@ func measure(o *options, connections []*clientv3.Client) ([]*writer, time.Durati
 	}
 	all.Wait()
 	took := time.Since(began)
+	if took > length {
+		took = length // as in "shoal bench", what ends later counts only for the latency
+	}
 	if o.what == "watch" {
-		writers[0].took = nil // what is told counts
+		writers[0].took, writers[0].late = nil, 0 // what is told counts
 	}
 	return writers, took, nil
 }
@@ -404,13 +477,15 @@ func quantile(sorted []time.Duration, share float64) float64 {
 
 func summarize(o *options, writers []*writer, length time.Duration) *report {
 	var took []time.Duration
+	late := 0
 	r := &report{Seconds: length.Seconds()}
 	for _, w := range writers {
 		took = append(took, w.took...)
 		r.Errors += w.errors
+		late += w.late
 	}
 	sort.Slice(took, func(i, j int) bool { return took[i] < took[j] })
-	r.OpsPerSecond = float64(len(took)) / r.Seconds
+	r.OpsPerSecond = float64(len(took)-late) / r.Seconds
 	r.MibPerSecond = r.OpsPerSecond * float64(o.size) / (1 << 20)
 	r.LatencyMs = latencies{
 		P50:  quantile(took, 0.50),

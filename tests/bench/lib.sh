@@ -36,7 +36,7 @@ healthy() { # all arcs are
 swarm() { # NODES [ARGUMENT...]: founds one and waits until it is healthy; its nodes are 1, 2 and so on
     last=$1
     shift
-    "$shoal" init -d "$dir/1" >/dev/null
+    "$shoal" init -d "$dir/1" ${ARCS:+--arcs "$ARCS"} >/dev/null
     start 1 "$@"
     for n in $(seq 2 "$last"); do
         start "$n" --join "$("$shoal" invite -d "$dir/1")" "$@"
