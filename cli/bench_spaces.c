@@ -9,7 +9,6 @@
 
 #define REQUEST_MAX 4096
 #define LEASE_MS 60000
-#define RENEWALS 3 /* within the time of a lease, when there are pauses between them */
 #define LEASED "leased/"
 #define WHO "some-host, process 12345"
 
@@ -196,7 +195,7 @@ static void ask_for_lease(struct bench_client *c) {
     const struct bench *b = c->bench;
     struct space_name name;
     if (b->phase == BENCH_FILLING) {
-        grant(c, b->params->every_ns ? as_lease_ms(RENEWALS * b->params->every_ns) : LEASE_MS);
+        grant(c, b->params->every_ns ? as_lease_ms(SPACES_RENEWALS * b->params->every_ns) : LEASE_MS);
         return;
     }
     c->key = b->params->every_ns ? index_of(c) % b->params->keys : c->key;

@@ -81,7 +81,7 @@ static void print_age(const struct kv *kv, const struct space_answer *a) {
         (void)snprintf(age, sizeof(age), "%" PRIu64, a->age_ms);
     }
     if (kv->json) {
-        fprintf(stderr, "{\"revision\":%" PRIu64 ",\"age_ms\":%s}\n", a->revision, age);
+        fprintf(stderr, "{\"revision\":%s,\"age_ms\":%s}\n", format_json_uint(a->revision).text, age);
     } else if (a->age_ms == SPACE_AGE_UNKNOWN) {
         cli_error("as of revision %" PRIu64 "; this node has not heard from the others since its start", a->revision);
     } else {
@@ -158,9 +158,9 @@ static int kv_put(struct kv *kv) {
     }
     rc = rc ? rc : change(kv, step, &a);
     if (rc == 0 && kv->json) {
-        printf("{\"revision\":%" PRIu64, a.revision);
+        printf("{\"revision\":%s", format_json_uint(a.revision).text);
         if (kv->lease_ms || kv->lease) {
-            printf(",\"lease\":%" PRIu64, kv->lease_ms ? a.revision : kv->lease);
+            printf(",\"lease\":%s", format_json_uint(kv->lease_ms ? a.revision : kv->lease).text);
         }
         puts("}");
     } else if (rc == 0 && kv->lease_ms) {
@@ -186,7 +186,7 @@ static int kv_rm(struct kv *kv) {
         return refuse(kv, ERR_NOT_FOUND, "there is no such key");
     }
     if (rc == 0 && kv->json) {
-        printf("{\"revision\":%" PRIu64 ",\"removed\":%" PRIu32 "}\n", a.revision, a.changes);
+        printf("{\"revision\":%s,\"removed\":%" PRIu32 "}\n", format_json_uint(a.revision).text, a.changes);
     }
     return rc;
 }
@@ -220,8 +220,9 @@ static void print_changes(const struct space_answer *a, struct rows_reader *rows
     if (a->status != 0) {
         fputs("{\"cut_off\":true", stdout);
     } else {
-        printf("{\"since\":%" PRIu64 ",\"until\":%" PRIu64 ",\"incarnation\":%" PRIu64 "%s", a->since, a->revision,
-               a->incarnation, a->held ? a->more ? ",\"listing\":true" : ",\"listed\":true" : "");
+        printf("{\"since\":%s,\"until\":%s,\"incarnation\":%s%s", format_json_uint(a->since).text,
+               format_json_uint(a->revision).text, format_json_uint(a->incarnation).text,
+               a->held ? a->more ? ",\"listing\":true" : ",\"listed\":true" : "");
     }
     print_time(a->status ? "cut_off_since_ms" : "as_of_ms", a->age_ms);
     puts("}");

@@ -326,7 +326,6 @@ static int service_resolve(struct service_command *s) {
 /* ---- watch ------------------------------------------------------------------------------------------------------- */
 
 struct service_news {
-    uint64_t listing;        /* the revision of a list whose end is still to come; 0: none */
     struct timespec current; /* the last time that the watch was */
     bool cut_off;
 };
@@ -359,7 +358,7 @@ static void print_news(struct service_news *n, const struct space_answer *a, str
     if (n->cut_off) {
         return;
     }
-    if (a->held && (n->listing == 0 || n->listing != a->revision)) {
+    if (a->held && a->since == 0) {
         puts("{\"reset\":true}");
     }
     while (rows_next(rows, &row) == 0) {
@@ -368,7 +367,6 @@ static void print_news(struct service_news *n, const struct space_answer *a, str
     if (a->held && !a->more) {
         puts("{\"listed\":true}");
     }
-    n->listing = a->held && a->more ? a->revision : 0;
 }
 
 static int service_watch(struct service_command *s) {

@@ -24,9 +24,11 @@ static void print_json(const struct client_space *e) {
     const struct space_state *s = &e->state;
     putchar('{');
     format_json_pair(stdout, "name", e->name.bytes, e->name.size);
-    printf(",\"keys\":%" PRIu64 ",\"size\":%" PRIu64 ",\"size_max\":%" PRIu64 ",\"revision\":%" PRIu64
-           ",\"incarnation\":%" PRIu64 ",\"oldest\":%" PRIu64 ",\"changes\":%" PRIu64 ",\"changes_size\":%" PRIu64,
-           s->keys, s->bytes, s->bytes_max, s->revision, s->incarnation, s->trimmed, s->changes, s->past_bytes);
+    printf(",\"keys\":%" PRIu64 ",\"size\":%" PRIu64 ",\"size_max\":%s", s->keys, s->bytes,
+           format_json_uint(s->bytes_max).text);
+    printf(",\"revision\":%s,\"incarnation\":%s,\"oldest\":%s", format_json_uint(s->revision).text,
+           format_json_uint(s->incarnation).text, format_json_uint(s->trimmed).text);
+    printf(",\"changes\":%" PRIu64 ",\"changes_size\":%" PRIu64, s->changes, s->past_bytes);
     printf(",\"leases\":%" PRIu64 ",\"late_ends\":%" PRIu64 ",\"watchers\":%" PRIu32 "}", s->leases, s->late_ends,
            e->watchers);
 }

@@ -15,7 +15,6 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
-#define RENEWALS 3            /* within the time of a lease */
 #define KNOWN_MS 600000       /* beyond the lease of the list */
 #define KNOWN_SILENCE_MS 2000 /* that may cost: the lease of the list is shorter than some wait for an answer */
 #define KNOWN_AGAIN_MS 30000
@@ -60,7 +59,8 @@ static void print_state(const struct registration_params *p, const char *state) 
 /* The first answer counts at once; later it takes several that differ. */
 static void look(struct registration *r) {
     const struct registration_params *p = r->p;
-    uint64_t limit_ms = p->lasts_ms / RENEWALS < REGISTRATION_PROBE_MS ? p->lasts_ms / RENEWALS : REGISTRATION_PROBE_MS;
+    uint64_t limit_ms =
+        p->lasts_ms / SPACES_RENEWALS < REGISTRATION_PROBE_MS ? p->lasts_ms / SPACES_RENEWALS : REGISTRATION_PROBE_MS;
     bool answers = !p->check || probe_check(p->check, p->address, (int)limit_ms);
     r->same = answers == r->passing ? 0 : r->same + 1;
     if (r->probed_ms == 0 || r->same >= (answers ? p->rise : p->fall)) {
@@ -123,7 +123,7 @@ static int say(struct registration *r, struct registration_key *k) {
 }
 
 static int keep_key(struct registration *r, struct registration_key *k) {
-    int rc = k->lease && line_now_ms() >= k->renewed_ms + k->lasts_ms / RENEWALS ? renew(r, k) : 0;
+    int rc = k->lease && line_now_ms() >= spaces_renewal_due_ms(k->renewed_ms, k->lasts_ms) ? renew(r, k) : 0;
     return rc || k->said ? rc : say(r, k);
 }
 

@@ -76,6 +76,12 @@ int spaces_renew_lease(struct local *l, const char *space, uint64_t lease) {
     return rc < 0 ? rc : local_expect(l, CLIENT_RESULT, &answer, NULL);
 }
 
+uint64_t spaces_renewal_due_ms(uint64_t renewed_ms, uint64_t lasts_ms) {
+    CHECK(lasts_ms >= SPACES_RENEWALS);
+    uint64_t every_ms = lasts_ms / SPACES_RENEWALS;
+    return (renewed_ms / every_ms + 1) * every_ms;
+}
+
 int spaces_unsure(struct local *l, const char *what, int status) {
     if (local_usable(l) || (status != ERR_CLOSED && status != ERR_TIMEOUT)) {
         return status;

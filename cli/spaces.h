@@ -6,6 +6,7 @@
 #include "cli/local.h"
 
 #define SPACES_PAGE 500
+#define SPACES_RENEWALS 3 /* within the time of a lease */
 
 struct space_text space_text_of(const char *text);
 struct space_bytes space_bytes_of(const char *text);
@@ -25,6 +26,9 @@ int spaces_ask(struct local *l, const char *space, const struct space_step *step
 
 /* It lasts for its time from now on. ERR_EXPIRED: it has ended. */
 int spaces_renew_lease(struct local *l, const char *space, uint64_t lease);
+/* When to renew it next: at a multiple of a third of its time. So all holders on a machine come at the same moment, and
+ * their node needs one round for each group. */
+uint64_t spaces_renewal_due_ms(uint64_t renewed_ms, uint64_t lasts_ms);
 /* ERR_NOT_FOUND: the key is gone, or does not go with this lease. The leader is asked only to confirm that. */
 int spaces_check_leased(struct local *l, const char *space, const char *key, uint64_t lease);
 /* What to make of a failure after changes were asked for: ERR_UNSURE when the node has not said what came of them. */

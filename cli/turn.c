@@ -15,7 +15,6 @@
 #include "cli/guard.h"
 #include "crypto/errors.h"
 
-#define RENEWALS 3      /* within the time of a lease */
 #define WARN_SHARE 8    /* this part of it is left when the command is asked to end; */
 #define WARN_MS 1000    /* but never more than this; */
 #define KILL_SHARE 4    /* and this part of that when it has to */
@@ -106,7 +105,7 @@ static void events_wait(const struct turn_events *e, uint64_t until_ms) {
 /* ---- the place in the line --------------------------------------------------------------------------------------- */
 
 static uint64_t due_ms(const struct line *l) {
-    return l->until_ms - l->lasts_ms + l->lasts_ms / RENEWALS;
+    return spaces_renewal_due_ms(l->until_ms - l->lasts_ms, l->lasts_ms);
 }
 
 /* The command has time to end before anybody else has the turn. */

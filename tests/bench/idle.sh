@@ -7,7 +7,7 @@
 #   AT      a command that is run before that, with the processes' numbers: a profiler, say
 #   ARCS    of the swarm
 #
-# idle.sh --spaces [NODES] [SECONDS] [DIR]: the same, in under two minutes (SECONDS 10, SETTLE 3, ARCS 1024), without users,
+# idle.sh --spaces [NODES] [SECONDS] [DIR]: the same, in about two minutes (SECONDS 10, SETTLE 7, ARCS 1024), without users,
 # with 1,000 watches, and with 1,000 leases of 15 s that are renewed, each in one space and in 1,000. Spaces lie where their
 # names put them, so 1,000 of them meet about 640 of 1,024 groups, or 890 of 4,096. Last comes the memory that 1,000
 # watchers cost who read nothing of the 32 MiB that each of them is due.
@@ -18,7 +18,7 @@ spaces=
 seconds=60
 if [ "${1:-}" = --spaces ]; then
     shift
-    spaces=yes seconds=10 SETTLE=${SETTLE:-3} ARCS=${ARCS:-1024}
+    spaces=yes seconds=10 SETTLE=${SETTLE:-7} ARCS=${ARCS:-1024}
 fi
 nodes=${1:-3}
 seconds=${2:-$seconds}
