@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -27,6 +28,7 @@
 #define SPARE_PART 10                        /* nor is a tenth of what is used, */
 #define GIVEN_BACK_MAX ((uint64_t)256 << 20) /* nor more than that at once */
 #define CACHED_TAIL ((uint64_t)16 << 20)     /* the end of a bulk store leaves the page cache in steps of this size */
+#define READ_AHEAD ((size_t)1 << 20)
 #define LOCK_NAME "exclusive.lock"
 #define FORMAT_TABLE "format"
 #define FORMAT_KEY "format"
@@ -150,6 +152,16 @@ static int lmdb_txn_put(struct txn *base, enum txn_table table, struct slice key
     return lmdb_env_error(rc);
 }
 
+/* To free a large value, LMDB reads its first page through the map. Values that were written together lie together and
+ * are deleted together, so one long read saves many short ones. */
+static void read_ahead(const MDB_val *stored) {
+    uint8_t *page = (uint8_t *)stored->mv_data - (uintptr_t)stored->mv_data % (uintptr_t)sysconf(_SC_PAGESIZE);
+    unsigned char cached = 1;
+    if (mincore(page, 1, &cached) == 0 && !(cached & 1)) {
+        (void)madvise(page, READ_AHEAD, MADV_WILLNEED);
+    }
+}
+
 static int lmdb_txn_del(struct txn *base, enum txn_table table, struct slice key) {
     struct lmdb_txn *t = lmdb_txn_of(base);
     MDB_cursor *cursor;
@@ -159,6 +171,9 @@ static int lmdb_txn_del(struct txn *base, enum txn_table table, struct slice key
     rc = rc ? rc : mdb_cursor_get(cursor, &k, &stored, MDB_SET);
     if (rc == 0 && heap_serves(table)) {
         rc = heap_forget(&t->heap, table, &k, &stored);
+    }
+    if (rc == 0 && t->store->bulk && stored.mv_size >= LARGE_MIN) {
+        read_ahead(&stored);
     }
     return lmdb_env_error(rc ? rc : mdb_cursor_del(cursor, 0));
 }
