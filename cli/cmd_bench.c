@@ -318,6 +318,20 @@ static int bench_close_history(struct bench_options *o) {
     return CLI_FAILED;
 }
 
+/* Clients go on at another node, so a run has failed only when none is left. */
+static int bench_check_nodes_left(const struct bench_params *p) {
+    int rc = ERR_UNREACHABLE;
+    for (uint32_t i = 0; i < p->dir_count && rc != 0; i++) {
+        struct local l;
+        rc = local_open(&l, command_bench.name, p->dirs[i], -1);
+        local_close(&l);
+    }
+    if (rc != 0) {
+        cli_error("bench: every node was lost during the run, so the figures are too low: see what they log");
+    }
+    return cli_exit_of(rc);
+}
+
 static int bench_measure(struct bench_options *o, struct bench_result *r) {
     struct interrupt in;
     interrupt_open(&in);
@@ -326,6 +340,7 @@ static int bench_measure(struct bench_options *o, struct bench_result *r) {
     int exit_code = cli_exit_of(rc);
     if (rc == 0) {
         exit_code = bench_report(o, r);
+        exit_code = exit_code == CLI_DONE && r->errors > 0 ? bench_check_nodes_left(&o->params) : exit_code;
     } else if (rc != ERR_ABORTED) {
         cli_error("bench: %s", r->error);
     }

@@ -71,3 +71,12 @@ prefix=$(jq -r .key "$work/history" | head -n 1)
 expect 0 'the history is linearizable, and all of it is there' "$TOOLS/check_history" "$work/history" \
     --final "$work/finals"
 cat "$work/stdout"
+
+rm "$work/history"
+"$SHOAL" bench write -d "$work/1" --seconds $((3 + patience)) --history "$work/history" >/dev/null 2>"$work/stderr" &
+bench=$!
+wait_for 20 'some operations' test -s "$work/history"
+kill_nodes 1
+wait "$bench"
+[ $? -eq 5 ] || fail 'bench does not end with 5 when it has lost its only node'
+ok "its only node killed: $(tail -n 1 "$work/stderr")"
