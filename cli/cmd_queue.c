@@ -518,7 +518,7 @@ const struct cli_command command_queue = {
         "  VALUE           at most 32 KiB; without one, or with -, standard input\n"
         "  --id ID         the same said again with it within a day, by whomever: it was pushed once\n"
         "  --ttl TIME      how long the others wait when this machine falls silent: 2s to 24h; default 15s\n"
-        "  --tries N       after so many a value is put aside; default 5\n"
+        "  --tries N       after so many a value is put aside, after a nack by whoever takes next; default 5\n"
         "  --failed        those that were put aside\n"
         "  --json          push: {revision}; pop: {value}; take: {value, receipt, try}; ack and nack: {done}\n"
         "  -d, --data DIR  data directory of the node to ask\n\n"

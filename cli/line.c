@@ -57,7 +57,8 @@ static int fail(struct line *l, int rc) {
 static int patience_ms(const struct line *l) {
     uint64_t ms = l->lasts_ms / PATIENCE_SHARE < PATIENCE_MS ? l->lasts_ms / PATIENCE_SHARE : PATIENCE_MS;
     uint32_t rounds = l->silences / (l->other_count + 1);
-    return l->other_count > 0 || l->impatient ? (int)(ms << (rounds < DOUBLINGS_MAX ? rounds : DOUBLINGS_MAX)) : 0;
+    bool gives_up = l->other_count > 0 || (l->impatient && l->token != 0 && l->silences == 0);
+    return gives_up ? (int)(ms << (rounds < DOUBLINGS_MAX ? rounds : DOUBLINGS_MAX)) : 0;
 }
 
 static int reach(struct line *l) {

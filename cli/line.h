@@ -25,7 +25,7 @@ struct line {
     uint32_t other_count;
     uint32_t node;     /* that is asked: 0 is that of `dir`, then come the others */
     uint32_t silences; /* questions without an answer since the last renewal */
-    bool impatient;    /* a question is given up early, also when there is no other node */
+    bool impatient;    /* the first silence after a renewal is noticed early, also when there is no other node */
     bool first;        /* the line was empty when it was joined */
     char space[SPACE_NAME_MAX + 1];
     char who[LINE_WHO_MAX]; /* for people who look at the line */

@@ -85,8 +85,8 @@ static int local_wait(struct local *l, short events, int limit_ms, short *ret_ev
         return local_fail(l, ERR_IO, "poll: %s", strerror(errno));
     }
     if (ready == 0) {
-        return local_fail(l, ERR_TIMEOUT, "%s: the node did not answer for %d seconds: see what it logs", l->what,
-                          limit_ms / 1000);
+        return local_fail(l, ERR_TIMEOUT, "%s: the node did not answer for %g seconds: see what it logs", l->what,
+                          limit_ms / 1000.0);
     }
     if (fds[1].revents != 0) {
         return local_fail(l, ERR_ABORTED, "interrupted");

@@ -58,7 +58,9 @@ int lock_kept_acquire(const struct turn_params *p, pid_t owner, bool json) {
         cli_error("lock: --owner-pid %ld: there is no such process", (long)owner);
         return CLI_FAILED;
     }
-    int exit_code = turn_run(p);
+    struct turn_params owned = *p;
+    owned.owner_fd = owner > 0 ? owner_fd : 0;
+    int exit_code = turn_run(&owned);
     if (exit_code == CLI_DONE && (exit_code = hand_over(p->line, owner_fd, json)) != CLI_DONE) {
         (void)line_leave(p->line);
         line_close(p->line);

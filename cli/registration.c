@@ -1,6 +1,7 @@
 #include "cli/registration.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,6 +26,7 @@ struct registration_key {
     const char *space;
     uint64_t lasts_ms;
     uint64_t lease, renewed_ms; /* lease 0: it is to be written anew */
+    char grant[48];             /* the id of a request for a lease whose answer is missing; "": none */
     bool said;                  /* it has the present state */
 };
 
@@ -105,14 +107,22 @@ static int say(struct registration *r, struct registration_key *k) {
          .number = k->lease ? k->lease : LEASE_NEW},
         {.when = SPACE_THEN, .kind = SPACE_GRANT, .keys.span = SPACE_PREFIX, .number = k->lasts_ms}};
     uint64_t began = line_now_ms();
-    int rc = spaces_ask(r->local, k->space, k->lease ? steps : steps + 1, 2, &a, &rows);
+    bool repeats = k->grant[0] != '\0';
+    if (!k->lease && !repeats) {
+        (void)snprintf(k->grant, sizeof(k->grant), "%ld %" PRIu64, (long)getpid(), began);
+    }
+    int rc =
+        spaces_ask_once(r->local, k->space, k->lease ? NULL : k->grant, k->lease ? steps : steps + 1, 2, &a, &rows);
+    if (rc != ERR_UNSURE && rc != ERR_ABORTED) {
+        k->grant[0] = '\0';
+    }
     free(text);
     json_decref(about);
     if (rc != 0 || !a.held) {
         return rc ? rc : renew(r, k);
     }
     if (!k->lease) {
-        k->renewed_ms = began;
+        k->renewed_ms = repeats ? 0 : began; /* the lease may be as old as the first request */
         k->lease = a.revision;
     }
     k->said = true;
@@ -150,14 +160,16 @@ static int reconnect(struct registration *r, int interrupt_fd) {
     return local_open(r->local, r->local->command, r->p->dir, interrupt_fd);
 }
 
+/* The list goes last, or the instance would seem lost in between. */
 static int leave(struct registration *r) {
-    int rc = reconnect(r, -1);
-    rc = rc ? rc : release(r, &r->listed);
-    if (rc == 0) {
+    if (reconnect(r, -1) == 0) {
         r->local->patience_ms = KNOWN_SILENCE_MS;
-        (void)release(r, &r->known);
+        if (r->known.grant[0] == '\0' || say(r, &r->known) == 0) {
+            (void)release(r, &r->known);
+        }
     }
-    return rc;
+    int rc = reconnect(r, -1);
+    return rc ? rc : release(r, &r->listed);
 }
 
 /* ---- for as long as it lasts ------------------------------------------------------------------------------------- */

@@ -78,7 +78,8 @@ int spaces_renew_lease(struct local *l, const char *space, uint64_t lease) {
 
 uint64_t spaces_renewal_due_ms(uint64_t renewed_ms, uint64_t lasts_ms) {
     CHECK(lasts_ms >= SPACES_RENEWALS);
-    uint64_t every_ms = lasts_ms / SPACES_RENEWALS;
+    uint64_t every_ms =
+        lasts_ms / SPACES_RENEWALS < SPACES_RENEW_MS_MAX ? lasts_ms / SPACES_RENEWALS : SPACES_RENEW_MS_MAX;
     return (renewed_ms / every_ms + 1) * every_ms;
 }
 

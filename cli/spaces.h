@@ -6,7 +6,8 @@
 #include "cli/local.h"
 
 #define SPACES_PAGE 500
-#define SPACES_RENEWALS 3 /* within the time of a lease */
+#define SPACES_RENEWALS 3         /* within the time of a lease */
+#define SPACES_RENEW_MS_MAX 60000 /* between two of them: a holder learns by a renewal that its key was taken away */
 
 struct space_text space_text_of(const char *text);
 struct space_bytes space_bytes_of(const char *text);

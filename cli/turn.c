@@ -104,6 +104,10 @@ static void events_wait(const struct turn_events *e, uint64_t until_ms) {
 
 /* ---- the place in the line --------------------------------------------------------------------------------------- */
 
+static bool is_called_off(const struct turn *t) {
+    return is_ready(t->events.signals) || (t->p->owner_fd > 0 && is_ready(t->p->owner_fd));
+}
+
 static uint64_t due_ms(const struct line *l) {
     return spaces_renewal_due_ms(l->until_ms - l->lasts_ms, l->lasts_ms);
 }
@@ -125,8 +129,8 @@ static int await(struct turn *t) {
         if (rc == ERR_EXPIRED || now >= sure_ms) {
             return ERR_EXPIRED;
         }
-        if (is_ready(t->events.signals) || (looked && now >= t->until_ms)) {
-            return is_ready(t->events.signals) ? ERR_ABORTED : ERR_BUSY;
+        if (is_called_off(t) || (looked && now >= t->until_ms)) {
+            return is_called_off(t) ? ERR_ABORTED : ERR_BUSY;
         }
         if (!looked && now >= t->until_ms && now >= answer_ms) {
             return ERR_TIMEOUT;
@@ -182,8 +186,8 @@ static int line_up(struct turn *t) {
         } else if (rc == ERR_BUSY) {
             rc = ERR_UNREACHABLE;
         }
-    } while (rc == ERR_EXPIRED && !is_ready(t->events.signals));
-    return is_ready(t->events.signals) ? ERR_ABORTED : rc == ERR_ABORTED ? ERR_TIMEOUT : rc;
+    } while (rc == ERR_EXPIRED && !is_called_off(t));
+    return is_called_off(t) ? ERR_ABORTED : rc == ERR_ABORTED ? ERR_TIMEOUT : rc;
 }
 
 static int leave_once(const struct turn *t, bool done) {
@@ -321,6 +325,9 @@ int turn_run(const struct turn_params *p) {
         events_close(&t.events);
         return TURN_FAILED;
     }
+    if (p->owner_fd > 0) {
+        (void)events_add(&t.events, p->owner_fd);
+    }
     t.line->interrupt_fd = t.events.all;
     rc = p->line->token == 0 ? line_up(&t) : 0;
     if (rc == 0 && !p->argv) {
@@ -358,10 +365,13 @@ void turn_keep(struct line *l, int until_fd) {
     struct turn t = {.p = &(const struct turn_params){0}, .line = l};
     int rc = events_open(&t.events) == 0 && events_add(&t.events, until_fd) == 0 ? 0 : ERR_EXPIRED;
     l->interrupt_fd = t.events.all;
-    while (rc != ERR_EXPIRED && line_now_ms() < l->until_ms && !is_ready(until_fd) && !is_ready(t.events.signals)) {
+    /* The lease may outlast a long election, so only a node that is gone is a reason to give up. */
+    uint64_t give_up_ms = l->until_ms;
+    while (rc != ERR_EXPIRED && line_now_ms() < give_up_ms && !is_ready(until_fd) && !is_ready(t.events.signals)) {
         events_wait(&t.events, rc == 0 ? due_ms(l) : line_now_ms() + RETRY_MS);
-        events_alarm(&t.events, l->until_ms);
+        events_alarm(&t.events, line_now_ms() + l->lasts_ms);
         rc = line_renew(l);
+        give_up_ms = rc == ERR_UNREACHABLE ? give_up_ms : line_now_ms() + l->lasts_ms;
     }
     if (is_ready(until_fd)) { /* otherwise the owner may still count on the rest of the lease */
         (void)leave(&t, true);

@@ -22,8 +22,9 @@ struct turn_params {
     uint32_t guarded_count;
     /* Instead of line_leave, which it calls or not; done: the command ended with 0, in time. It may be called again. */
     int (*leave)(struct line *l, bool done);
-    char **argv; /* NULL: the turn itself is all */
-    bool stays;  /* without a command: the place is not left, and is the caller's to renew */
+    char **argv;  /* NULL: the turn itself is all */
+    bool stays;   /* without a command: the place is not left, and is the caller's to renew */
+    int owner_fd; /* readable when the process has ended for which the turn is waited for; 0: there is none */
     /* Called when the command begins, when a renewal fails or succeeds again, and when the turn is lost. May be NULL.
      */
     void (*tell)(struct line *l, enum turn_state state);

@@ -544,9 +544,11 @@ recipes_table() {
     jq -r '.[] | [.title, .what, ((.shoal, .etcd) | .ops_per_second, .latency_ms.p50, .latency_ms.p99, .errors, .seconds)] | @tsv' |
         awk -F '\t' 'BEGIN { printf "%-31s %9s %8s %8s %9s %8s %8s %6s %7s\n", "", "shoal/s", "p50 ms", "p99 ms", "etcd/s", "p50 ms", "p99 ms", "ratio", "errors" }
             { printf "%-31s %9.0f %8.1f %8.1f %9.0f %8.1f %8.1f %6.2f %3s/%s\n", $1, $3, $4, $5, $8, $9, $10, ($8 > 0 ? $3 / $8 : 0), $6, $11 }
-            $2 == "expiry" { printf "the last lease was gone after %.1f s (shoal) and %.1f s (etcd)\n", $7, $12 }'
+            $2 == "expiry" { printf "the last lease was gone after %s (shoal) and %s (etcd)\n", gone($7), gone($12) }
+            function gone(s) { return s <= 0 ? "a run that failed" : s >= 60 ? "more than a minute" : sprintf("%.1f s", s) }'
     echo "Shoal adds at the leader; etcd's client reads, compares and tries again (STM), and etcd has only one space."
     echo "A lock of Shoal takes a new lease each time; etcd's Mutex uses one session for all."
+    echo "etcd's KeepAliveOnce opens a stream for each renewal. Its connections are those that suit its counter best."
     echo "A client of etcd that still waits 20 s after the end of its run counts as an error."
 }
 

@@ -10,7 +10,8 @@
 # idle.sh --spaces [NODES] [SECONDS] [DIR]: the same, in about two minutes (SECONDS 10, SETTLE 7, ARCS 1024), without users,
 # with 1,000 watches, and with 1,000 leases of 15 s that are renewed, each in one space and in 1,000. Spaces lie where their
 # names put them, so 1,000 of them meet about 640 of 1,024 groups, or 890 of 4,096. Last comes the memory that 1,000
-# watchers cost who read nothing of the 32 MiB that each of them is due.
+# watchers cost who read nothing of the 32 MiB that each of them is due. The leases are only renewed: the holder of a lock also
+# reads its key from its node each time.
 set -eu
 cd "$(dirname "$0")/../.."
 . tests/bench/lib.sh

@@ -126,9 +126,9 @@ shoal 2 kv rm --prefix lock/broken line/
 wait_for 20 "a holder whose key was removed ends" gone $!
 expect 76 "a lock that was taken away" wait $!
 
-stand j 1 lock --node 2 --node 3 --ttl 8s spare && runs j
+stand j 1 lock --node 2 --node 3 --ttl $((7 + patience))s spare && runs j
 spared=$!
-stand k 1 elect --as anna --ttl 8s --json chief && runs k
+stand k 1 elect --as anna --ttl $((7 + patience))s --json chief && runs k
 stand l 2 elect --as ben chief && line_is '[true,false]' elect chief
 prints '["anna","ben"]' 'map(.who)' 3 elect chief
 signal STOP "$(pid_of 1)"

@@ -3,8 +3,8 @@
 # With LONG=1 a node drains, too, and a watch is cut off.
 . "$(dirname "$0")/lib.sh"
 
-register() { # N FILE OPTION VALUE ADDRESS: it answers while the file is there; $! is the registration
-    "$SHOAL" service -d "$work/$1" --foreground --ttl 5s --every 100ms --check "test -e $work/$2" "$3" "$4" register web "$5" >"$work/$2.said" 2>&1 &
+register() { # N FILE OPTION VALUE ADDRESS [TTL]: it answers while the file is there; $! is the registration
+    "$SHOAL" service -d "$work/$1" --foreground --ttl "${6:-5s}" --every 100ms --check "test -e $work/$2" "$3" "$4" register web "$5" >"$work/$2.said" 2>&1 &
     pids="$pids $!"
 }
 
@@ -31,7 +31,7 @@ cd "$work" || exit 1
 "$SHOAL" service -d 3 watch web >watched 2>&1 &
 pids="$pids $!"
 : >one && : >two
-register 1 one --tag blue 10.0.0.1:80 && first=$!
+register 1 one --tag blue 10.0.0.1:80 1m && first=$!
 register 2 two --weight 5 10.0.0.2:80 && second=$!
 wait_for 10 "two instances are found" sh -c "[ \"\$('$SHOAL' service -d 3 --json ls web | jq length)\" = 2 ]"
 [ "$(shoal 3 service --json ls | jq -c .)" = '[{"name":"web","instances":2}]' ] || fail "a list: $(shoal 3 service --json ls)"
@@ -48,6 +48,7 @@ kill_nodes 1
 sleep 0.3
 start 1
 wait_for 10 "it is found after its node was killed" resolves 10.0.0.1:80 --tag blue
+running "$first" || fail "a registration ends when its node restarts"
 signal TERM "$first"
 wait_for 5 "who ends it is gone at once" sh -c "[ \"\$('$SHOAL' service -d 3 --json ls web | jq length)\" = 1 ]"
 rm two
@@ -101,12 +102,15 @@ shoal 2 lock --wait 20s unkept -- true || fail "a lock that nobody renews stays"
 refused 4 "does not have it any more" "a lock that nobody has renewed" shoal 1 lock renew unkept "$unkept"
 [ "$(shoal 3 lock ls | awk '{print $1, $2, $3}')" = "build $token has" ] || fail "a list of locks: $(shoal 3 lock ls)"
 refused 75 "others had it" "a lock that somebody has" shoal 3 lock acquire build --wait 0s --owner-pid $$
+sleep 1 &
+run timeout 60 "$SHOAL" lock -d 3 acquire build --owner-pid $!
+[ "$status" -eq 77 ] || [ "$status" -eq 1 ] || fail "a lock is waited for after its owner has ended: status $status"
 shoal 3 lock release build "$token" || fail "a lock cannot be given back"
 refused 4 "does not have it any more" "a lock that was given back" shoal 1 lock release build "$token"
 sleep 60 &
 owner=$!
 pids="$pids $owner"
-later=$(shoal 2 lock acquire build --ttl 5s --owner-pid $owner) || fail "a lock that was given back cannot be taken"
+later=$(shoal 2 lock acquire build --ttl 10m --owner-pid $owner) || fail "a lock that was given back cannot be taken"
 [ "$later" -gt "$token" ] || fail "token $later came after $token"
 signal KILL $owner
 wait_for 10 "the lock of one that has ended is free" sh -c "[ \"\$('$SHOAL' lock -d 1 build)\" = nobody ]"
