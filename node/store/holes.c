@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define FREE_LIST 0         /* LMDB's table of free pages: by transaction, a count and the numbers, the highest first */
 #define RUN_LEAST 16        /* pages in a row for which a hole is worth its while */
@@ -40,12 +41,18 @@ static size_t oldest_seen(MDB_env *env, MDB_txn *txn) {
     return mdb_reader_list(env, reader, &oldest) < 0 ? 0 : oldest;
 }
 
+/* What it has cost, in bytes. Holes stay in the list, so most runs are holes already: to look at one counts as a page.
+ */
 static uint64_t punch(int fd, size_t first, size_t count, size_t page) {
-    if (count < RUN_LEAST ||
-        fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)(first * page), (off_t)(count * page)) != 0) {
+    off_t from = (off_t)(first * page), size = (off_t)(count * page);
+    if (count < RUN_LEAST) {
         return 0;
     }
-    return (uint64_t)count * page;
+    off_t data = lseek(fd, from, SEEK_DATA); /* LMDB sets the offset anew before each write */
+    if (data < 0 || data >= from + size || fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, from, size) != 0) {
+        return page;
+    }
+    return (uint64_t)size;
 }
 
 /* Neighbours go together. h->within: where it begins, and has ended; 0: with all of them. */
@@ -69,26 +76,25 @@ static uint64_t punch_listed(struct holes *h, int fd, const size_t *pages, size_
 
 /* Everything was looked at, or all but what somebody still reads. What is free in short runs only stays so, and need
  * not be looked at again at once. */
-static void pass_over(struct holes *h, MDB_env *env, bool all) {
-    uint64_t now = holes_allocated(env);
-    *h = (struct holes){.rests = all && now >= h->before ? RESTS : 0, .before = now};
+static void pass_over(struct holes *h, bool all) {
+    *h = (struct holes){.rests = all && !h->gained ? RESTS : 0};
 }
 
-void holes_punch(MDB_env *env, struct holes *h, uint64_t most) {
+bool holes_punch(MDB_env *env, struct holes *h, uint64_t most) {
     MDB_txn *txn;
     MDB_cursor *cursor;
     MDB_stat stat;
     mdb_filehandle_t fd;
     if (h->rests > 0) {
         h->rests--;
-        return;
+        return false;
     }
     if (mdb_env_get_fd(env, &fd) != 0 || mdb_env_stat(env, &stat) != 0 || mdb_txn_begin(env, NULL, MDB_RDONLY, &txn)) {
-        return;
+        return false;
     }
     size_t oldest = oldest_seen(env, txn), next = h->after + 1;
     MDB_val key = {sizeof(next), &next}, pages;
-    uint64_t punched = 0;
+    uint64_t punched = 0, before = holes_allocated(env);
     bool all = oldest + 1 == mdb_txn_id(txn); /* but for those of the last commit: nobody sees what is free */
     int rc = mdb_cursor_open(txn, FREE_LIST, &cursor);
     if (rc == 0) {
@@ -109,7 +115,9 @@ void holes_punch(MDB_env *env, struct holes *h, uint64_t most) {
         mdb_cursor_close(cursor);
     }
     mdb_txn_abort(txn);
+    h->gained = h->gained || holes_allocated(env) < before;
     if (rc != 0) {
-        pass_over(h, env, all);
+        pass_over(h, all);
     }
+    return rc == 0;
 }

@@ -4,19 +4,20 @@
 #define SHOAL_HOLES_H
 
 #include <lmdb.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 struct holes {
-    size_t after;    /* the transaction whose pages were all looked at last; 0: from the first on */
-    size_t within;   /* and so many of the next one's */
-    uint64_t before; /* blocks that the file had when the first one was looked at */
-    uint32_t rests;  /* so often there is nothing to do: the last time nothing came of it */
+    size_t after;   /* the transaction whose pages were all looked at last; 0: from the first on */
+    size_t within;  /* and so many of the next one's */
+    bool gained;    /* the file has lost blocks since the first one was looked at */
+    uint32_t rests; /* so often there is nothing to do: the last time nothing came of it */
 };
 
 /* Blocks that the file has on the disk, in bytes. */
 uint64_t holes_allocated(MDB_env *env);
 /* Of hardly more than so many bytes. By the only thread that writes to the environment, between two transactions:
- * nobody takes pages from the list then. */
-void holes_punch(MDB_env *env, struct holes *h, uint64_t most);
+ * nobody takes pages from the list then. True: it has not come to the end of the list. */
+bool holes_punch(MDB_env *env, struct holes *h, uint64_t most);
 
 #endif

@@ -38,7 +38,7 @@ struct store_ops {
     uint64_t (*used_bytes)(const struct store *s);
     uint64_t (*spare_bytes)(const struct store *s); /* NULL: none */
     uint64_t (*map_bytes)(const struct store *s);
-    void (*give_back)(struct store *s);          /* NULL: there is nothing */
+    bool (*give_back)(struct store *s);          /* NULL: there is nothing */
     uint64_t (*position)(const struct store *s); /* NULL: not counted */
     void (*settle)(struct store *s);             /* NULL: there is nothing to settle */
     void (*suspect)(struct store *s);            /* NULL: every opening looks at all of it */

@@ -24,10 +24,10 @@
 
 #define PATH_SIZE 4096
 #define LARGE_MIN 4081 /* lies in several pages, of which only the first is looked at when it is opened */
-#define SPARE_KEPT ((uint64_t)64 << 20)      /* is not given back, */
-#define SPARE_PART 10                        /* nor is a tenth of what is used, */
-#define GIVEN_BACK_MAX ((uint64_t)256 << 20) /* nor more than that at once */
-#define CACHED_TAIL ((uint64_t)16 << 20)     /* the end of a bulk store leaves the page cache in steps of this size */
+#define SPARE_KEPT ((uint64_t)64 << 20)     /* is not given back, */
+#define SPARE_PART 10                       /* nor is a tenth of what is used, */
+#define GIVEN_BACK_MAX ((uint64_t)32 << 20) /* nor more than that at once */
+#define CACHED_TAIL ((uint64_t)16 << 20)    /* the end of a bulk store leaves the page cache in steps of this size */
 #define READ_AHEAD ((size_t)1 << 20)
 #define LOCK_NAME "exclusive.lock"
 #define FORMAT_TABLE "format"
@@ -320,16 +320,15 @@ static uint64_t lmdb_store_spare_bytes(const struct store *base) {
 }
 
 /* Some is kept for the next writes, which then need not ask for blocks. */
-static void lmdb_store_give_back(struct store *base) {
+static bool lmdb_store_give_back(struct store *base) {
     struct lmdb_store *s = (struct lmdb_store *)base;
     uint64_t used, spare = lmdb_store_spare_bytes(base);
     if (!look_at_used(s, &used)) {
-        return;
+        return false;
     }
     uint64_t kept = used / SPARE_PART > SPARE_KEPT ? used / SPARE_PART : SPARE_KEPT;
-    if (spare > kept) {
-        holes_punch(s->env, &s->holes, spare - kept < GIVEN_BACK_MAX ? spare - kept : GIVEN_BACK_MAX);
-    }
+    return spare > kept &&
+           holes_punch(s->env, &s->holes, spare - kept < GIVEN_BACK_MAX ? spare - kept : GIVEN_BACK_MAX);
 }
 
 static uint64_t lmdb_store_map_bytes(const struct store *base) {

@@ -53,6 +53,7 @@ struct writer {
     atomic_bool lost; /* files of the store are not in their place */
     /* The writer thread alone: */
     uint64_t refreshed_ns, gave_back_ns;
+    bool gives_more; /* back to the file system, soon */
     uint64_t committed_ns;
     uint64_t gather_ns;      /* how long to pause after the last commit */
     struct txn *txn;         /* open; or NULL */

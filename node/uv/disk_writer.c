@@ -9,6 +9,7 @@
 #define REFRESH_BUSY_NS 100000000u /* between looks at the sizes while writes go on */
 #define REFRESH_IDLE_NS 1000000000u
 #define GIVE_BACK_NS 1000000000u /* between two times that spare room goes back to the file system */
+#define GIVE_MORE_NS 50000000u   /* the same while there is more of it */
 /* After so many operations a writer tells the loop what has run, however many more it has at hand. */
 #define TELL_OPS 64
 /* The log's writer pauses between commits, the longer the more operations the last one held: a commit costs the
@@ -52,7 +53,7 @@ void writer_refresh(struct writer *w) {
 static uint64_t writer_patience_ns(const struct writer *w) {
     uint64_t now_ns = uv_hrtime();
     if (!w->txn) {
-        return REFRESH_IDLE_NS;
+        return w->gives_more ? GIVE_MORE_NS : REFRESH_IDLE_NS;
     }
     CHECK(w->waiting_count > 0);
     return w->hurry || now_ns >= w->due_ns ? 0 : w->due_ns - now_ns;
@@ -215,8 +216,8 @@ void writer_main(void *writer) {
         if (rc == 0 && uv_hrtime() - w->refreshed_ns >= REFRESH_BUSY_NS) {
             writer_refresh(w);
         }
-        if (rc == 0 && !w->txn && uv_hrtime() - w->gave_back_ns >= GIVE_BACK_NS) {
-            store_give_back(w->disk->stores[w->env]);
+        if (rc == 0 && !w->txn && uv_hrtime() - w->gave_back_ns >= (w->gives_more ? GIVE_MORE_NS : GIVE_BACK_NS)) {
+            w->gives_more = store_give_back(w->disk->stores[w->env]);
             w->gave_back_ns = uv_hrtime();
         }
     }
