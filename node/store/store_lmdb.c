@@ -28,7 +28,7 @@
 #define SPARE_PART 10                       /* nor is a tenth of what is used, */
 #define GIVEN_BACK_MAX ((uint64_t)32 << 20) /* nor more than that at once */
 #define CACHED_TAIL ((uint64_t)16 << 20)    /* the end of a bulk store leaves the page cache in steps of this size */
-#define READ_AHEAD ((size_t)1 << 20)
+#define READ_AHEAD_ROWS 17                  /* as many as a chunk has */
 #define LOCK_NAME "exclusive.lock"
 #define FORMAT_TABLE "format"
 #define FORMAT_KEY "format"
@@ -152,14 +152,24 @@ static int lmdb_txn_put(struct txn *base, enum txn_table table, struct slice key
     return lmdb_env_error(rc);
 }
 
-/* To free a large value, LMDB reads its first page through the map. Values that were written together lie together and
- * are deleted together, so one long read saves many short ones. */
-static void read_ahead(const MDB_val *stored) {
-    uint8_t *page = (uint8_t *)stored->mv_data - (uintptr_t)stored->mv_data % (uintptr_t)sysconf(_SC_PAGESIZE);
+static void *first_page(const MDB_val *stored) {
+    return (uint8_t *)stored->mv_data - (uintptr_t)stored->mv_data % (uintptr_t)sysconf(_SC_PAGESIZE);
+}
+
+/* To free a large value, LMDB reads its first page through the map. The rows behind it are deleted next as a rule, so
+ * the disk is asked for all of these pages at once. */
+static void read_ahead(struct lmdb_txn *t, enum txn_table table, MDB_val key, MDB_val stored) {
+    MDB_cursor *cursor;
     unsigned char cached = 1;
-    if (mincore(page, 1, &cached) == 0 && !(cached & 1)) {
-        (void)madvise(page, READ_AHEAD, MADV_WILLNEED);
+    if (mincore(first_page(&stored), 1, &cached) != 0 || (cached & 1) ||
+        mdb_cursor_open(t->txn, t->store->tables[table], &cursor) != 0) {
+        return;
     }
+    for (int i = 0; i < READ_AHEAD_ROWS && mdb_cursor_get(cursor, &key, &stored, i == 0 ? MDB_SET : MDB_NEXT) == 0;
+         i++) {
+        (void)madvise(first_page(&stored), 1, MADV_WILLNEED);
+    }
+    mdb_cursor_close(cursor);
 }
 
 static int lmdb_txn_del(struct txn *base, enum txn_table table, struct slice key) {
@@ -173,7 +183,7 @@ static int lmdb_txn_del(struct txn *base, enum txn_table table, struct slice key
         rc = heap_forget(&t->heap, table, &k, &stored);
     }
     if (rc == 0 && t->store->bulk && stored.mv_size >= LARGE_MIN) {
-        read_ahead(&stored);
+        read_ahead(t, table, k, stored);
     }
     return lmdb_env_error(rc ? rc : mdb_cursor_del(cursor, 0));
 }
