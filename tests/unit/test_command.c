@@ -112,6 +112,9 @@ static struct command space_sample(unsigned i) {
         return (struct command){.kind = COMMAND_SPACE_SET,
                                 .u.space_set = {.name = {"x/y", 3}, .bytes_max = UINT64_MAX, .removes = true}};
     }
+    if (i == 32) {
+        return (struct command){.kind = COMMAND_SPACE_ERA, .u.era = MEMBERS_MAX + 1};
+    }
     if (i == 24) {
         return (struct command){.kind = COMMAND_NAME_FENCE,
                                 .u.fence = {.name = named("x/y"), .fence = {.lock = {{9}}, .token = UINT64_MAX}}};
@@ -220,11 +223,8 @@ static struct command sample(unsigned i) {
                                                       .names_max = 2,
                                                       .bytes_max = 3});
         break;
-    case 32:
-        c = (struct command){.kind = COMMAND_SPACE_ERA, .u.era = MEMBERS_MAX + 1};
-        break;
     default:
-        c = i >= 26 ? txn_sample(i) : i >= 22 ? space_sample(i) : root_sample(i);
+        c = i >= 26 && i < 32 ? txn_sample(i) : i >= 22 ? space_sample(i) : root_sample(i);
         break;
     }
     c.client = i % 2 || c.kind == COMMAND_TXN_DECIDE ? UINT64_MAX : 0;
@@ -338,6 +338,10 @@ static void check_txn(const struct command_txn *a, const struct command_txn *b) 
 }
 
 static void check_space(const struct command *a, const struct command *b) {
+    if (a->kind == COMMAND_SPACE_ERA) {
+        assert_int_equal(a->u.era, b->u.era);
+        return;
+    }
     if (a->kind == COMMAND_SPACE_SET) {
         assert_int_equal(a->u.space_set.name.size, b->u.space_set.name.size);
         assert_true(a->u.space_set.bytes_max == b->u.space_set.bytes_max);
@@ -402,10 +406,8 @@ static void check_fields(const struct command *a, const struct command *b) {
         break;
     case COMMAND_SPACE_TXN:
     case COMMAND_SPACE_SET:
-        check_space(a, b);
-        break;
     case COMMAND_SPACE_ERA:
-        assert_int_equal(a->u.era, b->u.era);
+        check_space(a, b);
         break;
     case COMMAND_LEASES:
         assert_int_equal(a->u.leases.verdict, b->u.leases.verdict);
