@@ -29,7 +29,7 @@ static uint64_t bulk_bytes(struct drill *d) {
 }
 
 static bool succeeds(struct drill *d, const struct drill_call *call, uint64_t ms) {
-    return drill_heard(d, call, ms) && call->result.status == 0;
+    return call && drill_heard(d, call, ms) && call->result.status == 0;
 }
 
 /* A chunk waits behind others for longer than an attempt lasts. To send it again would only make the queue longer. */
