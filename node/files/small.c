@@ -138,6 +138,7 @@ static void fill_stat(struct small *s, const struct name_row *row, const struct 
     out->is_inline = row->is_inline;
     out->arc = group - 1;
     out->route = *groups_route(g, group);
+    out->route.leader = groups_known_leader(g, group);
     out->chunk_replicas_min = out->route.count;
     for (uint32_t i = 0; i < chunks->count; i++) {
         uint8_t count = groups_route(g, chunks_group_of(s->files->params.chunks, &chunks->chunks[i].digest))->count;

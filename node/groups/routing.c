@@ -86,3 +86,12 @@ void groups_reply_route(struct groups *g, struct peers_call *call, int status, u
 const struct route *groups_route(const struct groups *g, uint32_t group) {
     return routes_get(g->routes, group);
 }
+
+/* A route forgets its leader when a request fails, and no redirect brings it back while the first guess is right. */
+uint32_t groups_known_leader(const struct groups *g, uint32_t group) {
+    struct raft_status st = {.leader_node = groups_route(g, group)->leader};
+    if (st.leader_node == 0 && g->replicas[group]) {
+        raft_status(g->replicas[group]->raft, &st);
+    }
+    return st.leader_node;
+}
