@@ -322,7 +322,8 @@ static int elect_run(int argc, char **argv) {
 #define TURN_EXITS                                                                                                 \
     "The exit status is the command's; 75: its turn did not come in time, 76: the turn was lost, and the command " \
     "was\n"                                                                                                        \
-    "ended, 77: no node answered, or it could not be begun. The command finds SHOAL_LOCK and SHOAL_FENCE in its\n" \
+    "ended, 77: no node answered, 127: there is no such command. The command finds SHOAL_LOCK and SHOAL_FENCE in " \
+    "its\n"                                                                                                        \
     "environment: the name, and a number that is higher for whoever comes later.\n"
 
 const struct cli_command command_lock = {

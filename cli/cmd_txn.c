@@ -494,8 +494,9 @@ const struct cli_command command_txn = {
         "        {\"file\": F, \"text\": T} or {\"file\": F, \"remove\": true}\n\n"
         "When all of 'if' holds, all of 'then' is done, otherwise all of 'else', which is for transactions in one\n"
         "space. Every step sees what was there before. Each may name a \"space\" of its own. It prints {held,\n"
-        "revision, changes, more, rows}, for several spaces a list of that; 'more' says that rows beyond 64 KiB\n"
-        "are left out. It ends with status 4 when 'if' did not hold, and with 8 when it may have been done.\n"
+        "revision, changes, more, rows}, with several spaces or a file {held, spaces}, a list of that; 'more'\n"
+        "says that rows beyond 64 KiB are left out.\n"
+        "It ends with status 4 when 'if' did not hold, and with 8 when it may have been done.\n"
         "Ten go from one account to another, unless it has less:\n\n"
         "  {\"space\": \"bank\", \"then\": [{\"add\": \"anna\", \"by\": -10, \"least\": 0}, "
         "{\"add\": \"ben\", \"by\": 10}]}\n",

@@ -86,7 +86,7 @@ const struct cli_command command_undo = {
              "  --version V     this one, not the last: 'shoal ls --versions' shows which are kept\n"
              "  -r, --recursive all that was removed below NAME/; what lies there now stays as it is\n"
              "  -d, --data DIR  data directory of the node to use\n\n"
-             "What lies under the name now is kept in its turn: a second 'undo' undoes the first. How long there is\n"
+             "If a file lies under the name now, it is kept, and a second 'undo' brings it back. How long there is\n"
              "something to bring back the bucket says ('shoal bucket stat'): an hour, if nobody said otherwise, and\n"
              "less when a disk is nearly full.\n",
     .run = undo_run,

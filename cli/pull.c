@@ -318,7 +318,7 @@ static void tell(const struct pulling *p) {
     if (failed > 0) {
         printf("; %llu failed", failed);
     }
-    puts("");
+    puts(p->crew.gave_up != CLI_DONE ? "; the rest was not tried" : "");
 }
 
 static int run(struct pulling *p) {

@@ -65,6 +65,7 @@ static int put_text(struct push *p, struct crew_worker *w, struct client_message
     rc = rc ? rc : local_send(&w->local, &(const struct client_message){.kind = CLIENT_END});
     rc = rc < 0 ? rc : local_expect(&w->local, CLIENT_RESULT, &answer, NULL);
     if (rc == 0) {
+        progress_add(&p->progress, data.u.data.size);
         return CLI_DONE;
     }
     progress_clear(&p->progress);
@@ -283,7 +284,7 @@ static void tell(struct push *p) {
     if (failed > 0) {
         printf("; %llu failed", failed);
     }
-    puts("");
+    puts(p->crew.gave_up != CLI_DONE ? "; the rest was not tried" : "");
 }
 
 /* Whether there is a directory to read. */
