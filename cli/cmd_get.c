@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
-#include "cli/digest_thread.h"
+#include "cli/digest_threads.h"
 #include "cli/filter.h"
 #include "cli/interrupt.h"
 #include "cli/local.h"
@@ -34,7 +34,8 @@ struct get {
     char into[PATH_MAX];
     struct client_message request;
     struct local local;
-    struct digest_thread digest;
+    bool compares; /* the digest; of a range or a composed file only the node can do that */
+    struct digest_threads digest;
     struct output output;
     struct progress progress;
 };
@@ -162,8 +163,8 @@ static int get_take(struct get *g, uint64_t size, int *ret_exit) {
         }
         taken += m.u.data.size;
         progress_add(&g->progress, m.u.data.size);
-        if (m.u.data.size > 0) {
-            digest_thread_add(&g->digest, &g->local.side, m.u.data.bytes, m.u.data.size);
+        if (g->compares) {
+            digest_threads_add(&g->digest, m.u.data.bytes, m.u.data.size);
         }
     }
 }
@@ -180,7 +181,7 @@ static int get_add_part(struct get *g) {
         }
         got = read(g->output.fd, bytes, left < CLIENT_DATA_MAX ? (size_t)left : CLIENT_DATA_MAX);
         if (got > 0) {
-            file_digester_add(&g->digest.digester, bytes, (size_t)got);
+            digest_threads_add(&g->digest, bytes, (size_t)got);
         }
     }
     free(bytes);
@@ -201,18 +202,16 @@ static int get_give_up(struct get *g) {
 
 /* size: of what is to come. */
 static int get_into_output(struct get *g, uint64_t size, const struct client_message *head) {
-    struct digest digest; /* of what is announced: the head itself goes with the next message */
-    bool composed = head->u.head.composed;
-    memcpy(digest.bytes, head->u.head.digest, sizeof(digest.bytes));
-    digest_thread_begin(&g->digest, g->had + size);
+    struct digest announced, actual;
+    memcpy(announced.bytes, head->u.head.digest, sizeof(announced.bytes));
+    g->compares = !g->partial && !head->u.head.composed;
     int exit_code = get_add_part(g);
     progress_init(&g->progress, g->name, g->had + size);
     g->progress.moved = g->progress.before = g->had;
     int rc = exit_code ? 0 : get_take(g, size, &exit_code);
-    bool matches = digest_thread_end(&g->digest, &digest) || g->partial ||
-                   composed; /* of these the node has compared all there is */
+    digest_threads_end(&g->digest, &actual);
     if (rc == 0 && exit_code == CLI_DONE) {
-        exit_code = get_judge(g, matches);
+        exit_code = get_judge(g, !g->compares || digest_equal(&actual, &announced));
         g->output.kept = g->output.kept && exit_code == CLI_DONE;
     }
     progress_clear(&g->progress);

@@ -82,16 +82,6 @@ int client_next(struct client_side *c, struct client_message *ret_message, struc
     return rc ? rc : is_due(c, ret_message->kind) ? 0 : ERR_PROTOCOL;
 }
 
-void client_exchange(struct client_side *c, struct buf *memory) {
-    struct buf old = c->in;
-    buf_clear(memory);
-    memory->limit = old.limit;
-    buf_append(memory, old.bytes + c->at, old.size - c->at);
-    c->in = *memory;
-    c->at = 0;
-    *memory = old;
-}
-
 bool client_is_over(const struct client_side *c) {
     return c->over;
 }

@@ -30,8 +30,6 @@ uint8_t *client_room(struct client_side *c, size_t *ret_size);
 void client_received(struct client_side *c, size_t size);
 /* 0; ERR_NOT_FOUND: more has to be received first; ERR_PROTOCOL: no answer to what was asked. ret_rows may be NULL. */
 int client_next(struct client_side *c, struct client_message *ret_message, struct rows_reader *ret_rows);
-/* The memory in which the last message lies is the caller's from here on, and *memory is used instead. */
-void client_exchange(struct client_side *c, struct buf *memory);
 /* The last answer has come: a RESULT, or what the question is answered with. */
 bool client_is_over(const struct client_side *c);
 

@@ -204,15 +204,9 @@ void file_digester_add(struct file_digester *d, const uint8_t *bytes, size_t siz
     }
 }
 
-bool file_digester_end(struct file_digester *d, struct digest *out) {
+bool file_digester_matches(struct file_digester *d, const struct digest *expected) {
     if (!chunked(d)) {
         digest_end(&d->section, &d->before);
     }
-    *out = d->before;
-    return d->at == d->size;
-}
-
-bool file_digester_matches(struct file_digester *d, const struct digest *expected) {
-    struct digest digest;
-    return file_digester_end(d, &digest) && digest_equal(&digest, expected);
+    return d->at == d->size && digest_equal(&d->before, expected);
 }

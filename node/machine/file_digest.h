@@ -50,8 +50,6 @@ struct file_digester {
 void file_digester_init(struct file_digester *d, uint64_t size);
 /* Never more than `size` in all. */
 void file_digester_add(struct file_digester *d, const uint8_t *bytes, size_t size);
-/* False: not all bytes came, and the digest is of nothing. The digester is spent. */
-bool file_digester_end(struct file_digester *d, struct digest *out);
 /* Whether all bytes came and this is their digest. The digester is spent. */
 bool file_digester_matches(struct file_digester *d, const struct digest *expected);
 

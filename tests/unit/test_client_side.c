@@ -65,28 +65,6 @@ static void test_bytes_one_by_one(void **state) {
     client_side_release(&c);
 }
 
-static void test_the_memory_of_a_message_can_be_kept(void **state) {
-    (void)state;
-    struct client_side c;
-    struct buf answers, kept;
-    struct client_message m;
-    client_side_init(&c);
-    buf_init(&kept, FRAME_MAX);
-    get_answers(&answers);
-    ask(&c, CLIENT_GET);
-    feed(&c, answers.bytes, answers.size);
-    assert_int_equal(client_next(&c, &m, NULL), 0);
-    assert_int_equal(client_next(&c, &m, NULL), 0);
-    client_exchange(&c, &kept);
-    struct client_message end;
-    assert_int_equal(client_next(&c, &end, NULL), 0);
-    assert_int_equal(end.kind, CLIENT_END);
-    assert_memory_equal(m.u.data.bytes, "abc", 3);
-    buf_release(&kept);
-    buf_release(&answers);
-    client_side_release(&c);
-}
-
 static int answer_with(enum client_kind asked, enum client_kind got) {
     struct client_side c;
     struct buf out;
@@ -143,7 +121,6 @@ static void test_nothing_after_the_end(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_bytes_one_by_one),
-        cmocka_unit_test(test_the_memory_of_a_message_can_be_kept),
         cmocka_unit_test(test_only_what_answers_the_question),
         cmocka_unit_test(test_nothing_after_the_end),
     };

@@ -1,0 +1,49 @@
+/* Threads make the same digest of a file as one reader does alone. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "cli/digest_threads.h"
+#include "node/store/chunks.h"
+
+static void assert_same_digest(uint64_t size) {
+    uint8_t piece[10007] = {0};
+    struct digest_threads threads = {0};
+    struct file_digester alone;
+    struct digest digest;
+    file_digester_init(&alone, size);
+    for (uint64_t at = 0; at < size; at += sizeof(piece)) {
+        size_t take = size - at < sizeof(piece) ? size - at : sizeof(piece);
+        put_u64(piece, at);
+        digest_threads_add(&threads, piece, take);
+        file_digester_add(&alone, piece, take);
+    }
+    digest_threads_end(&threads, &digest);
+    assert_true(file_digester_matches(&alone, &digest));
+}
+
+static void small_files_agree(void **state) {
+    (void)state;
+    assert_same_digest(0);
+    assert_same_digest(INLINE_MAX);
+    assert_same_digest(INLINE_MAX + 1);
+}
+
+static void chunks_stay_in_order_whichever_slot_is_last(void **state) {
+    (void)state;
+    for (uint64_t chunks = 1; chunks <= 2 * DIGEST_THREADS + 1; chunks++) {
+        assert_same_digest(chunks * CHUNK_PLAIN_MAX - 1);
+        assert_same_digest(chunks * CHUNK_PLAIN_MAX);
+        assert_same_digest(chunks * CHUNK_PLAIN_MAX + 1);
+    }
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(small_files_agree),
+        cmocka_unit_test(chunks_stay_in_order_whichever_slot_is_last),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
