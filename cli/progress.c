@@ -45,7 +45,7 @@ static void progress_show(struct progress *p, uint64_t now) {
     format_size((uint64_t)(per_ms * 1000), rate);
     show_name(p->name);
     if (p->files > 0) {
-        fprintf(stderr, "%llu files  ", (unsigned long long)p->files);
+        fprintf(stderr, "%llu file%s  ", (unsigned long long)p->files, p->files == 1 ? "" : "s");
     }
     fputs(moved, stderr);
     if (p->total != PROGRESS_SIZE_UNKNOWN && p->total >= p->moved && p->moved > p->before) {
