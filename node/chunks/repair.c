@@ -301,13 +301,15 @@ static struct check *check_of(struct disk_op *op) {
     return CONTAINER(op, struct check, op);
 }
 
+/* A chunk behind a broken page of the store counts as missing. To write it ends the node, and the next start mends the
+ * store. */
 static int check_run(struct txn *t, struct disk_op *op) {
     struct check *c = check_of(op);
     int rc = 0;
     for (uint32_t i = 0; i < c->count && rc == 0; i++) {
         rc = chunk_has(t, &c->digests[i]);
         c->here[i] = rc == 0;
-        rc = rc == ERR_NOT_FOUND ? 0 : rc;
+        rc = rc == ERR_NOT_FOUND || rc == ERR_CORRUPT ? 0 : rc;
     }
     return rc;
 }

@@ -307,10 +307,11 @@ static void page_failed(struct scrub *s, int status) {
         return;
     }
     s->info.found++;
-    damage_found(d, s->place.stage == SCRUB_CHUNKS ? DAMAGE_CHUNK : DAMAGE_STATE,
-                 "table '%s' cannot be read on: %s: what follows in it was not scrubbed; let this node join anew "
-                 "with an empty directory while the others have everything",
-                 scrub_table_name(s->place.stage), err_text(status));
+    damage_found(
+        d, s->place.stage == SCRUB_CHUNKS ? DAMAGE_CHUNK : DAMAGE_STATE,
+        "table '%s' cannot be read on: %s: what follows in it was not scrubbed; if a restart does not mend it, "
+        "let this node join anew with an empty directory while the others have everything",
+        scrub_table_name(s->place.stage), err_text(status));
     next_table(s);
     rest(s);
 }

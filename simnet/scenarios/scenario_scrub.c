@@ -86,6 +86,27 @@ void scenario_scrub_chunks(struct script *s) {
     drill_end(r.drill);
 }
 
+/* Only a start can mend a tree. So the node has to end, even if nobody but the scrub meets the page. */
+void scenario_scrub_page(struct script *s) {
+    struct rotten r = {.drill = with_files(s, CHUNKY), .count = 1, .copies[0].node = 2};
+    struct drill *d = r.drill;
+    struct digest *chunk = &r.copies[0].digest;
+    const struct digest from = {{(uint8_t)(s->seed * 37)}};
+    script_arose(s, s->failed || copies_spare(swarm_of(d), 2, &from, chunk), "a page of the tree of chunks breaks");
+    if (!s->failed) {
+        swarm_damaged(swarm_of(d), 2, chunk);
+        swarm_node(swarm_of(d), 2)->excused = true;
+        sim_disk_break_page(drill_host(d, 2), chunk);
+        drill_pass(d, 2 * PERIOD_MS);
+        script_expect(s, !sim_host_up(drill_host(d, 2)),
+                      "a node goes on with chunks that it can neither read nor mend");
+    }
+    drill_start(d, 2);
+    script_arose(s, s->failed || !all_good(&r), "the next start finds the page");
+    script_expect(s, s->failed || good_within(&r, PERIOD_MS), "what lay behind a broken page is not fetched again");
+    drill_end(d);
+}
+
 /* A follower never looks at the row of a name that is not asked for. */
 void scenario_scrub_rows(struct script *s) {
     struct drill *d = with_files(s, SMALL);

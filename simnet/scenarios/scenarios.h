@@ -247,6 +247,7 @@
     X(rescued_damaged, "rescued-damaged", "the same, and a copy of the third, with records lost, is all there is")    \
     X(rescued_cut, "rescued-cut", "the same, with power cuts while it begins to")                                     \
     X(scrub_chunks, "scrub-chunks", "I8, chunks that rot and that nobody reads")                                      \
+    X(scrub_page, "scrub-page", "I8, a broken page in the tree of a store that is too large to check at a start")     \
     X(scrub_rows, "scrub-rows", "I8, rows that rot and that nobody reads")                                            \
     X(scrub_restarts, "scrub-restarts", "I8, chunks that rot on a node that restarts more often than a scrub takes")  \
     X(crowd, "crowd", "I13, I14, programs that send half of a file and fall silent, beside one that works")           \

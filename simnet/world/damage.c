@@ -83,6 +83,72 @@ void sim_disk_misread(struct sim_host *h, uint32_t millionths) {
     h->misread_millionths = millionths;
 }
 
+/* ---- a broken page ----------------------------------------------------------------------------------------------- */
+
+/* Stands before a transaction, and fails whatever comes to the page. */
+struct page_guard {
+    struct txn base;
+    struct txn *inner;
+    const struct digest *chunk;
+};
+
+static bool on_page(const struct page_guard *g, struct slice key) {
+    return key.size >= sizeof(*g->chunk) && memcmp(key.bytes, g->chunk, sizeof(*g->chunk)) == 0;
+}
+
+static int guard_get(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_stored) {
+    const struct page_guard *g = (struct page_guard *)t;
+    return on_page(g, key) ? ERR_CORRUPT : txn_get_stored(g->inner, table, key, ret_stored);
+}
+
+static int guard_put(struct txn *t, enum txn_table table, struct slice key, struct slice value, struct slice sum) {
+    const struct page_guard *g = (struct page_guard *)t;
+    return on_page(g, key) ? ERR_CORRUPT : txn_put_stored(g->inner, table, key, value, sum);
+}
+
+static int guard_del(struct txn *t, enum txn_table table, struct slice key) {
+    const struct page_guard *g = (struct page_guard *)t;
+    return on_page(g, key) ? ERR_CORRUPT : txn_del(g->inner, table, key);
+}
+
+static int guard_seek(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_key,
+                      struct slice *ret_stored) {
+    const struct page_guard *g = (struct page_guard *)t;
+    int rc = txn_seek_stored(g->inner, table, key, ret_key, ret_stored);
+    return rc == 0 && on_page(g, *ret_key) ? ERR_CORRUPT : rc;
+}
+
+int sim_op_run(struct sim_host *h, struct txn *txn, struct disk_op *op) {
+    static const struct txn_ops ops = {.get = guard_get, .put = guard_put, .del = guard_del, .seek = guard_seek};
+    if (op->env != DISK_CHUNKS || !h->page.broken) {
+        return op->run(txn, op);
+    }
+    struct page_guard g = {.base = {.ops = &ops, .write = txn->write}, .inner = txn, .chunk = &h->page.chunk};
+    int rc = op->run(&g.base, op);
+    h->page.suspected = h->page.suspected || (txn->write && rc == ERR_CORRUPT);
+    return rc;
+}
+
+void sim_disk_break_page(struct sim_host *h, const struct digest *chunk) {
+    sim_happened(h->sim, SIM_FAULT, h->number, 0, chunk, sizeof(*chunk));
+    h->page = (struct sim_page){.broken = true, .chunk = *chunk};
+}
+
+void sim_page_look(struct sim_host *h) {
+    struct store_report *r = &h->reports[DISK_CHUNKS];
+    struct txn *t;
+    if (!h->page.suspected) {
+        return;
+    }
+    CHECK(store_begin(h->stores[DISK_CHUNKS], true, &t) == 0);
+    (void)chunk_del(t, &h->page.chunk);
+    CHECK(store_commit(t) == 0);
+    store_report_set(r, "chunks/data.mdb", 0, "this page is another one");
+    store_report_lost(r, TABLE_CHUNKS, (struct slice){h->page.chunk.bytes, DIGEST_SIZE}, (struct slice){0});
+    r->copied = true;
+    h->page = (struct sim_page){0};
+}
+
 /* ---- rows -------------------------------------------------------------------------------------------------------- */
 
 /* An opening reads every row of this environment, and any promise may hang on one that is damaged. */

@@ -341,11 +341,11 @@ static void writer_begin(struct sim_writer *w) {
 static int writer_run_latest(struct sim_writer *w, struct disk_op *op) {
     struct txn *txn;
     if (w->txn) {
-        return op->run(w->txn, op);
+        return sim_op_run(w->disk->host, w->txn, op);
     }
     int rc = store_begin(w->disk->host->stores[w->env], false, &txn);
     if (rc == 0) {
-        rc = op->run(txn, op);
+        rc = sim_op_run(w->disk->host, txn, op);
         store_abort(txn);
     }
     return rc;
@@ -358,7 +358,7 @@ static int writer_run(struct sim_writer *w, struct disk_op *op) {
     }
     op->status = w->txn ? 0 : store_begin(w->disk->host->stores[w->env], true, &w->txn);
     if (op->status == 0) {
-        op->status = op->run(w->txn, op);
+        op->status = sim_op_run(w->disk->host, w->txn, op);
     }
     return op->status;
 }
@@ -588,7 +588,7 @@ static int job_run(struct disk *d, const struct job *j) {
     if (rc == 0) {
         uint32_t part = j->env == DISK_CHUNKS ? d->host->misread_millionths : 0;
         bool misread = part > 0 && prng_chance(&d->host->damage_prng, part);
-        rc = misread ? sim_misread(d->host, txn, j->op) : j->op->run(txn, j->op);
+        rc = misread ? sim_misread(d->host, txn, j->op) : sim_op_run(d->host, txn, j->op);
         store_abort(txn);
     }
     return rc;
@@ -777,6 +777,7 @@ struct disk *sim_disk_new(struct sim_host *h) {
     CHECK(d);
     d->host = h;
     memset(h->fail_commit, 0, sizeof(h->fail_commit));
+    sim_page_look(h);
     memcpy(d->reports, h->reports, sizeof(d->reports));
     STAILQ_INIT(&d->jobs);
     STAILQ_INIT(&d->spare);

@@ -4,6 +4,7 @@
 
 #include <bsd/sys/queue.h>
 
+#include "crypto/digest.h"
 #include "node/port/clock.h"
 #include "node/port/net.h"
 #include "node/port/random.h"
@@ -111,8 +112,13 @@ struct sim_host {
     bool scattered;                 /* what is free inside the files of chunks */
     bool fail_commit[DISK_ENVS];
     struct store_report reports[DISK_ENVS]; /* that the next start finds */
-    uint32_t misread_millionths;            /* of reads of chunks */
-    struct sim_records *records;            /* of the journal, that can be lost; NULL: none are kept */
+    struct sim_page {
+        bool broken;
+        bool suspected; /* a writer has met it */
+        struct digest chunk;
+    } page;
+    uint32_t misread_millionths; /* of reads of chunks */
+    struct sim_records *records; /* of the journal, that can be lost; NULL: none are kept */
 
     /* Of the current start; NULL while down. */
     struct clock *clock;
@@ -178,6 +184,10 @@ void sim_stores_close(struct sim_host *h);
 void sim_records_note(struct sim_host *h);
 /* Runs a read of chunks inside a transaction that mistakes one for another: damage.c. */
 int sim_misread(struct sim_host *h, struct txn *txn, struct disk_op *op);
+/* Runs an operation, which may meet the broken page. */
+int sim_op_run(struct sim_host *h, struct txn *txn, struct disk_op *op);
+/* What the opening of a large store does about a broken page: nothing, unless it is suspected. */
+void sim_page_look(struct sim_host *h);
 
 /* A client's connection to the LOCAL listener of a host. */
 struct net_conn *sim_net_connect_local(struct net *n, struct sim_host *to);
