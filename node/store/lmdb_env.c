@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "crypto/check.h"
@@ -23,8 +24,11 @@
 #define ASIDE_NAME "new"
 #define DAMAGED_NAME "damaged.mdb"
 #define LOST_NAME "lost"
-#define SUSPECT_NAME "suspect"
 #define RESTED_NAME "rested"
+#define OPENINGS_NAME "openings"
+#define OPENINGS_APART_S 3600 /* openings that lie further apart are not counted together */
+#define OPENINGS_MAX 6        /* after so many the look has no limit */
+#define PATIENCE_FACTOR 16
 #define COPY_BYTES ((uint64_t)16 << 20) /* in one transaction */
 #define NAME_MAX_BYTES 32
 
@@ -43,6 +47,7 @@ int lmdb_env_error(int rc) {
         {MDB_CORRUPTED, ERR_CORRUPT},
         {MDB_PAGE_NOTFOUND, ERR_CORRUPT},
         {MDB_CURSOR_FULL, ERR_CORRUPT},
+        {MDB_BAD_VALSIZE, ERR_CORRUPT}, /* sizes from above are checked, so it is one from a page */
         {MDB_INVALID, ERR_CORRUPT},
         {MDB_VERSION_MISMATCH, ERR_VERSION},
         {MDB_INCOMPATIBLE, ERR_VERSION},
@@ -146,6 +151,42 @@ static void note_no_more(const char *path, const char *file) {
     if (join(name, path, file) == 0 && unlink(name) == 0) {
         (void)lmdb_env_sync_directory(path);
     }
+}
+
+/* How many openings in a row have lately ended without a close. A wrong clock only changes how long a look takes. */
+static off_t unclosed_openings(const char *path) {
+    char name[PATH_SIZE];
+    struct timespec now;
+    struct stat st;
+    bool counted = !is_noted(path, RESTED_NAME) && join(name, path, OPENINGS_NAME) == 0 && stat(name, &st) == 0;
+    CHECK(clock_gettime(CLOCK_REALTIME, &now) == 0);
+    return counted && now.tv_sec - st.st_mtim.tv_sec < OPENINGS_APART_S ? st.st_size : 0;
+}
+
+/* The count is the size of a file, which takes no room. It has to outlive the process only, so it is not synced. */
+static void count_opening(const char *path) {
+    char name[PATH_SIZE];
+    off_t before = is_noted(path, STORE_SUSPECT_NAME) ? 0 : unclosed_openings(path);
+    int fd = join(name, path, OPENINGS_NAME) ? -1 : open_patiently(name, O_WRONLY | O_CREAT | O_CLOEXEC);
+    if (fd >= 0) {
+        int rc = ftruncate(fd, before % OPENINGS_MAX + 1);
+        (void)rc;
+        (void)close(fd);
+    }
+}
+
+/* 0: no limit. A damaged page that the look did not reach may crash or hang LMDB, and then nobody leaves a note. One
+ * such end may be a kill; with each further one the look goes much further. */
+static uint64_t patience_ns(const struct lmdb_env_options *o) {
+    off_t unclosed = unclosed_openings(o->path);
+    if (is_noted(o->path, STORE_SUSPECT_NAME) || unclosed >= OPENINGS_MAX) {
+        return 0;
+    }
+    uint64_t ns = o->rested_ns > 0 && is_noted(o->path, RESTED_NAME) ? o->rested_ns : o->patience_ns;
+    for (; unclosed > 1; unclosed--) {
+        ns *= PATIENCE_FACTOR;
+    }
+    return ns;
 }
 
 /* ---- making one -------------------------------------------------------------------------------------------------- */
@@ -266,9 +307,7 @@ static void survey_lost(void *ctx, const struct slice *name, struct slice first,
 static int look(const struct lmdb_env_options *o, const char *data, struct store_report *report, bool *ret_readable) {
     struct survey s = {.file = data, .report = report};
     const struct pages_visit visit = {.ctx = &s, .row = survey_row, .lost = survey_lost};
-    const uint64_t usual_ns = o->rested_ns > 0 && is_noted(o->path, RESTED_NAME) ? o->rested_ns : o->patience_ns;
-    const uint64_t patience_ns = is_noted(o->path, SUSPECT_NAME) ? 0 : usual_ns;
-    const struct pages_options options = {.visit = &visit, .patience_ns = patience_ns};
+    const struct pages_options options = {.visit = &visit, .patience_ns = patience_ns(o)};
     int rc = pages_look(data, &options, report);
     *ret_readable = s.rows > 0;
     return rc;
@@ -358,19 +397,22 @@ void lmdb_env_settle(const char *path) {
 }
 
 void lmdb_env_suspect(const char *path) {
-    (void)note(path, SUSPECT_NAME);
+    (void)note(path, STORE_SUSPECT_NAME);
 }
 
 void lmdb_env_trust(const char *path) {
-    note_no_more(path, SUSPECT_NAME);
+    note_no_more(path, STORE_SUSPECT_NAME);
 }
 
 /* Without the note being gone for good, the end of this use could be taken for one in order. */
-int lmdb_env_use(const char *path) {
+int lmdb_env_use(const struct lmdb_env_options *options) {
     char name[PATH_SIZE];
-    int rc = join(name, path, RESTED_NAME);
+    if (options->patience_ns > 0) {
+        count_opening(options->path);
+    }
+    int rc = join(name, options->path, RESTED_NAME);
     rc = rc ? rc : remove_file(name);
-    return rc ? rc : lmdb_env_sync_directory(path);
+    return rc ? rc : lmdb_env_sync_directory(options->path);
 }
 
 void lmdb_env_rest(const char *path) {
@@ -399,7 +441,7 @@ static int begin_empty(const struct lmdb_env_options *o, const char *data, struc
 static int mend(const struct lmdb_env_options *o, const char *data, struct store_report *report, bool readable) {
     /* Before the copy takes the place of the damaged one, since nothing of it is to be seen in the copy. */
     int status = report->range_count > 0 || !readable ? note(o->path, LOST_NAME) : 0;
-    status = status ? status : note(o->path, SUSPECT_NAME);
+    status = status ? status : note(o->path, STORE_SUSPECT_NAME);
     if (status != 0) {
         return status;
     }
@@ -425,7 +467,7 @@ int lmdb_env_prepare(const struct lmdb_env_options *options, struct store_report
     } else if (rc == ERR_CORRUPT) {
         rc = mend(options, data, report, readable);
     }
-    *ret_suspect = is_noted(options->path, SUSPECT_NAME);
+    *ret_suspect = is_noted(options->path, STORE_SUSPECT_NAME);
     if (rc == 0 && !report->copied && !report->emptied) {
         report_noted(options->path, report);
     }

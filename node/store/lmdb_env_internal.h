@@ -1,14 +1,16 @@
 /* From a directory to an environment that LMDB may open without harm.
  *
- *   nothing there   one is made aside, in the directory "new", synced, and renamed: a power cut leaves none or a whole
- * one something       it is looked at first (pages_internal.h); when its structure is damaged, what can be read is
- * copied to a new one, made aside as well, and where something may be missing is reported
+ *   nothing there   one is made aside, in the directory "new", synced, and renamed: a power cut leaves none or a
+ *                   whole one
+ *   something       it is looked at first (pages_internal.h); when its structure is damaged, what can be read is
+ *                   copied to a new one, made aside as well, and where something may be missing is reported
  *
  *   data.mdb      the environment
  *   new/          one that is being made; removed at the next start
  *   lost          empty: rows are missing since an earlier start, and nobody has dealt with that yet
  *   suspect       empty: it was found damaged, so all of it is looked at, and counted, at the next start
  *   rested        empty: it was closed in order, and not opened since
+ *   openings      its size counts the openings since it was last closed in order
  *   damaged.mdb   one that was damaged and could not be copied: the disk had no room for it, or nothing could be read
  *
  * The directory is locked by the caller. */
@@ -45,7 +47,7 @@ void lmdb_env_suspect(const char *path);
 /* What the tables say of each other was made right. */
 void lmdb_env_trust(const char *path);
 /* It is about to be opened, or was closed in order. */
-int lmdb_env_use(const char *path);
+int lmdb_env_use(const struct lmdb_env_options *options);
 void lmdb_env_rest(const char *path);
 int lmdb_env_sync_directory(const char *path);
 /* Sees to it that there is an environment to open. *ret_suspect: it was found damaged, now or while it was in use, and

@@ -9,8 +9,11 @@
 #include "node/store/heap_internal.h"
 #include "node/store/store_impl.h"
 
-#define PAGE_KIND_AT 10 /* in a page: its number (8), unused (2), what it is (2) */
+#define PAGE_KIND_AT 10  /* in a page: its number (8), unused (2), what it is (2) */
+#define PAGE_COUNT_AT 12 /* in the first page of a run: how many it has (4) */
+#define PAGE_HEAD 16
 #define PAGE_LEAF 0x02
+#define PAGE_OVERFLOW 0x04
 
 struct map_loan {
     struct map_loan *next;
@@ -73,10 +76,37 @@ static struct map_loan *loan_take(struct map_read *r, size_t size) {
     return loan;
 }
 
+static bool in_map(const struct map_read *r, const uint8_t *at) {
+    MDB_envinfo info;
+    return r->base && mdb_env_info(r->env, &info) == 0 && at >= r->base && at < r->base + info.me_mapsize;
+}
+
+int map_check_run(const struct map_read *r, const void *at, size_t size) {
+    uint8_t head[PAGE_HEAD];
+    uint64_t number;
+    uint32_t count;
+    uint16_t kind;
+    MDB_stat stat;
+    if (!in_map(r, at) || mdb_env_stat(r->env, &stat) != 0) {
+        return 0;
+    }
+    uint64_t offset = (uint64_t)((const uint8_t *)at - r->base) - PAGE_HEAD;
+    if (offset % stat.ms_psize != 0) {
+        return 0; /* the value lies in its leaf */
+    }
+    if (read_file(r, offset, sizeof(head), head) != 0) {
+        return MDB_CORRUPTED;
+    }
+    memcpy(&number, head, sizeof(number));
+    memcpy(&kind, head + PAGE_KIND_AT, sizeof(kind));
+    memcpy(&count, head + PAGE_COUNT_AT, sizeof(count));
+    bool fits = count == (PAGE_HEAD - 1 + size) / stat.ms_psize + 1;
+    return fits && number == offset / stat.ms_psize && kind == PAGE_OVERFLOW ? 0 : MDB_CORRUPTED;
+}
+
 int map_read(struct map_read *r, const void *at, size_t size, const uint8_t **ret_bytes) {
     const uint8_t *bytes = at;
-    MDB_envinfo info;
-    if (!r->base || mdb_env_info(r->env, &info) != 0 || bytes < r->base || bytes >= r->base + info.me_mapsize) {
+    if (!in_map(r, bytes)) {
         *ret_bytes = bytes;
         return 0;
     }

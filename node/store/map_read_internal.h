@@ -2,8 +2,7 @@
  *
  * A sector that cannot be read ends the process, by SIGBUS, when it is touched through a map; and large values are
  * nearly all of a file. So they are copied out by pread, which returns an error, and then one value is damaged and
- * nothing else. The pages of the trees are few, are looked at as a whole when the environment is opened, and are left
- * to LMDB. */
+ * nothing else. The pages of the trees are few, and are left to LMDB. */
 #ifndef SHOAL_MAP_READ_H
 #define SHOAL_MAP_READ_H
 
@@ -29,6 +28,9 @@ struct map_read {
  * map_read_end. HEAP_DAMAGED: they cannot be read. ENOMEM. */
 int map_read(struct map_read *r, const void *at, size_t size, const uint8_t **ret_bytes);
 void map_read_end(struct map_read *r);
+/* To delete a large value, LMDB frees the pages that the head of their run names, and no checksum covers that head.
+ * MDB_CORRUPTED: it cannot be read, or does not name exactly the pages of these `size` bytes. */
+int map_check_run(const struct map_read *r, const void *at, size_t size);
 /* The transaction is over. */
 void map_read_release(struct map_read *r);
 

@@ -67,7 +67,9 @@ bool store_give_back(struct store *s);
 /* Of a store with a log: the number of the last record that is durable, or known to be lost. It only grows, as long as
  * the files are not replaced by older ones. */
 uint64_t store_position(const struct store *s);
-/* An operation ended with ERR_CORRUPT: the next opening looks at the whole structure, whatever its patience. */
+/* A write failed for no lack of resources: the next opening looks at the whole structure, whatever its patience. An
+ * empty file of this name in the store's directory says so. */
+#define STORE_SUSPECT_NAME "suspect"
 void store_suspect(struct store *s);
 /* The files that are written to are those that lie in the directory: nobody has deleted or replaced them. */
 bool store_in_place(const struct store *s);

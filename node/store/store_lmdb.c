@@ -129,29 +129,6 @@ static int lmdb_txn_get(struct txn *base, enum txn_table table, struct slice key
     return lmdb_env_error(rc || !ret_stored ? rc : follow(t, table, &k, &v, ret_stored));
 }
 
-/* Straight into LMDB's page, so that a large value is copied once. */
-static int put_row(MDB_cursor *cursor, MDB_val *key, struct slice value, struct slice sum) {
-    MDB_val v = {.mv_size = value.size + sum.size};
-    int rc = mdb_cursor_put(cursor, key, &v, MDB_RESERVE);
-    if (rc == 0) {
-        store_join(v.mv_data, value, sum);
-    }
-    return rc;
-}
-
-static int lmdb_txn_put(struct txn *base, enum txn_table table, struct slice key, struct slice value,
-                        struct slice sum) {
-    struct lmdb_txn *t = lmdb_txn_of(base);
-    MDB_cursor *cursor;
-    MDB_val k = to_val(key);
-    int rc = cursor_of(t, table, &cursor);
-    if (rc == 0) {
-        rc = heap_serves(table) ? heap_put(&t->heap, table, cursor, &k, value, sum) : put_row(cursor, &k, value, sum);
-    }
-    map_read_end(&t->read); /* what was read is valid until the next write */
-    return lmdb_env_error(rc);
-}
-
 static void *first_page(const MDB_val *stored) {
     return (uint8_t *)stored->mv_data - (uintptr_t)stored->mv_data % (uintptr_t)sysconf(_SC_PAGESIZE);
 }
@@ -185,7 +162,38 @@ static int lmdb_txn_del(struct txn *base, enum txn_table table, struct slice key
     if (rc == 0 && t->store->bulk && stored.mv_size >= LARGE_MIN) {
         read_ahead(t, table, k, stored);
     }
+    if (rc == 0 && t->store->bulk) {
+        rc = map_check_run(&t->read, stored.mv_data, stored.mv_size);
+    }
     return lmdb_env_error(rc ? rc : mdb_cursor_del(cursor, 0));
+}
+
+/* Straight into LMDB's page, so that a large value is copied once. */
+static int put_row(MDB_cursor *cursor, MDB_val *key, struct slice value, struct slice sum) {
+    MDB_val v = {.mv_size = value.size + sum.size};
+    int rc = mdb_cursor_put(cursor, key, &v, MDB_RESERVE);
+    if (rc == 0) {
+        store_join(v.mv_data, value, sum);
+    }
+    return rc;
+}
+
+static int lmdb_txn_put(struct txn *base, enum txn_table table, struct slice key, struct slice value,
+                        struct slice sum) {
+    struct lmdb_txn *t = lmdb_txn_of(base);
+    MDB_cursor *cursor;
+    MDB_val k = to_val(key);
+    /* So the old run is checked, and no smaller value inherits it. */
+    int status = t->store->bulk ? lmdb_txn_del(base, table, key) : 0;
+    if (status != 0 && status != ERR_NOT_FOUND) {
+        return status;
+    }
+    int rc = cursor_of(t, table, &cursor);
+    if (rc == 0) {
+        rc = heap_serves(table) ? heap_put(&t->heap, table, cursor, &k, value, sum) : put_row(cursor, &k, value, sum);
+    }
+    map_read_end(&t->read); /* what was read is valid until the next write */
+    return lmdb_env_error(rc);
 }
 
 static int lmdb_txn_seek(struct txn *base, enum txn_table table, struct slice key, struct slice *ret_key,
@@ -495,7 +503,7 @@ static int open_store(const struct lmdb_env_options *options, unsigned flags, st
     rc = length < 0 || (size_t)length >= sizeof(s->path) ? ERR_INVALID : 0;
     rc = rc ? rc : lock_directory(options->path, &s->lock_fd);
     rc = rc ? rc : lmdb_env_prepare(options, report, &suspect);
-    rc = rc ? rc : lmdb_env_use(options->path);
+    rc = rc ? rc : lmdb_env_use(options);
     rc = rc ? rc : lmdb_env_open(options->path, options->map_size, flags, &s->env);
     s->map = rc ? NULL : map_base(s->env);
     rc = rc ? rc : open_tables(s, suspect);
@@ -507,7 +515,7 @@ static int open_store(const struct lmdb_env_options *options, unsigned flags, st
         lmdb_store_close(&s->base);
         return rc;
     }
-    s->rests = options->rested_ns > 0;
+    s->rests = options->rested_ns > 0 || options->patience_ns > 0;
     *ret_store = &s->base;
     return 0;
 }

@@ -150,6 +150,9 @@ static int seek_checked(struct txn *t, enum txn_table table, struct slice key, s
                         struct slice *ret_value) {
     struct slice found, stored, value;
     int rc = txn_seek_stored(t, table, key, &found, ret_value ? &stored : NULL);
+    if ((rc == 0 || rc == ERR_DAMAGED) && !key_valid(found)) {
+        return txn_result(t, ERR_CORRUPT);
+    }
     if (rc == 0 && ret_value) {
         rc = verify(table, found, stored, &value);
     }

@@ -225,7 +225,7 @@ void writer_main(void *writer) {
         store_abort(w->txn); /* after a failure, this writer's or another's */
         w->txn = NULL;
     }
-    if (rc == ERR_CORRUPT) {
+    if (rc != 0 && rc != ERR_NO_SPACE && rc != ERR_NO_FILES && rc != ERR_NOMEM) {
         store_suspect(w->disk->stores[w->env]);
     }
     if (rc != 0) {

@@ -1,7 +1,7 @@
 /* A sector that cannot be read, or a file that was cut short, under a map: the kernel has nothing but SIGBUS to say so.
  * Large values are not read through maps (node/store/map_read.h), so this is a page of a tree, without which nothing
- * goes on. The process ends, with a line that names the file and the place; the next start looks at the file before it
- * maps it, and copies what can be read.
+ * goes on. The process ends, with a line that names the file and the place; the next start looks at the whole file
+ * before it maps it, and copies what can be read.
  *
  * Nothing here but what a signal handler may call. What is mapped where, the kernel tells in /proc/self/maps. */
 #include "node/uv/fault_internal.h"
@@ -13,6 +13,8 @@
 #include <stdint.h>
 #include <string.h>
 #include <unistd.h>
+
+#include "node/store/store.h"
 
 #define LINE_MAX_BYTES 4352 /* a path, and what stands before it */
 #define WORDS_MAX_BYTES (LINE_MAX_BYTES + 512)
@@ -114,6 +116,18 @@ static void add_number(struct fault_words *w, uint64_t number) {
     add(w, digits + at);
 }
 
+/* As store_suspect does. The program and its libraries are mapped, too. */
+static void leave_suspicion(const char *path) {
+    struct fault_words name = {.size = 0};
+    const char *base = strrchr(path, '/') + 1;
+    if (strcmp(base, "data.mdb") == 0) {
+        name.size = (size_t)(base - path);
+        memcpy(name.bytes, path, name.size);
+        add(&name, STORE_SUSPECT_NAME);
+        (void)open(name.bytes, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    }
+}
+
 static void on_fault(int number, siginfo_t *info, void *context) {
     struct map_line line;
     struct fault_words words;
@@ -135,6 +149,9 @@ static void on_fault(int number, siginfo_t *info, void *context) {
                 "kept, and the rest is fetched from the others\n");
     ssize_t n = write(STDERR_FILENO, words.bytes, words.size);
     (void)n;
+    if (found) {
+        leave_suspicion(path);
+    }
     _exit(UV_FAULT_EXIT);
 }
 

@@ -65,6 +65,19 @@ for store in chunks meta; do
     ok "a page of $store/data.mdb overwritten: healed"
 done
 
+# Most of a large store is not looked at when it starts, so the damage is met in use. The leaves of the chunks are
+# known by the 33 bytes of their first key.
+start 3
+file=$work/3/chunks/data.mdb
+for page in $(od -An -v -tu2 -w4096 "$file" | awk '$1 == NR - 1 && $6 == 2 && $($9 / 2 + 4) == 33 {print $1}'); do
+    dd if=/dev/zero of="$file" bs=4096 seek="$page" count=1 conv=notrunc status=none
+done
+same 3 large "$work/large"
+wait_for 30 "a node with a broken tree ends" gone "$(pid_of 3)"
+said_once 'what can be read of its files is kept' "a node with a broken tree" "$work/3.log"
+[ -e "$work/3/chunks/suspect" ] || fail "the next start will not look at all of the store"
+after "leaves of chunks/data.mdb zeroed under a running node" "chunks/data.mdb is damaged at byte [0-9]+"
+
 # The first record of the journal's file that is in use; so much is written that it is not the first of all, in which
 # stands what swarm this is.
 journal() {

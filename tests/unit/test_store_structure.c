@@ -12,12 +12,14 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 #include <cmocka.h>
 
 #include "crypto/errors.h"
 #include "node/base/buf.h"
 #include "node/store/store.h"
+#include "tests/unit/child_process.h"
 #include "tests/unit/scratch.h"
 #include "tests/unit/store_use.h"
 
@@ -449,6 +451,73 @@ static void what_is_suspected_is_looked_at(void **state) {
     assert_true(found);
 }
 
+static void flip_in_place(const struct world *w, size_t at) {
+    const uint8_t byte = w->whole[at] ^ 0x20;
+    int fd = open(w->file, O_WRONLY);
+    assert_int_equal(pwrite(fd, &byte, 1, (off_t)at), 1);
+    close(fd);
+}
+
+/* Puts a row behind all chunks, and tells where its first page begins in the file. */
+static size_t put_last(struct world *w, struct slice key, size_t size) {
+    struct txn *t = begin(w->store, true);
+    memset(w->value, 'z', size);
+    assert_int_equal(txn_put(t, TABLE_CHUNKS, key, (struct slice){w->value, size}), 0);
+    assert_int_equal(store_commit(t), 0);
+    read_file(w);
+    const uint8_t *value = memmem(w->whole, w->size, w->value, size);
+    assert_non_null(value);
+    return (size_t)(value - w->whole) / PAGE * PAGE;
+}
+
+/* LMDB would free the pages of other values. */
+static void a_run_with_a_damaged_head_is_not_freed(void **state) {
+    static const size_t fields[] = {0, KIND_AT, KIND_AT + 2}; /* number, kind, count */
+    struct world *w = *state;
+    const struct store_options options = {.path = w->directory, .map_size = MAP_SIZE, .bulk = true};
+    const struct slice key = {(const uint8_t *)"z", 1};
+    assert_int_equal(store_open_lmdb(&options, NULL, &w->store), 0);
+    size_t head = put_last(w, key, 3000);
+    for (size_t i = 0; i < 6; i++) {
+        flip_in_place(w, head + fields[i / 2]);
+        struct txn *t = begin(w->store, true);
+        int rc = i % 2 ? txn_del(t, TABLE_CHUNKS, key) : txn_put(t, TABLE_CHUNKS, key, key);
+        store_abort(t);
+        assert_int_equal(rc, ERR_CORRUPT);
+        write_file(w, w->whole, w->size);
+    }
+}
+
+/* True: the opening found damage. */
+static bool open_and_die(struct world *w) {
+    int status;
+    pid_t pid = child_fork();
+    if (pid == 0) {
+        _exit(open_patiently_for(w, 1) == 0 && w->report.copied);
+    }
+    assert_int_equal(waitpid(pid, &status, 0), pid);
+    return WIFEXITED(status) && WEXITSTATUS(status) == 1;
+}
+
+/* The damage lies behind more rows than can be looked at in a millisecond. */
+static void a_process_that_keeps_dying_looks_further(void **state) {
+    struct world *w = *state;
+    uint8_t key[KEY_SIZE];
+    bool found = false;
+    assert_int_equal(open_store(w), 0);
+    struct txn *t = begin(w->store, true);
+    for (uint32_t row = 0; row < 100000; row++) {
+        assert_int_equal(txn_put(t, TABLE_CHUNKS, key_of(TABLES, row, key), (struct slice){0}), 0);
+    }
+    assert_int_equal(store_commit(t), 0);
+    flip_in_place(w, put_last(w, (struct slice){(const uint8_t *)"z", 1}, 3000));
+    close_store(w);
+    for (int life = 0; life < 7 && !found; life++) {
+        found = open_and_die(w);
+    }
+    assert_true(found);
+}
+
 static bool is_noted_rested(const struct world *w) {
     char name[sizeof(w->directory) + 16];
     (void)snprintf(name, sizeof(name), "%s/rested", w->directory);
@@ -493,6 +562,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_damaged_one_waits_for_room, setup, teardown),
         cmocka_unit_test_setup_teardown(one_that_began_empty_is_said_to_be_so_again, setup, teardown),
         cmocka_unit_test_setup_teardown(what_is_suspected_is_looked_at, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_run_with_a_damaged_head_is_not_freed, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_process_that_keeps_dying_looks_further, setup, teardown),
         cmocka_unit_test_setup_teardown(an_end_in_order_is_noted, setup, teardown),
         cmocka_unit_test_setup_teardown(a_deleted_file_is_missed, setup, teardown),
     };

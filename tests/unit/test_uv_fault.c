@@ -41,7 +41,7 @@ static void the_file_and_the_place_are_named(void **state) {
     int ends[2], status;
     (void)state;
     scratch_make(directory);
-    (void)snprintf(path, sizeof(path), "%s/mapped", directory);
+    (void)snprintf(path, sizeof(path), "%s/data.mdb", directory);
     assert_int_equal(pipe(ends), 0);
     pid_t pid = child_fork();
     assert_true(pid >= 0);
@@ -59,6 +59,8 @@ static void the_file_and_the_place_are_named(void **state) {
     (void)snprintf(wanted, sizeof(wanted), "shoal: %s cannot be read at byte %d: ", path, TOUCHED);
     assert_memory_equal(line, wanted, strlen(wanted));
     assert_int_equal(line[size - 1], '\n');
+    (void)snprintf(path, sizeof(path), "%s/suspect", directory);
+    assert_int_equal(access(path, F_OK), 0);
     close(ends[0]);
     scratch_remove(directory);
 }
