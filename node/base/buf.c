@@ -23,7 +23,7 @@ void buf_clear(struct buf *b) {
 }
 
 /* Doubles, so that n appends cost O(n), but never past the limit. */
-static void buf_grow(struct buf *b, size_t needed) {
+static void buf_reserve(struct buf *b, size_t needed) {
     CHECK(needed > b->capacity);
     CHECK(needed <= b->limit);
     size_t capacity = b->capacity > b->limit / 2 ? b->limit : b->capacity * 2;
@@ -42,12 +42,6 @@ static void buf_grow(struct buf *b, size_t needed) {
     b->capacity = capacity;
 }
 
-void buf_reserve(struct buf *b, size_t capacity) {
-    if (!b->error && capacity > b->capacity) {
-        buf_grow(b, capacity);
-    }
-}
-
 uint8_t *buf_extend(struct buf *b, size_t size) {
     CHECK(size > 0);
     CHECK(b->size <= b->capacity);
@@ -60,7 +54,7 @@ uint8_t *buf_extend(struct buf *b, size_t size) {
         return NULL;
     }
     if (b->size + size > b->capacity) {
-        buf_grow(b, b->size + size);
+        buf_reserve(b, b->size + size);
     }
     if (b->error) {
         return NULL;

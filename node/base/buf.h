@@ -14,8 +14,6 @@ struct buf {
 };
 
 void buf_init(struct buf *b, size_t limit);
-/* Makes room for `capacity` bytes in all (at most the limit), so that appending up to there moves nothing. */
-void buf_reserve(struct buf *b, size_t capacity);
 void buf_release(struct buf *b); /* leaves it empty and usable with the same limit */
 void buf_clear(struct buf *b);   /* keeps the memory, clears the error */
 void buf_append(struct buf *b, const void *bytes, size_t size);

@@ -335,7 +335,6 @@ void files_put_data(struct files_put *p, const uint8_t *bytes, size_t size) {
     CHECK(p->magic == PUT_MAGIC);
     while (size > 0 && p->state == PUT_FILLING) {
         if (p->fill.size == 0) {
-            buf_reserve(&p->fill, p->cut ? CHUNK_STORED_MAX : 0);
             (void)buf_extend(&p->fill, CHUNK_HEADER_SIZE);
         }
         size_t room = CHUNK_STORED_MAX - p->fill.size;

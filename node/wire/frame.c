@@ -48,9 +48,6 @@ static int partial_feed(struct frame_reader *r, const uint8_t *bytes, size_t siz
     }
     CHECK(missing > 0);
     size_t take = missing < size ? missing : size;
-    if (r->partial.size >= FRAME_PROVEN_SIZE) {
-        buf_reserve(&r->partial, r->partial.size + missing);
-    }
     buf_append(&r->partial, bytes, take);
     if (r->partial.error) {
         return r->partial.error;

@@ -1,13 +1,12 @@
 /* Frames: a 4-byte big-endian length and that many bytes (one CBOR item), on both sealed peer streams and local
  * sockets. The reader keeps at most one partial frame and refuses a length over its limit before it takes any memory
- * for it; memory grows with the bytes that really arrived, and to the whole length only after FRAME_PROVEN_SIZE. */
+ * for it; memory grows only with bytes that really arrived. */
 #ifndef SHOAL_FRAME_H
 #define SHOAL_FRAME_H
 
 #include "node/base/buf.h"
 
 #define FRAME_MAX (2 * 1024 * 1024)
-#define FRAME_PROVEN_SIZE (FRAME_MAX / 32)
 #define FRAME_PREFIX_SIZE 4
 #define FRAME_GUEST_MAX 4096 /* before a peer is known to be a member */
 
