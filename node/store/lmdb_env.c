@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -26,8 +27,8 @@
 #define LOST_NAME "lost"
 #define RESTED_NAME "rested"
 #define OPENINGS_NAME "openings"
-#define OPENINGS_APART_S 3600 /* openings that lie further apart are not counted together */
-#define OPENINGS_MAX 6        /* after so many the look has no limit */
+#define OPENINGS_APART_S 600 /* openings that lie further apart are not counted together */
+#define OPENINGS_MAX 6       /* after so many the look has no limit */
 #define PATIENCE_FACTOR 16
 #define COPY_BYTES ((uint64_t)16 << 20) /* in one transaction */
 #define NAME_MAX_BYTES 32
@@ -158,13 +159,13 @@ static off_t unclosed_openings(const char *path) {
     char name[PATH_SIZE];
     struct timespec now;
     struct stat st;
-    bool counted = !is_noted(path, RESTED_NAME) && join(name, path, OPENINGS_NAME) == 0 && stat(name, &st) == 0;
+    bool counted = join(name, path, OPENINGS_NAME) == 0 && stat(name, &st) == 0;
     CHECK(clock_gettime(CLOCK_REALTIME, &now) == 0);
     return counted && now.tv_sec - st.st_mtim.tv_sec < OPENINGS_APART_S ? st.st_size : 0;
 }
 
 /* The count is the size of a file, which takes no room. It has to outlive the process only, so it is not synced. */
-static void count_opening(const char *path) {
+void lmdb_env_count_opening(const char *path) {
     char name[PATH_SIZE];
     off_t before = is_noted(path, STORE_SUSPECT_NAME) ? 0 : unclosed_openings(path);
     int fd = join(name, path, OPENINGS_NAME) ? -1 : open_patiently(name, O_WRONLY | O_CREAT | O_CLOEXEC);
@@ -191,7 +192,7 @@ static uint64_t patience_ns(const struct lmdb_env_options *o) {
 
 /* ---- making one -------------------------------------------------------------------------------------------------- */
 
-static int copy_all(const char *file, MDB_env *to);
+static int copy_all(const char *file, bool exact_runs, MDB_env *to);
 
 /* A new environment, with a copy of what can be read of another file in it, or without. It takes the place of what has
  * been there. */
@@ -208,7 +209,7 @@ static int make_aside(const struct lmdb_env_options *o, const char *copied) {
     }
     status = o->fill(env);
     if (status == 0 && copied) {
-        status = copy_all(copied, env);
+        status = copy_all(copied, o->exact_runs, env);
     }
     mdb_env_close(env);
     status = status ? status : lmdb_env_sync_directory(aside);
@@ -307,7 +308,7 @@ static void survey_lost(void *ctx, const struct slice *name, struct slice first,
 static int look(const struct lmdb_env_options *o, const char *data, struct store_report *report, bool *ret_readable) {
     struct survey s = {.file = data, .report = report};
     const struct pages_visit visit = {.ctx = &s, .row = survey_row, .lost = survey_lost};
-    const struct pages_options options = {.visit = &visit, .patience_ns = patience_ns(o)};
+    const struct pages_options options = {.visit = &visit, .patience_ns = patience_ns(o), .exact_runs = o->exact_runs};
     int rc = pages_look(data, &options, report);
     *ret_readable = s.rows > 0;
     return rc;
@@ -325,10 +326,13 @@ struct copy {
 };
 
 static int copy_commit(struct copy *c) {
+    struct statvfs fs;
     int rc = c->txn ? mdb_txn_commit(c->txn) : 0;
     c->txn = NULL;
     c->bytes = 0;
-    return lmdb_env_error(rc);
+    /* LMDB calls a write that was cut short an input/output error. */
+    bool full = rc == EIO && fstatvfs(c->fd, &fs) == 0 && fs.f_bavail * fs.f_frsize < COPY_BYTES;
+    return full ? ERR_NO_SPACE : lmdb_env_error(rc);
 }
 
 static int copy_table(struct copy *c, struct slice name) {
@@ -363,10 +367,10 @@ static int copy_row(void *ctx, const struct pages_row *row) {
     return rc ? lmdb_env_error(rc) : c->bytes >= COPY_BYTES ? copy_commit(c) : 0;
 }
 
-static int copy_all(const char *file, MDB_env *to) {
+static int copy_all(const char *file, bool exact_runs, MDB_env *to) {
     struct copy c = {.to = to, .fd = open(file, O_RDONLY | O_CLOEXEC)};
     const struct pages_visit visit = {.ctx = &c, .row = copy_row};
-    const struct pages_options options = {.visit = &visit};
+    const struct pages_options options = {.visit = &visit, .exact_runs = exact_runs};
     if (c.fd < 0) {
         return lmdb_env_error(errno);
     }
@@ -405,17 +409,15 @@ void lmdb_env_trust(const char *path) {
 }
 
 /* Without the note being gone for good, the end of this use could be taken for one in order. */
-int lmdb_env_use(const struct lmdb_env_options *options) {
+int lmdb_env_use(const char *path) {
     char name[PATH_SIZE];
-    if (options->patience_ns > 0) {
-        count_opening(options->path);
-    }
-    int rc = join(name, options->path, RESTED_NAME);
+    int rc = join(name, path, RESTED_NAME);
     rc = rc ? rc : remove_file(name);
-    return rc ? rc : lmdb_env_sync_directory(options->path);
+    return rc ? rc : lmdb_env_sync_directory(path);
 }
 
 void lmdb_env_rest(const char *path) {
+    note_no_more(path, OPENINGS_NAME);
     (void)note(path, RESTED_NAME);
 }
 

@@ -32,6 +32,7 @@ struct lmdb_env_options {
     uint64_t rested_ns;   /* the same, of what was closed in order; 0: no different */
     /* Nobody else has what is in it: as long as some of it can be read it waits for room, and does not begin empty. */
     bool irreplaceable;
+    bool exact_runs; /* see pages_options */
     /* Fills an environment that is new, with whatever a new one holds. LMDB's codes, or errors of ours. */
     int (*fill)(MDB_env *env);
 };
@@ -47,8 +48,10 @@ void lmdb_env_suspect(const char *path);
 /* What the tables say of each other was made right. */
 void lmdb_env_trust(const char *path);
 /* It is about to be opened, or was closed in order. */
-int lmdb_env_use(const struct lmdb_env_options *options);
+int lmdb_env_use(const char *path);
 void lmdb_env_rest(const char *path);
+/* It was opened after a look of limited patience: see the file "openings". */
+void lmdb_env_count_opening(const char *path);
 int lmdb_env_sync_directory(const char *path);
 /* Sees to it that there is an environment to open. *ret_suspect: it was found damaged, now or while it was in use, and
  * what its tables say of each other may be wrong. Errors of ours. */

@@ -11,6 +11,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/buf.h"
 #include "node/store/file_read_internal.h"
 
 #define META_MAGIC 0xBEEFC0DEu
@@ -33,6 +34,7 @@
 #define FREE_TREE 0
 #define MAIN_TREE 1
 #define LOOKS_PER_CLOCK 64
+#define HEADS_MAX 65536 /* that are written anew; with more the file counts as damaged */
 #define PAGES_MAX ((uint64_t)1 << 40)
 
 /* MDB_db: the head of a tree. */
@@ -72,8 +74,9 @@ struct look {
     uint64_t file_bytes;
     uint32_t page_size;
     uint64_t last_page;
-    uint8_t *used; /* a bit for each page */
-    uint8_t *kept; /* the same: large values have them, and do not need them. Only the heads of the values say so */
+    uint8_t *used;    /* a bit for each page */
+    uint8_t *kept;    /* the same: large values have them, and do not need them. Only the heads of the values say so */
+    struct buf heads; /* of struct page_head: as the damaged ones should be */
     bool damaged;
     bool given_up;
     uint64_t until_ns, looks;
@@ -275,6 +278,21 @@ static const char *nodes_fault(const struct tree *t, const uint8_t *page, bool l
 
 static void look_at_tree(struct look *l, const struct tree_head *head, const struct slice *name, bool is_free);
 
+/* Only a look at all pages shows that nothing else lies where the head is to be written. */
+static void look_at_exact_head(struct look *l, uint64_t first, uint64_t count) {
+    const struct page_head right = {.number = first, .kind = KIND_OVERFLOW, .u.pages = (uint32_t)count};
+    struct page_head h;
+    if (file_read(l->fd, &h, sizeof(h), first * l->page_size) && h.number == first && h.kind == right.kind &&
+        h.u.pages == count) {
+        return;
+    }
+    l->until_ns = 0;
+    buf_append(&l->heads, &right, sizeof(right));
+    if (l->heads.error) {
+        page_damaged(l, first, "the heads of many large values are not what was written");
+    }
+}
+
 /* False: the value is not to be had. A run may have more pages than its value needs: it keeps them when a smaller value
  * takes the place of the one that it was made for. */
 static bool look_at_run(struct tree *t, uint64_t leaf, const struct page_node *n, uint64_t *ret_offset) {
@@ -289,6 +307,11 @@ static bool look_at_run(struct tree *t, uint64_t leaf, const struct page_node *n
     if (!claim(l, first, count)) {
         page_damaged(l, leaf, "an entry of this page leads to pages that are used for something else");
         return false;
+    }
+    if (l->options->exact_runs && t->named) {
+        look_at_exact_head(l, first, count);
+        t->overflows += count;
+        return true;
     }
     if (!file_read(l->fd, &h, sizeof(h), first * l->page_size)) {
         page_damaged(l, first, "the disk cannot read this place");
@@ -537,9 +560,36 @@ static void look_at_all(struct look *l) {
     }
 }
 
+/* Whole pages are written, since only that replaces a sector which cannot be read. The checksum of the value judges the
+ * rest of the page. */
+static void rewrite_heads(struct look *l) {
+    uint8_t page[PAGE_MAX];
+    int fd = open(l->file, O_WRONLY | O_CLOEXEC);
+    bool written = fd >= 0;
+    uint64_t offset = 0;
+    CHECK(!l->damaged && !l->given_up);
+    for (size_t at = 0; at < l->heads.size && written; at += PAGE_HEAD) {
+        offset = head_of(l->heads.bytes + at).number * l->page_size;
+        if (!file_read(l->fd, page, l->page_size, offset)) {
+            memset(page, 0, l->page_size);
+        }
+        memcpy(page, l->heads.bytes + at, PAGE_HEAD);
+        written = pwrite(fd, page, l->page_size, (off_t)offset) == (ssize_t)l->page_size;
+    }
+    if (!written || fdatasync(fd) != 0) {
+        damaged(l, offset, "the head of a large value is not what was written");
+    } else if (l->report) {
+        store_report_set(l->report, l->file, offset, "the head of a large value was wrong, and is written anew");
+    }
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+}
+
 int pages_look(const char *file, const struct pages_options *options, struct store_report *report) {
     struct look l = {.file = file, .options = options, .report = report};
     struct stat st;
+    buf_init(&l.heads, HEADS_MAX * PAGE_HEAD);
     l.fd = open(file, O_RDONLY | O_CLOEXEC);
     if (l.fd < 0) {
         return errno == ENOENT ? ERR_NOT_FOUND : errno == ENOMEM ? ERR_NOMEM : ERR_IO;
@@ -551,6 +601,10 @@ int pages_look(const char *file, const struct pages_options *options, struct sto
         l.until_ns = options->patience_ns > 0 ? now_ns() + options->patience_ns : 0;
         look_at_all(&l);
     }
+    if (l.heads.size > 0 && !l.damaged && !l.given_up && l.error == 0) {
+        rewrite_heads(&l);
+    }
+    buf_release(&l.heads);
     (void)close(l.fd);
     free(l.used);
     free(l.kept);

@@ -38,6 +38,9 @@ struct pages_visit {
 struct pages_options {
     const struct pages_visit *visit; /* NULL: nobody */
     uint64_t patience_ns;            /* after which it is given up: what was not looked at counts as whole; 0: never */
+    /* Every run of a table has just the pages that its value needs, so its head says nothing new. A damaged head then
+     * loses no row, and if the rest of the file is whole it is written anew in place. */
+    bool exact_runs;
 };
 
 /* Looks at an LMDB file. ERR_CORRUPT: its structure is damaged, and the first place where it is stands in *report

@@ -488,6 +488,15 @@ static int sync_parent(const char *path) {
     return length < 0 || (size_t)length >= sizeof(parent) ? ERR_INVALID : lmdb_env_sync_directory(parent);
 }
 
+/* LMDB asserts what its pages say, and aborts when this returns. */
+static void on_assertion(MDB_env *env, const char *message) {
+    const char *path;
+    (void)message;
+    if (mdb_env_get_path(env, &path) == 0) {
+        lmdb_env_suspect(path);
+    }
+}
+
 static int open_store(const struct lmdb_env_options *options, unsigned flags, struct store_report *report,
                       struct store **ret_store) {
     bool suspect = false;
@@ -503,10 +512,14 @@ static int open_store(const struct lmdb_env_options *options, unsigned flags, st
     rc = length < 0 || (size_t)length >= sizeof(s->path) ? ERR_INVALID : 0;
     rc = rc ? rc : lock_directory(options->path, &s->lock_fd);
     rc = rc ? rc : lmdb_env_prepare(options, report, &suspect);
-    rc = rc ? rc : lmdb_env_use(options);
+    rc = rc ? rc : lmdb_env_use(options->path);
     rc = rc ? rc : lmdb_env_open(options->path, options->map_size, flags, &s->env);
+    rc = rc ? rc : lmdb_env_error(mdb_env_set_assert(s->env, on_assertion));
     s->map = rc ? NULL : map_base(s->env);
     rc = rc ? rc : open_tables(s, suspect);
+    if (rc == 0 && options->patience_ns > 0) {
+        lmdb_env_count_opening(options->path);
+    }
     if (rc == 0 && suspect) {
         lmdb_env_trust(options->path);
     }
@@ -526,6 +539,7 @@ int store_open_lmdb(const struct store_options *options, struct store_report *re
                                          .map_size = options->map_size,
                                          .patience_ns = options->patience_ms * UINT64_C(1000000),
                                          .rested_ns = options->rested_ms * UINT64_C(1000000),
+                                         .exact_runs = options->bulk,
                                          .fill = fill};
     /* Only the tree is read through the map, and in a bulk store its pages lie far apart. */
     int rc = open_store(&env, options->bulk ? MDB_NORDAHEAD : 0, report ? report : &unseen, ret_store);

@@ -470,22 +470,56 @@ static size_t put_last(struct world *w, struct slice key, size_t size) {
     return (size_t)(value - w->whole) / PAGE * PAGE;
 }
 
+static void reopen_bulk(struct world *w) {
+    const struct store_options options = {.path = w->directory, .map_size = MAP_SIZE, .bulk = true};
+    close_store(w);
+    memset(&w->report, 0, sizeof(w->report));
+    assert_int_equal(store_open_lmdb(&options, &w->report, &w->store), 0);
+}
+
+/* What a deletion of the row comes to; a put over it must agree. */
+static int try_to_free(struct world *w, struct slice key) {
+    struct txn *t = begin(w->store, true);
+    int rc = txn_del(t, TABLE_CHUNKS, key);
+    store_abort(t);
+    t = begin(w->store, true);
+    assert_int_equal(txn_put(t, TABLE_CHUNKS, key, key), rc);
+    store_abort(t);
+    return rc;
+}
+
 /* LMDB would free the pages of other values. */
-static void a_run_with_a_damaged_head_is_not_freed(void **state) {
+static void a_damaged_head_is_refused_and_mended_in_place(void **state) {
     static const size_t fields[] = {0, KIND_AT, KIND_AT + 2}; /* number, kind, count */
     struct world *w = *state;
-    const struct store_options options = {.path = w->directory, .map_size = MAP_SIZE, .bulk = true};
     const struct slice key = {(const uint8_t *)"z", 1};
-    assert_int_equal(store_open_lmdb(&options, NULL, &w->store), 0);
+    struct slice value;
+    reopen_bulk(w);
     size_t head = put_last(w, key, 3000);
-    for (size_t i = 0; i < 6; i++) {
-        flip_in_place(w, head + fields[i / 2]);
-        struct txn *t = begin(w->store, true);
-        int rc = i % 2 ? txn_del(t, TABLE_CHUNKS, key) : txn_put(t, TABLE_CHUNKS, key, key);
+    for (size_t i = 0; i < 3; i++) {
+        flip_in_place(w, head + fields[i]);
+        assert_int_equal(try_to_free(w, key), ERR_CORRUPT);
+        reopen_bulk(w);
+        assert_true(w->report.text[0] != '\0' && !w->report.copied);
+        assert_int_equal(try_to_free(w, key), 0);
+        struct txn *t = begin(w->store, false);
+        assert_int_equal(txn_get(t, TABLE_CHUNKS, key, &value), 0);
         store_abort(t);
-        assert_int_equal(rc, ERR_CORRUPT);
-        write_file(w, w->whole, w->size);
     }
+}
+
+/* What a writer refuses, the look must find: or the node would end after every start. */
+static void a_size_that_has_shrunk_in_its_leaf_is_mended(void **state) {
+    struct world *w = *state;
+    const struct slice key = {(const uint8_t *)"the last row", 12};
+    reopen_bulk(w);
+    (void)put_last(w, key, 0x6020);
+    size_t size_at = (size_t)((uint8_t *)memmem(w->whole, w->size, key.bytes, key.size) - w->whole) - 8;
+    flip_in_place(w, size_at + (__BYTE_ORDER__ == __ORDER_BIG_ENDIAN__ ? 2 : 1));
+    assert_int_equal(try_to_free(w, key), ERR_CORRUPT);
+    reopen_bulk(w);
+    assert_int_equal(try_to_free(w, key), 0);
+    assert_int_equal(check_rows(w), 0);
 }
 
 /* True: the opening found damage. */
@@ -506,13 +540,18 @@ static void a_process_that_keeps_dying_looks_further(void **state) {
     bool found = false;
     assert_int_equal(open_store(w), 0);
     struct txn *t = begin(w->store, true);
-    for (uint32_t row = 0; row < 100000; row++) {
+    for (uint32_t row = 0; row < 300000; row++) {
         assert_int_equal(txn_put(t, TABLE_CHUNKS, key_of(TABLES, row, key), (struct slice){0}), 0);
     }
     assert_int_equal(store_commit(t), 0);
     flip_in_place(w, put_last(w, (struct slice){(const uint8_t *)"z", 1}, 3000));
     close_store(w);
-    for (int life = 0; life < 7 && !found; life++) {
+    for (int life = 0; life < 8; life++) { /* an end in order ends the count */
+        assert_false(open_and_die(w));
+        assert_int_equal(open_patiently_for(w, 1), 0);
+        close_store(w);
+    }
+    for (int life = 0; life < 6 && !found; life++) {
         found = open_and_die(w);
     }
     assert_true(found);
@@ -562,7 +601,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_damaged_one_waits_for_room, setup, teardown),
         cmocka_unit_test_setup_teardown(one_that_began_empty_is_said_to_be_so_again, setup, teardown),
         cmocka_unit_test_setup_teardown(what_is_suspected_is_looked_at, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_run_with_a_damaged_head_is_not_freed, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_damaged_head_is_refused_and_mended_in_place, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_size_that_has_shrunk_in_its_leaf_is_mended, setup, teardown),
         cmocka_unit_test_setup_teardown(a_process_that_keeps_dying_looks_further, setup, teardown),
         cmocka_unit_test_setup_teardown(an_end_in_order_is_noted, setup, teardown),
         cmocka_unit_test_setup_teardown(a_deleted_file_is_missed, setup, teardown),
