@@ -105,6 +105,7 @@ struct check {
     struct disk_op op;
     bool busy;
     uint32_t count;
+    uint32_t looked; /* fewer when a broken page has ended the transaction */
     struct repair_item *items[REPAIR_CHECKS];
     struct digest digests[REPAIR_CHECKS];
     bool here[REPAIR_CHECKS];
@@ -306,12 +307,11 @@ static struct check *check_of(struct disk_op *op) {
 static int check_run(struct txn *t, struct disk_op *op) {
     struct check *c = check_of(op);
     int rc = 0;
-    for (uint32_t i = 0; i < c->count && rc == 0; i++) {
-        rc = chunk_has(t, &c->digests[i]);
-        c->here[i] = rc == 0;
-        rc = rc == ERR_NOT_FOUND || rc == ERR_CORRUPT ? 0 : rc;
+    for (c->looked = 0; c->looked < c->count && (rc == 0 || rc == ERR_NOT_FOUND); c->looked++) {
+        rc = chunk_has(t, &c->digests[c->looked]);
+        c->here[c->looked] = rc == 0;
     }
-    return rc;
+    return rc == ERR_NOT_FOUND || rc == ERR_CORRUPT ? 0 : rc;
 }
 
 /* Bytes that have come over the bulk lanes. */
@@ -348,6 +348,8 @@ static void check_done(struct disk_op *op, int status) {
             free(it);
         } else if (status) {
             item_failed(it);
+        } else if (i >= c->looked) {
+            item_ready(it);
         } else if (c->here[i] && !it->bad) {
             item_settled(it);
         } else if (may_be_on_its_way(it)) {

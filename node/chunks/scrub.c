@@ -12,6 +12,7 @@
  * (node/groups/rebuild.c). What this node keeps for itself, and its journal, nobody else has: that is said. A chunk
  * that is missing altogether is not met here, so each pass has the references looked through, too. */
 #include "node/chunks/scrub_internal.h"
+#include "node/store/store_report.h"
 
 #include "node/base/container.h"
 
@@ -307,11 +308,10 @@ static void page_failed(struct scrub *s, int status) {
         return;
     }
     s->info.found++;
-    damage_found(
-        d, s->place.stage == SCRUB_CHUNKS ? DAMAGE_CHUNK : DAMAGE_STATE,
-        "table '%s' cannot be read on: %s: what follows in it was not scrubbed; if a restart does not mend it, "
-        "let this node join anew with an empty directory while the others have everything",
-        scrub_table_name(s->place.stage), err_text(status));
+    damage_found(d, s->place.stage == SCRUB_CHUNKS ? DAMAGE_CHUNK : DAMAGE_STATE,
+                 "table '%s' cannot be read on: %s: what follows in it was not scrubbed; let this node join anew "
+                 "with an empty directory while the others have everything",
+                 scrub_table_name(s->place.stage), err_text(status));
     next_table(s);
     rest(s);
 }
@@ -421,6 +421,12 @@ static void load_done(struct disk_op *op, int status) {
     if (status) { /* what is here was written just now, or is read soon */
         s->last_began_ms = clock_wall_ms(s->chunks->params.clock) - (status == ERR_NOT_FOUND ? 0 : half_period_ms(s));
         save(s); /* or a node that never lives for half a period would never begin */
+    }
+    /* A lost page may have taken some pieces of a chunk and left the first one, which is all that an audit asks for. */
+    if (disk_report(s->chunks->params.disk, DISK_CHUNKS)->range_count > 0) {
+        s->asked = true;
+        pass_begin(s);
+        disk_settle(s->chunks->params.disk, DISK_CHUNKS); /* a pass goes on after a restart */
     }
     idle(s);
     if (s->asked || s->info.running) {

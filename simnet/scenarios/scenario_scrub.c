@@ -103,7 +103,7 @@ void scenario_scrub_page(struct script *s) {
     }
     drill_start(d, 2);
     script_arose(s, s->failed || !all_good(&r), "the next start finds the page");
-    script_expect(s, s->failed || good_within(&r, PERIOD_MS), "what lay behind a broken page is not fetched again");
+    script_expect(s, s->failed || good_within(&r, PERIOD_MS / 6), "what lay behind a broken page is not fetched again");
     drill_end(d);
 }
 

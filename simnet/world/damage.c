@@ -136,12 +136,14 @@ void sim_disk_break_page(struct sim_host *h, const struct digest *chunk) {
 
 void sim_page_look(struct sim_host *h) {
     struct store_report *r = &h->reports[DISK_CHUNKS];
+    uint8_t second[DIGEST_SIZE + 1] = {[DIGEST_SIZE] = 1}; /* the key of that piece */
     struct txn *t;
     if (!h->page.suspected) {
         return;
     }
     CHECK(store_begin(h->stores[DISK_CHUNKS], true, &t) == 0);
-    (void)chunk_del(t, &h->page.chunk);
+    memcpy(second, h->page.chunk.bytes, DIGEST_SIZE);
+    (void)txn_del(t, TABLE_CHUNKS, (struct slice){second, sizeof(second)});
     CHECK(store_commit(t) == 0);
     store_report_set(r, "chunks/data.mdb", 0, "this page is another one");
     store_report_lost(r, TABLE_CHUNKS, (struct slice){h->page.chunk.bytes, DIGEST_SIZE}, (struct slice){0});

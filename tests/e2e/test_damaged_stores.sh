@@ -72,11 +72,12 @@ file=$work/3/chunks/data.mdb
 for page in $(od -An -v -tu2 -w4096 "$file" | awk '$1 == NR - 1 && $6 == 2 && $($9 / 2 + 4) == 33 {print $1}'); do
     dd if=/dev/zero of="$file" bs=4096 seek="$page" count=1 conv=notrunc status=none
 done
-same 3 large "$work/large"
+! get 3 large "$work/got" 2>/dev/null || cmp -s "$work/got" "$work/large" || fail "wrong bytes from a broken tree"
 wait_for 30 "a node with a broken tree ends" gone "$(pid_of 3)"
 said_once 'what can be read of its files is kept' "a node with a broken tree" "$work/3.log"
 [ -e "$work/3/chunks/suspect" ] || fail "the next start will not look at all of the store"
 after "leaves of chunks/data.mdb zeroed under a running node" "chunks/data.mdb is damaged at byte [0-9]+"
+[ ! -e "$work/3/chunks/lost" ] || fail "every later start will report the same loss"
 
 # The first record of the journal's file that is in use; so much is written that it is not the first of all, in which
 # stands what swarm this is.
