@@ -6,6 +6,8 @@
 #   asan   the same tests, without the longest, under the address and undefined-behaviour sanitizers
 #   tsan   whatever has threads, under the thread sanitizer
 #   fuzz   every fuzzer for FUZZ_SECONDS (default 15)
+#   tidy   clang-tidy
+# Tests of real nodes wait about half of the time. The later stages are built in that time, at the lowest priority.
 # Also from the environment: SIM_SEEDS (default 56) and SIM_MINUTES (default 2, simulated) of the simulations, and
 # JOBS (default: the processors). The last line is "N passed, N failed"; the exit status says whether any failed.
 set -u
@@ -114,27 +116,41 @@ count() { # PASSED FAILED
     failed=$((failed + $2))
 }
 
-# build STAGE TARGET: 0 when it could be built. A tree that was copied or moved starts from nothing.
-build() {
+when_idle() {
+    if chrt --idle 0 true 2>/dev/null; then
+        chrt --idle 0 "$@"
+    else
+        nice -n 19 "$@"
+    fi
+}
+
+# configure PRESET: a tree that was copied or moved starts from nothing.
+configure() {
     home=$(sed -n 's/^CMAKE_HOME_DIRECTORY:INTERNAL=//p' "build/$1/CMakeCache.txt" 2>/dev/null)
     [ "$home" = "$root" ] || rm -rf "build/$1"
-    began=$(seconds)
-    log=$logs/$1-build.log
-    if cmake --preset "$1" >"$logs/$1-configure.log" 2>&1; then
-        cmake --build "build/$1" --target "$2" -j "$jobs" >"$log" 2>&1
-    else
-        mv "$logs/$1-configure.log" "$log"
-        false
-    fi
-    if [ $? -eq 0 ]; then
-        count 1 0
-        say "== $1: built in $(($(seconds) - began)) s"
-    else
-        count 0 1
-        say "== $1: BUILD FAILED"
-        grep -vE '^\[[0-9]+/[0-9]+\] |^-- ' "$log" | tail -n 60
-        return 1
-    fi
+    cmake --preset "$1"
+}
+
+build() { # PRESET TARGET
+    configure "$1" && $priority cmake --build "build/$1" --target "$2" -j "$jobs"
+}
+
+# prepare STAGE...: a line "STAGE STATUS SECONDS" as soon as each can be run.
+prepare() {
+    priority=
+    for stage; do
+        began=$(seconds)
+        case $stage in
+        dev | asan) build "$stage" all ;;
+        release) build release shoal ;;
+        tsan) build tsan threaded ;;
+        fuzz) build fuzz fuzzers ;;
+        tidy) # The tests of dev may be running in that directory.
+            { [ "$1" = dev ] || configure dev; } && $priority sh tests/lint/tidy.sh . build/dev ;;
+        esac >"$logs/$stage-build.log" 2>&1
+        say "$stage $? $(($(seconds) - began))"
+        priority=when_idle
+    done
 }
 
 # The sanitizers of older compilers do not find their shadow memory under full address randomisation.
@@ -167,27 +183,26 @@ run_ctest() {
 }
 
 stage_dev() {
-    build dev all && run_ctest dev
+    run_ctest dev -E '^lint_tidy$'
 }
 
 # What is installed: whether it is hardened.
 stage_release() {
-    build release shoal && run_ctest release -R '^lint_hardening$'
+    run_ctest release -R '^lint_hardening$'
 }
 
 # Under a sanitizer a few seeds do: what they find depends on the code they reach, not on their number. So it is with
 # the longest tests of real nodes, whose code the simulated ones reach, too.
 stage_asan() {
-    build asan all && SIM_SEEDS=8 run_ctest asan -LE slow \
+    SIM_SEEDS=8 run_ctest asan -LE slow \
         -E '^e2e_(addresses|captured_member|damaged_stores|founding|lives|lost_disk|membership)$'
 }
 
 stage_tsan() {
-    build tsan threaded && run_ctest tsan -L threads
+    run_ctest tsan -L threads
 }
 
 stage_fuzz() {
-    build fuzz fuzzers || return
     began=$(seconds)
     names=$(for source in tests/fuzz/fuzz_*.c; do basename "$source" .c; done)
     rm -rf build/fuzz/results && mkdir -p build/fuzz/results
@@ -208,22 +223,43 @@ stage_fuzz() {
     say "== fuzz: took $(($(seconds) - began)) s"
 }
 
-main() {
-    { mkdir -p "$logs" && [ -w "$logs" ]; } || fatal "cannot write to $logs"
-    for stage; do
-        case $stage in
-        dev | release | asan | tsan | fuzz) ;;
-        *) fatal "no stage is called $stage (dev, release, asan, tsan, fuzz)" ;;
-        esac
+# It has passed when it is prepared.
+stage_tidy() {
+    :
+}
+
+# run_prepared COUNT: reads so many lines of `prepare`.
+run_prepared() {
+    left=$1
+    while read -r stage status took; do
+        left=$((left - 1))
+        if [ "$status" -eq 0 ]; then
+            count 1 0
+            say "== $stage: prepared in $took s"
+            "stage_$stage" </dev/null
+        else
+            count 0 1
+            say "== $stage: FAILED"
+            grep -vE '^\[[0-9]+/[0-9]+\] |^-- ' "$logs/$stage-build.log" | tail -n 60
+        fi
     done
-    install_everything
-    furnish_chroot
-    for stage; do
-        "stage_$stage"
-    done
+    count 0 "$left"
     say "$passed passed, $failed failed"
     [ "$failed" -eq 0 ]
 }
 
-[ $# -gt 0 ] || set -- dev release asan tsan fuzz
+main() {
+    { mkdir -p "$logs" && [ -w "$logs" ]; } || fatal "cannot write to $logs"
+    for stage; do
+        case $stage in
+        dev | release | asan | tsan | fuzz | tidy) ;;
+        *) fatal "no stage is called $stage (dev, release, asan, tsan, fuzz, tidy)" ;;
+        esac
+    done
+    install_everything
+    furnish_chroot
+    prepare "$@" | run_prepared $#
+}
+
+[ $# -gt 0 ] || set -- dev release asan tsan fuzz tidy
 main "$@"
