@@ -47,6 +47,7 @@ struct scrub {
     struct scrub_page page;
     struct disk_op io; /* the row of LOCAL */
     enum scrub_state state;
+    bool settles; /* the loss that the store has reported, once the pass is saved */
     bool saving, save_again;
     bool asked; /* the pass was asked for: it need not last */
     bool stale; /* the page being read is of a pass that was given up */
@@ -143,6 +144,9 @@ static void save_done(struct disk_op *op, int status) {
     s->saving = false;
     if (s->save_again && !s->chunks->stopped) {
         save(s);
+    } else if (s->settles && !s->chunks->stopped) {
+        s->settles = false;
+        disk_settle(s->chunks->params.disk, DISK_CHUNKS);
     }
 }
 
@@ -422,11 +426,10 @@ static void load_done(struct disk_op *op, int status) {
         s->last_began_ms = clock_wall_ms(s->chunks->params.clock) - (status == ERR_NOT_FOUND ? 0 : half_period_ms(s));
         save(s); /* or a node that never lives for half a period would never begin */
     }
-    /* A lost page may have taken some pieces of a chunk and left the first one, which is all that an audit asks for. */
-    if (disk_report(s->chunks->params.disk, DISK_CHUNKS)->range_count > 0) {
-        s->asked = true;
+    /* The damage may have taken some pieces of a chunk and left the first one, which is all that an audit asks for. */
+    if (!store_report_whole(disk_report(s->chunks->params.disk, DISK_CHUNKS))) {
+        s->asked = s->settles = true;
         pass_begin(s);
-        disk_settle(s->chunks->params.disk, DISK_CHUNKS); /* a pass goes on after a restart */
     }
     idle(s);
     if (s->asked || s->info.running) {

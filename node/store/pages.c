@@ -570,7 +570,12 @@ static void rewrite_heads(struct look *l) {
     CHECK(!l->damaged && !l->given_up);
     for (size_t at = 0; at < l->heads.size && written; at += PAGE_HEAD) {
         offset = head_of(l->heads.bytes + at).number * l->page_size;
+        errno = 0;
         if (!file_read(l->fd, page, l->page_size, offset)) {
+            if (errno != EIO) {
+                l->error = ERR_IO; /* the sector may be good */
+                break;
+            }
             memset(page, 0, l->page_size);
         }
         memcpy(page, l->heads.bytes + at, PAGE_HEAD);
@@ -578,7 +583,7 @@ static void rewrite_heads(struct look *l) {
     }
     if (!written || fdatasync(fd) != 0) {
         damaged(l, offset, "the head of a large value is not what was written");
-    } else if (l->report) {
+    } else if (l->report && l->error == 0) {
         store_report_set(l->report, l->file, offset, "the head of a large value was wrong, and is written anew");
     }
     if (fd >= 0) {

@@ -148,7 +148,7 @@ int txn_del(struct txn *t, enum txn_table table, struct slice key) {
 
 static int seek_checked(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_key,
                         struct slice *ret_value) {
-    struct slice found, stored, value;
+    struct slice found = {0}, stored, value;
     int rc = txn_seek_stored(t, table, key, &found, ret_value ? &stored : NULL);
     if ((rc == 0 || rc == ERR_DAMAGED) && !key_valid(found)) {
         return txn_result(t, ERR_CORRUPT);
