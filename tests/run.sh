@@ -146,7 +146,7 @@ prepare() {
         tsan) build tsan threaded ;;
         fuzz) build fuzz fuzzers ;;
         tidy) # The tests of dev may be running in that directory.
-            { [ "$1" = dev ] || configure dev; } && $priority sh tests/lint/tidy.sh . build/dev ;;
+            { say "$*" | grep -q "dev.*tidy" || configure dev; } && $priority sh tests/lint/tidy.sh . build/dev ;;
         esac >"$logs/$stage-build.log" 2>&1
         say "$stage $? $(($(seconds) - began))"
         priority=when_idle
@@ -168,7 +168,7 @@ run_ctest() {
     log=$logs/$stage-tests.log
     shift
     began=$(seconds)
-    steady ctest --test-dir "build/$stage" -j "$jobs" --output-on-failure --no-tests=ignore --no-label-summary "$@" >"$log" 2>&1
+    steady ctest --test-dir "build/$stage" -j "$jobs" --output-on-failure --no-tests=error --no-label-summary "$@" >"$log" 2>&1
     status=$?
     # "97% tests passed, 1 tests failed out of 34"
     all=$(sed -n 's/.* tests failed out of \([0-9]*\)$/\1/p' "$log")
