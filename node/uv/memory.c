@@ -10,9 +10,6 @@
 #define LOOK_MS 10000
 #define IDLE_BYTES (4 * 1024 * 1024) /* less is not worth it */
 #define PAGE_BYTES 4096
-/* Between two looks the memory of one chunk serves the next, without a fault for each of its pages. */
-#define MAPPED_APART_BYTES (2 * 1024 * 1024)
-#define KEPT_FREE_BYTES (16 * 1024 * 1024)
 
 struct uv_memory {
     uv_timer_t timer;
@@ -44,8 +41,6 @@ int memory_watch(uv_loop_t *loop, struct uv_memory **ret_memory) {
     CHECK(uv_timer_init(loop, &m->timer) == 0);
     m->timer.data = m;
     (void)mallopt(M_ARENA_MAX, 1); /* of the others malloc_trim leaves the end, which may be most of them */
-    (void)mallopt(M_MMAP_THRESHOLD, MAPPED_APART_BYTES);
-    (void)mallopt(M_TRIM_THRESHOLD, KEPT_FREE_BYTES);
     CHECK(uv_timer_start(&m->timer, memory_look, LOOK_MS, LOOK_MS) == 0);
     *ret_memory = m;
     return 0;
