@@ -160,6 +160,12 @@ static void on_reborn(void *ctx, uint32_t node, const struct life *life) {
     roster_reborn(n->roster);
 }
 
+static void on_located(void *ctx, uint32_t node) {
+    struct node *n = ctx;
+    (void)node;
+    roster_located(n->roster);
+}
+
 static void on_retired(void *ctx, uint32_t group, uint64_t replica) {
     const struct node *n = ctx;
     log_event(n->params.log, LOG_REPLICA, LOG_FIELDS({"group", group}),
@@ -329,6 +335,7 @@ static int make_peers(struct node *n) {
                                          .noted = on_noted,
                                          .doubted = on_doubted,
                                          .reborn = on_reborn,
+                                         .located = on_located,
                                          .farewell = on_farewell,
                                          .make_ping = on_make_ping,
                                          .ctx = n}};

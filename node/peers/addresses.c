@@ -157,9 +157,14 @@ static unsigned count_of(const struct whereabouts *w) {
     return i;
 }
 
+static void mark_dirty(struct peers *p, struct located *at) {
+    at->dirty = p->located_dirty = true;
+    p->params.events.located(p->params.events.ctx, at->node);
+}
+
 static void put_first(struct peers *p, struct located *at, const char *addr) {
     if (whereabouts_lead(&at->is, addr)) {
-        at->dirty = p->located_dirty = true;
+        mark_dirty(p, at);
     }
 }
 
@@ -230,7 +235,7 @@ static void take(struct peer *peer, const struct peer_address *a) {
         strcmp(a->addr, at->is.told.life != 0 ? at->is.told.addr : peer->addr) != 0 || is_findable(peer, a);
     if (is_newer(a, &at->is.told)) {
         at->is.told = *a;
-        at->dirty = peer->peers->located_dirty = true;
+        mark_dirty(peer->peers, at);
         at->news = at->news || elsewhere;
     }
     if (elsewhere) {

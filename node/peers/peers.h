@@ -72,6 +72,8 @@ struct peers_events {
     void (*doubted)(void *ctx, uint32_t node, const struct peer_life *why);
     /* A peer begins this life: make it durable, then say so by peers_note_durable. */
     void (*reborn)(void *ctx, uint32_t node, const struct life *life);
+    /* Its whereabouts are changing: take them with peers_take_whereabouts, but not from within this call. */
+    void (*located)(void *ctx, uint32_t node);
     /* A member says that we are gone: our row as the swarm has it. */
     void (*farewell)(void *ctx, uint32_t from, uint64_t epoch, const struct member *row);
     /* The ping to send now, but for the clock; false: none, this node is not fit to be taken for alive. */

@@ -91,6 +91,8 @@ struct roster {
     } joining;
     struct place_row *places; /* where the others are, as loaded, until it is handed over */
     size_t place_count, place_capacity;
+    struct timer save_places;
+    bool saving_places;
     struct upkeep *upkeep;
     struct lives *lives;
 };
@@ -104,7 +106,6 @@ int table_replace(struct txn *t, const struct members *table, const struct membe
 /* whereabouts.c: where the others are, on the disk */
 int whereabouts_load(struct txn *t, struct roster *r); /* on the log's reader */
 void whereabouts_hand_over(struct roster *r);          /* to the peers, which know the swarm but no member yet */
-void whereabouts_save(struct roster *r);               /* what has changed since */
 /* As loaded, before it is handed over; NULL: nothing is known but what the table says. */
 const struct whereabouts *whereabouts_loaded(const struct roster *r, uint32_t node);
 void whereabouts_set(struct roster *r, uint32_t node, const char *addr); /* of what is loaded, and is the likeliest */

@@ -289,7 +289,6 @@ static void save_fire(struct timer *t) {
         retire(l);
     }
     save(l);
-    whereabouts_save(l->roster);
     timer_start(l->roster->params.timers, &l->save, now + LIVES_SAVE_MS);
 }
 

@@ -73,7 +73,8 @@ void roster_ping(struct roster *r, uint32_t from, uint64_t epoch);
 void roster_farewell(struct roster *r, uint32_t from, uint64_t epoch, const struct member *row);
 void roster_noted(struct roster *r, uint32_t node);
 void roster_doubted(struct roster *r, uint32_t node, const struct peer_life *why);
-void roster_reborn(struct roster *r); /* a peer is: it waits until that is durable here */
+void roster_reborn(struct roster *r);  /* a peer is: it waits until that is durable here */
+void roster_located(struct roster *r); /* the whereabouts of a peer have changed */
 void roster_root_changed(struct roster *r);
 
 /* What this node says of itself in pings, but for the arcs that it leads. */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/base/container.h"
 #include "node/swarm/internal.h"
 
 #define PLACE_KEY_SIZE 5
@@ -112,6 +113,7 @@ int whereabouts_put(struct txn *t, const struct roster *r) {
 
 struct places_save {
     struct disk_op op;
+    struct roster *roster;
     size_t count;
     struct place_row rows[PLACES_SAVED_MAX];
 };
@@ -126,12 +128,17 @@ static int save_run(struct txn *t, struct disk_op *op) {
 }
 
 static void save_done(struct disk_op *op, int status) {
+    struct roster *r = ((struct places_save *)op)->roster;
     CHECK(status == 0);
     free(op);
+    r->saving_places = false;
+    roster_located(r); /* more may have changed meanwhile */
 }
 
-void whereabouts_save(struct roster *r) {
+static void save_fire(struct timer *t) {
+    struct roster *r = CONTAINER(t, struct roster, save_places);
     struct place_row row = {.format = 1};
+    CHECK(!r->saving_places);
     if (!peers_take_whereabouts(r->params.peers, &row.node, &row.is)) {
         return;
     }
@@ -139,8 +146,19 @@ void whereabouts_save(struct roster *r) {
     CHECK(s);
     s->op.run = save_run;
     s->op.done = save_done;
+    s->roster = r;
+    r->saving_places = true;
     do {
         s->rows[s->count++] = row;
     } while (s->count < PLACES_SAVED_MAX && peers_take_whereabouts(r->params.peers, &row.node, &row.is));
     disk_write(r->params.disk, DISK_LOG, &s->op);
+}
+
+/* There is no delay: a node that ends now, and comes back where nobody can find it, has only its disk to go by. One
+ * write is under way at a time, however often peers say that they move. */
+void roster_located(struct roster *r) {
+    if (!r->saving_places && r->state != ROSTER_STOPPED) {
+        r->save_places.fire = save_fire;
+        timer_start(r->params.timers, &r->save_places, clock_now_ms(r->params.clock));
+    }
 }

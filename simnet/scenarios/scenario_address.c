@@ -10,6 +10,7 @@
 #define SOON_MS 15000
 #define FORGOTTEN_MS 10000 /* twice what a broken connection may take */
 #define MOVED_MS 2500      /* it looks where it is every second */
+#define WRITTEN_MS 200     /* a few commits */
 #define ELSEWHERE 100      /* places that nobody has had: from here on */
 
 static const struct drill_options three = {.nodes = 3, .bits = 1};
@@ -202,6 +203,28 @@ void scenario_readdressed_told(struct script *s) {
     }
     expect_found(d, SOON_MS, "all are back");
     expect_known(d);
+    drill_end(d);
+}
+
+/* The third has met the others at new addresses, and ends a moment later. It is back where only it can find them: at
+ * another address, and on no local network of theirs. */
+void scenario_readdressed_lately(struct script *s) {
+    struct drill *d = drill_new(s, &three);
+    for (uint32_t round = 0; round < PEERS_ADDRS; round++) {
+        for (uint32_t node = 1; node <= 3; node++) {
+            drill_crash(d, node, SIM_CRASH_PROCESS);
+        }
+        drill_readdress(d, 1, ELSEWHERE + 3 * round);
+        drill_readdress(d, 2, ELSEWHERE + 3 * round + 1);
+        for (uint32_t node = 1; node <= 3; node++) {
+            drill_start(d, node);
+        }
+        expect_found(d, SOON_MS, "two are at new addresses");
+        drill_pass(d, WRITTEN_MS);
+        restart_at(d, 3, ELSEWHERE + 3 * round + 2);
+        expect_found(d, MOVED_MS, "a node has moved just after it met the others");
+        expect_known(d);
+    }
     drill_end(d);
 }
 

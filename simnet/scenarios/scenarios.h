@@ -86,6 +86,7 @@
     X(found_by_domain, "found-by-domain", "I12, all have new addresses, which only a domain names")                   \
     X(wandering, "wandering", "I12, everybody gets another address twice an hour, for --minutes")                     \
     X(connections_forgotten, "connections-forgotten", "I12, a router forgets connections, and tells nobody")          \
+    X(readdressed_lately, "readdressed-lately", "I12, addresses that a node has learned just before its end")         \
     X(readdressed_told, "readdressed-told", "I12, an address that one node was told, and no table could say")         \
     X(join_unreachable, "join-unreachable", "I12, a newcomer that nobody can dial")                                   \
     X(join_called_back_again, "join-called-back-again", "a newcomer that nobody can dial, and that asks twice")       \

@@ -76,6 +76,7 @@ static struct peers_events complete(const struct peers_events *given, struct sta
     e.noted = e.noted ? e.noted : on_node;
     e.doubted = e.doubted ? e.doubted : on_doubted;
     e.reborn = e.reborn ? e.reborn : on_reborn;
+    e.located = e.located ? e.located : on_node;
     e.farewell = e.farewell ? e.farewell : on_farewell;
     e.make_ping = e.make_ping ? e.make_ping : on_make_ping;
     e.ctx = s;

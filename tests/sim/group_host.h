@@ -221,6 +221,11 @@ static inline void on_doubted(void *ctx, uint32_t node, const struct peer_life *
     fail_msg("node %u doubts a life: %d", (unsigned)node, (int)why->verdict);
 }
 
+static inline void on_located(void *ctx, uint32_t node) {
+    (void)ctx;
+    (void)node;
+}
+
 static inline void on_reborn(void *ctx, uint32_t node, const struct life *life) {
     peers_note_durable(((struct group_host *)ctx)->peers, node, life);
 }
@@ -351,6 +356,7 @@ static inline void boot_peers(struct group_host *h) {
                                          .noted = on_noted,
                                          .doubted = on_doubted,
                                          .reborn = on_reborn,
+                                         .located = on_located,
                                          .make_ping = on_make_ping,
                                          .ctx = h}};
     /* Each start is a life that holds no promise of the one before. */
