@@ -211,6 +211,22 @@ void begin_rot(struct plan_fault *f) {
     f->until_us = 0;
 }
 
+/* The chunk behind the page rots as well, so that no other fault counts on this copy. */
+void begin_page(struct plan_fault *f) {
+    struct swarm *w = f->plan->swarm;
+    struct sim_host *h = plan_host(f->plan, f->host);
+    struct digest from, found;
+    prng_fill(&f->prng, from.bytes, sizeof(from.bytes));
+    bool breaks = !sim_disk_page_broken(h) && copies_spare(w, f->host, &from, &found) &&
+                  sim_disk_rot(h, &found, prng_u64(&f->prng));
+    if (breaks) {
+        swarm_damaged(w, f->host, &found);
+        sim_disk_break_page(h, &found);
+    }
+    plan_say(f, "%s of node %" PRIu32, breaks ? "one" : "none", f->host);
+    f->until_us = 0;
+}
+
 /* Some rows of one host, of any table, where enough good states are left. */
 void begin_rot_row(struct plan_fault *f) {
     static const char *const names[TABLE_COUNT] = {

@@ -58,7 +58,8 @@
     X(FORGE, forge, "forge", 3)             /* a member says what no node would */                       \
     X(READDRESS, readdress, "readdress", 3) /* hosts are at other addresses */                           \
     X(FORGET, forget, "forget", 3)          /* connections carry nothing any more, and are not broken */ \
-    X(STARVE, starve, "starve", 3)          /* gets too little of its processor */
+    X(STARVE, starve, "starve", 3)          /* gets too little of its processor */                       \
+    X(PAGE, page, "page", 2)                /* of the tree of chunks is broken */
 
 enum plan_kind {
 #define PLAN_FAULT_ENUM(id, function, name, weight) PLAN_##id,

@@ -95,7 +95,6 @@ void scenario_scrub_page(struct script *s) {
     script_arose(s, s->failed || copies_spare(swarm_of(d), 2, &from, chunk), "a page of the tree of chunks breaks");
     if (!s->failed) {
         swarm_damaged(swarm_of(d), 2, chunk);
-        swarm_node(swarm_of(d), 2)->excused = true;
         sim_disk_break_page(drill_host(d, 2), chunk);
         drill_pass(d, 2 * PERIOD_MS);
         script_expect(s, !sim_host_up(drill_host(d, 2)),

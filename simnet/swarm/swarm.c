@@ -73,10 +73,11 @@ static void on_failed(void *ctx, int status, const char *message) {
     struct swarm *w = n->swarm;
     sim_note(w->sim, "%u failed: %s: %s", (unsigned)sim_host_number(n->host), err_name(status), message);
     bool cramped = n->cramped && status == ERR_NO_SPACE;
+    bool broken = sim_disk_page_broken(n->host) && status == ERR_CORRUPT;
     n->refused += n->unfit;
     if (status == ERR_IN_USE && has_twin(w, sim_host_number(n->host))) {
         n->left = n->ousted = true;
-    } else if (!n->excused && !cramped && !n->newcomer && !n->unfit) {
+    } else if (!n->excused && !cramped && !broken && !n->newcomer && !n->unfit) {
         swarm_fail(w, "node %u ended: %s", (unsigned)sim_host_number(n->host), message);
     }
     sim_at(w->sim, &n->down, sim_now_us(w->sim) + SWARM_EXIT_US);

@@ -134,6 +134,16 @@ void sim_disk_break_page(struct sim_host *h, const struct digest *chunk) {
     h->page = (struct sim_page){.broken = true, .chunk = *chunk};
 }
 
+bool sim_disk_page_broken(const struct sim_host *h) {
+    return h->page.broken;
+}
+
+void sim_page_forget(struct sim_host *h, enum disk_env env) {
+    if (env == DISK_CHUNKS) {
+        h->page = (struct sim_page){0};
+    }
+}
+
 void sim_page_look(struct sim_host *h) {
     struct store_report *r = &h->reports[DISK_CHUNKS];
     uint8_t second[DIGEST_SIZE + 1] = {[DIGEST_SIZE] = 1}; /* the key of that piece */

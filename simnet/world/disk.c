@@ -198,6 +198,7 @@ void sim_disk_put_back(struct sim_host *h, const struct sim_copy *copy, unsigned
             h->made[env] = true;
             CHECK(store_mem_copy(copy->stores[env], &h->stores[env]) == 0);
             h->reports[env] = copy->reports[env];
+            sim_page_forget(h, (enum disk_env)env);
             uint64_t used = store_used_bytes(h->stores[env]);
             h->file_bytes[env] = used > h->file_bytes[env] ? used : h->file_bytes[env];
         }
@@ -938,6 +939,7 @@ void sim_disk_repair(struct sim_host *h) {
     h->address_bytes = 0;
     h->scattered = false;
     h->misread_millionths = 0;
+    h->page.broken = h->page.suspected; /* then the next start mends it */
 }
 
 static void replace_stores(struct sim_host *h) {
@@ -946,6 +948,7 @@ static void replace_stores(struct sim_host *h) {
         h->stores[env] = NULL;
         h->made[env] = false;
         h->file_bytes[env] = 0;
+        sim_page_forget(h, (enum disk_env)env);
     }
     CHECK(sim_stores_open(h) == 0);
 }
@@ -963,6 +966,7 @@ void sim_disk_lose(struct sim_host *h, enum disk_env env) {
     store_close(h->stores[env]);
     CHECK(store_open_mem(&h->stores[env]) == 0);
     h->made[env] = false;
+    sim_page_forget(h, env);
 }
 
 bool sim_disk_holds(const struct sim_host *h, enum disk_env env) {

@@ -188,6 +188,8 @@ int sim_misread(struct sim_host *h, struct txn *txn, struct disk_op *op);
 int sim_op_run(struct sim_host *h, struct txn *txn, struct disk_op *op);
 /* What the opening of a large store does about a broken page: nothing, unless it is suspected. */
 void sim_page_look(struct sim_host *h);
+/* Another store has taken the place of this one. */
+void sim_page_forget(struct sim_host *h, enum disk_env env);
 
 /* A client's connection to the LOCAL listener of a host. */
 struct net_conn *sim_net_connect_local(struct net *n, struct sim_host *to);

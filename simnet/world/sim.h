@@ -191,6 +191,7 @@ void sim_disk_repair(struct sim_host *h);
 /* The page of the tree that leads to this chunk is garbage: whoever comes to it gets ERR_CORRUPT. A start finds it only
  * after a writer has failed on it; then a piece from the middle of the chunk is lost, and the tree is whole. */
 void sim_disk_break_page(struct sim_host *h, const struct digest *chunk);
+bool sim_disk_page_broken(const struct sim_host *h);
 /* Everything is lost. The host must be down. */
 void sim_disk_wipe(struct sim_host *h);
 /* The environment lies in the host's directory. Opening makes what does not, of all of them. */
