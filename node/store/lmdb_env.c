@@ -23,7 +23,8 @@
 #define MAP_SPARE (64u << 20)
 #define MAP_STEP 65536 /* the map is a multiple of every page size in use */
 #define ASIDE_NAME "new"
-#define DAMAGED_NAME "damaged.mdb"
+#define DAMAGED_NAME "damaged-%u.mdb"
+#define DAMAGED_MAX 1000
 #define LOST_NAME "lost"
 #define RESTED_NAME "rested"
 #define OPENINGS_NAME "openings"
@@ -423,14 +424,29 @@ void lmdb_env_rest(const char *path) {
 
 /* ---- all of it --------------------------------------------------------------------------------------------------- */
 
+/* No earlier one is replaced: it may hold the only copy of something. */
+static int link_damaged(const char *path, const char *data) {
+    char name[NAME_MAX_BYTES], kept[PATH_SIZE];
+    struct stat own, other;
+    int rc = stat(data, &own) == 0 ? 0 : lmdb_env_error(errno);
+    for (unsigned i = 1; rc == 0 && i <= DAMAGED_MAX; i++) {
+        (void)snprintf(name, sizeof(name), DAMAGED_NAME, i);
+        rc = join(kept, path, name);
+        if (rc == 0 && lstat(kept, &other) != 0) {
+            return link(data, kept) == 0 ? 0 : lmdb_env_error(errno);
+        }
+        if (rc == 0 && other.st_dev == own.st_dev && other.st_ino == own.st_ino) {
+            return 0; /* an earlier start got this far */
+        }
+    }
+    return rc ? rc : ERR_NO_SPACE;
+}
+
 /* The damaged one is kept where somebody may find it. It keeps its own name, too, until the new one takes that: a
  * directory without an environment is one of which a part is missing, and its node does not start. */
 static int begin_empty(const struct lmdb_env_options *o, const char *data, struct store_report *report) {
-    char kept[PATH_SIZE];
     const struct slice none = {0};
-    int rc = join(kept, o->path, DAMAGED_NAME);
-    rc = rc ? rc : remove_file(kept);
-    rc = rc || link(data, kept) == 0 ? rc : lmdb_env_error(errno);
+    int rc = link_damaged(o->path, data);
     rc = rc ? rc : note(o->path, LOST_NAME);
     rc = rc ? rc : make_aside(o, NULL);
     if (rc == 0) {

@@ -11,7 +11,7 @@
  *   suspect       empty: it was found damaged, so all of it is looked at, and counted, at the next start
  *   rested        empty: it was closed in order, and not opened since
  *   openings      its size counts the openings since it was last closed in order
- *   damaged.mdb   one that was damaged and could not be copied: the disk had no room for it, or nothing could be read
+ *   damaged-N.mdb one that was damaged and could not be copied: the disk had no room for it, or nothing could be read
  *
  * The directory is locked by the caller. */
 #ifndef SHOAL_LMDB_ENV_H

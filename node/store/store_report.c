@@ -64,7 +64,8 @@ bool store_report_whole(const struct store_report *r) {
 
 const char *store_report_outcome(const struct store_report *r) {
     if (r->emptied) {
-        return "it could not be copied, begins empty, and is kept as 'damaged.mdb': remove that to make room, if other "
+        return "it could not be copied, begins empty, and is kept as 'damaged-N.mdb' beside it: remove that to make "
+               "room, if other "
                "nodes have all copies";
     }
     if (r->last_record > 0) {

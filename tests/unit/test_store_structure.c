@@ -425,6 +425,27 @@ static void one_that_began_empty_is_said_to_be_so_again(void **state) {
     assert_true(store_report_whole(&w->report));
 }
 
+/* The way back is the one that node/store/README.md gives. */
+static void what_was_set_aside_outlives_the_next_damage(void **state) {
+    struct world *w = *state;
+    const struct store_options small = {.path = w->directory, .map_size = MAP_SMALL};
+    char kept[sizeof(w->file) + 16];
+    damage_free_list(w);
+    assert_int_equal(store_open_lmdb(&small, NULL, &w->store), 0);
+    close_store(w);
+    assert_int_equal(truncate(w->file, 1), 0);
+    assert_int_equal(open_store(w), 0);
+    assert_true(w->report.emptied);
+    close_store(w);
+    (void)snprintf(kept, sizeof(kept), "%s/damaged-2.mdb", w->directory);
+    assert_int_equal(access(kept, F_OK), 0);
+    (void)snprintf(kept, sizeof(kept), "%s/damaged-1.mdb", w->directory);
+    assert_int_equal(rename(kept, w->file), 0);
+    assert_int_equal(open_store(w), 0);
+    assert_true(w->report.copied);
+    assert_int_equal(check_rows(w), 0);
+}
+
 static void write_damaged(struct world *w, size_t page) {
     memset(w->whole + page * PAGE, 0xa5, PAGE);
     write_file(w, w->whole, w->size);
@@ -600,6 +621,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(one_that_was_begun_and_left_is_made_anew, setup, teardown),
         cmocka_unit_test_setup_teardown(a_damaged_one_waits_for_room, setup, teardown),
         cmocka_unit_test_setup_teardown(one_that_began_empty_is_said_to_be_so_again, setup, teardown),
+        cmocka_unit_test_setup_teardown(what_was_set_aside_outlives_the_next_damage, setup, teardown),
         cmocka_unit_test_setup_teardown(what_is_suspected_is_looked_at, setup, teardown),
         cmocka_unit_test_setup_teardown(a_damaged_head_is_refused_and_mended_in_place, setup, teardown),
         cmocka_unit_test_setup_teardown(a_size_that_has_shrunk_in_its_leaf_is_mended, setup, teardown),
