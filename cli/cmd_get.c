@@ -131,6 +131,11 @@ static int get_judge(struct get *g, bool matches) {
         return CLI_DONE;
     }
     progress_clear(&g->progress);
+    if (g->had > 0) {
+        cli_error("get %s: its digest differs, most likely because %s was changed: that is removed; try again", g->name,
+                  g->output.temp);
+        return CLI_FAILED;
+    }
     cli_error("get %s: what came is not what was stored, its digest differs: nothing was kept of it; try again, and if "
               "it stays so, through another node",
               g->name);

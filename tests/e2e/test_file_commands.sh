@@ -89,7 +89,7 @@ cmp -s large back || fail "what came in two parts is not the file"
 cp large "back.$version.part"
 shoal get --resume large back && cmp -s large back || fail "a part that is all of it is not taken for the file"
 head -c 1234567 /dev/zero >"back.$version.part"
-refused 1 "digest" "a part of something else is noticed" shoal get --resume large back
+refused 1 "part was changed" "a part of something else is noticed" shoal get --resume large back
 [ ! -e "back.$version.part" ] && cmp -s large back || fail "and is not thrown away, or the old file is gone"
 shoal get --resume first back && cmp -s first back || fail "a file that begins cannot be fetched with --resume"
 ok "a file comes in several attempts"
