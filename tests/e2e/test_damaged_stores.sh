@@ -66,12 +66,15 @@ for store in chunks meta; do
 done
 
 # Most of a large store is not looked at when it starts, so the damage is met in use. The leaves of the chunks are
-# known by the 33 bytes of their first key.
+# known by the 33 bytes of their first key. The node is paused meanwhile, or it might step from a whole leaf to a zeroed one,
+# which ends it in another way.
 start 3
 file=$work/3/chunks/data.mdb
+kill -STOP "$(pid_of 3)"
 for page in $(od -An -v -tu2 -w4096 "$file" | awk '$1 == NR - 1 && $6 == 2 && $($9 / 2 + 4) == 33 {print $1}'); do
     dd if=/dev/zero of="$file" bs=4096 seek="$page" count=1 conv=notrunc status=none
 done
+kill -CONT "$(pid_of 3)"
 ! get 3 large "$work/got" 2>/dev/null || cmp -s "$work/got" "$work/large" || fail "wrong bytes from a broken tree"
 wait_for 30 "a node with a broken tree ends" gone "$(pid_of 3)"
 said_once 'what can be read of its files is kept' "a node with a broken tree" "$work/3.log"
