@@ -12,6 +12,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/store/store.h"
 
 #define IDENTITY_TEMP "identity.new"
 #define LOCK_NAME "lock"
@@ -64,7 +65,7 @@ void datadir_look(const struct datadir *d, struct parts *out) {
     }
     for (int env = 0; env < DISK_ENVS; env++) {
         char file[ENTRY_MAX];
-        snprintf(file, sizeof(file), "%s/data.mdb", parts_env_name((enum disk_env)env));
+        snprintf(file, sizeof(file), "%s/" STORE_DATA_NAME, parts_env_name((enum disk_env)env));
         out->env[env] = datadir_has(d, file);
     }
 }

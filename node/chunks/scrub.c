@@ -47,7 +47,7 @@ struct scrub {
     struct scrub_page page;
     struct disk_op io; /* the row of LOCAL */
     enum scrub_state state;
-    bool settles; /* the loss that the store has reported, once the pass is saved */
+    bool settles; /* the store may forget the loss that it reported as soon as this pass is saved */
     bool saving, save_again;
     bool asked; /* the pass was asked for: it need not last */
     bool stale; /* the page being read is of a pass that was given up */

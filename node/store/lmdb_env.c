@@ -122,7 +122,7 @@ static int remove_file(const char *path) {
 static int remove_aside(const char *path) {
     char aside[PATH_SIZE], file[PATH_SIZE];
     int rc = join(aside, path, ASIDE_NAME);
-    rc = rc ? rc : join(file, aside, LMDB_ENV_DATA);
+    rc = rc ? rc : join(file, aside, STORE_DATA_NAME);
     rc = rc ? rc : remove_file(file);
     return rc || rmdir(aside) == 0 || errno == ENOENT ? rc : lmdb_env_error(errno);
 }
@@ -201,8 +201,8 @@ static int make_aside(const struct lmdb_env_options *o, const char *copied) {
     char aside[PATH_SIZE], made[PATH_SIZE], data[PATH_SIZE];
     MDB_env *env = NULL;
     int status = join(aside, o->path, ASIDE_NAME);
-    status = status ? status : join(made, aside, LMDB_ENV_DATA);
-    status = status ? status : join(data, o->path, LMDB_ENV_DATA);
+    status = status ? status : join(made, aside, STORE_DATA_NAME);
+    status = status ? status : join(data, o->path, STORE_DATA_NAME);
     status = status || mkdir(aside, 0700) == 0 ? status : lmdb_env_error(errno);
     status = status ? status : lmdb_env_open(aside, o->map_size, MDB_NOLOCK, &env);
     if (status != 0) {
@@ -477,7 +477,7 @@ static int mend(const struct lmdb_env_options *o, const char *data, struct store
 int lmdb_env_prepare(const struct lmdb_env_options *options, struct store_report *report, bool *ret_suspect) {
     char data[PATH_SIZE];
     bool readable = false;
-    int rc = join(data, options->path, LMDB_ENV_DATA);
+    int rc = join(data, options->path, STORE_DATA_NAME);
     rc = rc ? rc : remove_aside(options->path);
     rc = rc ? rc : look(options, data, report, &readable);
     if (rc == ERR_NOT_FOUND) {

@@ -23,7 +23,6 @@
 #include "node/store/store.h"
 
 #define LMDB_ENV_TABLES (TABLE_COUNT + 8)
-#define LMDB_ENV_DATA "data.mdb"
 
 struct lmdb_env_options {
     const char *path; /* of the directory */

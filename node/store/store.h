@@ -8,6 +8,10 @@
 #include "node/store/store_report.h"
 #include "node/store/txn.h"
 
+/* Files in the directory of a store. */
+#define STORE_DATA_NAME "data.mdb"
+#define STORE_SUSPECT_NAME "suspect" /* empty; store_suspect makes it */
+
 struct store;
 
 struct store_options {
@@ -67,9 +71,7 @@ bool store_give_back(struct store *s);
 /* Of a store with a log: the number of the last record that is durable, or known to be lost. It only grows, as long as
  * the files are not replaced by older ones. */
 uint64_t store_position(const struct store *s);
-/* A write failed for no lack of resources: the next opening looks at the whole structure, whatever its patience. An
- * empty file of this name in the store's directory says so. */
-#define STORE_SUSPECT_NAME "suspect"
+/* Makes the next opening check the whole structure, however long that takes. */
 void store_suspect(struct store *s);
 /* The files that are written to are those that lie in the directory: nobody has deleted or replaced them. */
 bool store_in_place(const struct store *s);

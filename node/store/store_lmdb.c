@@ -384,7 +384,7 @@ static bool lmdb_store_in_place(const struct store *base) {
     const struct lmdb_store *s = (const struct lmdb_store *)base;
     char name[PATH_SIZE];
     mdb_filehandle_t fd;
-    int length = snprintf(name, sizeof(name), "%s/" LMDB_ENV_DATA, s->path);
+    int length = snprintf(name, sizeof(name), "%s/" STORE_DATA_NAME, s->path);
     CHECK(length > 0 && (size_t)length < sizeof(name)); /* it was opened by that name */
     return mdb_env_get_fd(s->env, &fd) != 0 || in_place(fd, name);
 }

@@ -120,7 +120,7 @@ static void add_number(struct fault_words *w, uint64_t number) {
 static void leave_suspicion(const char *path) {
     struct fault_words name = {.size = 0};
     const char *base = strrchr(path, '/') + 1;
-    if (strcmp(base, "data.mdb") == 0) {
+    if (strcmp(base, STORE_DATA_NAME) == 0) {
         name.size = (size_t)(base - path);
         memcpy(name.bytes, path, name.size);
         add(&name, STORE_SUSPECT_NAME);
