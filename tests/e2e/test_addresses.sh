@@ -48,6 +48,20 @@ put 2 "$work/file" after || fail "cannot store"
 must_be_same 1 after "$work/file"
 ok "two on other ports find the third, and each other through it"
 
+# The third ends within a second of its start. A put has been through its journal, behind the new addresses.
+kill_nodes 1 2 3
+start 3
+start_elsewhere 1
+await 1
+put 3 "$work/file" 'just before' || fail "cannot store"
+kill_nodes 3
+start_elsewhere 3
+await 3
+must_be_same 3 'just before' "$work/file"
+start 2
+await_healthy 1 3
+ok "an address that was learned just before the end is remembered"
+
 # --- all ------------------------------------------------------------------------------------------------------------------
 
 kill_nodes 1 2 3
