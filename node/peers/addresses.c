@@ -229,6 +229,14 @@ static bool is_findable(const struct peer *peer, const struct peer_address *a) {
     return strcmp(peer->at->is.addrs[0], MEMBER_ADDR_NONE) == 0 && strcmp(a->addr, MEMBER_ADDR_NONE) != 0;
 }
 
+/* It has started again where it was expected. Its older addresses may have their turn just now, and to dial one where
+ * nobody answers takes seconds. */
+static bool is_back(const struct peer *peer, const struct peer_address *a) {
+    const struct link *l = peer->out[LANE_CONTROL];
+    bool reached = l && (l->state == LINK_OPEN || l->called_back);
+    return !reached && strcmp(a->addr, peer->at->is.addrs[0]) == 0 && strcmp(a->addr, MEMBER_ADDR_NONE) != 0;
+}
+
 static void take(struct peer *peer, const struct peer_address *a) {
     struct located *at = peer->at;
     bool elsewhere =
@@ -238,7 +246,7 @@ static void take(struct peer *peer, const struct peer_address *a) {
         mark_dirty(peer->peers, at);
         at->news = at->news || elsewhere;
     }
-    if (elsewhere) {
+    if (elsewhere || is_back(peer, a)) {
         put_first(peer->peers, at, a->addr);
         follow(peer);
     }

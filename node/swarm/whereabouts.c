@@ -154,8 +154,8 @@ static void save_fire(struct timer *t) {
     disk_write(r->params.disk, DISK_LOG, &s->op);
 }
 
-/* There is no delay: a node that ends now, and comes back where nobody can find it, has only its disk to go by. One
- * write is under way at a time, however often peers say that they move. */
+/* The write begins at once: a node that ends now, and comes back where nobody can find it, has only its disk to go by.
+ * One write is under way at a time, however often peers say that they move. */
 void roster_located(struct roster *r) {
     if (!r->saving_places && r->state != ROSTER_STOPPED) {
         r->save_places.fire = save_fire;

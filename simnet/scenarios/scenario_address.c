@@ -73,6 +73,21 @@ void scenario_readdressed(struct script *s) {
     drill_end(d);
 }
 
+/* While it is down the others try its old address, too, where nobody even refuses them. */
+void scenario_readdressed_before(struct script *s) {
+    struct drill *d = drill_new(s, &three);
+    restart_at(d, 2, ELSEWHERE);
+    expect_known(d);
+    for (uint64_t down_ms = 20; down_ms < 2000; down_ms *= 2) {
+        drill_pass(d, 10000);
+        drill_crash(d, 2, SIM_CRASH_PROCESS);
+        drill_pass(d, down_ms);
+        drill_start(d, 2);
+        expect_found(d, MOVED_MS, "a node that once was elsewhere is started again");
+    }
+    drill_end(d);
+}
+
 void scenario_readdressed_live(struct script *s) {
     struct drill *d = drill_new(s, &three);
     drill_work(d);

@@ -48,7 +48,7 @@ put 2 "$work/file" after || fail "cannot store"
 must_be_same 1 after "$work/file"
 ok "two on other ports find the third, and each other through it"
 
-# The third ends within a second of its start. A put has been through its journal, behind the new addresses.
+# The third ends as soon as it can. A put has been through its journal, behind the new addresses.
 kill_nodes 1 2 3
 start 3
 start_elsewhere 1
