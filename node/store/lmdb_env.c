@@ -425,12 +425,12 @@ void lmdb_env_rest(const char *path) {
 /* ---- all of it --------------------------------------------------------------------------------------------------- */
 
 /* No earlier one is replaced: it may hold the only copy of something. */
-static int link_damaged(const char *path, const char *data) {
-    char name[NAME_MAX_BYTES], kept[PATH_SIZE];
+static int link_damaged(const char *path, const char *data, char name[NAME_MAX_BYTES]) {
+    char kept[PATH_SIZE];
     struct stat own, other;
     int rc = stat(data, &own) == 0 ? 0 : lmdb_env_error(errno);
     for (unsigned i = 1; rc == 0 && i <= DAMAGED_MAX; i++) {
-        (void)snprintf(name, sizeof(name), DAMAGED_NAME, i);
+        (void)snprintf(name, NAME_MAX_BYTES, DAMAGED_NAME, i);
         rc = join(kept, path, name);
         if (rc == 0 && lstat(kept, &other) != 0) {
             return link(data, kept) == 0 ? 0 : lmdb_env_error(errno);
@@ -446,12 +446,15 @@ static int link_damaged(const char *path, const char *data) {
  * directory without an environment is one of which a part is missing, and its node does not start. */
 static int begin_empty(const struct lmdb_env_options *o, const char *data, struct store_report *report) {
     const struct slice none = {0};
-    int rc = link_damaged(o->path, data);
+    char name[NAME_MAX_BYTES];
+    int rc = link_damaged(o->path, data, name);
     rc = rc ? rc : note(o->path, LOST_NAME);
     rc = rc ? rc : make_aside(o, NULL);
     if (rc == 0) {
         store_report_lost(report, TABLE_COUNT, none, none);
         report->emptied = true;
+        size_t said = strlen(report->text);
+        (void)snprintf(report->text + said, sizeof(report->text) - said, "; it is kept as '%s'", name);
     }
     return rc;
 }

@@ -64,9 +64,8 @@ bool store_report_whole(const struct store_report *r) {
 
 const char *store_report_outcome(const struct store_report *r) {
     if (r->emptied) {
-        return "it could not be copied, begins empty, and is kept as 'damaged-N.mdb' beside it: remove that to make "
-               "room, if other "
-               "nodes have all copies";
+        return "it could not be copied, so the store begins empty: if other nodes have all copies, remove the kept "
+               "file to make room";
     }
     if (r->last_record > 0) {
         return "what was promised there may be lost, and the others have to make it good";

@@ -435,7 +435,7 @@ static void what_was_set_aside_outlives_the_next_damage(void **state) {
     close_store(w);
     assert_int_equal(truncate(w->file, 1), 0);
     assert_int_equal(open_store(w), 0);
-    assert_true(w->report.emptied);
+    assert_non_null(strstr(w->report.text, "damaged-2.mdb"));
     close_store(w);
     (void)snprintf(kept, sizeof(kept), "%s/damaged-2.mdb", w->directory);
     assert_int_equal(access(kept, F_OK), 0);
