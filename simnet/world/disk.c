@@ -588,7 +588,7 @@ static int job_run(struct disk *d, const struct job *j) {
     int rc = store_begin(d->host->stores[j->env], false, &txn);
     if (rc == 0) {
         uint32_t part = j->env == DISK_CHUNKS ? d->host->misread_millionths : 0;
-        bool misread = part > 0 && prng_chance(&d->host->damage_prng, part);
+        bool misread = part > 0 && !d->host->page.broken && prng_chance(&d->host->damage_prng, part);
         rc = misread ? sim_misread(d->host, txn, j->op) : sim_op_run(d->host, txn, j->op);
         store_abort(txn);
     }
@@ -939,7 +939,7 @@ void sim_disk_repair(struct sim_host *h) {
     h->address_bytes = 0;
     h->scattered = false;
     h->misread_millionths = 0;
-    h->page.broken = h->page.suspected; /* then the next start mends it */
+    h->page.broken = h->page.suspected; /* a start mends what a writer has met; otherwise the page is whole again */
 }
 
 static void replace_stores(struct sim_host *h) {
