@@ -132,8 +132,8 @@ static int get_judge(struct get *g, bool matches) {
     }
     progress_clear(&g->progress);
     if (g->had > 0) {
-        cli_error("get %s: its digest differs, most likely because %s was changed: that is removed; try again", g->name,
-                  g->output.temp);
+        cli_error("get %s: its digest differs, most likely because %s was changed: it has been removed; try again",
+                  g->name, g->output.temp);
         return CLI_FAILED;
     }
     cli_error("get %s: what came is not what was stored, its digest differs: nothing was kept of it; try again, and if "

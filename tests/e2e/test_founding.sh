@@ -189,7 +189,7 @@ all_there 2
 stop_node 1
 all_there 2
 start 1
-wait_for 20 "the log tells that the chunks are complete" grep -q 'chunks/ is complete again' "$work/2.log"
+wait_for 20 "the log tells that the chunks are complete" grep -q 'chunks/ has got back all' "$work/2.log"
 ok "chunks/ alone is made anew and fetched from the others"
 
 # --- a join that failed ---------------------------------------------------------------------------------------------
