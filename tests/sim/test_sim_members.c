@@ -80,6 +80,25 @@ static void expect_state(struct world *w, uint32_t member, enum member_state sta
     }
 }
 
+/* The host that leads the group, and what it knows of it. While leadership is handed over there is none: that is waited
+ * out. */
+static uint32_t await_leader(struct world *w, uint32_t group, struct groups_info *out) {
+    for (uint64_t until = sim_now_us(w->swarm.sim) + CALL_US; sim_now_us(w->swarm.sim) < until; run_ms(&w->swarm, 10)) {
+        for (uint32_t number = 1; number <= w->swarm.count; number++) {
+            const struct swarm_node *n = swarm_node(&w->swarm, number);
+            if (!n->ready) {
+                continue;
+            }
+            groups_info(node_groups(n->node), group, out);
+            if (out->here && out->leading) {
+                return number;
+            }
+        }
+    }
+    fail_msg("nobody leads group %u", (unsigned)group);
+    return 0;
+}
+
 /* A leader's configuration names the member. */
 static bool serves_anything(struct world *w, uint32_t member) {
     struct groups_info info;
@@ -323,9 +342,7 @@ static bool share_arcs_only(struct world *w, uint32_t a, uint32_t b) {
     bool arcs = false, root = false;
     for (uint32_t group = 0; group <= 1U << ARC_BITS; group++) {
         struct groups_info info = {0};
-        for (uint32_t number = 1; number <= w->swarm.count && !info.leading; number++) {
-            groups_info(node_groups(swarm_node(&w->swarm, number)->node), group, &info);
-        }
+        (void)await_leader(w, group, &info);
         bool both = raft_config_find_node(&info.config, a) && raft_config_find_node(&info.config, b);
         arcs = arcs || (both && group != GROUPS_ROOT);
         root = root || (both && group == GROUPS_ROOT);
@@ -361,10 +378,7 @@ static void who_is_needed_is_removed_only_by_force(void **state) {
 static void choose_minority(struct world *w, bool *far, uint32_t *ret_victim, uint32_t *ret_other) {
     struct groups_info info = {0};
     uint32_t chosen = 0, in_root = 0;
-    for (uint32_t number = 1; number <= w->swarm.count && !info.leading; number++) {
-        groups_info(node_groups(swarm_node(&w->swarm, number)->node), GROUPS_ROOT, &info);
-    }
-    assert_true(info.leading);
+    (void)await_leader(w, GROUPS_ROOT, &info);
     for (uint32_t number = 1; number <= w->swarm.count && chosen < 2; number++) {
         bool holds = raft_config_find_node(&info.config, number) != NULL;
         if (!holds || in_root == 0) {
@@ -520,14 +534,9 @@ static void a_majority_is_never_out(void **state) {
 static void one_whom_others_hear_is_not_out(void **state) {
     (void)state;
     struct world w = {0};
-    uint32_t leader = 0;
     struct groups_info info;
     begin(&w, 1, 4, GRACE_MS);
-    for (uint32_t number = 1; number <= 4; number++) {
-        groups_info(node_groups(swarm_node(&w.swarm, number)->node), GROUPS_ROOT, &info);
-        leader = info.here && info.leading ? number : leader;
-    }
-    assert_true(leader != 0);
+    uint32_t leader = await_leader(&w, GROUPS_ROOT, &info);
     uint32_t unheard = leader == 4 ? 3 : 4;
     sim_link_block(w.swarm.sim, unheard, leader, true);
     sim_link_block(w.swarm.sim, leader, unheard, true);
