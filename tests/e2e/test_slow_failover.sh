@@ -2,9 +2,11 @@
 # The node that leads is killed, stopped for 10 s and cut off for 10 s, in turn, FAILOVER_ROUNDS times (default 6), while
 # 64 clients read and write through all three nodes, and 32 add to numbers. Whatever happens, writes go on without it
 # before it is back, the histories are linearizable, and what was acknowledged can be read from every node at the end. A
-# watch at each node is told each change of a number once. A command under a lock with the default lease runs all the time,
-# and its rival never. The holder of another lock meets the same fault as the leader, and has ended before his successor
-# begins. HISTORIES may name a directory that gets what was recorded. How long a fault was felt is printed, not judged:
+# watch at each node is told each change of a paced number once. So is one of a number that rises as fast as the machine
+# allows, unless it misses more changes than a space remembers: then it says that it begins anew. A command under a lock
+# with the default lease runs all the time, and its rival never. The holder of another lock meets the same fault as the
+# leader, and has ended before his successor begins. HISTORIES may name a directory that gets what was recorded. How long a
+# fault was felt is printed, not judged:
 #
 #   the time from just before the fault until the first return of a successful write that was called just after it.
 #
@@ -18,6 +20,7 @@ FAILOVER_ROUNDS=${FAILOVER_ROUNDS:-6}
 EPISODE=3 # rounds to a history, which would get too large
 KEYS=500
 HOLD=1000 # hundredths of a second that a node is stopped or cut off
+REMEMBERED=10000 # changes of a space
 hub=shoal-$$-hub
 
 # --- the network: each node in a namespace, all of them at a bridge in another ---------------------------------------
@@ -43,7 +46,7 @@ build_network() {
 keep_histories() {
     local file to=${HISTORIES:-}/until-round-${round:-0}
     [ -n "${HISTORIES:-}" ] && mkdir -p "$to" || return 0
-    for file in history finals added told1 told2 told3 tokens faults; do
+    for file in history finals added fast1 fast2 fast3 paced1 paced2 paced3 tokens faults; do
         [ ! -e "$work/$file" ] || cp "$work/$file" "$to"
     done
 }
@@ -176,31 +179,51 @@ start_clients() {
     wait_for 20 'numbers to be added to' test -s "$work/added"
     counter=$(head -n 1 "$work/added" | jq -r .key)
     counter=${counter%?}0
-    watchers=
+    watchers= pacers=
     for n in 1 2 3; do
-        : >"$work/told$n"
-        watch_on "$n" &
+        watch_on "$n" "$counter" "$work/fast$n" &
         watchers="$watchers $!"
+        watch_on "$n" counter/paced "$work/paced$n" &
+        watchers="$watchers $!"
+        pace_on "$n" &
+        pacers="$pacers $!"
     done
-    pids="$pids $watchers"
+    pids="$pids $watchers $pacers"
+}
+
+# On no machine do three of these come near what a space remembers while a node is away.
+pace_on() { # N
+    trap exit TERM
+    while sleep 0.05; do
+        "$SHOAL" counter -d "$work/$1" add paced >/dev/null 2>&1
+    done
 }
 
 # At the next node, when one ends, from where it was.
-watch_on() { # N
-    local n=$(($1 - 1)) told=$work/told$1
+watch_on() { # N SPACE FILE
+    local n=$(($1 - 1)) space=$2 told=$3
+    : >"$told"
     trap 'kill "$watch" 2>/dev/null; exit' TERM
     while n=$((n % 3 + 1)); do
         set --
         [ ! -s "$told" ] || set -- --at "$(jq -s 'map(.until // 0) | max' "$told")"
-        "$SHOAL" kv watch -d "$work/$n" "$@" "$counter" >>"$told" 2>>"$work/watch.err" &
+        "$SHOAL" kv watch -d "$work/$n" "$@" "$space" >>"$told" 2>>"$work/watch.err" &
         watch=$!
         wait "$watch"
         sleep 0.2
     done
 }
 
-told_all() { # FILE: it has the last sum
-    [ "$(jq -r 'select(.key) | .value' "$1" | tail -n 1)" = "$("$SHOAL" kv get -d "$work/1" "$counter" n)" ]
+told_all() { # SPACE FILE: it has the last sum
+    [ "$(jq -r 'select(.key) | .value' "$2" | tail -n 1)" = "$("$SHOAL" kv ls -d "$work/1" --json "$1" | jq -r '.[].value')" ]
+}
+
+check_watch() { # SPACE FILE
+    wait_for 20 "the last change to be told to watch ${2##*/}" told_all "$1" "$2"
+    jq -r 'if .reset then "reset" else select(.key) | .value end' "$2" | awk -v remembered="$REMEMBERED" '
+        $1 == "reset" { reset = 1; next }
+        last && (reset ? $1 - last <= remembered : $1 != last + 1) { print $1, "came after", last; exit 1 }
+        { last = $1; reset = 0 }' || fail "watch ${2##*/} left something out, or told it twice"
 }
 
 # An add that was acknowledged counts once, and one without an answer once at most.
@@ -217,10 +240,11 @@ check_count() { # SPACE
 check_sums() {
     kill -INT "$adders"
     wait "$adders" || fail "the adders: $(cat "$work/adders.err")"
+    # shellcheck disable=SC2086 # a list
+    signal TERM $pacers && wait $pacers
     for n in 1 2 3; do
-        wait_for 20 "the last change to be told to watch $n" told_all "$work/told$n"
-        jq -r 'select(.key) | .value' "$work/told$n" >"$work/told.sums"
-        awk 'NR > 1 && $1 != last + 1 { exit 1 } { last = $1 }' "$work/told.sums" || fail "watch $n left something out, or told it twice"
+        check_watch "$counter" "$work/fast$n"
+        check_watch counter/paced "$work/paced$n"
     done
     # shellcheck disable=SC2086 # a list
     signal TERM $watchers
@@ -231,7 +255,7 @@ check_sums() {
         awk '$1 != key { key = $1; least = ""; last = "" }
             $2 == last || (least != "" && least < $3 + 0) { print; exit 1 }
             { last = $2; if (least == "" || $4 + 0 < least) least = $4 + 0 }' || fail 'sums that cannot be'
-    ok "$(wc -l <"$work/added") sums fit together, three watches told $(wc -l <"$work/told.sums") of one number, each once"
+    ok "$(wc -l <"$work/added") sums fit together, and what six watches told"
 }
 
 # KIND MS of each fault: appended to $work/times.
