@@ -130,10 +130,16 @@ for i in $(seq "$MOVES"); do
     wait "$doomed" 2>/dev/null
     wait "$mover"
     said=$?
-    here=0
-    at $other "$old" && here=$((here + 1)) && left=$old
-    at $other "$new" && here=$((here + 1)) && left=$new
-    [ $here -eq 1 ] || fail "a file that moved has $here names, after $after ms"
+    # The move of a dead node may be decided between two reads, so the old name is read before and after the new one.
+    seen=
+    for name in "$old" "$new" "$old"; do
+        at $other "$name" && seen=${seen}y || seen=${seen}n
+    done
+    case $seen in
+    yny) left=$old ;;
+    nyn | yyn) left=$new ;;
+    *) fail "a file that moved has both names or none, after $after ms: old, new and old again are there as '$seen'" ;;
+    esac
     [ $said -ne 0 ] || [ "$left" = "$new" ] || fail "a move that was acknowledged is undone"
     [ "$left" = "$old" ] || moved=$((moved + 1))
     [ "$(shoal $((other % 3 + 1)) get "$left" -)" = content ] || fail "a file that moved has lost its content"
