@@ -9,9 +9,20 @@
 #include <unistd.h>
 
 #define FREE_LIST 0         /* LMDB's table of free pages: by transaction, a count and the numbers, the highest first */
-#define RUN_LEAST 16        /* pages in a row for which a hole is worth its while */
+#define RUNS_MAX 512        /* that are sorted together */
+#define PUNCH_PAGES 16      /* what a hole costs, however small it is */
 #define BLOCK UINT64_C(512) /* stat(2) */
 #define RESTS 30            /* after everything was looked at in vain */
+
+struct page_run {
+    size_t first, count;
+};
+
+struct page_runs {
+    struct page_run all[RUNS_MAX];
+    size_t count;
+    size_t pages_left; /* that may be added */
+};
 
 uint64_t holes_allocated(MDB_env *env) {
     mdb_filehandle_t fd;
@@ -41,41 +52,73 @@ static size_t oldest_seen(MDB_env *env, MDB_txn *txn) {
     return mdb_reader_list(env, reader, &oldest) < 0 ? 0 : oldest;
 }
 
-/* What it has cost, in bytes. Holes stay in the list, so most runs are holes already: to look at one counts as a page.
- */
-static uint64_t punch(int fd, size_t first, size_t count, size_t page) {
-    off_t from = (off_t)(first * page), size = (off_t)(count * page);
-    if (count < RUN_LEAST) {
-        return 0;
-    }
-    off_t data = lseek(fd, from, SEEK_DATA); /* LMDB sets the offset anew before each write */
-    if (data < 0 || data >= from + size || fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, from, size) != 0) {
-        return page;
-    }
-    return (uint64_t)size;
-}
-
-/* Neighbours go together. h->within: where it begins, and has ended; 0: with all of them. */
-static uint64_t punch_listed(struct holes *h, int fd, const size_t *pages, size_t page, uint64_t most) {
-    uint64_t punched = 0;
-    size_t run = 0;
-    for (size_t i = h->within + 1; i <= pages[0]; i++) {
-        run++;
-        if (i == pages[0] || pages[i] != pages[i + 1] + 1) {
-            punched += punch(fd, pages[i], run, page);
-            run = 0;
-            if (punched >= most && i < pages[0]) {
-                h->within = i;
-                return punched;
-            }
+/* Of one record of the list, from h->within on. False: the runs are full before its end. */
+static bool gather_record(struct holes *h, const size_t *pages, struct page_runs *runs) {
+    for (; h->within < pages[0]; h->within++, runs->pages_left--) {
+        size_t page = pages[h->within + 1];
+        if (runs->pages_left == 0 || runs->count == RUNS_MAX) {
+            return false;
         }
+        if (runs->count == 0 || runs->all[runs->count - 1].first != page + 1) {
+            runs->all[runs->count++].count = 0;
+        }
+        runs->all[runs->count - 1].first = page;
+        runs->all[runs->count - 1].count++;
     }
     h->within = 0;
-    return punched;
+    return true;
 }
 
-/* Everything was looked at, or all but what somebody still reads. What is free in short runs only stays so, and need
- * not be looked at again at once. */
+/* The next free pages that nobody sees. False: there are none behind these. */
+static bool gather(struct holes *h, MDB_cursor *cursor, size_t oldest, struct page_runs *runs) {
+    size_t freed = h->after + 1;
+    MDB_val key = {sizeof(freed), &freed}, pages;
+    for (MDB_cursor_op op = MDB_SET_RANGE; mdb_cursor_get(cursor, &key, &pages, op) == 0; op = MDB_NEXT) {
+        memcpy(&freed, key.mv_data, sizeof(freed));
+        if (freed > oldest) {
+            break;
+        }
+        if (!gather_record(h, pages.mv_data, runs)) {
+            return true;
+        }
+        h->after = freed;
+    }
+    return false;
+}
+
+/* What it has cost, in pages. Holes stay in the list, so most runs are holes already: to look at one counts as one. */
+static size_t punch(int fd, struct page_run run, size_t page_size) {
+    off_t from = (off_t)(run.first * page_size), size = (off_t)(run.count * page_size);
+    off_t data = lseek(fd, from, SEEK_DATA); /* LMDB sets the offset anew before each write */
+    if (data < 0 || data >= from + size || fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, from, size) != 0) {
+        return 1;
+    }
+    return run.count > PUNCH_PAGES ? run.count : PUNCH_PAGES;
+}
+
+static int by_first(const void *a, const void *b) {
+    const struct page_run *x = a, *y = b;
+    return (x->first > y->first) - (x->first < y->first);
+}
+
+/* Each small commit frees a few pages, next to those of the commits around it: together they make one hole. None may be
+ * passed over as too few. LMDB takes the pages that have been free for longest, so each commit also fills a part of an
+ * old hole, and the file would get all its blocks back. */
+static size_t punch_all(int fd, struct page_runs *runs, size_t page_size) {
+    size_t cost = 0;
+    qsort(runs->all, runs->count, sizeof(runs->all[0]), by_first);
+    for (size_t i = 0; i < runs->count;) {
+        struct page_run run = runs->all[i++];
+        while (i < runs->count && runs->all[i].first == run.first + run.count) {
+            run.count += runs->all[i++].count;
+        }
+        cost += punch(fd, run, page_size);
+    }
+    return cost;
+}
+
+/* Everything was looked at, or all but what somebody still reads. If nothing came of it, the file system may be one
+ * without holes. */
 static void pass_over(struct holes *h, bool all) {
     *h = (struct holes){.rests = all && !h->gained ? RESTS : 0};
 }
@@ -84,6 +127,7 @@ bool holes_punch(MDB_env *env, struct holes *h, uint64_t most) {
     MDB_txn *txn;
     MDB_cursor *cursor;
     MDB_stat stat;
+    struct page_runs runs;
     mdb_filehandle_t fd;
     if (h->rests > 0) {
         h->rests--;
@@ -92,32 +136,22 @@ bool holes_punch(MDB_env *env, struct holes *h, uint64_t most) {
     if (mdb_env_get_fd(env, &fd) != 0 || mdb_env_stat(env, &stat) != 0 || mdb_txn_begin(env, NULL, MDB_RDONLY, &txn)) {
         return false;
     }
-    size_t oldest = oldest_seen(env, txn), next = h->after + 1;
-    MDB_val key = {sizeof(next), &next}, pages;
-    uint64_t punched = 0, before = holes_allocated(env);
+    size_t oldest = oldest_seen(env, txn), pages = most / stat.ms_psize + 1;
+    uint64_t before = holes_allocated(env);
     bool all = oldest + 1 == mdb_txn_id(txn); /* but for those of the last commit: nobody sees what is free */
-    int rc = mdb_cursor_open(txn, FREE_LIST, &cursor);
-    if (rc == 0) {
-        rc = mdb_cursor_get(cursor, &key, &pages, MDB_SET_RANGE);
-        while (rc == 0 && punched < most) {
-            size_t freed;
-            memcpy(&freed, key.mv_data, sizeof(freed));
-            if (freed > oldest) {
-                rc = MDB_NOTFOUND;
-                break;
-            }
-            punched += punch_listed(h, fd, pages.mv_data, stat.ms_psize, most - punched);
-            if (h->within == 0) {
-                h->after = freed;
-                rc = mdb_cursor_get(cursor, &key, &pages, MDB_NEXT);
-            }
+    bool more = mdb_cursor_open(txn, FREE_LIST, &cursor) == 0;
+    if (more) {
+        for (size_t cost = 0; more && cost < pages; cost += punch_all(fd, &runs, stat.ms_psize)) {
+            runs.count = 0;
+            runs.pages_left = pages - cost;
+            more = gather(h, cursor, oldest, &runs);
         }
         mdb_cursor_close(cursor);
     }
     mdb_txn_abort(txn);
     h->gained = h->gained || holes_allocated(env) < before;
-    if (rc != 0) {
+    if (!more) {
         pass_over(h, all);
     }
-    return rc == 0;
+    return more;
 }

@@ -142,8 +142,8 @@ part_room() {
         sleep 1
     done
     echo "after $((($(now_ms) - since) / 1000)) s it holds $(held_mib) MiB for $live live ones"
-    [ -s "$dir/traffic" ] || kill "$users"
     wait "$users" || true
+    echo "when five minutes of traffic are over: $(held_mib) MiB"
     jq -r '"meanwhile: \(.ops_per_second) operations/s, \(.errors) errors, in ms \(.latency_ms)"' "$dir/traffic"
     verify 10 64
     stop_all

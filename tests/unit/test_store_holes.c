@@ -1,0 +1,132 @@
+/* Room that a store has freed goes back to the file system, and nothing else does. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "node/base/buf.h"
+#include "tests/unit/scratch.h"
+#include "tests/unit/store_use.h"
+
+#define MIB ((uint64_t)1 << 20)
+#define ROW_SIZE 30000 /* eight pages */
+#define ROWS 6000      /* 188 MiB */
+#define ROWS_A_COMMIT 200
+#define KEPT_EVERY 100
+#define HELD_MAX (72 * MIB) /* the rows that are kept, and what a store spares for the next writes */
+#define OVERWRITES 3000
+
+struct world {
+    char directory[SCRATCH_SIZE];
+    struct store *store;
+};
+
+static void row_of(uint32_t number, uint8_t key[4], uint8_t value[ROW_SIZE]) {
+    put_u32(key, number);
+    memset(value, 1 + (int)(number % 255), ROW_SIZE);
+}
+
+static void put_row(struct txn *t, uint32_t number) {
+    uint8_t key[4], value[ROW_SIZE];
+    row_of(number, key, value);
+    assert_int_equal(txn_put(t, TABLE_CHUNKS, (struct slice){key, sizeof(key)}, (struct slice){value, ROW_SIZE}), 0);
+}
+
+static void expect_rows(struct txn *t, uint32_t every) {
+    uint8_t key[4], value[ROW_SIZE];
+    struct slice found;
+    for (uint32_t number = 0; number < ROWS; number += every) {
+        row_of(number, key, value);
+        assert_int_equal(txn_get(t, TABLE_CHUNKS, (struct slice){key, sizeof(key)}, &found), 0);
+        assert_int_equal(found.size, ROW_SIZE);
+        assert_memory_equal(found.bytes, value, ROW_SIZE);
+        txn_forget(t);
+    }
+}
+
+static void overwrite(struct world *w) {
+    struct txn *t = begin(w->store, true);
+    put_row(t, 0);
+    assert_int_equal(store_commit(t), 0);
+}
+
+/* One more commit follows, because what the last one has freed stays. */
+static void remove_most(struct world *w) {
+    uint8_t key[4];
+    struct txn *t = begin(w->store, true);
+    for (uint32_t number = 0; number < ROWS; number++) {
+        put_u32(key, number);
+        if (number % KEPT_EVERY != 0) {
+            assert_int_equal(txn_del(t, TABLE_CHUNKS, (struct slice){key, sizeof(key)}), 0);
+        }
+    }
+    assert_int_equal(store_commit(t), 0);
+    overwrite(w);
+}
+
+static uint64_t held_after_giving_back(struct world *w) {
+    char path[4096];
+    struct stat st;
+    while (store_give_back(w->store)) {
+    }
+    (void)snprintf(path, sizeof(path), "%s/" STORE_DATA_NAME, w->directory);
+    assert_int_equal(stat(path, &st), 0);
+    return (uint64_t)st.st_blocks * 512;
+}
+
+static int fill(void **state) {
+    struct world *w = calloc(1, sizeof(*w));
+    assert_non_null(w);
+    scratch_make(w->directory);
+    const struct store_options options = {.path = w->directory, .map_size = 1024 * MIB, .bulk = true};
+    assert_int_equal(store_open_lmdb(&options, NULL, &w->store), 0);
+    for (uint32_t number = 0; number < ROWS;) {
+        struct txn *t = begin(w->store, true);
+        do {
+            put_row(t, number);
+        } while (++number % ROWS_A_COMMIT != 0);
+        assert_int_equal(store_commit(t), 0);
+    }
+    *state = w;
+    return 0;
+}
+
+static int take_away(void **state) {
+    struct world *w = *state;
+    store_close(w->store);
+    scratch_remove(w->directory);
+    free(w);
+    return 0;
+}
+
+static void what_a_reader_sees_goes_when_it_has_ended(void **state) {
+    struct world *w = *state;
+    struct txn *reader = begin(w->store, false);
+    remove_most(w);
+    (void)held_after_giving_back(w);
+    expect_rows(reader, 1);
+    store_abort(reader);
+    assert_in_range(held_after_giving_back(w), 0, HELD_MAX);
+}
+
+/* LMDB takes the pages that have been free for longest, so each commit fills a part of a hole, and frees a few pages
+ * elsewhere. */
+static void small_commits_do_not_fill_the_holes_again(void **state) {
+    struct world *w = *state;
+    remove_most(w);
+    assert_in_range(held_after_giving_back(w), 0, HELD_MAX);
+    for (uint32_t i = 0; i < OVERWRITES; i++) {
+        overwrite(w);
+    }
+    assert_in_range(held_after_giving_back(w), 0, HELD_MAX);
+    struct txn *t = begin(w->store, false);
+    expect_rows(t, KEPT_EVERY);
+    store_abort(t);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(what_a_reader_sees_goes_when_it_has_ended, fill, take_away),
+        cmocka_unit_test_setup_teardown(small_commits_do_not_fill_the_holes_again, fill, take_away),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
