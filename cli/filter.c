@@ -4,6 +4,24 @@
 #include <limits.h>
 #include <string.h>
 
+static const char *without_dot(const char *pattern) {
+    return strncmp(pattern, "./", 2) == 0 ? pattern + 2 : pattern;
+}
+
+/* Paths below the directory have no part that is empty, "." or "..". */
+static bool can_match(const char *pattern) {
+    for (const char *part = pattern;; part++) {
+        size_t size = strcspn(part, "/");
+        if (size <= 2 && strspn(part, ".") == size) {
+            return false;
+        }
+        part += size;
+        if (*part == '\0') {
+            return true;
+        }
+    }
+}
+
 int filter_read(struct cli_args *args, struct filter *f, int option) {
     if (option != FILTER_INCLUDE && option != FILTER_EXCLUDE) {
         return CLI_END;
@@ -15,8 +33,8 @@ int filter_read(struct cli_args *args, struct filter *f, int option) {
     while (size > 1 && optarg[size - 1] == '/') {
         optarg[--size] = '\0'; /* as shells complete the name of a directory */
     }
-    if (size == 0 || optarg[0] == '/') {
-        return cli_refuse(args, "%s: '%s' matches nothing: patterns begin below the directory, without a slash",
+    if (!can_match(without_dot(optarg))) {
+        return cli_refuse(args, "%s: '%s' matches nothing: give a path below the directory, as in ./build or src/*.o",
                           args->command->name, optarg);
     }
     f->rules[f->count++] = (struct filter_rule){.pattern = optarg, .takes = option == FILTER_INCLUDE};
@@ -37,7 +55,7 @@ static bool matches(const char *pattern, const char *path) {
         }
         memcpy(part, from, size);
         part[size] = '\0';
-        if (fnmatch(pattern, part, FNM_PATHNAME) == 0) {
+        if (fnmatch(without_dot(pattern), part, FNM_PATHNAME) == 0) {
             return true;
         }
     }

@@ -12,11 +12,10 @@
     {"include", required_argument, NULL, FILTER_INCLUDE}, { \
         "exclude", required_argument, NULL, FILTER_EXCLUDE  \
     }
-#define FILTER_USAGE                                                                                              \
-    "  --exclude P      leave out what matches P, with all that is below it: P without a slash is compared with " \
-    "each\n"                                                                                                      \
-    "                   part of a path, with one with the whole path; * and ? stand for anything but a slash\n"   \
-    "  --include P      take it after all; of several options the first that matches counts\n"
+#define FILTER_USAGE                                                                                               \
+    "  --exclude P      leave out what matches P, and what is below it. P is compared with each part of a path;\n" \
+    "                   if it has a slash (./build), with the whole path. *, ? and [a-z] match no slash\n"         \
+    "  --include P      take it after all; for each file the first option that matches counts\n"
 
 enum { FILTER_INCLUDE = 512, FILTER_EXCLUDE }; /* codes of the options */
 
