@@ -6,21 +6,26 @@
 #include <string.h>
 
 #include "cli/crew.h"
+#include "cli/names.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/machine/name.h"
 
 struct below {
     const struct below_params *params;
+    const char *prefix;
     struct crew crew;
     char last[CLIENT_NAME_MAX]; /* name; the first of its entries says whether it is gone */
-    size_t last_size;
+    size_t last_size;           /* 0: there was none yet */
     bool gone;
-    atomic_ullong done;
+    uint64_t refused;
+    atomic_ullong done; /* files, without the directories */
 };
 
 struct below_job {
     struct client_message request;
-    char name[];
+    bool is_directory;
+    char name[CLIENT_NAME_MAX + 1], to[CLIENT_NAME_MAX + 1];
 };
 
 static int work(void *ctx, struct crew_worker *w, void *job) {
@@ -29,15 +34,41 @@ static int work(void *ctx, struct crew_worker *w, void *job) {
     struct client_message answer;
     int rc = local_send(&w->local, &j->request);
     rc = rc < 0 ? rc : local_expect(&w->local, CLIENT_RESULT, &answer, NULL);
+    /* The condition of a copy is the user's, of its new name; an existing directory is no obstacle. */
+    bool taken = j->request.kind == CLIENT_COPY && !j->is_directory;
+    atomic_fetch_add(&b->done, rc == 0 && !j->is_directory);
     free(j);
-    if (rc == 0) {
-        atomic_fetch_add(&b->done, 1);
-    }
-    return rc == 0 || rc == ERR_NOT_FOUND || rc == ERR_PRECONDITION ? CLI_DONE : local_complain(&w->local, rc);
+    return rc == 0 || rc == ERR_NOT_FOUND || (rc == ERR_PRECONDITION && !taken) ? CLI_DONE
+                                                                                : local_complain(&w->local, rc);
 }
 
-static struct client_text *name_of(struct client_message *m) {
-    return m->kind == CLIENT_RM ? &m->u.put.name : &m->u.get.name;
+/* False: the job is not to be done. */
+static bool name_copy(struct below *b, struct below_job *j) {
+    const char *below = strchr(j->name, '/') ? j->name + strlen(b->prefix) : j->name; /* or its bucket is not named */
+    struct name name;
+    int size = snprintf(j->to, sizeof(j->to), "%s%s", b->params->to, below);
+    if ((size_t)size < sizeof(j->to) && name_parse(j->to, (size_t)size, &name) == 0) {
+        j->request.u.copy.from = client_text_of(j->name);
+        j->request.u.copy.to = client_text_of(j->to);
+        return true;
+    }
+    if (below[0] != '\0') {
+        cli_error("%s: its name below %s would be too long", j->name, b->params->to);
+        b->refused++;
+        return false;
+    }
+    /* The folder becomes a whole bucket, which keeps no mode and no time. */
+    bool moves = j->request.u.copy.moves;
+    j->request = (struct client_message){.kind = CLIENT_RM, .u.put.name = client_text_of(j->name)};
+    return moves;
+}
+
+static bool name_job(struct below *b, struct below_job *j) {
+    if (j->request.kind == CLIENT_COPY) {
+        return name_copy(b, j);
+    }
+    *(j->request.kind == CLIENT_RM ? &j->request.u.put.name : &j->request.u.get.name) = client_text_of(j->name);
+    return true;
 }
 
 static bool each(void *ctx, const struct client_entry *e, bool kept) {
@@ -52,11 +83,15 @@ static bool each(void *ctx, const struct client_entry *e, bool kept) {
     if (!b->params->request(b->params->ctx, e, first, b->gone, &request)) {
         return true;
     }
-    struct below_job *j = calloc(1, sizeof(*j) + e->name.size);
+    struct below_job *j = calloc(1, sizeof(*j));
     CHECK(j);
     j->request = request;
+    j->is_directory = e->name.bytes[e->name.size - 1] == '/';
     memcpy(j->name, e->name.bytes, e->name.size);
-    *name_of(&j->request) = (struct client_text){.bytes = j->name, .size = e->name.size};
+    if (!name_job(b, j)) {
+        free(j);
+        return true;
+    }
     return crew_give(&b->crew, j);
 }
 
@@ -76,23 +111,31 @@ static int list(struct below *b, const char *command, const char *dir, const cha
     return exit_code;
 }
 
+static int tell(const struct below *b, const char *command, int exit_code) {
+    unsigned long long failed = b->crew.failed + b->refused;
+    if (exit_code == CLI_DONE && b->last_size == 0) {
+        cli_error("%s: there is nothing below '%s': see 'shoal ls'", command, b->prefix);
+        return CLI_NOT_FOUND;
+    }
+    printf("%llu %s", (unsigned long long)atomic_load(&b->done), b->params->done);
+    printf(failed > 0 ? "; %llu failed\n" : "\n", failed);
+    return exit_code ? exit_code : failed > 0 ? CLI_FAILED : cli_finish_output();
+}
+
 int below_run(struct cli_args *args, const struct below_params *params) {
-    const char *name = args->operands[0], *command = args->command->name;
-    size_t size = strlen(name);
-    if (size < 2 || name[size - 1] != '/') {
-        (void)cli_refuse(args, "%s: '%s' does not end in a slash, as what is below a name does", command, name);
+    const char *command = args->command->name;
+    if (names_check_folder(args, args->operands[0]) == CLI_STOP) {
         return args->exit;
     }
     struct below *b = calloc(1, sizeof(*b));
     CHECK(b);
     b->params = params;
+    b->prefix = args->operands[0];
     crew_start(&b->crew,
                &(const struct crew_params){
                    .command = command, .dir = args->dir, .interrupt_fd = -1, .work = work, .drop = free, .ctx = b});
-    int exit_code = list(b, command, args->dir, name), failed = crew_end(&b->crew);
-    exit_code = exit_code ? exit_code : failed;
-    printf("%llu %s", (unsigned long long)atomic_load(&b->done), params->done);
-    printf(b->crew.failed > 0 ? "; %llu failed\n" : "\n", (unsigned long long)b->crew.failed);
+    int exit_code = list(b, command, args->dir, b->prefix), failed = crew_end(&b->crew);
+    exit_code = tell(b, command, exit_code ? exit_code : failed);
     free(b);
-    return exit_code ? exit_code : cli_finish_output();
+    return exit_code;
 }

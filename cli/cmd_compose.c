@@ -17,11 +17,11 @@ static int compose_read(struct cli_args *args, struct metadata *meta, struct cli
         m->u.put.condition = option == OPTION_IF_ABSENT ? CLIENT_ABSENT : m->u.put.condition;
     }
     if (cli_expect_operands(args, 2, args->argc) == CLI_STOP ||
-        names_check(args, args->operands[0], &m->u.put.name) == CLI_STOP) {
+        names_check_file(args, args->operands[0], "give the whole name of the new file", &m->u.put.name) == CLI_STOP) {
         return CLI_STOP;
     }
     for (int i = 1; i < args->operand_count; i++) {
-        if (names_check(args, args->operands[i], &part) == CLI_STOP) {
+        if (names_check_file(args, args->operands[i], "name each part", &part) == CLI_STOP) {
             return CLI_STOP;
         }
     }

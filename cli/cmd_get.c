@@ -113,7 +113,7 @@ static int get_read_options(struct cli_args *args, struct get *g) {
     if (g->recursive) {
         return get_read_tree(args, g);
     }
-    if (names_check(args, g->name, &g->request.u.get.name) == CLI_STOP) {
+    if (names_check_file(args, g->name, "give -r to fetch all that is in it", &g->request.u.get.name) == CLI_STOP) {
         return CLI_STOP;
     }
     bool has_base = parse_base_name(g->name, &g->base) == 0;
@@ -356,7 +356,7 @@ static int cat_run(int argc, char **argv) {
                         .base = "",
                         .path = "-",
                         .request = {.kind = CLIENT_GET, .u.get.length = CLIENT_SIZE_UNKNOWN}};
-        if (names_check(&args, g.name, &g.request.u.get.name) == CLI_STOP) {
+        if (names_check_file(&args, g.name, "'shoal ls' shows its files", &g.request.u.get.name) == CLI_STOP) {
             return args.exit;
         }
         int failed = get_transfer(&g, args.dir, -1);

@@ -107,14 +107,7 @@ static int put_read_options(struct cli_args *args, struct put *p) {
         return CLI_STOP;
     }
     progress_init(&p->progress, p->name, PROGRESS_SIZE_UNKNOWN);
-    char any[sizeof(p->name) + 1]; /* that begins with what a tree is stored under */
-    (void)snprintf(any, sizeof(any), "%s%s", p->name, p->recursive ? "x" : "");
-    struct client_text checked;
-    if (names_check(args, any, &checked) == CLI_STOP) {
-        return CLI_STOP;
-    }
-    p->upload.request.u.put.name = client_text_of(p->name);
-    return CLI_END;
+    return p->recursive ? names_check_folder(args, p->name) : names_check(args, p->name, &p->upload.request.u.put.name);
 }
 
 static void print_json(const struct put *p) {

@@ -19,13 +19,10 @@ struct sync {
 static int sync_read_name(struct cli_args *args, struct sync *s, const char *given) {
     size_t size = strlen(given);
     const char *end = size > 0 && given[size - 1] == '/' ? "" : "/";
-    char any[sizeof(s->name) + 1];
-    struct client_text checked;
     if ((size_t)snprintf(s->name, sizeof(s->name), "%s%s", given, end) >= sizeof(s->name)) {
         return cli_refuse(args, "sync: '%.40s...' is too long a name", given);
     }
-    (void)snprintf(any, sizeof(any), "%sx", s->name);
-    return names_check(args, any, &checked);
+    return names_check_folder(args, s->name);
 }
 
 static int sync_run(int argc, char **argv) {

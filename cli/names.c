@@ -48,6 +48,28 @@ int names_check(struct cli_args *args, const char *text, struct client_text *ret
                       names_broken_rule(text));
 }
 
+static bool ends_in_slash(const char *text) {
+    return text[0] != '\0' && text[strlen(text) - 1] == '/';
+}
+
+int names_check_file(struct cli_args *args, const char *text, const char *remedy, struct client_text *ret_name) {
+    if (ends_in_slash(text)) {
+        return cli_refuse(args, "%s: '%s' is a folder: %s", args->command->name, text, remedy);
+    }
+    return names_check(args, text, ret_name);
+}
+
+int names_check_folder(struct cli_args *args, const char *text) {
+    char below[CLIENT_NAME_MAX + 2];
+    struct client_text checked;
+    if (!ends_in_slash(text)) {
+        return cli_refuse(args, "%s: '%s' does not end in a slash, as what is below a name does", args->command->name,
+                          text);
+    }
+    (void)snprintf(below, sizeof(below), "%sx", text);
+    return names_check(args, below, &checked);
+}
+
 int names_check_version(struct cli_args *args, const char *text, uint8_t ret_version[16]) {
     CHECK(text);
     if (parse_version(text, ret_version) == 0) {

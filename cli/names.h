@@ -7,6 +7,10 @@
 
 /* The text as it goes on the wire (it points into text); CLI_END, or complains, sets args->exit, gives CLI_STOP. */
 int names_check(struct cli_args *args, const char *text, struct client_text *ret_name);
+/* The same, but a name that ends in a slash is refused: it is a folder's, and the remedy says what to do with one. */
+int names_check_file(struct cli_args *args, const char *text, const char *remedy, struct client_text *ret_name);
+/* NAME/ or BUCKET/, under which names can lie. */
+int names_check_folder(struct cli_args *args, const char *text);
 /* --if-version V */
 int names_check_version(struct cli_args *args, const char *text, uint8_t ret_version[16]);
 /* --fence LOCK:TOKEN */

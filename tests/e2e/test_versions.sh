@@ -62,15 +62,15 @@ for n in 1 2 3 4 5 6 7 8 9; do
     echo "$n" >"tree/$n"
 done
 shoal put -r tree photos/2024 >/dev/null || fail "cannot store a tree"
-[ "$(shoal rm -r photos/2024/)" = "10 removed" ] || fail "cannot remove a tree"
-[ "$(shoal undo -r photos/2024/)" = "10 restored" ] || fail "a removed tree does not come back"
+[ "$(shoal rm -r photos/2024/)" = "9 removed" ] || fail "cannot remove a tree"
+[ "$(shoal undo -r photos/2024/)" = "9 restored" ] || fail "a removed tree does not come back"
 shoal rm -r photos/2024/ >/dev/null && shoal put first photos/2024/1
-[ "$(shoal undo -r photos/2024/)" = "9 restored" ] || fail "what was stored since is replaced"
+[ "$(shoal undo -r photos/2024/)" = "8 restored" ] || fail "what was stored since is replaced"
 holds photos/2024/1 first
 shoal undo photos/2024/1
 shoal rm -r photos/2024/ >/dev/null
-[ "$(shoal rm -r --now photos/2024/)" = "10 removed" ] || fail "what is kept of a removed tree cannot be given up"
-[ "$(shoal undo -r photos/2024/)" = "0 restored" ] || fail "it is still there"
+[ "$(shoal rm -r --now photos/2024/)" = "9 removed" ] || fail "what is kept of a removed tree cannot be given up"
+refused 3 "nothing below" "nothing is kept of it then" shoal undo -r photos/2024/
 shoal put -r tree photos/2024 >/dev/null
 shoal get -r photos/2024/ back >/dev/null && diff -r tree back || fail "the tree is not what it was"
 ok "a removed tree comes back"
