@@ -62,10 +62,10 @@ const struct known_file *known_take(struct known_names *k, const char *name) {
     return f;
 }
 
-bool known_has(const struct known_names *k, const char *name) {
+const struct known_file *known_find(const struct known_names *k, const char *name) {
     const struct known_file *f;
     HASH_FIND_STR(k->files, name, f);
-    return f != NULL;
+    return f;
 }
 
 void known_release(struct known_names *k) {

@@ -33,7 +33,7 @@ int known_read(struct known_names *k, const char *command, const char *dir, cons
 void known_release(struct known_names *k);
 /* It is not known any more then, and valid until the next call. NULL: there is none of this name; name NULL: any. */
 const struct known_file *known_take(struct known_names *k, const char *name);
-bool known_has(const struct known_names *k, const char *name);
+const struct known_file *known_find(const struct known_names *k, const char *name); /* or NULL */
 /* Whether a file here has the same content. False also when it cannot be read. */
 bool known_matches(const struct known_file *f, const char *path);
 

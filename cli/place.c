@@ -181,6 +181,15 @@ int place_directory(struct target *p) {
     return mkdirat(p->parent, p->base, 0777) == 0 || errno == EEXIST ? 0 : errno;
 }
 
+int place_unlock(int at, const char *directory) {
+    struct stat st;
+    bool locked = fstatat(at, directory, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(st.st_mode) &&
+                  (st.st_mode & S_IRWXU) != S_IRWXU;
+    return locked && fchmodat(at, directory, (st.st_mode & ALLPERMS) | S_IRWXU, AT_SYMLINK_NOFOLLOW) == 0
+               ? (int)(st.st_mode & ALLPERMS)
+               : -1;
+}
+
 int place_attributes(struct target *p, const struct attributes *a) {
     p->fd = open_below(p->parent, p->base, O_RDONLY | O_DIRECTORY);
     return p->fd < 0 ? errno : place_restore(p->fd, a);

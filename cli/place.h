@@ -39,6 +39,8 @@ int place_file_begin(struct target *p, const struct attributes *a);
 int place_file_end(struct target *p, const struct attributes *a);
 int place_link(struct target *p, const char *target, const struct attributes *a);
 int place_directory(struct target *p);
+/* Lets the owner write in a directory. Returns its permissions if they had to be changed, or else -1. */
+int place_unlock(int at, const char *directory);
 /* Of a directory, when nothing more is written below it. */
 int place_attributes(struct target *p, const struct attributes *a);
 

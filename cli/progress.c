@@ -61,11 +61,12 @@ static void progress_show(struct progress *p, uint64_t now) {
     p->shown_ms = now;
 }
 
-static void add(struct progress *p, uint64_t bytes, uint64_t files) {
+static void add(struct progress *p, uint64_t bytes, uint64_t files, uint64_t files_bytes) {
     CHECK(p->name);
     pthread_mutex_lock(&p->lock);
     p->moved += bytes;
     p->files += files;
+    p->files_bytes += files_bytes;
     if (p->enabled) {
         uint64_t now = now_ms();
         if (now - p->started_ms >= PROGRESS_FIRST_MS && now - p->shown_ms >= PROGRESS_EVERY_MS) {
@@ -76,11 +77,11 @@ static void add(struct progress *p, uint64_t bytes, uint64_t files) {
 }
 
 void progress_add(struct progress *p, uint64_t bytes) {
-    add(p, bytes, 0);
+    add(p, bytes, 0, 0);
 }
 
-void progress_add_file(struct progress *p) {
-    add(p, 0, 1);
+void progress_add_file(struct progress *p, uint64_t size_bytes) {
+    add(p, 0, 1, size_bytes);
 }
 
 void progress_clear(struct progress *p) {

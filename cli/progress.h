@@ -17,6 +17,7 @@ struct progress {
     uint64_t moved;
     uint64_t before; /* of these, by an earlier command */
     uint64_t files;  /* that are done, of many */
+    uint64_t files_bytes;
     uint64_t started_ms;
     uint64_t shown_ms;
     bool enabled;
@@ -25,7 +26,7 @@ struct progress {
 
 void progress_init(struct progress *p, const char *name, uint64_t total);
 void progress_add(struct progress *p, uint64_t bytes);
-void progress_add_file(struct progress *p);
+void progress_add_file(struct progress *p, uint64_t size_bytes);
 void progress_clear(struct progress *p); /* takes the line away */
 
 #endif

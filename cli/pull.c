@@ -41,6 +41,7 @@ struct pulling {
 /* One name. */
 struct pull_job {
     struct attributes attributes;
+    uint64_t size;     /* as it was listed */
     const char *below; /* the end of the name */
     char name[];
 };
@@ -153,7 +154,7 @@ static int work(void *ctx, struct crew_worker *w, void *job) {
     int exit_code = get_file(p, w, &place, j);
     place_close(&place);
     if (exit_code == CLI_DONE) {
-        progress_add_file(&p->progress);
+        progress_add_file(&p->progress, j->size);
     }
     free(j);
     return exit_code;
@@ -199,6 +200,9 @@ static void add_directory(struct pulling *p, const struct known_file *k, const c
     p->directories = d;
     int error = place_open(&place, p->root, below);
     error = error ? error : place_directory(&place);
+    if (!error && d->attributes.mode != 0) {
+        (void)place_unlock(place.parent, place.base); /* it gets its mode in the end */
+    }
     place_close(&place);
     if (error) {
         (void)complain(p, below, error);
@@ -237,6 +241,7 @@ static bool take_name(struct pulling *p, const struct known_file *k) {
     memcpy(j->name, k->name, size);
     j->below = j->name + (below - k->name);
     j->attributes = attributes_of(p, k);
+    j->size = k->size;
     return crew_give(&p->crew, j);
 }
 
@@ -268,7 +273,7 @@ static void remove_unknown(struct pulling *p, const FTSENT *e, const char *below
     char name[PATH_MAX + CLIENT_NAME_MAX];
     bool is_directory = e->fts_info == FTS_DP;
     (void)snprintf(name, sizeof(name), "%s%s%s", p->params->from, below, is_directory ? "/" : "");
-    if (below[0] == '\0' || known_has(&p->known, name) || !filter_takes(p->params->filter, below)) {
+    if (below[0] == '\0' || known_find(&p->known, name) || !filter_takes(p->params->filter, below)) {
         return;
     }
     if (p->params->dry_run) {
@@ -276,10 +281,21 @@ static void remove_unknown(struct pulling *p, const FTSENT *e, const char *below
             format_planned("remove", e->fts_path);
         }
     } else if ((is_directory ? rmdir(e->fts_accpath) : unlink(e->fts_accpath)) == 0) {
-        p->removed++;
+        p->removed += !is_directory;
     } else if (errno != ENOTEMPTY && errno != EEXIST) {
         (void)complain(p, below, errno);
         p->refused++;
+    }
+}
+
+/* A directory that was restored read-only is writable while the walk is in it. */
+static void unlock_meanwhile(const struct pulling *p, FTSENT *e, const char *below) {
+    if (e->fts_info == FTS_D) {
+        bool may = !p->params->dry_run && !p->params->no_metadata && below[0] != '\0' &&
+                   filter_takes(p->params->filter, below);
+        e->fts_number = may ? place_unlock(AT_FDCWD, e->fts_accpath) : -1;
+    } else if ((e->fts_info == FTS_DP || e->fts_info == FTS_DNR) && e->fts_number >= 0) {
+        (void)fchmodat(AT_FDCWD, e->fts_accpath, (mode_t)e->fts_number, AT_SYMLINK_NOFOLLOW);
     }
 }
 
@@ -295,8 +311,10 @@ static void remove_all_unknown(struct pulling *p) {
     FTSENT *e;
     while (tree && !interrupt_came(p->interrupt_fd) && (e = fts_read(tree)) != NULL) {
         const char *below = e->fts_path + size;
+        below += *below == '/';
+        unlock_meanwhile(p, e, below);
         if (e->fts_info == FTS_DP || e->fts_info == FTS_F || e->fts_info == FTS_SL || e->fts_info == FTS_SLNONE) {
-            remove_unknown(p, e, below + (*below == '/'));
+            remove_unknown(p, e, below);
         }
     }
     if (tree) {
@@ -306,7 +324,7 @@ static void remove_all_unknown(struct pulling *p) {
 
 static void tell(const struct pulling *p) {
     char bytes[FORMAT_SIZE_MAX];
-    format_size(p->progress.moved, bytes);
+    format_size(p->progress.files_bytes, bytes);
     printf("%llu fetched, %s", (unsigned long long)p->progress.files, bytes);
     if (p->params->changed) {
         printf("; %llu as they were", (unsigned long long)p->same);
@@ -321,8 +339,16 @@ static void tell(const struct pulling *p) {
     puts(p->crew.gave_up != CLI_DONE ? "; the rest was not tried" : "");
 }
 
+/* Only where it was an earlier fetch that can have made it read-only. As place_unlock. */
+static int unlock_root(const struct pulling *p) {
+    const struct known_file *top = known_find(&p->known, p->params->from);
+    uint32_t mode = top ? attributes_of(p, top).mode : 0;
+    return !p->params->dry_run && !p->made && S_ISDIR(mode) && !(mode & S_IWUSR) ? place_unlock(p->root, ".") : -1;
+}
+
 static int run(struct pulling *p) {
     const struct known_file *k;
+    int locked_mode = unlock_root(p);
     if (p->params->remove) {
         remove_all_unknown(p);
     }
@@ -336,6 +362,9 @@ static int run(struct pulling *p) {
     }
     int exit_code = crew_end(&p->crew);
     finish_directories(p);
+    if (locked_mode >= 0) {
+        (void)fchmod(p->root, (mode_t)locked_mode);
+    }
     progress_clear(&p->progress);
     if (!p->params->dry_run) {
         (void)syncfs(p->root);

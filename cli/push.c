@@ -105,7 +105,7 @@ static int work(void *ctx, struct crew_worker *w, void *job) {
                     : S_ISREG(j->st.st_mode) ? put_file(p, w, j, &m)
                                              : put_text(p, w, &m, j->target);
     if (exit_code == CLI_DONE && !j->removes && !S_ISDIR(j->st.st_mode)) {
-        progress_add_file(&p->progress);
+        progress_add_file(&p->progress, (uint64_t)j->st.st_size);
     }
     free(j);
     return exit_code;
@@ -159,11 +159,26 @@ static bool is_same(struct push *p, const char *name, const FTSENT *e) {
                                                        : k->changed_ns == changed_ns(st);
 }
 
+/* No directory can hold a file and a directory of one name, so such a tree would not come back whole. */
+static void check_other_kind(struct push *p, const char *name, const FTSENT *e) {
+    char other[NAME_TEXT_MAX + 3];
+    bool is_directory = e->fts_info == FTS_D;
+    (void)snprintf(other, sizeof(other), "%.*s%s", (int)strlen(name) - is_directory, name, is_directory ? "" : "/");
+    if (!p->params->remove && known_find(&p->known, other)) {
+        complain(p, e->fts_path,
+                 is_directory
+                     ? "the swarm still has a file of this name, and not both can be fetched: give --delete"
+                     : "the swarm still has a folder of this name, and not both can be fetched: give --delete");
+        p->refused++;
+    }
+}
+
 static bool offer(struct push *p, const FTSENT *e, const char *below) {
     char name[NAME_TEXT_MAX + 2];
     if (!name_of(p, e, below, name)) {
         return true;
     }
+    check_other_kind(p, name, e);
     if (is_same(p, name, e)) {
         p->same += !S_ISDIR(e->fts_statp->st_mode);
         return true;
@@ -263,10 +278,10 @@ static void tell(struct push *p) {
     unsigned long long before = atomic_load(&p->before);
     if (p->params->json) {
         printf("{\"stored\":%llu,\"failed\":%llu,\"size\":%llu,\"already_stored\":%llu}\n",
-               (unsigned long long)p->progress.files, failed, (unsigned long long)p->progress.moved, before);
+               (unsigned long long)p->progress.files, failed, (unsigned long long)p->progress.files_bytes, before);
         return;
     }
-    format_size(p->progress.moved, bytes);
+    format_size(p->progress.files_bytes, bytes);
     printf("%llu stored, %s", (unsigned long long)p->progress.files, bytes);
     if (before > 0) {
         format_size(before, bytes);
