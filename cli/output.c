@@ -1,5 +1,6 @@
 #include "cli/output.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
@@ -16,6 +17,7 @@
 #include "crypto/errors.h"
 
 #define WRITEBACK_BYTES (8 << 20)
+#define PART_SUFFIX ".shoal-part"
 
 static int __attribute__((format(printf, 3, 4))) output_fail(struct output *o, int status, const char *format, ...) {
     va_list list;
@@ -121,6 +123,25 @@ int output_open(struct output *o, const char *path, const char *base) {
     return o->fd < 0 ? output_fail_errno(o) : 0;
 }
 
+/* Parts of other versions of the file: their names differ from this one's in `part` only. Nobody goes on with them. */
+static void remove_other_parts(const struct output *o, size_t part_size) {
+    char directory[PATH_MAX + 1];
+    const char *own = o->temp + directory_size(o->temp);
+    size_t size = strlen(own), suffix = size - strlen(PART_SUFFIX);
+    (void)snprintf(directory, sizeof(directory), "%.*s.", directory_size(o->temp), o->temp);
+    DIR *d = opendir(directory);
+    if (!d) {
+        return;
+    }
+    for (const struct dirent *e; (e = readdir(d)) != NULL;) {
+        if (strlen(e->d_name) == size && strncmp(e->d_name, own, suffix - part_size) == 0 &&
+            strcmp(e->d_name + suffix, PART_SUFFIX) == 0 && strcmp(e->d_name, own) != 0) {
+            (void)unlinkat(dirfd(d), e->d_name, 0);
+        }
+    }
+    (void)closedir(d);
+}
+
 int output_resume(struct output *o, const char *path, const char *base, const char *part, uint64_t *ret_size) {
     struct stat st;
     memset(o, 0, sizeof(*o));
@@ -133,7 +154,7 @@ int output_resume(struct output *o, const char *path, const char *base, const ch
     if (descriptor_of(path) >= 0 || (replaces && !S_ISREG(st.st_mode))) {
         return output_fail(o, ERR_INVALID, "%s: what is no file cannot be gone on with", path);
     }
-    int size = snprintf(o->temp, sizeof(o->temp), "%s.%s.part", o->path, part);
+    int size = snprintf(o->temp, sizeof(o->temp), "%s.%s" PART_SUFFIX, o->path, part);
     if (size < 0 || (size_t)size >= sizeof(o->temp)) {
         o->temp[0] = '\0';
         return output_fail(o, ERR_INVALID, "the name of the file is too long");
@@ -143,6 +164,7 @@ int output_resume(struct output *o, const char *path, const char *base, const ch
     if (o->fd < 0 || (replaces && fchmod(o->fd, st.st_mode & 0777) != 0) || fstat(o->fd, &st) != 0) {
         return output_fail_errno(o);
     }
+    remove_other_parts(o, strlen(part));
     *ret_size = (uint64_t)st.st_size;
     return 0;
 }

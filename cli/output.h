@@ -28,8 +28,9 @@ struct output {
 /* path: "-" for standard output; a directory takes a file named base. Nothing is made under the final name yet.
  * ERR_IO, ERR_INVALID, with one line in error; then there is nothing to abandon. */
 int output_open(struct output *o, const char *path, const char *base);
-/* The same for a file that comes in several attempts: what came is beside it, with `part` and ".part" behind its name,
- * until it is whole. *ret_size: so many bytes are there already, and can be read from fd. */
+/* The same for a file that comes in several attempts: what came is beside it, with `part` and ".shoal-part" behind its
+ * name, until it is whole. What has another `part` there is removed. *ret_size: so many bytes are there already, and
+ * can be read from fd. */
 int output_resume(struct output *o, const char *path, const char *base, const char *part, uint64_t *ret_size);
 int output_write(struct output *o, const uint8_t *bytes, size_t size);
 /* After the last write, a regular file gets the stored time, and the stored mode less the umask unless it replaces
