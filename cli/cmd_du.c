@@ -77,6 +77,10 @@ static int du_run(int argc, char **argv) {
         return args.exit;
     }
     du.prefix = args.operand_count == 1 ? args.operands[0] : "";
+    if (strcmp(du.prefix, "/") == 0) {
+        (void)cli_refuse(&args, "du: 'shoal bucket ls' tells the sizes of all buckets");
+        return args.exit;
+    }
     if (strlen(du.prefix) > CLIENT_NAME_MAX) {
         (void)cli_refuse(&args, "du: '%.40s...' is longer than any name", du.prefix);
         return args.exit;

@@ -1,6 +1,7 @@
 /* shoal stat: all that is known of one stored file. */
 #include <stdbool.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
 #include "cli/cli.h"
 #include "cli/format.h"
@@ -31,12 +32,16 @@ static bool stat_was(const struct attributes *a, char mode[MODE_SIZE], char chan
     return a->mode != 0;
 }
 
+static const char *stat_type(const struct attributes *a) {
+    return S_ISLNK(a->mode) ? "link" : S_ISDIR(a->mode) ? "directory" : "file";
+}
+
 static void stat_print_attributes_json(const struct attributes *a) {
     struct meta_reader r;
     struct client_text key, value;
     char mode[MODE_SIZE], changed[FORMAT_TIME_MAX];
     if (stat_was(a, mode, changed)) {
-        printf(",\"mode\":\"%s\",\"changed\":\"%s\"", mode, changed);
+        printf(",\"type\":\"%s\",\"mode\":\"%s\",\"changed\":\"%s\"", stat_type(a), mode, changed);
     }
     printf(",\"meta\":{");
     const char *separator = "";
@@ -54,7 +59,7 @@ static void stat_print_attributes(const struct attributes *a) {
     struct client_text key, value;
     char mode[MODE_SIZE], changed[FORMAT_TIME_MAX];
     if (stat_was(a, mode, changed)) {
-        printf("was       changed %s, mode %s\n", changed, mode);
+        printf("source    a %s of mode %s, changed %s\n", stat_type(a), mode, changed);
     }
     for (meta_read(&r, a); meta_next(&r, &key, &value);) {
         printf("meta      ");
@@ -159,9 +164,9 @@ const struct cli_command command_stat = {
     .usage = "  shoal stat [-d DIR] [--version V] [--json] NAME\n\n"
              "  --version V     one that was replaced or removed and is kept: see 'shoal ls --versions'\n"
              "  --json          {name, size, modified, version, digest, composed, chunks, inline, arc, leader,\n"
-             "                  replicas, chunk_replicas_min, mode, changed, meta}; nodes by their numbers, as in "
-             "shoal status\n"
+             "                  replicas, chunk_replicas_min, type, mode, changed, meta}; nodes by their numbers\n"
              "  -d, --data DIR  data directory of the node to use\n\n"
+             "MODIFIED is when it was stored; SOURCE, what it was made from. The content of a link is where it leads.\n"
              "KEPT BY and replicas are the nodes that are to keep what is stored under the name; chunk_replicas_min\n"
              "is how many are to keep each chunk, at least. Copies are not counted: one that was away may still have\n"
              "to fetch its own. DIGEST is of the content alone: files with the same content have the same one,\n"

@@ -88,6 +88,7 @@ const struct cli_command command_undo = {
              "  -d, --data DIR  data directory of the node to use\n\n"
              "If a file lies under the name now, it is kept, and a second 'undo' brings it back. How long there is\n"
              "something to bring back the bucket says ('shoal bucket stat'): an hour, if nobody said otherwise, and\n"
-             "less when a disk is nearly full.\n",
+             "less when a disk is nearly full. Of versions that replace each other within five seconds, such a\n"
+             "bucket keeps only the one from before them.\n",
     .run = undo_run,
 };

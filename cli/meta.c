@@ -5,6 +5,18 @@
 #define KEY_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789-_."
 #define PAIRS_MAX (ATTRIBUTES_USER_MAX / 2)
 
+static bool meta_has(const struct metadata *m, const char *key, size_t key_size) {
+    struct meta_reader r = {.left = m->count};
+    struct client_text given, value;
+    cbor_reader_init(&r.r, m->pairs.bytes, m->pairs.size);
+    while (meta_next(&r, &given, &value)) {
+        if (given.size == key_size && memcmp(given.bytes, key, key_size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int meta_add(struct cli_args *args, struct metadata *m, const char *pair) {
     size_t key = strspn(pair, KEY_CHARACTERS), size = strlen(pair);
     if (key == 0 || pair[key] != '=') {
@@ -14,6 +26,9 @@ int meta_add(struct cli_args *args, struct metadata *m, const char *pair) {
     if (m->count == 0) {
         buf_init(&m->pairs, ATTRIBUTES_USER_MAX);
         buf_init(&m->whole, ATTRIBUTES_USER_MAX);
+    }
+    if (meta_has(m, pair, key)) {
+        return cli_refuse(args, "%s: --meta gives '%.*s' twice", args->command->name, (int)key, pair);
     }
     cbor_put_text(&m->pairs, pair, key);
     cbor_put_text(&m->pairs, pair + key + 1, size - key - 1);

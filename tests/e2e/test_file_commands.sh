@@ -82,16 +82,20 @@ first" cat redirected
 # --- in several attempts --------------------------------------------------------------------------------------------
 
 version=$(stat_json 1 large .version | cut -c 1-8)
-head -c 1234567 large >"back.$version.part"
+head -c 1234567 large >"back.$version.shoal-part"
 shoal get --resume large back || fail "cannot go on with a file"
 cmp -s large back || fail "what came in two parts is not the file"
-[ ! -e "back.$version.part" ] || fail "the part is still there"
-cp large "back.$version.part"
+[ ! -e "back.$version.shoal-part" ] || fail "the part is still there"
+cp large "back.$version.shoal-part"
 shoal get --resume large back && cmp -s large back || fail "a part that is all of it is not taken for the file"
-head -c 1234567 /dev/zero >"back.$version.part"
+head -c 1234567 /dev/zero >"back.$version.shoal-part"
 refused 1 "part was changed" "a part of something else is noticed" shoal get --resume large back
-[ ! -e "back.$version.part" ] && cmp -s large back || fail "and is not thrown away, or the old file is gone"
+[ ! -e "back.$version.shoal-part" ] && cmp -s large back || fail "and is not thrown away, or the old file is gone"
 shoal get --resume first back && cmp -s first back || fail "a file that begins cannot be fetched with --resume"
+touch back.01234567.shoal-part back.01234567.part bock.01234567.shoal-part
+shoal get --resume first back || fail "cannot fetch beside other parts"
+[ "$(echo b?ck.*part)" = "back.01234567.part bock.01234567.shoal-part" ] ||
+    fail "the part of another version is to go, and nothing else: $(echo b?ck.*part)"
 ok "a file comes in several attempts"
 
 # --- what a command prints ------------------------------------------------------------------------------------------
@@ -115,6 +119,7 @@ shoal put --meta content-type=text/plain --meta of="$(printf 'J\303\274rgen')" f
 shoal cp described copied && [ "$(stat_json 1 copied '.meta["content-type"]')" = text/plain ] ||
     fail "a copy has lost what was attached"
 refused 2 'KEY=VALUE' "what has no key cannot be attached" shoal put --meta nothing first
+refused 2 "'a' twice" "nor one key twice" shoal put --meta a=1 --meta ab=2 --meta a=3 first
 refused 2 'more than 2048 bytes' "nor too much" shoal put --meta "x=$(head -c 3000 /dev/zero | tr '\0' x)" first
 shoal put first "$(printf 'odd\342\200\256gpj.exe')" || fail "cannot store"
 shoal ls --json odd | grep -qF 'odd\u202egpj.exe' || fail "a name that turns its direction: $(shoal ls --json odd)"
@@ -147,7 +152,7 @@ shoal rm --now -r parts/ >/dev/null && shoal rm --now whole || fail "cannot remo
 "$SHOAL" get -d "$work/2" moved composed && cmp -s whole composed || fail "a composed file is gone with its parts"
 cat whole whole first >both
 "$SHOAL" get -d "$work/2" both composed && cmp -s both composed || fail "files composed of composed ones"
-head -c 1000 /dev/zero >"rest.$(stat_json 1 moved .version | cut -c 1-8).part"
+head -c 1000 /dev/zero >"rest.$(stat_json 1 moved .version | cut -c 1-8).shoal-part"
 shoal get --resume moved rest && cmp -s whole rest || fail "--resume takes a part of a composed file for good"
 ok "files become one, which stays when they go"
 # shellcheck disable=SC2046 # 700 names
@@ -182,4 +187,10 @@ rm tree/a.c
 shoal sync --delete --exclude src tree sel/ >/dev/null || fail "sync"
 shoal ls -r sel/ | grep -qx sel/src/b.c || fail "sync --delete removes what is excluded"
 ! shoal ls -r sel/ | grep -qx sel/a.c || fail "sync --delete leaves what is not"
+mkdir -p part/build part/src/build && touch part/build/mine part/src/build/stale
+shoal sync --back --delete --exclude ./build part sel/ >/dev/null || fail "sync --back"
+[ -e part/build/mine ] && [ ! -e part/src/build ] || fail "./build is to be the one at the top: $(find part)"
+for pattern in /build ../build a//b a/./b .; do
+    refused 2 "matches nothing" "a pattern that protects nothing" shoal sync --back --delete --exclude $pattern part sel/
+done
 ok "what is excluded is neither stored, nor fetched, nor removed"

@@ -59,6 +59,9 @@ mkdir "$work/turned/deep/9"
 echo y >"$work/turned/deep/9/y"
 "$SHOAL" sync -d "$work/2" --delete "$work/turned" turned/ >"$work/said" || fail "sync"
 rm -r "$work/turned" && cp -a "$src" "$work/turned"
+expect 1 "what has become a file or a directory needs --delete" "$SHOAL" sync -d "$work/2" "$work/turned" turned/
+grep -q "deep/9: .*a folder of this name" "$work/stderr" && grep -q "deep/er: .*a file of this name" "$work/stderr" ||
+    fail "sync does not name what is in the way: $(cat "$work/stderr")"
 "$SHOAL" sync -d "$work/2" --delete "$work/turned" turned/ >"$work/said" || fail "sync"
 "$SHOAL" get -d "$work/1" -r turned/ "$work/turned.back" >"$work/said" || fail "a file became a directory: $(cat "$work/said")"
 alike "$work/turned.back"
@@ -67,6 +70,27 @@ refused 1 'Not a directory' "a file is no directory, and nothing is removed for 
     "$SHOAL" sync -d "$work/1" --delete "$src/nothing" tree/
 "$SHOAL" get -d "$work/2" -r tree/ "$work/still" >"$work/said" || fail "what was stored is gone"
 alike "$work/still"
+
+# --- other names ----------------------------------------------------------------------------------------------------
+
+refused 2 'give -r' "a folder is no file to copy" "$SHOAL" cp -d "$work/1" tree/deep/ tree/nothing
+refused 2 'give -r' "or to move" "$SHOAL" mv -d "$work/1" tree/deep/ other/
+refused 2 'give -r' "or to fetch" "$SHOAL" get -d "$work/1" tree/deep/ "$work/folder"
+refused 2 'whole name' "or to compose" "$SHOAL" compose -d "$work/1" tree/deep/ tree/nothing
+refused 2 'lies in the other' "it goes neither into itself" "$SHOAL" cp -d "$work/1" -r tree/ tree/deep/
+refused 2 'lies in the other' "nor onto what holds it" "$SHOAL" mv -d "$work/1" -r tree/deep/ tree/
+refused 3 'nothing below' "and one that is not there is no success" "$SHOAL" cp -d "$work/1" -r tree/missing/ other/
+files=$(find "$src" ! -type d | wc -l)
+tells "$files copied" "$SHOAL" cp -d "$work/1" -r tree/ default/
+tells "$files moved" "$SHOAL" mv -d "$work/2" -r default/ moved/there/
+expect 1 "a name that is taken is an error" "$SHOAL" mv -d "$work/2" --if-absent -r moved/there/deep/er/ tree/deep/er/
+"$SHOAL" cp -d "$work/1" -r tree/deep/er/ moved/there/deep/er/ >"$work/said" || fail "files are not replaced"
+"$SHOAL" get -d "$work/3" -r moved/there/ "$work/moved" >"$work/said" || fail "what was moved cannot be fetched"
+alike "$work/moved"
+tells "1 moved" "$SHOAL" mv -d "$work/3" -r moved/there/deep/er/ bucket/
+left=$("$SHOAL" ls -d "$work/1" -r default/ && "$SHOAL" ls -d "$work/1" -r moved/there/deep/er/)
+[ -z "$left" ] && [ "$("$SHOAL" ls -d "$work/1" -r bucket/)" = bucket/large ] || fail "mv -r leaves $left"
+ok "a tree is copied and moved by its names"
 
 # --- modes and times ------------------------------------------------------------------------------------------------
 
@@ -95,6 +119,29 @@ done
 [ -L "$work/plain/link" ] || fail "--no-metadata makes a file of a link"
 tells "0 fetched" "$SHOAL" sync -d "$work/2" --back --no-metadata "$work/plain" modes/private/
 ok "modes and times are restored unless --no-metadata, and sync --back comes to rest"
+[ "$(stat_json 1 modes/private/link .type)" = link ] || fail "stat does not tell a link from a file"
+
+# Root writes in any directory, unless it gives that right up.
+as_owner() {
+    [ "$(id -u)" -ne 0 ] || set -- setpriv --bounding-set -dac_override "$@"
+    "$@"
+}
+at_end() {
+    chmod -R u+w "$work"
+}
+mkdir -p "$work/locked/stays" "$work/locked/goes"
+touch "$work/locked/stays/old" "$work/locked/goes/old"
+chmod -R a-w "$work/locked"
+tells "2 stored" "$SHOAL" sync -d "$work/1" "$work/locked" modes/locked/
+tells "2 fetched" as_owner "$SHOAL" get -d "$work/1" -r modes/locked/ "$work/locked.back"
+chmod -R u+w "$work/locked" && rm -r "$work/locked/goes" && mv "$work/locked/stays/old" "$work/locked/stays/new"
+chmod -R a-w "$work/locked"
+tells "2 removed" "$SHOAL" sync -d "$work/1" --delete "$work/locked" modes/locked/
+tells "1 fetched, 0 B; 0 as they were; 2 removed" \
+    as_owner "$SHOAL" sync -d "$work/1" --back --delete "$work/locked.back" modes/locked/
+diff -r "$work/locked" "$work/locked.back" && [ -z "$(find "$work/locked.back" -perm -u+w)" ] ||
+    fail "read-only directories are not as they were stored"
+ok "read-only directories are brought up to date, and stay read-only"
 refused 1 'No such file' "a directory that is missing" "$SHOAL" put -d "$work/1" -r "$work/missing" tree/
 
 # The limit on the size of a file ends the command by a signal, in the middle of the large one.

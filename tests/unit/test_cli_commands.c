@@ -408,7 +408,7 @@ static void stat_tells_who_is_to_keep_the_file(void **state) {
     answer_stat(f);
     assert_int_equal(finish(f), CLI_DONE);
     assert_non_null(strstr(f->out, "digest    d19e0000"));
-    assert_non_null(strstr(f->out, "was       changed 1970-01-01T00:00:01Z, mode 0640\nmeta      k=v\n"));
+    assert_non_null(strstr(f->out, "source    a file of mode 0640, changed 1970-01-01T00:00:01Z\nmeta      k=v\n"));
     assert_non_null(strstr(f->out, "chunks    2, each kept by 2 nodes or more\n"));
     assert_non_null(strstr(f->out, "kept by   nodes 1, 3; led by node 3\n"));
 }
@@ -425,7 +425,7 @@ static void stat_prints_json(void **state) {
         "\"version\":\"00000000000000000000000000000000\","
         "\"digest\":\"d19e000000000000000000000000000000000000000000000000000000000000\","
         "\"composed\":false,\"chunks\":2,\"inline\":false,\"arc\":7,\"leader\":3,\"replicas\":[1,3],\"chunk_replicas_"
-        "min\":2,\"mode\":\"0640\",\"changed\":\"1970-01-01T00:00:01Z\",\"meta\":{\"k\":\"v\"}}\n");
+        "min\":2,\"type\":\"file\",\"mode\":\"0640\",\"changed\":\"1970-01-01T00:00:01Z\",\"meta\":{\"k\":\"v\"}}\n");
 }
 
 static void status_prints_json(void **state) {
