@@ -11,6 +11,7 @@
 #define FREE_LIST 0         /* LMDB's table of free pages: by transaction, a count and the numbers, the highest first */
 #define RUNS_MAX 512        /* that are sorted together */
 #define PUNCH_PAGES 16      /* what a hole costs, however small it is */
+#define META_PAGES 2        /* with which an environment begins */
 #define BLOCK UINT64_C(512) /* stat(2) */
 #define RESTS 30            /* after everything was looked at in vain */
 
@@ -52,6 +53,21 @@ static size_t oldest_seen(MDB_env *env, MDB_txn *txn) {
     return mdb_reader_list(env, reader, &oldest) < 0 ? 0 : oldest;
 }
 
+/* The list has no checksums, and a number that is wrong would make a hole of a page in use. */
+static bool is_plausible(MDB_env *env, MDB_val record) {
+    const size_t *pages = record.mv_data;
+    MDB_envinfo info;
+    if (record.mv_size < sizeof(*pages) || pages[0] >= record.mv_size / sizeof(*pages) || mdb_env_info(env, &info)) {
+        return false;
+    }
+    for (size_t i = 1, above = info.me_last_pgno + 1; i <= pages[0]; above = pages[i++]) {
+        if (pages[i] >= above || pages[i] < META_PAGES) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Of one record of the list, from h->within on. False: the runs are full before its end. */
 static bool gather_record(struct holes *h, const size_t *pages, struct page_runs *runs) {
     for (; h->within < pages[0]; h->within++, runs->pages_left--) {
@@ -65,7 +81,6 @@ static bool gather_record(struct holes *h, const size_t *pages, struct page_runs
         runs->all[runs->count - 1].first = page;
         runs->all[runs->count - 1].count++;
     }
-    h->within = 0;
     return true;
 }
 
@@ -78,10 +93,13 @@ static bool gather(struct holes *h, MDB_cursor *cursor, size_t oldest, struct pa
         if (freed > oldest) {
             break;
         }
-        if (!gather_record(h, pages.mv_data, runs)) {
+        if (!is_plausible(mdb_txn_env(mdb_cursor_txn(cursor)), pages)) {
+            h->damaged = true;
+        } else if (!gather_record(h, pages.mv_data, runs)) {
             return true;
         }
         h->after = freed;
+        h->within = 0;
     }
     return false;
 }
@@ -120,7 +138,7 @@ static size_t punch_all(int fd, struct page_runs *runs, size_t page_size) {
 /* Everything was looked at, or all but what somebody still reads. If nothing came of it, the file system may be one
  * without holes. */
 static void pass_over(struct holes *h, bool all) {
-    *h = (struct holes){.rests = all && !h->gained ? RESTS : 0};
+    *h = (struct holes){.rests = all && !h->gained ? RESTS : 0, .damaged = h->damaged};
 }
 
 bool holes_punch(MDB_env *env, struct holes *h, uint64_t most) {

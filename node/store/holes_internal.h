@@ -12,6 +12,7 @@ struct holes {
     size_t within;  /* and so many of the next one's */
     bool gained;    /* the file has lost blocks since the first one was looked at */
     uint32_t rests; /* so often there is nothing to do: the last time nothing came of it */
+    bool damaged;   /* a record of the list was passed over, because it cannot be true */
 };
 
 /* Blocks that the file has on the disk, in bytes. */

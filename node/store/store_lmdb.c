@@ -345,8 +345,13 @@ static bool lmdb_store_give_back(struct store *base) {
         return false;
     }
     uint64_t kept = used / SPARE_PART > SPARE_KEPT ? used / SPARE_PART : SPARE_KEPT;
-    return spare > kept &&
-           holes_punch(s->env, &s->holes, spare - kept < GIVEN_BACK_MAX ? spare - kept : GIVEN_BACK_MAX);
+    bool damaged = s->holes.damaged;
+    bool more =
+        spare > kept && holes_punch(s->env, &s->holes, spare - kept < GIVEN_BACK_MAX ? spare - kept : GIVEN_BACK_MAX);
+    if (s->holes.damaged && !damaged) {
+        lmdb_env_suspect(s->path);
+    }
+    return more;
 }
 
 static uint64_t lmdb_store_map_bytes(const struct store *base) {

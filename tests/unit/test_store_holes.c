@@ -1,7 +1,9 @@
 /* Room that a store has freed goes back to the file system, and nothing else does. */
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "node/base/buf.h"
 #include "tests/unit/scratch.h"
@@ -14,6 +16,7 @@
 #define KEPT_EVERY 100
 #define HELD_MAX (72 * MIB) /* the rows that are kept, and what a store spares for the next writes */
 #define OVERWRITES 3000
+#define SECTOR_NUMBERS 64
 
 struct world {
     char directory[SCRATCH_SIZE];
@@ -63,13 +66,21 @@ static void remove_most(struct world *w) {
     overwrite(w);
 }
 
+static int open_in(const struct world *w, const char *name) {
+    char path[SCRATCH_SIZE + 32];
+    (void)snprintf(path, sizeof(path), "%s/%s", w->directory, name);
+    int fd = open(path, O_RDWR);
+    assert_true(fd >= 0);
+    return fd;
+}
+
 static uint64_t held_after_giving_back(struct world *w) {
-    char path[4096];
     struct stat st;
     while (store_give_back(w->store)) {
     }
-    (void)snprintf(path, sizeof(path), "%s/" STORE_DATA_NAME, w->directory);
-    assert_int_equal(stat(path, &st), 0);
+    int fd = open_in(w, STORE_DATA_NAME);
+    assert_int_equal(fstat(fd, &st), 0);
+    close(fd);
     return (uint64_t)st.st_blocks * 512;
 }
 
@@ -123,10 +134,34 @@ static void small_commits_do_not_fill_the_holes_again(void **state) {
     store_abort(t);
 }
 
+/* The list of free pages is known by its numbers, which fall by one. */
+static void zero_a_sector_of_the_list(int fd) {
+    uint64_t sector[SECTOR_NUMBERS];
+    off_t at = 0;
+    do {
+        at += (off_t)sizeof(sector);
+        assert_int_equal(pread(fd, sector, sizeof(sector), at), sizeof(sector));
+    } while (sector[0] != sector[SECTOR_NUMBERS - 1] + SECTOR_NUMBERS - 1 || sector[0] != sector[1] + 1);
+    memset(sector, 0, sizeof(sector));
+    assert_int_equal(pwrite(fd, sector, sizeof(sector), at), sizeof(sector));
+}
+
+static void a_damaged_list_makes_no_hole(void **state) {
+    struct world *w = *state;
+    int fd = open_in(w, STORE_DATA_NAME);
+    remove_most(w);
+    zero_a_sector_of_the_list(fd);
+    (void)held_after_giving_back(w);
+    assert_int_equal(lseek(fd, 0, SEEK_DATA), 0);
+    close(fd);
+    close(open_in(w, STORE_SUSPECT_NAME));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(what_a_reader_sees_goes_when_it_has_ended, fill, take_away),
         cmocka_unit_test_setup_teardown(small_commits_do_not_fill_the_holes_again, fill, take_away),
+        cmocka_unit_test_setup_teardown(a_damaged_list_makes_no_hole, fill, take_away),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
