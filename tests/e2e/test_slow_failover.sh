@@ -223,7 +223,8 @@ check_watch() { # SPACE FILE
     jq -r 'if .reset then "reset" else select(.key) | .value end' "$2" | awk -v remembered="$REMEMBERED" '
         $1 == "reset" { reset = 1; next }
         last && (reset ? $1 - last <= remembered : $1 != last + 1) { print $1, "came after", last; exit 1 }
-        { last = $1; reset = 0 }' || fail "watch ${2##*/} left something out, or told it twice"
+        { last = $1; reset = 0; told++ }
+        END { if (told < 10) { print "hardly anything was told"; exit 1 } }' || fail "watch ${2##*/} left something out, or told it twice"
 }
 
 # An add that was acknowledged counts once, and one without an answer once at most.
