@@ -28,23 +28,35 @@ struct below_job {
     char name[CLIENT_NAME_MAX + 1], to[CLIENT_NAME_MAX + 1];
 };
 
+static int ask(struct local *l, const struct client_message *request) {
+    struct client_message answer;
+    int rc = local_send(l, request);
+    return rc < 0 ? rc : local_expect(l, CLIENT_RESULT, &answer, NULL);
+}
+
+static struct client_message removal_of(const struct below_job *j) {
+    return (struct client_message){.kind = CLIENT_RM, .u.put.name = client_text_of(j->name)};
+}
+
 static int work(void *ctx, struct crew_worker *w, void *job) {
     struct below *b = ctx;
     struct below_job *j = job;
-    struct client_message answer;
-    int rc = local_send(&w->local, &j->request);
-    rc = rc < 0 ? rc : local_expect(&w->local, CLIENT_RESULT, &answer, NULL);
-    /* The condition of a copy is the user's, of its new name; an existing directory is no obstacle. */
-    bool taken = j->request.kind == CLIENT_COPY && !j->is_directory;
+    int rc = ask(&w->local, &j->request);
+    bool taken = rc == ERR_PRECONDITION && j->request.kind == CLIENT_COPY; /* its new name, with --if-absent */
+    if (taken && j->is_directory) {                                        /* the one that is there takes the files */
+        const struct client_message removal = removal_of(j);
+        rc = j->request.u.copy.moves ? ask(&w->local, &removal) : 0;
+    }
     atomic_fetch_add(&b->done, rc == 0 && !j->is_directory);
     free(j);
-    return rc == 0 || rc == ERR_NOT_FOUND || (rc == ERR_PRECONDITION && !taken) ? CLI_DONE
-                                                                                : local_complain(&w->local, rc);
+    bool passed_over = rc == ERR_NOT_FOUND || (rc == ERR_PRECONDITION && !taken);
+    return rc == 0 || passed_over ? CLI_DONE : local_complain(&w->local, rc);
 }
 
 /* False: the job is not to be done. */
 static bool name_copy(struct below *b, struct below_job *j) {
-    const char *below = strchr(j->name, '/') ? j->name + strlen(b->prefix) : j->name; /* or its bucket is not named */
+    /* A key without a slash in the default bucket is listed without the bucket. */
+    const char *below = strchr(j->name, '/') ? j->name + strlen(b->prefix) : j->name;
     struct name name;
     int size = snprintf(j->to, sizeof(j->to), "%s%s", b->params->to, below);
     if ((size_t)size < sizeof(j->to) && name_parse(j->to, (size_t)size, &name) == 0) {
@@ -59,7 +71,7 @@ static bool name_copy(struct below *b, struct below_job *j) {
     }
     /* The folder becomes a whole bucket, which keeps no mode and no time. */
     bool moves = j->request.u.copy.moves;
-    j->request = (struct client_message){.kind = CLIENT_RM, .u.put.name = client_text_of(j->name)};
+    j->request = removal_of(j);
     return moves;
 }
 

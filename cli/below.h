@@ -15,7 +15,8 @@ struct below_params {
     const void *ctx;
 };
 /* Below the first operand, which has to end in a slash, for `a` is also the beginning of `ab`. An exit code of cli.h.
- * Complains, also when nothing is there. What became another file meanwhile, or went, is passed over. */
+ * Complains, also when nothing is there. A name that went meanwhile is passed over, and so is one that is not removed
+ * or restored because it has become another file. */
 int below_run(struct cli_args *args, const struct below_params *params);
 
 #endif

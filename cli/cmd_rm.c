@@ -101,7 +101,7 @@ const struct cli_command command_rm = {
         "  shoal rm [-d DIR] [--now] [--fence LOCK:TOKEN] NAME...\n"
         "  shoal rm [-d DIR] [--now] -r NAME/\n"
         "  shoal rm [-d DIR] --version V NAME\n\n"
-        "  -r, --recursive all whose names begin with NAME/\n"
+        "  -r, --recursive all whose names begin with NAME/; it ends with 3 when there are none\n"
         "  --now           nothing of it is kept, nor what was kept before; the room it took is free at once\n"
         "  --version V     not the file, but a version that was replaced or removed and is kept\n"
         "  --fence L:TOKEN refused when somebody had lock L after the one with this token (see shoal lock);\n"

@@ -123,7 +123,7 @@ int output_open(struct output *o, const char *path, const char *base) {
     return o->fd < 0 ? output_fail_errno(o) : 0;
 }
 
-/* Parts of other versions of the file: their names differ from this one's in `part` only. Nobody goes on with them. */
+/* A file keeps one part at a time. Those of other versions differ in the `part_size` bytes before the suffix. */
 static void remove_other_parts(const struct output *o, size_t part_size) {
     char directory[PATH_MAX + 1];
     const char *own = o->temp + directory_size(o->temp);

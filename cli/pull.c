@@ -288,7 +288,7 @@ static void remove_unknown(struct pulling *p, const FTSENT *e, const char *below
     }
 }
 
-/* A directory that was restored read-only is writable while the walk is in it. */
+/* A read-only directory is writable while the walk is in it: an earlier fetch may have made it so. */
 static void unlock_meanwhile(const struct pulling *p, FTSENT *e, const char *below) {
     if (e->fts_info == FTS_D) {
         bool may = !p->params->dry_run && !p->params->no_metadata && below[0] != '\0' &&
@@ -297,6 +297,10 @@ static void unlock_meanwhile(const struct pulling *p, FTSENT *e, const char *bel
     } else if ((e->fts_info == FTS_DP || e->fts_info == FTS_DNR) && e->fts_number >= 0) {
         (void)fchmodat(AT_FDCWD, e->fts_accpath, (mode_t)e->fts_number, AT_SYMLINK_NOFOLLOW);
     }
+}
+
+static bool is_unreadable(const FTSENT *e) {
+    return (e->fts_info == FTS_DNR || e->fts_info == FTS_NS || e->fts_info == FTS_ERR) && e->fts_errno != ENOENT;
 }
 
 static void remove_all_unknown(struct pulling *p) {
@@ -309,17 +313,26 @@ static void remove_all_unknown(struct pulling *p) {
     char *const roots[] = {to, NULL};
     FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR | FTS_COMFOLLOW, NULL);
     FTSENT *e;
-    while (tree && !interrupt_came(p->interrupt_fd) && (e = fts_read(tree)) != NULL) {
+    if (!tree) {
+        (void)complain(p, ".", errno);
+        p->refused++;
+        return;
+    }
+    while ((e = fts_read(tree)) != NULL) {
         const char *below = e->fts_path + size;
         below += *below == '/';
         unlock_meanwhile(p, e, below);
-        if (e->fts_info == FTS_DP || e->fts_info == FTS_F || e->fts_info == FTS_SL || e->fts_info == FTS_SLNONE) {
+        if (interrupt_came(p->interrupt_fd)) {
+            (void)fts_set(tree, e, FTS_SKIP); /* the walk goes on upwards, to lock what it has unlocked */
+        } else if (e->fts_info == FTS_DP || e->fts_info == FTS_F || e->fts_info == FTS_SL ||
+                   e->fts_info == FTS_SLNONE) {
             remove_unknown(p, e, below);
+        } else if (is_unreadable(e) && filter_takes(p->params->filter, below)) {
+            (void)complain(p, below, e->fts_errno);
+            p->refused++;
         }
     }
-    if (tree) {
-        (void)fts_close(tree);
-    }
+    (void)fts_close(tree);
 }
 
 static void tell(const struct pulling *p) {
@@ -339,11 +352,11 @@ static void tell(const struct pulling *p) {
     puts(p->crew.gave_up != CLI_DONE ? "; the rest was not tried" : "");
 }
 
-/* Only where it was an earlier fetch that can have made it read-only. As place_unlock. */
+/* An earlier fetch may have made the directory read-only. Returns what place_unlock does. */
 static int unlock_root(const struct pulling *p) {
     const struct known_file *top = known_find(&p->known, p->params->from);
-    uint32_t mode = top ? attributes_of(p, top).mode : 0;
-    return !p->params->dry_run && !p->made && S_ISDIR(mode) && !(mode & S_IWUSR) ? place_unlock(p->root, ".") : -1;
+    bool has_mode = top && S_ISDIR(attributes_of(p, top).mode);
+    return has_mode && !p->params->dry_run && !p->made ? place_unlock(p->root, ".") : -1;
 }
 
 static int run(struct pulling *p) {

@@ -242,18 +242,24 @@ static int walk(struct push *p) {
     return CLI_DONE;
 }
 
-/* Whether there is nothing here that the name could be of, or a directory where it is of a file: one that could not be
- * read to its end looks as if it held less. */
+/* Whether the name stands for nothing here, or for a file where there is a directory, or the reverse. The walk does not
+ * tell: a directory that could not be read to its end looks as if it held less. No link is followed. */
 static bool is_gone(const struct push *p, const char *name) {
     char path[PATH_MAX + NAME_TEXT_MAX];
     struct stat st;
     size_t to = strlen(p->params->to);
-    (void)snprintf(path, sizeof(path), "%s/%s", p->params->from,
-                   strncmp(name, p->params->to, to) == 0 ? name + to : name);
-    if (lstat(path, &st) != 0) {
-        return errno == ENOENT || errno == ENOTDIR;
+    const char *below = strncmp(name, p->params->to, to) == 0 ? name + to : name;
+    for (const char *part = below; *part != '\0'; part += *part == '/') {
+        part += strcspn(part, "/");
+        (void)snprintf(path, sizeof(path), "%s/%.*s", p->params->from, (int)(part - below), below);
+        if (lstat(path, &st) != 0) {
+            return errno == ENOENT || errno == ENOTDIR;
+        }
+        if (S_ISDIR(st.st_mode) != (*part == '/')) {
+            return true;
+        }
     }
-    return S_ISDIR(st.st_mode) && name[strlen(name) - 1] != '/';
+    return false;
 }
 
 /* Those that have nothing here. */

@@ -65,7 +65,10 @@ grep -q "deep/9: .*a folder of this name" "$work/stderr" && grep -q "deep/er: .*
 "$SHOAL" sync -d "$work/2" --delete "$work/turned" turned/ >"$work/said" || fail "sync"
 "$SHOAL" get -d "$work/1" -r turned/ "$work/turned.back" >"$work/said" || fail "a file became a directory: $(cat "$work/said")"
 alike "$work/turned.back"
-ok "files become directories, and directories files"
+mv "$work/turned/deep/er" "$work/outside" && ln -s "$work/outside" "$work/turned/deep/er"
+tells "1 removed" "$SHOAL" sync -d "$work/2" --delete "$work/turned" turned/
+[ "$("$SHOAL" ls -d "$work/1" -r turned/deep/er)" = turned/deep/er ] || fail "a directory stays beside the link in its place"
+ok "files become directories, and directories files or links"
 refused 1 'Not a directory' "a file is no directory, and nothing is removed for its sake" \
     "$SHOAL" sync -d "$work/1" --delete "$src/nothing" tree/
 "$SHOAL" get -d "$work/2" -r tree/ "$work/still" >"$work/said" || fail "what was stored is gone"
@@ -88,8 +91,10 @@ expect 1 "a name that is taken is an error" "$SHOAL" mv -d "$work/2" --if-absent
 "$SHOAL" get -d "$work/3" -r moved/there/ "$work/moved" >"$work/said" || fail "what was moved cannot be fetched"
 alike "$work/moved"
 tells "1 moved" "$SHOAL" mv -d "$work/3" -r moved/there/deep/er/ bucket/
-left=$("$SHOAL" ls -d "$work/1" -r default/ && "$SHOAL" ls -d "$work/1" -r moved/there/deep/er/)
+left=$("$SHOAL" ls -d "$work/1" -r default/ && "$SHOAL" ls -d "$work/1" -r moved/there/deep/er/) || fail "ls"
 [ -z "$left" ] && [ "$("$SHOAL" ls -d "$work/1" -r bucket/)" = bucket/large ] || fail "mv -r leaves $left"
+tells "0 moved" "$SHOAL" mv -d "$work/2" --if-absent -r moved/there/empty/ tree/empty/
+expect 3 "a directory that is there already takes the place of one that moves" "$SHOAL" stat -d "$work/1" moved/there/empty/
 ok "a tree is copied and moved by its names"
 
 # --- modes and times ------------------------------------------------------------------------------------------------
@@ -135,11 +140,11 @@ chmod -R a-w "$work/locked"
 tells "2 stored" "$SHOAL" sync -d "$work/1" "$work/locked" modes/locked/
 tells "2 fetched" as_owner "$SHOAL" get -d "$work/1" -r modes/locked/ "$work/locked.back"
 chmod -R u+w "$work/locked" && rm -r "$work/locked/goes" && mv "$work/locked/stays/old" "$work/locked/stays/new"
-chmod -R a-w "$work/locked"
+chmod -R a-w "$work/locked/stays" && touch "$work/locked/top"
 tells "2 removed" "$SHOAL" sync -d "$work/1" --delete "$work/locked" modes/locked/
-tells "1 fetched, 0 B; 0 as they were; 2 removed" \
+tells "2 fetched, 0 B; 0 as they were; 2 removed" \
     as_owner "$SHOAL" sync -d "$work/1" --back --delete "$work/locked.back" modes/locked/
-diff -r "$work/locked" "$work/locked.back" && [ -z "$(find "$work/locked.back" -perm -u+w)" ] ||
+diff -r "$work/locked" "$work/locked.back" && [ -z "$(find "$work/locked.back" -type d -perm -u+w)" ] ||
     fail "read-only directories are not as they were stored"
 ok "read-only directories are brought up to date, and stay read-only"
 refused 1 'No such file' "a directory that is missing" "$SHOAL" put -d "$work/1" -r "$work/missing" tree/
