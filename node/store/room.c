@@ -11,6 +11,7 @@
 /* How far into the reserve a full file system may be used. */
 #define RESERVE_OF_GROWTH(reserve) ((reserve) / 2) /* of the files of chunks */
 #define RESERVE_OF_NAMES(reserve) ((reserve) / 8 * 3)
+#define RESERVE_OF_SPARE(reserve) ((reserve) / 4) /* what fits into a file makes the logs grow all the same */
 #define RESERVE_OF_LOGS(reserve) ((reserve) / 8)
 /* Of what chunks may use, so much is to be free, or what nobody asked to keep goes. */
 #define SCARCE_SHARE 8
@@ -73,7 +74,7 @@ static uint64_t room_here(const struct room *r, enum room_use use, uint64_t size
     if (use == ROOM_LOGS) {
         return above(r->free_bytes, RESERVE_OF_LOGS(reserve));
     }
-    if (size <= spare / SPARE_AMPLE && r->free_bytes > RESERVE_OF_LOGS(reserve)) {
+    if (size <= spare / SPARE_AMPLE && r->free_bytes > RESERVE_OF_SPARE(reserve)) {
         return spare;
     }
     if (use == ROOM_NAMES) {
@@ -127,4 +128,8 @@ bool room_full(const struct room *r) {
 
 bool room_scarce(const struct room *r) {
     return !room_for(r, ROOM_CHUNKS, least(r->capacity / SCARCE_SHARE, SCARCE_MAX));
+}
+
+bool room_needs_spare(uint64_t capacity, uint64_t free_bytes) {
+    return free_bytes <= RESERVE_OF_GROWTH(room_reserve(capacity));
 }

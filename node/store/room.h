@@ -8,8 +8,9 @@
  *                 reserve         reserve * 3/8  reserve / 8
  *
  * Chunks also take the place of those that were removed, inside the files: where these do not have it in one piece,
- * they grow, down to half of the reserve. Between the level of the names and that of the logs removals go on; below the
- * last nothing does, because what is in the logs has yet to be applied. */
+ * they grow, down to half of the reserve. What fits into the spare room of its file is taken down to a quarter. Between
+ * the level of the names and that of the logs removals go on; below the last nothing does, because what is in the logs
+ * has yet to be applied. */
 #ifndef SHOAL_ROOM_H
 #define SHOAL_ROOM_H
 
@@ -56,5 +57,7 @@ bool room_for(const struct room *r, enum room_use use, uint64_t size);
 bool room_full(const struct room *r);
 /* Little is left for chunks: it is time to give up what nobody asked to keep, before somebody is refused. */
 bool room_scarce(const struct room *r);
+/* Names are about to stop, or have: all that is spare in the files of chunks is to go back to the file system. */
+bool room_needs_spare(uint64_t capacity, uint64_t free_bytes);
 
 #endif

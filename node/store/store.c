@@ -47,8 +47,8 @@ uint64_t store_spare_bytes(const struct store *s) {
     return s->ops->spare_bytes ? s->ops->spare_bytes(s) : 0;
 }
 
-bool store_give_back(struct store *s) {
-    return s->ops->give_back && s->ops->give_back(s);
+bool store_give_back(struct store *s, bool all) {
+    return s->ops->give_back && s->ops->give_back(s, all);
 }
 
 uint64_t store_position(const struct store *s) {

@@ -65,9 +65,9 @@ uint64_t store_txn_bytes(const struct txn *t);
 uint64_t store_used_bytes(const struct store *s);  /* as of the last commit; room that was given back is not used */
 uint64_t store_spare_bytes(const struct store *s); /* of its files, used by nothing: most of it is for later writes */
 uint64_t store_map_bytes(const struct store *s);   /* the most it can hold */
-/* Some of what is spare goes back to the file system, if it is much. By the thread that writes, between two write
- * transactions. True: there is more to give back. */
-bool store_give_back(struct store *s);
+/* Some of what is spare goes back to the file system, if it is much, or if `all` of it is needed there. By the thread
+ * that writes, between two write transactions. True: there is more to give back. */
+bool store_give_back(struct store *s, bool all);
 /* Of a store with a log: the number of the last record that is durable, or known to be lost. It only grows, as long as
  * the files are not replaced by older ones. */
 uint64_t store_position(const struct store *s);

@@ -38,11 +38,11 @@ struct store_ops {
     uint64_t (*used_bytes)(const struct store *s);
     uint64_t (*spare_bytes)(const struct store *s); /* NULL: none */
     uint64_t (*map_bytes)(const struct store *s);
-    bool (*give_back)(struct store *s);          /* NULL: there is nothing */
-    uint64_t (*position)(const struct store *s); /* NULL: not counted */
-    void (*settle)(struct store *s);             /* NULL: there is nothing to settle */
-    void (*suspect)(struct store *s);            /* NULL: every opening looks at all of it */
-    bool (*in_place)(const struct store *s);     /* NULL: always */
+    bool (*give_back)(struct store *s, bool all); /* NULL: there is nothing */
+    uint64_t (*position)(const struct store *s);  /* NULL: not counted */
+    void (*settle)(struct store *s);              /* NULL: there is nothing to settle */
+    void (*suspect)(struct store *s);             /* NULL: every opening looks at all of it */
+    bool (*in_place)(const struct store *s);      /* NULL: always */
 };
 
 struct store {

@@ -338,13 +338,17 @@ static uint64_t lmdb_store_spare_bytes(const struct store *base) {
 }
 
 /* Some is kept for the next writes, which then need not ask for blocks. */
-static bool lmdb_store_give_back(struct store *base) {
+static bool lmdb_store_give_back(struct store *base, bool all) {
     struct lmdb_store *s = (struct lmdb_store *)base;
     uint64_t used, spare = lmdb_store_spare_bytes(base);
     if (!look_at_used(s, &used)) {
         return false;
     }
     uint64_t kept = used / SPARE_PART > SPARE_KEPT ? used / SPARE_PART : SPARE_KEPT;
+    if (all) {
+        kept = 0;
+        s->holes.rests = 0;
+    }
     bool damaged = s->holes.damaged;
     bool more =
         spare > kept && holes_punch(s->env, &s->holes, spare - kept < GIVEN_BACK_MAX ? spare - kept : GIVEN_BACK_MAX);

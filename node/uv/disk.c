@@ -310,6 +310,7 @@ static void init_shared(struct disk *d) {
         w->disk = d;
         w->env = (enum disk_env)env;
         w->run.by_ran = true;
+        w->capacity = d->capacity;
         w->txn_bytes_max = room_txn(d->capacity, use_of(w->env));
         CHECK(uv_mutex_init(&w->mutex) == 0);
         CHECK(uv_cond_init(&w->wake) == 0);

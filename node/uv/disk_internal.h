@@ -37,6 +37,7 @@ struct op_queue {
 struct writer {
     struct disk *disk;
     enum disk_env env;
+    uint64_t capacity;      /* constant: that of the disk when it was opened */
     uint64_t txn_bytes_max; /* constant */
     uv_thread_t thread;
     uv_mutex_t mutex;

@@ -217,7 +217,8 @@ void writer_main(void *writer) {
             writer_refresh(w);
         }
         if (rc == 0 && !w->txn && uv_hrtime() - w->gave_back_ns >= (w->gives_more ? GIVE_MORE_NS : GIVE_BACK_NS)) {
-            w->gives_more = store_give_back(w->disk->stores[w->env]);
+            bool all = w->env == DISK_CHUNKS && room_needs_spare(w->capacity, atomic_load(&w->disk->free_bytes));
+            w->gives_more = store_give_back(w->disk->stores[w->env], all);
             w->gave_back_ns = uv_hrtime();
         }
     }

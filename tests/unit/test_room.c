@@ -93,13 +93,25 @@ static void what_is_spare_in_the_files_of_chunks_is_for_chunks(void **state) {
     assert_true(room_for(&r, ROOM_CHUNKS, 25 * MIB));  /* found in one piece */
     assert_int_equal(most(&r, ROOM_CHUNKS), 72 * MIB); /* the files may grow for it, down to half of the reserve */
     assert_int_equal(most(&r, ROOM_NAMES), 104 * MIB); /* for names there is none */
-    r.free_bytes = 33 * MIB;
+    r.free_bytes = 65 * MIB;
     assert_int_equal(most(&r, ROOM_CHUNKS), 25 * MIB);
-    r.free_bytes = 32 * MIB;
+    r.free_bytes = 64 * MIB;
     assert_false(room_for(&r, ROOM_CHUNKS, 0));
     r.spare[ROOM_NAMES] = 40 * MIB;
-    r.free_bytes = 60 * MIB;
+    r.free_bytes = 70 * MIB;
     assert_int_equal(most(&r, ROOM_NAMES), 10 * MIB);
+}
+
+/* A file of LMDB always has some spare pages, also while it grows. */
+static void whatever_is_spare_removals_outlast_writes(void **state) {
+    (void)state;
+    struct room r = {.capacity = 160 * MIB, .spare = {[ROOM_NAMES] = MIB, [ROOM_CHUNKS] = 8 * MIB}};
+    r.free_bytes = r.capacity;
+    while (room_for(&r, ROOM_NAMES, 1) || room_for(&r, ROOM_CHUNKS, 1)) {
+        r.free_bytes -= 4096;
+    }
+    assert_true(most(&r, ROOM_LOGS) > room_segment(r.capacity));
+    assert_true(room_needs_spare(r.capacity, r.free_bytes));
 }
 
 static void logs_may_pass_what_is_allowed(void **state) {
@@ -210,6 +222,7 @@ int main(void) {
         cmocka_unit_test(chunks_stop_first_then_names_then_logs),
         cmocka_unit_test(what_is_logged_already_finds_room_below_the_names),
         cmocka_unit_test(what_is_spare_in_the_files_of_chunks_is_for_chunks),
+        cmocka_unit_test(whatever_is_spare_removals_outlast_writes),
         cmocka_unit_test(logs_may_pass_what_is_allowed),
         cmocka_unit_test(a_disk_is_full_when_it_takes_no_chunk),
         cmocka_unit_test(room_is_scarce_before_a_disk_is_full),

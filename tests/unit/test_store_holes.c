@@ -74,9 +74,9 @@ static int open_in(const struct world *w, const char *name) {
     return fd;
 }
 
-static uint64_t held_after_giving_back(struct world *w) {
+static uint64_t held_after_giving_back(struct world *w, bool all) {
     struct stat st;
-    while (store_give_back(w->store)) {
+    while (store_give_back(w->store, all)) {
     }
     int fd = open_in(w, STORE_DATA_NAME);
     assert_int_equal(fstat(fd, &st), 0);
@@ -113,10 +113,10 @@ static void what_a_reader_sees_goes_when_it_has_ended(void **state) {
     struct world *w = *state;
     struct txn *reader = begin(w->store, false);
     remove_most(w);
-    (void)held_after_giving_back(w);
+    (void)held_after_giving_back(w, false);
     expect_rows(reader, 1);
     store_abort(reader);
-    assert_in_range(held_after_giving_back(w), 0, HELD_MAX);
+    assert_in_range(held_after_giving_back(w, false), 0, HELD_MAX);
 }
 
 /* LMDB takes the pages that have been free for longest, so each commit fills a part of a hole, and frees a few pages
@@ -124,11 +124,13 @@ static void what_a_reader_sees_goes_when_it_has_ended(void **state) {
 static void small_commits_do_not_fill_the_holes_again(void **state) {
     struct world *w = *state;
     remove_most(w);
-    assert_in_range(held_after_giving_back(w), 0, HELD_MAX);
+    assert_in_range(held_after_giving_back(w, false), 0, HELD_MAX);
     for (uint32_t i = 0; i < OVERWRITES; i++) {
         overwrite(w);
     }
-    assert_in_range(held_after_giving_back(w), 0, HELD_MAX);
+    assert_in_range(held_after_giving_back(w, false), 0, HELD_MAX);
+    (void)held_after_giving_back(w, true); /* to the end of the list, from wherever it was */
+    assert_in_range(held_after_giving_back(w, true), 0, 4 * MIB);
     struct txn *t = begin(w->store, false);
     expect_rows(t, KEPT_EVERY);
     store_abort(t);
@@ -151,7 +153,7 @@ static void a_damaged_list_makes_no_hole(void **state) {
     int fd = open_in(w, STORE_DATA_NAME);
     remove_most(w);
     zero_a_sector_of_the_list(fd);
-    (void)held_after_giving_back(w);
+    (void)held_after_giving_back(w, false);
     assert_int_equal(lseek(fd, 0, SEEK_DATA), 0);
     close(fd);
     close(open_in(w, STORE_SUSPECT_NAME));
