@@ -1,7 +1,7 @@
 cmake_minimum_required(VERSION 3.22)
-project(shoal VERSION 0.1.0 LANGUAGES C)
+project(shoal VERSION 0.2.0 LANGUAGES C)
 
-# Files of databases are mapped whole, and journals, locks and limits are Linux's.
+# Shoal maps whole databases into memory, and uses Linux system calls for its journal, locks and limits.
 if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux" OR NOT CMAKE_SIZEOF_VOID_P EQUAL 8)
   math(EXPR bits "8 * ${CMAKE_SIZEOF_VOID_P}")
   message(FATAL_ERROR "shoal runs on 64-bit Linux; this is ${bits}-bit ${CMAKE_SYSTEM_NAME}")
@@ -15,9 +15,10 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo)
 endif()
 
-option(SHOAL_WERROR "warnings are errors" ON)
-option(SHOAL_FUZZ "build the fuzzers (needs clang)" OFF)
-set(SHOAL_SANITIZE "" CACHE STRING "sanitizers, as for -fsanitize= (address,undefined or thread)")
+option(SHOAL_WERROR "Treat compiler warnings as errors" ON)
+option(SHOAL_FUZZ "Build the fuzzers (needs clang)" OFF)
+option(SHOAL_REQUIRE_TESTS "Fail if the tests cannot be built" OFF)
+set(SHOAL_SANITIZE "" CACHE STRING "Sanitizers, as for -fsanitize= (address,undefined or thread)")
 
 include(GNUInstallDirs)
 find_package(PkgConfig REQUIRED)
@@ -29,7 +30,6 @@ pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
 pkg_check_modules(CBOR REQUIRED IMPORTED_TARGET libcbor)
 pkg_check_modules(BSD REQUIRED IMPORTED_TARGET libbsd)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
-pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 
 add_library(shoal_options INTERFACE)
 target_include_directories(shoal_options INTERFACE ${CMAKE_CURRENT_SOURCE_DIR})
@@ -45,8 +45,7 @@ if(SHOAL_SANITIZE)
     -fno-sanitize-recover=all)
   target_link_options(shoal_options INTERFACE -fsanitize=${SHOAL_SANITIZE})
 endif()
-# What makes a fault in memory a crash rather than somebody's program: of what is installed, as far as the compiler knows
-# it. Sanitizers have checks of their own. tests/lint/hardening.sh reads the program for them.
+# Exploit mitigations, checked by tests/lint/hardening.sh. Sanitizer builds have their own checks and omit them.
 if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
   target_link_options(shoal_options INTERFACE -pie -Wl,-z,relro -Wl,-z,now -Wl,-z,noexecstack)
 endif()
@@ -69,8 +68,8 @@ if(SHOAL_FUZZ)
   target_compile_options(shoal_options INTERFACE -fsanitize=fuzzer-no-link)
 endif()
 
-# One static library per folder. An include names its file from the top of the tree; which folder may include which is
-# held by tests/lint/includes.sh.
+# One static library per folder. Includes are relative to the top of the tree, and tests/lint/includes.sh checks which
+# folder may include which.
 function(shoal_library name folder)
   file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/*.c)
   list(FILTER sources EXCLUDE REGEX "/main\\.c$")
@@ -102,7 +101,7 @@ shoal_library(shoal_spaces node/spaces shoal_txns)
 shoal_library(shoal_service node/service shoal_files shoal_spaces shoal_members)
 shoal_library(shoal_node node shoal_service shoal_client)
 shoal_library(shoal_uv node/uv shoal_port shoal_store shoal_node PkgConfig::UV Threads::Threads resolv)
-# On the ports of whoever uses it.
+# Runs on the real or the simulated ports, whichever the program links.
 shoal_library(shoal_station simnet/station shoal_peers)
 shoal_library(shoal_world simnet/world shoal_node)
 shoal_library(shoal_judges simnet/judges shoal_world)
@@ -111,25 +110,37 @@ shoal_library(shoal_faults simnet/faults shoal_swarm)
 shoal_library(shoal_runner simnet/runner shoal_faults)
 shoal_library(shoal_scenarios simnet/scenarios shoal_runner)
 
-# The program: all of it but main.c is a library too, so that tests can link it.
+# The program. Everything except main.c is also a library, so that tests can link it.
 file(GLOB cli_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/cli/*.c)
 list(FILTER cli_sources EXCLUDE REGEX "/cli/main\\.c$")
 add_library(shoal_cli STATIC ${cli_sources})
 target_link_libraries(shoal_cli PUBLIC shoal_node shoal_uv PRIVATE shoal_options PkgConfig::JANSSON)
 add_executable(shoal cli/main.c)
 target_link_libraries(shoal PRIVATE shoal_cli shoal_options)
-install(TARGETS shoal RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
+
+# `product` builds every file that is installed, and no test. A generated file adds its target with add_dependencies().
+add_custom_target(product ALL)
+add_dependencies(product shoal)
 install(FILES cli/shoal.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(FILES cli/shoal.bash-completion DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME shoal)
 
-# Whole swarms under faults, from seeds. A tool of the developers: not installed.
+include(cli/packaging/install.cmake)
+
+# The simulator runs whole swarms under faults, from seeds. It is not installed.
 add_executable(shoal-simnet simnet/main.c)
 target_link_libraries(shoal-simnet PRIVATE shoal_scenarios shoal_options)
 
-include(tests/tests.cmake)
-
-file(GLOB cli_tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/tests/unit/test_cli_*.c)
-foreach(source ${cli_tests})
-  get_filename_component(name ${source} NAME_WE)
-  target_link_libraries(${name} PRIVATE shoal_cli)
-endforeach()
+# Only the tests need cmocka. The developers' presets require it, so that a test run cannot pass with no tests.
+pkg_check_modules(CMOCKA IMPORTED_TARGET cmocka)
+if(CMOCKA_FOUND)
+  include(tests/tests.cmake)
+  file(GLOB cli_tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/tests/unit/test_cli_*.c)
+  foreach(source ${cli_tests})
+    get_filename_component(name ${source} NAME_WE)
+    target_link_libraries(${name} PRIVATE shoal_cli)
+  endforeach()
+elseif(SHOAL_REQUIRE_TESTS)
+  message(FATAL_ERROR "the tests need cmocka: install libcmocka-dev, or use the release preset")
+else()
+  message(STATUS "cmocka is not installed: building without the tests")
+endif()
