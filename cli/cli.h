@@ -6,6 +6,8 @@
 #include <stdint.h>
 #include <stdbool.h>
 
+#include "cli/commands.h"
+
 enum cli_exit {
     CLI_DONE,
     CLI_FAILED,
@@ -26,12 +28,9 @@ struct cli_command {
     int (*run)(int argc, char **argv);
 };
 
-extern const struct cli_command command_init, command_node, command_invite, command_put, command_get, command_ls,
-    command_rm, command_stat, command_status, command_bench, command_drain, command_remove, command_scrub,
-    command_metrics, command_peers, command_ok_to_stop, command_set, command_maintain, command_rescue, command_sync,
-    command_cp, command_mv, command_compose, command_cat, command_du, command_digest, command_undo, command_bucket,
-    command_kv, command_counter, command_lock, command_semaphore, command_elect, command_space, command_txn,
-    command_barrier, command_queue, command_service;
+#define CLI_SKIP_TOPIC(heading)
+#define CLI_DECLARE_COMMAND(name) extern const struct cli_command command_##name;
+CLI_COMMANDS(CLI_SKIP_TOPIC, CLI_DECLARE_COMMAND)
 
 /* Reading a command's options. -d and -h are read here; a command adds its own. */
 #define CLI_SHORT_OPTIONS ":d:h"

@@ -10,7 +10,7 @@ random_file "$work/large" 20000000
 
 # --- wrong usage ----------------------------------------------------------------------------------------------------
 
-refused 2 "no command" "an unknown command" "$SHOAL" frobnicate
+refused 2 "unknown command" "an unknown command" "$SHOAL" frobnicate
 refused 2 "options come after the command" "an option before the command" "$SHOAL" -d "$work/1" status
 refused 2 "too few" "put of nothing" "$SHOAL" put -d "$work/1"
 refused 2 "unknown option" "an unknown option" "$SHOAL" ls -d "$work/1" --frobnicate

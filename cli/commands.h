@@ -1,0 +1,56 @@
+/* The command table. To add a command, define `const struct cli_command command_NAME` in a file of its own and add the
+ * row COMMAND(NAME) here. `shoal help`, the man page and the shell completions list the commands in this order. */
+#ifndef SHOAL_CLI_COMMANDS_H
+#define SHOAL_CLI_COMMANDS_H
+
+// clang-format off
+#define CLI_COMMANDS(TOPIC, COMMAND) \
+    TOPIC("Set up a swarm") \
+    COMMAND(init) \
+    COMMAND(node) \
+    COMMAND(invite) \
+    TOPIC("Store files") \
+    COMMAND(put) \
+    COMMAND(get) \
+    COMMAND(cat) \
+    COMMAND(sync) \
+    COMMAND(cp) \
+    COMMAND(mv) \
+    COMMAND(compose) \
+    COMMAND(ls) \
+    COMMAND(du) \
+    COMMAND(rm) \
+    COMMAND(undo) \
+    COMMAND(bucket) \
+    COMMAND(stat) \
+    COMMAND(digest) \
+    TOPIC("Coordinate programs") \
+    COMMAND(kv) \
+    COMMAND(counter) \
+    COMMAND(lock) \
+    COMMAND(semaphore) \
+    COMMAND(elect) \
+    COMMAND(barrier) \
+    COMMAND(queue) \
+    COMMAND(service) \
+    COMMAND(txn) \
+    COMMAND(space) \
+    TOPIC("Monitor a swarm") \
+    COMMAND(status) \
+    COMMAND(peers) \
+    COMMAND(metrics) \
+    COMMAND(bench) \
+    TOPIC("Maintain and repair nodes") \
+    COMMAND(ok_to_stop) \
+    COMMAND(maintain) \
+    COMMAND(set) \
+    COMMAND(drain) \
+    COMMAND(remove) \
+    COMMAND(scrub) \
+    COMMAND(rescue) \
+    TOPIC("About this program") \
+    COMMAND(help) \
+    COMMAND(version)
+// clang-format on
+
+#endif
