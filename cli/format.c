@@ -37,11 +37,11 @@ void format_time(uint64_t ms_since_1970, char out[FORMAT_TIME_MAX]) {
 
 /* ---- characters that cannot be seen ------------------------------------------------------------------------------ */
 
-/* From, to: controls, the soft hyphen, spaces of no width, marks and brackets of direction, and
- * tags. Unicode Standard Annex 9 and Technical Report 36. */
+/* Ranges of controls, the soft hyphen, zero-width spaces, direction marks and tags (Unicode Standard Annex 9 and
+ * Technical Report 36), and the private-use characters that stand for raw bytes in names (name_escape.h). */
 static const uint32_t hidden[][2] = {{0, 0x1f},        {0x7f, 0x9f},      {0xad, 0xad},     {0x61c, 0x61c},
                                      {0x180e, 0x180e}, {0x200b, 0x200f},  {0x2028, 0x202e}, {0x2060, 0x206f},
-                                     {0xfeff, 0xfeff}, {0xe0000, 0xe007f}};
+                                     {0xef00, 0xefff}, {0xfeff, 0xfeff}, {0xe0000, 0xe007f}};
 
 /* The first character and how many bytes it has; what is not UTF-8 counts byte by byte. */
 static uint32_t first_character(const char *text, size_t size, size_t *ret_size) {
@@ -53,6 +53,10 @@ static uint32_t first_character(const char *text, size_t size, size_t *ret_size)
         return '?';
     }
     for (size_t i = 1; i <= more; i++) {
+        if ((b[i] & 0xc0) != 0x80) {
+            *ret_size = 1;
+            return '?';
+        }
         c = c << 6 | (b[i] & 0x3f);
     }
     *ret_size = more + 1;
@@ -97,10 +101,10 @@ static void put_number(FILE *out, const char *text, size_t size) {
 }
 
 void format_name(FILE *out, const char *text, size_t size) {
-    bool escapes = isatty(fileno(out)) == 1;
     for (size_t i = 0; i < size; i++) {
-        size_t length = escapes ? format_hidden(text + i, size - i) : 0;
-        if (length > 0) {
+        size_t length = format_hidden(text + i, size - i);
+        bool is_control = (unsigned char)text[i] < ' ' && text[i] != '\t';
+        if (length > 0 && (is_control || isatty(fileno(out)) == 1)) {
             put_number(out, text + i, length);
             i += length - 1;
         } else {

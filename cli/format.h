@@ -20,7 +20,8 @@ void format_duration(uint64_t ms, char out[FORMAT_DURATION_MAX]);
 /* How many bytes the text, of UTF-8, begins with that show nothing, or change the direction of what follows: with such
  * a character one name can look like another. 0: none. */
 size_t format_hidden(const char *text, size_t size);
-/* The text; on a terminal with such characters by their numbers. */
+/* Prints a user's text as part of one line. ASCII control characters other than tab are always written as \uXXXX, so
+ * that the text cannot forge a line of a listing. On a terminal, all hidden characters are written that way. */
 void format_name(FILE *out, const char *text, size_t size);
 /* A line of standard output: what would be done, and to which name. */
 void format_planned(const char *verb, const char *name);
