@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "cli/compatibility.h"
 #include "cli/datadir.h"
 #include "cli/running.h"
 #include "crypto/check.h"
@@ -16,24 +17,24 @@ static void no_node(const char *dir, char *out, size_t size) {
     running_look(&r);
     running_tell(&r, told, sizeof(told));
     if (r.count == 0) {
+        snprintf(out, size,
+                 "%s holds no node: check that its disk is mounted. To join a swarm, run 'shoal node -d %s --join "
+                 "TICKET'; to create one, run 'shoal init -d %s'",
+                 dir, dir, dir);
+    } else {
         snprintf(
             out, size,
-            "%s holds no node: is its disk mounted? 'shoal init -d %s' founds a new swarm there, 'shoal node -d %s "
-            "--join TICKET' joins one",
-            dir, dir, dir);
-    } else {
-        snprintf(out, size,
-                 "%s holds no node: is its disk mounted? %s: 'shoal invite -d %s' prints a ticket, and 'shoal node -d "
-                 "%s --join TICKET' joins; 'shoal init -d %s' founds a new swarm instead",
-                 dir, told, r.dirs[0], dir, dir);
+            "%s holds no node: check that its disk is mounted; %s. To join that swarm, get a ticket from 'shoal invite "
+            "-d %s' and run 'shoal node -d %s --join TICKET'; to create another swarm, run 'shoal init -d %s'",
+            dir, told, r.dirs[0], dir, dir);
     }
 }
 
 static void lacking(const struct parts *seen, const char *dir, char *out, size_t size) {
     const char *what = seen->env[DISK_LOG] ? "meta/ is" : seen->env[DISK_META] ? "log/ is" : "log/ and meta/ are";
     snprintf(out, size,
-             "%s missing in %s: put %s back (is a disk not mounted?), or start again with an empty directory and a "
-             "ticket: what the node was is then dismissed with 'shoal remove'",
+             "%s missing in %s: check that all disks are mounted, or restore %s. Otherwise join again with an empty "
+             "directory and a new ticket, and remove the old node with 'shoal remove'",
              what, dir, seen->env[DISK_LOG] || seen->env[DISK_META] ? "it" : "them");
 }
 
@@ -47,21 +48,21 @@ static void no_key(const struct parts *seen, const char *dir, char *out, size_t 
         }
     }
     snprintf(out, size,
-             "%s holds %s of a node, but its key file 'identity' is missing: put it back, or start again with an empty "
-             "directory and a ticket: without its key the node is lost",
+             "%s holds %s but the key file 'identity' is missing, and the node cannot start without it: restore it, or "
+             "join again with an empty directory and a new ticket",
              dir, parts);
 }
 
 static void taken(const struct parts *seen, const char *dir, char *out, size_t size) {
     if (seen->key == PARTS_KEY_JOINING) {
         snprintf(out, size,
-                 "a node in %s has begun to join a swarm: 'shoal node -d %s --join TICKET' goes on with it; to found a "
-                 "swarm, choose another directory. Nothing was changed",
+                 "the node in %s has begun to join a swarm: run 'shoal node -d %s --join TICKET' to finish, or choose "
+                 "another directory for a new swarm. Nothing was changed",
                  dir, dir);
     } else {
         snprintf(out, size,
-                 "%s holds a node already: 'shoal node -d %s' starts it; to found another swarm, choose another "
-                 "directory. Nothing was changed",
+                 "%s holds a node already: start it with 'shoal node -d %s', or choose another directory for a new "
+                 "swarm. Nothing was changed",
                  dir, dir);
     }
 }
@@ -78,13 +79,11 @@ void advice_refused(const struct parts *seen, enum parts_verdict verdict, const 
         lacking(seen, dir, out, size);
         break;
     case PARTS_UNFOUNDED:
-        snprintf(out, size,
-                 "a swarm was being founded in %s when that was interrupted: 'shoal init -d %s' begins again", dir,
-                 dir);
+        snprintf(out, size, "the creation of a swarm in %s was interrupted: run 'shoal init -d %s' again", dir, dir);
         break;
     case PARTS_UNJOINED:
         snprintf(out, size,
-                 "the node in %s has not joined its swarm yet: 'shoal node -d %s --join TICKET' tries again; 'shoal "
+                 "the node in %s has not joined its swarm yet: retry with 'shoal node -d %s --join TICKET'; 'shoal "
                  "invite' on a member prints a ticket",
                  dir, dir);
         break;
@@ -97,19 +96,23 @@ void advice_refused(const struct parts *seen, enum parts_verdict verdict, const 
 void advice_not_running(const char *dir, char *out, size_t size) {
     struct running r;
     char told[TOLD_MAX];
+    if (compatibility_of_directory(dir, out, size) != COMPATIBILITY_CURRENT) {
+        return;
+    }
     if (datadir_is_node(dir)) {
-        snprintf(out, size, "no node is running in %s: start it with 'shoal node -d %s', and the --listen that it had",
-                 dir, dir);
+        snprintf(out, size, "no node is running in %s: start it with 'shoal node -d %s' and its previous options", dir,
+                 dir);
         return;
     }
     running_look(&r);
     running_tell(&r, told, sizeof(told));
     if (r.count > 0) {
-        snprintf(out, size, "no node is running in %s, which holds none; %s: choose one with -d", dir, told);
+        snprintf(out, size, "no node is running in %s, which is not a data directory; %s: select a node with -d", dir,
+                 told);
     } else {
         snprintf(out, size,
-                 "no node is running in %s, which holds none: 'shoal init -d %s' founds a new swarm there, 'shoal node "
-                 "-d %s --join TICKET' joins one",
+                 "no node is running in %s, which is not a data directory: create a swarm with 'shoal init -d %s', or "
+                 "join one with 'shoal node -d %s --join TICKET'",
                  dir, dir, dir);
     }
 }

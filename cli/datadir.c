@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/compatibility.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/store/store.h"
@@ -109,10 +110,10 @@ static int datadir_refuse_foreign(struct datadir *d) {
     }
     int rc = 0;
     if (entry) {
-        rc = datadir_fail(d, ERR_REFUSED,
-                          "%s holds other files ('%s') and none of a node: choose an empty directory, or a new one, "
-                          "with -d",
-                          d->path, entry->d_name);
+        rc = datadir_fail(
+            d, ERR_REFUSED,
+            "%s holds other files ('%s') and is not a data directory: choose an empty or new directory with -d",
+            d->path, entry->d_name);
     }
     closedir(list);
     return rc;
@@ -124,14 +125,16 @@ static int datadir_check(struct datadir *d) {
         return datadir_fail(d, ERR_IO, "%s: %s", d->path, strerror(errno));
     }
     if (st.st_uid != geteuid()) {
-        return datadir_fail(d, ERR_REFUSED, "%s belongs to another user: choose another directory with -d", d->path);
+        return datadir_fail(d, ERR_REFUSED,
+                            "%s belongs to another user: run shoal as its owner, or choose another directory with -d",
+                            d->path);
     }
     int rc = datadir_refuse_foreign(d);
     if (rc != 0) {
         return rc;
     }
     if (st.st_mode & (S_IWGRP | S_IWOTH)) {
-        return datadir_fail(d, ERR_REFUSED, "%s can be written by other users: chmod 700 %s", d->path, d->path);
+        return datadir_fail(d, ERR_REFUSED, "%s is writable by other users: run 'chmod 700 %s'", d->path, d->path);
     }
     return 0;
 }
@@ -163,9 +166,14 @@ int datadir_open(struct datadir *d, const char *path, bool make) {
     d->lock_fd = -1;
     size_t size = strlen(path);
     if (size == 0 || size >= sizeof(d->path)) {
-        return datadir_fail(d, ERR_INVALID, "the name of the data directory is too long");
+        return datadir_fail(d, ERR_INVALID,
+                            "the path of the data directory is empty or too long: give another one with -d");
     }
     memcpy(d->path, path, size + 1);
+    if (compatibility_check_library(d->error, sizeof(d->error)) != 0 ||
+        compatibility_of_directory(path, d->error, sizeof(d->error)) != COMPATIBILITY_CURRENT) {
+        return ERR_VERSION;
+    }
     if (make && make_path(path) != 0) {
         return datadir_fail(d, ERR_IO, "%s: %s", path, strerror(errno));
     }
@@ -198,8 +206,8 @@ static int identity_file_check(struct datadir *d, const char *name, int fd) {
     }
     if (st.st_mode & (S_IRWXG | S_IRWXO)) {
         return datadir_fail(d, ERR_REFUSED,
-                            "%s/%s can be read by other users: whoever copied it can pose as this node; if nobody did: "
-                            "chmod 600 %s/%s",
+                            "%s/%s can be read by other users, and a copy of this key can impersonate the node: run "
+                            "'chmod 600 %s/%s', or replace the node if the key may have been copied",
                             d->path, name, d->path, name);
     }
     return 0;
@@ -208,9 +216,10 @@ static int identity_file_check(struct datadir *d, const char *name, int fd) {
 static int identity_read(struct datadir *d, const char *name, const char *text, size_t size, struct identity *out) {
     int rc = identity_decode(text, size, out);
     if (rc == ERR_CORRUPT) {
-        datadir_fail(d, rc, "%s/%s is damaged, its key is another than it was: put a copy of it back", d->path, name);
+        datadir_fail(d, rc, "%s/%s is corrupt (the key does not match the node id): restore it from a backup", d->path,
+                     name);
     } else if (rc != 0) {
-        datadir_fail(d, rc, "%s/%s is not a key file of this program: put the right one back", d->path, name);
+        datadir_fail(d, rc, "%s/%s is not a key file: restore it from a backup", d->path, name);
     }
     return rc;
 }
@@ -264,9 +273,10 @@ int datadir_read(struct datadir *d, const char *name, char *out, size_t size) {
         return datadir_fail(d, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
     }
     ssize_t got = read(fd, out, size);
-    int rc = got < 0               ? datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(errno))
-             : (size_t)got == size ? datadir_fail(d, ERR_TOO_LARGE, "%s/%s is too long", d->path, name)
-                                   : 0;
+    int rc = got < 0 ? datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(errno))
+             : (size_t)got == size
+                 ? datadir_fail(d, ERR_TOO_LARGE, "%s/%s is too large to be valid: remove it", d->path, name)
+                 : 0;
     out[rc == 0 ? got : 0] = '\0';
     close(fd);
     return rc;
@@ -280,7 +290,7 @@ int datadir_create_identity(struct datadir *d, enum parts_key key, uint8_t seed[
     int rc = identity_from_seed(seed, out);
     explicit_bzero(seed, IDENTITY_SEED_SIZE);
     if (rc != 0) {
-        return datadir_fail(d, rc, "cannot make an identity: try again");
+        return datadir_fail(d, rc, "cannot generate a node key: retry the command");
     }
     size_t size = identity_encode(out, text);
     if (file_write(d, name, text, size) != 0) {
@@ -295,7 +305,7 @@ int datadir_finish(struct datadir *d, enum parts_key key) {
     const char *name = parts_key_name(key), *final = parts_key_name(PARTS_KEY_WHOLE);
     CHECK(d->fd >= 0 && name && key != PARTS_KEY_WHOLE);
     if (renameat(d->fd, name, d->fd, final) != 0 || fsync(d->fd) != 0) {
-        return datadir_fail(d, ERR_IO, "%s/%s cannot be renamed to %s: %s", d->path, name, final, strerror(errno));
+        return datadir_fail(d, ERR_IO, "cannot rename %s/%s to %s: %s", d->path, name, final, strerror(errno));
     }
     return 0;
 }
@@ -336,12 +346,12 @@ int datadir_clear(struct datadir *d) {
     for (int env = 0; env < DISK_ENVS; env++) {
         const char *name = parts_env_name((enum disk_env)env);
         if (remove_directory(d->fd, name, 1) != 0) {
-            return datadir_fail(d, ERR_IO, "%s/%s cannot be removed: %s", d->path, name, strerror(errno));
+            return datadir_fail(d, ERR_IO, "cannot remove %s/%s: %s", d->path, name, strerror(errno));
         }
     }
     /* The key goes last: as long as it is there, what is left is known for what it is. */
     if (fsync(d->fd) != 0 || (unlinkat(d->fd, key, 0) != 0 && errno != ENOENT) || fsync(d->fd) != 0) {
-        return datadir_fail(d, ERR_IO, "%s/%s cannot be removed: %s", d->path, key, strerror(errno));
+        return datadir_fail(d, ERR_IO, "cannot remove %s/%s: %s", d->path, key, strerror(errno));
     }
     return 0;
 }

@@ -75,7 +75,7 @@ void running_tell(const struct running *r, char *out, size_t size) {
     out[0] = '\0';
     for (unsigned i = 0; i < r->count && i < RUNNING_MAX; i++) {
         size_t used = strlen(out);
-        const char *before = i > 0 ? ", " : r->count > 1 ? "nodes run here in " : "a node runs here in ";
+        const char *before = i > 0 ? ", " : r->count > 1 ? "nodes are running in " : "a node is running in ";
         snprintf(out + used, size - used, "%s%s", before, r->dirs[i]);
     }
     if (r->count > RUNNING_MAX) {

@@ -18,7 +18,7 @@ struct running {
 void running_look(struct running *out);
 /* Reads such a list; for tests. */
 void running_read(const char *list_path, struct running *out);
-/* "a node runs here in A", "nodes run here in A, B", "… and 4 more"; "" when none does. */
+/* "a node is running in A", "nodes are running in A, B", "… and 4 more"; "" when none does. */
 void running_tell(const struct running *r, char *out, size_t size);
 
 #endif

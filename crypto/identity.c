@@ -8,10 +8,12 @@
 
 #define FILE_PREFIX "shoal-identity-"
 #define FILE_HEAD FILE_PREFIX "2 "
+#define FORMAT_DIGITS_MAX 4
 #define FILE_SEED (sizeof(FILE_HEAD) - 1)
 #define FILE_ID (FILE_SEED + 2 * IDENTITY_SEED_SIZE + 1)
 #define FILE_SIZE (FILE_ID + 2 * IDENTITY_PUBLIC_SIZE + 1)
 
+_Static_assert(IDENTITY_FORMAT == 2, "FILE_HEAD contains the format number");
 _Static_assert(FILE_SIZE < IDENTITY_FILE_MAX, "the key file fits its buffer");
 
 int crypto_init(void) {
@@ -80,6 +82,19 @@ size_t identity_encode(const struct identity *id, char out[IDENTITY_FILE_MAX]) {
 static int has_prefix(const char *text, size_t size, const char *prefix) {
     size_t length = strlen(prefix);
     return size >= length && memcmp(text, prefix, length) == 0;
+}
+
+unsigned identity_format(const char *text, size_t size) {
+    const size_t start = strlen(FILE_PREFIX);
+    size_t at = start;
+    unsigned format = 0;
+    if (!has_prefix(text, size, FILE_PREFIX)) {
+        return 0;
+    }
+    for (; at < size && at < start + FORMAT_DIGITS_MAX && text[at] >= '0' && text[at] <= '9'; at++) {
+        format = format * 10 + (unsigned)(text[at] - '0');
+    }
+    return at < size && text[at] == ' ' ? format : 0;
 }
 
 /* 32 bytes in hexadecimal. */

@@ -7,6 +7,7 @@
 
 #include "crypto/digest.h"
 
+#define IDENTITY_FORMAT 2 /* of the key file */
 #define IDENTITY_PUBLIC_SIZE 32
 #define IDENTITY_SEED_SIZE 32
 #define IDENTITY_FILE_MAX 256
@@ -35,6 +36,8 @@ bool identity_signed(const uint8_t ed25519_public[32], const void *bytes, size_t
  * that is not what was written is told from another node's. Returns the length, not counting the terminator that
  * follows. */
 size_t identity_encode(const struct identity *id, char out[IDENTITY_FILE_MAX]);
+/* The format number at the start of a key file of any release; 0 if the text is not a key file. */
+unsigned identity_format(const char *text, size_t size);
 /* ERR_INVALID, ERR_VERSION; ERR_CORRUPT: the key is not the one that gives this id. */
 int identity_decode(const char *text, size_t size, struct identity *out);
 

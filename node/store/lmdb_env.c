@@ -280,7 +280,7 @@ static int survey_row(void *ctx, const struct pages_row *row) {
         }
     }
     if (table < TABLE_COUNT && !row_whole(table, row)) {
-        store_report_set(s->report, s->file, row->offset, "a row is not what was written");
+        store_report_set(s->report, s->file, row->offset, "a row fails its checksum");
         store_report_lost(s->report, table, before, (struct slice){0});
         s->report->rows++;
         s->open = true;
@@ -393,7 +393,7 @@ static void report_noted(const char *path, struct store_report *report) {
     const struct slice none = {0};
     if (is_noted(path, LOST_NAME) && join(name, path, LOST_NAME) == 0) {
         store_report_lost(report, TABLE_COUNT, none, none);
-        store_report_set(report, name, 0, "rows are missing since an earlier start");
+        store_report_set(report, name, 0, "an earlier start found that rows are missing");
     }
 }
 
@@ -454,7 +454,7 @@ static int begin_empty(const struct lmdb_env_options *o, const char *data, struc
         store_report_lost(report, TABLE_COUNT, none, none);
         report->emptied = true;
         size_t said = strlen(report->text);
-        (void)snprintf(report->text + said, sizeof(report->text) - said, "; it is kept as '%s'", name);
+        (void)snprintf(report->text + said, sizeof(report->text) - said, "; the file was saved as '%s'", name);
     }
     return rc;
 }

@@ -34,7 +34,9 @@
 #define FREE_TREE 0
 #define MAIN_TREE 1
 #define LOOKS_PER_CLOCK 64
-#define HEADS_MAX 65536 /* that are written anew; with more the file counts as damaged */
+#define HEADS_MAX 65536      /* that are written anew; with more the file counts as damaged */
+#define FOREIGN_PAGE_HEAD 24 /* of LMDB 1.0, which adds a transaction id */
+#define SCAN_VALUE_MAX (2 * TXN_VALUE_MAX)
 #define PAGES_MAX ((uint64_t)1 << 40)
 
 /* MDB_db: the head of a tree. */
@@ -70,6 +72,7 @@ struct look {
     const char *file;
     int fd;
     const struct pages_options *options;
+    const struct pages_range *range; /* of a scan, which does not track page use; NULL: the whole file is checked */
     struct store_report *report;
     uint64_t file_bytes;
     uint32_t page_size;
@@ -166,7 +169,8 @@ static bool claim(struct look *l, uint64_t page, uint64_t count) {
     if (page < METAS || page > l->last_page || count > l->last_page - page + 1) {
         return false;
     }
-    for (uint64_t i = page; i < page + count; i++) {
+    /* A scan ends without the bitmap too: the depth is limited, and the key ranges of siblings do not overlap. */
+    for (uint64_t i = page; i < page + count && !l->range; i++) {
         if (is_marked(l->used, i)) {
             return false;
         }
@@ -189,14 +193,14 @@ static size_t node_count(const struct page_head *h) {
 static const char *head_fault(const struct look *l, const uint8_t *page, uint64_t number, bool leaf) {
     const struct page_head h = head_of(page);
     if (h.number != number) {
-        return "this page is another one";
+        return "the page has the wrong page number";
     }
     if (h.kind != (leaf ? KIND_LEAF : KIND_BRANCH)) {
-        return "this page is of another kind";
+        return "the page has the wrong type";
     }
     if (h.u.room.lower < PAGE_HEAD || h.u.room.lower > h.u.room.upper || h.u.room.upper > l->page_size ||
         h.u.room.lower % 2 != 0 || node_count(&h) < (leaf ? 1 : 2)) {
-        return "the room in this page makes no sense";
+        return "the page has invalid free space bounds";
     }
     return NULL;
 }
@@ -258,7 +262,7 @@ static const char *nodes_fault(const struct tree *t, const uint8_t *page, bool l
         struct page_node n;
         bool first = i == 0;
         if (!node_at(l, page, i, leaf, &n)) {
-            return "an entry of this page does not lie within it";
+            return "an entry extends beyond its page";
         }
         bytes += n.bytes;
         if (first && !leaf) {
@@ -267,11 +271,11 @@ static const char *nodes_fault(const struct tree *t, const uint8_t *page, bool l
         bool sized = t->head.flags & TREE_NUMBERS ? n.key.size == 8 : n.key.size > 0 && n.key.size <= TXN_KEY_MAX;
         int order = before.size > 0 ? compare(t, before, n.key) : -1;
         if (!sized || (first ? order > 0 : order >= 0) || (b.last.size > 0 && compare(t, n.key, b.last) >= 0)) {
-            return "the keys of this page are not in order";
+            return "the keys of the page are out of order";
         }
         before = n.key;
     }
-    return bytes == (size_t)(l->page_size - h.u.room.upper) ? NULL : "the entries of this page leave gaps or overlap";
+    return bytes == (size_t)(l->page_size - h.u.room.upper) ? NULL : "the entries of the page overlap or leave gaps";
 }
 
 /* ---- trees ------------------------------------------------------------------------------------------------------- */
@@ -289,7 +293,7 @@ static void look_at_exact_head(struct look *l, uint64_t first, uint64_t count) {
     l->until_ns = 0;
     buf_append(&l->heads, &right, sizeof(right));
     if (l->heads.error) {
-        page_damaged(l, first, "the heads of many large values are not what was written");
+        page_damaged(l, first, "too many overflow page headers are invalid");
     }
 }
 
@@ -301,11 +305,11 @@ static bool look_at_run(struct tree *t, uint64_t leaf, const struct page_node *n
     uint64_t first = u64_at(n->data), count = ((uint64_t)PAGE_HEAD - 1 + n->size) / l->page_size + 1;
     *ret_offset = first * l->page_size + PAGE_HEAD;
     if (first > l->last_page || (first + count) * l->page_size > l->file_bytes) {
-        page_damaged(l, leaf, "the file ends before a value of this page does");
+        page_damaged(l, leaf, "the file is truncated within a large value");
         return false;
     }
     if (!claim(l, first, count)) {
-        page_damaged(l, leaf, "an entry of this page leads to pages that are used for something else");
+        page_damaged(l, leaf, "an entry refers to pages that are out of range or already in use");
         return false;
     }
     if (l->options->exact_runs && t->named) {
@@ -314,14 +318,14 @@ static bool look_at_run(struct tree *t, uint64_t leaf, const struct page_node *n
         return true;
     }
     if (!file_read(l->fd, &h, sizeof(h), first * l->page_size)) {
-        page_damaged(l, first, "the disk cannot read this place");
+        page_damaged(l, first, "the disk returned a read error");
         return false;
     }
     if (h.number != first || h.kind != KIND_OVERFLOW || h.u.pages < count) {
-        page_damaged(l, first, "the head of a large value is not what was written");
+        page_damaged(l, first, "an overflow page header is invalid");
         return false;
     }
-    for (uint64_t page = first + count; page < first + h.u.pages && page <= l->last_page; page++) {
+    for (uint64_t page = first + count; page < first + h.u.pages && page <= l->last_page && !l->range; page++) {
         mark(l->kept, page);
     }
     t->overflows += h.u.pages;
@@ -333,13 +337,13 @@ static void look_at_free(struct tree *t, uint64_t leaf, const uint8_t *data, siz
     struct look *l = t->look;
     uint64_t count = size >= sizeof(uint64_t) ? u64_at(data) : 0;
     if (size % sizeof(uint64_t) != 0 || size < sizeof(uint64_t) || count > size / sizeof(uint64_t) - 1) {
-        page_damaged(l, leaf, "the list of free pages makes no sense");
+        page_damaged(l, leaf, "the free page list is invalid");
         return;
     }
     for (uint64_t i = 1; i <= count; i++) {
         uint64_t page = u64_at(data + i * sizeof(uint64_t));
         if (!claim(l, page, 1) || is_marked(l->kept, page)) {
-            page_damaged(l, leaf, "a page that is used is in the list of free pages");
+            page_damaged(l, leaf, "the free page list contains a page that is in use");
             return;
         }
     }
@@ -350,11 +354,48 @@ static void look_at_free_run(struct tree *t, uint64_t leaf, uint64_t offset, uin
     if (!data) {
         t->look->error = ERR_NOMEM;
     } else if (!file_read(t->look->fd, data, size, offset)) {
-        damaged(t->look, offset, "the disk cannot read this place");
+        damaged(t->look, offset, "the disk returned a read error");
     } else {
         look_at_free(t, leaf, data, size);
     }
     free(data);
+}
+
+/* Whether a scan needs any key from `first` on and below `limit`. A single key is passed as both. */
+static bool is_wanted(const struct tree *t, struct slice first, struct slice limit) {
+    const struct pages_range *r = t->look->range;
+    if (!r) {
+        return true;
+    }
+    const struct slice table = {(const uint8_t *)r->table, strlen(r->table)};
+    struct slice low = t->named ? r->first : table, high = t->named ? r->last : table;
+    if (t->named && first.size > high.size) {
+        first.size = high.size;
+    }
+    return (limit.size == 0 || compare(t, limit, low) >= 0) && (high.size == 0 || compare(t, first, high) <= 0);
+}
+
+/* A scan passes a large value in memory. */
+static void visit_row(struct look *l, struct pages_row *row) {
+    const struct pages_visit *v = l->options->visit;
+    if (row->stored.bytes || !l->range) {
+        l->error = v->row(v->ctx, row);
+        return;
+    }
+    if (row->stored.size == 0 || row->stored.size > SCAN_VALUE_MAX) {
+        damaged(l, row->offset, "a large value has an invalid size");
+        return;
+    }
+    uint8_t *value = malloc(row->stored.size);
+    if (!value) {
+        l->error = ERR_NOMEM;
+    } else if (!file_read(l->fd, value, row->stored.size, row->offset)) {
+        damaged(l, row->offset, "the disk returned a read error");
+    } else {
+        row->stored.bytes = value;
+        l->error = v->row(v->ctx, row);
+    }
+    free(value);
 }
 
 static void look_at_entry(struct tree *t, const uint8_t *page, uint64_t number, const struct page_node *n) {
@@ -379,14 +420,14 @@ static void look_at_entry(struct tree *t, const uint8_t *page, uint64_t number, 
     } else if (!t->named) {
         struct tree_head head;
         if (n->flags != NODE_TREE || n->size != sizeof(head)) {
-            page_damaged(l, number, "a table has no head");
+            page_damaged(l, number, "a table has no header");
             lost(t, (struct key_range){{0}, {0}});
             return;
         }
         memcpy(&head, n->data, sizeof(head));
         look_at_tree(l, &head, &n->key, false);
     } else if (v && v->row) {
-        l->error = v->row(v->ctx, &row);
+        visit_row(l, &row);
     }
 }
 
@@ -415,10 +456,14 @@ static void look_below(struct tree *t, const uint8_t *page, uint64_t number, uns
     for (size_t i = 0; i < node_count(&h) && t->look->error == 0; i++) {
         struct page_node n;
         CHECK(node_at(t->look, page, i, leaf, &n));
+        const struct key_range keys = leaf ? (struct key_range){n.key, n.key} : bounds_of(t->look, page, i, b);
+        if (!is_wanted(t, keys.first, keys.last)) {
+            continue;
+        }
         if (leaf) {
             look_at_entry(t, page, number, &n);
         } else if (!over(t->look)) {
-            look_at_page(t, n.child, depth + 1, bounds_of(t->look, page, i, b));
+            look_at_page(t, n.child, depth + 1, keys);
         }
     }
 }
@@ -426,17 +471,17 @@ static void look_below(struct tree *t, const uint8_t *page, uint64_t number, uns
 static void look_at_page(struct tree *t, uint64_t number, unsigned depth, struct key_range b) {
     struct look *l = t->look;
     bool leaf = depth == t->head.depth;
-    const char *fault = claim(l, number, 1) ? NULL : "this page is used for something else, too";
+    const char *fault = claim(l, number, 1) ? NULL : "the page is out of range or referenced twice";
     uint8_t *page = malloc(l->page_size);
     if (!page) {
         l->error = ERR_NOMEM;
         return;
     }
     if (!fault && (number + 1) * l->page_size > l->file_bytes) {
-        fault = "the file ends before this place";
+        fault = "the file is truncated";
     }
     if (!fault && !file_read(l->fd, page, l->page_size, number * l->page_size)) {
-        fault = "the disk cannot read this place";
+        fault = "the disk returned a read error";
     }
     fault = fault ? fault : head_fault(l, page, number, leaf);
     fault = fault ? fault : nodes_fault(t, page, leaf, b);
@@ -455,7 +500,7 @@ static void look_at_tree(struct look *l, const struct tree_head *head, const str
     t.name = name ? *name : (struct slice){0};
     if (head->flags != (is_free ? TREE_NUMBERS : 0) || head->depth > DEPTH_MAX ||
         (head->root == NO_PAGE) != (head->depth == 0)) {
-        damaged(l, 0, "the head of a table makes no sense");
+        damaged(l, 0, "a table header is invalid");
         lost(&t, (struct key_range){{0}, {0}});
         return;
     }
@@ -463,8 +508,8 @@ static void look_at_tree(struct look *l, const struct tree_head *head, const str
         look_at_page(&t, head->root, 1, (struct key_range){{0}, {0}});
     }
     bool counted = t.branches == head->branches && t.leaves == head->leaves && t.entries == head->entries;
-    if ((!counted || t.overflows != head->overflows) && !over(l) && l->damaged == before) {
-        damaged(l, 0, "a table has more or less in it than its head says");
+    if ((!counted || t.overflows != head->overflows) && !l->range && !over(l) && l->damaged == before) {
+        damaged(l, 0, "the page or row counts of a table do not match its header");
         if (!counted) {
             lost(&t, (struct key_range){{0}, {0}});
         }
@@ -475,26 +520,26 @@ static void look_at_tree(struct look *l, const struct tree_head *head, const str
 
 static const char *meta_fault(const struct page_head *h, const struct meta *m, uint64_t number) {
     if (h->number != number || h->kind != KIND_META || m->magic != META_MAGIC || m->version != META_VERSION) {
-        return "this is no page of LMDB's that says what the file holds";
+        return "the page is not an LMDB meta page";
     }
     uint32_t size = m->trees[FREE_TREE].pad;
     if (size < PAGE_MIN || size > PAGE_MAX || (size & (size - 1)) != 0 || m->trees[FREE_TREE].flags != TREE_NUMBERS ||
         m->trees[MAIN_TREE].flags != 0) {
-        return "what the file holds makes no sense";
+        return "the meta page has an invalid page size or flags";
     }
     /* Each transaction is written to the page that the one before did not use. */
     if (m->txn != 0 && m->txn % METAS != number) {
-        return "this page is of another transaction";
+        return "the meta page has the wrong transaction id";
     }
-    return m->last_page < METAS - 1 || m->last_page > PAGES_MAX ? "the number of pages makes no sense" : NULL;
+    return m->last_page < METAS - 1 || m->last_page > PAGES_MAX ? "the meta page has an invalid page count" : NULL;
 }
 
 static bool read_meta(struct look *l, uint64_t number, uint64_t offset, struct meta *out) {
     uint8_t bytes[PAGE_HEAD + sizeof(struct meta)];
     if (!file_read(l->fd, bytes, sizeof(bytes), offset)) {
         damaged(l, offset,
-                offset + sizeof(bytes) > l->file_bytes ? "the file ends before its head does"
-                                                       : "the disk cannot read this place");
+                offset + sizeof(bytes) > l->file_bytes ? "the file is truncated within a meta page"
+                                                       : "the disk returned a read error");
         return false;
     }
     const struct page_head h = head_of(bytes);
@@ -515,14 +560,14 @@ static bool read_metas(struct look *l, struct meta *out) {
     l->page_size = whole[0] ? metas[0].trees[FREE_TREE].pad : PAGE_USUAL;
     whole[1] = read_meta(l, 1, l->page_size, &metas[1]);
     if (whole[1] && metas[1].trees[FREE_TREE].pad != l->page_size) {
-        damaged(l, l->page_size, "the size of a page is another one here");
+        damaged(l, l->page_size, "the two meta pages have different page sizes");
         whole[1] = false;
     }
     bool newer = whole[1] && (!whole[0] || metas[1].txn > metas[0].txn);
     if (whole[0] && whole[1]) {
         uint64_t apart = newer ? metas[1].txn - metas[0].txn : metas[0].txn - metas[1].txn;
         if (metas[newer].txn > 0 && apart != 1) {
-            damaged(l, newer ? l->page_size : 0, "the two pages that say what the file holds do not belong together");
+            damaged(l, newer ? l->page_size : 0, "the two meta pages are not from consecutive transactions");
         }
     }
     *out = metas[newer];
@@ -545,8 +590,12 @@ static void look_at_all(struct look *l) {
      * their numbers in it. */
     uint64_t pages = l->file_bytes / l->page_size, numbers = l->file_bytes / sizeof(uint64_t);
     if (l->last_page > pages + numbers) {
-        damaged(l, 0, "the file is far shorter than it says");
+        damaged(l, 0, "the file is much shorter than its page count");
         l->last_page = pages + numbers;
+    }
+    if (l->range) {
+        look_at_tree(l, &meta.trees[MAIN_TREE], NULL, false);
+        return;
     }
     l->used = calloc(1, l->last_page / 8 + 1);
     l->kept = calloc(1, l->last_page / 8 + 1);
@@ -582,20 +631,21 @@ static void rewrite_heads(struct look *l) {
         written = pwrite(fd, page, l->page_size, (off_t)offset) == (ssize_t)l->page_size;
     }
     if (!written || fdatasync(fd) != 0) {
-        damaged(l, offset, "the head of a large value is not what was written");
+        damaged(l, offset, "an overflow page header is invalid");
     } else if (l->report && l->error == 0) {
-        store_report_set(l->report, l->file, offset, "the head of a large value was wrong, and is written anew");
+        store_report_set(l->report, l->file, offset, "an overflow page header was invalid and has been repaired");
     }
     if (fd >= 0) {
         (void)close(fd);
     }
 }
 
-int pages_look(const char *file, const struct pages_options *options, struct store_report *report) {
-    struct look l = {.file = file, .options = options, .report = report};
+static int look_at_file(const char *file, const struct pages_options *options, const struct pages_range *range,
+                        struct store_report *report) {
+    struct look l = {.file = file, .options = options, .range = range, .report = report};
     struct stat st;
     buf_init(&l.heads, HEADS_MAX * PAGE_HEAD);
-    l.fd = open(file, O_RDONLY | O_CLOEXEC);
+    l.fd = open(file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (l.fd < 0) {
         return errno == ENOENT ? ERR_NOT_FOUND : errno == ENOMEM ? ERR_NOMEM : ERR_IO;
     }
@@ -614,4 +664,31 @@ int pages_look(const char *file, const struct pages_options *options, struct sto
     free(l.used);
     free(l.kept);
     return l.error ? l.error : l.damaged ? ERR_CORRUPT : 0;
+}
+
+int pages_look(const char *file, const struct pages_options *options, struct store_report *report) {
+    return look_at_file(file, options, NULL, report);
+}
+
+int pages_scan(const char *file, const struct pages_range *range, pages_row_cb *row, void *ctx) {
+    const struct pages_visit visit = {.ctx = ctx, .row = row};
+    CHECK(range->table && row);
+    return look_at_file(file, &(const struct pages_options){.visit = &visit}, range, NULL);
+}
+
+/* In an LMDB 0.9 file that offset holds a map address, which is 0. One corrupt version number does not count. */
+bool pages_format_is_foreign(const char *file) {
+    struct meta first, second;
+    uint32_t magic = 0;
+    int fd = open(file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0) {
+        return false;
+    }
+    bool moved = file_read(fd, &magic, sizeof(magic), FOREIGN_PAGE_HEAD) && magic == META_MAGIC;
+    bool renumbered = file_read(fd, &first, sizeof(first), PAGE_HEAD) && first.magic == META_MAGIC &&
+                      first.version != META_VERSION && first.trees[FREE_TREE].pad >= PAGE_MIN &&
+                      file_read(fd, &second, sizeof(second), (uint64_t)first.trees[FREE_TREE].pad + PAGE_HEAD) &&
+                      second.magic == META_MAGIC && second.version == first.version;
+    (void)close(fd);
+    return moved || renumbered;
 }

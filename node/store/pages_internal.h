@@ -12,24 +12,18 @@
  *   the free list        that what it names is neither used nor named twice
  *
  * What is in a value nobody here knows: that is what a row's checksum is for. */
-#ifndef SHOAL_PAGES_H
-#define SHOAL_PAGES_H
+#ifndef SHOAL_PAGES_INTERNAL_H
+#define SHOAL_PAGES_INTERNAL_H
 
 #include <stdbool.h>
 
+#include "node/store/pages.h"
 #include "node/store/store.h"
-
-/* A row, as it lies in a leaf. Slices are valid during the call. */
-struct pages_row {
-    struct slice table, key;
-    struct slice stored; /* bytes == NULL: in a run of pages, at `offset` of the file */
-    uint64_t offset;     /* of what is stored */
-};
 
 struct pages_visit {
     void *ctx;
     /* Every row of every named table, in order. An error ends the look. */
-    int (*row)(void *ctx, const struct pages_row *row);
+    pages_row_cb *row;
     /* Rows from `first` on and before `last` may have been there, and cannot be found. Either may be empty: no bound.
      * NULL for `table`: of any. The look goes on behind them. */
     void (*lost)(void *ctx, const struct slice *table, struct slice first, struct slice last);

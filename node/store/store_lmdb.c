@@ -14,6 +14,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/store/format.h"
 #include "node/store/heap_internal.h"
 #include "node/store/holes_internal.h"
 #include "node/store/in_place_internal.h"
@@ -30,9 +31,7 @@
 #define CACHED_TAIL ((uint64_t)16 << 20)    /* the end of a bulk store leaves the page cache in steps of this size */
 #define READ_AHEAD_ROWS 17                  /* as many as a chunk has */
 #define LOCK_NAME "exclusive.lock"
-#define FORMAT_TABLE "format"
-#define FORMAT_KEY "format"
-#define FORMAT_VALUE "shoal store 3"
+#define FORMAT_VALUE STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT)
 
 struct lmdb_store {
     struct store base;
@@ -440,7 +439,7 @@ static int write_format(MDB_txn *txn, MDB_val *key, MDB_val *value) {
     if (rc == 0 && stat.ms_entries > 0) {
         return ERR_VERSION;
     }
-    rc = rc ? rc : mdb_dbi_open(txn, FORMAT_TABLE, MDB_CREATE, &dbi);
+    rc = rc ? rc : mdb_dbi_open(txn, STORE_FORMAT_TABLE, MDB_CREATE, &dbi);
     rc = rc ? rc : mdb_put(txn, dbi, key, value, 0);
     return lmdb_env_error(rc);
 }
@@ -448,10 +447,10 @@ static int write_format(MDB_txn *txn, MDB_val *key, MDB_val *value) {
 /* A new environment gets the format record; any other must have it. */
 static int check_format(MDB_txn *txn) {
     MDB_dbi dbi;
-    MDB_val key = to_val((struct slice){(const uint8_t *)FORMAT_KEY, strlen(FORMAT_KEY)});
+    MDB_val key = to_val((struct slice){(const uint8_t *)STORE_FORMAT_KEY, strlen(STORE_FORMAT_KEY)});
     MDB_val wanted = to_val((struct slice){(const uint8_t *)FORMAT_VALUE, strlen(FORMAT_VALUE)});
     MDB_val found;
-    int rc = mdb_dbi_open(txn, FORMAT_TABLE, 0, &dbi);
+    int rc = mdb_dbi_open(txn, STORE_FORMAT_TABLE, 0, &dbi);
     if (rc == 0) {
         rc = mdb_get(txn, dbi, &key, &found);
         bool same =

@@ -8,7 +8,7 @@
 
 void store_report_set(struct store_report *r, const char *file, uint64_t offset, const char *what) {
     if (r->text[0] == '\0') {
-        (void)snprintf(r->text, sizeof(r->text), "%.200s is damaged at byte %" PRIu64 ": %s", file, offset, what);
+        (void)snprintf(r->text, sizeof(r->text), "%.200s is corrupt at byte %" PRIu64 ": %s", file, offset, what);
     }
 }
 
@@ -52,7 +52,8 @@ void store_report_records(struct store_report *r, uint64_t first, uint64_t last)
 
 void store_report_noted(struct store_report *r) {
     if (r->text[0] == '\0') {
-        (void)snprintf(r->text, sizeof(r->text), "records %" PRIu64 " to %" PRIu64 " of the journal were lost before",
+        (void)snprintf(r->text, sizeof(r->text),
+                       "an earlier start found that journal records %" PRIu64 " to %" PRIu64 " are lost",
                        r->first_record, r->last_record);
     }
 }
@@ -64,11 +65,11 @@ bool store_report_whole(const struct store_report *r) {
 
 const char *store_report_outcome(const struct store_report *r) {
     if (r->emptied) {
-        return "it could not be copied, so the store begins empty: if other nodes have all copies, remove the kept "
-               "file to make room";
+        return "its rows could not be copied, so the store starts empty; if other nodes have all the data, delete the "
+               "saved file to free disk space";
     }
     if (r->last_record > 0) {
-        return "what was promised there may be lost, and the others have to make it good";
+        return "votes and acknowledged writes may be lost on this node, so it needs the other replicas to recover";
     }
-    return r->copied ? "what can be read of it was copied to a new file" : "the rest of it is used as it is";
+    return r->copied ? "the readable rows were copied to a new file" : "the rest of the file remains in use";
 }

@@ -15,15 +15,15 @@
 #include "crypto/errors.h"
 #include "node/base/buf.h"
 #include "node/store/file_read_internal.h"
+#include "node/store/format.h"
 #include "node/store/in_place_internal.h"
 #include "node/store/patience_internal.h"
 
 #define PATH_SIZE 4096
 #define BLOCK 4096u /* no write touches the block of an earlier record: a torn write damages itself alone */
-#define MAGIC "shoal wal 3\0\0\0\0"
+#define MAGIC JOURNAL_FORMAT_PREFIX STORE_FORMAT_TEXT(JOURNAL_FORMAT) "\0\0\0\0"
 #define MAGIC_SIZE 16
 #define FILE_HEAD 48
-#define FILE_HEAD_AGAIN (BLOCK / 2)
 #define ACKED_NAME "acked"
 #define ACKED_SIZE 16
 #define ACKED_APART 512 /* in sectors of their own */
@@ -251,7 +251,7 @@ static int read_head(const struct wal *w, struct log_segment *s) {
         if (i == 1) {
             return ERR_CORRUPT;
         }
-        p += FILE_HEAD_AGAIN;
+        p += JOURNAL_HEADER_COPY;
     }
     s->number = get_u64(p + 16);
     s->first = get_u64(p + 24);
@@ -298,7 +298,7 @@ static void segment_check(const struct wal *w, struct log_segment *s) {
     uint32_t end = s->end;
     CHECK(s->end == BLOCK && s->last + 1 == s->first);
     while (next_record(w, s, &r)) {
-        lost(w, before + 1, r.number - 1, s->slot, end, "records of the journal are not what was written");
+        lost(w, before + 1, r.number - 1, s->slot, end, "journal records fail their checksum");
         before = s->last;
         end = s->end;
     }
@@ -616,7 +616,7 @@ static int write_head(struct wal *w, struct log_segment *s) {
     put_u64(p + 24, s->first);
     put_u64(p + 32, s->salt);
     put_u64(p + 40, checksum(p, 40, NULL, 0));
-    memcpy(p + FILE_HEAD_AGAIN, p, FILE_HEAD);
+    memcpy(p + JOURNAL_HEADER_COPY, p, FILE_HEAD);
     int rc = write_durable(w, p, BLOCK, 0);
     free(p);
     return rc;
@@ -788,7 +788,7 @@ static void drop_twins(struct wal *w) {
     size_t kept = 0;
     for (size_t i = 0; i < w->count; i++) {
         if (kept > 0 && w->segments[kept - 1].number == w->segments[i].number) {
-            lost(w, 1, w->segments[i].first, w->segments[i].slot, 0, "this file says that it is another one");
+            lost(w, 1, w->segments[i].first, w->segments[i].slot, 0, "two journal files have the same segment number");
             continue;
         }
         w->segments[kept++] = w->segments[i];
@@ -818,7 +818,7 @@ static void check_gaps(struct wal *w, const struct wal_mark *mark) {
         bool begins = i == 0 && s->number == oldest;
         if (!begins && s->first != w->last + 1) {
             lost(w, i == 0 ? 1 : w->last + 1, s->first - 1, i == 0 ? s->slot : slot, end,
-                 "records of the journal before, or behind, this place are missing");
+                 "journal records are missing before or after this offset");
         }
         w->last = s->last > w->last ? s->last : w->last;
         slot = s->slot;
@@ -828,8 +828,7 @@ static void check_gaps(struct wal *w, const struct wal_mark *mark) {
     if (cut_off && known <= w->last) {
         known = w->last + 1; /* at least */
     }
-    lost(w, w->last + 1, known, slot, end,
-         "the last records of the journal, which were durable, are missing from here on");
+    lost(w, w->last + 1, known, slot, end, "the last acknowledged journal records are missing");
     w->last = known > w->last ? known : w->last;
 }
 

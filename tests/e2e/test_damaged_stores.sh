@@ -54,7 +54,7 @@ stop_node 3
 for store in chunks meta; do
     file=$work/3/$store/data.mdb
     truncate -s $(($(stat -c %s "$file") / 2)) "$file"
-    after "$store/data.mdb cut to half its length" "$store/data.mdb is damaged at byte [0-9]+"
+    after "$store/data.mdb cut to half its length" "$store/data.mdb is corrupt at byte [0-9]+"
     page=$(leaf_of "$file")
     dd if=/dev/urandom of="$file" bs=1 seek=$((page * 4096 + 8)) count=300 conv=notrunc status=none
     start 3
@@ -79,7 +79,7 @@ kill -CONT "$(pid_of 3)"
 wait_for 30 "a node with a broken tree ends" gone "$(pid_of 3)"
 said_once 'what can be read of its files is kept' "a node with a broken tree" "$work/3.log"
 [ -e "$work/3/chunks/suspect" ] || fail "the next start will not look at all of the store"
-after "leaves of chunks/data.mdb zeroed under a running node" "chunks/data.mdb is damaged at byte [0-9]+"
+after "leaves of chunks/data.mdb zeroed under a running node" "chunks/data.mdb is corrupt at byte [0-9]+"
 [ ! -e "$work/3/chunks/lost" ] || fail "every later start will report the same loss"
 
 # The first record of the journal's file that is in use; so much is written that it is not the first of all, in which
@@ -106,7 +106,7 @@ stop_node 3
 : >"$work/3.log"
 file=$(journal)
 dd if=/dev/urandom of="$file" bs=1 seek=$((4096 + 60)) count=8 conv=notrunc status=none
-after "a record of the journal changed" "records of the journal are not what was written"
+after "a record of the journal changed" "journal records fail their checksum"
 start 3
 await_healthy 1 3
 all_there 2
@@ -122,7 +122,7 @@ done
 kill_nodes 4
 printf 'damaged!' | dd of="$work/4/log/wal-0" bs=1 seek=$((15 * 4096 + 60)) conv=notrunc status=none
 start 4
-grep -q 'records of the journal are not what was written' "$work/4.log" || fail "a lone node does not say that it is damaged"
+grep -q 'journal records fail their checksum' "$work/4.log" || fail "a lone node does not say that it is damaged"
 while [ "$i" -gt 0 ]; do
     i=$((i - 1))
     must_be_same 4 "lone/$i" "$work/file.$((i % FILES))"

@@ -319,7 +319,7 @@ forgets() { # FILES
     LIE=$1 cut 9
     launch 9
     until_true 60 ready_or_gone 9 && grep -q '^ready:' "$work/9.out" || return 0
-    ! grep -q 'is damaged at' "$work/9.log" || return 0
+    ! grep -q 'is corrupt at' "$work/9.log" || return 0
     for i in 1 2 3 4; do
         same 9 "large/$i" "$work/pool.large" && same 9 "small/$i" "$work/pool.small" || return 0
     done

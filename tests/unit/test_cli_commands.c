@@ -646,8 +646,8 @@ static void a_node_that_does_not_run_is_to_be_started(void **state) {
     START(f, &command_ls);
     assert_int_equal(finish(f), CLI_UNAVAILABLE);
     snprintf(expected, sizeof(expected),
-             "shoal: no node is running in %s: start it with 'shoal node -d %s', and the --listen that it had\n",
-             f->dir, f->dir);
+             "shoal: no node is running in %s: start it with 'shoal node -d %s' and its previous options\n", f->dir,
+             f->dir);
     assert_string_equal(f->err, expected);
 }
 
@@ -659,7 +659,7 @@ static void where_no_node_is_none_is_to_be_started(void **state) {
     f->listener = -1;
     START(f, &command_ls);
     assert_int_equal(finish(f), CLI_UNAVAILABLE);
-    snprintf(expected, sizeof(expected), "shoal: no node is running in %s, which holds none", f->dir);
+    snprintf(expected, sizeof(expected), "shoal: no node is running in %s, which is not a data directory", f->dir);
     assert_int_equal(strncmp(f->err, expected, strlen(expected)), 0);
     assert_null(strstr(f->err, "start it"));
 }

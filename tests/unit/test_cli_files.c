@@ -374,7 +374,7 @@ static void a_node_that_runs_here_is_found(void **state) {
     running_read(f->path, &r);
     assert_int_equal(r.count, 1);
     running_tell(&r, told, sizeof(told));
-    snprintf(expected, sizeof(expected), "a node runs here in %s", f->dir);
+    snprintf(expected, sizeof(expected), "a node is running in %s", f->dir);
     assert_string_equal(told, expected);
     running_look(&r);
     assert_true(r.count >= 1);

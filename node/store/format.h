@@ -1,0 +1,38 @@
+/* The format numbers of the files on disk, and the checks that run before a store is opened. Opening a store repairs
+ * everything that it cannot read, so a format that this program does not know must be refused first. */
+#ifndef SHOAL_STORE_FORMAT_H
+#define SHOAL_STORE_FORMAT_H
+
+#include <stdbool.h>
+
+#define STORE_FORMAT 3   /* the tables and row layouts of an LMDB environment */
+#define JOURNAL_FORMAT 3 /* the write-ahead log files */
+
+#define STORE_FORMAT_QUOTE(number) #number
+#define STORE_FORMAT_TEXT(number) STORE_FORMAT_QUOTE(number)
+
+/* Every release records its formats in the same two places: in this row, and at the start of each journal file. */
+#define STORE_FORMAT_TABLE "format"
+#define STORE_FORMAT_KEY "format"
+#define STORE_FORMAT_PREFIX "shoal store "
+#define JOURNAL_FORMAT_PREFIX "shoal wal "
+#define JOURNAL_HEADER_COPY 2048 /* offset of the second copy of a journal file's header */
+
+/* A number is 0 if its record is missing or unreadable. */
+struct store_formats {
+    unsigned store;
+    unsigned journal;  /* the highest number in any journal file */
+    bool foreign_lmdb; /* the LMDB file has a page format other than that of LMDB 0.9 */
+};
+
+/* Reads the formats of the store in directory `path`. It takes no lock and writes nothing. */
+void store_formats_read(const char *path, struct store_formats *out);
+
+struct store_library {
+    int major, minor, patch;
+};
+
+/* Whether the page checker knows the page format of the LMDB library that this process has loaded. */
+bool store_library_supported(struct store_library *ret_version);
+
+#endif
