@@ -122,7 +122,7 @@ for again in 1 2 3; do
         node "$work/2"
 done
 [ -z "$(ls -A "$work/2")" ] || fail "it left something under the mount point: $(ls -A "$work/2")"
-refused 5 "holds none.*runs? here in.*choose one with -d" "a command that looks in the wrong place" \
+refused 5 "not a data directory.*(is|are) running in.*select a node with -d" "a command that looks in the wrong place" \
     "$SHOAL" get -d "$work/2" file/0 -
 rmdir "$work/2" && mv "$work/away" "$work/2"
 start 2
