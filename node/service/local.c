@@ -8,9 +8,10 @@
 #include "node/base/container.h"
 #include "node/wire/client_reader.h"
 
-#define KEPT_SHARE 8  /* of the places, one in so many is kept for whoever looks after the node, */
-#define KEPT_MAX 64   /* and no more than these */
-#define FRESH_MS 1000 /* in which whoever came will have asked something */
+#define KEPT_SHARE 8      /* of the places, one in so many is kept for whoever looks after the node, */
+#define KEPT_MAX 64       /* and no more than these */
+#define IDLE_MS 1000      /* without a request or a byte, after which a connection may be evicted */
+#define ADMIT_RETRY_MS 10 /* between attempts to find a slot for a waiting connection */
 
 struct local_conn {
     struct asker asker;
@@ -18,20 +19,23 @@ struct local_conn {
     struct net_conn *net;
     TAILQ_ENTRY(local_conn) link;
     struct client_reader reader;
-    bool paused;   /* it is not read */
-    size_t unsent; /* of its answers, as far as the server has counted */
-    bool closing;  /* net_close was called */
-    bool heard;
-    uint64_t since_ms;
+    bool paused;        /* it is not read */
+    size_t unsent;      /* of its answers, as far as the server has counted */
+    bool closing;       /* net_close was called */
+    bool waiting;       /* for a slot: it is in the server's `waiting`, and is not read */
+    uint64_t active_ms; /* when it arrived, got its slot or last sent bytes */
 };
 
 struct local_server {
     struct service *service;
     const struct clock *clock;
-    uint32_t conns_max, open; /* closing ones do not count */
+    struct timers *timers;
+    struct timer admit_timer; /* runs while connections wait */
+    uint32_t conns_max, open; /* closing and waiting ones do not count */
     size_t unsent;            /* of all */
     bool stopped;
-    TAILQ_HEAD(, local_conn) conns; /* whoever was silent for longest is first */
+    TAILQ_HEAD(, local_conn) conns;   /* whoever was silent for longest is first */
+    TAILQ_HEAD(, local_conn) waiting; /* in the order of arrival */
 };
 
 /* `closed` follows, and ends what is asked. */
@@ -120,7 +124,8 @@ static void conn_received(void *owner, struct net_conn *net, const uint8_t *byte
     if (c->closing || s->stopped) {
         return;
     }
-    c->heard = true;
+    CHECK(!c->waiting);
+    c->active_ms = clock_now_ms(s->clock);
     TAILQ_REMOVE(&s->conns, c, link);
     TAILQ_INSERT_TAIL(&s->conns, c, link);
     if (client_reader_add(&c->reader, bytes, size, conn_message, c)) {
@@ -140,7 +145,11 @@ static void conn_drained(void *owner, struct net_conn *net) {
 static void conn_free(struct local_conn *c) {
     struct local_server *s = c->server;
     count_unsent(c, 0);
-    TAILQ_REMOVE(&s->conns, c, link);
+    if (c->waiting) {
+        TAILQ_REMOVE(&s->waiting, c, link);
+    } else {
+        TAILQ_REMOVE(&s->conns, c, link);
+    }
     client_reader_release(&c->reader);
     free(c);
 }
@@ -149,26 +158,71 @@ static void conn_closed(void *owner, struct net_conn *net, int status) {
     struct local_conn *c = owner;
     (void)net;
     (void)status;
-    c->server->open -= !c->closing;
+    c->server->open -= !c->closing && !c->waiting;
     c->closing = true;
     asker_gone(&c->asker);
     conn_free(c);
 }
 
-/* Whoever asks nothing and has been silent for longest makes place for somebody who comes: but not one that came just
- * now, and whose question may be in the socket. */
-static void make_places(struct local_server *s, uint32_t most) {
+/* ---- slots ------------------------------------------------------------------------------------------------------ */
+
+static uint32_t ordinary_slots(const struct local_server *s) {
+    uint32_t share = s->conns_max / KEPT_SHARE;
+    return s->conns_max - (share < KEPT_MAX ? share : KEPT_MAX);
+}
+
+/* Closes idle connections, oldest first, until an ordinary slot is free. A connection that was active within IDLE_MS
+ * stays, because its next request may be in the socket. Returns true if only such connections prevent a free slot. */
+static bool evict_idle(struct local_server *s, uint64_t now_ms) {
     struct local_conn *c;
-    uint64_t now = clock_now_ms(s->clock);
     TAILQ_FOREACH(c, &s->conns, link) {
-        bool asks = c->asker.request || (!c->heard && now < c->since_ms + FRESH_MS);
-        if (s->open < most) {
+        if (s->open < ordinary_slots(s)) {
             break;
         }
-        if (!c->closing && !asks && net_unsent(c->net) == 0) {
-            conn_close(c);
+        if (c->closing || c->asker.request || net_unsent(c->net) > 0) {
+            continue;
         }
+        if (now_ms < c->active_ms + IDLE_MS) {
+            return true;
+        }
+        conn_close(c);
     }
+    return false;
+}
+
+/* Gives the connection an ordinary slot, or else one of the operator's, or else closes it. */
+static void conn_admit(struct local_conn *c, uint64_t now_ms) {
+    struct local_server *s = c->server;
+    CHECK(c->waiting && !c->closing);
+    TAILQ_REMOVE(&s->waiting, c, link);
+    TAILQ_INSERT_TAIL(&s->conns, c, link);
+    c->waiting = false;
+    c->active_ms = now_ms;
+    c->asker.crowded = s->open >= ordinary_slots(s);
+    s->open++;
+    if (s->open > s->conns_max) {
+        conn_close(c);
+    } else {
+        net_resume(c->net);
+    }
+}
+
+/* A new connection waits at most IDLE_MS: by then each connection ahead of it has been active or can be evicted.
+ * Without the wait, a burst of idle connections would lock out the clients that arrive just behind it. */
+static void admit_waiting(struct local_server *s) {
+    uint64_t now_ms = clock_now_ms(s->clock);
+    struct local_conn *c;
+    while (!s->stopped && (c = TAILQ_FIRST(&s->waiting)) != NULL) {
+        if (evict_idle(s, now_ms) && now_ms < c->active_ms + IDLE_MS) {
+            timer_start(s->timers, &s->admit_timer, now_ms + ADMIT_RETRY_MS);
+            return;
+        }
+        conn_admit(c, now_ms);
+    }
+}
+
+static void admit_timer_fire(struct timer *t) {
+    admit_waiting(CONTAINER(t, struct local_server, admit_timer));
 }
 
 void local_server_accepted(struct local_server *s, struct net_conn *net) {
@@ -176,10 +230,7 @@ void local_server_accepted(struct local_server *s, struct net_conn *net) {
         .received = conn_received, .drained = conn_drained, .closed = conn_closed};
     static const struct asker_events events = {
         .answer = conn_answer, .is_full = conn_is_full, .read = conn_read, .cut_off = conn_cut_off};
-    uint32_t share = s->conns_max / KEPT_SHARE, kept = share < KEPT_MAX ? share : KEPT_MAX;
-    make_places(s, s->conns_max - kept);
-    bool room = s->open < s->conns_max && !s->stopped;
-    struct local_conn *c = room ? calloc(1, sizeof(*c)) : NULL;
+    struct local_conn *c = s->stopped ? NULL : calloc(1, sizeof(*c));
     if (!c) {
         return; /* the port closes it */
     }
@@ -187,12 +238,13 @@ void local_server_accepted(struct local_server *s, struct net_conn *net) {
     c->net = net;
     client_reader_init(&c->reader);
     asker_init(&c->asker, s->service, &events, RIGHT_ALL); /* the socket is its owner's alone */
-    c->asker.crowded = s->open >= s->conns_max - kept;
-    c->asker.watches_max = SERVICE_WATCHES_OF(s->conns_max - kept);
-    c->since_ms = clock_now_ms(s->clock);
-    TAILQ_INSERT_TAIL(&s->conns, c, link);
-    s->open++;
+    c->asker.watches_max = SERVICE_WATCHES_OF(ordinary_slots(s));
+    c->active_ms = clock_now_ms(s->clock);
+    c->waiting = true;
+    TAILQ_INSERT_TAIL(&s->waiting, c, link);
     net_set_owner(net, &handler, c);
+    net_pause(net);
+    admit_waiting(s);
 }
 
 /* ---- life ------------------------------------------------------------------------------------------------------- */
@@ -205,8 +257,11 @@ int local_server_new(struct service *service, const struct clock *clock, uint32_
     }
     s->service = service;
     s->clock = clock;
+    s->timers = service_timers(service);
+    s->admit_timer.fire = admit_timer_fire;
     s->conns_max = conns_max > 0 ? conns_max : LOCAL_CONNS_MAX;
     TAILQ_INIT(&s->conns);
+    TAILQ_INIT(&s->waiting);
     *ret_server = s;
     return 0;
 }
@@ -222,5 +277,9 @@ void local_server_free(struct local_server *s) {
     while (!TAILQ_EMPTY(&s->conns)) {
         conn_free(TAILQ_FIRST(&s->conns));
     }
+    while (!TAILQ_EMPTY(&s->waiting)) {
+        conn_free(TAILQ_FIRST(&s->waiting));
+    }
+    timer_stop(s->timers, &s->admit_timer);
     free(s);
 }

@@ -23,7 +23,7 @@ int local_server_new(struct service *service, const struct clock *clock, uint32_
                      struct local_server **ret_server);
 void local_server_free(struct local_server *s); /* touches no port; NULL is fine */
 void local_server_stop(struct local_server *s); /* what still comes is not heard any more */
-/* A connection that the LOCAL listener accepted; one for which there is no room stays without an owner. */
+/* Takes a connection that the LOCAL listener accepted. If no slot is free, it waits up to a second for one. */
 void local_server_accepted(struct local_server *s, struct net_conn *net);
 
 #endif

@@ -111,6 +111,10 @@ static void give_up(struct asker *a) {
     request_refuse(r, ERR_TIMEOUT, "nothing more came of it for too long, and nothing is stored: try again");
 }
 
+struct timers *service_timers(const struct service *s) {
+    return s->params.timers;
+}
+
 void service_stored(void *service) {
     clients_serve(&((struct service *)service)->clients);
 }

@@ -92,6 +92,7 @@ struct service_params {
 int service_new(const struct service_params *params, struct service **ret_service); /* ERR_NOMEM */
 /* Operations under way are forgotten: what they call back must not come any more. NULL is fine. */
 void service_free(struct service *s);
-void service_stored(void *service); /* puts have less to store */
+struct timers *service_timers(const struct service *s); /* the node's, for transports */
+void service_stored(void *service);                     /* puts have less to store */
 
 #endif

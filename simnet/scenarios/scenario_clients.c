@@ -6,6 +6,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/service/local.h"
 #include "simnet/scenarios/drill.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"
@@ -31,7 +32,9 @@ struct guest {
 
 static void guest_connected(void *ctx) {
     struct guest *g = ctx;
-    (void)sim_client_send(g->client, g->words.bytes, g->words.size);
+    if (g->words.size > 0) {
+        (void)sim_client_send(g->client, g->words.bytes, g->words.size);
+    }
     if (g->deaf) {
         sim_client_pause(g->client);
     }
@@ -188,6 +191,30 @@ void scenario_crowd(struct script *s) {
     for (size_t i = 0; i < GUESTS && !s->failed; i++) {
         guest_end(&guests[i]);
     }
+    drill_end(d);
+    free(guests);
+}
+
+/* Clients take every connection slot at once and send nothing. A put and a status request arrive right behind them. */
+void scenario_idle_burst(struct script *s) {
+    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 2});
+    struct guest *guests = calloc(LOCAL_CONNS_MAX, sizeof(*guests));
+    size_t evicted = 0;
+    CHECK(guests);
+    for (size_t i = 0; i < LOCAL_CONNS_MAX && !s->failed; i++) {
+        buf_init(&guests[i].words, SAID_MAX);
+        guest_come(&guests[i], d, 1);
+    }
+    drill_pass(d, 100);
+    struct drill_call *put = drill_ask(d, 1, USER_PUT, "mine", 1000, CLIENT_ANY);
+    struct drill_call *status = drill_ask(d, 1, USER_STATUS, "", 0, CLIENT_ANY);
+    script_expect(s, drill_heard(d, status, TURN_MS) && status->result.status == 0, "idle clients lock out status");
+    script_expect(s, drill_heard(d, put, TURN_MS) && put->result.status == 0, "idle clients lock out a put");
+    for (size_t i = 0; i < LOCAL_CONNS_MAX; i++) {
+        evicted += guests[i].client == NULL;
+        guest_end(&guests[i]);
+    }
+    script_arose(s, evicted > 0, "the node runs out of connection slots");
     drill_end(d);
     free(guests);
 }

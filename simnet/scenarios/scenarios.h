@@ -253,6 +253,7 @@
     X(scrub_rows, "scrub-rows", "I8, rows that rot and that nobody reads")                                            \
     X(scrub_restarts, "scrub-restarts", "I8, chunks that rot on a node that restarts more often than a scrub takes")  \
     X(crowd, "crowd", "I13, I14, programs that send half of a file and fall silent, beside one that works")           \
+    X(idle_burst, "idle-burst", "I14, idle clients that take every connection slot just before a put")                \
     X(deaf, "deaf", "I13, programs that ask for a file and read nothing, beside one that does")                       \
     X(pipelines, "pipelines", "I13, programs that send the next file without waiting for their answer")
 
