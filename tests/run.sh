@@ -1,15 +1,16 @@
 #!/bin/sh
-# run.sh [STAGE...]: everything there is to test, from a fresh clone on a machine that has only a shell and apt.
-# Stages, all of them by default, in this order:
-#   dev    build with warnings as errors; lint, unit, simulated and end-to-end tests, the seeded simulations
-#   release  what is installed builds, and is hardened
-#   asan   the same tests, without the longest, under the address and undefined-behaviour sanitizers
-#   tsan   whatever has threads, under the thread sanitizer
-#   fuzz   every fuzzer for FUZZ_SECONDS (default 15)
-#   tidy   clang-tidy
-# Tests of real nodes wait about half of the time. The later stages are built in that time, at the lowest priority.
-# Also from the environment: SIM_SEEDS (default 56) and SIM_MINUTES (default 2, simulated) of the simulations, and
-# JOBS (default: the processors). The last line is "N passed, N failed"; the exit status says whether any failed.
+# run.sh [STAGE...]: installs missing packages, builds and tests. It needs only a shell and apt.
+#   dev      (default) build with warnings as errors; lint, unit, simulated and the main end-to-end tests
+#   slow     the tests of that build with the label "slow"
+#   release  build the release program and check its hardening
+#   asan     all but the longest tests under the address and undefined-behaviour sanitizers
+#   tsan     the tests that use threads under the thread sanitizer
+#   fuzz     every fuzzer for FUZZ_SECONDS (default 15)
+#   tidy     clang-tidy
+#   all      all stages in this order; "rest" is all but dev
+# Later stages are built at the lowest priority while the tests of earlier ones run.
+# Environment: JOBS (default: the number of processors), SIM_SEEDS (56) and SIM_MINUTES (2, of simulated time).
+# The last line is "N passed, N failed, N skipped". The exit status is 0 if nothing failed.
 set -u
 cd "$(dirname "$0")/.." || exit 1
 root=$(pwd)
@@ -17,11 +18,16 @@ jobs=${JOBS:-$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)}
 logs=$root/build/logs
 passed=0
 failed=0
+skipped=0
 export LC_ALL=C
 
-packages='gcc libc6-dev binutils cmake ninja-build pkg-config clang clang-format clang-tidy llvm
-    libsodium-dev libuv1-dev liblmdb-dev libisal-dev libcbor-dev libjansson-dev libbsd-dev uthash-dev libcmocka-dev jq iproute2 faketime
-    dnsmasq-base lmdb-utils python3-prometheus-client'
+later_stages='slow release asan tsan fuzz tidy'
+
+build_packages='gcc libc6-dev binutils cmake ninja-build pkg-config libsodium-dev libuv1-dev liblmdb-dev libisal-dev
+    libcbor-dev libjansson-dev libbsd-dev uthash-dev libcmocka-dev'
+test_packages='jq iproute2 dnsmasq-base lmdb-utils'
+lint_packages='clang-format shellcheck'
+slow_packages='faketime python3-prometheus-client git debootstrap dpkg-dev file python3-venv'
 
 say() {
     printf '%s\n' "$*"
@@ -29,7 +35,7 @@ say() {
 
 fatal() {
     say "run.sh: $*" >&2
-    say "$passed passed, $((failed + 1)) failed"
+    say "$passed passed, $((failed + 1)) failed, $skipped skipped"
     exit 1
 }
 
@@ -40,7 +46,7 @@ installed() {
 # need_root WHY: everything that needs root asks here first, and says what for.
 need_root() {
     [ "$(id -u)" -eq 0 ] || command -v sudo >/dev/null 2>&1 ||
-        fatal "$1, and there is neither root nor sudo to mend it"
+        fatal "$1; run as root or install sudo"
 }
 
 as_root() {
@@ -78,17 +84,30 @@ install_clang_runtime() {
     fi
 }
 
-install_everything() {
-    if ! command -v apt-get >/dev/null 2>&1; then
-        say "== no apt-get here: the packages are taken to be installed"
-        return 0
-    fi
-    # shellcheck disable=SC2086 # a list of words
-    install_missing $packages
-    install_clang_runtime
+packages_of() { # STAGE
+    say "$build_packages"
+    case $1 in
+    dev) say "$test_packages $lint_packages" ;;
+    slow) say "$test_packages $slow_packages" ;;
+    asan | tsan) say "$test_packages" ;;
+    fuzz) say clang llvm ;;
+    tidy) say clang clang-tidy ;;
+    esac
 }
 
-# A fresh chroot lacks /proc, which the sanitizers read, and the name localhost. What is mounted is taken away again.
+install_packages() { # STAGE...
+    if ! command -v apt-get >/dev/null 2>&1; then
+        say "== apt-get not found: assuming that the packages are installed"
+        return 0
+    fi
+    # shellcheck disable=SC2046 # a list of words
+    install_missing $(for stage; do packages_of "$stage"; done | tr -s ' ' '\n' | sort -u)
+    case " $* " in
+    *" fuzz "*) install_clang_runtime ;;
+    esac
+}
+
+# A fresh chroot lacks /proc, which the tests read, and the name localhost. What is mounted is taken away again.
 furnish_chroot() {
     if [ ! -e /etc/hosts ]; then
         need_root "/etc/hosts is missing (the tests need the name localhost)"
@@ -99,7 +118,7 @@ furnish_chroot() {
     if [ ! -r /proc/self/maps ]; then
         need_root "/proc is not mounted"
         say "== mounting /proc"
-        as_root mount -t proc proc /proc || fatal "the sanitizers need /proc: mount -t proc proc /proc"
+        as_root mount -t proc proc /proc || fatal "the tests need /proc: mount -t proc proc /proc"
         trap 'as_root umount /proc' EXIT
         trap 'exit 129' HUP
         trap 'exit 130' INT
@@ -111,7 +130,8 @@ seconds() {
     date +%s
 }
 
-count() { # PASSED FAILED
+count() { # PASSED FAILED [SKIPPED]
+    skipped=$((skipped + ${3:-0}))
     passed=$((passed + $1))
     failed=$((failed + $2))
 }
@@ -138,15 +158,17 @@ build() { # PRESET TARGET
 # prepare STAGE...: a line "STAGE STATUS SECONDS" as soon as each can be run.
 prepare() {
     priority=
+    dev_built=
     for stage; do
         began=$(seconds)
+        # Once build/dev is built, tests may be running in it: later stages must not build it again.
         case $stage in
-        dev | asan) build "$stage" all ;;
+        dev | slow) [ -n "$dev_built" ] || { build dev all && dev_built=yes; } ;;
+        asan) build asan all ;;
         release) build release shoal ;;
         tsan) build tsan threaded ;;
         fuzz) build fuzz fuzzers ;;
-        tidy) # The tests of dev may be running in that directory.
-            { say "$*" | grep -q "dev.*tidy" || configure dev; } && $priority sh tests/lint/tidy.sh . build/dev ;;
+        tidy) { [ -n "$dev_built" ] || configure dev; } && $priority sh tests/lint/tidy.sh . build/dev ;;
         esac >"$logs/$stage-build.log" 2>&1
         say "$stage $? $(($(seconds) - began))"
         priority=when_idle
@@ -162,44 +184,65 @@ steady() {
     fi
 }
 
-# run_ctest STAGE [CTEST-ARGUMENTS]
-run_ctest() {
-    stage=$1
-    log=$logs/$stage-tests.log
+# show_skipped PRESET NAME...: a test that skips itself prints the reason last.
+show_skipped() {
+    outputs=build/$1/Testing/Temporary/LastTest.log
     shift
+    for name; do
+        awk -v name="$name" '
+            /^[0-9]+\/[0-9]+ Test: / { inside = $3 == name }
+            inside && /^<end of output>/ { exit }
+            inside && tolower($0) ~ /^skip/ { reason = $0; sub(/^[A-Za-z]*:? */, "", reason) }
+            END { print "   skipped " name ": " (reason == "" ? "no reason given" : reason) }' "$outputs"
+    done
+}
+
+# run_ctest PRESET PARALLEL [CTEST-ARGUMENT...]: runs the tests of $stage.
+run_ctest() {
+    preset=$1
+    parallel=$2
+    log=$logs/$stage-tests.log
+    shift 2
     began=$(seconds)
-    steady ctest --test-dir "build/$stage" -j "$jobs" --output-on-failure --no-tests=error --no-label-summary "$@" >"$log" 2>&1
+    steady ctest --test-dir "build/$preset" -j "$parallel" --output-on-failure --no-tests=error --no-label-summary "$@" \
+        >"$log" 2>&1
     status=$?
-    # "97% tests passed, 1 tests failed out of 34"
-    all=$(sed -n 's/.* tests failed out of \([0-9]*\)$/\1/p' "$log")
-    bad=$(sed -n 's/.*, \([0-9]*\) tests failed out of .*/\1/p' "$log")
+    # "97% tests passed, 1 tests failed out of 34", where ctest counts skipped tests as passed.
+    all=$(sed -n 's/.* tests failed out of \([0-9]*\)$/\1/p' "$log" | tail -n 1)
+    bad=$(sed -n 's/.*, \([0-9]*\) tests failed out of .*/\1/p' "$log" | tail -n 1)
     all=${all:-0}
     bad=${bad:-0}
     [ "$status" -eq 0 ] || [ "$bad" -gt 0 ] || bad=1 all=$((all + 1)) # ctest itself failed
-    count $((all - bad)) "$bad"
-    say "== $stage: $((all - bad)) passed, $bad failed in $(($(seconds) - began)) s"
-    grep -E '\*\*\*(Skipped|Not Run)' "$log"
+    # shellcheck disable=SC2046 # a list of names
+    set -- $(sed -n 's/^[[:space:]]*[0-9]* - \(.*\) (Skipped)$/\1/p' "$log")
+    count $((all - bad - $#)) "$bad" $#
+    say "== $stage: $((all - bad - $#)) passed, $bad failed, $# skipped in $(($(seconds) - began)) s"
+    show_skipped "$preset" "$@"
     [ "$bad" -eq 0 ] || grep -vE '^ *[0-9]+/[0-9]+ Test .* Passed |^ *Start +[0-9]+:|^Internal ctest|^Test project|^Errors while' "$log"
 }
 
+# End-to-end tests wait more than they compute, so several run on each processor.
 stage_dev() {
-    run_ctest dev -E '^lint_tidy$'
+    run_ctest dev $((3 * jobs)) -LE '^slow$' -E '^lint_tidy$'
 }
 
-# What is installed: whether it is hardened.
+stage_slow() {
+    run_ctest dev $((2 * jobs)) -L '^slow$'
+}
+
 stage_release() {
-    run_ctest release -R '^lint_hardening$'
+    run_ctest release 1 -R '^lint_hardening$'
 }
 
-# Under a sanitizer a few seeds do: what they find depends on the code they reach, not on their number. So it is with
-# the longest tests of real nodes, whose code the simulated ones reach, too.
+# A sanitizer's findings depend on the code that runs, not on how often it runs. So a few seeds are enough, and the
+# longest end-to-end tests are left out: the simulated tests reach the same code.
 stage_asan() {
-    SIM_SEEDS=8 run_ctest asan -LE slow \
-        -E '^e2e_(addresses|captured_member|damaged_stores|founding|lives|lost_disk|membership)$'
+    SIM_SEEDS=8 run_ctest asan "$jobs" \
+        -E '^(sim_steps|e2e_(slow_.*|addresses|captured_member|damaged_stores|founding|lives|lost_disk|membership))$'
 }
 
 stage_tsan() {
-    run_ctest tsan -L threads
+    run_ctest tsan "$jobs" -L threads
 }
 
 stage_fuzz() {
@@ -207,7 +250,7 @@ stage_fuzz() {
     names=$(for source in tests/fuzz/fuzz_*.c; do basename "$source" .c; done)
     rm -rf build/fuzz/results && mkdir -p build/fuzz/results
     # shellcheck disable=SC2016 # expanded by the inner shell
-    printf '%s\n' $names | steady xargs -P "$jobs" -I NAME sh -c '
+    say "$names" | steady xargs -P "$jobs" -I NAME sh -c '
         sh tests/fuzz/run.sh "$PWD/build/fuzz" NAME >"build/fuzz/results/NAME.log" 2>&1 &&
             : >"build/fuzz/results/NAME.passed"'
     for name in $names; do
@@ -244,22 +287,27 @@ run_prepared() {
         fi
     done
     count 0 "$left"
-    say "$passed passed, $failed failed"
+    say "$passed passed, $failed failed, $skipped skipped"
     [ "$failed" -eq 0 ]
 }
 
 main() {
     { mkdir -p "$logs" && [ -w "$logs" ]; } || fatal "cannot write to $logs"
+    stages=
     for stage; do
         case $stage in
-        dev | release | asan | tsan | fuzz | tidy) ;;
-        *) fatal "no stage is called $stage (dev, release, asan, tsan, fuzz, tidy)" ;;
+        all) stages="$stages dev $later_stages" ;;
+        rest) stages="$stages $later_stages" ;;
+        dev | slow | release | asan | tsan | fuzz | tidy) stages="$stages $stage" ;;
+        *) fatal "unknown stage '$stage'; use all, rest or any of: dev $later_stages" ;;
         esac
     done
-    install_everything
+    # shellcheck disable=SC2086 # a list of words
+    set -- $stages
+    install_packages "$@"
     furnish_chroot
     prepare "$@" | run_prepared $#
 }
 
-[ $# -gt 0 ] || set -- dev release asan tsan fuzz tidy
+[ $# -gt 0 ] || set -- dev
 main "$@"

@@ -2,7 +2,8 @@
 # nodes on the simulated ones; those in tests/port run on either; the rest is pure and links no port at all. tests/run.sh
 # runs everything by its labels:
 #   unit, sim, lint    what the name says; seeds: the many seeded runs of shoal-simnet
-#   e2e                real nodes, as processes; slow: too long to be run again under a sanitizer
+#   e2e                real nodes, as processes
+#   slow               left out of the default run; the stage "slow" runs it
 #   threads            has threads: run under the thread sanitizer too
 enable_testing()
 set(tests ${CMAKE_CURRENT_SOURCE_DIR}/tests)
@@ -49,6 +50,9 @@ if(TARGET shoal-simnet)
     add_test(NAME sim_seeds_${part}
              COMMAND sh ${tests}/sim/seeds.sh $<TARGET_FILE:shoal-simnet> ${part} ${seed_tests})
     set_tests_properties(sim_seeds_${part} PROPERTIES LABELS "sim;seeds" TIMEOUT 600)
+    if(part GREATER 2)
+      set_property(TEST sim_seeds_${part} APPEND PROPERTY LABELS slow)
+    endif()
   endforeach()
   # Some of the mutations that a scenario notices at once; all of them are tried by hand, see tests/README.md.
   if(CMAKE_GENERATOR STREQUAL "Ninja")
@@ -58,17 +62,17 @@ if(TARGET shoal-simnet)
   endif()
 endif()
 
-# Every scenario, from two seeds; under a sanitizer from one.
+# Every scenario from one seed, and in the slow stage from a second.
 if(TARGET shoal-simnet)
-  set(scenario_seeds 2)
-  if(SHOAL_SANITIZE)
-    set(scenario_seeds 1)
+  add_test(NAME sim_scenarios COMMAND shoal-simnet --scenarios --seed 1)
+  set_tests_properties(sim_scenarios PROPERTIES LABELS sim TIMEOUT 1200 COST 100)
+  if(NOT SHOAL_SANITIZE)
+    add_test(NAME sim_scenarios_2 COMMAND shoal-simnet --scenarios --seed 2)
+    set_tests_properties(sim_scenarios_2 PROPERTIES LABELS "sim;slow" TIMEOUT 1200 COST 100)
   endif()
-  add_test(NAME sim_scenarios COMMAND shoal-simnet --scenarios --seeds 1..${scenario_seeds})
-  set_tests_properties(sim_scenarios PROPERTIES LABELS sim TIMEOUT 600)
   # So many seeds reach each step of each operation once.
   add_test(NAME sim_steps COMMAND sh ${tests}/sim/steps.sh $<TARGET_FILE:shoal-simnet> 1 34)
-  set_tests_properties(sim_steps PROPERTIES LABELS "sim;slow" TIMEOUT 600)
+  set_tests_properties(sim_steps PROPERTIES LABELS "sim;slow" TIMEOUT 600 COST 100)
 endif()
 
 # Each script gets the program as $SHOAL, and beside it the programs of the same folder: peers that misbehave. They wait
@@ -101,14 +105,20 @@ if(TARGET shoal)
     string(REGEX REPLACE "^test_" "e2e_" name ${name})
     add_test(NAME ${name} COMMAND sh ${script})
     set(labels e2e)
-    if(name MATCHES "^e2e_slow_")
+    if(name MATCHES "^e2e_(slow_.*|damaged_stores|large_file|power_cuts|space)$")
       list(APPEND labels slow)
     elseif(name MATCHES "_(bench|damaged_state|full_disk|growth|hostile|lives|race|scrub)$")
       list(APPEND labels threads) # together they reach what threads share
     endif()
     set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 900 SKIP_RETURN_CODE 77
                          ENVIRONMENT "SHOAL=$<TARGET_FILE:shoal>;SANITIZE=${SHOAL_SANITIZE}")
-    if(name MATCHES "_(bench|failover|quickstart)$")
+    # ctest starts the tests with the highest cost first, so that no long test runs alone at the end.
+    if(name MATCHES "^e2e_(slow_.*|addresses|captured_member|crowd|lives|membership|power_cuts|spaces|compat_.*|upgrade.*)$")
+      set_tests_properties(${name} PROPERTIES COST 50)
+    else()
+      set_tests_properties(${name} PROPERTIES COST 10)
+    endif()
+    if(name MATCHES "_(failover|quickstart)$")
       set_tests_properties(${name} PROPERTIES RUN_SERIAL ON)
     endif()
   endforeach()
@@ -142,7 +152,7 @@ endif()
 
 # Once is enough, and sanitizers add symbols of their own.
 if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
-  foreach(rule format sizes banned includes dialect)
+  foreach(rule format sizes banned includes dialect shell)
     add_test(NAME lint_${rule} COMMAND sh ${tests}/lint/${rule}.sh ${CMAKE_CURRENT_SOURCE_DIR})
   endforeach()
   foreach(rule globals circles)
@@ -153,7 +163,10 @@ if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
   add_test(NAME lint_selftest COMMAND sh ${tests}/lint/selftest.sh)
   add_test(NAME lint_tidy COMMAND sh ${tests}/lint/tidy.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
   set_tests_properties(lint_format lint_sizes lint_banned lint_includes lint_dialect lint_globals lint_circles
-                       lint_hardening lint_selftest lint_tidy PROPERTIES LABELS lint TIMEOUT 600)
+                       lint_shell lint_hardening lint_selftest lint_tidy PROPERTIES LABELS lint TIMEOUT 600)
+  # It installs ruff and mypy from PyPI, which the default run must not need.
+  add_test(NAME lint_python COMMAND sh ${tests}/lint/python.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR}/venv)
+  set_tests_properties(lint_python PROPERTIES LABELS "lint;slow" TIMEOUT 600 SKIP_RETURN_CODE 77)
   # It keeps every processor busy by itself.
   set_tests_properties(lint_tidy PROPERTIES PROCESSORS 2)
 endif()

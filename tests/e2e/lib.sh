@@ -102,7 +102,7 @@ at_exit() {
     trap '' HUP INT TERM
     trap - EXIT
     [ "$status" -ne 0 ] || ends_well || status=1
-    [ "$status" -eq 0 ] || show_logs
+    [ "$status" -eq 0 ] || [ "$status" -eq 77 ] || show_logs
     # shellcheck disable=SC2086 # a list
     signal KILL $pids 2>/dev/null
     wait 2>/dev/null
@@ -119,12 +119,15 @@ trap 'exit 129' HUP
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
+# skip REASON: ends the test as skipped. tests/run.sh prints the reason.
+skip() {
+    echo "skip: $*"
+    exit 77
+}
+
 # own_network NAME: there is a network namespace of that name, for at_end to take away; or the test is skipped.
 own_network() {
-    [ "$(id -u)" -eq 0 ] && ip netns add "$1" 2>/dev/null || {
-        echo 'skip: network namespaces need root'
-        exit 77
-    }
+    [ "$(id -u)" -eq 0 ] && ip netns add "$1" 2>/dev/null || skip 'network namespaces need root'
 }
 
 # --- waiting --------------------------------------------------------------------------------------------------------

@@ -40,7 +40,7 @@ lines() {
 }
 
 fresh
-for script in format.sh sizes.sh banned.sh includes.sh dialect.sh; do
+for script in format.sh sizes.sh banned.sh includes.sh dialect.sh shell.sh; do
     expect "clean tree" pass "$script"
 done
 
@@ -86,6 +86,10 @@ expect "tag" refuse dialect.sh "twin is defined in dht/ring.c node/raft/r.c"
 fresh && mkdir "$work/tree/node/port" "$work/tree/node/uv" "$work/tree/simnet" && add node/port/p.h 'struct net;\n' &&
     add node/uv/n.c 'struct net {\n};\n' && add simnet/n.c 'struct net {\n};\n'
 expect "tag of a port" pass dialect.sh
+
+fresh && add tests/new.sh '#!/bin/sh\nrm $1\n' && expect "new script" refuse shell.sh SC2086
+fresh && add tests/postinst '#!/bin/sh\nrm $1\n' && expect "script without .sh" refuse shell.sh SC2086
+fresh && mkdir "$work/tree/tests/sim" && add tests/sim/seeds.sh '#!/bin/sh\nrm $1\n' && expect "exempt script" pass shell.sh
 
 # expect_global NAME RESULT CODE
 expect_global() {

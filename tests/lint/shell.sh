@@ -1,0 +1,19 @@
+#!/bin/sh
+# shell.sh ROOT: every shell script passes shellcheck, except those in shell_exempt.txt.
+# A script is a file whose name ends in .sh or whose first line names sh, dash or bash.
+set -eu
+. "$(dirname "$0")/common.sh"
+here=$(cd "$(dirname "$0")" && pwd)
+cd "$1"
+need shellcheck
+
+scripts() {
+    for folder in $SOURCE_FOLDERS .ci; do
+        [ -d "$folder" ] || continue
+        find "$folder" -type f -name '*.sh'
+        find "$folder" -type f ! -name '*.sh' ! -name '*.[ch]' -exec grep -InHm1 -E '^#!.*[/ ](ba|da)?sh( |$)' {} + |
+            sed -n 's/:1:#!.*//p'
+    done
+}
+
+scripts | sort | grep -vxFf "$here/shell_exempt.txt" | xargs -r shellcheck --format=gcc
