@@ -24,8 +24,7 @@ static int __attribute__((format(printf, 3, 4))) local_fail(struct local *l, int
 
 int local_broken(struct local *l) {
     return local_fail(l, ERR_PROTOCOL,
-                      "the node answered something unexpected: are this program and the node of the "
-                      "same version?");
+                      "unexpected response from the node; check that the node and this program are the same version");
 }
 
 static int local_connect_failed(struct local *l, const char *dir, int error) {
@@ -36,9 +35,10 @@ static int local_connect_failed(struct local *l, const char *dir, int error) {
         advice_not_running(dir, l->error, sizeof(l->error));
         return ERR_UNREACHABLE;
     case EACCES:
-        return local_fail(l, ERR_REFUSED, "%s: permission denied: run as the user who runs the node", dir);
+        return local_fail(l, ERR_REFUSED,
+                          "%s: permission denied; run as the node's user, or as a member of its socket's group", dir);
     case EAGAIN:
-        return local_fail(l, ERR_BUSY, "the node in %s takes no more connections: try again", dir);
+        return local_fail(l, ERR_BUSY, "the node in %s has too many connections; retry later", dir);
     default:
         return local_fail(l, ERR_IO, "%s/" LOCAL_SOCKET ": %s", dir, strerror(error));
     }
@@ -52,7 +52,7 @@ int local_open(struct local *l, const char *command, const char *dir, int interr
     _Static_assert(sizeof(sa.sun_path) == LOCAL_PATH_SIZE, "unix(7)");
     int size = snprintf(sa.sun_path, sizeof(sa.sun_path), "%s/" LOCAL_SOCKET, dir);
     if (size < 0 || (size_t)size >= sizeof(sa.sun_path)) {
-        return local_fail(l, ERR_INVALID, "%s: the name is too long for a Unix socket in it: use a shorter one", dir);
+        return local_fail(l, ERR_INVALID, "%s: the path is too long for a Unix socket; use a shorter one", dir);
     }
     l->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (l->fd < 0) {
@@ -85,8 +85,8 @@ static int local_wait(struct local *l, short events, int limit_ms, short *ret_ev
         return local_fail(l, ERR_IO, "poll: %s", strerror(errno));
     }
     if (ready == 0) {
-        return local_fail(l, ERR_TIMEOUT, "%s: the node did not answer for %g seconds: see what it logs", l->what,
-                          limit_ms / 1000.0);
+        return local_fail(l, ERR_TIMEOUT, "%s: timeout: the node did not respond for %g seconds; check its log",
+                          l->what, limit_ms / 1000.0);
     }
     if (fds[1].revents != 0) {
         return local_fail(l, ERR_ABORTED, "interrupted");
@@ -117,7 +117,7 @@ void local_queue(struct local *l, const struct client_message *m) {
 
 static int send_queued(struct local *l) {
     if (l->out.error != 0) {
-        return local_fail(l, l->out.error, "the request: %s", err_text(l->out.error));
+        return local_fail(l, l->out.error, "cannot encode the request: %s", err_text(l->out.error));
     }
     for (size_t at = 0; at < l->out.size;) {
         short events = 0;
@@ -151,7 +151,7 @@ static int local_read(struct local *l) {
     uint8_t *room = client_room(&l->side, &size);
     short events = 0;
     if (!room) {
-        return local_fail(l, ERR_NOMEM, "the answer: %s", err_text(ERR_NOMEM));
+        return local_fail(l, ERR_NOMEM, "cannot read the response: %s", err_text(ERR_NOMEM));
     }
     int rc = local_wait(l, POLLIN, l->silence_ms, &events);
     if (rc != 0) {
@@ -159,7 +159,7 @@ static int local_read(struct local *l) {
     }
     ssize_t got = recv(l->fd, room, size, MSG_DONTWAIT);
     if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR)) {
-        return local_fail(l, ERR_CLOSED, "%s: the node hung up: see what it logs", l->what);
+        return local_fail(l, ERR_CLOSED, "%s: the node closed the connection; check its log", l->what);
     }
     client_received(&l->side, got > 0 ? (size_t)got : 0);
     return 0;
@@ -247,7 +247,7 @@ int local_member(struct local *l, const struct cli_member *member, struct client
         return local_broken(l);
     }
     if (rc == ERR_NOT_FOUND && member->name) {
-        return local_fail(l, rc, "%s: no node is called %s: see 'shoal status'", l->command, member->name);
+        return local_fail(l, rc, "%s: no node is named %s; see 'shoal status'", l->command, member->name);
     }
     return rc == ERR_NOT_FOUND ? local_fail(l, rc, "%s: the swarm has no such node: see 'shoal status'", l->command)
                                : rc;

@@ -153,7 +153,7 @@ static void add_silent(const struct swarm_seen *s, struct verdict_reason *out) {
     }
     add(out->what, ", because ");
     uint32_t count = add_nodes(out->what, s, is_silent);
-    add(out->what, count == 1 ? " has not been heard for " : " have not been heard for ");
+    add(out->what, count == 1 ? " has been unreachable for " : " have been unreachable for ");
     add_span(out->what, least_ms);
     add(out->what, count == 1 ? "" : " or longer");
 }
@@ -175,16 +175,17 @@ static bool tell_leaderless(const struct swarm_seen *s, struct verdict_reason *o
     add(out->what, " had no leader for ");
     add_span(out->what, s->status->u.status_reply.leaderless_ms);
     if (is_alone(s)) {
-        add(out->what, ", because this node hears none of %" PRIu32 " others", count_members(s, is_silent));
-        add(out->remedy, "see whether they run, and whether this machine reaches them: they may go on without it");
+        add(out->what, ", because all %" PRIu32 " other nodes are unreachable", count_members(s, is_silent));
+        add(out->remedy,
+            "check that they are running and that this machine's network works; they may continue without this node");
     } else if (count_members(s, is_silent) > 0) {
         add_silent(s, out);
-        add(out->remedy, "see that ");
+        add(out->remedy, "check that ");
         uint32_t silent = add_nodes(out->remedy, s, is_silent);
-        add(out->remedy, silent == 1 ? " runs and can be reached" : " run and can be reached");
-        add(out->remedy, "; files in these arcs can be neither read nor written until then");
+        add(out->remedy, silent == 1 ? " is running and reachable" : " are running and reachable");
+        add(out->remedy, "; until then these arcs have no quorum, and their files cannot be read or written");
     } else {
-        add(out->remedy, "if it stays so, the logs of the nodes say what they wait for");
+        add(out->remedy, "if this persists, check the logs of the nodes");
     }
     return true;
 }
@@ -197,14 +198,14 @@ static void add_way_back(const struct swarm_seen *s, struct verdict_reason *out)
         const struct client_member *m = &s->members[i];
         out_ms = is_silent(m) && m->out_ms < out_ms ? m->out_ms : out_ms;
     }
-    add(out->remedy, single ? "see that it runs and can be reached" : "see that they run and can be reached");
+    add(out->remedy, single ? "check that it is running and reachable" : "check that they are running and reachable");
     if (out_ms != CLIENT_NEVER && count_members(s, serves_now) >= s->status->u.status_reply.replicas) {
-        add(out->remedy, single ? "; otherwise it is out in " : "; otherwise the first is out in ");
+        add(out->remedy, single ? "; otherwise it is marked out in " : "; otherwise the first is marked out in ");
         add_span(out->remedy, out_ms);
-        add(out->remedy, ", and others make new copies");
+        add(out->remedy, ", and other nodes rebuild the replicas");
     } else {
-        add(out->remedy, "; if %s lost for good, add %s with 'shoal invite', then 'shoal remove' %s",
-            single ? "it is" : "they are", single ? "another" : "others", single ? "it" : "them");
+        add(out->remedy, "; if %s permanently lost, add %s with 'shoal invite', then 'shoal remove' %s",
+            single ? "its" : "their", single ? "a new node" : "new nodes", single ? "the lost one" : "the lost ones");
     }
 }
 
@@ -227,7 +228,7 @@ static bool tell_copies(const struct swarm_seen *s, struct verdict_reason *out) 
         uint32_t count = s->status->u.status_reply.copies[k];
         if (count > 0 && told++ == 0) {
             add_arcs(s, count, "has", "have", out);
-            add(out->what, " %" PRIu32 " of %" PRIu32 " copies", k, s->status->u.status_reply.replicas);
+            add(out->what, " %" PRIu32 " of %" PRIu32 " replicas", k, s->status->u.status_reply.replicas);
         } else if (count > 0) {
             add(out->what, ", %" PRIu32 " %s %" PRIu32, count, count == 1 ? "has" : "have", k);
         }
@@ -239,7 +240,7 @@ static bool tell_copies(const struct swarm_seen *s, struct verdict_reason *out) 
         add_silent(s, out);
         add_way_back(s, out);
     } else if (count_members(s, disk_is_unfit) == 0) {
-        add(out->remedy, "wait: the missing ones are being made");
+        add(out->remedy, "wait: the missing replicas are being rebuilt");
     }
     return true;
 }
@@ -249,9 +250,9 @@ static bool tell_few(const struct swarm_seen *s, struct verdict_reason *out) {
     if (nodes >= replicas) {
         return false;
     }
-    add(out->what, "the swarm has only %" PRIu32 " %s, fewer than the %" PRIu32 " copies that it is to keep", nodes,
+    add(out->what, "the swarm has only %" PRIu32 " %s, but is set to keep %" PRIu32 " replicas", nodes,
         nodes == 1 ? "node" : "nodes", replicas);
-    add(out->remedy, "add %" PRIu32 " more: 'shoal invite' makes a ticket", replicas - nodes);
+    add(out->remedy, "add %" PRIu32 " more; 'shoal invite' creates a ticket", replicas - nodes);
     return true;
 }
 
@@ -274,7 +275,7 @@ static bool tell_moving(const struct swarm_seen *s, struct verdict_reason *out) 
     }
     under -= count_short(s);
     add_arcs(s, under, "is", "are", out);
-    add(out->what, " still being copied to where %s to be", under == 1 ? "it is" : "they are");
+    add(out->what, " still moving to %s assigned nodes", under == 1 ? "its" : "their");
     return true;
 }
 
@@ -299,7 +300,7 @@ static bool tell_electing(const struct swarm_seen *s, struct verdict_reason *out
         return false;
     }
     add_arcs(s, leaderless, "is", "are", out);
-    add(out->what, " changing %s leader", leaderless == 1 ? "its" : "their");
+    add(out->what, " electing %s leader", leaderless == 1 ? "its" : "their");
     return true;
 }
 
@@ -322,25 +323,25 @@ static const struct verdict_row {
      .is = disk_is_lost,
      .one = " runs on files that were deleted or replaced",
      .many = " run on files that were deleted or replaced",
-     .remedy = "read its log before you stop it"},
+     .remedy = "read the node's log before you stop it"},
     {.name = "hung",
      .state = VERDICT_DEGRADED,
      .is = disk_hangs,
-     .one = " has a disk that does not answer",
-     .many = " have disks that do not answer",
-     .remedy = "see to the disk, and start the node again when it works"},
+     .one = " has a disk that does not respond",
+     .many = " have disks that do not respond",
+     .remedy = "check the disk, and restart the node when the disk works"},
     {.name = "full",
      .state = VERDICT_DEGRADED,
      .is = disk_is_full,
      .one = " has a full disk",
      .many = " have full disks",
-     .remedy = "free some of it, allow more with 'shoal set NODE capacity=', or add a node"},
+     .remedy = "free some space, raise the limit with 'shoal set NODE capacity=SIZE', or add a node"},
     {.name = "damage",
      .state = VERDICT_DEGRADED,
      .is = is_damaged,
-     .one = " has found damage in its data that is not mended",
-     .many = " have found damage in their data that is not mended",
-     .remedy = "if it stays so, the node's log says what to do"},
+     .one = " has corrupt data that is not repaired yet",
+     .many = " have corrupt data that is not repaired yet",
+     .remedy = "if this persists, check the node's log"},
     {.name = "few", .state = VERDICT_DEGRADED, .tell = tell_few},
     {.name = "clock",
      .state = VERDICT_DEGRADED,
@@ -351,9 +352,12 @@ static const struct verdict_row {
     {.name = "clocks",
      .state = VERDICT_DEGRADED,
      .tell = tell_clocks,
-     .remedy = "set the time on all: timedatectl set-ntp true"},
-    {.name = "moving", .state = VERDICT_DEGRADED, .tell = tell_moving, .remedy = "wait: the nodes do it by themselves"},
-    {.name = "electing", .state = VERDICT_OK, .tell = tell_electing, .remedy = "that takes a few seconds at most"},
+     .remedy = "set the time on all nodes: timedatectl set-ntp true"},
+    {.name = "moving", .state = VERDICT_DEGRADED, .tell = tell_moving, .remedy = "wait: rebalancing is automatic"},
+    {.name = "electing",
+     .state = VERDICT_OK,
+     .tell = tell_electing,
+     .remedy = "wait: an election takes a few seconds at most"},
     {.name = "maintenance",
      .state = VERDICT_OK,
      .tell = tell_maintenance,
@@ -363,18 +367,18 @@ static const struct verdict_row {
      .is = drains,
      .one = " is draining",
      .many = " are draining",
-     .remedy = "it leaves when others have taken over all that it keeps"},
+     .remedy = "wait: a node leaves when other nodes have taken over all its data"},
     {.name = "out",
      .state = VERDICT_OK,
      .is = is_out,
-     .one = " is out: it was silent for too long, and its copies are not counted",
-     .many = " are out: they were silent for too long, and their copies are not counted",
-     .remedy = "start it again, or give it up with 'shoal remove'"},
+     .one = " is out: it was unreachable for too long, and its replicas no longer count",
+     .many = " are out: they were unreachable for too long, and their replicas no longer count",
+     .remedy = "start it again, or remove it with 'shoal remove'"},
     {.name = "mended",
      .state = VERDICT_OK,
      .is = was_damaged,
-     .one = " has found damage in its data, and knows of none that is left",
-     .many = " have found damage in their data, and know of none that is left",
+     .one = " found corrupt data earlier, and none is known to remain",
+     .many = " found corrupt data earlier, and none is known to remain",
      .remedy = "if it happens again, replace the disk"},
 };
 _Static_assert(sizeof(rows) / sizeof(rows[0]) <= VERDICT_REASONS_MAX, "every reason has its place");

@@ -48,7 +48,7 @@ void alone_started(struct node *n) {
     hex_encode(n->swarm.settings.swarm, SWARM_SHOWN, is);
     log_event_as(n->params.log, LOG_MEMBER, LOG_WARNING,
                  LOG_FIELDS({"others", n->rescued.others}, {"empty_arcs", n->rescued.arcs}),
-                 "this node goes on alone, as it was told by 'shoal rescue': %" PRIu32 " other members of swarm %s are "
-                 "given up, %" PRIu32 " arcs begin empty, and this is swarm %s from here on",
+                 "this node continues alone after 'shoal rescue': %" PRIu32
+                 " other members of swarm %s are abandoned, %" PRIu32 " arcs start empty, and the new swarm id is %s",
                  n->rescued.others, was, n->rescued.arcs, is);
 }

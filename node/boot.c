@@ -14,9 +14,9 @@
 static const char *listen_reason(int rc) {
     switch (rc) {
     case ERR_INVALID:
-        return "that is no address of this machine";
+        return "not an address of this machine";
     case ERR_REFUSED:
-        return "the system does not allow it";
+        return "permission denied";
     default:
         return err_text(rc);
     }
@@ -81,8 +81,8 @@ void boot_check_ready(void *node) {
                               .arcs = groups_count(n->groups) - 1,
                               .replicas = n->swarm.settings.replicas};
     memcpy(info.swarm, n->swarm.settings.swarm, sizeof(info.swarm));
-    log_event(n->params.log, LOG_NODE, LOG_FIELDS({"node", info.node}), "this is node %u at %s: it serves",
-              (unsigned)info.node, info.addr);
+    log_event(n->params.log, LOG_NODE, LOG_FIELDS({"node", info.node}), "node %u is serving at %s", (unsigned)info.node,
+              info.addr);
     n->params.ready(n->params.ctx, &info);
 }
 
@@ -107,7 +107,7 @@ static void on_started(void *ctx, int status) {
     int rc = service_new(&params, &n->service);
     rc = rc ? rc : local_server_new(n->service, n->params.clock, n->params.clients_max, &n->local_server);
     if (rc) {
-        report_failed(&n->report, rc, "cannot serve local programs: %s", err_text(rc));
+        report_failed(&n->report, rc, "cannot serve local clients: %s", err_text(rc));
         return;
     }
     files_watch_storing(n->files, service_stored, n->service);
@@ -152,7 +152,7 @@ struct boot_load {
 static void boot_whole(struct node *n) {
     int rc = n->params.begin == NODE_JOIN && n->params.joined ? n->params.joined(n->params.ctx) : 0;
     if (rc) {
-        report_failed(&n->report, rc, "cannot give the key its name: %s", err_text(rc));
+        report_failed(&n->report, rc, "cannot rename the key file to 'identity': %s", err_text(rc));
         return;
     }
     roster_begin(n->roster);
@@ -170,7 +170,9 @@ static bool boot_fits(struct node *n, const struct boot_load *l) {
     const struct member *self = members_find(roster_members(n->roster), l->row.self);
     enum parts_fit fit = parts_belong(l->parts, n->identity.public_key, why);
     if (fit != PARTS_MISFIT && self && memcmp(self->id, n->identity.public_key, sizeof(self->id)) != 0) {
-        (void)snprintf(why, sizeof(why), "identity is not the key of member %u, which this is: put that one back",
+        (void)snprintf(why, sizeof(why),
+                       "the file 'identity' is not the key of member %u, which this directory belongs to; restore the "
+                       "original key file",
                        (unsigned)l->row.self);
         fit = PARTS_MISFIT;
     }
@@ -180,10 +182,10 @@ static bool boot_fits(struct node *n, const struct boot_load *l) {
     }
     if (fit == PARTS_FIT_CHUNKLESS) {
         log_event(n->params.log, LOG_DISK, NULL,
-                  "chunks/ %s: what this node should hold is looked for and fetched from the others; until then its "
-                  "arcs count as under-replicated",
+                  "chunks/ %s; this node fetches its chunks from other nodes, and its arcs count as under-replicated "
+                  "until then",
                   l->parts[DISK_CHUNKS].found ? "is from another copy of this directory"
-                                              : "was missing and is made anew");
+                                              : "was missing and has been recreated");
         chunks_distrust(n->chunks);
         n->unvouched = true;
     }
@@ -195,11 +197,12 @@ static void boot_decided(struct node *n, const struct boot_load *l) {
     const struct swarm_row *row = l->found ? &l->row : NULL;
     const struct member *self = row ? members_find(roster_members(n->roster), row->self) : NULL;
     if (!row && n->params.begin == NODE_START) {
-        report_failed(&n->report, ERR_NOT_FOUND, "the disk holds no node: a swarm is founded or joined, not started");
+        report_failed(&n->report, ERR_NOT_FOUND,
+                      "the data directory holds no node; found a swarm with 'shoal init', or join one with --join");
     } else if (row && n->params.join && memcmp(n->ticket.swarm, row->settings.swarm, SWARM_ID_SIZE) != 0) {
         report_failed(&n->report, ERR_EXISTS,
-                      "this directory belongs to another swarm than the ticket: start it without one, or join with an "
-                      "empty directory");
+                      "this directory and the ticket belong to different swarms; start without the ticket, or join "
+                      "with an empty directory");
     } else if ((row && !boot_fits(n, l)) || open_doors(n, self)) {
         return;
     } else if (!row) {
@@ -239,11 +242,10 @@ static void load_finish(struct boot_load *l) {
     if (self && self->state == MEMBER_GONE) {
         report_left(&n->report);
     } else if (!l->found && log->last_record > 0) {
-        report_failed(
-            &n->report, ERR_DAMAGED,
-            "%s; what this node knew of its swarm is lost with it: start it again with an empty directory and a "
-            "ticket, and 'shoal remove' what it was",
-            log->text);
+        report_failed(&n->report, ERR_DAMAGED,
+                      "%s; this node's membership record is lost too. Join again with an empty directory and a new "
+                      "ticket, then run 'shoal remove' on the old member",
+                      log->text);
     } else {
         boot_decided(n, l);
     }

@@ -10,12 +10,12 @@ static void note_full(struct node *n) {
     bool full = disk_full(n->params.disk);
     if (full && !n->disks.full) {
         log_event(n->params.log, LOG_DISK, NULL,
-                  "the disk is full, or as much of it as this node may use, which uses %" PRIu64
-                  " MiB: no more chunks are taken, what it should keep may come to be missing; free some, allow more "
-                  "with 'shoal set', or add a node",
+                  "disk full, or capacity limit reached, at %" PRIu64
+                  " MiB used: this node accepts no more chunks, and its replicas may become incomplete; free some "
+                  "space, raise the capacity with 'shoal set', or add a node",
                   disk_used_bytes(n->params.disk) >> 20);
     } else if (n->disks.full && !full) {
-        log_event_as(n->params.log, LOG_DISK, LOG_INFO, NULL, "the disk has room again");
+        log_event_as(n->params.log, LOG_DISK, LOG_INFO, NULL, "the disk has free space again");
     }
     n->disks.full = full;
 }
@@ -31,12 +31,11 @@ static void note_hung(struct node *n, enum disk_env env) {
         *looks = 0;
     } else if (++*looks == DISKS_HUNG_LOOKS) {
         log_event(n->params.log, LOG_DISK, NULL,
-                  "the disk under %s/ hangs: for %" PRIu64
-                  " s it has given nothing back; until it does, %s; see what the "
-                  "system's log says of that disk, and replace it if it fails",
+                  "the disk under %s/ hangs: no I/O has completed for %" PRIu64
+                  " s; until it recovers, %s. Check the system log, and replace the disk if it is failing",
                   parts_env_name(env), waits_ms / 1000,
-                  env == DISK_CHUNKS ? "chunks are read from the other nodes, and none are taken here"
-                                     : "this node promises nothing, and the others go on without it");
+                  env == DISK_CHUNKS ? "this node reads chunks from other nodes and accepts none"
+                                     : "this node acknowledges nothing, and the other nodes continue without it");
     }
 }
 
@@ -48,16 +47,15 @@ static void note_lost(struct node *n, enum disk_env env) {
     n->disks.lost[env] = true;
     if (env == DISK_CHUNKS) {
         log_event(n->params.log, LOG_DISK, NULL,
-                  "chunks/ was deleted or replaced under this node: no more chunks are taken, and those it still has "
-                  "open are lost when it ends; get what no other node has, then start it again: the rest is fetched "
-                  "from the others");
+                  "chunks/ was deleted or replaced while the node was running: it accepts no more chunks, and loses "
+                  "the open ones when it stops. Copy out any file that has no other replica, then restart the node; it "
+                  "fetches the rest from other nodes");
     } else {
-        log_event(
-            n->params.log, LOG_DISK, NULL,
-            "%s/ was deleted or replaced under this node: nothing more is acknowledged here, and what it still has "
-            "open is lost when it ends; get what no other node has, then start again with an empty directory and "
-            "a ticket, and 'shoal remove %" PRIu32 "'",
-            parts_env_name(env), n->swarm.self);
+        log_event(n->params.log, LOG_DISK, NULL,
+                  "%s/ was deleted or replaced while the node was running: it acknowledges nothing more, and loses the "
+                  "open files when it stops. Copy out any file that has no other replica, then join again with an "
+                  "empty directory and a new ticket, and run 'shoal remove %" PRIu32 "'",
+                  parts_env_name(env), n->swarm.self);
     }
 }
 
@@ -67,13 +65,14 @@ static void note_slow(struct node *n) {
     bool lost = n->disks.lost[DISK_LOG] || n->disks.lost[DISK_META];
     if (lost || !groups_disk_stuck(n->groups)) {
         if (*looks >= DISKS_HUNG_LOOKS && !lost) {
-            log_event_as(n->params.log, LOG_SLOW, LOG_INFO, NULL, "the disk writes again, and this node is heard");
+            log_event_as(n->params.log, LOG_SLOW, LOG_INFO, NULL,
+                         "the disk is completing writes again, and this node has resumed replication");
         }
         *looks = 0;
     } else if (++*looks == DISKS_HUNG_LOOKS) {
         log_event(n->params.log, LOG_SLOW, NULL,
-                  "the disk is slow: what it was given a second ago is not written; until it is, this node is silent, "
-                  "and others lead in its place");
+                  "the disk is slow: a write has been pending for over a second; this node stays passive until it "
+                  "completes, and other nodes take over leadership");
     }
 }
 

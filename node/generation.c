@@ -146,5 +146,6 @@ void generation_vouch(struct node *n) {
     CHECK(n->unvouched && n->generation != 0);
     n->unvouched = false;
     part_write(turn_new(n, NULL), DISK_CHUNKS, n->generation, 0, turned);
-    log_event_as(n->params.log, LOG_DISK, LOG_INFO, NULL, "chunks/ has got back all that the others had for it");
+    log_event_as(n->params.log, LOG_DISK, LOG_INFO, NULL,
+                 "chunks/ is restored: all chunks that other nodes had for it are fetched");
 }

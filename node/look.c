@@ -31,7 +31,7 @@ static void look_for_address(struct node *n) {
     if (!known || strcmp(addr, n->own.addr) == 0) {
         return;
     }
-    log_event(n->params.log, LOG_NODE, NULL, "this machine is at %s: it was at %s", addr, n->own.addr);
+    log_event(n->params.log, LOG_NODE, NULL, "this machine's address changed to %s (was %s)", addr, n->own.addr);
     memcpy(n->own.addr, addr, sizeof(addr));
     roster_readdress(n->roster, addr);
 }

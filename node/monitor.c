@@ -43,8 +43,8 @@ static uint32_t tell_copies(const struct monitor *m, char out[COPIES_TEXT_MAX]) 
             uint32_t arcs = copies.arcs[heard][of];
             lacking += arcs;
             if (arcs > 0 && shown < COPIES_SHOWN) {
-                used += (size_t)snprintf(out + used, COPIES_TEXT_MAX - used, "%s%u of %u copies of %" PRIu32 " arc%s",
-                                         shown ? ", " : ": within reach are ", heard, of, arcs, arcs == 1 ? "" : "s");
+                used += (size_t)snprintf(out + used, COPIES_TEXT_MAX - used, "%s%" PRIu32 " arc%s %u of %u replicas",
+                                         shown ? ", " : ": ", arcs, arcs == 1 ? " has" : "s have", heard, of);
                 shown++;
             }
         }
@@ -97,7 +97,7 @@ void monitor_heard(struct monitor *m, uint32_t node, uint64_t now_ms) {
         clocks_span((int64_t)silent_ms, span);
         log_event_as(m->log, LOG_HEARD, LOG_INFO,
                      LOG_FIELDS({"node", node}, {"silent_ms", silent_ms}, {"arcs_lacking", arcs}),
-                     "node %" PRIu32 " is heard again, after %s%s", node, span, copies);
+                     "node %" PRIu32 " is reachable again after %s%s", node, span, copies);
     }
     monitor_forget(m, node);
 }
@@ -111,10 +111,10 @@ static void look_for_silent(struct monitor *m, uint64_t now_ms) {
             s->said = true;
             m->changed = true;
             log_event_as(m->log, LOG_HEARD, s->excused ? LOG_INFO : LOG_WARNING,
-                         LOG_FIELDS({"node", s->node}, {"arcs_lacking", arcs}), "node %" PRIu32 " is not heard%s%s",
+                         LOG_FIELDS({"node", s->node}, {"arcs_lacking", arcs}), "node %" PRIu32 " is unreachable%s%s",
                          s->node,
-                         s->excused  ? ", as it is in maintenance"
-                         : s->closed ? ", and its connections were closed, as when its process ends"
+                         s->excused  ? " (in maintenance)"
+                         : s->closed ? " (it closed its connections; its process may have exited)"
                                      : "",
                          copies);
         }
@@ -130,8 +130,8 @@ static void look_for_company(struct monitor *m, const struct monitor_view *v) {
     } else if (!m->alone && v->now_ms >= m->company_ms + MONITOR_ALONE_MS) {
         m->alone = m->changed = true;
         log_event(m->log, LOG_HEARD, LOG_FIELDS({"others", v->others}),
-                  "this node hears none of %" PRIu32 " others: see whether they run, and whether this machine reaches "
-                  "them; they may go on without it",
+                  "all %" PRIu32 " other nodes are unreachable; check that they are running and that this machine's "
+                  "network works. They may continue without this node",
                   v->others);
         HASH_ITER(hh, m->silent, s, next) {
             s->said = true;
@@ -152,13 +152,13 @@ static void look_for_quorums(struct monitor *m, const struct monitor_view *v) {
     if (unled && m->unled_ms == 0) {
         m->unled_ms = v->now_ms;
         log_event(m->log, LOG_QUORUM, LOG_FIELDS({"arcs", copies.unled}, {"root", copies.root_unled}),
-                  "%" PRIu32 " arcs%s have no quorum, as far as this node hears: until more of their nodes are there, "
-                  "what is in them can be neither read nor written from here",
+                  "%" PRIu32 " arcs%s have no quorum reachable from this node; their data cannot be read or written "
+                  "here until more of their nodes return",
                   copies.unled, copies.root_unled ? " and the member table" : "");
     } else if (!unled && m->unled_ms != 0) {
         clocks_span((int64_t)(v->now_ms - m->unled_ms), span);
         log_event_as(m->log, LOG_QUORUM, LOG_INFO, LOG_FIELDS({"lasted_ms", v->now_ms - m->unled_ms}),
-                     "everything has a quorum again, after %s", span);
+                     "quorum is restored everywhere after %s", span);
         m->unled_ms = 0;
     }
 }
@@ -178,14 +178,13 @@ static void look_at_repair(struct monitor *m, const struct monitor_view *v) {
     clocks_span((int64_t)ms, span);
     if (chunks > 0 && whole) {
         log_event(m->log, LOG_REPAIR, fields,
-                  "done: this node has every chunk that it should have; %" PRIu64 " were fetched, %" PRIu64
-                  " MiB in %s",
-                  chunks, bytes >> 20, span);
+                  "finished: this node has all its chunks; fetched %" PRIu64 " chunks, %" PRIu64 " MiB in %s", chunks,
+                  bytes >> 20, span);
     } else if (chunks > 0 && v->lacking && m->repair.said_ms == 0) {
-        log_event(m->log, LOG_REPAIR, fields, "begun: chunks that this node lacks are fetched from others");
+        log_event(m->log, LOG_REPAIR, fields, "started: fetching missing chunks from other nodes");
         m->repair.said_ms = v->now_ms;
     } else if (chunks > 0 && v->now_ms >= m->repair.said_ms + MONITOR_PAUSE_MS) {
-        log_event(m->log, LOG_REPAIR, fields, "goes on: %" PRIu64 " chunks were fetched, %" PRIu64 " MiB in %s", chunks,
+        log_event(m->log, LOG_REPAIR, fields, "in progress: fetched %" PRIu64 " chunks, %" PRIu64 " MiB in %s", chunks,
                   bytes >> 20, span);
         m->repair.said_ms = v->now_ms;
     }
@@ -222,7 +221,8 @@ static void look_at_leaders(struct monitor *m, uint64_t now_ms) {
     if (is_due(&m->leaders, now_ms, m->gained, m->lost)) {
         uint64_t gained = m->gained - m->leaders.in, lost = m->lost - m->leaders.out, led = m->gained - m->lost;
         log_event(m->log, LOG_LEADERS, LOG_FIELDS({"gained", gained}, {"lost", lost}, {"led", led}),
-                  "lately %" PRIu64 " leaderships came to this node, and %" PRIu64 " went: it leads %" PRIu64 " groups",
+                  "this node gained leadership of %" PRIu64 " groups and lost %" PRIu64 "; it now leads %" PRIu64
+                  " groups",
                   gained, lost, led);
         tally_said(&m->leaders, now_ms, m->gained, m->lost);
     }
@@ -232,9 +232,7 @@ static void look_at_snapshots(struct monitor *m, const struct monitor_view *v) {
     if (is_due(&m->snapshots, v->now_ms, v->taken, v->given)) {
         uint64_t taken = v->taken - m->snapshots.in, given = v->given - m->snapshots.out;
         log_event(m->log, LOG_SNAPSHOT, LOG_FIELDS({"taken", taken}, {"given", given}),
-                  "lately this node took over the state of %" PRIu64 " groups from others, and gave that of %" PRIu64
-                  " to others",
-                  taken, given);
+                  "this node received %" PRIu64 " snapshots and sent %" PRIu64, taken, given);
         tally_said(&m->snapshots, v->now_ms, v->taken, v->given);
     }
 }
@@ -250,7 +248,7 @@ static void look_at_failures(struct monitor *m, const struct monitor_view *v) {
     }
     if (is_due(&m->failures, v->now_ms, m->failures.in + all, 0)) {
         log_event(m->log, LOG_USERS, LOG_FIELDS({"failed", all}),
-                  "%" PRIu64 " requests of users have failed at this node, %" PRIu64 " of them: %s", all, most,
+                  "%" PRIu64 " client requests failed at this node, %" PRIu64 " of them with: %s", all, most,
                   err_text(why));
         tally_said(&m->failures, v->now_ms, m->failures.in + all, 0);
         memcpy(m->failed, v->failed, sizeof(m->failed));

@@ -65,21 +65,22 @@ static void on_arm(void *ctx, uint64_t at_ms) {
 static const char *remedy_of(int disk_status) {
     switch (disk_status) {
     case ERR_NO_SPACE:
-        return "make room on it";
+        return "free some disk space";
     case ERR_NO_FILES:
-        return "let this machine have more of them (fs.file-max)";
+        return "raise the open file limit (fs.file-max)";
     case ERR_NOMEM:
-        return "let this node have more memory";
+        return "give the node more memory";
     case ERR_CORRUPT:
-        return "see that it is sound: what can be read of its files is kept,";
+        return "check the disk (readable data is kept)";
     default:
-        return "repair it";
+        return "repair the disk";
     }
 }
 
 static void on_disk_failed(void *ctx, int status) {
     struct node *n = ctx;
-    report_failed(&n->report, status, "the disk failed (%s): nothing more is acknowledged; %s and start again",
+    report_failed(&n->report, status,
+                  "the disk failed (%s), so the node stops acknowledging writes; %s and restart the node",
                   err_text(status), remedy_of(status));
 }
 
@@ -169,8 +170,8 @@ static void on_located(void *ctx, uint32_t node) {
 static void on_retired(void *ctx, uint32_t group, uint64_t replica) {
     const struct node *n = ctx;
     log_event(n->params.log, LOG_REPLICA, LOG_FIELDS({"group", group}),
-              "group %u: replica %llu voted here and nothing is known of it any more: its id is buried, and another is "
-              "made from the others'",
+              "group %u: replica %llu voted here, but its state is lost; its id is retired, and a new replica will be "
+              "built from other nodes",
               (unsigned)group, (unsigned long long)replica);
 }
 

@@ -90,11 +90,11 @@ static enum parts_fit judge_owner(const struct part_row rows[DISK_ENVS], const u
     hex_encode(log_ours ? meta->id : log->id, ID_SHOWN, theirs);
     if (!log_ours && !meta_ours) {
         return misfit(why,
-                      "identity is the key of node %s, but log/ and meta/ are not this node's (log/: %s): put the "
-                      "key back that belongs to them",
+                      "the file 'identity' is the key of node %s, but log/ and meta/ belong to another node (log/: "
+                      "%s); restore the matching key file",
                       ours, theirs);
     }
-    return misfit(why, "%s is node %s's, but identity and %s are node %s's: put the right %s back",
+    return misfit(why, "%s belongs to node %s, but 'identity' and %s belong to node %s; restore the matching %s",
                   log_ours ? "meta/" : "log/", theirs, log_ours ? "log/" : "meta/", ours, log_ours ? "meta/" : "log/");
 }
 
@@ -112,11 +112,10 @@ static enum parts_fit judge_generation(const struct part_row rows[DISK_ENVS], ch
     const char *foreign = log_known ? "meta/" : meta_known ? "log/" : NULL;
     if (foreign) {
         return misfit(why,
-                      "%s is from another copy of this directory than the rest of it: put back the one that belongs "
-                      "to it, or all parts of one copy",
+                      "%s is from another copy of this directory; restore the matching one, or all parts of one copy",
                       foreign);
     }
-    return misfit(why, "log/ and meta/ are from different copies of this directory: put back all parts of one copy");
+    return misfit(why, "log/ and meta/ are from different copies of this directory; restore all parts of one copy");
 }
 
 /* Of the same start, or of two that follow each other, where the later one did not get to both. */
@@ -146,10 +145,9 @@ void parts_without_log(struct part_row rows[DISK_ENVS]) {
 enum parts_fit parts_belong(const struct part_row rows[DISK_ENVS], const uint8_t id[32], char why[PARTS_WHY_MAX]) {
     const struct part_row *log = &rows[DISK_LOG], *meta = &rows[DISK_META], *chunks = &rows[DISK_CHUNKS];
     if (!log->found || !meta->found) {
-        return misfit(why,
-                      "%s/ holds nothing of a node: put back the one that belongs here, or start again with an "
-                      "empty directory and a ticket",
-                      log->found ? "meta" : "log");
+        return misfit(
+            why, "%s/ holds no node data; restore the original, or join again with an empty directory and a new ticket",
+            log->found ? "meta" : "log");
     }
     enum parts_fit fit = judge_owner(rows, id, why);
     fit = fit == PARTS_FIT ? judge_generation(rows, why) : fit;
@@ -157,8 +155,8 @@ enum parts_fit parts_belong(const struct part_row rows[DISK_ENVS], const uint8_t
         return fit;
     }
     if (chunks->found && !same_id(chunks->id, id)) {
-        return misfit(why, "chunks/ is another node's: put the right one back, or remove it: then it is made anew, and "
-                           "fetched from the other nodes");
+        return misfit(why, "chunks/ belongs to another node; restore the original, or remove it so that this node "
+                           "fetches its chunks from other nodes");
     }
     return chunks->found && goes_with_log(log, chunks->generation) ? PARTS_FIT : PARTS_FIT_CHUNKLESS;
 }

@@ -10,7 +10,7 @@ static const struct net_handler link_handler;
 static void link_fire(struct timer *t) {
     struct link *l = CONTAINER(t, struct link, timer);
     bool told = l->role == LINK_GONE || l->role == LINK_REFUSED;
-    link_close(l, l->dialled || told ? NULL : "nothing usable within the time for a handshake");
+    link_close(l, l->dialled || told ? NULL : "handshake timeout");
 }
 
 static struct link *link_new(struct peers *p, struct net_conn *c, bool dialled, const struct link_events *events) {
@@ -92,7 +92,8 @@ void link_close(struct link *l, const char *why) {
         return;
     }
     if (why) {
-        log_event(l->peers->params.log, LOG_STRANGER, NULL, "cut off %s: %s", net_peer_name(l->conn), why);
+        log_event(l->peers->params.log, LOG_STRANGER, NULL, "closed the connection with %s: %s", net_peer_name(l->conn),
+                  why);
     }
     l->state = LINK_CLOSING;
     net_close(l->conn);
@@ -365,9 +366,10 @@ static void link_received(void *owner, struct net_conn *c, const uint8_t *bytes,
     }
     if (rc) {
         bool silent = !l->session && rc == ERR_AUTH;
-        link_close(l, !silent                ? err_text(rc)
-                      : from_members_host(l) ? NULL
-                                             : "it does not know this swarm, or looks for another node here");
+        link_close(l, !silent ? err_text(rc)
+                      : from_members_host(l)
+                          ? NULL
+                          : "it belongs to another swarm, or expected a different node at this address");
     }
 }
 
@@ -377,7 +379,7 @@ static bool evict_oldest(struct peers *p, enum link_role role) {
     struct link *l;
     TAILQ_FOREACH(l, &p->links, link) {
         if (!l->dialled && l->role == role && l->state != LINK_CLOSING) {
-            link_close(l, "too many unknown connections: the oldest goes");
+            link_close(l, "too many unauthenticated connections, and this was the oldest");
             return true;
         }
     }

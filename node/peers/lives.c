@@ -69,7 +69,7 @@ static void begin_life(struct peer *peer, struct heard *h, const struct life_cla
     struct peers *p = peer->peers;
     if (h->mark.life.number != 0) {
         log_event_as(p->params.log, LOG_HEARD, LOG_INFO, LOG_FIELDS({"node", peer->node}, {"life", claim->life.number}),
-                     "node %" PRIu32 " was started again", peer->node);
+                     "node %" PRIu32 " has restarted", peer->node);
     }
     h->mark.life = claim->life;
     h->mark.record = claim->from.record;

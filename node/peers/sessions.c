@@ -77,8 +77,9 @@ static int accept_unlisted(struct link *l) {
         p->unlisted.epoch = epoch;
     }
     p->unlisted.last_ms = now;
-    link_close(l, now >= p->unlisted.since_ms + PEERS_UNLISTED_MS ? "it calls as a member, and has no member's key"
-                                                                  : NULL);
+    link_close(l, now >= p->unlisted.since_ms + PEERS_UNLISTED_MS
+                      ? "it connected as a member, but its key is not in the member table"
+                      : NULL);
     return ERR_AUTH;
 }
 

@@ -110,20 +110,21 @@ static void say(struct peers *p, const struct clocks *c, enum clock_word word) {
         clocks_span(ahead_ms, span);
         log_event(p->params.log, LOG_CLOCK,
                   LOG_FIELDS({"off_ms", (uint64_t)(ahead_ms > 0 ? ahead_ms : -ahead_ms)}, {"ahead", ahead_ms > 0}),
-                  "the clock of this machine is %s %s those of %" PRIu32 " of %" PRIu32
-                  " members: nothing goes by it, and others lead where they can; set it (timedatectl set-ntp true)",
+                  "this machine's clock is %s %s the clocks of %" PRIu32 " of %" PRIu32
+                  " members; the node ignores it and hands over leadership where it can. Set the time (timedatectl "
+                  "set-ntp true)",
                   span, ahead_ms > 0 ? "ahead of" : "behind", c->near, c->members);
         break;
     case CLOCKS_DIFFER:
         clocks_span(c->spread_ms, span);
         log_event(p->params.log, LOG_CLOCK, LOG_FIELDS({"differ_ms", (uint64_t)c->spread_ms}),
-                  "the clocks of %" PRIu32 " members differ by %s, and no majority agrees: time goes on from what was "
-                  "agreed last; set them (timedatectl set-ntp true)",
+                  "the clocks of %" PRIu32 " members differ by %s, and no majority agrees; the swarm counts on from "
+                                           "the last agreed time. Set the time on all nodes (timedatectl set-ntp true)",
                   c->count, span);
         break;
     case CLOCK_FINE:
         log_event_as(p->params.log, LOG_CLOCK, LOG_INFO, NULL,
-                     "the clock of this machine agrees with those of the others again");
+                     "this machine's clock agrees with the other members again");
         break;
     }
 }

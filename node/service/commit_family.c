@@ -47,16 +47,16 @@ static void refuse(struct commit *c, int status, const struct client_part *p, co
 static const char *reason_of(int status) {
     switch (status) {
     case ERR_PRECONDITION:
-        return "it is not what is asked for, so nothing was changed";
+        return "its condition does not hold; nothing was changed";
     case ERR_NOT_FOUND:
-        return "there is no such file, so nothing was changed";
+        return "no such file; nothing was changed";
     case ERR_INVALID:
-        return "it is changed twice";
+        return "the transaction changes it twice";
     case ERR_FULL:
-        return "it would hold more than it may, so nothing was changed";
+        return "a quota or size limit would be exceeded; nothing was changed";
     case ERR_BUSY:
     case ERR_TIMEOUT:
-        return "others were in the way, or nobody answered in time; nothing was changed: try again";
+        return "conflict with another transaction, or timeout; nothing was changed, so it is safe to retry";
     default:
         return err_text(status);
     }
@@ -81,7 +81,8 @@ static void answer_space(struct service_request *r, const struct command_result 
 static void committed(void *ctx, int status, uint32_t which, const struct command_result *results) {
     struct commit *c = ctx;
     if (status == ERR_UNAVAILABLE) {
-        refuse(c, ERR_UNSURE, NULL, "no majority answered in time: it may have been done, or may yet be");
+        refuse(c, ERR_UNSURE, NULL,
+               "no quorum responded before the timeout: the change may have been applied, or may still be");
         return;
     }
     if (status) {
@@ -150,18 +151,19 @@ static const char *make_command(struct files *f, const struct client_part *p, st
     struct version match;
     memcpy(match.bytes, p->match, sizeof(match.bytes));
     if (name_parse(p->name.bytes, p->name.size, &name) != 0) {
-        return "that is no name";
+        return "invalid name";
     }
     if (p->kind == CLIENT_PART_SPACE) {
         *out = (struct command){.kind = COMMAND_SPACE_TXN,
                                 .u.space = {.name = {p->name.bytes, p->name.size}, .steps = p->bytes}};
-        return p->name.size > SPACE_NAME_MAX ? "a space has a name of at most 96 bytes"
-               : has_else(p) ? "of several spaces each has 'if' and 'then', at most 128 operations, and no key twice"
+        return p->name.size > SPACE_NAME_MAX ? "a space name is limited to 96 bytes"
+               : has_else(p) ? "in a multi-space transaction, each space takes only 'if' and 'then', at most 128 "
+                               "operations, and no key twice"
                              : NULL;
     }
     if (p->kind == CLIENT_PART_PUT) {
         if (p->bytes.size > INLINE_MAX) {
-            return "a file in a transaction has at most 32 KiB";
+            return "a file in a transaction is limited to 32 KiB";
         }
         files_small_put(f, &name, p->bytes.bytes, p->bytes.size, out);
         out->u.put.condition = (enum name_condition)p->condition;
@@ -170,8 +172,9 @@ static const char *make_command(struct files *f, const struct client_part *p, st
     }
     *out = (struct command){.kind = p->kind == CLIENT_PART_CHECK ? COMMAND_NAME_CHECK : COMMAND_NAME_RM,
                             .u.rm = {.name = name, .condition = (enum name_condition)p->condition, .match = match}};
-    return p->kind == CLIENT_PART_REMOVE && p->condition == CLIENT_ABSENT ? "what is not there cannot be removed"
-                                                                          : NULL;
+    return p->kind == CLIENT_PART_REMOVE && p->condition == CLIENT_ABSENT
+               ? "cannot remove a file on the condition that it is absent"
+               : NULL;
 }
 
 static void go_on(struct commit *c);
@@ -210,11 +213,11 @@ static void commit_end(struct commit *c) {
     CHECK(c->parts && c->commands);
     const struct space_bytes encoded = {c->stream.bytes, c->stream.size};
     if (c->stream.error || client_parts_decode(encoded, c->parts, &c->count) != 0 || c->count == 0) {
-        refuse(c, ERR_INVALID, NULL, "it is no transaction: from 1 to 128 spaces and files, and 1 MiB");
+        refuse(c, ERR_INVALID, NULL, "invalid transaction: it must name 1 to 128 spaces and files, and fit in 1 MiB");
         return;
     }
     if (!put_granting_first(c)) {
-        refuse(c, ERR_INVALID, &c->parts[0], "of several spaces only one can grant a lease, or have a line to join");
+        refuse(c, ERR_INVALID, &c->parts[0], "only one space of a transaction can grant a lease or join a wait queue");
         return;
     }
     for (uint32_t i = 0; i < c->count; i++) {

@@ -108,7 +108,8 @@ static void give_up(struct asker *a) {
     struct service_request *r = a->request;
     CHECK(r && r->operation->abandon);
     r->operation->abandon(r);
-    request_refuse(r, ERR_TIMEOUT, "nothing more came of it for too long, and nothing is stored: try again");
+    request_refuse(r, ERR_TIMEOUT,
+                   "timeout: the client sent no data for too long; nothing was stored, so retry the upload");
 }
 
 struct timers *service_timers(const struct service *s) {

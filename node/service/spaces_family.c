@@ -16,13 +16,13 @@ _Static_assert(CLIENT_LIST_MAX <= SPACES_PAGE_MAX, "a page of spaces is one of t
 static const char *reason_of(int status) {
     switch (status) {
     case ERR_PRECONDITION:
-        return "what is there is no number, or would pass its bound: nothing was changed";
+        return "the value is not a number, or the result would be out of bounds; nothing was changed";
     case ERR_EXPIRED:
-        return "the lease has ended, and with it all keys that went with it";
+        return "the lease has expired, and its keys were deleted";
     case ERR_STALE:
-        return "what was there then is forgotten: read it as it is now";
+        return "that revision is no longer kept; read the current revision instead";
     case ERR_NOT_FOUND:
-        return "there is no such space";
+        return "no such space";
     default:
         return err_text(status);
     }
@@ -38,9 +38,9 @@ static bool makes_sense(struct service_request *r, const struct client_message *
     bool valid = name_parse(m->u.space.name.bytes, m->u.space.name.size, &name) == 0;
     bool asks = m->kind == CLIENT_KEYS || m->kind == CLIENT_WATCH;
     if (!valid) {
-        request_refuse(r, ERR_INVALID, "a space is named as a file is, in at most 96 bytes");
+        request_refuse(r, ERR_INVALID, "invalid space name: it must be a valid file name of at most 96 bytes");
     } else if (asks && !space_keys_valid(&m->u.space.keys)) {
-        request_refuse(r, ERR_INVALID, "there are no such keys: a range ends behind its first one");
+        request_refuse(r, ERR_INVALID, "invalid key or range: the end of a range must sort after its start");
         valid = false;
     }
     return valid;
@@ -68,7 +68,8 @@ static void answer(struct service_request *r, enum client_kind kind, const struc
 static void answered(void *ctx, int status, const struct space_answer *a, struct rows_reader *rows) {
     char reason[SPACE_REASON_SIZE];
     if (a && status == ERR_INVALID) {
-        (void)snprintf(reason, sizeof(reason), "that revision is still to come: the space is at %" PRIu64, a->revision);
+        (void)snprintf(reason, sizeof(reason), "that revision does not exist yet: the space is at revision %" PRIu64,
+                       a->revision);
         request_refuse(ctx, status, reason);
     } else if (a && status && space_excess_reason(*rows, reason)) {
         request_refuse(ctx, status, reason);
@@ -107,7 +108,8 @@ static void renew_begin(struct service_request *r, const struct client_message *
 
 static void have_set(void *ctx, int status) {
     if (status == ERR_PRECONDITION) {
-        request_refuse(ctx, status, "there are keys in it, or leases: 'shoal space rm --all' removes the keys, too");
+        request_refuse(ctx, status,
+                       "the space still has keys or leases; use 'shoal space rm --all' to remove the keys too");
     } else {
         answer_status(ctx, status);
     }
@@ -123,7 +125,8 @@ static void set_begin(struct service_request *r, const struct client_message *m)
 
 static void transacted(void *ctx, int status, const struct space_answer *a, struct rows_reader *rows) {
     if (status == ERR_UNAVAILABLE) {
-        request_refuse(ctx, ERR_UNSURE, "no majority answered in time: it may have been done, or may yet be");
+        request_refuse(ctx, ERR_UNSURE,
+                       "no quorum responded before the timeout: the change may have been applied, or may still be");
     } else {
         answered(ctx, status, a, rows);
     }
@@ -139,7 +142,9 @@ static void transact_input(struct service_request *r, const struct client_messag
     if (m->kind == CLIENT_DATA) {
         spaces_add_steps(r->work, m->u.data.bytes, m->u.data.size);
     } else if (spaces_end_steps(r->work) != 0) {
-        request_refuse(r, ERR_INVALID, "it is no transaction: at most 128 operations and 128 KiB, and no key twice");
+        request_refuse(
+            r, ERR_INVALID,
+            "invalid transaction: the limits are 128 operations and 128 KiB, and no key may be written twice");
     }
 }
 
@@ -167,7 +172,7 @@ static void watch_begin(struct service_request *r, const struct client_message *
     uint32_t count = spaces_watchers(r->node->spaces, NULL);
     if (count >= r->asker->watches_max) {
         (void)snprintf(reason, sizeof(reason),
-                       "this node would have %" PRIu32 " watches, and the limit is %" PRIu32 ": ask another node",
+                       "this node would have %" PRIu32 " watches, and the limit is %" PRIu32 "; use another node",
                        count + 1, r->asker->watches_max);
         request_refuse(r, ERR_BUSY, reason);
     } else if (makes_sense(r, m)) {

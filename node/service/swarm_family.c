@@ -19,8 +19,7 @@ static void status_begin(struct service_request *r, const struct client_message 
     (void)question;
     int rc = rows ? roster_status(r->node->roster, &m, rows, SERVICE_MEMBERS_MAX, &count) : ERR_NOMEM;
     if (rc) {
-        request_refuse(r, rc,
-                       rc == ERR_UNAVAILABLE ? "the node does not serve yet: try again in a moment" : err_text(rc));
+        request_refuse(r, rc, rc == ERR_UNAVAILABLE ? "the node is still starting; retry in a moment" : err_text(rc));
     } else {
         request_reply_rows(r, &m, rows, count);
     }
@@ -59,7 +58,7 @@ static void metrics_begin(struct service_request *r, const struct client_message
 static void scrub_begin(struct service_request *r, const struct client_message *m) {
     int rc = chunks_scrub(r->node->chunks, m->u.scrub.now, m->u.scrub.rate_bytes);
     if (rc) {
-        request_refuse(r, rc, "the node does not serve yet: try again in a moment");
+        request_refuse(r, rc, "the node is still starting; retry in a moment");
     } else {
         request_result(r, &(struct files_result){0});
     }
@@ -71,10 +70,11 @@ static void root_refuse(struct service_request *r, int status) {
     case ERR_UNAVAILABLE:
     case ERR_TIMEOUT:
         request_refuse(r, status,
-                       "no quorum of the root group answered in time: are enough nodes running? see 'shoal status'");
+                       "no quorum of the root group responded before the timeout; check with 'shoal status' that "
+                       "enough nodes are running");
         return;
     case ERR_BUSY:
-        request_refuse(r, status, "the node has too much to do: try again");
+        request_refuse(r, status, "the node is overloaded; retry later");
         return;
     default:
         request_refuse(r, status, err_text(status));
@@ -91,7 +91,7 @@ static void invited(void *ctx, int status, const char *ticket) {
 
 static void invite_begin(struct service_request *r, const struct client_message *m) {
     if (m->u.invite.expires_ms == 0 || m->u.invite.uses == 0) {
-        request_refuse(r, ERR_INVALID, "a ticket must be good for some time and at least one use");
+        request_refuse(r, ERR_INVALID, "a ticket needs a lifetime above zero and at least one use");
     } else {
         roster_invite(r->node->roster, m->u.invite.expires_ms, m->u.invite.uses, invited, r);
     }

@@ -28,8 +28,8 @@ struct admission {
 /* Strangers do not decide how much is logged: one line within a window, and how many they were. */
 static void refused(const struct roster *r, int status) {
     log_event(r->params.log, LOG_GUEST, NULL,
-              "a node that wanted to join was refused: %s; see 'shoal invite --list' for the tickets that are good",
-              status == ERR_EXISTS ? "another node has the name that it wants" : err_text(status));
+              "refused a join request: %s; 'shoal invite --list' shows the valid tickets",
+              status == ERR_EXISTS ? "another node already has the requested name" : err_text(status));
 }
 
 static void admission_free(struct waiter *w) {
@@ -82,7 +82,7 @@ static void admission_answer(void *ctx, int status, const struct raft_config *co
         char id[HEX_SIZE(TICKET_ID_SIZE)];
         hex_encode(a->command.u.join.ticket, TICKET_ID_SIZE, id);
         log_event(a->roster->params.log, LOG_TICKET, LOG_FIELDS({"node", result->node}),
-                  "node %" PRIu32 " was let in at this node, with ticket %s", result->node, id);
+                  "admitted node %" PRIu32 " with ticket %s", result->node, id);
         table_query_root(a->roster, admission_table, a);
     }
 }
@@ -96,8 +96,7 @@ static void admission_met(struct peers_probe *probe, int status) {
     }
     if (status) {
         log_event(r->params.log, LOG_GUEST, NULL,
-                  "a node that wanted to join was refused: it says that it is at %s, and cannot be reached there",
-                  probe->addr);
+                  "refused a join request: the new node is unreachable at its advertised address %s", probe->addr);
     }
     admission_finish(a, status ? status : ERR_UNAVAILABLE, NULL);
 }
@@ -127,7 +126,7 @@ static void admission_reach(struct admission *a) {
         groups_command(r->params.groups, GROUPS_ROOT, &a->command, ROSTER_ROOT_MS, admission_answer, a);
     } else {
         log_event(r->params.log, LOG_GUEST, NULL,
-                  "a node that wanted to join was refused: nobody can dial it, nor another member");
+                  "refused a join request: the new node is behind NAT (--advertise none), and only one member may be");
         admission_finish(a, ERR_NOT_THERE, NULL);
     }
 }

@@ -73,7 +73,8 @@ static void __attribute__((format(printf, 3, 4))) finish(struct change *c, int s
 static void finish_plain(struct change *c, int status) {
     bool quorum = status == ERR_UNAVAILABLE || status == ERR_TIMEOUT;
     finish(c, status, "%s",
-           quorum ? "no quorum of the root group answered in time: are enough nodes running? see 'shoal status'"
+           quorum ? "no quorum of the root group responded before the timeout; check with 'shoal status' that enough "
+                    "nodes are running"
                   : err_text(status));
 }
 
@@ -145,17 +146,18 @@ static void refuse_step(struct change *c) {
     uint32_t node = c->row.node;
     switch (c->row.state) {
     case MEMBER_GONE:
-        finish(c, ERR_REFUSED, "node %" PRIu32 " has left the swarm for good", node);
+        finish(c, ERR_REFUSED, "node %" PRIu32 " has left the swarm permanently", node);
         break;
     case MEMBER_OUT:
         finish(c, ERR_REFUSED,
-               "node %" PRIu32 " is out: what it held is with others already; use 'shoal remove %" PRIu32
-               "' if it will not come back",
+               "node %" PRIu32 " is out, and other nodes have taken over its data; run 'shoal remove %" PRIu32
+               "' if it will not return",
                node, node);
         break;
     case MEMBER_JOINING:
         finish(c, ERR_REFUSED,
-               "node %" PRIu32 " has not finished joining: use 'shoal remove %" PRIu32 "' to give it up", node, node);
+               "node %" PRIu32 " has not finished joining; run 'shoal remove %" PRIu32 "' to cancel the join", node,
+               node);
         break;
     default:
         finish(c, ERR_REFUSED, "node %" PRIu32 " is %s", node, member_state_name(c->row.state));
@@ -164,8 +166,8 @@ static void refuse_step(struct change *c) {
 
 static void refuse_alive(struct change *c) {
     finish(c, ERR_REFUSED,
-           "node %" PRIu32 " is alive: 'shoal drain %" PRIu32
-           "' lets it hand over what it has first; --force removes it as it is",
+           "node %" PRIu32 " is still running; run 'shoal drain %" PRIu32
+           "' to move its data first, or use --force to remove it now",
            c->row.node, c->row.node);
 }
 
@@ -180,12 +182,12 @@ static bool may_step(struct change *c) {
         return false;
     }
     if (to != MEMBER_UP && !others_up(c)) {
-        finish(c, ERR_REFUSED, "no other node is up: nobody would be left to keep the files");
+        finish(c, ERR_REFUSED, "no other node is up to keep the data; start or add a node first");
         return false;
     }
     if (to == MEMBER_DRAINING && !rest_has_room(c->roster, &c->row)) {
         finish(c, ERR_NO_SPACE,
-               "the nodes that remain have no room for what is stored: add a node first, or remove files");
+               "the remaining nodes have too little free space for the stored data; add a node or remove files first");
         return false;
     }
     if (to == MEMBER_GONE && !c->force && peers_alive(c->roster->params.peers, node)) {
@@ -207,15 +209,15 @@ static void proposed(void *ctx, int status, const struct raft_config *config, co
         c->attempts++;
         read_table(c);
     } else if (status == ERR_PRECONDITION) {
-        finish(c, ERR_REFUSED, "no other node is up: nobody would be left to keep the files");
+        finish(c, ERR_REFUSED, "no other node is up to keep the data; start or add a node first");
     } else if (status == ERR_EXISTS) {
-        finish(c, status, "another node is called %s: give this one another name", c->settings.name);
+        finish(c, status, "another node is already named %s; choose a different name", c->settings.name);
     } else if (status) {
         finish_plain(c, status);
     } else {
         c->decided = true;
         log_event(c->roster->params.log, LOG_MEMBER, LOG_FIELDS({"node", c->target}),
-                  "node %" PRIu32 ": '%s' was asked for at this node, and is decided", c->target, verb_of(c));
+                  "node %" PRIu32 ": '%s' was requested at this node and is committed", c->target, verb_of(c));
         read_table(c);
     }
 }
@@ -284,16 +286,15 @@ static void counted(void *ctx, const struct census_sum *sum) {
     }
     if (sum->stranded == 0) {
         finish(c, ERR_REFUSED,
-               "without node %" PRIu32 " %" PRIu32
-               " arcs would stand still, as others are still catching up: see 'shoal "
-               "status', and wait until it says ok",
+               "without node %" PRIu32 ", %" PRIu32
+               " arcs would be unavailable while other replicas catch up; wait until 'shoal status' reports ok",
                c->row.node, sum->halting + sum->unled);
         return;
     }
-    finish(c, ERR_REFUSED, "without node %" PRIu32 " no majority that is alive would be left of %s%s: %s", c->row.node,
+    finish(c, ERR_REFUSED, "without node %" PRIu32 ", there would be no quorum for %s%s; %s", c->row.node,
            group_names(sum, names, sizeof(names)), sum->stranded > sum->listed ? " and others" : "",
-           asks ? "see 'shoal status', and wait until it says ok"
-                : "start the nodes that are down, or give --force if they are lost");
+           asks ? "wait until 'shoal status' reports ok"
+                : "start the nodes that are down, or use --force if they are lost");
 }
 
 static void decide(struct change *c) {

@@ -50,7 +50,7 @@ static void ticket_made(void *ctx, int status, const struct raft_config *config,
     /* Nobody else knows the id: it is there by an attempt whose answer was lost. */
     int rc = status && status != ERR_EXISTS ? status : ticket_encode(&c->ticket, text, sizeof(text));
     if (!rc) {
-        tell(c, "made");
+        tell(c, "created");
     }
     c->made(c->ctx, rc, rc ? "" : text);
     explicit_bzero(text, sizeof(text));
@@ -156,7 +156,7 @@ static void ticket_revoked(void *ctx, int status, const struct raft_config *conf
         tell(c, "revoked");
     }
     c->revoked(c->ctx, status,
-               status == ERR_NOT_FOUND ? "invite: there is no ticket with this id: see 'shoal invite --list'" : "");
+               status == ERR_NOT_FOUND ? "invite: no ticket has this id; see 'shoal invite --list'" : "");
     call_free(&c->waiter);
 }
 

@@ -15,20 +15,20 @@ static void prove(void *ctx, const uint8_t handshake[32], struct join_request *o
 static const char *join_remedy(int status) {
     switch (status) {
     case ERR_EXPIRED:
-        return "the ticket has expired: ask for a new one with 'shoal invite'";
+        return "the ticket has expired; create a new one with 'shoal invite' on a member";
     case ERR_USED_UP:
-        return "the ticket was used already: ask for a new one with 'shoal invite'";
+        return "the ticket was already used; create a new one with 'shoal invite' on a member";
     case ERR_AUTH:
-        return "the ticket is not from this swarm, or was revoked, or is not from the node at that address: ask for a "
-               "new one with 'shoal invite'";
+        return "the ticket was revoked, belongs to another swarm, or does not match the node at that address; create a "
+               "new one with 'shoal invite' on a member";
     case ERR_EXISTS:
-        return "another node of the swarm has this name: give this one another with --name. The ticket is still good";
+        return "another node of the swarm has this name; choose a different one with --name. The ticket is still valid";
     case ERR_REFUSED:
-        return "this node's identity was removed from the swarm for good: start with an empty directory";
+        return "this node's identity was permanently removed from the swarm; join with an empty directory";
     case ERR_UNREACHABLE:
     case ERR_TIMEOUT:
     case ERR_CLOSED:
-        return "no node answers there: does it run, and can this machine reach that address?";
+        return "the node is unreachable; check that it is running and that no firewall or NAT blocks that address";
     default:
         return err_text(status);
     }
@@ -45,7 +45,7 @@ static void join_expired(struct roster *r) {
     }
     clocks_span((int64_t)(r->joining.ticket->expires_ms - now), span);
     report_failed(r->params.report, ERR_EXPIRED,
-                  "%s; by this machine's clock it would be good for another %s, so look at that clock, too",
+                  "%s. By this machine's clock it is valid for another %s, so check that clock too",
                   join_remedy(ERR_EXPIRED), span);
 }
 
@@ -94,22 +94,21 @@ static void joined(void *ctx, int status, const uint8_t *body, size_t size) {
     if (rc == ERR_NOT_THERE && strcmp(r->own.addr, MEMBER_ADDR_NONE) == 0) {
         report_failed(
             r->params.report, rc,
-            "cannot join: the swarm has a member already that nobody can dial, and two such nodes would never "
-            "hear each other; give the address at which the others reach this one with --advertise "
-            "HOST:PORT. The ticket is still good");
+            "cannot join: only one member may be behind NAT (--advertise none), because two could not connect to each "
+            "other; forward a port to this node and pass --advertise HOST:PORT. The ticket is still valid");
         return;
     }
     if (rc == ERR_NOT_THERE) {
         report_failed(r->params.report, rc,
-                      "cannot join by %s: from there nobody reaches this node at %s; give the address at which the "
-                      "others reach it with --advertise HOST:PORT, or, if there is none, --advertise none. The ticket "
-                      "is still good",
+                      "cannot join through %s: this node is unreachable from there at %s; open the port in the "
+                      "firewall, pass a reachable address with --advertise HOST:PORT, or use --advertise none behind "
+                      "NAT. The ticket is still valid",
                       r->joining.ticket->hosts[r->joining.said].addr, r->own.addr);
         return;
     }
     if (rc) {
-        report_failed(r->params.report, rc, "cannot join by %s: %s", r->joining.ticket->hosts[r->joining.said].addr,
-                      join_remedy(rc));
+        report_failed(r->params.report, rc, "cannot join through %s: %s",
+                      r->joining.ticket->hosts[r->joining.said].addr, join_remedy(rc));
         return;
     }
     r->params.admitted(r->params.ctx, &r->swarm);
@@ -124,7 +123,8 @@ void roster_join(struct roster *r, const struct ticket *ticket, const struct mem
     r->own = *own;
     r->joining.ticket = ticket;
     if (ticket->host_count == 0) {
-        report_failed(r->params.report, ERR_INVALID, "the ticket holds no address");
+        report_failed(r->params.report, ERR_INVALID,
+                      "the ticket contains no address; create a new one with 'shoal invite' on a member");
     } else {
         join_next(r);
     }

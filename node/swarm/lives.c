@@ -216,8 +216,8 @@ void roster_begin(struct roster *r) {
         l->claim.flags |= LIFE_COPY;
         groups_begin_copy(l->roster->params.groups);
         log_event(l->roster->params.log, LOG_IDENTITY, NULL,
-                  "this directory is a copy of the one that this node was at home in: its replicas wait until "
-                  "the other members have said that they hear no other node of this identity");
+                  "this data directory was copied or moved: its replicas wait until the other members confirm that no "
+                  "other node runs with this identity");
     }
     begin_life(l, l->claim.from.life.number + 1, first_begun);
 }
@@ -328,7 +328,7 @@ static void settle_home(struct lives *l) {
     l->homing = true;
     disk_write(r->params.disk, DISK_LOG, &b->op);
     log_event_as(r->params.log, LOG_IDENTITY, LOG_INFO, NULL,
-                 "no member hears another node of this identity: this directory is at home here");
+                 "no other node runs with this identity: this copy of the data directory is now the active one");
 }
 
 /* ---- the own promises ------------------------------------------------------------------------------------------- */
@@ -363,9 +363,9 @@ static bool state_lost(const struct roster *r) {
 
 static void log_forgotten(const struct lives *l) {
     log_event(l->roster->params.log, LOG_IDENTITY, NULL,
-              "this node had forgotten promises: others heard record %" PRIu64 " of its life %" PRIu64
-              ", this directory held record %" PRIu64 " of life %" PRIu64
-              " (an old copy of it, or a disk that lost what it had confirmed)",
+              "this node has lost acknowledged writes: peers saw record %" PRIu64 " of incarnation %" PRIu64
+              ", but this directory ends at record %" PRIu64 " of incarnation %" PRIu64
+              " (it is an old copy, or the disk lost synced writes)",
               l->why.heard.record, l->why.heard.life.number, l->claim.from.record, l->claim.from.life.number);
 }
 
@@ -403,19 +403,18 @@ static void retire(struct lives *l) {
     uint32_t count = groups_retire(r->params.groups, &kept);
     if (journal_lost(r)) {
         log_event(r->params.log, LOG_IDENTITY, NULL,
-                  "records of this node's journal are lost, and with them what it promised there");
+                  "this node has lost journal records, including its votes and acknowledgements");
     } else if (state_lost(r)) {
-        log_event(r->params.log, LOG_IDENTITY, NULL,
-                  "rows of this node's state are lost, and which they were is not known");
+        log_event(r->params.log, LOG_IDENTITY, NULL, "this node has lost rows of its state and cannot tell which");
     } else {
         log_forgotten(l);
     }
     log_event(r->params.log, LOG_IDENTITY, LOG_FIELDS({"replicas", count}),
-              "%" PRIu32 " replicas of this node are retired, and made anew from the others': nothing needs to be done",
+              "%" PRIu32 " replicas of this node are retired and will be rebuilt from other nodes; no action is needed",
               count);
     if (kept > 0) {
         log_event_as(r->params.log, LOG_IDENTITY, LOG_ERROR, LOG_FIELDS({"arcs", kept}),
-                     "%" PRIu32 " arcs are held by this node alone: what is missing of them here is lost", kept);
+                     "%" PRIu32 " arcs have no other replica: their missing data is lost", kept);
     }
     l->most = l->claim.from.record > l->most ? l->claim.from.record : l->most;
     l->claim.from = (struct life_mark){.life = l->why.heard.life, .record = l->most + LIVES_PROMISES_STEP};
@@ -453,8 +452,8 @@ static bool is_made_up(struct lives *l, uint32_t node, const struct life_mark *h
     if (!l->incredible) {
         l->incredible = true;
         log_event(l->roster->params.log, LOG_CLAIM, LOG_FIELDS({"node", node}),
-                  "node %" PRIu32 " says that it heard record %" PRIu64 " of this node's life %" PRIu64
-                  ", which is life %" PRIu64 " now: not believed",
+                  "ignored an implausible claim: node %" PRIu32 " reports record %" PRIu64
+                  " of this node's incarnation %" PRIu64 ", but the current incarnation is %" PRIu64,
                   node, heard->record, heard->life.number, own->life.number);
     }
     return true;
@@ -490,17 +489,16 @@ void roster_doubted(struct roster *r, uint32_t node, const struct peer_life *why
         l->doubter = node;
         l->doubted_ms = 0;
         log_event(r->params.log, LOG_IDENTITY, LOG_FIELDS({"node", node}),
-                  "node %" PRIu32 " hears another node of this identity, in its life %" PRIu64
-                  "; this one is life %" PRIu64,
+                  "node %" PRIu32 " is in contact with another node that has this identity (incarnation %" PRIu64
+                  "; this one is incarnation %" PRIu64 ")",
                   node, why->heard.life.number, l->claim.life.number);
     } else if (l->doubted_ms > LIVES_PATIENCE_MS && gives_way(l)) {
-        report_failed(
-            r->params.report, ERR_IN_USE,
-            "another node runs with this identity: node %" PRIu32 " hears it in its life %" PRIu64
-            ", this one is life %" PRIu64
-            "; one of the two directories is a copy of the other: keep the one that runs, and remove this one%s",
-            node, why->heard.life.number, l->claim.life.number,
-            l->wanted ? " as soon as 'shoal status' counts all arcs as healthy" : "");
+        report_failed(r->params.report, ERR_IN_USE,
+                      "another node runs with this identity: node %" PRIu32 " is in contact with incarnation %" PRIu64
+                      ", and this is incarnation %" PRIu64
+                      ". One data directory is a copy of the other; keep the running node and remove this directory%s",
+                      node, why->heard.life.number, l->claim.life.number,
+                      l->wanted ? " once 'shoal status' reports all arcs healthy" : "");
     }
 }
 
@@ -519,16 +517,16 @@ static void complain_fire(struct timer *t) {
         }
     }
     if (l->wanted) {
-        log_event(
-            r->params.log, LOG_IDENTITY, NULL,
-            "this node has forgotten promises, and there are arcs that have no leader without it: others are away, or "
-            "have forgotten some, too; it keeps what it has, and is silent until those arcs have a leader (see COPIES "
-            "OF THE DIRECTORY in 'man shoal')");
+        log_event(r->params.log, LOG_IDENTITY, NULL,
+                  "this node has lost acknowledged writes, and some arcs have no leader without it because other "
+                  "replicas are down or have lost writes too; it keeps its data and stays passive until those arcs "
+                  "have a leader. Start the nodes that are down; see 'shoal rescue --help' if they are lost");
     } else if (silent > 0 && used > 0) {
-        log_event(r->params.log, LOG_IDENTITY, LOG_FIELDS({"replicas", silent}),
-                  "%" PRIu32 " replicas of this node wait for node %s: until others have said what they heard of it, "
-                  "it cannot know that it has forgotten nothing",
-                  silent, waits);
+        log_event(
+            r->params.log, LOG_IDENTITY, LOG_FIELDS({"replicas", silent}),
+            "%" PRIu32
+            " replicas of this node are waiting for node %s to confirm that this node has lost no acknowledged writes",
+            silent, waits);
     }
     uint64_t pause = silent > 0 ? LIVES_REPEAT_MS : LIVES_COMPLAIN_MS;
     timer_start(r->params.timers, &l->complain, clock_now_ms(r->params.clock) + pause);
@@ -546,11 +544,10 @@ static bool knows_others(const struct lives *l) {
         return true;
     }
     if (!root.here) {
-        report_failed(
-            r->params.report, ERR_DAMAGED,
-            "%s; who the other members are is lost with it: start again with an empty directory and a ticket, and "
-            "'shoal remove' what this node was",
-            disk_report(r->params.disk, DISK_LOG)->text);
+        report_failed(r->params.report, ERR_DAMAGED,
+                      "%s; the member table is lost too. Join again with an empty directory and a new ticket, then run "
+                      "'shoal remove' on the old member",
+                      disk_report(r->params.disk, DISK_LOG)->text);
     }
     return false;
 }

@@ -21,8 +21,7 @@ void report_failed(struct report *r, int status, const char *format, ...) {
 void report_left(struct report *r) {
     if (!r->ended) {
         r->ended = true;
-        r->left(r->ctx,
-                "this node is no longer a member of its swarm, for good: to join again, start in an empty directory "
-                "with a new ticket");
+        r->left(r->ctx, "this node is no longer a member of its swarm; to join again, start with an empty directory "
+                        "and a new ticket");
     }
 }

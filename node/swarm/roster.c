@@ -90,8 +90,8 @@ int roster_load(struct txn *t, struct roster *r) {
 void roster_loaded(struct roster *r) {
     if (r->table_damaged > 0) {
         damage_found(r->params.damage, DAMAGE_LOCAL,
-                     "%" PRIu32 " rows of the copy of the member table are lost, or not what had been written: it "
-                     "is fetched again from the other members",
+                     "%" PRIu32
+                     " rows of the local member table are missing or corrupt; fetching the table from other members",
                      r->table_damaged);
     }
 }

@@ -29,18 +29,18 @@ void table_leave(struct roster *r) {
 static const char *what_became(enum member_state from, enum member_state to) {
     switch (to) {
     case MEMBER_UP:
-        return from == MEMBER_OUT        ? "is back: it gets its share of the data again"
-               : from == MEMBER_DRAINING ? "stays: its drain was called off"
+        return from == MEMBER_OUT        ? "is back and receives its share of the data again"
+               : from == MEMBER_DRAINING ? "stays: its drain was cancelled"
                                          : "has joined";
     case MEMBER_DRAINING:
-        return "is drained: what it holds goes to others";
+        return "is draining: its data moves to other nodes";
     case MEMBER_OUT:
-        return "is out: nobody has heard it for too long, and others take over what it held";
+        return "is out: it was unreachable for too long, and other nodes take over its data";
     case MEMBER_GONE:
-        return from == MEMBER_DRAINING  ? "is gone: others have what it held"
-               : from == MEMBER_JOINING ? "is gone before it came up: it may join again with a new ticket and an empty "
-                                          "directory"
-                                        : "is gone: it was removed";
+        return from == MEMBER_DRAINING ? "is gone: other nodes have taken over its data"
+               : from == MEMBER_JOINING
+                   ? "is gone: it did not finish joining, and can join again with a new ticket and an empty directory"
+                   : "is gone: it was removed";
     default:
         return NULL;
     }
@@ -54,10 +54,10 @@ static void tell_maintenance(const struct roster *r, const struct member *was, c
     clocks_span((int64_t)row->away_for_ms, span);
     if (row->away_until_ms > 0) {
         log_event(r->params.log, LOG_MEMBER, LOG_FIELDS({"node", row->node}, {"lasts_ms", row->away_for_ms}),
-                  "node %" PRIu32 " is in maintenance for %s: it is not missed", row->node, span);
+                  "node %" PRIu32 " is in maintenance for %s: it will not be marked out in that time", row->node, span);
     } else {
         log_event(r->params.log, LOG_MEMBER, LOG_FIELDS({"node", row->node}),
-                  "the maintenance of node %" PRIu32 " is over", row->node);
+                  "maintenance of node %" PRIu32 " has ended", row->node);
     }
 }
 
@@ -74,7 +74,7 @@ static void tell_change(const struct roster *r, const struct member *was, const 
     }
     if (moved) {
         log_event(r->params.log, LOG_MEMBER, LOG_FIELDS({"node", row->node}, {"epoch", row->changed}),
-                  "node %" PRIu32 " is at %s: it was at %s", row->node, row->addr, was->addr);
+                  "node %" PRIu32 " changed its address to %s (was %s)", row->node, row->addr, was->addr);
     }
 }
 
@@ -120,7 +120,7 @@ int table_adopt(struct roster *r, struct members *table) {
     table_save(r, table, since);
     if (r->table_damaged) {
         r->table_damaged = 0;
-        damage_mended(r->params.damage, DAMAGE_LOCAL, "the copy of the member table is whole again");
+        damage_mended(r->params.damage, DAMAGE_LOCAL, "the local member table is repaired");
     }
     const struct member *self = members_find(table, r->swarm.self);
     if (self && self->state == MEMBER_GONE) {

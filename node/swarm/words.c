@@ -228,12 +228,11 @@ static void note_lone(struct roster *r, uint32_t from) {
     w->lone_ms = w->lone_ms ? w->lone_ms : now;
     if (now >= w->lone_ms + WORDS_LONE_MS) {
         w->lone_ms = now;
-        log_event(
-            r->params.log, LOG_TABLE, LOG_FIELDS({"node", from}),
-            "node %" PRIu32 " tells of a newer member table, and no other member that this node knows is there to "
-            "confirm it: if they have left for good, 'shoal remove %" PRIu32 "' there, and join anew here with an "
-            "empty directory and a ticket",
-            from, r->swarm.self);
+        log_event(r->params.log, LOG_TABLE, LOG_FIELDS({"node", from}),
+                  "node %" PRIu32 " reports a newer member table, but no other known member is reachable to confirm "
+                                  "it; if they have all left, run 'shoal remove %" PRIu32
+                  "' there, and join again here with an empty directory and a new ticket",
+                  from, r->swarm.self);
     }
 }
 
@@ -254,8 +253,8 @@ static int believe(struct roster *r, uint32_t from, struct members *table) {
     bool gone = self && self->state == MEMBER_GONE;
     if (gone || said.epoch - said.since > WORDS_EPOCH_STEP) {
         log_event(r->params.log, LOG_TABLE, LOG_FIELDS({"node", from}, {"epoch", said.epoch}),
-                  "node %" PRIu32 " tells of a member table of epoch %" PRIu64 "%s, where this node's is %" PRIu64
-                  ": not believed before another member says the same",
+                  "node %" PRIu32 " reports a member table of epoch %" PRIu64 "%s (local epoch %" PRIu64
+                  "); waiting for a second member to confirm it",
                   from, said.epoch, gone ? " in which this node is gone" : "", said.since);
     }
     members_free(table);
@@ -318,14 +317,14 @@ static bool farewell_believed(struct roster *r, uint32_t from, uint64_t changed)
     uint32_t count = count_words(&r->words.farewells, &(struct table_word){.node = from, .epoch = changed});
     if (count >= words_needed(r) || alone_with_root(r, from)) {
         log_event(r->params.log, LOG_REMOVED, LOG_FIELDS({"node", from}),
-                  "node %" PRIu32 " says that this node was removed from the swarm%s", from,
-                  count > 1 ? ", as another has said" : ", and there is nobody else to ask");
+                  "node %" PRIu32 " reports that this node was removed from the swarm%s", from,
+                  count > 1 ? ", and a second member confirms it" : ", and no other member could confirm it");
         return true;
     }
     if (!again) {
         log_event(r->params.log, LOG_REMOVED, LOG_FIELDS({"node", from}),
                   "node %" PRIu32
-                  " says that this node was removed from the swarm: not believed before another says so",
+                  " reports that this node was removed from the swarm; waiting for a second member to confirm it",
                   from);
     }
     return false;

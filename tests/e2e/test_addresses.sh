@@ -88,7 +88,7 @@ ticket=$("$SHOAL" invite -d "$work/1") || fail "no ticket"
 for addr in "127.0.0.1:$nobody" "127.0.0.1:$(cat "$work/2.port")"; do
     launch 4 --advertise "$addr" --join "$ticket"
     wait_for 15 "the end of a node that nobody can reach" gone "$(pid_of 4)"
-    grep -q "nobody reaches this node at $addr" "$work/4.log" || fail "it does not say why"
+    grep -q "this node is unreachable from there at $addr" "$work/4.log" || fail "it does not say why"
 done
 [ "$(status_json 1 '.members | length')" = 3 ] || fail "somebody was let in who cannot be reached"
 start 4 --join "$ticket"

@@ -37,7 +37,7 @@ while flips_left; do
 done
 ok "$(grep -c '^flipped' "$work/proxy.out") bits flipped; meanwhile $((2 * i)) files stored and fetched"
 
-grep -q 'cut off 127.0.0.1:.*authentication failed' "$work"/[123].log || fail "no log says that a session was dropped"
+grep -q 'closed the connection with 127.0.0.1:.*authentication failed' "$work"/[123].log || fail "no log says that a session was dropped"
 [ "$(cat "$work"/[123].log | wc -l)" -le 200 ] || fail "the logs are full of it"
 ok "the log tells, in $(cat "$work"/[123].log | wc -l) lines"
 

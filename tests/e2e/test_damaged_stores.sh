@@ -77,7 +77,7 @@ done
 kill -CONT "$(pid_of 3)"
 ! get 3 large "$work/got" 2>/dev/null || cmp -s "$work/got" "$work/large" || fail "wrong bytes from a broken tree"
 wait_for 30 "a node with a broken tree ends" gone "$(pid_of 3)"
-said_once 'what can be read of its files is kept' "a node with a broken tree" "$work/3.log"
+said_once 'readable data is kept' "a node with a broken tree" "$work/3.log"
 [ -e "$work/3/chunks/suspect" ] || fail "the next start will not look at all of the store"
 after "leaves of chunks/data.mdb zeroed under a running node" "chunks/data.mdb is corrupt at byte [0-9]+"
 [ ! -e "$work/3/chunks/lost" ] || fail "every later start will report the same loss"

@@ -161,7 +161,7 @@ digit=0
 sed "s/^\(.\{26\}\)./\1$digit/" "$work/identity" >"$work/2/identity"
 unchanged "$work/2" 1 "identity is corrupt.*restore it" "one digit of its key is another" node "$work/2"
 cp -p "$work/interrupted.1/identity" "$work/2/identity"
-refused 1 "identity is the key of node.*put the key back" "with another node's key" node "$work/2"
+refused 1 "'identity' is the key of node.*restore the matching key" "with another node's key" node "$work/2"
 cp -p "$work/identity" "$work/2/identity"
 cp -R "$work/2" "$work/copy"
 start 2
@@ -170,7 +170,7 @@ for part in log meta; do
     mv "$work/2/$part" "$work/away.$part" && cp -R "$work/copy/$part" "$work/2/$part"
     refused 1 "$part/ is from another copy" "with the $part/ of an older copy" node "$work/2"
     rm -r "$work/2/$part" && cp -R "$work/interrupted.1/$part" "$work/2/$part"
-    refused 1 "$part/ is node.*put the right $part/ back" "with another node's $part/" node "$work/2"
+    refused 1 "$part/ belongs to node.*restore the matching $part/" "with another node's $part/" node "$work/2"
     rm -r "$work/2/$part" && mv "$work/away.$part" "$work/2/$part"
 done
 start 2
@@ -183,13 +183,13 @@ await_healthy 1 3
 stop_node 2
 rm -r "$work/2/chunks"
 start 2
-grep -q 'chunks/ was missing and is made anew' "$work/2.log" || fail "the log does not tell of the missing chunks"
+grep -q 'chunks/ was missing and has been recreated' "$work/2.log" || fail "the log does not tell of the missing chunks"
 await_healthy 2 3
 all_there 2
 stop_node 1
 all_there 2
 start 1
-wait_for 20 "the log tells that the chunks are complete" grep -q 'chunks/ has got back all' "$work/2.log"
+wait_for 20 "the log tells that the chunks are complete" grep -q 'chunks/ is restored' "$work/2.log"
 ok "chunks/ alone is made anew and fetched from the others"
 
 # --- a join that failed ---------------------------------------------------------------------------------------------

@@ -59,7 +59,7 @@ wait_for 10 "status says that the disk is full, and no arc healthy" says_full tr
 "$SHOAL" status -d "$work/1" | grep -qE '  full  +[0-9.]+ MiB of' || fail "status does not show the full disk"
 says 1 7 '^degraded: ' && grep -q '^degraded: node 1 has a full disk$' "$work/stdout" ||
     fail "the verdict does not name the full disk: $(cat "$work/stdout")"
-wait_for 10 "the log tells of the full disk" grep -q 'the disk is full, .* uses [0-9]* MiB' "$work/1.log"
+wait_for 10 "the log tells of the full disk" grep -q 'disk full, .* at [0-9]* MiB used' "$work/1.log"
 ok "status and the log say so"
 
 gone "$(pid_of 1)" && fail "the node has ended because its disk is full"

@@ -86,7 +86,7 @@ ok "once more, and meanwhile $served files are stored and fetched"
 seconds=$((($(now) - since) / 100))
 lines=$(($(log_lines) - lines))
 [ "$lines" -le $((10 * (seconds / 10 + 2))) ] || fail "$lines lines in the log in $seconds s"
-grep -q 'cut off 127.0.0.1:' "$work/1.log" || fail "the log says nothing of strangers"
+grep -q 'closed the connection with 127.0.0.1:' "$work/1.log" || fail "the log says nothing of strangers"
 ok "$lines lines in the log in $seconds s"
 
 [ "$(status_json 1 '.members | length')" -eq 3 ] || fail "there should be three members"

@@ -75,7 +75,7 @@ kill_nodes 1 2
 put_back 1 old
 launch 3
 launch 1
-wait_for 20 "node 1 is told that it forgot promises" grep -q 'has forgotten promises.*others are away' "$work/1.log"
+wait_for 20 "node 1 is told that it forgot promises" grep -q 'has lost acknowledged writes, and some arcs.*other replicas are down' "$work/1.log"
 none_gone 3
 ok "an old copy and the node that missed the writes do not say that $FILES files are gone"
 start 2
@@ -84,7 +84,7 @@ await_healthy 2 3
 for n in 1 2 3; do
     await_all_there "$n"
 done
-wait_for 20 "node 1 gives up what it had" grep -q 'had forgotten promises' "$work/1.log"
+wait_for 20 "node 1 gives up what it had" grep -q 'has lost acknowledged writes: peers saw' "$work/1.log"
 ok "they are all there when the third is back, through each node, and the swarm heals by itself"
 
 # --- a disk that forgot what it had confirmed, beside the node that has everything ---------------------------------------
@@ -98,7 +98,7 @@ kill_nodes 1
 roll_back 1 recent
 : >"$work/1.log"
 start 1
-wait_for 20 "node 1 is told that it forgot promises" grep -q 'had forgotten promises' "$work/1.log"
+wait_for 20 "node 1 is told that it forgot promises" grep -q 'has lost acknowledged writes: peers saw' "$work/1.log"
 await_healthy 2 3
 for n in 1 2 3; do
     await_all_there "$n"
@@ -120,7 +120,7 @@ status=$?
 [ "$status" -eq 1 ] || fail "a copy that gives way ends with status $status"
 grep -q 'another node runs with this identity' "$work/4.log" || fail "a copy does not say why it ends"
 await_healthy 1 3
-! grep -q 'had forgotten promises' "$work/2.log" "$work/3.log" || fail "a neighbour was made anew"
+! grep -q 'has lost acknowledged writes: peers saw' "$work/2.log" "$work/3.log" || fail "a neighbour was made anew"
 ok "a copy that is started beside its original ends: $(sed -n 's/.*\(another node runs.*\)/\1/p' "$work/4.log" | head -n 1 | cut -c 1-90)"
 
 # --- all directories are copies ------------------------------------------------------------------------------------------
@@ -138,8 +138,8 @@ await 1 2 3
 await_healthy 2 3
 for n in 1 2 3; do
     await_all_there "$n"
-    ! grep -q 'had forgotten promises' "$work/$n.log" || fail "node $n was made anew though it lacks nothing"
-    wait_for 30 "node $n is at home" grep -q 'at home here' "$work/$n.log"
+    ! grep -q 'has lost acknowledged writes: peers saw' "$work/$n.log" || fail "node $n was made anew though it lacks nothing"
+    wait_for 30 "node $n is at home" grep -q 'is now the active one' "$work/$n.log"
 done
 ok "a swarm of copies that were made while it was stopped goes on, and nothing is made anew"
 

@@ -40,7 +40,7 @@ random_file "$work/file" 100000
 put 2 "$work/file" while/away || fail "cannot store while a node is in maintenance"
 
 expect 0 "the maintenance is over" "$SHOAL" maintain -d "$work/2" barn --end
-wait_for 10 "status says that a node is missing" says 1 7 '^degraded: .* because node 3 has not'
+wait_for 10 "status says that a node is missing" says 1 7 '^degraded: .* because node 3 has been unreachable'
 wait_for 40 "it is out" is_state 1 3 out
 ok "it is missed from then on"
 refused 1 'maintain: node 3 is out' "and too late for another" "$SHOAL" maintain -d "$work/2" barn --for 1h

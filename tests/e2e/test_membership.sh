@@ -38,11 +38,11 @@ done
 
 # --- usage ----------------------------------------------------------------------------------------------------------
 
-refused 3 'no node is called abc' "nobody has that name" "$SHOAL" drain -d "$work/1" abc
+refused 3 'no node is named abc' "nobody has that name" "$SHOAL" drain -d "$work/1" abc
 refused 2 'name of a node' "numbers begin at 1" "$SHOAL" remove -d "$work/1" 0
 refused 3 'no node 9' "a node that was never there cannot be drained" "$SHOAL" drain -d "$work/1" 9
 refused 3 'no node 9' "or removed" "$SHOAL" remove -d "$work/1" 9
-refused 1 'is alive.*drain 2.*--force' "a node that is alive is not removed just so" "$SHOAL" remove -d "$work/1" 2
+refused 1 'is still running.*drain 2.*--force' "a node that is alive is not removed just so" "$SHOAL" remove -d "$work/1" 2
 expect 0 "what does not drain stays, too" "$SHOAL" drain -d "$work/1" --cancel 3
 refused 2 'out-after' "a grace period of no time" "$SHOAL" node -d "$work/x" --out-after 1ms
 
@@ -79,7 +79,7 @@ refused 1 'no longer a member' "started again, it says that it had left" \
 mkdir -m 700 "$work/again"
 cp -p "$work/1/identity" "$work/again/identity.joining"
 ticket=$("$SHOAL" invite -d "$work/2") || fail "no ticket"
-refused 1 'removed from the swarm for good' "its identity is never let in again" \
+refused 1 'permanently removed from the swarm' "its identity is never let in again" \
     "$SHOAL" node -d "$work/again" --listen 127.0.0.1:0 --join "$ticket"
 
 healthy_three() {
@@ -93,7 +93,7 @@ join 5 2 --out-after 5s # member 5
 await_healthy 2 4
 wait_for 10 "status says that all is well" says 2 0 '^ok$'
 kill_nodes 4
-wait_for 10 "status names the node that is silent" says 2 7 '^degraded: .* arcs? ha.* 2 of 3 copies, because node 4 has not'
+wait_for 10 "status names the node that is silent" says 2 7 '^degraded: .* arcs? ha.* 2 of 3 replicas, because node 4 has been unreachable'
 ok "status after a kill: $(head -n 1 "$work/stdout")"
 wait_for 60 "node 4 is out" is_state 2 4 out
 ok "a node that was killed is out after the grace period"
@@ -148,7 +148,7 @@ wait_for 60 "all arcs healthy" healthy_three
 expect 0 "its old self is removed" "$SHOAL" remove -d "$work/4" 5
 all_same 5
 ok "a machine that lost its disk is back at its address while its old self was still a member"
-[ "$(grep -c 'cut off' "$work/5.log")" -lt 20 ] || fail "the machine that is back is knocked at by mistake all the time"
+[ "$(grep -c 'closed the connection with' "$work/5.log")" -lt 20 ] || fail "the machine that is back is knocked at by mistake all the time"
 
 # --- the last ones --------------------------------------------------------------------------------------------------
 
@@ -158,8 +158,8 @@ expect 0 "and another" "$SHOAL" drain -d "$work/2" 6
 ends_itself 3
 expect 0 "and another" "$SHOAL" drain -d "$work/2" 4
 ends_itself 4
-refused 1 'nobody would be left' "the last one stays" "$SHOAL" drain -d "$work/2"
-refused 1 'nobody would be left' "also by force" "$SHOAL" remove -d "$work/2" --force 2
+refused 1 'no other node is up' "the last one stays" "$SHOAL" drain -d "$work/2"
+refused 1 'no other node is up' "also by force" "$SHOAL" remove -d "$work/2" --force 2
 all_same 2
 must_be_same 2 while/out "$work/chunks"
 ok "the last node has everything"

@@ -164,5 +164,5 @@ plug_in 4 && renumber 4 10.77.0.34 || fail "no network"
 wait_for 15 "an address for the ticket" listed_at 3 1 10.77.0.31
 ticket=$("$SHOAL" invite -d "$work/3") || fail "it cannot invite"
 launch 4 $unreachable --join "$ticket"
-wait_for 15 "the refusal" grep -q 'nobody can dial' "$work/4.log"
+wait_for 15 "the refusal" grep -q 'only one member may be behind NAT' "$work/4.log"
 ok "of two such nodes the second is refused"

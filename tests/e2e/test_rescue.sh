@@ -76,7 +76,7 @@ HEALTHY_LIMIT=20 await_healthy 1 1
 must_be_same 1 small "$work/small"
 must_be_same 1 large "$work/large"
 put 1 "$work/large" after || fail "the rescued swarm takes nothing"
-grep -q "goes on alone, as it was told by 'shoal rescue': 2 other members" "$work/1.log" || fail "the log does not tell"
+grep -q "continues alone after 'shoal rescue': 2 other members" "$work/1.log" || fail "the log does not tell"
 [ "$(swarm_id 1)" != "$old_id" ] || fail "it is still the swarm of those that are gone"
 refused 3 '' "what was stored without the last node is lost" get 1 missed "$work/nothing"
 ok "a copy of one of three disks is a swarm again, with all that was on it"
@@ -88,7 +88,7 @@ must_be_same 5 small "$work/small"
 stop_node 1
 start 1
 await_healthy 5 3
-[ "$(grep -c 'goes on alone' "$work/1.log")" = 1 ] || fail "a later start gives up others again"
+[ "$(grep -c 'continues alone' "$work/1.log")" = 1 ] || fail "a later start gives up others again"
 ok "new nodes join it, and it is healthy"
 
 mv "$work/shelf/2" "$work/shelf/3" "$work"

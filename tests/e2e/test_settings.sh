@@ -34,13 +34,13 @@ ok "nodes have names: $(member 1 1 name), $(member 1 2 name), $(member 1 3 name)
 # --- one name each --------------------------------------------------------------------------------------------------
 
 ticket=$("$SHOAL" invite -d "$work/1") || fail "no ticket"
-refused 1 'has this name.*--name.*still good' "nobody joins with a name that is taken" \
+refused 1 'has this name.*--name.*still valid' "nobody joins with a name that is taken" \
     "$SHOAL" node -d "$work/4" --listen 127.0.0.1:0 --join "$ticket" --name tin
 start 4 --join "$ticket" --name can
 await_healthy 1 4
 ok "and then joins with another, by the same ticket"
 refused 4 'called tin' "nor can a node get one" "$SHOAL" set -d "$work/1" can name=tin
-refused 3 'no node is called barn' "a name that nobody has" "$SHOAL" ok-to-stop -d "$work/1" barn
+refused 3 'no node is named barn' "a name that nobody has" "$SHOAL" ok-to-stop -d "$work/1" barn
 expect 0 "a member is asked for by its name" "$SHOAL" ok-to-stop -d "$work/2" can
 refused 2 'name=NAME' "what is no setting" "$SHOAL" set -d "$work/1" can weight=2
 

@@ -76,7 +76,7 @@ for i in 1 2 3 4 5 6 7 8; do
     put 1 "$work/file" "ahead/$i" || fail "a put fails while a clock is ahead"
     "$SHOAL" invite -d "$work/1" >"$work/early" || fail "no ticket while a clock is ahead"
 done
-wait_for 30 "the node says that its clock is wrong" grep -q 'clock of this machine is 400 days ahead' "$work/1.log"
+wait_for 30 "the node says that its clock is wrong" grep -q 'machine.s clock is 400 days ahead' "$work/1.log"
 wait_for 30 "others lead" leads_none 1 2
 ok "a node 400 days ahead leads nothing, and says so"
 [ "$(status_json 2 '[.members[] | select(.clock_off) | .node] | join(" ")')" = "$(cat "$work/1.number")" ] ||
@@ -89,7 +89,7 @@ for node in 1 2 3; do
 done
 ok "files are dated by the clocks of the majority"
 set_clock 1 +0
-wait_for 30 "the node says that its clock is right" grep -q 'agrees with those of the others again' "$work/1.log"
+wait_for 30 "the node says that its clock is right" grep -q 'agrees with the other members again' "$work/1.log"
 wait_for 60 "node 1 leads again" leads_some 1 2
 for node in 1 2 3; do
     "$SHOAL" invite -d "$work/$node" >"$work/ticket.$node" || fail "no ticket by node $node when all clocks are right"
@@ -109,8 +109,8 @@ for node in 5 6; do
     put "$node" "$work/file" "off/$node" || fail "a put by a node whose clock is off fails"
     must_be_today "$node" "off/$node"
 done
-wait_for 30 "both say so" grep -q 'clock of this machine is 24 h ahead' "$work/5.log"
-wait_for 30 "both say so" grep -q 'clock of this machine is 24 h behind' "$work/6.log"
+wait_for 30 "both say so" grep -q 'machine.s clock is 24 h ahead' "$work/5.log"
+wait_for 30 "both say so" grep -q 'machine.s clock is 24 h behind' "$work/6.log"
 ok "both say what is wrong with them"
 
 # By the guest's clock it is good for another day: the swarm knows better, and the guest names its clock.

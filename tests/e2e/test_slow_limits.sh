@@ -85,7 +85,7 @@ for what in put put-inline get ls rm stat invite; do
 done
 [ ! -e "$work/got" ] || fail "a get without a quorum left a file"
 ok "without a quorum everything says so, within ${slowest}0 ms: $(sed 's/^shoal: //' "$work/err.put")"
-says 1 5 '^unavailable: .* this node hears none of 2 others' || {
+says 1 5 '^unavailable: .* all 2 other nodes are unreachable' || {
     cat "$work/stdout"
     fail "status does not say what is wrong without a quorum"
 }

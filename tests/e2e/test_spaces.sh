@@ -41,7 +41,7 @@ ended() {
     [ "$status" -eq 3 ]
 }
 wait_for 10 "keys go with their lease" ended
-refused 1 "lease has ended" "a lease that has ended" shoal 3 kv renew app/settings "$lease"
+refused 1 "lease has expired" "a lease that has ended" shoal 3 kv renew app/settings "$lease"
 first=$(shoal 1 kv put --json app/settings once 1 --id x) && shoal 3 kv put app/settings once 2 &&
     [ "$(shoal 2 kv put --json app/settings once 1 --id x)" = "$first" ] && [ "$(shoal 3 kv get app/settings once)" = 2 ] ||
     fail "what is asked for again is done again"
@@ -50,7 +50,7 @@ shoal 2 kv put app/settings other 3 --id x && [ "$(shoal 1 kv get app/settings o
 refused 2 "for 'put'" "a lease of nothing" shoal 1 kv rm app/settings once --lease 5s
 refused 2 "at most 96" "a queue with a long name" shoal 1 queue push "$(printf '%095d' 0)" lost
 refused 1 "standard input" "a value that cannot be read" sh -c "'$SHOAL' queue -d '$work/1' push jobs <'$work'"
-refused 1 "still to come" "a revision of the future" shoal 1 kv get app/settings colour --at 99999999
+refused 1 "does not exist yet" "a revision of the future" shoal 1 kv get app/settings colour --at 99999999
 refused 1 "40000 bytes, and the limit is 32768" "a long value" shoal 1 kv put app/settings big "$(printf '%040000d' 0)"
 shoal 2 kv get --json --stale app/settings colour 2>age >/dev/null && [ "$(jq -r '.age_ms | type' age)" = number ] ||
     fail "a stale read has no age: $(cat age)"
@@ -199,7 +199,7 @@ echo '{"space": "bank/accounts", "then": [{"add": "from", "by": 50}]}' | shoal 1
     fail "two numbers do not change together"
 echo "$move" | shoal 3 txn >txn
 [ $? -eq 4 ] && [ "$(jq -c '[.held, .rows[].key]' txn)" = '[false,"from","to"]' ] || fail "a comparison: $(cat txn)"
-refused 4 "pass its bound" "a number below its least" sh -c \
+refused 4 "out of bounds" "a number below its least" sh -c \
     "echo '{\"space\": \"bank/accounts\", \"then\": [{\"add\": \"to\"}, {\"add\": \"from\", \"by\": -30, \"least\": 0}]}' | '$SHOAL' txn -d '$work/1'"
 [ "$(shoal 1 kv get bank/accounts to)" = 30 ] || fail "half of a transaction was done"
 refused 1 '"lest" is not known there' "a condition that is misspelt" sh -c \
@@ -268,7 +268,7 @@ done
 wait $arrivals
 [ "$(ls passed.* | wc -l)" = 3 ] || fail "a barrier lets nobody pass"
 shoal 1 space ls | grep -q " barrier/start$" || fail "spaces are not listed: $(shoal 1 space ls)"
-refused 4 "there are keys in it" "a space with keys" shoal 1 space rm bank/accounts
+refused 4 "still has keys" "a space with keys" shoal 1 space rm bank/accounts
 shoal 2 space rm --all bank/accounts || fail "a space is not removed"
 refused 3 "no such space" "a removed space" shoal 3 space stat bank/accounts
 ok "a barrier, and a space that goes"

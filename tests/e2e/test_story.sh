@@ -18,19 +18,19 @@ join 3 1
 await_healthy 1 3
 random_file "$work/file" 3000000
 put 1 "$work/file" a/file || fail "cannot store"
-tells 10 1 'info ticket: ticket [0-9a-f]{32} was made at this node'
+tells 10 1 'info ticket: ticket [0-9a-f]{32} was created at this node'
 tells 10 1 'info member: node 3 \(127.0.0.1:[0-9]*\) has joined'
 
 kill_nodes 3
-tells 20 1 'warning heard: node 3 is not heard, and its connections were closed.*: within reach are .* copies of'
+tells 20 1 'warning heard: node 3 is unreachable \(it closed its connections.*: [0-9]+ arcs? ha.* of 3 replicas'
 start 3
-tells 20 1 'info heard: node 3 is heard again, after'
-tells 20 3 'info node: this is node 3 at 127.0.0.1:[0-9]*: it serves'
+tells 20 1 'info heard: node 3 is reachable again after'
+tells 20 3 'info node: node 3 is serving at 127.0.0.1:[0-9]+'
 await_healthy 1 3
 
 "$SHOAL" drain -d "$work/1" 3 >/dev/null || fail "node 3 is not drained"
-tells 10 1 "info member: node 3: 'drain' was asked for at this node"
-tells 60 1 'info member: node 3 .* is gone: others have what it held'
+tells 10 1 "info member: node 3: 'drain' was requested at this node"
+tells 60 1 'info member: node 3 .* is gone: other nodes have taken over its data'
 wait_for 20 "node 3 ends" gone "$(pid_of 3)"
 tells 10 3 'warning removed: .*no longer a member'
 
@@ -39,6 +39,6 @@ jq -e -s 'any(.[]; .kind == "heard" and .node == 3) and all(.[]; .time and .leve
     "$work/2.log" >/dev/null || fail "the JSON lines of node 2 do not tell of node 3"
 ok "node 2 tells it as JSON"
 
-! grep -E "authentication failed|no member's key" "$work"/*.log || fail "an honest node is taken for another"
+! grep -E "authentication failed|key is not in the member table" "$work"/*.log || fail "an honest node is taken for another"
 ! grep -F "$ticket" "$work"/*.log || fail "a ticket is in a log"
 ok "no complaint about a newcomer, and no ticket"

@@ -35,10 +35,10 @@ for option in "" "--join-file"; do
     refused 2 'with --join;' "a ticket behind '$option'" "$SHOAL" node -d "$work/guest" $option "$good"
     ! grep -qF "$good" "$work/stderr" || fail "the ticket is in the message"
 done
-try_join 1 "not from this swarm" "a ticket with another secret" "$(forged secret)"
-try_join 1 "not from this swarm" "a ticket with an unknown number" "$(forged id)"
-try_join 1 "not from this swarm" "a ticket of another swarm at this address" "$(forged swarm)"
-try_join 1 "not from this swarm" "a ticket that names another inviter" "$(forged inviter)"
+try_join 1 "belongs to another swarm" "a ticket with another secret" "$(forged secret)"
+try_join 1 "belongs to another swarm" "a ticket with an unknown number" "$(forged id)"
+try_join 1 "belongs to another swarm" "a ticket of another swarm at this address" "$(forged swarm)"
+try_join 1 "belongs to another swarm" "a ticket that names another inviter" "$(forged inviter)"
 
 brief=$(invite --expires 1s)
 sleep 1.1 # it is time itself that is tested here
@@ -48,7 +48,7 @@ try_join 1 expired "an expired ticket made to look fresh" "$(printf '%s\n' "$bri
 
 start 2 --join "$good"
 ok "a good ticket lets a node in"
-try_join 1 "used already" "the same ticket once more" "$good"
+try_join 1 "already used" "the same ticket once more" "$good"
 
 # One that was refused comes in with a good ticket, into the same directory.
 twice=$(invite --uses 2)
@@ -62,7 +62,7 @@ remembers() { # PID
 [ "$(remembers self)" = yes ] || fail "a ticket that is in memory is not found there"
 [ "$(remembers "$(pid_of 3)")" = no ] || fail "and the first keeps it in memory, or nobody can tell"
 ok "none of whom keeps it in memory"
-try_join 1 "used already" "but not a third" "$twice"
+try_join 1 "already used" "but not a third" "$twice"
 
 await_healthy 1 4 # as an operator does before he takes a node away: arcs that move may have two copies
 number=$(member_number 3)
@@ -80,7 +80,7 @@ found 5 --arcs 64
 other=$("$SHOAL" invite -d "$work/5") || fail "no ticket from the other swarm"
 await_healthy 1 4
 stop_node 4
-refused 1 "another swarm" "a member of this swarm with a ticket of another" \
+refused 1 "different swarms" "a member of this swarm with a ticket of another" \
     timeout 60 "$SHOAL" node -d "$work/4" --listen "127.0.0.1:$(cat "$work/4.port")" --join "$other"
 stop_node 5
 try_join 1 "reach|timed out" "a ticket of a node that is gone" "$other"
@@ -91,7 +91,7 @@ entries() { # what the root's log has, as far as one can see from outside: nobod
     "$SHOAL" invite -d "$work/1" --list --json | jq length
 }
 
-lines=$(grep -c 'wanted to join' "$work/1.log")
+lines=$(grep -c 'refused a join request' "$work/1.log")
 before=$(entries)
 wrong=$(forged secret)
 tries=0
@@ -100,7 +100,7 @@ while [ "$tries" -lt 8 ]; do
     timeout 60 "$SHOAL" node -d "$work/guest" --listen 127.0.0.1:0 --join "$wrong" >/dev/null 2>&1
     tries=$((tries + 1))
 done
-[ $(($(grep -c 'wanted to join' "$work/1.log") - lines)) -le 2 ] || fail "each made-up ticket has a line of its own"
+[ $(($(grep -c 'refused a join request' "$work/1.log") - lines)) -le 2 ] || fail "each made-up ticket has a line of its own"
 [ "$(entries)" -eq $((before + 1)) ] || fail "made-up tickets leave something behind"
 ok "eight made-up tickets have not eight lines in the log"
 

@@ -35,7 +35,7 @@ txn 2 "{\"if\": [{\"file\": \"notes/b\", \"version\": \"$version\"}], \"then\": 
 [ "$status" -eq 4 ] || fail "another version than the one that was asked for: $(cat answer why)"
 refused 3 "no such file" "a file that is not there" sh -c \
     "echo '{\"then\": [{\"file\": \"notes/a\", \"remove\": true}, {\"file\": \"notes/c\", \"text\": \"\"}]}' | '$SHOAL' txn -d '$work/1'"
-refused 1 "changed twice" "a file that is changed twice" sh -c \
+refused 1 "changes it twice" "a file that is changed twice" sh -c \
     "echo '{\"then\": [{\"file\": \"x\", \"remove\": true}, {\"file\": \"x\", \"text\": \"\"}]}' | '$SHOAL' txn -d '$work/1'"
 refused 1 "has no \"space\"" "a key of no space" sh -c "echo '{\"then\": [{\"put\": \"x\", \"value\": \"\"}]}' | '$SHOAL' txn -d '$work/1'"
 ok "spaces and files change together"

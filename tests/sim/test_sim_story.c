@@ -73,13 +73,13 @@ static void whoever_joins_is_named_and_not_complained_about(void **state) {
     struct story *s = begin(1);
     expect_said(s, 1, "member: node 2 (node2:7440) has joined", 1);
     for (uint32_t host = 1; host <= NODES; host++) {
-        expect_said(s, host, "it serves", 1);
-        expect_said(s, host, "cut off", 0);
-        expect_said(s, host, "is not heard", 0);
+        expect_said(s, host, "is serving at", 1);
+        expect_said(s, host, "closed the connection with", 0);
+        expect_said(s, host, "is unreachable", 0);
         expect_said(s, host, "quorum", 0);
         expect_said(s, host, "leaders: ", 1);
     }
-    expect_said(s, 1, "node 3 was let in at this node, with ticket", 1);
+    expect_said(s, 1, "admitted node 3 with ticket", 1);
     end_story(s);
 }
 
@@ -89,19 +89,19 @@ static void a_node_that_is_cut_off_is_silent_once_and_heard_once(void **state) {
     struct story *s = begin(2);
     sim_partition(s->swarm.sim, first_part);
     run_ms(&s->swarm, 20000);
-    expect_said(s, 1, "node 3 is not heard: within reach are 2 of 3 copies of 16 arcs", 1);
-    expect_said(s, 3, "this node hears none of 2 others", 1);
+    expect_said(s, 1, "node 3 is unreachable: 16 arcs have 2 of 3 replicas", 1);
+    expect_said(s, 3, "all 2 other nodes are unreachable", 1);
     expect_said(s, 3, "16 arcs and the member table have no quorum", 1);
     sim_heal(s->swarm.sim);
     run_ms(&s->swarm, 60000);
     for (uint32_t host = 1; host < NODES; host++) {
-        expect_said(s, host, "is not heard", 1);
-        expect_said(s, host, "node 3 is heard again", 1);
+        expect_said(s, host, "is unreachable", 1);
+        expect_said(s, host, "node 3 is reachable again", 1);
         expect_said(s, host, "quorum", 0);
-        expect_said(s, 3, "quorum again", 1);
+        expect_said(s, 3, "quorum is restored", 1);
     }
-    expect_said(s, 3, "is not heard", 0);
-    expect_said(s, 3, "is heard again", 2);
+    expect_said(s, 3, "is unreachable", 0);
+    expect_said(s, 3, "is reachable again", 2);
     end_story(s);
 }
 
@@ -111,12 +111,12 @@ static void a_drain_is_told_by_all_and_who_asked_by_one(void **state) {
     struct story *s = begin(3);
     assert_int_equal(ask(&s->swarm, 2, &q)->status, 0);
     run_ms(&s->swarm, 60000);
-    expect_said(s, 1, "was asked for at this node", 0);
-    expect_said(s, 2, "node 3: 'drain' was asked for at this node", 1);
+    expect_said(s, 1, "was requested at this node", 0);
+    expect_said(s, 2, "node 3: 'drain' was requested at this node", 1);
     for (uint32_t host = 1; host < NODES; host++) {
-        expect_said(s, host, "is drained: ", 1);
-        expect_said(s, host, "is gone: others have what it held", 1);
-        expect_said(s, host, "is not heard", 0);
+        expect_said(s, host, "is draining: ", 1);
+        expect_said(s, host, "is gone: other nodes have taken over its data", 1);
+        expect_said(s, host, "is unreachable", 0);
     }
     end_story(s);
 }
@@ -143,9 +143,9 @@ static void a_crash_and_a_start_are_told(void **state) {
     run_ms(&s->swarm, 1000);
     start(&s->swarm, 2);
     run_ms(&s->swarm, 10000);
-    expect_said(s, 1, "node 2 was started again", 1);
-    expect_said(s, 1, "is not heard", 0);
-    expect_said(s, 2, "was started again", 0);
+    expect_said(s, 1, "node 2 has restarted", 1);
+    expect_said(s, 1, "is unreachable", 0);
+    expect_said(s, 2, "has restarted", 0);
     end_story(s);
 }
 
@@ -166,7 +166,7 @@ static void a_repair_is_told_when_it_is_done(void **state) {
     swarm_take_away(&s->swarm, 2, 1u << DISK_CHUNKS, false);
     start(&s->swarm, 2);
     run_ms(&s->swarm, 30000);
-    expect_said(s, 2, "repair: done: this node has every chunk that it should have; 20 were fetched, 1 MiB", 1);
+    expect_said(s, 2, "repair: finished: this node has all its chunks; fetched 20 chunks, 1 MiB", 1);
     expect_said(s, 1, "repair: ", 0);
     end_story(s);
 }
@@ -178,9 +178,9 @@ static void a_disk_that_makes_others_wait_is_told(void **state) {
     put_files(s, 3);
     run_ms(&s->swarm, 20000);
     expect_said(s, 2, "the disk is slow", 1);
-    expect_said(s, 2, "the disk writes again", 1);
-    expect_said(s, 1, "node 2 is not heard", 1);
-    expect_said(s, 1, "node 2 is heard again", 1);
+    expect_said(s, 2, "the disk is completing writes again", 1);
+    expect_said(s, 1, "node 2 is unreachable", 1);
+    expect_said(s, 1, "node 2 is reachable again", 1);
     end_story(s);
 }
 

@@ -133,7 +133,7 @@ static void put_fails_when_the_node_dies(void **state) {
     close(f->fd);
     f->fd = -1;
     assert_int_equal(finish(f), CLI_UNAVAILABLE);
-    assert_string_equal(f->err, "shoal: put file: the node hung up: see what it logs\n");
+    assert_string_equal(f->err, "shoal: put file: the node closed the connection; check its log\n");
 }
 
 /* --- get -------------------------------------------------------------------------------------------------------- */

@@ -50,7 +50,7 @@ static void a_member_is_found_by_its_name(void **state) {
         send_buf(f, &b);
         if (known == 1) {
             assert_int_equal(finish(f), CLI_NOT_FOUND);
-            assert_string_equal(f->err, "shoal: set: no node is called attic: see 'shoal status'\n");
+            assert_string_equal(f->err, "shoal: set: no node is named attic; see 'shoal status'\n");
             return;
         }
         const struct client_message *asked = receive(f, CLIENT_MEMBER);

@@ -34,14 +34,15 @@ static const struct situation situations[] = {
     {"a node was killed a moment ago: its arcs are about to have another leader",
      STATUS(ARCS(0, 43, 21), COPIES = {0, 0, 64, 0}, .leaderless_ms = 700),
      {{UP}, {UP}, {SILENT(700, 10 * MINUTE)}},
-     "degraded: all 64 arcs have 2 of 3 copies, because node 3 has not been heard for 1 s; see that it runs and can be "
-     "reached; if it is lost for good, add another with 'shoal invite', then 'shoal remove' it\n"
-     "ok: 21 of 64 arcs are changing their leader; that takes a few seconds at most\n"},
+     "degraded: all 64 arcs have 2 of 3 replicas, because node 3 has been unreachable for 1 s; check that it is "
+     "running and reachable; if it is permanently lost, add a new node with 'shoal invite', then 'shoal remove' the "
+     "lost one\n"
+     "ok: 21 of 64 arcs are electing their leader; wait: an election takes a few seconds at most\n"},
     {"a node of more than there are copies is silent",
      STATUS(ARCS(21, 43, 0), COPIES = {0, 0, 43, 21}),
      {{UP}, {UP}, {UP}, {UP}, {SILENT(42000, 9 * MINUTE)}},
-     "degraded: 43 of 64 arcs have 2 of 3 copies, because node 5 has not been heard for 42 s; see that it runs and can "
-     "be reached; otherwise it is out in 9 min, and others make new copies\n"},
+     "degraded: 43 of 64 arcs have 2 of 3 replicas, because node 5 has been unreachable for 42 s; check that it is "
+     "running and reachable; otherwise it is marked out in 9 min, and other nodes rebuild the replicas\n"},
     {"a node is away, as somebody said it would be",
      STATUS(ARCS(0, 64, 0), COPIES = {0, 0, 64, 0}),
      {{UP}, {UP}, {SILENT(2 * MINUTE, 60 * MINUTE), .away_ms = 52 * MINUTE}},
@@ -49,89 +50,88 @@ static const struct situation situations[] = {
     {"and another one, as nobody did",
      STATUS(ARCS(4, 60, 0), COPIES = {0, 0, 60, 4}),
      {{UP}, {UP}, {UP}, {SILENT(42000, 9 * MINUTE)}, {SILENT(3 * MINUTE, 60 * MINUTE), .away_ms = 52 * MINUTE}},
-     "degraded: 60 of 64 arcs have 2 of 3 copies, because nodes 4 and 5 have not been heard for 42 s or longer; see "
-     "that they run and can be reached; otherwise the first is out in 9 min, and others make new copies\n"
+     "degraded: 60 of 64 arcs have 2 of 3 replicas, because nodes 4 and 5 have been unreachable for 42 s or longer; "
+     "check that they are running and reachable; otherwise the first is marked out in 9 min, and other nodes rebuild "
+     "the replicas\n"
      "ok: node 5 is in maintenance, 52 min left; end it with 'shoal maintain NODE --end' when the node is back\n"},
     {"a majority was killed a moment ago",
      STATUS(ARCS(0, 0, 64), COPIES = {0, 64, 0, 0}, .leaderless_ms = 700),
      {{UP}, {SILENT(2000, CLIENT_NEVER)}, {SILENT(5000, CLIENT_NEVER)}},
-     "unavailable: all 64 arcs have had no leader for 1 s, because nodes 2 and 3 have not been heard for 2 s or "
-     "longer; see that nodes 2 and 3 run and can be reached; files in these arcs can be neither read nor written until "
-     "then\n"
-     "degraded: all 64 arcs have 1 of 3 copies\n"},
+     "unavailable: all 64 arcs have had no leader for 1 s, because nodes 2 and 3 have been unreachable for 2 s or "
+     "longer; check that nodes 2 and 3 are running and reachable; until then these arcs have no quorum, and their "
+     "files cannot be read or written\n"
+     "degraded: all 64 arcs have 1 of 3 replicas\n"},
     {"a node is cut off, or all others are",
      STATUS(ARCS(0, 0, 64), COPIES = {0, 64, 0, 0}, .leaderless_ms = 9000, .self = 1),
      {{UP}, {SILENT(9000, CLIENT_NEVER)}, {SILENT(9000, CLIENT_NEVER)}},
-     "unavailable: all 64 arcs have had no leader for 9 s, because this node hears none of 2 others; see whether they "
-     "run, and whether this machine reaches them: they may go on without it\n"
-     "degraded: all 64 arcs have 1 of 3 copies\n"},
+     "unavailable: all 64 arcs have had no leader for 9 s, because all 2 other nodes are unreachable; check that they "
+     "are running and that this machine's network works; they may continue without this node\n"
+     "degraded: all 64 arcs have 1 of 3 replicas\n"},
     {"two of five are silent: most arcs go on",
      STATUS(ARCS(4, 40, 20), COPIES = {0, 20, 40, 4}, .leaderless_ms = 42000),
      {{UP}, {UP}, {UP}, {SILENT(42000, 9 * MINUTE)}, {SILENT(3 * MINUTE, 7 * MINUTE)}},
-     "unavailable: 20 of 64 arcs have had no leader for 42 s, because nodes 4 and 5 have not been heard for 42 s or "
-     "longer; see that nodes 4 and 5 run and can be reached; files in these arcs can be neither read nor written until "
-     "then\n"
-     "degraded: 20 of 64 arcs have 1 of 3 copies, 40 have 2\n"},
+     "unavailable: 20 of 64 arcs have had no leader for 42 s, because nodes 4 and 5 have been unreachable for 42 s or "
+     "longer; check that nodes 4 and 5 are running and reachable; until then these arcs have no quorum, and their "
+     "files cannot be read or written\n"
+     "degraded: 20 of 64 arcs have 1 of 3 replicas, 40 have 2\n"},
     {"two of five are silent, and every arc has a majority",
      STATUS(ARCS(4, 60, 0), COPIES = {0, 0, 60, 4}),
      {{UP}, {UP}, {UP}, {SILENT(42000, 9 * MINUTE)}, {SILENT(3 * MINUTE, 7 * MINUTE)}},
-     "degraded: 60 of 64 arcs have 2 of 3 copies, because nodes 4 and 5 have not been heard for 42 s or longer; see "
-     "that they run and can be reached; otherwise the first is out in 7 min, and others make new copies\n"},
+     "degraded: 60 of 64 arcs have 2 of 3 replicas, because nodes 4 and 5 have been unreachable for 42 s or longer; "
+     "check that they are running and reachable; otherwise the first is marked out in 7 min, and other nodes rebuild "
+     "the replicas\n"},
     {"a single arc without a leader, and everybody is there",
      STATUS(ARCS(63, 0, 1), COPIES = {0, 0, 0, 64}, .leaderless_ms = 7000),
      {{UP}, {UP}, {UP}},
-     "unavailable: 1 of 64 arcs has had no leader for 7 s; if it stays so, the logs of the nodes say what they wait "
-     "for\n"},
+     "unavailable: 1 of 64 arcs has had no leader for 7 s; if this persists, check the logs of the nodes\n"},
     {"all nodes were started a moment ago",
      STATUS(ARCS(24, 0, 40), COPIES = {0, 0, 0, 64}, .leaderless_ms = 700),
      {{UP}, {UP}, {UP}},
-     "unavailable: 40 of 64 arcs have had no leader for 1 s; if it stays so, the logs of the nodes say what they wait "
-     "for\n"},
+     "unavailable: 40 of 64 arcs have had no leader for 1 s; if this persists, check the logs of the nodes\n"},
     {"a swarm was founded",
      STATUS(ARCS(64, 0, 0), COPIES = {0, 64, 0, 0}),
      {{UP}},
-     "degraded: the swarm has only 1 node, fewer than the 3 copies that it is to keep; add 2 more: 'shoal invite' "
-     "makes a ticket\n"},
+     "degraded: the swarm has only 1 node, but is set to keep 3 replicas; add 2 more; 'shoal invite' creates a "
+     "ticket\n"},
     {"two nodes of three replicas are not healthy",
      STATUS(ARCS(64, 0, 0), COPIES = {0, 0, 64, 0}),
      {{UP}, {UP}},
-     "degraded: the swarm has only 2 nodes, fewer than the 3 copies that it is to keep; add 1 more: 'shoal invite' "
-     "makes a ticket\n"},
+     "degraded: the swarm has only 2 nodes, but is set to keep 3 replicas; add 1 more; 'shoal invite' creates a "
+     "ticket\n"},
     {"a third has joined, and gets its copies",
      STATUS(ARCS(24, 40, 0), COPIES = {0, 0, 40, 24}),
      {{UP}, {UP}, {UP}},
-     "degraded: 40 of 64 arcs have 2 of 3 copies; wait: the missing ones are being made\n"},
+     "degraded: 40 of 64 arcs have 2 of 3 replicas; wait: the missing replicas are being rebuilt\n"},
     {"a fourth has joined, and arcs move to it",
      STATUS(ARCS(63, 1, 0), COPIES = {0, 0, 0, 64}),
      {{UP}, {UP}, {UP}, {UP}},
-     "degraded: 1 of 64 arcs is still being copied to where it is to be; wait: the nodes do it by themselves\n"},
+     "degraded: 1 of 64 arcs is still moving to its assigned nodes; wait: rebalancing is automatic\n"},
     {"disks",
      STATUS(ARCS(0, 64, 0), COPIES = {0, 0, 64, 0}),
      {{UP, .disk = DISK_FULL}, {UP, .disk = DISK_HUNG}, {UP, .disk = DISK_LOST}, {UP, .disk = DISK_FULL}},
-     "degraded: all 64 arcs have 2 of 3 copies\n"
-     "degraded: node 3 runs on files that were deleted or replaced; read its log before you stop it\n"
-     "degraded: node 2 has a disk that does not answer; see to the disk, and start the node again when it works\n"
-     "degraded: nodes 1 and 4 have full disks; free some of it, allow more with 'shoal set NODE capacity=', or add a "
-     "node\n"},
+     "degraded: all 64 arcs have 2 of 3 replicas\n"
+     "degraded: node 3 runs on files that were deleted or replaced; read the node's log before you stop it\n"
+     "degraded: node 2 has a disk that does not respond; check the disk, and restart the node when the disk works\n"
+     "degraded: nodes 1 and 4 have full disks; free some space, raise the limit with 'shoal set NODE capacity=SIZE', "
+     "or add a node\n"},
     {"clocks",
      STATUS(ARCS(64, 0, 0), COPIES = {0, 0, 0, 64}, .clocks_differ_ms = 7200000),
      {{UP}, {UP, .clock_off = true}, {UP}},
      "degraded: node 2 has a wrong clock; set the time there: timedatectl set-ntp true\n"
-     "degraded: the clocks of the nodes differ by 2 h, and no majority agrees; set the time on all: timedatectl "
+     "degraded: the clocks of the nodes differ by 2 h, and no majority agrees; set the time on all nodes: timedatectl "
      "set-ntp true\n"},
     {"damage that is not mended, that is, and that a scrub found before the last start",
      STATUS(ARCS(64, 0, 0), COPIES = {0, 0, 0, 64}),
      {{UP, .damage = {3, 1}, .scrub.found = 1}, {UP, .damage = {2, 2}}, {UP, .scrub.found = 2}},
-     "degraded: node 1 has found damage in its data that is not mended; if it stays so, the node's log says what to "
-     "do\n"
-     "ok: nodes 2 and 3 have found damage in their data, and know of none that is left; if it happens again, replace "
-     "the disk\n"},
+     "degraded: node 1 has corrupt data that is not repaired yet; if this persists, check the node's log\n"
+     "ok: nodes 2 and 3 found corrupt data earlier, and none is known to remain; if it happens again, replace the "
+     "disk\n"},
     {"one drains, one is out, one is gone: nothing is missing",
      STATUS(ARCS(64, 0, 0), COPIES = {0, 0, 0, 64}),
      {{UP}, {UP}, {UP}, {.state = MEMBER_DRAINING, .alive = true}, {.state = MEMBER_OUT}, {.state = MEMBER_GONE}},
-     "ok: node 4 is draining; it leaves when others have taken over all that it keeps\n"
-     "ok: node 5 is out: it was silent for too long, and its copies are not counted; start it again, or give it up "
-     "with 'shoal remove'\n"},
+     "ok: node 4 is draining; wait: a node leaves when other nodes have taken over all its data\n"
+     "ok: node 5 is out: it was unreachable for too long, and its replicas no longer count; start it again, or remove "
+     "it with 'shoal remove'\n"},
     {"more than a line holds",
      STATUS(.replicas = 1),
      {{UP, .clock_off = true},

@@ -69,11 +69,11 @@ static void a_silent_member_is_named_once_with_what_it_means(void **state) {
     assert_int_equal(f.lines, 0);
     look_for(&f, 60);
     expect(&f, LOG_HEARD,
-           "node 5 is not heard, and its connections were closed, as when its process ends: within reach are 1 of 2 "
-           "copies of 3 arcs, 2 of 3 copies of 614 arcs");
+           "node 5 is unreachable (it closed its connections; its process may have exited): 3 arcs have 1 of 2 "
+           "replicas, 614 arcs have 2 of 3 replicas");
     f.copies = (struct monitor_copies){0};
     monitor_heard(&f.monitor, 5, f.view.now_ms);
-    expect(&f, LOG_HEARD, "node 5 is heard again, after 62 s");
+    expect(&f, LOG_HEARD, "node 5 is reachable again after 62 s");
     look_for(&f, 60);
     assert_int_equal(f.lines, 0);
     monitor_release(&f.monitor);
@@ -86,13 +86,13 @@ static void who_is_in_maintenance_is_missed_when_it_is_over(void **state) {
     monitor_silent(&f.monitor, 5, f.view.now_ms, false);
     monitor_excuse(&f.monitor, 5, true);
     look_for(&f, 60);
-    expect(&f, LOG_HEARD, "node 5 is not heard, as it is in maintenance");
+    expect(&f, LOG_HEARD, "node 5 is unreachable (in maintenance)");
     monitor_excuse(&f.monitor, 5, true);
     look_for(&f, 60);
     assert_int_equal(f.lines, 0);
     monitor_excuse(&f.monitor, 5, false);
     look_for(&f, 60);
-    expect(&f, LOG_HEARD, "node 5 is not heard");
+    expect(&f, LOG_HEARD, "node 5 is unreachable");
     monitor_release(&f.monitor);
 }
 
@@ -104,12 +104,13 @@ static void what_failed_is_said_with_its_reason(void **state) {
     assert_int_equal(f.lines, 0);
     f.view.failed[metric_result(ERR_UNAVAILABLE)] = 2;
     look_for(&f, 50);
-    expect(&f, LOG_USERS,
-           "2 requests of users have failed at this node, 2 of them: unavailable: no quorum answered in time");
+    expect(
+        &f, LOG_USERS,
+        "2 client requests failed at this node, 2 of them with: unavailable: no quorum responded before the timeout");
     f.view.failed[metric_result(ERR_UNAVAILABLE)] = 3;
     f.view.failed[metric_result(ERR_NO_SPACE)] = 5;
     look_for(&f, 60);
-    expect(&f, LOG_USERS, "6 requests of users have failed at this node, 5 of them: no space left on the disk");
+    expect(&f, LOG_USERS, "6 client requests failed at this node, 5 of them with: disk full: no space left");
     look_for(&f, 100);
     assert_int_equal(f.lines, 0);
     monitor_release(&f.monitor);
@@ -127,12 +128,12 @@ static void whoever_hears_nobody_says_that_alone(void **state) {
     monitor_silent(&f.monitor, 6, f.view.now_ms, false);
     look_for(&f, 60);
     expect(&f, LOG_HEARD,
-           "this node hears none of 2 others: see whether they run, and whether this machine reaches them; they may go "
-           "on without it");
+           "all 2 other nodes are unreachable; check that they are running and that this machine's network works. They "
+           "may continue without this node");
     f.view.heard = 1;
     monitor_heard(&f.monitor, 5, f.view.now_ms);
     look_for(&f, 60);
-    expect(&f, LOG_HEARD, "node 5 is heard again, after 60 s");
+    expect(&f, LOG_HEARD, "node 5 is reachable again after 60 s");
     monitor_release(&f.monitor);
 }
 
@@ -167,7 +168,7 @@ static void a_quorum_that_is_lost_is_told_until_it_is_back(void **state) {
     f.lines = 0;
     f.copies = (struct monitor_copies){0}; /* by another configuration: nobody has come back */
     look_for(&f, 60);
-    expect(&f, LOG_QUORUM, "everything has a quorum again, after 58 s");
+    expect(&f, LOG_QUORUM, "quorum is restored everywhere after 58 s");
     monitor_release(&f.monitor);
 }
 
@@ -181,14 +182,14 @@ static void a_repair_is_told_from_its_begin_to_its_end(void **state) {
     assert_int_equal(f.lines, 0); /* perhaps nothing is missing */
     f.view.chunks = 1;
     look_for(&f, 1);
-    expect(&f, LOG_REPAIR, "begun: chunks that this node lacks are fetched from others");
+    expect(&f, LOG_REPAIR, "started: fetching missing chunks from other nodes");
     f.view.chunks = 40;
     f.view.chunks_bytes = 40 << 20;
     look_for(&f, MONITOR_PAUSE_MS / SECOND);
-    expect(&f, LOG_REPAIR, "goes on: 40 chunks were fetched, 40 MiB in 71 s");
+    expect(&f, LOG_REPAIR, "in progress: fetched 40 chunks, 40 MiB in 71 s");
     f.view.lacking = false;
     look_for(&f, 1);
-    expect(&f, LOG_REPAIR, "done: this node has every chunk that it should have; 40 were fetched, 40 MiB in 72 s");
+    expect(&f, LOG_REPAIR, "finished: this node has all its chunks; fetched 40 chunks, 40 MiB in 72 s");
     look_for(&f, 100);
     assert_int_equal(f.lines, 0);
     monitor_release(&f.monitor);
@@ -205,16 +206,15 @@ static void what_comes_in_numbers_has_one_line(void **state) {
     assert_int_equal(f.lines, 0);
     monitor_leader(&f.monitor, false);
     look_for(&f, 3);
-    expect(&f, LOG_LEADERS, "lately 300 leaderships came to this node, and 1 went: it leads 299 groups");
+    expect(&f, LOG_LEADERS, "this node gained leadership of 300 groups and lost 1; it now leads 299 groups");
     f.view.given = 2;
     look_for(&f, 10);
-    expect(&f, LOG_SNAPSHOT,
-           "lately this node took over the state of 0 groups from others, and gave that of 2 to others");
+    expect(&f, LOG_SNAPSHOT, "this node received 0 snapshots and sent 2");
     monitor_leader(&f.monitor, false);
     look_for(&f, MONITOR_PAUSE_MS / SECOND - 15);
     assert_int_equal(f.lines, 0);
     look_for(&f, 15);
-    expect(&f, LOG_LEADERS, "lately 0 leaderships came to this node, and 1 went: it leads 298 groups");
+    expect(&f, LOG_LEADERS, "this node gained leadership of 0 groups and lost 1; it now leads 298 groups");
     monitor_release(&f.monitor);
 }
 

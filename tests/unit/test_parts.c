@@ -163,26 +163,26 @@ static void a_part_of_another_node_is_named(void **state) {
     (void)state;
     struct fixture f = whole();
     f.rows[DISK_META].id[0]++;
-    expect_misfit(&f, "put the right meta/ back");
+    expect_misfit(&f, "restore the matching meta/");
     f = whole();
     f.rows[DISK_LOG].id[31]++;
-    expect_misfit(&f, "put the right log/ back");
+    expect_misfit(&f, "restore the matching log/");
     f = whole();
     f.rows[DISK_CHUNKS].id[9]++;
-    expect_misfit(&f, "chunks/ is another node's");
+    expect_misfit(&f, "chunks/ belongs to another node");
     f = whole();
     f.id[0]++;
-    expect_misfit(&f, "identity is the key of node 08");
+    expect_misfit(&f, "'identity' is the key of node 08");
 }
 
 static void an_empty_part_is_named(void **state) {
     (void)state;
     struct fixture f = whole();
     f.rows[DISK_LOG].found = false;
-    expect_misfit(&f, "log/ holds nothing");
+    expect_misfit(&f, "log/ holds no node data");
     f = whole();
     f.rows[DISK_META].found = false;
-    expect_misfit(&f, "meta/ holds nothing");
+    expect_misfit(&f, "meta/ holds no node data");
 }
 
 static void chunks_may_be_missing_or_of_another_copy(void **state) {
