@@ -21,7 +21,7 @@ static int print(const struct space_step *step, const struct space_answer *a, st
         (void)snprintf(text, sizeof(text), "%.*s", (int)row.value.size, (const char *)row.value.bytes);
     }
     if (step->kind != SPACE_PUT && !spaces_parse_number(text, &number)) {
-        cli_error("counter: it holds '%s', which is no number: 'shoal counter set' gives it one", text);
+        cli_error("counter: the stored value '%s' is not a number; reset it with 'shoal counter set'", text);
         return CLI_PRECONDITION;
     }
     if (json) {
@@ -41,9 +41,9 @@ static int run(const struct cli_args *args, const char *space, const char *id, s
     int rc = local_open(&l, command_counter.name, args->dir, -1);
     rc = rc ? rc : spaces_ask_once(&l, space, step.kind == SPACE_GET ? NULL : id, &step, 1, &a, &rows);
     if (rc == ERR_PRECONDITION) {
-        (void)snprintf(l.error, sizeof(l.error),
-                       "counter: the sum would pass its bounds, or what is in %s is no number: nothing was changed",
-                       space);
+        (void)snprintf(
+            l.error, sizeof(l.error),
+            "%s: the result would be out of bounds, or the stored value is not a number; nothing was changed", space);
     }
     int exit_code = rc ? local_complain(&l, rc) : print(&step, &a, &rows, json);
     local_close(&l);
@@ -76,7 +76,7 @@ static int counter_run(int argc, char **argv) {
         } else if (option == OPTION_JSON) {
             json = true;
         } else if (!spaces_parse_number(optarg, bound)) {
-            (void)cli_refuse(&args, "counter: '%s' is no number", optarg);
+            (void)cli_refuse(&args, "counter: invalid number '%s': expected a 64-bit integer", optarg);
             return args.exit;
         }
     }
@@ -88,7 +88,7 @@ static int counter_run(int argc, char **argv) {
     }
     const char *verb = args.operands[0], *number = args.operand_count > 2 ? args.operands[2] : NULL;
     if (number && !spaces_parse_number(number, &step.add)) {
-        (void)cli_refuse(&args, "counter: '%s' is no number", number);
+        (void)cli_refuse(&args, "counter: invalid number '%s': expected a 64-bit integer", number);
         return args.exit;
     }
     if (strcmp(verb, "get") == 0 && !number) {
@@ -97,7 +97,7 @@ static int counter_run(int argc, char **argv) {
         step.kind = SPACE_PUT;
         step.value = space_bytes_of(number);
     } else if (strcmp(verb, "add") != 0) {
-        (void)cli_refuse(&args, "counter: there are 'add NAME [N]', 'get NAME' and 'set NAME N'");
+        (void)cli_refuse(&args, "counter: expected 'add NAME [N]', 'get NAME' or 'set NAME N'");
         return args.exit;
     }
     return run(&args, space, id, step, json);
@@ -105,18 +105,18 @@ static int counter_run(int argc, char **argv) {
 
 const struct cli_command command_counter = {
     .name = "counter",
-    .summary = "numbers that many change at once",
-    .usage =
-        "  shoal counter [-d DIR] [--json] add NAME [N] [--least N] [--most N] [--id ID]\n"
-        "  shoal counter [-d DIR] [--json] get NAME\n"
-        "  shoal counter [-d DIR] [--json] set NAME N\n\n"
-        "  N               a whole number, of 63 bits and a sign; 'add' without one adds 1\n"
-        "  --least, --most a sum beyond these is refused, with status 4, and changes nothing\n"
-        "  --id ID         the same said again with it within a day, by whomever: it was added once, and the same "
-        "number is printed\n"
-        "  --json          {value, revision}; a number beyond 2^53 is a string\n"
-        "  -d, --data DIR  data directory of the node to ask\n\n"
-        "'add' and 'get' print the number. One that was never set is 0. A negative one is written behind --, as in\n"
-        "'shoal counter add NAME -- -5'.\n",
+    .summary = "add to a shared counter atomically",
+    .usage = "  shoal counter [-d DIR] [--json] add NAME [N] [--least N] [--most N] [--id ID]\n"
+             "  shoal counter [-d DIR] [--json] get NAME\n"
+             "  shoal counter [-d DIR] [--json] set NAME N\n\n"
+             "  --least N       Fail with status 4, and change nothing, if the result would be below N.\n"
+             "  --most N        Fail with status 4, and change nothing, if the result would be above N.\n"
+             "  --id ID         Set an idempotency key: a retry of the same change within 24 hours returns the\n"
+             "                  first result.\n"
+             "  --json          Print {value, revision}. A number beyond 2^53 is printed as a string.\n"
+             "  -d, --data DIR  Use the node with this data directory.\n\n"
+             "A counter is a signed 64-bit integer that starts at 0. 'add' adds N (default 1) and prints the\n"
+             "result. Write a negative number after --, as in 'shoal counter add NAME -- -5'.\n\n"
+             "Exit status 8 means that the outcome is unknown. Use --id to make a retry safe.\n",
     .run = counter_run,
 };

@@ -83,9 +83,9 @@ static void print_age(const struct kv *kv, const struct space_answer *a) {
     if (kv->json) {
         fprintf(stderr, "{\"revision\":%s,\"age_ms\":%s}\n", format_json_uint(a->revision).text, age);
     } else if (a->age_ms == SPACE_AGE_UNKNOWN) {
-        cli_error("as of revision %" PRIu64 "; this node has not heard from the others since its start", a->revision);
+        cli_error("as of revision %" PRIu64 "; this node has not reached the leader since it started", a->revision);
     } else {
-        cli_error("as of revision %" PRIu64 "; this node heard from the others %s ms ago", a->revision, age);
+        cli_error("as of revision %" PRIu64 "; last contact with the leader %s ms ago", a->revision, age);
     }
 }
 
@@ -102,7 +102,7 @@ static int read_keys(struct kv *kv, struct space_keys keys, int (*each)(void *ct
 
 static int kv_get(struct kv *kv) {
     int rc = read_keys(kv, (struct space_keys){.span = SPACE_ONE, .key = space_text_of(kv->key)}, print_value);
-    return rc == 0 && !kv->any ? refuse(kv, ERR_NOT_FOUND, "there is no such key") : rc;
+    return rc == 0 && !kv->any ? refuse(kv, ERR_NOT_FOUND, "no such key") : rc;
 }
 
 static int kv_ls(struct kv *kv) {
@@ -132,7 +132,7 @@ static int change(struct kv *kv, struct space_step step, struct space_answer *a)
         return rc;
     }
     return refuse(kv, ERR_PRECONDITION,
-                  kv->if_absent ? "there is such a key already" : "it was changed since that revision, or is gone");
+                  kv->if_absent ? "the key already exists" : "the key has changed since that revision, or was removed");
 }
 
 static int kv_put(struct kv *kv) {
@@ -152,7 +152,7 @@ static int kv_put(struct kv *kv) {
     if (rc == 0 && step.value.size > SPACE_VALUE_MAX) {
         char why[SPACE_REASON_SIZE];
         (void)snprintf(why, sizeof(why),
-                       "the value has %s%zu bytes, and the limit is %d (32 KiB): 'shoal put' stores files",
+                       "the value has %s%zu bytes, and the limit is %d (32 KiB); store larger data with 'shoal put'",
                        step.value.bytes == read_in ? "at least " : "", step.value.size, SPACE_VALUE_MAX);
         rc = refuse(kv, ERR_TOO_LARGE, why);
     }
@@ -173,7 +173,7 @@ static int kv_put(struct kv *kv) {
 static int kv_renew(struct kv *kv) {
     uint64_t lease;
     if (parse_count(kv->key, 1, INT64_MAX, &lease) != 0) {
-        return refuse(kv, ERR_INVALID, "that is the number of no lease: 'kv put --lease' prints it");
+        return refuse(kv, ERR_INVALID, "invalid lease: expected the number that 'kv put --lease' printed");
     }
     return spaces_renew_lease(&kv->local, kv->space, lease);
 }
@@ -183,7 +183,7 @@ static int kv_rm(struct kv *kv) {
     struct space_answer a;
     int rc = change(kv, step, &a);
     if (rc == 0 && a.changes == 0) {
-        return refuse(kv, ERR_NOT_FOUND, "there is no such key");
+        return refuse(kv, ERR_NOT_FOUND, "no such key");
     }
     if (rc == 0 && kv->json) {
         printf("{\"revision\":%s,\"removed\":%" PRIu32 "}\n", format_json_uint(a.revision).text, a.changes);
@@ -242,7 +242,7 @@ static int kv_watch(struct kv *kv) {
     while (rc >= 0 && !ferror(stdout) && (rc = local_expect(&kv->local, CLIENT_CHANGES, &answer, &rows)) == 0) {
         const struct space_answer *a = &answer.u.answer;
         if (!is_reset(a) && a->since != kv->revision) {
-            rc = refuse(kv, ERR_PROTOCOL, "the node has left out revisions: go on with --at and the last 'until'");
+            rc = refuse(kv, ERR_PROTOCOL, "the node skipped revisions; resume with --at and the last 'until'");
             break;
         }
         kv->revision = a->revision;
@@ -277,7 +277,7 @@ static int take_lease(struct kv *kv) {
     }
     return spaces_parse_lease(optarg, &kv->lease_ms) == 0
                ? CLI_END
-               : cli_refuse(&kv->args, "kv: --lease %s: give a time from 2s to 24h, or the number of a lease", optarg);
+               : cli_refuse(&kv->args, "kv: --lease %s: expected a time from 2s to 24h, or a lease number", optarg);
 }
 
 static int take_option(struct kv *kv, int option) {
@@ -299,7 +299,7 @@ static int take_option(struct kv *kv, int option) {
     kv->stale |= option == OPTION_STALE;
     bool numbered = option == OPTION_IF_REVISION || option == OPTION_AT;
     return numbered && parse_count(optarg, 1, INT64_MAX, &kv->revision) != 0
-               ? cli_refuse(&kv->args, "kv: '%s' is no revision: --json shows them", optarg)
+               ? cli_refuse(&kv->args, "kv: invalid revision '%s': expected a number as shown by --json", optarg)
                : CLI_END;
 }
 
@@ -310,18 +310,19 @@ static const struct kv_verb *check(struct kv *kv) {
     }
     const struct kv_verb *verb = verb_of(kv->args.operands[0]);
     if (!verb) {
-        (void)cli_refuse(&kv->args, "kv: there are get, put, rm, ls, watch and renew, not '%s'", kv->args.operands[0]);
+        (void)cli_refuse(&kv->args, "kv: unknown subcommand '%s': expected get, put, rm, ls, watch or renew",
+                         kv->args.operands[0]);
         return NULL;
     }
     if (cli_expect_operands(&kv->args, verb->least, verb->most) == CLI_STOP) {
         return NULL;
     }
     if ((kv->lease || kv->lease_ms) && verb->run != kv_put) {
-        (void)cli_refuse(&kv->args, "kv: --lease is for 'put'");
+        (void)cli_refuse(&kv->args, "kv: --lease applies only to 'put'");
         return NULL;
     }
     if (kv->before && (kv->prefix || (verb->run != kv_ls && verb->run != kv_watch))) {
-        (void)cli_refuse(&kv->args, "kv: --before is for 'ls' and 'watch', in place of --prefix");
+        (void)cli_refuse(&kv->args, "kv: --before applies only to 'ls' and 'watch', and not with --prefix");
         return NULL;
     }
     kv->space = kv->args.operands[1];
@@ -367,39 +368,41 @@ static int kv_run(int argc, char **argv) {
 
 const struct cli_command command_kv = {
     .name = "kv",
-    .summary = "keys and values, with one order of all changes",
-    .usage =
-        "  shoal kv [-d DIR] [--json] get SPACE KEY [--at REVISION | --stale]\n"
-        "  shoal kv [-d DIR] [--json] put SPACE KEY [VALUE] [--if-absent | --if-revision REVISION]\n"
-        "                             [--lease TIME|LEASE] [--id ID]\n"
-        "  shoal kv [-d DIR] [--json] rm SPACE KEY [--prefix] [--if-revision REVISION] [--id ID]\n"
-        "  shoal kv [-d DIR] [--json] ls SPACE [PREFIX | KEY --before END] [--at REVISION | --stale]\n"
-        "  shoal kv [-d DIR] watch SPACE [KEY [--prefix | --before END]] [--at REVISION]\n"
-        "  shoal kv [-d DIR] renew SPACE LEASE\n\n"
-        "  SPACE            a map of keys, named as a file is; it exists from its first key on\n"
-        "  VALUE            at most 32 KiB; without one, or with -, standard input\n"
-        "  --if-absent      only when there is no such key\n"
-        "  --if-revision R  only when the key was changed last by revision R\n"
-        "  --lease TIME     the key goes after this time, from 2s to 24h, unless its lease is renewed: prints its "
-        "number,\n"
-        "                   which other keys may be put with\n"
-        "  --id ID          the same said again with it within a day, by whomever: it was done once, and the first "
-        "answer comes again\n"
-        "  --prefix         all keys that begin with KEY; rm takes at most 4096, at once\n"
-        "  --before END     all keys from KEY on that come before END\n"
-        "  --at R           as it was then, if that is remembered (10 minutes, or 10000 changes); watch: from "
-        "there on\n"
-        "  --stale          as this node knows it, without asking the others; standard error says how long ago\n"
-        "                   it heard from them, with --json as {revision, age_ms}\n"
-        "  --json           {key, value, revision, created, version}; watch always speaks so, one object a line\n"
-        "  -d, --data DIR   data directory of the node to ask\n\n"
-        "All changes in a space have one order, their revision, and every reader sees them in it. Of a key that was\n"
-        "removed 'watch' says \"removed\": true. Behind what belongs together, and every five seconds, it prints\n"
-        "{since, until, incarnation, as_of_ms}: up to revision 'until' all is told, and --at takes it to go on from\n"
-        "there; so is all that was changed before 'as_of_ms' (since 1970; null: not known yet). 'since' is the last\n"
-        "'until': at a gap it stops. A node that cannot reach the others prints {cut_off, cut_off_since_ms}.\n\n"
-        "Without --at, when that revision is forgotten, or when the space was removed, it prints {\"reset\": true}:\n"
-        "drop what you know. It then lists what there is, up to \"listed\": true; do not go on from an 'until' before\n"
-        "that. It ends when its node does: begin again, at any node.\n",
+    .summary = "read, write and watch keys in a space",
+    .usage = "  shoal kv [-d DIR] [--json] get SPACE KEY [--at REVISION | --stale]\n"
+             "  shoal kv [-d DIR] [--json] put SPACE KEY [VALUE] [--if-absent | --if-revision REVISION]\n"
+             "           [--lease TIME|LEASE] [--id ID]\n"
+             "  shoal kv [-d DIR] [--json] rm SPACE KEY [--prefix] [--if-revision REVISION] [--id ID]\n"
+             "  shoal kv [-d DIR] [--json] ls SPACE [PREFIX | KEY --before END] [--at REVISION | --stale]\n"
+             "  shoal kv [-d DIR] watch SPACE [KEY [--prefix | --before END]] [--at REVISION]\n"
+             "  shoal kv [-d DIR] renew SPACE LEASE\n\n"
+             "  --if-absent             Write only if the key does not exist.\n"
+             "  --if-revision REVISION  Write or remove only if the key was last changed at REVISION.\n"
+             "  --lease TIME|LEASE      Attach the key to a new lease of TIME (2s to 24h) and print the lease's\n"
+             "                          number, or attach it to an existing lease. The key is removed when the\n"
+             "                          lease expires; 'renew' restarts the lease's time.\n"
+             "  --id ID                 Set an idempotency key: a retry of the same change within 24 hours\n"
+             "                          returns the first result, even if that was a refusal.\n"
+             "  --prefix                Select all keys that start with KEY. 'rm' removes at most 4096 at once.\n"
+             "  --before END            Select the keys from KEY up to, but not including, END.\n"
+             "  --at REVISION           Read as of REVISION, or watch the changes after it. A space keeps its\n"
+             "                          history for 10 minutes, and at most 10000 changes.\n"
+             "  --stale                 Read the local replica without a quorum, and print its age on standard\n"
+             "                          error (with --json: {revision, age_ms}).\n"
+             "  --json                  Print {key, value, revision, created, version}.\n"
+             "  -d, --data DIR          Use the node with this data directory.\n\n"
+             "A space is an ordered map of keys. It is named like a file and is created by its first write.\n"
+             "Every change gets a revision number, and all clients see the changes in that order. VALUE is at most\n"
+             "32 KiB; if it is missing or -, it is read from standard input.\n\n"
+             "'watch' prints one JSON object per change; a removed key has \"removed\": true. After each batch, and\n"
+             "every five seconds, it prints {since, until, incarnation, as_of_ms}: the output is complete up to\n"
+             "revision 'until' and time 'as_of_ms' (milliseconds since 1970, or null if unknown). 'since' is the\n"
+             "previous 'until'. While the node has no quorum, it prints {cut_off, cut_off_since_ms}. A watch ends\n"
+             "when its node stops; resume it on any node with --at and the last 'until'.\n\n"
+             "Without --at, or if that revision is no longer kept, or if the space was removed, 'watch' prints\n"
+             "{\"reset\": true} and lists all keys, ending with \"listed\": true. Discard cached keys at a reset, and\n"
+             "do not resume from an 'until' that precedes the end of the listing.\n\n"
+             "The exit status is 3 if the key or space does not exist, 4 if a condition failed, and 8 if the\n"
+             "outcome is unknown. Use --id to make a retry after status 8 safe.\n",
     .run = kv_run,
 };

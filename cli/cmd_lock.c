@@ -105,7 +105,7 @@ static int list_locks(struct turns *t, struct local *l) {
     buf_init(&names, NAMES_BYTES_MAX);
     int rc = spaces_each(l, note_lock, &names);
     if (rc == 0 && (rc = names.error) != 0) {
-        (void)snprintf(l->error, sizeof(l->error), "lock ls: there are too many locks to list: name one");
+        (void)snprintf(l->error, sizeof(l->error), "lock ls: too many locks to list; use 'shoal lock NAME'");
     }
     for (size_t at = 0; rc == 0 && at < names.size; at += strlen((const char *)names.bytes + at) + 1) {
         rc = list_line(t, l, (const char *)names.bytes + at);
@@ -151,7 +151,7 @@ static int agree_on_limit(struct turns *t) {
         cli_error("%s", t->line.error);
     } else if (!a.held && rows_next(&rows, &row) == 0 &&
                (row.value.size != strlen(limit) || memcmp(row.value.bytes, limit, row.value.size) != 0)) {
-        cli_error("%s %s: others say %.*s, not %s: 'shoal kv rm %s " LINE_LIMIT "' lets you say it anew",
+        cli_error("%s %s: the limit is already set to %.*s, not %s; reset it with 'shoal kv rm %s " LINE_LIMIT "'",
                   t->args.command->name, t->args.operands[0], (int)row.value.size, (const char *)row.value.bytes, limit,
                   t->line.space);
         exit_code = TURN_FAILED;
@@ -176,27 +176,29 @@ static int take_option(struct turns *t, int option) {
         rc = strlen(optarg) < LINE_WHO_MAX ? 0 : ERR_INVALID;
     }
     if (option == OPTION_OWNER && parse_count(optarg, 1, INT32_MAX, &t->owner) != 0) {
-        return cli_refuse(&t->args, "lock: --owner-pid %s: that is no process", optarg);
+        return cli_refuse(&t->args, "lock: --owner-pid %s: expected a process ID", optarg);
     }
     if (option == OPTION_NODE) {
         if (l->other_count == LINE_OTHERS_MAX) {
-            return cli_refuse(&t->args, "%s: --node at most %d times", t->args.command->name, LINE_OTHERS_MAX);
+            return cli_refuse(&t->args, "%s: --node can be given at most %d times", t->args.command->name,
+                              LINE_OTHERS_MAX);
         }
         l->others[l->other_count++] = optarg;
     }
     if (option == OPTION_GUARD) {
         struct client_text name;
         if (t->guarded_count == GUARDED_MAX) {
-            return cli_refuse(&t->args, "lock: --guard at most %d times", GUARDED_MAX);
+            return cli_refuse(&t->args, "lock: --guard can be given at most %d times", GUARDED_MAX);
         }
         t->guarded[t->guarded_count++] = optarg;
         return names_check(&t->args, optarg, &name);
     }
     l->shared |= option == OPTION_SHARED;
     t->json |= option == OPTION_JSON;
-    return rc ? cli_refuse(&t->args,
-                           "%s: '%s': --ttl is from 2s to 24h, --wait a time, --limit and --parties from 1 to 1000",
-                           t->args.command->name, optarg)
+    return rc ? cli_refuse(
+                    &t->args,
+                    "%s: invalid value '%s': --ttl takes 2s to 24h, --wait a time, --limit and --parties 1 to 1000",
+                    t->args.command->name, optarg)
               : CLI_END;
 }
 
@@ -230,13 +232,14 @@ static int take_operands(struct turns *t) {
         return CLI_STOP;
     }
     if (changes && parse_count(args->operands[2], 1, INT64_MAX, &t->line.token) != 0) {
-        return cli_refuse(args, "lock: '%s' is no token: 'acquire' prints it", args->operands[2]);
+        return cli_refuse(args, "lock: invalid token '%s': expected the number that 'acquire' printed",
+                          args->operands[2]);
     }
     if (t->owner > 0 && !acquires) {
-        return cli_refuse(args, "lock: --owner-pid is for 'acquire'");
+        return cli_refuse(args, "lock: --owner-pid applies only to 'acquire'");
     }
     if (args->command == &command_semaphore && t->limit == 0 && args->operand_count > 1) {
-        return cli_refuse(args, "semaphore: say how many may run at once, with --limit N");
+        return cli_refuse(args, "semaphore: --limit N is required to run a command");
     }
     t->name = args->operands[least > 1];
     return spaces_name(args, args->command->name, t->name, t->line.space);
@@ -312,78 +315,80 @@ static int elect_run(int argc, char **argv) {
     return run(&command_elect, options, argc, argv);
 }
 
-#define TURN_USAGE                                                                                        \
-    "  --ttl TIME      how long the others wait when this machine falls silent: 2s to 24h; default 15s\n" \
-    "  --wait TIME     give up when its turn has not come by then; default: wait\n"                       \
-    "  --node DIR      of another node here, which is asked when one fails; may be repeated\n"            \
-    "  --json          [{name, token, holds, shared, who}], the first one first\n"                        \
-    "  -d, --data DIR  data directory of the node to ask\n\n"
+#define COMMON_USAGE                                                                                    \
+    "  --ttl TIME         Let the lease expire if this machine is unreachable for TIME (2s to 24h;\n"   \
+    "                     default 15s).\n"                                                              \
+    "  --wait TIME        Give up after TIME, with status 75 (default: wait without a timeout).\n"      \
+    "  --node DIR         Fail over to the local node with this data directory. May be repeated.\n"     \
+    "  --json             List holders and waiters in order, as [{name, token, holds, shared, who}].\n" \
+    "  -d, --data DIR     Use the node with this data directory.\n"
 
-#define TURN_EXITS                                                                                                 \
-    "The exit status is the command's; 75: its turn did not come in time, 76: the turn was lost, and the command " \
-    "was\n"                                                                                                        \
-    "ended, 77: no node answered, 127: there is no such command. The command finds SHOAL_LOCK and SHOAL_FENCE in " \
-    "its\n"                                                                                                        \
-    "environment: the name, and a number that is higher for whoever comes later.\n"
+#define EXIT_USAGE                                                                                          \
+    "COMMAND's environment has SHOAL_LOCK, the name, and SHOAL_FENCE, a fencing token that is higher for\n" \
+    "each later holder. The exit status is that of COMMAND, or 75 if --wait timed out, 76 if the lease\n"   \
+    "was lost and COMMAND was stopped, 77 if no node was reachable, 126 if COMMAND cannot be executed,\n"   \
+    "and 127 if it was not found.\n"
 
 const struct cli_command command_lock = {
     .name = "lock",
-    .summary = "run a command while nobody else holds the lock",
-    .usage =
-        "  shoal lock [-d DIR] [--ttl TIME] [--wait TIME] [--shared] [--guard FILE]... NAME -- COMMAND...\n"
-        "  shoal lock [-d DIR] [--json] NAME\n"
-        "  shoal lock [-d DIR] [--json] [...] [--owner-pid PID] acquire NAME\n"
-        "  shoal lock [-d DIR] [--json] renew|release NAME TOKEN\n"
-        "  shoal lock [-d DIR] [--json] ls\n\n"
-        "  acquire         for scripts: prints a token when it has the lock, with --json {token, holds}. The lock\n"
-        "                  lasts for --ttl from then, and from each 'renew'\n"
-        "  --owner-pid PID it is renewed for as long as this process lives: in a script that is --owner-pid $$\n"
-        "  renew, release  say with status 4 that the lock was lost: what was done since may not count\n"
-        "  ls              the holders and the waiters of all locks\n"
-        "  --shared        beside others who say so, too; whoever came first goes first\n"
-        "  --guard FILE    a stored name, which 'shoal put --fence NAME:$SHOAL_FENCE' writes: from now on it is "
-        "refused to\n"
-        "                  whoever had the lock before\n" TURN_USAGE
-        "Without a command it says who holds the lock, and who waits. The whole process group of the command is ended\n"
-        "before anybody else can have the lock, also when this program was stopped or killed; but not what runs as\n"
-        "another user: write 'sudo shoal lock ...', not 'shoal lock ... sudo'.\n\n" TURN_EXITS,
+    .summary = "run a command while holding a distributed lock",
+    .usage = "  shoal lock [-d DIR] [--ttl TIME] [--wait TIME] [--shared] [--guard FILE]... NAME -- COMMAND...\n"
+             "  shoal lock [-d DIR] [--json] NAME\n"
+             "  shoal lock [-d DIR] [--json] [--ttl TIME] [--wait TIME] [--owner-pid PID] acquire NAME\n"
+             "  shoal lock [-d DIR] [--json] renew|release NAME TOKEN\n"
+             "  shoal lock [-d DIR] [--json] ls\n\n"
+             "  --shared           Share the lock with other --shared holders. Waiters are served in order.\n"
+             "  --guard FILE       Fence the stored file FILE: refuse writes from earlier holders and writes\n"
+             "                     without a token. Write it with 'shoal put --fence NAME:$SHOAL_FENCE'.\n"
+             "  --owner-pid PID    Renew an acquired lock until process PID exits, then release it. In a script,\n"
+             "                     use --owner-pid $$.\n" COMMON_USAGE "\n"
+             "Without a COMMAND, list the holders and waiters of NAME. 'ls' lists those of all locks.\n\n"
+             "COMMAND's process group is stopped before another client can get the lock, even if this program is\n"
+             "suspended or killed. Processes of another user cannot be stopped, so write 'sudo shoal lock ...'\n"
+             "and not 'shoal lock ... sudo'.\n\n"
+             "'acquire' is for scripts: it takes the lock and prints its token (with --json: {token, holds}). The\n"
+             "lock lasts until 'release', or for --ttl after the last 'renew'. Both exit with 4 if the lock was\n"
+             "already lost.\n\n" EXIT_USAGE,
     .run = lock_run,
 };
 
 const struct cli_command command_semaphore = {
     .name = "semaphore",
-    .summary = "run a command while no more than so many others do",
-    .usage = "  shoal semaphore [-d DIR] --limit N [--ttl TIME] [--wait TIME] NAME -- COMMAND...\n"
-             "  shoal semaphore [-d DIR] [--json] NAME\n\n"
-             "  --limit N       how many may run at once; the first who comes says it for all\n" TURN_USAGE
-             "As 'shoal lock' otherwise.\n\n" TURN_EXITS,
+    .summary = "run a command, at most N at a time",
+    .usage =
+        "  shoal semaphore [-d DIR] --limit N [--ttl TIME] [--wait TIME] NAME -- COMMAND...\n"
+        "  shoal semaphore [-d DIR] [--json] NAME\n\n"
+        "  --limit N          Allow N holders at once (1 to 1000). All clients must give the same N.\n" COMMON_USAGE
+        "\n"
+        "Without a COMMAND, list the holders and waiters. COMMAND is supervised as in 'shoal lock'.\n\n" EXIT_USAGE,
     .run = semaphore_run,
 };
 
 const struct cli_command command_elect = {
     .name = "elect",
-    .summary = "run a command on one of many machines at a time",
+    .summary = "elect a leader and run a command on it",
     .usage =
         "  shoal elect [-d DIR] [--as ID] [--ttl TIME] [--wait TIME] NAME -- COMMAND...\n"
         "  shoal elect [-d DIR] [--json] NAME\n\n"
-        "  --as ID         what the others see of this one; default: its host and process\n" TURN_USAGE
-        "Every machine runs this; the command runs on the one that was there first, and when it ends or falls silent,\n"
-        "on the next. Without a command it says who that is, and who would follow. The elected one says on\n"
-        "standard error since when its office is held, unsure (no node confirms it) or lost; with --json as\n"
-        "{state, since}.\n\n" TURN_EXITS,
+        "  --as ID            Show this candidate as ID in listings (default: host name and process ID).\n" COMMON_USAGE
+        "\n"
+        "Run this on every candidate machine. COMMAND runs on the first candidate, supervised as in\n"
+        "'shoal lock'. When it exits or its machine becomes unreachable, the next candidate takes over.\n"
+        "Without a COMMAND, list the leader and the other candidates.\n\n"
+        "The leader reports each change of its state on standard error: held, unsure (a renewal failed) or\n"
+        "lost. With --json the report is {state, since}.\n\n" EXIT_USAGE,
     .run = elect_run,
 };
 
 const struct cli_command command_barrier = {
     .name = "barrier",
-    .summary = "wait until so many have come",
-    .usage = "  shoal barrier [-d DIR] --parties N [--ttl TIME] [--wait TIME] NAME\n"
-             "  shoal barrier [-d DIR] [--json] NAME\n\n"
-             "  --parties N     how many are waited for; the first who comes says it for all\n" TURN_USAGE
-             "It ends with status 0 for all N at once, and the next N may come; with 75 when not all have come in "
-             "time, and\n"
-             "with 77 when no node answers. Who is interrupted is not waited for any more. Without --parties it says "
-             "who is\n"
-             "there.\n",
+    .summary = "wait until N parties have arrived",
+    .usage =
+        "  shoal barrier [-d DIR] --parties N [--ttl TIME] [--wait TIME] NAME\n"
+        "  shoal barrier [-d DIR] [--json] NAME\n\n"
+        "  --parties N        Wait for N parties (1 to 1000). All clients must give the same N.\n" COMMON_USAGE "\n"
+        "When N parties have arrived, all of them exit with 0, and the barrier is ready for the next N.\n"
+        "A party that is interrupted no longer counts. The exit status is 75 if --wait timed out, and 77 if\n"
+        "no node was reachable. Without --parties, list the waiting parties.\n",
     .run = barrier_run,
 };

@@ -144,7 +144,7 @@ static int look(struct queue *q) {
     r.each = note_first;
     rc = rc ? rc : spaces_read_all(&q->local, &r, &a);
     if (rc == 0 || rc == ERR_NOT_FOUND) {
-        (void)snprintf(q->local.error, sizeof(q->local.error), "queue pop %s: there is nothing to hand out",
+        (void)snprintf(q->local.error, sizeof(q->local.error), "queue pop %s: no value is available",
                        q->args.operands[1]);
         return ERR_NOT_FOUND;
     }
@@ -214,7 +214,8 @@ static int take(struct queue *q, void (*how)(struct steps *s, struct queue *q), 
         }
     }
     if (rc == 0 && !a->held) {
-        (void)snprintf(q->local.error, sizeof(q->local.error), "queue pop: others were faster each time: try again");
+        (void)snprintf(q->local.error, sizeof(q->local.error),
+                       "queue pop: other workers took every value first; retry");
         return ERR_BUSY;
     }
     return rc;
@@ -380,7 +381,7 @@ static int queue_settle(struct queue *q) {
     }
     if (rc == ERR_EXPIRED) {
         (void)snprintf(q->local.error, sizeof(q->local.error),
-                       "queue %s: receipt %s was used, or its time is over: another one may have the value",
+                       "queue %s: receipt %s was used or has expired; another worker may have the value",
                        q->args.operands[1], q->args.operands[2]);
         return ERR_PRECONDITION;
     }
@@ -431,7 +432,7 @@ static int take_option(struct queue *q, int option) {
     } else if (option == OPTION_TRIES) {
         rc = parse_count(optarg, 1, TRIES_MAX, &q->tries_max);
     }
-    return rc ? cli_refuse(&q->args, "queue: '%s': --ttl is from 2s to 24h, --tries from 1 to a million", optarg)
+    return rc ? cli_refuse(&q->args, "queue: invalid value '%s': --ttl takes 2s to 24h, --tries 1 to 1000000", optarg)
               : CLI_END;
 }
 
@@ -477,8 +478,8 @@ static int queue_run(int argc, char **argv) {
     bool works = strcmp(q.args.operands[0], "pop") == 0 && q.args.operand_count > 2 && !q.failed;
     int (*run)(struct queue *) = verb_of(&q);
     if (!run && !works) {
-        return cli_refuse(&q.args, "queue: there are 'push NAME [VALUE]', 'pop NAME [-- COMMAND...]', 'take NAME', "
-                                   "'ack|nack NAME RECEIPT' and 'ls NAME'"),
+        return cli_refuse(&q.args, "queue: expected 'push NAME [VALUE]', 'pop NAME [-- COMMAND...]', 'take NAME', "
+                                   "'ack|nack NAME RECEIPT' or 'ls NAME'"),
                q.args.exit;
     }
     if (spaces_name(&q.args, QUEUES, q.args.operands[1], q.line.space) == CLI_STOP) {
@@ -504,30 +505,29 @@ static int queue_run(int argc, char **argv) {
 
 const struct cli_command command_queue = {
     .name = "queue",
-    .summary = "values that are handed out one by one",
-    .usage =
-        "  shoal queue [-d DIR] [--json] push NAME [VALUE] [--id ID]\n"
-        "  shoal queue [-d DIR] pop NAME [--ttl TIME] [--tries N] -- COMMAND...\n"
-        "  shoal queue [-d DIR] [--json] pop NAME [--failed]\n"
-        "  shoal queue [-d DIR] [--json] take NAME [--ttl TIME] [--tries N]\n"
-        "  shoal queue [-d DIR] [--json] ack|nack NAME RECEIPT\n"
-        "  shoal queue [-d DIR] [--json] ls NAME [--failed]\n\n"
-        "  take            for scripts: prints a line with a receipt and the number of the try, and then the\n"
-        "                  value, which nobody else gets for --ttl\n"
-        "  ack, nack       the value is done, or is to be handed out again; status 4 when that comes too late\n"
-        "  VALUE           at most 32 KiB; without one, or with -, standard input\n"
-        "  --id ID         the same said again with it within a day, by whomever: it was pushed once\n"
-        "  --ttl TIME      how long the others wait when this machine falls silent: 2s to 24h; default 15s\n"
-        "  --tries N       after so many a value is put aside, after a nack by whoever takes next; default 5\n"
-        "  --failed        those that were put aside\n"
-        "  --json          push: {revision}; pop: {value}; take: {value, receipt, try}; ack and nack: {done}\n"
-        "  -d, --data DIR  data directory of the node to ask\n\n"
-        "The first that came goes first. COMMAND reads it from standard input. When that ends with status 0 the value "
-        "is\n"
-        "done; otherwise, or when the machine falls silent, it is handed out again, at its old place: a value may be\n"
-        "worked on more than once, but by one at a time. SHOAL_TRY says how often that was. The exit status is the\n"
-        "command's, 75 when there is nothing to hand out, and otherwise as of 'shoal lock'. Without COMMAND 'pop' "
-        "prints\n"
-        "the value, and it is gone; of an empty queue it ends with status 3.\n",
+    .summary = "push values to a work queue and process them",
+    .usage = "  shoal queue [-d DIR] [--json] push NAME [VALUE] [--id ID]\n"
+             "  shoal queue [-d DIR] pop NAME [--ttl TIME] [--tries N] -- COMMAND...\n"
+             "  shoal queue [-d DIR] [--json] pop NAME [--failed]\n"
+             "  shoal queue [-d DIR] [--json] take NAME [--ttl TIME] [--tries N]\n"
+             "  shoal queue [-d DIR] [--json] ack|nack NAME RECEIPT\n"
+             "  shoal queue [-d DIR] [--json] ls NAME [--failed]\n\n"
+             "  --id ID             Set an idempotency key: a retry of the same push within 24 hours adds nothing.\n"
+             "  --ttl TIME          Deliver the value again if this worker is unreachable for TIME, or does not\n"
+             "                      acknowledge a 'take' within TIME (2s to 24h; default 15s).\n"
+             "  --tries N           Move a value to the failed list after N tries (default 5).\n"
+             "  --failed            Pop or list the failed values.\n"
+             "  --json              Print {revision} for push, {value} for pop, {value, receipt, try} for take,\n"
+             "                      and {done} for ack and nack.\n"
+             "  -d, --data DIR      Use the node with this data directory.\n\n"
+             "Values are delivered first in, first out. VALUE is at most 32 KiB; if it is missing or -, it is read\n"
+             "from standard input.\n\n"
+             "'pop' with a COMMAND passes the value on standard input and removes it if COMMAND exits with 0.\n"
+             "Otherwise the value keeps its position and is retried. A value may thus be processed more than once,\n"
+             "but by one worker at a time. SHOAL_TRY holds the number of the try. The exit status is that of\n"
+             "COMMAND, 75 if no value is available, and otherwise as for 'shoal lock'.\n\n"
+             "'pop' without a COMMAND prints the value and removes it. 'take' prints a line with a receipt and the\n"
+             "number of the try, then the value. Both exit with 3 if no value is available. 'ack' removes a taken\n"
+             "value and 'nack' returns it for a retry; both exit with 4 if the receipt has expired.\n",
     .run = queue_run,
 };

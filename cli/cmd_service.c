@@ -145,7 +145,7 @@ static int read_instances(struct service_command *s) {
         rc = read_list(s, s->given.listed);
     }
     if (rc == 0 && s->stale) {
-        cli_error("service %s: no leader answers: the list is as this node knew it last, and may be old",
+        cli_error("service %s: no quorum is reachable; using this node's copy of the list, which may be stale",
                   s->given.name);
     }
     if (rc == 0) {
@@ -288,9 +288,8 @@ static void choose(struct service_command *s) {
         }
     }
     if (all && count > 0) {
-        cli_error("service %s: %" PRIu32 " of %" PRIu32 " instances have gone without a word: this is one of the last "
-                  "that were known",
-                  s->given.name, lost, tagged);
+        cli_error("service %s: %" PRIu32 " of %" PRIu32 " instances are lost; using the last known list", s->given.name,
+                  lost, tagged);
     }
     s->count = count;
 }
@@ -303,7 +302,8 @@ static int service_resolve(struct service_command *s) {
     }
     uint32_t count = s->count;
     if (rc == 0 && count == 0) {
-        (void)snprintf(s->local.error, sizeof(s->local.error), "service %s: no instance of it answers", s->given.name);
+        (void)snprintf(s->local.error, sizeof(s->local.error),
+                       "service %s: no instance is passing; see 'shoal service ls'", s->given.name);
         return ERR_NOT_FOUND;
     }
     if (rc == 0 && !s->stale && strcmp(s->pick, "round-robin") == 0) { /* turns need a leader */
@@ -441,7 +441,7 @@ static int take_option(struct service_command *s, int option) {
     default:
         s->given.json = true;
     }
-    return rc ? cli_refuse(&s->args, "service: '%s' makes no sense there", optarg) : CLI_END;
+    return rc ? cli_refuse(&s->args, "service: invalid option value '%s'", optarg) : CLI_END;
 }
 
 static const struct service_verb *check_operands(struct service_command *s) {
@@ -454,7 +454,8 @@ static const struct service_verb *check_operands(struct service_command *s) {
         verb = strcmp(verbs[i].name, s->args.operands[0]) == 0 ? &verbs[i] : verb;
     }
     if (!verb) {
-        (void)cli_refuse(&s->args, "service: there are register, deregister, ls, resolve and watch, not '%s'",
+        (void)cli_refuse(&s->args,
+                         "service: unknown subcommand '%s': expected register, deregister, ls, resolve or watch",
                          s->args.operands[0]);
         return NULL;
     }
@@ -467,7 +468,7 @@ static const struct service_verb *check_operands(struct service_command *s) {
     (void)snprintf(s->given.listed, sizeof(s->given.listed), SPACE "%s", name);
     s->given.dir = s->args.dir;
     if (s->given.address && !probe_splits(s->given.address, host, port)) {
-        (void)cli_refuse(&s->args, "service: '%s' is no address: give HOST:PORT", s->given.address);
+        (void)cli_refuse(&s->args, "service: invalid address '%s': expected HOST:PORT", s->given.address);
         return NULL;
     }
     return spaces_name(&s->args, KNOWN, name, s->given.known) == CLI_STOP ? NULL : verb;
@@ -518,34 +519,37 @@ static int service_run(int argc, char **argv) {
 
 const struct cli_command command_service = {
     .name = "service",
-    .summary = "say where a service runs, and find one that answers",
-    .usage =
-        "  shoal service [-d DIR] [--json] register NAME HOST:PORT [--tag TAG]... [--weight N] [--check CHECK]\n"
-        "                [--every TIME] [--fall N] [--rise N] [--remove-after TIME] [--ttl TIME] [--foreground]\n"
-        "  shoal service [-d DIR] [--json] deregister NAME HOST:PORT\n"
-        "  shoal service [-d DIR] [--json] [--tag TAG]... ls [NAME]\n"
-        "  shoal service [-d DIR] [--json] [--tag TAG]... [--pick HOW] resolve NAME\n"
-        "  shoal service [-d DIR] watch NAME\n\n"
-        "  --tag TAG       what sets it apart; ls and resolve: only those that have all of them\n"
-        "  --weight N      how much it takes beside the others, from 1 to 1000; default 1\n"
-        "  --check CHECK   tcp: it takes a connection; http://...: that is answered; else a command that ends with 0.\n"
-        "                  Each has two seconds, or a third of --ttl if that is less. Without one it always passes\n"
-        "  --every TIME    between checks; default 5s\n"
-        "  --fall N        failed ones in a row make it critical; default 3\n"
-        "  --rise N        good ones in a row let it pass again; default 2\n"
-        "  --remove-after TIME  it is removed when it was critical for so long; default 1h\n"
-        "  --ttl TIME      it is lost when its node was silent for so long: 2s to 24h; default 15s\n"
-        "  --foreground    do not return, and remove the instance when interrupted: for supervisors\n"
-        "  --pick HOW      weighted, random, least-time (the better of two), round-robin (one after the other, for all "
-        "who\n"
-        "                  ask), or hash=KEY: the same one for the same KEY; default weighted\n"
-        "  --json          {address, state, weight, stale}; ls: a list of that, or [{name, instances}]\n"
-        "  -d, --data DIR  data directory of the node to ask\n\n"
-        "'register' returns when the instance is listed. A process stays beside the node and checks it, until it is\n"
-        "deregistered or registered anew, or the node drains or ends. 'ls' shows a lost one for ten minutes.\n"
-        "'resolve' prints one address that passes, and ends with status 3 when there is none. When more than half\n"
-        "are lost, or no leader answers for two seconds, it gives one of the last that were known, and says so.\n"
-        "'watch' prints a line for each change: {address, is} or {address, gone}. What comes between {reset} and\n"
-        "{listed} is the whole list, and replaces what was known. {cut_off, since} says whether news can come.\n",
+    .summary = "register service instances and find a healthy one",
+    .usage = "  shoal service [-d DIR] [--json] register NAME HOST:PORT [--tag TAG]... [--weight N]\n"
+             "                [--check CHECK] [--every TIME] [--fall N] [--rise N] [--remove-after TIME]\n"
+             "                [--ttl TIME] [--foreground]\n"
+             "  shoal service [-d DIR] [--json] deregister NAME HOST:PORT\n"
+             "  shoal service [-d DIR] [--json] [--tag TAG]... ls [NAME]\n"
+             "  shoal service [-d DIR] [--json] [--tag TAG]... [--pick HOW] resolve NAME\n"
+             "  shoal service [-d DIR] watch NAME\n\n"
+             "  --tag TAG             Label the instance. With ls and resolve, select instances with all tags.\n"
+             "  --weight N            Set the instance's share of 'resolve' results (1 to 1000; default 1).\n"
+             "  --check CHECK         Set the health check: 'tcp' connects to HOST:PORT, an http:// URL must\n"
+             "                        return a status from 200 to 399, and anything else is a shell command that\n"
+             "                        must exit with 0. The timeout is 2s, or a third of --ttl if that is less.\n"
+             "  --every TIME          Wait TIME between checks (at least 100ms; default 5s).\n"
+             "  --fall N              Mark the instance critical after N failed checks in a row (default 3).\n"
+             "  --rise N              Mark it passing again after N successful checks in a row (default 2).\n"
+             "  --remove-after TIME   Deregister the instance when it has been critical for TIME (default 1h).\n"
+             "  --ttl TIME            Mark it lost when its node is unreachable for TIME (2s to 24h; default 15s).\n"
+             "  --foreground          Keep running, and deregister when interrupted. Use it in a service manager.\n"
+             "  --pick HOW            Choose by 'weighted' (default), 'random', 'least-time' (the faster of two),\n"
+             "                        'round-robin' (across all clients) or 'hash=KEY' (stable for each KEY).\n"
+             "  --json                Print {address, state, weight, stale}; 'ls' prints a list of these, or\n"
+             "                        [{name, instances}] without a NAME.\n"
+             "  -d, --data DIR        Use the node with this data directory.\n\n"
+             "'register' returns when the instance is listed. A background process then runs the checks until the\n"
+             "instance is deregistered or registered again, or its node drains or stops. An instance without a\n"
+             "check always passes. 'ls' shows a lost instance for ten minutes.\n\n"
+             "'resolve' prints the address of one passing instance, or exits with 3 if there is none. If more than\n"
+             "half of the instances are lost, or there is no quorum for two seconds, it uses the last known list\n"
+             "and prints a warning.\n\n"
+             "'watch' prints {address, is} or {address, gone} for each change. The lines between {reset} and\n"
+             "{listed} are the complete list. {cut_off, since} reports when the node loses or regains its quorum.\n",
     .run = service_run,
 };

@@ -90,7 +90,7 @@ static int refuse(struct space_command *c, int status, const char *why) {
 
 static int space_stat(struct space_command *c) {
     int rc = spaces_each(&c->local, print_if_asked, c);
-    return rc == 0 && !c->found ? refuse(c, ERR_NOT_FOUND, "there is no such space") : rc;
+    return rc == 0 && !c->found ? refuse(c, ERR_NOT_FOUND, "no such space") : rc;
 }
 
 /* ---- what is changed --------------------------------------------------------------------------------------------- */
@@ -102,21 +102,23 @@ static int set(struct space_command *c, uint64_t bytes_max, bool removes) {
     struct client_message answer;
     int rc = local_send(&c->local, &m);
     rc = rc < 0 ? rc : local_expect(&c->local, CLIENT_RESULT, &answer, NULL);
-    return rc == ERR_PRECONDITION ? refuse(c, rc, "there are keys in it, or leases: --all removes the keys, too") : rc;
+    return rc == ERR_PRECONDITION
+               ? refuse(c, rc, "the space still has keys or leases; use --all to remove the keys too")
+               : rc;
 }
 
 static int space_set(struct space_command *c) {
     const char *text = c->args.operands[2];
     uint64_t bytes_max = 0;
     if (strncmp(text, "size=", 5) != 0 || parse_size(text + 5, &bytes_max) != 0 || bytes_max == 0) {
-        return refuse(c, ERR_INVALID, "give how much it may hold, as size=256MiB");
+        return refuse(c, ERR_INVALID, "expected a quota above 0, such as size=256MiB");
     }
     return set(c, bytes_max, false);
 }
 
 /* A key with a lease may be somebody's place in a lock: without it a second holder would get in. */
 static int refuse_leased(struct space_command *c) {
-    return refuse(c, ERR_PRECONDITION, "a key in it has a lease, as that of a lock that is held: wait until that ends");
+    return refuse(c, ERR_PRECONDITION, "a key has a lease, as in a held lock; retry when the lease has ended");
 }
 
 static int check_unleased(void *ctx, const struct space_row *row) {
@@ -189,7 +191,7 @@ static int space_run(int argc, char **argv) {
         verb = strcmp(verbs[i].name, c.args.operands[0]) == 0 ? &verbs[i] : verb;
     }
     if (!verb) {
-        (void)cli_refuse(&c.args, "space: there are ls, stat, set and rm");
+        (void)cli_refuse(&c.args, "space: expected ls, stat, set or rm");
         return c.args.exit;
     }
     c.space = c.args.operand_count > 1 ? c.args.operands[1] : "x";
@@ -206,18 +208,20 @@ static int space_run(int argc, char **argv) {
 
 const struct cli_command command_space = {
     .name = "space",
-    .summary = "the maps that keys, locks and counters lie in",
-    .usage =
-        "  shoal space [-d DIR] [--json] ls\n"
-        "  shoal space [-d DIR] [--json] stat SPACE\n"
-        "  shoal space [-d DIR] set SPACE size=SIZE\n"
-        "  shoal space [-d DIR] rm SPACE [--all]\n\n"
-        "  size=SIZE       how much it may hold, with 64 bytes for each key; 64MiB if nobody says otherwise\n"
-        "  --all           with all keys that are in it; refused while one of them has a lease\n"
-        "  --json          {name, keys, size, size_max, revision, incarnation, oldest, changes, changes_size,\n"
-        "                  leases, late_ends, watchers}: leases that ended over a second late; watches at this node\n"
-        "  -d, --data DIR  data directory of the node to ask\n\n"
-        "A space is there from its first key on. 'shoal kv' reads and changes what is in it. Each lock, counter,\n"
-        "semaphore and election is a space, too: lock/NAME, counter/NAME and so on.\n",
+    .summary = "list, limit and remove key-value spaces",
+    .usage = "  shoal space [-d DIR] [--json] ls\n"
+             "  shoal space [-d DIR] [--json] stat SPACE\n"
+             "  shoal space [-d DIR] set SPACE size=SIZE\n"
+             "  shoal space [-d DIR] rm SPACE [--all]\n\n"
+             "  --all           Remove the space's keys too. This is refused while a key has a lease, as the key\n"
+             "                  of a held lock does.\n"
+             "  --json          Print {name, keys, size, size_max, revision, incarnation, oldest, changes,\n"
+             "                  changes_size, leases, late_ends, watchers}. 'late_ends' counts leases that\n"
+             "                  expired over a second late, and 'watchers' counts watches on this node.\n"
+             "  -d, --data DIR  Use the node with this data directory.\n\n"
+             "A space is an ordered map of keys, created by its first write; 'shoal kv' reads and writes it.\n"
+             "Locks, counters, queues and services are stored in spaces named lock/NAME, counter/NAME and so on.\n\n"
+             "'set' changes the quota of a space (default 64MiB). Each key counts 64 bytes plus its own size and\n"
+             "the size of its value.\n",
     .run = space_run,
 };

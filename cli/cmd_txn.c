@@ -65,21 +65,21 @@ static bool is_among(const char *names, const char *name) {
 static const char *fault_of(const struct txn_shape *shape, const char *name, const json_t *v) {
     int64_t number;
     if (is_among(shape->texts, name)) {
-        return json_is_string(v) ? NULL : "is a text, numbers too: \"100\"";
+        return json_is_string(v) ? NULL : "must be a string; quote numbers, as in \"100\"";
     }
     if (is_among(shape->numbers, name)) {
-        return number_of(v, &number) ? NULL : "is a whole number";
+        return number_of(v, &number) ? NULL : "must be an integer";
     }
     if (is_among(shape->counts, name)) {
-        return number_of(v, &number) && number >= 0 ? NULL : "is a whole number, from 0 on";
+        return number_of(v, &number) && number >= 0 ? NULL : "must be an integer of 0 or more";
     }
     if (is_among(shape->flags, name)) {
-        return json_is_boolean(v) ? NULL : "is true or false";
+        return json_is_boolean(v) ? NULL : "must be true or false";
     }
     if (is_among(shape->lists, name)) {
-        return json_is_array(v) ? NULL : "is a list";
+        return json_is_array(v) ? NULL : "must be an array";
     }
-    return "is not known there: see 'shoal help txn'";
+    return "is not a valid member here; see 'shoal help txn'";
 }
 
 /* Nothing that a user wrote is left out in silence. */
@@ -138,7 +138,7 @@ static bool take_comparisons(struct txn_command *t, json_t *o, struct txn_step o
         return false;
     }
     if (!take_text(o, "key", &of_key.step.keys.key)) {
-        return wrong(t, "a comparison has a \"key\"");
+        return wrong(t, "a condition needs a \"key\"");
     }
     for (size_t i = 0; i < sizeof(compared) / sizeof(compared[0]); i++) {
         const json_t *v = json_object_get(o, compared[i].name);
@@ -155,7 +155,7 @@ static bool take_comparisons(struct txn_command *t, json_t *o, struct txn_step o
         }
     }
     return t->count > before ||
-           wrong(t, "compare \"value\", \"revision\", \"created\", \"version\", \"lease\" or \"absent\"");
+           wrong(t, "a condition needs \"value\", \"revision\", \"created\", \"version\", \"lease\" or \"absent\"");
 }
 
 static bool take_operands(struct txn_command *t, const json_t *o, struct txn_step *of_space) {
@@ -165,7 +165,7 @@ static bool take_operands(struct txn_command *t, const json_t *o, struct txn_ste
         return wrong(t, "give \"prefix\" or \"until\", not both");
     }
     if (s->kind == SPACE_PUT && !take_value(o, s)) {
-        return wrong(t, "a \"put\" has a \"value\"");
+        return wrong(t, "\"put\" needs a \"value\"");
     }
     s->keys.span = prefix ? SPACE_PREFIX : range ? SPACE_UNTIL : SPACE_ONE;
     s->number = (uint64_t)take_number(o, "lease", 0);
@@ -193,7 +193,7 @@ static bool take_operation(struct txn_command *t, json_t *o, struct txn_step s) 
             return has_shape(t, o, &operations[i].shape) && take_operands(t, o, &s);
         }
     }
-    return wrong(t, "there are \"put\", \"add\", \"remove\" and \"get\", each with a key");
+    return wrong(t, "expected \"put\", \"add\", \"remove\" or \"get\" with a key");
 }
 
 /* Of a file there is one part, whatever is said of it. */
@@ -223,7 +223,7 @@ static bool take_condition(struct txn_command *t, const json_t *o, struct client
     }
     p->condition = CLIENT_MATCH;
     return (take_text(o, "version", &version) && parse_version(version.bytes, p->match) == 0) ||
-           wrong(t, "of a file compare \"version\", as 'shoal stat' shows it, or \"absent\"");
+           wrong(t, "a condition on a file needs \"version\", as 'shoal stat' shows it, or \"absent\": true");
 }
 
 static bool take_file(struct txn_command *t, json_t *o, enum space_when when, struct space_text file) {
@@ -232,13 +232,14 @@ static bool take_file(struct txn_command *t, json_t *o, enum space_when when, st
     struct client_part *p = part_of_file(t, file);
     struct space_text text;
     if (!p || when == SPACE_ELSE) {
-        return wrong(t, p ? "files are in \"if\" and \"then\" only" : "at most 128 files and spaces");
+        return wrong(t, p ? "files are allowed only in \"if\" and \"then\""
+                          : "a transaction has at most 128 files and spaces");
     }
     if (!has_shape(t, o, when == SPACE_IF ? &compared : &changed)) {
         return false;
     }
     if (json_object_size(o) > 2) {
-        return wrong(t, "a step says one thing of a file");
+        return wrong(t, "a step on a file takes only one condition or change");
     }
     if (when == SPACE_IF) {
         return take_condition(t, o, p);
@@ -253,20 +254,20 @@ static bool take_file(struct txn_command *t, json_t *o, enum space_when when, st
     }
     p->kind = CLIENT_PART_REMOVE;
     return json_is_true(json_object_get(o, "remove")) ||
-           wrong(t, "a file gets a \"text\", or is to go: \"remove\": true");
+           wrong(t, "a step on a file needs \"text\" or \"remove\": true");
 }
 
 static bool take_step(struct txn_command *t, json_t *o, enum space_when when) {
     struct space_text file, space = {t->space, t->space ? strlen(t->space) : 0};
     if (!json_is_object(o)) {
-        return wrong(t, "it is no object");
+        return wrong(t, "expected a JSON object");
     }
     if (take_text(o, "file", &file)) {
         return take_file(t, o, when, file);
     }
     (void)take_text(o, "space", &space);
     if (!space.bytes) {
-        return wrong(t, "it has no \"space\", and there is none for all");
+        return wrong(t, "the step has no \"space\", and the transaction has no default \"space\"");
     }
     const struct txn_step s = {.step = {.when = (uint8_t)when}, .space = space.bytes};
     return when == SPACE_IF ? take_comparisons(t, o, s) : take_operation(t, o, s);
@@ -302,7 +303,7 @@ static bool take_space(struct txn_command *t, const char *space) {
     }
     char reason[SPACE_REASON_SIZE];
     const char *refusal = t->space_count + t->part_count == CLIENT_PARTS_MAX
-                              ? "it has more than 128 files and spaces"
+                              ? "the transaction has more than 128 files and spaces"
                               : space_steps_reason(steps, steps_of(t, space, steps), reason);
     if (refusal) {
         (void)snprintf(t->error, sizeof(t->error), "%s: %s", space, refusal);
@@ -315,25 +316,24 @@ static bool take_space(struct txn_command *t, const char *space) {
 static bool take_all(struct txn_command *t, json_t *all) {
     static const struct txn_shape shape = {.texts = "space ", .lists = "if then else "};
     if (!json_is_object(all)) {
-        return wrong(t, "it is an object with \"if\", \"then\" and \"else\"");
+        return wrong(t, "expected a JSON object with \"if\", \"then\" and \"else\"");
     }
     t->space = json_string_value(json_object_get(all, "space"));
     bool good = has_shape(t, all, &shape) && take_steps(t, all, "if", SPACE_IF) &&
                 take_steps(t, all, "then", SPACE_THEN) && take_steps(t, all, "else", SPACE_ELSE);
     if (good && t->count > SPACE_STEPS_MAX) {
-        (void)snprintf(t->error, sizeof(t->error), "it has %" PRIu32 " operations, and the limit is %d", t->count,
-                       SPACE_STEPS_MAX);
+        (void)snprintf(t->error, sizeof(t->error), "the transaction has %" PRIu32 " operations, and the limit is %d",
+                       t->count, SPACE_STEPS_MAX);
         return false;
     }
     for (uint32_t i = 0; good && i < t->count; i++) {
         good = take_space(t, t->steps[i].space);
     }
     if (good && t->space_count + t->part_count == 0) {
-        return wrong(t, "there is nothing to do");
+        return wrong(t, "the transaction is empty");
     }
     if (good && t->id && (t->space_count != 1 || t->part_count > 0)) {
-        (void)snprintf(t->error, sizeof(t->error),
-                       "--id is for one space: for several put a key of that name, if it is absent");
+        (void)snprintf(t->error, sizeof(t->error), "--id works only in a transaction on one space");
         return false;
     }
     return good;
@@ -383,7 +383,7 @@ static int send_parts(struct txn_command *t, struct local *l) {
     client_parts_encode(t->parts, t->part_count + t->space_count, &all);
     int rc = all.error;
     if (rc) {
-        (void)snprintf(l->error, sizeof(l->error), "txn: it is larger than 1 MiB");
+        (void)snprintf(l->error, sizeof(l->error), "txn: the encoded transaction exceeds 1 MiB; split it");
     }
     rc = rc ? rc : local_send(l, &(const struct client_message){.kind = CLIENT_COMMIT});
     rc = rc ? rc : local_send(l, &(const struct client_message){.kind = CLIENT_DATA, .u.data = {all.bytes, all.size}});
@@ -431,7 +431,7 @@ static int run(struct txn_command *t) {
                     : t->space_count == 1 && t->part_count == 0 ? in_one_space(t, &l)
                                                                 : in_several(t, &l);
     if (t->more) {
-        cli_error("txn: it was done, but rows beyond %d KiB of a space are left out: 'shoal kv ls' reads any number",
+        cli_error("txn: committed, but rows beyond %d KiB per space were omitted; read them with 'shoal kv ls'",
                   SPACE_ANSWER_MAX / 1024);
     }
     local_close(&l);
@@ -476,29 +476,33 @@ static int txn_run(int argc, char **argv) {
 
 const struct cli_command command_txn = {
     .name = "txn",
-    .summary = "several changes of spaces and files that happen together or not at all",
+    .summary = "change keys and small files in one atomic transaction",
     .usage =
         "  shoal txn [-d DIR] [--id ID] [--json] [FILE|-]\n\n"
-        "  FILE            JSON: {\"space\": S, \"if\": [...], \"then\": [...], \"else\": [...]}; default: "
-        "standard input\n"
-        "  --id ID         the same said again with it within a day, by whomever: it was done once, and the first "
-        "answer comes again\n"
-        "  --json          changes nothing: the answer is always JSON\n"
-        "  -d, --data DIR  data directory of the node to ask\n\n"
-        "  if    {\"key\": K, and any of \"value\": V, \"revision\": N, \"created\": N, \"version\": N,\n"
-        "        \"lease\": N, \"absent\": true or false}\n"
-        "        {\"file\": F, and \"version\": V or \"absent\": true}, once for a file\n"
-        "  then  {\"put\": K, \"value\": V, \"lease\": N}, {\"add\": K, \"by\": N, \"least\": N, \"most\": N},\n"
-        "  else  {\"remove\": K} or {\"get\": K}; with \"prefix\": true all keys that begin with K, with\n"
-        "        \"until\": L those from K on and before L\n"
-        "        {\"file\": F, \"text\": T} or {\"file\": F, \"remove\": true}\n\n"
-        "When all of 'if' holds, all of 'then' is done, otherwise all of 'else', which is for transactions in one\n"
-        "space. Every step sees what was there before. Each may name a \"space\" of its own. It prints {held,\n"
-        "revision, changes, more, rows}, with several spaces or a file {held, spaces}, a list of that; 'more'\n"
-        "says that rows beyond 64 KiB are left out.\n"
-        "It ends with status 4 when 'if' did not hold, and with 8 when it may have been done.\n"
-        "Ten go from one account to another, unless it has less:\n\n"
-        "  {\"space\": \"bank\", \"then\": [{\"add\": \"anna\", \"by\": -10, \"least\": 0}, "
-        "{\"add\": \"ben\", \"by\": 10}]}\n",
+        "  --id ID         Set an idempotency key: a retry of the same transaction within 24 hours returns\n"
+        "                  the first result.\n"
+        "  --json          Accepted for consistency; the output is always JSON.\n"
+        "  -d, --data DIR  Use the node with this data directory.\n\n"
+        "FILE (default: standard input) holds {\"space\": S, \"if\": [...], \"then\": [...], \"else\": [...]}.\n"
+        "If every condition in \"if\" holds, the steps in \"then\" run; otherwise the steps in \"else\" run. Every\n"
+        "step sees the state before the transaction and may name its own \"space\". \"else\" is allowed only in\n"
+        "a transaction on one space. A transaction has at most 128 steps on keys.\n\n"
+        "Conditions:\n\n"
+        "    {\"key\": K} with any of \"value\": V, \"revision\": N, \"created\": N, \"version\": N, \"lease\": N,\n"
+        "        \"absent\": true or false\n"
+        "    {\"file\": F, \"version\": V} or {\"file\": F, \"absent\": true}, at most one per file\n\n"
+        "Steps:\n\n"
+        "    {\"put\": K, \"value\": V, \"lease\": N}\n"
+        "    {\"add\": K, \"by\": N, \"least\": N, \"most\": N}\n"
+        "    {\"remove\": K} or {\"get\": K}; \"prefix\": true selects all keys that start with K, and\n"
+        "        \"until\": L selects the keys from K up to, but not including, L\n"
+        "    {\"file\": F, \"text\": T} (at most 32 KiB) or {\"file\": F, \"remove\": true}\n\n"
+        "For one space the output is {held, revision, changes, more, rows}. For several spaces or a file it\n"
+        "is {held, spaces}, with one such object per space. 'more' is true if rows were omitted; a\n"
+        "transaction reads at most 64 KiB per space. The exit status is 4 if a condition failed, and 8 if the\n"
+        "outcome is unknown. Use --id to make a retry after status 8 safe.\n\n"
+        "This example moves 10 from one account to another, unless the first would go below 0:\n\n"
+        "    {\"space\": \"bank\", \"then\": [{\"add\": \"anna\", \"by\": -10, \"least\": 0}, {\"add\": \"ben\", "
+        "\"by\": 10}]}\n",
     .run = txn_run,
 };

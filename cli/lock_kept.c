@@ -40,7 +40,7 @@ static int hand_over(struct line *l, int owner_fd, bool json) {
         _exit(0);
     }
     if (keeper < 0) {
-        cli_error("lock: %s", strerror(errno));
+        cli_error("lock: cannot start the renewal process: %s", strerror(errno));
         return TURN_FAILED;
     }
     (void)signal(SIGPIPE, SIG_IGN); /* a lock whose token nobody reads is given back */
@@ -55,7 +55,7 @@ static int hand_over(struct line *l, int owner_fd, bool json) {
 int lock_kept_acquire(const struct turn_params *p, pid_t owner, bool json) {
     int owner_fd = owner > 0 ? (int)syscall(SYS_pidfd_open, owner, 0) : -1;
     if (owner > 0 && owner_fd < 0) {
-        cli_error("lock: --owner-pid %ld: there is no such process", (long)owner);
+        cli_error("lock: --owner-pid %ld: no such process", (long)owner);
         return CLI_FAILED;
     }
     struct turn_params owned = *p;
@@ -79,8 +79,9 @@ int lock_kept_change(struct line *l, const char *name, bool releases, bool json)
         print_json(token, rc == 0 && !releases);
     }
     if (rc == ERR_EXPIRED) {
-        cli_error("lock %s: whoever had %" PRIu64 " does not have it any more%s", name, token,
-                  unsure ? ": it was lost, or a node that did not answer has released it" : ", nor waits for it");
+        cli_error("lock %s: token %" PRIu64 " does not hold the lock: %s", name, token,
+                  unsure ? "it expired, or an earlier request that timed out released it"
+                         : "it expired, was released or was never issued");
         return unsure ? CLI_UNSURE : CLI_PRECONDITION;
     }
     if (rc != 0) {

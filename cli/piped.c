@@ -43,9 +43,9 @@ static int await(struct piped *p) {
 int piped_end(struct piped *p) {
     int status = await(p);
     if (WIFSIGNALED(status)) {
-        cli_error("put: '%s' was ended by signal %d: nothing is stored", p->argv[0], WTERMSIG(status));
+        cli_error("put: '%s' was killed by signal %d; nothing was stored", p->argv[0], WTERMSIG(status));
     } else if (WEXITSTATUS(status) != 0) {
-        cli_error("put: '%s' ended with status %d: nothing is stored", p->argv[0], WEXITSTATUS(status));
+        cli_error("put: '%s' exited with status %d; nothing was stored", p->argv[0], WEXITSTATUS(status));
     }
     return status;
 }

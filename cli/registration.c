@@ -188,21 +188,21 @@ static const char *keep(struct registration *r) {
         look(r);
     }
     if (!r->passing && line_now_ms() - r->changed_ms >= p->critical_ms) {
-        return "it is removed, because it was critical for too long";
+        return "deregistered because it was critical for too long";
     }
     if (!local_usable(r->local) && reconnect(r, r->interrupt.fd) != 0) {
-        return line_now_ms() - r->reached_ms >= p->lasts_ms ? "it is removed, because its node has ended" : NULL;
+        return line_now_ms() - r->reached_ms >= p->lasts_ms ? "deregistered because its node has stopped" : NULL;
     }
     /* An instance that was lost comes back, unless it was taken back meanwhile. */
     int rc = !r->listed.lease && r->known.lease ? renew(r, &r->known) : 0;
     rc = rc ? rc : keep_key(r, &r->listed);
     r->reached_ms = line_now_ms();
     if (rc != 0) {
-        return rc == ERR_NOT_FOUND ? "somebody has deregistered it, or has registered it anew" : NULL;
+        return rc == ERR_NOT_FOUND ? "another client deregistered it or registered it again" : NULL;
     }
     keep_known(r);
     bool asks = local_usable(r->local) && line_now_ms() >= r->asked_ms + DRAIN_LOOK_MS;
-    return asks && node_drains(r) ? "it is removed, because its node drains" : NULL;
+    return asks && node_drains(r) ? "deregistered because its node is draining" : NULL;
 }
 
 static int keep_until_end(struct registration *r) {
@@ -238,7 +238,7 @@ int registration_run(struct local *l, const struct registration_params *p) {
                              .listed = {.space = p->listed, .lasts_ms = p->lasts_ms},
                              .known = {.space = p->known, .lasts_ms = known_ms}};
     if (node_drains(&r)) {
-        return explain(l, p, ERR_REFUSED, "the node drains: register it at another one");
+        return explain(l, p, ERR_REFUSED, "the node is draining; register on another node");
     }
     interrupt_open(&r.interrupt);
     look(&r);
@@ -259,7 +259,7 @@ int registration_remove(struct local *l, const struct registration_params *p) {
     int rc = spaces_ask(l, p->known, &step, 1, &known, &rows); /* first, or the instance would seem lost */
     rc = rc ? rc : spaces_ask(l, p->listed, &step, 1, &listed, &rows);
     if (rc == 0 && known.changes + listed.changes == 0) {
-        return explain(l, p, ERR_NOT_FOUND, "there is no such instance: see 'shoal service ls'");
+        return explain(l, p, ERR_NOT_FOUND, "no such instance; see 'shoal service ls'");
     }
     if (rc == 0 && p->json) {
         print_state(p, "gone");

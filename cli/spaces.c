@@ -24,7 +24,8 @@ struct space_bytes space_bytes_of(const char *text) {
 }
 
 static int refuse_name(struct cli_args *args, const char *name, size_t size) {
-    return cli_refuse(args, "'%.40s...' has %zu bytes: the name of a space has at most %d", name, size, SPACE_NAME_MAX);
+    return cli_refuse(args, "space name '%.40s...' is too long: it has %zu bytes, and at most %d are allowed", name,
+                      size, SPACE_NAME_MAX);
 }
 
 int spaces_check_name(struct cli_args *args, const char *name) {
@@ -35,7 +36,7 @@ int spaces_check_name(struct cli_args *args, const char *name) {
     }
     return name_parse(name, size, &parsed) == 0
                ? CLI_END
-               : cli_refuse(args, "'%s' is no name: spaces are named as files are", name);
+               : cli_refuse(args, "invalid space name '%s': spaces follow the naming rules of files", name);
 }
 
 int spaces_name(struct cli_args *args, const char *kind, const char *name, char out[SPACE_NAME_MAX + 1]) {
@@ -46,7 +47,8 @@ int spaces_name(struct cli_args *args, const char *kind, const char *name, char 
 int spaces_check_key(struct cli_args *args, const char *key) {
     size_t size = strlen(key);
     if (size == 0 || size > SPACE_KEY_MAX || !cbor_is_text((const uint8_t *)key, size)) {
-        return cli_refuse(args, "'%.40s' has %zu bytes: a key has from 1 to %d, of UTF-8", key, size, SPACE_KEY_MAX);
+        return cli_refuse(args, "invalid key '%.40s' (%zu bytes): a key is 1 to %d bytes of UTF-8", key, size,
+                          SPACE_KEY_MAX);
     }
     return CLI_END;
 }
@@ -87,7 +89,9 @@ int spaces_unsure(struct local *l, const char *what, int status) {
     if (local_usable(l) || (status != ERR_CLOSED && status != ERR_TIMEOUT)) {
         return status;
     }
-    (void)snprintf(l->error, sizeof(l->error), "%s: the node has not answered: %s", what, err_text(ERR_UNSURE));
+    (void)snprintf(l->error, sizeof(l->error),
+                   "%s: the node did not respond, so the outcome is unknown; check before you retry, or use --id",
+                   what);
     return ERR_UNSURE;
 }
 
@@ -102,7 +106,8 @@ static bool any_changes(const struct space_step *steps, uint32_t count) {
 /* What was refused is refused again, so that it does not happen after somebody was told that it has not. */
 static void say_remembered(struct local *l) {
     size_t size = strlen(l->error);
-    (void)snprintf(l->error + size, sizeof(l->error) - size, "; for a day this id gets this answer: take another one");
+    (void)snprintf(l->error + size, sizeof(l->error) - size,
+                   "; a retry with this --id returns the same result for 24 hours");
 }
 
 int spaces_ask(struct local *l, const char *space, const struct space_step *steps, uint32_t count,
@@ -211,7 +216,7 @@ int spaces_check_leased(struct local *l, const char *space, const char *key, uin
         rc = spaces_read_all(l, &r, &a);
     }
     if (rc == 0 && found != lease) {
-        (void)snprintf(l->error, sizeof(l->error), "%s: somebody has removed or replaced %s", space, key);
+        (void)snprintf(l->error, sizeof(l->error), "%s: another client removed or replaced the key %s", space, key);
         return ERR_NOT_FOUND;
     }
     return rc;
@@ -223,7 +228,8 @@ int spaces_read_value(struct local *l, uint8_t value[SPACE_VALUE_MAX + 1], size_
         size_t at = size > SPACE_VALUE_MAX ? 0 : size; /* what is too much is only counted */
         got = read(STDIN_FILENO, value + at, SPACE_VALUE_MAX + 1 - at);
         if (got < 0 && errno != EINTR) {
-            (void)snprintf(l->error, sizeof(l->error), "%s: standard input: %s", l->command, strerror(errno));
+            (void)snprintf(l->error, sizeof(l->error), "%s: cannot read standard input: %s", l->command,
+                           strerror(errno));
             return ERR_IO;
         }
         size += got > 0 ? (size_t)got : 0;
@@ -237,7 +243,7 @@ int spaces_read_value(struct local *l, uint8_t value[SPACE_VALUE_MAX + 1], size_
 
 int spaces_refuse_value(struct local *l, size_t size) {
     (void)snprintf(l->error, sizeof(l->error),
-                   "%s: the value has %zu bytes%s, and the limit is %d KiB: 'shoal put' stores what is larger",
+                   "%s: the value has %zu bytes%s, and the limit is %d KiB; store larger data with 'shoal put'",
                    l->command, size, size >= COUNTED_MAX ? " or more" : "", SPACE_VALUE_MAX / 1024);
     return ERR_TOO_LARGE;
 }

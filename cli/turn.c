@@ -308,8 +308,8 @@ static int run(struct turn *t) {
     }
     if (rc == ERR_EXPIRED || lost) {
         tell(t, TURN_IS_LOST);
-        cli_error("%s %s: it was lost before '%s' had ended: no node answered in time, this machine stood still, or "
-                  "somebody took it away",
+        cli_error("%s %s: the lease was lost before '%s' finished: no quorum was reachable, this process was "
+                  "suspended, or another client removed the key",
                   t->line->command, p->name, p->argv[0]);
         return TURN_LOST;
     }
@@ -347,13 +347,14 @@ int turn_run(const struct turn_params *p) {
         }
     }
     if (rc == ERR_BUSY) {
-        cli_error(p->argv    ? "%s %s: others had it all the time: '%s' was not run"
-                  : p->stays ? "%s %s: others had it all the time"
-                             : "%s %s: not all have come",
+        cli_error(p->argv    ? "%s %s: timeout: held by another client; '%s' was not run"
+                  : p->stays ? "%s %s: timeout: held by another client"
+                             : "%s %s: timeout: not all parties arrived",
                   p->line->command, p->name, p->argv ? p->argv[0] : "");
         exit_code = TURN_TOO_LATE;
     } else if (rc != 0 && rc != ERR_ABORTED) {
-        cli_error("%s", rc == ERR_TIMEOUT ? "the node does not answer: see what it logs" : t.line->error);
+        cli_error("%s", rc == ERR_TIMEOUT ? "timeout: the node did not respond; check 'shoal status' and its log"
+                                          : t.line->error);
     }
     line_close(t.line);
     t.line->interrupt_fd = -1;

@@ -103,9 +103,9 @@ ok "a file comes in several attempts"
 shoal put --stdin-from dump -- sh -c 'echo one; sleep 0.1; echo two' || fail "what a command prints cannot be stored"
 prints "what a command prints is stored" "one
 two" shoal cat dump
-refused 1 'ended with status 3: nothing is stored' "but not when it failed" \
+refused 1 'exited with status 3; nothing was stored' "but not when it failed" \
     shoal put --stdin-from dump -- sh -c 'echo half; exit 3'
-refused 1 'ended by signal 9' "or was killed" shoal put --stdin-from dump -- sh -c 'echo half; kill -9 $$'
+refused 1 'killed by signal 9' "or was killed" shoal put --stdin-from dump -- sh -c 'echo half; kill -9 $$'
 refused 1 'nothing-like-that' "or is not there" shoal put --stdin-from dump -- nothing-like-that
 prints "and the last good one stays" "one
 two" shoal cat dump

@@ -69,7 +69,7 @@ for n in 1 2 3; do
 
     prints true '.revision > 0' $n queue push jobs one
     receipt=$(shoal $n queue take jobs --json | jq .receipt)
-    refused 3 "nothing to hand out" "a value that is taken" shoal $n queue take jobs
+    refused 3 "no value is available" "a value that is taken" shoal $n queue take jobs
     prints false .done $n queue nack jobs "$receipt"
     shoal $n queue take jobs >taken
     refused 4 "was used" "an old receipt" shoal $n queue ack jobs "$receipt"

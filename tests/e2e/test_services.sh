@@ -70,7 +70,7 @@ turns=$(for n in 1 2 3; do shoal $n service --tag many --pick round-robin resolv
 signal KILL "$many1" "$many2" "$many3"
 lost() { [ "$(shoal 3 service --json ls web | jq '[.[] | select(.state == "lost")] | length')" = 5 ]; }
 wait_for 40 "those that are killed are lost" lost
-shoal 2 service resolve --tag many web 2>said | grep -q '^10.0.1.[123]:80$' && grep -q "last that were known" said ||
+shoal 2 service resolve --tag many web 2>said | grep -q '^10.0.1.[123]:80$' && grep -q "last known list" said ||
     fail "most are lost, and none is given: $(cat said)"
 expect 3 "one that was critical when it was lost is not given" shoal 2 service resolve --tag sick web
 [ "$(head -n 1 watched)" = '{"reset":true}' ] && grep -q '"listed":true' watched || fail "a watch marks no list: $(cat watched)"
@@ -99,14 +99,14 @@ token=$(shoal 1 lock acquire build --ttl 3s --owner-pid $$) || fail "a lock cann
 sleep 4 # longer than it lasts when nobody keeps it
 shoal 2 lock renew build "$token" || fail "a lock that is kept is lost"
 shoal 2 lock --wait 20s unkept -- true || fail "a lock that nobody renews stays"
-refused 4 "does not have it any more" "a lock that nobody has renewed" shoal 1 lock renew unkept "$unkept"
+refused 4 "does not hold the lock" "a lock that nobody has renewed" shoal 1 lock renew unkept "$unkept"
 [ "$(shoal 3 lock ls | awk '{print $1, $2, $3}')" = "build $token has" ] || fail "a list of locks: $(shoal 3 lock ls)"
-refused 75 "others had it" "a lock that somebody has" shoal 3 lock acquire build --wait 0s --owner-pid $$
+refused 75 "held by another client" "a lock that somebody has" shoal 3 lock acquire build --wait 0s --owner-pid $$
 sleep 1 &
 run timeout 60 "$SHOAL" lock -d 3 acquire build --owner-pid $!
 [ "$status" -eq 77 ] || [ "$status" -eq 1 ] || fail "a lock is waited for after its owner has ended: status $status"
 shoal 3 lock release build "$token" || fail "a lock cannot be given back"
-refused 4 "does not have it any more" "a lock that was given back" shoal 1 lock release build "$token"
+refused 4 "does not hold the lock" "a lock that was given back" shoal 1 lock release build "$token"
 sleep 60 &
 owner=$!
 pids="$pids $owner"
@@ -127,7 +127,7 @@ if [ -n "${LONG:-}" ]; then
     kill_nodes 1 # the drain cannot end without it
     shoal 4 drain --no-wait >/dev/null || fail "a node does not drain"
     wait_for 20 "the services of a node that drains are removed" has_ended leaving
-    refused 1 "node drains" "a registration at a node that drains" shoal 4 service register leaving 10.0.3.1:80
+    refused 1 "node is draining" "a registration at a node that drains" shoal 4 service register leaving 10.0.3.1:80
     start 1
     wait_for 60 "the node has left" gone "$(pid_of 4)"
 fi
@@ -137,7 +137,7 @@ pids="$pids $!"
 wait_for 10 "node 3 knows the last one" run_ok shoal 3 kv get --stale service/last 10.0.4.1:80
 kill_nodes 1 2
 [ "$(shoal 3 service resolve --json last 2>said | jq -c '[.address, .stale]')" = '["10.0.4.1:80",true]' ] &&
-    grep -q "may be old" said || fail "without a leader: $(cat said)"
-wait_for 20 "a registration ends with its node" grep -q "its node has ended" last
+    grep -q "may be stale" said || fail "without a leader: $(cat said)"
+wait_for 20 "a registration ends with its node" grep -q "its node has stopped" last
 [ -z "${LONG:-}" ] || wait_for 60 "a watch says that it is cut off" grep -q '"cut_off":true' watched
 ok "services end with their nodes, and what no leader confirms is marked"

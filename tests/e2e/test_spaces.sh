@@ -18,7 +18,7 @@ cd "$work" || exit 1
 shoal 1 kv put app/settings colour blue
 [ "$(shoal 2 kv get app/settings colour)" = blue ] || fail "what one node stored another does not know"
 revision=$(shoal 3 kv get --json app/settings colour | jq .revision)
-refused 4 "such a key already" "a key that is there" shoal 3 kv put app/settings colour red --if-absent
+refused 4 "already exists" "a key that is there" shoal 3 kv put app/settings colour red --if-absent
 shoal 3 kv put app/settings colour green --if-revision "$revision" || fail "a key that nobody changed is refused"
 refused 4 "changed since" "a key that was changed" shoal 1 kv put app/settings colour red --if-revision "$revision"
 [ "$(shoal 1 kv get app/settings colour --at "$revision")" = blue ] || fail "what was there before is forgotten"
@@ -28,7 +28,7 @@ for key in a/1 a/2 b; do echo "$key" | shoal 2 kv put app/settings $key; done
 [ "$(shoal 3 kv ls app/settings a/ | tr '\n' ' ')" = "a/1 a/2 " ] || fail "a listing: $(shoal 3 kv ls app/settings a/)"
 [ "$(shoal 1 kv rm --json --prefix app/settings a/ | jq .removed)" = 2 ] || fail "two keys are not removed at once"
 refused 1 "32 KiB" "a value that is too large" sh -c "head -c 32769 /dev/zero | '$SHOAL' kv put -d '$work/1' app/settings big"
-refused 2 "named as files are" "a name that is none" shoal 1 kv get /app colour
+refused 2 "invalid space name" "a name that is none" shoal 1 kv get /app colour
 shoal 1 kv put app/settings gone v && revision=$(shoal 1 kv get --json app/settings gone | jq .revision) &&
     shoal 2 kv rm app/settings gone --prefix --if-revision "$revision" || fail "keys are not removed on a condition"
 lease=$(shoal 1 kv put app/settings here v --lease 2s) && shoal 2 kv put app/settings there v --lease "$lease" &&
@@ -47,7 +47,7 @@ first=$(shoal 1 kv put --json app/settings once 1 --id x) && shoal 3 kv put app/
     fail "what is asked for again is done again"
 shoal 2 kv put app/settings other 3 --id x && [ "$(shoal 1 kv get app/settings other)" = 3 ] ||
     fail "another change with the same id is not made"
-refused 2 "for 'put'" "a lease of nothing" shoal 1 kv rm app/settings once --lease 5s
+refused 2 "only to 'put'" "a lease of nothing" shoal 1 kv rm app/settings once --lease 5s
 refused 2 "at most 96" "a queue with a long name" shoal 1 queue push "$(printf '%095d' 0)" lost
 refused 1 "standard input" "a value that cannot be read" sh -c "'$SHOAL' queue -d '$work/1' push jobs <'$work'"
 refused 1 "does not exist yet" "a revision of the future" shoal 1 kv get app/settings colour --at 99999999
@@ -202,9 +202,9 @@ echo "$move" | shoal 3 txn >txn
 refused 4 "out of bounds" "a number below its least" sh -c \
     "echo '{\"space\": \"bank/accounts\", \"then\": [{\"add\": \"to\"}, {\"add\": \"from\", \"by\": -30, \"least\": 0}]}' | '$SHOAL' txn -d '$work/1'"
 [ "$(shoal 1 kv get bank/accounts to)" = 30 ] || fail "half of a transaction was done"
-refused 1 '"lest" is not known there' "a condition that is misspelt" sh -c \
+refused 1 '"lest" is not a valid member' "a condition that is misspelt" sh -c \
     "echo '{\"space\": \"bank/accounts\", \"then\": [{\"add\": \"to\", \"lest\": 0}]}' | '$SHOAL' txn -d '$work/1'"
-refused 1 "numbers too" "a number where a text is due" sh -c \
+refused 1 "quote numbers" "a number where a text is due" sh -c \
     "echo '{\"space\": \"bank/accounts\", \"then\": [{\"put\": \"to\", \"value\": 100}]}' | '$SHOAL' txn -d '$work/1'"
 ok "what belongs together changes together"
 
@@ -256,7 +256,7 @@ ok "work that was not done is handed out again, and put aside when nobody can do
 
 # Who does not wait any more is not counted; and there is one number for all.
 expect 75 "a barrier that others do not come to" shoal 1 barrier --parties 3 --wait 0s start
-refused 77 "others say 3, not 2" "another number of parties" shoal 2 barrier --parties 2 start
+refused 77 "set to 3, not 2" "another number of parties" shoal 2 barrier --parties 2 start
 arrivals=
 for party in 1 2 3; do
     (shoal $party barrier --parties 3 start && date +%s%N >"passed.$party") &
@@ -328,7 +328,7 @@ echo late | shoal 2 put --fence "fenced1:$old" - ledger 2>err && fail "a name fo
 echo free | shoal 3 put --fence none - ledger && echo again | shoal 1 put - ledger || fail "a name is guarded for ever"
 ok "$FENCES rounds: who comes with an old token changes nothing"
 
-refused 75 "others had it" "a lock that does not come in time" sh -c \
+refused 75 "held by another client" "a lock that does not come in time" sh -c \
     "'$SHOAL' lock -d '$work/1' busy -- sleep 1 & sleep 0.3; '$SHOAL' lock -d '$work/2' --wait 0s busy -- true"
 expect 3 "a command under a lock" shoal 1 lock busy -- sh -c 'exit 3'
 [ "$(shoal 2 lock --json busy)" = '[]' ] || fail "somebody stands there still: $(shoal 2 lock busy)"

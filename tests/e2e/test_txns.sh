@@ -59,7 +59,7 @@ for key in b c d; do printf '%030000d' 0 | shoal 1 kv put app/strict $key; done
 ends 0 "a range" '"then": [{"get": "b", "until": "d"}]'
 [ "$(jq -c '[.more, .rows[].key]' answer)" = '[false,"b","c"]' ] || fail "a range has other keys"
 ends 0 "a large read" '"then": [{"get": "", "prefix": true}]'
-[ "$(jq .more answer)" = true ] && grep -q "left out" why || fail "rows are left out without a word"
+[ "$(jq .more answer)" = true ] && grep -q "omitted" why || fail "rows are left out without a word"
 ok "nothing of a transaction is left out in silence"
 
 # --- while nodes are killed -----------------------------------------------------------------------------------------
