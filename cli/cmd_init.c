@@ -52,7 +52,7 @@ static int read_replicas(struct init *i) {
         i->replicas = (unsigned)v;
         return CLI_END;
     }
-    return cli_refuse(&i->args, "--replicas %s: give a number from 1 to %d", optarg, PLACEMENT_REPLICAS_MAX);
+    return cli_refuse(&i->args, "--replicas %s: expected a number from 1 to %d", optarg, PLACEMENT_REPLICAS_MAX);
 }
 
 static int read_arcs(struct init *i) {
@@ -61,7 +61,7 @@ static int read_arcs(struct init *i) {
         i->bits = (unsigned)__builtin_ctzll(v);
         return CLI_END;
     }
-    return cli_refuse(&i->args, "--arcs %s: give a power of two up to %d", optarg, 1 << RING_BITS_MAX);
+    return cli_refuse(&i->args, "--arcs %s: expected a power of two up to %d", optarg, 1 << RING_BITS_MAX);
 }
 
 static int read_options(struct init *i) {
@@ -121,7 +121,7 @@ static int open_world(struct init *i) {
     int rc = uv_world_init(&i->world);
     i->has_world = rc == 0;
     if (rc != 0) {
-        cli_error("the event loop does not start: %s", err_text(rc));
+        cli_error("cannot start the event loop: %s", err_text(rc));
     }
     return rc;
 }
@@ -155,7 +155,7 @@ static int write_rows(struct init *i) {
     const struct uv_disk_options options = {.dir = i->dir.path, .capacity = INIT_CAPACITY};
     int rc = uv_disk_open(i->world.loop, &options, &i->disk);
     if (rc != 0) {
-        cli_error("%s: the stores cannot be made: %s", i->dir.path, err_text(rc));
+        cli_error("%s: cannot create the stores: %s", i->dir.path, err_text(rc));
         return rc;
     }
     const struct founding_params params = {.disk = i->disk,
@@ -171,7 +171,7 @@ static int write_rows(struct init *i) {
     }
     rc = rc != 0 ? rc : i->status;
     if (rc != 0) {
-        cli_error("%s: the swarm cannot be founded: %s; 'shoal init' may be repeated", i->dir.path, err_text(rc));
+        cli_error("%s: cannot found the swarm: %s; fix the cause and retry 'shoal init'", i->dir.path, err_text(rc));
     }
     return rc;
 }
@@ -243,14 +243,18 @@ done:
 
 const struct cli_command command_init = {
     .name = "init",
-    .summary = "found a swarm",
-    .usage = "  shoal init [-d DIR] [--replicas N] [--arcs N] [--json]\n\n"
-             "  -d, --data DIR  the directory of the swarm's first node; made when missing. One that holds\n"
-             "                  a node, or part of one, or only other files is refused and left as it is\n"
-             "  --replicas N    copies of everything, 1 to 7; default 3\n"
-             "  --arcs N        slices of the ring, a power of two; default 1024\n"
-             "  --json          {swarm, node, id, arcs, replicas}\n\n"
-             "Writes what the first node needs and ends; 'shoal node -d DIR' starts it. Interrupted at any moment,\n"
-             "it has done all of it, or can be repeated.\n",
+    .summary = "found a new swarm in a directory",
+    .usage = "  shoal init [-d DIR] [--replicas N] [--arcs N] [--json]\n"
+             "\n"
+             "  -d, --data DIR  Create the swarm's first node in DIR, which must be empty or missing.\n"
+             "  --replicas N    Keep N copies of all data, from 1 to 7 (default: 3).\n"
+             "  --arcs N        Divide the data into N arcs, a power of two (default: 1024).\n"
+             "  --json          Print one object with the fields swarm, node, id, arcs and replicas.\n"
+             "\n"
+             "The command writes the node's key and stores, then exits. Start the node with 'shoal node -d DIR'.\n"
+             "For a system service, use 'shoal setup' instead. Replicas and arcs cannot be changed later.\n"
+             "\n"
+             "A directory that holds a node or other files is refused and left unchanged; hidden files and\n"
+             "lost+found do not count. It is safe to retry an interrupted 'shoal init'.\n",
     .run = init_run,
 };

@@ -1,11 +1,13 @@
 /* shoal node: one node in the foreground. Opens the data directory, gives the node its ports, runs the loop, and takes
  * all of it down again in order. */
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sysexits.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -50,6 +52,7 @@ struct host {
     bool served;  /* it was ready once */
     bool settled; /* the member table has its settings */
     bool failed;
+    bool needs_operator;  /* a restart would fail in the same way */
     char local[PATH_MAX]; /* path of the Unix socket */
 };
 
@@ -118,6 +121,7 @@ static void host_on_failed(void *ctx, int status, const char *message) {
     CHECK(status < 0);
     cli_error("%s: %s", h->dir.path, message && message[0] != '\0' ? message : err_text(status));
     h->failed = true;
+    h->needs_operator = !h->served && (status == ERR_REFUSED || status == ERR_NOT_FOUND || status == ERR_VERSION);
     uv_world_stop(&h->world);
 }
 
@@ -130,7 +134,7 @@ static void host_on_left(void *ctx, const char *message) {
     } else {
         cli_error("%s", message);
     }
-    h->failed = !h->served;
+    h->failed = h->needs_operator = !h->served;
     notify("STOPPING=1");
     uv_world_stop(&h->world);
 }
@@ -142,7 +146,7 @@ static void host_on_handed_over(void *ctx) {
 
 static void host_on_signal(void *ctx) {
     struct host *h = ctx;
-    log_event(&h->log, LOG_NODE, NULL, "this node ends: it was told to by a signal");
+    log_event(&h->log, LOG_NODE, NULL, "received a signal: shutting down");
     notify("STOPPING=1");
     if (h->node) {
         node_hand_over(h->node, host_on_handed_over, h);
@@ -181,16 +185,30 @@ static int host_judge_dir(struct host *h, enum parts_aim aim) {
     return ERR_REFUSED;
 }
 
+/* The group may search the directory, which lets it reach the socket. The umask keeps every other file private. */
+static int host_share_dir(struct host *h) {
+    struct stat st;
+    int fd = h->dir.fd;
+    if (fstat(fd, &st) != 0 || (st.st_gid != h->options.group && fchown(fd, (uid_t)-1, h->options.group) != 0) ||
+        (!(st.st_mode & S_IXGRP) && fchmod(fd, (st.st_mode & ALLPERMS) | S_IXGRP) != 0)) {
+        cli_error("cannot share %s with the group: %s; the node's user must be a member of it", h->dir.path,
+                  strerror(errno));
+        return ERR_REFUSED;
+    }
+    return 0;
+}
+
 static int host_open_dir(struct host *h, const char *path) {
     enum parts_aim aim = h->options.joining ? PARTS_JOIN : PARTS_START;
     int size = snprintf(h->local, sizeof(h->local), "%s/" LOCAL_SOCKET, path);
     if (size < 0 || (size_t)size >= LOCAL_PATH_SIZE) {
-        cli_error("%s: the name is too long for a Unix socket in it: use a shorter one with -d", path);
+        cli_error("%s: the path is too long for a Unix socket: choose a shorter directory with -d", path);
         return ERR_INVALID;
     }
     int rc = datadir_open(&h->dir, path, aim == PARTS_JOIN);
     if (rc == 0) {
-        return host_judge_dir(h, aim);
+        rc = host_judge_dir(h, aim);
+        return rc == 0 && h->options.shared ? host_share_dir(h) : rc;
     }
     if (rc == ERR_NOT_FOUND) {
         advice_refused(&(struct parts){0}, PARTS_NOTHING, path, h->dir.error, sizeof(h->dir.error));
@@ -248,11 +266,14 @@ static int host_open_world(struct host *h) {
     if (rc == 0) {
         uv_world_limit(&h->world, h->files.conns, h->files.clients);
     }
+    if (rc == 0 && h->options.shared) {
+        uv_world_share_local(&h->world, h->options.group);
+    }
     if (rc == 0) {
         rc = uv_world_on_signal(&h->world, host_on_signal, h);
     }
     if (rc != 0) {
-        cli_error("the event loop does not start: %s", err_text(rc));
+        cli_error("cannot start the event loop: %s", err_text(rc));
     }
     return rc;
 }
@@ -266,8 +287,8 @@ static void host_tell_cut(struct host *h) {
     format_size(names, of_names);
     format_size(chunks, of_chunks);
     log_event(&h->log, LOG_LIMIT, LOG_FIELDS({"names_bytes", names}, {"chunks_bytes", chunks}),
-              "the system gives too little address space for what may be kept: %s of names and %s of chunks is all; it "
-              "is for ulimit -v, or a kernel with more address bits, to change that",
+              "address space limits this node to %s of names and %s of chunks: raise ulimit -v, or use a kernel with "
+              "more address bits",
               of_names, of_chunks);
 }
 
@@ -287,8 +308,8 @@ static int host_open_disk(struct host *h) {
         .dir = h->dir.path, .capacity = h->capacity, .reason = reason, .reason_size = sizeof(reason)};
     int rc = uv_disk_open(h->world.loop, &options, &h->disk);
     if (rc != 0) {
-        cli_error("%s: the store does not open: %s%s%s%s", h->dir.path, err_text(rc),
-                  rc == ERR_NOMEM ? ", or of address space: see ulimit -v" : "", reason[0] != '\0' ? ": " : "", reason);
+        cli_error("%s: cannot open the store: %s%s%s%s", h->dir.path, err_text(rc),
+                  rc == ERR_NOMEM ? " or address space (see ulimit -v)" : "", reason[0] != '\0' ? ": " : "", reason);
         return rc;
     }
     host_tell_cut(h);
@@ -339,7 +360,7 @@ static int host_start_node(struct host *h) {
         return 0;
     }
     if (!h->failed) {
-        cli_error("the node does not start: %s", err_text(rc));
+        cli_error("cannot start the node: %s", err_text(rc));
     }
     return rc;
 }
@@ -361,6 +382,8 @@ static int host_open(struct host *h, const char *path) {
     if (rc == 0) {
         rc = host_open_disk(h);
     }
+    h->needs_operator =
+        rc == ERR_REFUSED || rc == ERR_NOT_FOUND || rc == ERR_VERSION || rc == ERR_INVALID || rc == ERR_CORRUPT;
     return rc == 0 ? host_start_node(h) : rc;
 }
 
@@ -406,7 +429,7 @@ static int node_run(int argc, char **argv) {
         h->failed = true;
     }
     host_close(h);
-    exit_code = h->failed ? CLI_FAILED : CLI_DONE;
+    exit_code = !h->failed ? CLI_DONE : h->options.service && h->needs_operator ? EX_CONFIG : CLI_FAILED;
 done:
     node_options_release(&h->options);
     free(h);
@@ -415,39 +438,44 @@ done:
 
 const struct cli_command command_node = {
     .name = "node",
-    .summary = "run a node, in the foreground",
-    .usage =
-        "  shoal node [-d DIR] [--listen HOST:PORT] [--advertise HOST:PORT] [--peer HOST:PORT]...\n"
-        "             [--join TICKET] [--name NAME] [--zone Z]\n"
-        "             [--capacity SIZE] [--out-after TIME] [--reads quorum|lease]\n"
-        "             [--log text|json]\n\n"
-        "  -d, --data DIR  the directory of the node. One that holds none is refused without --join: see shoal init.\n"
-        "                  With --join it is made when missing; one that holds only other files is refused\n"
-        "  --listen A      where other nodes connect; default " NODE_LISTEN_DEFAULT "\n"
-        "  --advertise A   what they dial; default: what --listen says, or for [::] and 0.0.0.0 the machine's first\n"
-        "                  address that is not loopback, whatever that is by then. none: nobody can dial this\n"
-        "                  machine, it calls the others; one node of a swarm may be so\n"
-        "  --peer A        where another node may be: for a swarm whose nodes have all got new addresses while\n"
-        "                  they were down, and are not on one local network. Kept; each node needs one that runs,\n"
-        "                  or is needed by one that does. Or a domain, whose SRV records _shoal._tcp name some:\n"
-        "                  it is asked while no majority is heard\n"
-        "  --join TICKET   join the swarm that a 'shoal invite' there printed the ticket of; - reads it from\n"
-        "                  standard input, --join-file FILE from a file. Without effect on a node that has joined\n"
-        "  --name NAME     what commands and people may call it; default: the host's name\n"
-        "  --zone Z        replicas are kept in different zones (rooms, sites) while there are enough\n"
-        "  --capacity S    bytes that it may use: 500GB, 10TiB, or all that the file system holds (default). Name, "
-        "zone\n"
-        "                  and capacity count at the first start only: 'shoal set' changes them from then on\n"
-        "  --out-after T   a node unheard of for so long is out, and others take over its data until it is\n"
-        "                  back: 10m (default), 1h, 0 for never. Give it to all nodes alike\n"
-        "  --reads HOW     quorum (default): each read is confirmed by a majority of the replicas. lease: a leader\n"
-        "                  that a majority heard within 0.4 s answers by itself. Correct only while the clocks of\n"
-        "                  all nodes run equally fast within 20%, and no machine is suspended or moved while its\n"
-        "                  node runs\n"
-        "  --log HOW       what happens is told on standard error, a line each: as text (default), or as json:\n"
-        "                  {time, level, kind, message}, and numbers by their names\n\n"
-        "Prints a line that starts with 'ready:' when it serves. SIGTERM or ctrl-c stops it, a second one at\n"
-        "once. It also ends, with status 0, when it leaves its swarm; started again in the same DIR after that, it\n"
-        "ends with status 1.\n",
+    .summary = "run a node in the foreground",
+    .usage = "  shoal node [-d DIR] [--config FILE] [--join TICKET] [OPTION...]\n"
+             "\n"
+             "  -d, --data DIR         Run the node in DIR. With --join, create DIR if it is missing.\n"
+             "  --config FILE          Read options from FILE, one 'name = value' a line, such as 'zone = attic'.\n"
+             "                         The command line overrides the file.\n"
+             "  --listen HOST:PORT     Accept connections from other nodes here (default: [::]:7440).\n"
+             "  --advertise HOST:PORT  Publish this address to other nodes, such as a forwarded port. Default:\n"
+             "                         the --listen address or, for a wildcard, the machine's first address\n"
+             "                         that is not loopback. Use 'none' behind NAT without port forwarding;\n"
+             "                         only one node of a swarm may do so.\n"
+             "  --peer HOST:PORT       Look for the swarm at this address too (up to 4 times; remembered). Needed\n"
+             "                         only if all nodes changed address while down and share no LAN. A domain\n"
+             "                         without a port is looked up as _shoal._tcp SRV records.\n"
+             "  --join TICKET          Join the swarm in which 'shoal invite' printed TICKET; '-' reads standard\n"
+             "                         input. Repeat it to retry a failed join. A member ignores it.\n"
+             "  --join-file FILE       Read the ticket from FILE.\n"
+             "  --name NAME            Name the node at its first start (default: the host name).\n"
+             "  --zone ZONE            Place the node in a failure zone, such as a room or a site. Replicas go\n"
+             "                         to different zones while there are enough.\n"
+             "  --capacity SIZE        Use at most SIZE of the disk: 500GB, 10TiB or all (default).\n"
+             "  --out-after TIME       Copy an unreachable node's data to other nodes after this timeout\n"
+             "                         (default: 10m; 0 for never). Use the same value on all nodes.\n"
+             "  --reads quorum|lease   Confirm each read with a quorum (default), or let a leader answer alone\n"
+             "                         for 0.12 s after a quorum replied. Leases are correct only if all clocks\n"
+             "                         run at the same rate within 20% and no machine is suspended or migrated.\n"
+             "  --log text|json        Log one event a line to standard error, as text (default) or as JSON\n"
+             "                         with the fields time, level, kind and message.\n"
+             "  --group GROUP          Let members of GROUP run every command through this node. They cannot\n"
+             "                         read its key or files.\n"
+             "  --service              Exit with status 78 instead of 1 if a restart cannot help: DIR holds no\n"
+             "                         usable node, or the node has left its swarm.\n"
+             "\n"
+             "DIR must hold a node, made by 'shoal init' or by --join. 'shoal setup' runs a node as a system\n"
+             "service instead. 'shoal set' changes the name, zone and capacity of a running node.\n"
+             "\n"
+             "The node prints a line that starts with 'ready:' when it serves requests, and notifies systemd\n"
+             "(Type=notify). SIGTERM or Ctrl-C stops it; a second signal stops it at once. It exits with status 0\n"
+             "when it leaves its swarm, and with status 1 if it is started in the same DIR after that.\n",
     .run = node_run,
 };

@@ -84,14 +84,14 @@ int descriptors_take(struct descriptors *out) {
 void descriptors_text(const struct descriptors *d, char out[DESCRIPTORS_TEXT_MAX]) {
     if (d->conns == 0) {
         (void)snprintf(out, DESCRIPTORS_TEXT_MAX,
-                       "%" PRIu64 " file descriptors are too few, a node needs %" PRIu32 ": %" PRIu32
-                       " are open already, %d are for its own files, %d for connections; raise the limit (ulimit -n, "
-                       "or LimitNOFILE= of a unit)",
+                       "the limit of %" PRIu64 " open files is too low: a node needs %" PRIu32 " (%" PRIu32
+                       " already open, %d for its files, %d for connections); raise ulimit -n, or LimitNOFILE= in "
+                       "its systemd unit",
                        d->limit, needed(d), d->inherited, OWN, CONNS_LEAST);
     } else {
         (void)snprintf(out, DESCRIPTORS_TEXT_MAX,
-                       "%" PRIu64 " file descriptors: room for %" PRIu32 " connections, at most %" PRIu32
-                       " of programs on this machine and %" PRIu32 " of strangers",
+                       "the limit of %" PRIu64 " open files allows %" PRIu32 " connections, at most %" PRIu32
+                       " from local clients and %" PRIu32 " from unauthenticated peers; raise ulimit -n for more",
                        d->limit, d->conns, d->clients, d->strangers);
     }
 }

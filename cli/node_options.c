@@ -1,5 +1,6 @@
 #include "cli/node_options.h"
 
+#include <grp.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -9,102 +10,75 @@
 #include "crypto/errors.h"
 #include "node/uv/net_addr.h"
 
-enum {
-    OPTION_LISTEN = 256,
-    OPTION_ADVERTISE,
-    OPTION_PEER,
-    OPTION_JOIN,
-    OPTION_JOIN_FILE,
-    OPTION_ZONE,
-    OPTION_NAME,
-    OPTION_CAPACITY,
-    OPTION_REPLICAS,
-    OPTION_ARCS,
-    OPTION_OUT_AFTER,
-    OPTION_READS,
-    OPTION_LOG,
-};
-
+#define OPTION_FIRST 256 /* the getopt code of the table's first row */
 #define OUT_AFTER_DEFAULT_MS 600000
-#define OUT_AFTER_LEAST_MS 5000 /* less is what a network does every day */
+#define OUT_AFTER_LEAST_MS 5000 /* shorter outages happen on any network every day */
 
-static int read_listen(struct cli_args *args, struct node_options *o) {
+/* Each read_ function stores one value and returns NULL, or returns the cause and the remedy for a bad value. */
+
+static const char *read_listen(struct node_options *o, char *value) {
     struct net_addr addr;
-    if (strlen(optarg) < sizeof(o->listen) && net_addr_parse(optarg, &addr) == 0) {
-        memcpy(o->listen, optarg, strlen(optarg) + 1);
-        return CLI_END;
+    if (strlen(value) >= sizeof(o->listen) || net_addr_parse(value, &addr) != 0) {
+        return "expected HOST:PORT, such as [::]:7440 or 192.0.2.7:7440";
     }
-    return cli_refuse(args, "--listen %s: give HOST:PORT, like [::]:7440 or 192.0.2.7:7440", optarg);
+    memcpy(o->listen, value, strlen(value) + 1);
+    return NULL;
 }
 
-static int read_advertise(struct cli_args *args, struct node_options *o) {
+static const char *read_advertise(struct node_options *o, char *value) {
     struct net_addr addr;
-    bool usable = net_addr_parse(optarg, &addr) == 0 && addr.port_number != 0 && !net_addr_is_wildcard(&addr);
-    if (strlen(optarg) < sizeof(o->advertise) && (usable || strcmp(optarg, MEMBER_ADDR_NONE) == 0)) {
-        memcpy(o->advertise, optarg, strlen(optarg) + 1);
-        return CLI_END;
+    bool usable = net_addr_parse(value, &addr) == 0 && addr.port_number != 0 && !net_addr_is_wildcard(&addr);
+    if (strlen(value) >= sizeof(o->advertise) || !(usable || strcmp(value, MEMBER_ADDR_NONE) == 0)) {
+        return "expected the HOST:PORT at which other nodes reach this node, or none for a node behind NAT";
     }
-    return cli_refuse(args, "--advertise %s: give the HOST:PORT under which other nodes reach this one, or none",
-                      optarg);
+    memcpy(o->advertise, value, strlen(value) + 1);
+    return NULL;
 }
 
-static int read_peer(struct cli_args *args, struct node_options *o) {
+static const char *read_peer(struct node_options *o, char *value) {
     struct net_addr addr;
-    bool domain = net_domain_valid(optarg) && strchr(optarg, '.'); /* "host" lacks its port */
-    bool usable = domain || (net_addr_parse(optarg, &addr) == 0 && addr.port_number != 0);
-    if (strlen(optarg) >= MEMBER_ADDR_SIZE || !usable) {
-        return cli_refuse(
-            args, "--peer %s: give the HOST:PORT of another node of the swarm, or a domain that names some", optarg);
+    bool domain = net_domain_valid(value) && strchr(value, '.'); /* a single word is a host without its port */
+    bool usable = domain || (net_addr_parse(value, &addr) == 0 && addr.port_number != 0);
+    if (strlen(value) >= MEMBER_ADDR_SIZE || !usable) {
+        return "expected the HOST:PORT of another node, or a domain with SRV records";
     }
+    _Static_assert(PEERS_ADDRS == 4, "the error and the help name the limit");
     if (o->peer_count == PEERS_ADDRS) {
-        return cli_refuse(args, "--peer %s: give it no more than %d times", optarg, PEERS_ADDRS);
+        return "too many peers: give at most 4";
     }
-    o->peers[o->peer_count++] = optarg;
-    return CLI_END;
+    o->peers[o->peer_count++] = value;
+    return NULL;
 }
 
-/* One line, of a file or of standard input; what follows it is left alone. */
-static bool read_line(FILE *f, char *out, size_t size) {
-    CHECK(size > 0);
-    if (f) {
-        (void)setvbuf(f, NULL, _IONBF, 0); /* what would keep a copy */
-    }
-    bool ok = f && fgets(out, (int)size, f);
-    return ok && strlen(out) + 1 < size;
-}
-
-static int take_ticket(struct cli_args *args, struct node_options *o, const char *text) {
+static const char *decode_ticket(struct node_options *o, const char *text) {
     int rc = ticket_decode(text, strlen(text), &o->ticket);
     o->joining = rc == 0;
-    if (rc == 0) {
-        return CLI_END;
+    if (rc == ERR_VERSION) {
+        return "the ticket is from an incompatible version of shoal: upgrade the older program";
     }
-    return cli_refuse(args, rc == ERR_VERSION ? "--join: the ticket is from an incompatible version of shoal"
-                                              : "--join: the ticket is damaged: copy all of what 'shoal invite' "
-                                                "printed");
+    return rc != 0 ? "the ticket is incomplete or damaged: copy the whole output of 'shoal invite'" : NULL;
 }
 
-/* Whoever has the ticket can join, and everybody on this machine can read what a process was started with: the ticket
- * leaves that at once (proc(5), /proc/pid/cmdline). */
-static int read_join(struct cli_args *args, struct node_options *o) {
+/* Reads one line and leaves the rest of the stream. */
+static const char *read_ticket(struct node_options *o, FILE *f, const char *if_missing) {
     char line[TICKET_TEXT_MAX + 2] = "";
-    size_t size = strlen(optarg);
-    int result;
-    if (strcmp(optarg, "-") == 0) {
-        if (!read_line(stdin, line, sizeof(line))) {
-            return cli_refuse(args, "--join -: no ticket came from standard input");
-        }
-        result = take_ticket(args, o, line);
-    } else {
-        result = take_ticket(args, o, optarg);
-        explicit_bzero(optarg, size);
-        memset(optarg, '*', size);
-    }
+    (void)setvbuf(f, NULL, _IONBF, 0); /* a buffer would keep a copy of the secret */
+    bool read = fgets(line, sizeof(line), f) && strlen(line) + 1 < sizeof(line);
+    const char *problem = read ? decode_ticket(o, line) : if_missing;
     explicit_bzero(line, sizeof(line));
-    return result;
+    return problem;
 }
 
-/* A ticket where none belongs is not repeated in a message, which may go to a log that others read. */
+/* Every user can read a process's arguments (proc(5), /proc/pid/cmdline), so the ticket is overwritten there. */
+static const char *read_join(struct node_options *o, char *value) {
+    if (strcmp(value, "-") == 0) {
+        return read_ticket(o, stdin, "no ticket on standard input: pipe in the output of 'shoal invite'");
+    }
+    const char *problem = decode_ticket(o, value);
+    memset(value, '*', strlen(value));
+    return problem;
+}
+
 static bool is_ticket(const char *text) {
     struct ticket ticket;
     bool is = ticket_decode(text, strlen(text), &ticket) == 0;
@@ -112,98 +86,224 @@ static bool is_ticket(const char *text) {
     return is;
 }
 
-static int read_join_file(struct cli_args *args, struct node_options *o) {
-    char line[TICKET_TEXT_MAX + 2] = "";
-    if (is_ticket(optarg)) {
-        return cli_refuse(args, "--join-file: this is a ticket and no file: give it with --join");
+static const char *read_join_file(struct node_options *o, char *value) {
+    const char *missing = "no ticket can be read from this file: check its name and permissions";
+    if (is_ticket(value)) {
+        return "expected a file name; give a ticket with --join";
     }
-    FILE *f = fopen(optarg, "re");
-    bool read = read_line(f, line, sizeof(line));
-    if (f) {
-        (void)fclose(f);
+    FILE *f = fopen(value, "re");
+    if (!f) {
+        return missing;
     }
-    if (!read) {
-        return cli_refuse(args, "--join-file %s: no ticket can be read from it", optarg);
+    const char *problem = read_ticket(o, f, missing);
+    (void)fclose(f);
+    return problem;
+}
+
+static const char *read_setting(struct node_options *o, const char *name, const char *value) {
+    char text[CLI_DIR_MAX];
+    const char *remedy = NULL;
+    (void)snprintf(text, sizeof(text), "%s=%s", name, value); /* a truncated value is still too long */
+    return settings_parse(text, &o->settings, &remedy) == 0 ? NULL : remedy;
+}
+
+static const char *read_name(struct node_options *o, char *value) {
+    return read_setting(o, "name", value);
+}
+
+static const char *read_zone(struct node_options *o, char *value) {
+    return read_setting(o, "zone", value);
+}
+
+static const char *read_capacity(struct node_options *o, char *value) {
+    return read_setting(o, "capacity", value);
+}
+
+static const char *read_founding(struct node_options *o, char *value) {
+    (void)o;
+    (void)value;
+    return "this setting is fixed when the swarm is founded: give it to 'shoal init'";
+}
+
+static const char *read_out_after(struct node_options *o, char *value) {
+    uint64_t ms = 0;
+    if (strcmp(value, "0") != 0 && (parse_duration(value, &ms) != 0 || ms < OUT_AFTER_LEAST_MS)) {
+        return "expected a time of at least 5s, such as 10m or 1h, or 0 for never";
     }
-    int result = take_ticket(args, o, line);
-    explicit_bzero(line, sizeof(line));
+    o->out_after_ms = ms;
+    return NULL;
+}
+
+static const char *read_reads(struct node_options *o, char *value) {
+    o->lease_reads = strcmp(value, "lease") == 0;
+    return o->lease_reads || strcmp(value, "quorum") == 0 ? NULL : "expected quorum or lease";
+}
+
+static const char *read_log(struct node_options *o, char *value) {
+    o->json = strcmp(value, "json") == 0;
+    return o->json || strcmp(value, "text") == 0 ? NULL : "expected text or json";
+}
+
+static const char *read_group(struct node_options *o, char *value) {
+    const struct group *group = getgrnam(value);
+    if (!group) {
+        return "no such group: create it with groupadd";
+    }
+    o->shared = true;
+    o->group = group->gr_gid;
+    return NULL;
+}
+
+static const char *read_service(struct node_options *o, char *value) {
+    (void)value;
+    o->service = true;
+    return NULL;
+}
+
+static const char *read_config(struct node_options *o, char *value) {
+    if (o->config_path) {
+        return "give only one configuration file";
+    }
+    o->config_path = value;
+    return NULL;
+}
+
+/* ---- the table -------------------------------------------------------------------------------------------------- */
+
+enum {
+    ROW_NO_VALUE = 1,
+    ROW_NOT_IN_FILE = 2,
+    ROW_SECRET = 4, /* errors do not repeat the value */
+    ROW_REPEATS = 8,
+};
+
+/* A row is both a command-line option and a name in the configuration file. */
+static const struct option_row {
+    const char *name;
+    const char *(*read)(struct node_options *o, char *value);
+    unsigned flags;
+} rows[] = {
+    {"listen", read_listen, 0},
+    {"advertise", read_advertise, 0},
+    {"peer", read_peer, ROW_REPEATS},
+    {"join", read_join, ROW_SECRET | ROW_NOT_IN_FILE},
+    {"join-file", read_join_file, 0},
+    {"name", read_name, 0},
+    {"zone", read_zone, 0},
+    {"capacity", read_capacity, 0},
+    {"replicas", read_founding, 0},
+    {"arcs", read_founding, 0},
+    {"out-after", read_out_after, 0},
+    {"reads", read_reads, 0},
+    {"log", read_log, 0},
+    {"group", read_group, 0},
+    {"config", read_config, ROW_NOT_IN_FILE},
+    {"service", read_service, ROW_NO_VALUE | ROW_NOT_IN_FILE},
+};
+
+#define ROWS (sizeof(rows) / sizeof(rows[0]))
+
+static const struct option_row *find_row(const char *name) {
+    for (size_t i = 0; i < ROWS; i++) {
+        if (strcmp(rows[i].name, name) == 0) {
+            return &rows[i];
+        }
+    }
+    return NULL;
+}
+
+/* `where` precedes the name in an error: "--" or "FILE:LINE: ". Errors may reach a log, so they never hold a ticket. */
+static int apply(struct cli_args *args, struct node_options *o, const struct option_row *row, char *value,
+                 const char *where) {
+    const char *problem = row->read(o, value);
+    if (!problem) {
+        return CLI_END;
+    }
+    if (!value || (row->flags & ROW_SECRET) || is_ticket(value)) {
+        return cli_refuse(args, "%s%s: %s", where, row->name, problem);
+    }
+    return cli_refuse(args, "%s%s %s: %s", where, row->name, value, problem);
+}
+
+int node_options_set(struct cli_args *args, struct node_options *o, const char *name, char *value) {
+    const struct option_row *row = find_row(name);
+    CHECK(row);
+    return apply(args, o, row, value, "--");
+}
+
+/* ---- the configuration file ------------------------------------------------------------------------------------- */
+
+static int apply_data(struct cli_args *args, const char *value, const char *where) {
+    if (value[0] != '/' || strlen(value) >= sizeof(args->dir)) {
+        return cli_refuse(args, "%sdata: expected an absolute path", where);
+    }
+    if (!args->dir_given) {
+        memcpy(args->dir, value, strlen(value) + 1);
+    }
+    return CLI_END;
+}
+
+static int apply_entry(struct cli_args *args, struct node_options *o, const struct node_config_entry *e) {
+    char where[NODE_CONFIG_ERROR_MAX];
+    const struct option_row *row = find_row(e->name);
+    const struct node_config_entry *first = node_config_find(&o->config, e->name);
+    (void)snprintf(where, sizeof(where), "%s:%u: ", o->config_path, e->line);
+    if (first != e && !(row && (row->flags & ROW_REPEATS))) {
+        return cli_refuse(args, "%s%s is already set on line %u: remove one of them", where, e->name, first->line);
+    }
+    if (strcmp(e->name, "data") == 0) {
+        return apply_data(args, e->value, where);
+    }
+    if (!row) {
+        return cli_refuse(args, "%sunknown setting '%s': use the name of an option of 'shoal node'", where, e->name);
+    }
+    if (row->flags & ROW_NOT_IN_FILE) {
+        return cli_refuse(args, "%s%s is not allowed in a file: give --%s on the command line", where, e->name,
+                          e->name);
+    }
+    return apply(args, o, row, e->value, where);
+}
+
+int node_options_apply_config(struct cli_args *args, struct node_options *o) {
+    int result = CLI_END;
+    CHECK(o->config_path);
+    for (unsigned i = 0; result == CLI_END && i < o->config.count; i++) {
+        result = apply_entry(args, o, &o->config.entries[i]);
+    }
     return result;
 }
 
-static int read_setting(struct cli_args *args, struct node_options *o, const char *name) {
-    char text[CLI_DIR_MAX];
-    const char *remedy = NULL;
-    (void)snprintf(text, sizeof(text), "%s=%s", name, optarg); /* what does not fit is too long in any case */
-    if (settings_parse(text, &o->settings, &remedy) == 0) {
-        return CLI_END;
+/* Loads the file, without the entries that the command line has set so far. */
+static int load_config(struct cli_args *args, struct node_options *o, const bool given[ROWS]) {
+    struct node_config *c = &o->config;
+    unsigned kept = 0;
+    if (node_config_load(c, o->config_path) != 0) {
+        return cli_refuse(args, "%s", c->error);
     }
-    return cli_refuse(args, "--%s %s: %s", name, optarg, remedy);
-}
-
-/* Scripts written when a node founded by itself. */
-static int refuse_founding(struct cli_args *args, const char *name) {
-    return cli_refuse(args, "node: --%s is decided when a swarm is founded: give it to 'shoal init'", name);
-}
-
-static int read_out_after(struct cli_args *args, struct node_options *o) {
-    uint64_t ms = 0;
-    bool never = strcmp(optarg, "0") == 0;
-    if (never || (parse_duration(optarg, &ms) == 0 && ms >= OUT_AFTER_LEAST_MS)) {
-        o->out_after_ms = ms;
-        return CLI_END;
+    for (unsigned i = 0; i < c->count; i++) {
+        const struct option_row *row = find_row(c->entries[i].name);
+        if (!row || !given[row - rows] || (row->flags & ROW_NOT_IN_FILE)) {
+            c->entries[kept++] = c->entries[i];
+        }
     }
-    return cli_refuse(args, "--out-after %s: give a time like 10m or 1h, at least 5s, or 0 for never", optarg);
+    c->count = kept;
+    return node_options_apply_config(args, o);
 }
 
-static int read_reads(struct cli_args *args, struct node_options *o) {
-    o->lease_reads = strcmp(optarg, "lease") == 0;
-    if (o->lease_reads || strcmp(optarg, "quorum") == 0) {
-        return CLI_END;
+/* ---- the command line ------------------------------------------------------------------------------------------- */
+
+/* The file is read where --config stands, because its `data` must be known before cli_next() picks a default. Later
+ * options overwrite its values. */
+static int read_option(struct cli_args *args, struct node_options *o, const struct option_row *row, bool given[ROWS]) {
+    if (row->read == read_peer && !given[row - rows]) {
+        o->peer_count = 0;
     }
-    return cli_refuse(args, "--reads %s: give quorum or lease", optarg);
+    given[row - rows] = true;
+    int result = apply(args, o, row, optarg, "--");
+    return result == CLI_END && row->read == read_config ? load_config(args, o, given) : result;
 }
 
-static int read_log(struct cli_args *args, struct node_options *o) {
-    o->json = strcmp(optarg, "json") == 0;
-    if (o->json || strcmp(optarg, "text") == 0) {
-        return CLI_END;
-    }
-    return cli_refuse(args, "--log %s: give text or json", optarg);
-}
-
-static int read_option(struct cli_args *args, struct node_options *o, int option) {
-    switch (option) {
-    case OPTION_LISTEN:
-        return read_listen(args, o);
-    case OPTION_ADVERTISE:
-        return read_advertise(args, o);
-    case OPTION_PEER:
-        return read_peer(args, o);
-    case OPTION_JOIN:
-        return read_join(args, o);
-    case OPTION_JOIN_FILE:
-        return read_join_file(args, o);
-    case OPTION_ZONE:
-        return read_setting(args, o, "zone");
-    case OPTION_CAPACITY:
-        return read_setting(args, o, "capacity");
-    case OPTION_NAME:
-        return read_setting(args, o, "name");
-    case OPTION_REPLICAS:
-        return refuse_founding(args, "replicas");
-    case OPTION_ARCS:
-        return refuse_founding(args, "arcs");
-    case OPTION_READS:
-        return read_reads(args, o);
-    case OPTION_LOG:
-        return read_log(args, o);
-    default:
-        CHECK(option == OPTION_OUT_AFTER);
-        return read_out_after(args, o);
-    }
-}
-
-/* What a name stands for may change while the name stays right. */
+/* A host name stays valid when its address changes, so the node advertises the name. */
 static void advertise_name(struct node_options *o) {
     struct net_addr addr;
     if (o->advertise[0] == '\0' && net_addr_parse(o->listen, &addr) == 0 && !addr.numeric && addr.port_number != 0) {
@@ -211,37 +311,38 @@ static void advertise_name(struct node_options *o) {
     }
 }
 
-int node_options_read(struct cli_args *args, struct node_options *out) {
-    memset(out, 0, sizeof(*out));
-    memcpy(out->listen, NODE_LISTEN_DEFAULT, sizeof(NODE_LISTEN_DEFAULT));
-    out->out_after_ms = OUT_AFTER_DEFAULT_MS;
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"listen", required_argument, NULL, OPTION_LISTEN},
-                                            {"advertise", required_argument, NULL, OPTION_ADVERTISE},
-                                            {"peer", required_argument, NULL, OPTION_PEER},
-                                            {"join", required_argument, NULL, OPTION_JOIN},
-                                            {"join-file", required_argument, NULL, OPTION_JOIN_FILE},
-                                            {"zone", required_argument, NULL, OPTION_ZONE},
-                                            {"name", required_argument, NULL, OPTION_NAME},
-                                            {"capacity", required_argument, NULL, OPTION_CAPACITY},
-                                            {"replicas", required_argument, NULL, OPTION_REPLICAS},
-                                            {"arcs", required_argument, NULL, OPTION_ARCS},
-                                            {"out-after", required_argument, NULL, OPTION_OUT_AFTER},
-                                            {"reads", required_argument, NULL, OPTION_READS},
-                                            {"log", required_argument, NULL, OPTION_LOG},
-                                            {0}};
-    args->short_options = CLI_SHORT_OPTIONS;
-    args->long_options = options;
-    for (int option; (option = cli_next(args)) != CLI_END;) {
-        if (option == CLI_STOP || read_option(args, out, option) == CLI_STOP) {
-            return CLI_STOP;
-        }
-    }
-    advertise_name(out);
+void node_options_init(struct node_options *o) {
+    memset(o, 0, sizeof(*o));
+    memcpy(o->listen, NODE_LISTEN_DEFAULT, sizeof(NODE_LISTEN_DEFAULT));
+    o->out_after_ms = OUT_AFTER_DEFAULT_MS;
+}
+
+int node_options_expect_end(struct cli_args *args) {
     if (args->operand_count > 0 && is_ticket(args->operands[0])) {
-        return cli_refuse(args, "node: a ticket is given with --join");
+        return cli_refuse(args, "%s: give a ticket with --join", args->command->name);
     }
     return cli_expect_operands(args, 0, 0);
+}
+
+int node_options_read(struct cli_args *args, struct node_options *out) {
+    static const struct option common[] = {CLI_LONG_OPTIONS, {0}};
+    struct option options[ROWS + sizeof(common) / sizeof(common[0])];
+    bool given[ROWS] = {false};
+    int result = CLI_END;
+    node_options_init(out);
+    for (size_t i = 0; i < ROWS; i++) {
+        int has_value = rows[i].flags & ROW_NO_VALUE ? no_argument : required_argument;
+        options[i] = (struct option){rows[i].name, has_value, NULL, OPTION_FIRST + (int)i};
+    }
+    memcpy(options + ROWS, common, sizeof(common));
+    args->short_options = CLI_SHORT_OPTIONS;
+    args->long_options = options;
+    for (int option; result == CLI_END && (option = cli_next(args)) != CLI_END;) {
+        result = option == CLI_STOP ? CLI_STOP : read_option(args, out, &rows[option - OPTION_FIRST], given);
+    }
+    args->long_options = NULL;
+    advertise_name(out);
+    return result == CLI_END ? node_options_expect_end(args) : result;
 }
 
 void node_options_release(struct node_options *o) {

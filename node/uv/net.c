@@ -113,6 +113,12 @@ void net_limit(struct net *n, uint32_t conns_max, uint32_t locals_max) {
     n->locals_max = locals_max;
 }
 
+void net_share_local(struct net *n, gid_t group) {
+    CHECK(n->magic == NET_MAGIC && n->listener_count == 0);
+    n->local_shared = true;
+    n->local_group = group;
+}
+
 void net_shut(struct net *n) {
     CHECK(n->magic == NET_MAGIC && !n->shut);
     n->shut = true;

@@ -139,6 +139,8 @@ struct net {
     LIST_HEAD(, net_lookup) lookups;
     uint32_t conns_max, locals_max;
     uint32_t conn_count, local_count;
+    bool local_shared; /* members of local_group may connect to Unix sockets */
+    gid_t local_group;
     uint32_t turn_count;
     uint32_t listener_count;
     struct net_around around;

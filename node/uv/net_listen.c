@@ -141,6 +141,13 @@ static bool local_is_stale(const char *path) {
     return stale;
 }
 
+static bool local_set_access(const struct net *n, const char *path) {
+    if (!n->local_shared) {
+        return chmod(path, S_IRUSR | S_IWUSR) == 0;
+    }
+    return chown(path, (uid_t)-1, n->local_group) == 0 && chmod(path, S_IRUSR | S_IWUSR | S_IRGRP | S_IWGRP) == 0;
+}
+
 /* The mode is set between bind and listen: until then nobody can connect, so there is no moment at which a stranger
  * could, and the process's umask, which other threads share, is left alone. */
 static int listen_local(struct net_listener *l, const char *path) {
@@ -152,7 +159,7 @@ static int listen_local(struct net_listener *l, const char *path) {
     if (uv_error == UV_EADDRINUSE && local_is_stale(path) && unlink(path) == 0) {
         uv_error = uv_pipe_bind(&l->handle.pipe, path);
     }
-    if (uv_error == 0 && chmod(path, S_IRUSR | S_IWUSR) != 0) {
+    if (uv_error == 0 && !local_set_access(l->net, path)) {
         return ERR_IO;
     }
     if (uv_error == 0) {

@@ -18,6 +18,8 @@ int net_new(uv_loop_t *loop, struct net **ret_net); /* ERR_NOMEM */
  * listening. */
 /* One program more than may stay is let in, for whoever serves them to choose who goes. */
 void net_limit(struct net *n, uint32_t conns_max, uint32_t locals_max);
+/* See uv_world_share_local(). */
+void net_share_local(struct net *n, gid_t group);
 void net_shut(struct net *n); /* no event is reported from here on */
 void net_free(struct net *n);
 

@@ -118,6 +118,11 @@ void uv_world_limit(struct uv_world *w, unsigned conns_max, unsigned locals_max)
     net_limit(w->net, conns_max, locals_max);
 }
 
+void uv_world_share_local(struct uv_world *w, gid_t group) {
+    CHECK(w->net);
+    net_share_local(w->net, group);
+}
+
 void uv_world_run(struct uv_world *w) {
     CHECK(w->loop && w->net);
     while (!w->stopping) {

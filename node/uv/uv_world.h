@@ -3,6 +3,8 @@
 #ifndef SHOAL_UV_WORLD_H
 #define SHOAL_UV_WORLD_H
 
+#include <sys/types.h>
+
 struct uv_loop_s;
 struct net;
 struct clock;
@@ -26,6 +28,8 @@ struct uv_world {
 int uv_world_init(struct uv_world *w);
 /* Connections at once, and of these of local programs; otherwise NET_CONNS_MAX. Before any. */
 void uv_world_limit(struct uv_world *w, unsigned conns_max, unsigned locals_max);
+/* Lets members of `group` connect to Unix sockets, which otherwise admit only their owner. Call before listening. */
+void uv_world_share_local(struct uv_world *w, gid_t group);
 /* Call `stop` on the loop at the first SIGTERM or SIGINT; a second one ends the process at once, with the exit code
  * a shell gives to a process that died of the signal. ERR_NOMEM, ERR_IO. Once per world. */
 int uv_world_on_signal(struct uv_world *w, void (*stop)(void *ctx), void *ctx);

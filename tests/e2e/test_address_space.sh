@@ -22,7 +22,7 @@ limited() {
 
 limited 500000
 wait_for 20 "a node without address space ends" gone "$(pid_of 1)"
-tail -n 1 "$work/1.log" | grep -q 'out of memory, or of address space: see ulimit -v' || {
+tail -n 1 "$work/1.log" | grep -q 'out of memory or address space (see ulimit -v)' || {
     cat "$work/1.log"
     fail "a node without address space does not say so"
 }
@@ -31,7 +31,7 @@ ok "too little: $(tail -n 1 "$work/1.log")"
 # A disk has hundreds of times as much; the swarm was founded without a limit, and what it has is small.
 limited 1100000
 await 1
-grep -q 'too little address space for what may be kept: .* of names and .* of chunks is all' "$work/1.log" ||
+grep -q 'address space limits this node to .* of names and .* of chunks' "$work/1.log" ||
     fail "the log does not tell that what may be kept is less"
 ok "little: $(sed -n 's/^[^ ]* //; /address space/p' "$work/1.log" | tail -n 1)"
 random_file "$work/file" 8000000

@@ -9,7 +9,7 @@ random_file "$work/file" 3000000
 "$SHOAL" init -d "$work/1" --arcs 16 >/dev/null || fail "no swarm is founded"
 port=$("$TOOLS/stranger" port)
 echo "$port" >"$work/1.port"
-refused 1 '40 file descriptors are too few, a node needs [0-9]*: [0-9]* are open .*ulimit -n' "a node with 40 descriptors" \
+refused 1 '40 open files is too low: a node needs [0-9]* .[0-9]* already open.*ulimit -n' "a node with 40 descriptors" \
     sh -c 'ulimit -n 40 && exec "$0" node -d "$1" --listen 127.0.0.1:0' "$SHOAL" "$work/1"
 
 # limited LIMIT: node 1 with so many, hard and soft.
@@ -28,7 +28,7 @@ if [ "$(ulimit -Hn)" = unlimited ] || [ "$(ulimit -Hn)" -ge 1024 ]; then
     ok "a soft limit is raised to the hard one"
 fi
 limited '-n 100'
-grep -q '100 file descriptors: room for [0-9]* connections, at most [0-9]* of programs .* of strangers' "$work/1.log" ||
+grep -q '100 open files allows [0-9]* connections, at most [0-9]* from local clients .* unauthenticated' "$work/1.log" ||
     fail "the log does not say how 100 descriptors are shared"
 ok "100 descriptors: $(sed -n 's/.*descriptors: //p' "$work/1.log" | tail -n 1)"
 

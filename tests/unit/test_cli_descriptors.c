@@ -28,7 +28,7 @@ static void too_few_are_refused_with_numbers(void **state) {
     char text[DESCRIPTORS_TEXT_MAX];
     assert_int_equal(descriptors_share(64, 3, &d), ERR_NO_FILES);
     descriptors_text(&d, text);
-    assert_non_null(strstr(text, "64 file descriptors are too few, a node needs 76: 3 are open already"));
+    assert_non_null(strstr(text, "64 open files is too low: a node needs 76 (3 already open"));
     assert_non_null(strstr(text, "ulimit -n"));
     assert_int_equal(fewest(3), 76);
     assert_int_equal(fewest(103), 176); /* what was open before counts */
@@ -58,7 +58,7 @@ static void plenty_is_what_a_node_wants(void **state) {
     assert_int_equal(descriptors_share(1024, 3, &d), 0);
     assert_true(descriptors_scarce(&d));
     descriptors_text(&d, text);
-    assert_non_null(strstr(text, "1024 file descriptors: room for 976 connections, at most 482 of programs"));
+    assert_non_null(strstr(text, "1024 open files allows 976 connections, at most 482 from local clients"));
     assert_int_equal(descriptors_share(UINT64_MAX, 3, &d), 0); /* RLIM_INFINITY */
     assert_int_equal(d.conns, NET_CONNS_MAX);
 }
