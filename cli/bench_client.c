@@ -317,7 +317,7 @@ static int take_messages(struct bench_client *c) {
 
 static void hung_up(struct bench_client *c) {
     if (c->state == BENCH_BUSY) {
-        lose(c, ERR_CLOSED, "the node hung up", false);
+        lose(c, ERR_CLOSED, "the node closed the connection", false);
     } else {
         disconnect(c);
     }
@@ -340,10 +340,10 @@ static void receive(struct bench_client *c) {
     client_received(&c->side, (size_t)got);
     int rc = take_messages(c);
     if (rc == ERR_CORRUPT) {
-        fail_plain(c, rc, "what was read is not what was written under that name");
+        fail_plain(c, rc, "a read returned data that was never written under that name");
         b->fatal = rc;
     } else if (rc != 0) {
-        fail_plain(c, ERR_PROTOCOL, "the node answered something unexpected");
+        fail_plain(c, ERR_PROTOCOL, "unexpected response from the node");
         b->fatal = ERR_PROTOCOL;
     } else if (c->state == BENCH_BUSY && (c->told || client_is_over(&c->side)) && bench_space_goes_on(c)) {
         if ((c->told || c->part == BENCH_WAITS) && !connect_at(c, c->node)) { /* a watch has its own connection */
@@ -376,7 +376,7 @@ void bench_client_tick(struct bench_client *c) {
     const struct bench *b = c->bench;
     client_check(c);
     if (c->state == BENCH_BUSY && !c->watches && b->now_ns - c->call_ns >= b->params->timeout_ns) {
-        lose(c, ERR_TIMEOUT, "an operation took too long and was given up", true);
+        lose(c, ERR_TIMEOUT, "an operation timed out", true);
     } else if (c->state == BENCH_RESTING && b->now_ns >= c->wake_ns) {
         bench_client_start(c);
     }
@@ -386,7 +386,7 @@ void bench_client_stop(struct bench_client *c) {
     if (c->watches) {
         disconnect(c);
     } else if (c->state == BENCH_BUSY) {
-        lose(c, ERR_ABORTED, "the run was over before the operation", false);
+        lose(c, ERR_ABORTED, "the run ended before the operation completed", false);
     }
     set_state(c, BENCH_PARKED);
 }

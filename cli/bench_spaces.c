@@ -214,7 +214,7 @@ static void grant_until_expiry(struct bench_client *c) {
     uint64_t left_ms = b->expiry_ns > b->now_ns ? (b->expiry_ns - b->now_ns) / BENCH_NS_PER_MS : 0;
     if (left_ms < LEASE_LEAST_MS) {
         (void)snprintf(b->result->error, sizeof(b->result->error),
-                       "the leases were not granted in time: give more --seconds");
+                       "the leases were not granted in time; increase --seconds");
         b->fatal = ERR_TIMEOUT;
         left_ms = LEASE_LEAST_MS;
     }

@@ -50,37 +50,37 @@ static int bench_read_number(struct cli_args *args, struct bench_params *p, int 
     switch (option) {
     case OPTION_SIZE:
         if (parse_size(optarg, &v) != 0 || v < BENCH_SIZE_MIN || v > BENCH_SIZE_MAX) {
-            return bench_refuse(args, "size", "give a size from 16B to 1MiB");
+            return bench_refuse(args, "size", "expected a size from 16B to 1MiB");
         }
         p->size = (uint32_t)v;
         return CLI_END;
     case OPTION_CLIENTS:
         if (parse_count(optarg, 1, BENCH_CLIENTS_MAX, &v) != 0) {
-            return bench_refuse(args, "clients", "give a number from 1 to 12000");
+            return bench_refuse(args, "clients", "expected a number from 1 to 12000");
         }
         p->clients = (uint32_t)v;
         return CLI_END;
     case OPTION_SECONDS:
         if (parse_count(optarg, 1, SECONDS_MAX, &v) != 0) {
-            return bench_refuse(args, "seconds", "give a number from 1 to 86400");
+            return bench_refuse(args, "seconds", "expected a number from 1 to 86400");
         }
         p->duration_ns = v * NS_PER_SECOND;
         return CLI_END;
     case OPTION_KEYS:
         if (parse_count(optarg, 1, BENCH_KEYS_MAX, &v) != 0) {
-            return bench_refuse(args, "keys", "give a number from 1 to 100000000");
+            return bench_refuse(args, "keys", "expected a number from 1 to 100000000");
         }
         p->keys = (uint32_t)v;
         return CLI_END;
     case OPTION_SPACES:
         if (parse_count(optarg, 1, BENCH_KEYS_MAX, &v) != 0) {
-            return bench_refuse(args, "spaces", "give a number from 1 to 100000000");
+            return bench_refuse(args, "spaces", "expected a number from 1 to 100000000");
         }
         p->spaces = (uint32_t)v;
         return CLI_END;
     case OPTION_CONFLICTS:
         if (parse_count(optarg, 0, 100, &v) != 0) {
-            return bench_refuse(args, "conflicts", "give a number from 0 to 100");
+            return bench_refuse(args, "conflicts", "expected a number from 0 to 100");
         }
         p->own_keys = true;
         p->conflict_percent = (uint32_t)v;
@@ -88,7 +88,8 @@ static int bench_read_number(struct cli_args *args, struct bench_params *p, int 
     default:
         CHECK(option == OPTION_TIMEOUT || option == OPTION_EVERY);
         if (parse_duration(optarg, &v) != 0 || v == 0 || v > SECONDS_MAX * 1000ull) {
-            return bench_refuse(args, option == OPTION_EVERY ? "every" : "timeout", "give a time like 500ms or 10s");
+            return bench_refuse(args, option == OPTION_EVERY ? "every" : "timeout",
+                                "expected a duration such as 500ms or 10s");
         }
         *(option == OPTION_EVERY ? &p->every_ns : &p->timeout_ns) = v * NS_PER_MS;
         return CLI_END;
@@ -99,7 +100,7 @@ static int bench_read_option(struct cli_args *args, struct bench_options *o, int
     switch (option) {
     case OPTION_NODE:
         if (optarg[0] == '\0' || o->node_count == BENCH_NODES_MAX - 1) {
-            return bench_refuse(args, "node", "give a data directory, 63 times at most");
+            return bench_refuse(args, "node", "expected a data directory; the option may be given at most 63 times");
         }
         o->nodes[o->node_count++] = optarg;
         return CLI_END;
@@ -124,38 +125,38 @@ static int bench_read_mode(struct cli_args *args, struct bench_params *p) {
             return CLI_END;
         }
     }
-    return cli_refuse(args,
-                      "bench: '%s' is nothing to measure: give write, read, mixed, counter, txn, lock, handover, "
-                      "lease, expiry or watch",
-                      args->operands[0]);
+    return cli_refuse(
+        args,
+        "bench: unknown workload '%s'; choose write, read, mixed, counter, txn, lock, handover, lease, expiry or watch",
+        args->operands[0]);
 }
 
 /* Why the options do not go together; NULL: they do. */
 static const char *bench_refusal(const struct bench_options *o) {
     const struct bench_params *p = &o->params;
     if (p->mode == BENCH_TXN && p->keys < 2) {
-        return "a transaction needs two --keys";
+        return "txn needs --keys 2 or more";
     }
     if (p->mode > BENCH_COUNTER && o->history) {
-        return "--history is of files and counters";
+        return "--history applies only to write, read, mixed and counter";
     }
     if (p->mode != BENCH_TXN && p->own_keys) {
-        return "--conflicts is for txn";
+        return "--conflicts applies only to txn";
     }
     if (p->spaces && p->mode != BENCH_TXN && p->mode != BENCH_LEASE && p->mode != BENCH_WATCH) {
-        return "--spaces is for txn, lease and watch";
+        return "--spaces applies only to txn, lease and watch";
     }
     if (p->mode == BENCH_HANDOVER && p->clients <= p->keys) {
-        return "nobody waits unless there are more --clients than --keys";
+        return "handover needs more --clients than --keys, so that clients wait";
     }
     if (p->mode == BENCH_LEASE && p->keys > LEASE_KEYS) {
-        return "at most 100000 --keys: their leases last a minute";
+        return "lease takes at most 100000 --keys, because each lease lasts a minute";
     }
     if (p->mode == BENCH_EXPIRY && p->keys > SPACE_LEASES_MAX) {
-        return "at most 10000 --keys: a space has no more leases";
+        return "expiry takes at most 10000 --keys, the limit of leases in a space";
     }
     if ((p->mode == BENCH_WATCH || p->mode == BENCH_EXPIRY) && p->clients < 2) {
-        return "at least two --clients: one writes, and one watches";
+        return "this workload needs at least two --clients: one writes, and one watches";
     }
     return NULL;
 }
@@ -227,13 +228,13 @@ static void bench_print_text(const struct bench_params *p, const struct bench_re
     static const char *const what[BENCH_MODES] = {"writes",
                                                   "reads",
                                                   "reads and writes, half and half,",
-                                                  "numbers added to",
-                                                  "transfers from one number to another",
-                                                  "locks taken and given back",
+                                                  "counter increments",
+                                                  "transfers between counters",
+                                                  "locks acquired and released",
                                                   "leases renewed",
-                                                  "changes told to those who watch",
+                                                  "changes delivered to watchers",
                                                   "locks handed over",
-                                                  "writes while the leases ended"};
+                                                  "writes while the leases expired"};
     bool of_files = p->mode < BENCH_COUNTER;
     char size[FORMAT_SIZE_MAX], mib[32] = "";
     format_size(p->size, size);
@@ -269,7 +270,7 @@ static int bench_report(const struct bench_options *o, const struct bench_result
     if (exit_code != CLI_DONE || r->latency.total > 0 || r->errors == 0) {
         return exit_code;
     }
-    cli_error("bench: no operation succeeded; the last: %s", r->error);
+    cli_error("bench: no operation succeeded; the last error: %s", r->error);
     return cli_exit_of(r->status);
 }
 
@@ -314,7 +315,7 @@ static int bench_close_history(struct bench_options *o) {
     if (!failed) {
         return CLI_DONE;
     }
-    cli_error("%s: the history could not be written whole: %s", o->history, strerror(errno));
+    cli_error("%s: cannot write the complete history: %s", o->history, strerror(errno));
     return CLI_FAILED;
 }
 
@@ -327,7 +328,7 @@ static int bench_check_nodes_left(const struct bench_params *p) {
         local_close(&l);
     }
     if (rc != 0) {
-        cli_error("bench: every node was lost during the run, so the figures are too low: see what they log");
+        cli_error("bench: all nodes became unreachable during the run, so the figures are too low; check their logs");
     }
     return cli_exit_of(rc);
 }
@@ -392,42 +393,42 @@ static int bench_command_run(int argc, char **argv) {
 
 const struct cli_command command_bench = {
     .name = "bench",
-    .summary = "measure a running swarm: operations a second, latency",
-    .usage =
-        "  shoal bench [-d DIR] [--node DIR]... [--size SIZE] [--clients N] [--seconds N]\n"
-        "              [--keys N] [--spaces N] [--conflicts PERCENT] [--every TIME]\n"
-        "              [--timeout TIME] [--history FILE] [--json] WHAT\n\n"
-        "  write           put files, whole and durable\n"
-        "  read            get files, which are stored before the clock starts\n"
-        "  mixed           either, as a coin falls\n"
-        "  counter         add to a number, each in a space of its own\n"
-        "  txn             move from one of them to another, by a transaction over both spaces\n"
-        "  lock            take a lock and give it back, with the requests of 'shoal lock'\n"
-        "  handover        the same; the latency is from giving it back until the next one has it\n"
-        "  expiry          write to a space while --keys leases in it end, all within one second, --seconds after\n"
-        "                  the start; measured from then until the last one is gone, for a minute at most\n"
-        "  lease           renew leases, which are granted before the clock starts; each lasts a minute\n"
-        "  watch           one client changes a key, and the others are told: how many of them, and how long after "
-        "it\n"
-        "  -d, --data DIR  data directory of a node to use\n"
-        "  --node DIR      of another one on this machine; the clients are spread over all\n"
-        "  --size SIZE     of each file, up to 1MiB; default 4KiB\n"
-        "  --clients N     connections, each with one operation under way; default 64\n"
-        "  --seconds N     how long; default 10\n"
-        "  --keys N        over how many names; default 10000\n"
-        "  --spaces N      txn, lease: over how many spaces the keys are spread; watch: the watchers\n"
-        "  --conflicts PERCENT  txn: so many take from one number that all share; otherwise clients have their own\n"
-        "  --every TIME    a client begins an operation only so often; lease: its own, which lasts three times that\n"
-        "  --timeout TIME  give an operation up after that; default 10s\n"
-        "  --history FILE  write down every operation, one JSON object a line:\n"
-        "                  {client, op, key, value, call, return, result}; value is the digest,\n"
-        "                  of a counter the sum;\n"
-        "                  the times are nanoseconds of the monotonic clock, result is ok, absent,\n"
-        "                  fail or unknown (and then return is null)\n"
-        "  --json          {ops_per_second, mib_per_second,\n"
-        "                  latency_ms: {p50, p95, p99, p999, max}, errors, seconds}\n\n"
-        "A client whose node does not answer goes on at the next one. Ctrl-C ends the run with the\n"
-        "result so far. The files stay: names under bench/, told at the end; with --json on\n"
-        "standard error.\n",
+    .summary = "measure the throughput and latency of a running swarm",
+    .usage = "  shoal bench [-d DIR] [--node DIR]... [--size SIZE] [--clients N] [--seconds N]\n"
+             "              [--keys N] [--spaces N] [--conflicts PERCENT] [--every TIME]\n"
+             "              [--timeout TIME] [--history FILE] [--json] WORKLOAD\n\n"
+             "  --node DIR      Also use this node on the same machine; clients are spread over all nodes.\n"
+             "  --size SIZE     Set the size of each file, from 16B to 1MiB (default 4KiB).\n"
+             "  --clients N     Run N connections, each with one operation in progress (default 64).\n"
+             "  --seconds N     Run for N seconds (default 10).\n"
+             "  --keys N        Use N names (default 10000).\n"
+             "  --spaces N      Spread the keys (txn, lease) or the watchers (watch) over N spaces.\n"
+             "  --conflicts PERCENT  Make this share of transactions use one shared counter, and the rest each\n"
+             "                  client's own (txn).\n"
+             "  --every TIME    Start at most one operation per client in TIME. With lease, each client renews\n"
+             "                  its own lease, which lasts three times TIME.\n"
+             "  --timeout TIME  Count an operation as an error after TIME (default 10s).\n"
+             "  --history FILE  Record each operation as a JSON line, for a linearizability checker:\n"
+             "                  {client, op, key, value, call, return, result}. value is a file's digest or a\n"
+             "                  counter's sum. Times are monotonic nanoseconds. result is ok, absent, fail or\n"
+             "                  unknown (then return is null, and the client continues under a new number).\n"
+             "  --json          Print {ops_per_second, mib_per_second,\n"
+             "                  latency_ms: {p50, p95, p99, p999, max}, errors, seconds}.\n"
+             "  -d, --data DIR  Use the node with this data directory.\n\n"
+             "The workloads are:\n"
+             "  write           Store files durably.\n"
+             "  read            Read files that were stored before the measurement.\n"
+             "  mixed           Read or write with equal probability.\n"
+             "  counter         Increment counters, each in its own space.\n"
+             "  txn             Transfer between two counters in a transaction over both spaces.\n"
+             "  lock            Acquire and release locks, as 'shoal lock' does.\n"
+             "  handover        Like lock, but measure from a release to the next holder's acquisition.\n"
+             "  lease           Renew one-minute leases that were granted before the measurement.\n"
+             "  expiry          Write to a space while --keys leases in it expire within one second, --seconds\n"
+             "                  after the start. Measure until the last one is gone, for at most a minute.\n"
+             "  watch           Change a key from one client, and measure delivery to all the others.\n\n"
+             "A client whose node does not respond moves to the next node. Ctrl-C ends the run and prints the\n"
+             "result so far. The files are not removed: the command prints their prefix under bench/ at the end\n"
+             "(on standard error with --json).\n",
     .run = bench_command_run,
 };

@@ -44,8 +44,7 @@ static void drain_show(struct drain *d, uint32_t left) {
         return;
     }
     format_size(d->eta.most > 0 ? d->used / d->eta.most * left : 0, bytes);
-    fprintf(stderr, "\r\033[Knode %u is draining: %u of %u groups are still with it, about %s", d->node, left,
-            d->eta.most, bytes);
+    fprintf(stderr, "\r\033[Knode %u is draining: %u of %u groups remain, about %s", d->node, left, d->eta.most, bytes);
     if (left_ms > 0) {
         clocks_span((int64_t)left_ms, span);
         fprintf(stderr, "; %s to go", span);
@@ -79,14 +78,14 @@ static void drain_judge(struct drain *d, const struct client_member *row, bool *
         printf("node %u has left the swarm\n", d->node);
         *ret_exit = cli_finish_output();
     } else {
-        cli_error("drain: node %u stays: the drain was called off", d->node);
+        cli_error("drain: node %u stays: the drain was cancelled", d->node);
         *ret_exit = CLI_FAILED;
     }
 }
 
 static int drain_interrupted(struct drain *d) {
     drain_clear(d);
-    cli_error("the drain goes on: 'shoal status' shows how far it is, 'shoal drain --cancel' calls it off");
+    cli_error("the drain continues; 'shoal status' shows its progress, and 'shoal drain --cancel' cancels it");
     return CLI_FAILED;
 }
 
@@ -121,7 +120,7 @@ static int drain_tell(struct drain *d) {
         return local_complain(&d->local, rc);
     }
     if (row.state == MEMBER_DRAINING) {
-        printf("node %u is draining: %u groups are still with it\n", d->node, row.replicas);
+        printf("node %u is draining: %u groups remain\n", d->node, row.replicas);
     } else {
         printf("node %u is %s\n", d->node, member_state_name((enum member_state)row.state));
     }
@@ -136,7 +135,7 @@ static int drain_forecast(struct drain *d) {
         return local_complain(&d->local, rc);
     }
     format_size(row.used, bytes);
-    printf("node %u may drain: %u groups would go to others, about %s\n", d->node, row.replicas, bytes);
+    printf("node %u may drain: %u groups would move to other nodes, about %s\n", d->node, row.replicas, bytes);
     return cli_finish_output();
 }
 
@@ -206,18 +205,19 @@ static int drain_run(int argc, char **argv) {
 
 const struct cli_command command_drain = {
     .name = "drain",
-    .summary = "let a node leave the swarm, its data first",
+    .summary = "move a node's data to other nodes, then remove it",
     .usage = "  shoal drain [-d DIR] [--no-wait] [NODE]\n"
              "  shoal drain [-d DIR] --cancel [NODE]\n"
              "  shoal drain [-d DIR] --dry-run [NODE]\n\n"
-             "  NODE            its number or its name, as 'shoal status' shows them; default: the\n"
-             "                  node asked\n"
-             "  --no-wait       do not wait until it has left\n"
-             "  --cancel        it stays after all\n"
-             "  --dry-run       only tell whether it may, and how much others would take over\n"
-             "  -d, --data DIR  data directory of the node to ask\n\n"
-             "Others take over what the node holds; then it leaves for good and its process ends. It may be down\n"
-             "meanwhile, if the others have everything. Interrupting the command does not interrupt the drain. With\n"
-             "fewer nodes left than copies are wanted there are fewer copies.\n",
+             "  --no-wait       Return without waiting for the node to leave.\n"
+             "  --cancel        Cancel the drain and keep the node.\n"
+             "  --dry-run       Only report whether the node can drain, and how much data would move.\n"
+             "  -d, --data DIR  Use the node with this data directory.\n\n"
+             "NODE is a number or name from 'shoal status'; the default is the local node.\n\n"
+             "Other nodes take over the node's data. The node then leaves the swarm permanently, and its process\n"
+             "exits with status 0. It may be down during the drain if the other nodes have all its data.\n"
+             "Interrupting this command does not stop the drain.\n\n"
+             "A drain is refused if no other node is up, or if the remaining nodes have too little free space. If\n"
+             "fewer nodes remain than the configured number of replicas, the swarm keeps fewer replicas.\n",
     .run = drain_run,
 };

@@ -40,21 +40,23 @@ static int invite_read_option(struct cli_args *args, struct invite *i, int optio
     case OPTION_EXPIRES:
         i->makes = true;
         if (parse_duration(optarg, &v) != 0 || v < 1000 || v > EXPIRES_MAX_MS) {
-            return cli_refuse(args, "--expires %s: give a time like 30m, 1h or 7d, from 1s to 30d", optarg);
+            return cli_refuse(args, "--expires %s: expected a duration from 1s to 30d, such as 30m, 1h or 7d", optarg);
         }
         i->request.u.invite.expires_ms = v;
         return CLI_END;
     case OPTION_USES:
         i->makes = true;
         if (parse_count(optarg, 1, USES_MAX, &v) != 0) {
-            return cli_refuse(args, "--uses %s: give a number from 1 to %d", optarg, USES_MAX);
+            return cli_refuse(args, "--uses %s: expected a number from 1 to %d", optarg, USES_MAX);
         }
         i->request.u.invite.uses = (uint32_t)v;
         return CLI_END;
     case OPTION_REVOKE:
         i->revoke = optarg;
         if (!is_id(optarg)) {
-            return cli_refuse(args, "--revoke %s: give an id as 'shoal invite --list' shows it", optarg);
+            return cli_refuse(
+                args, "--revoke %s: expected a ticket id from 'shoal invite --list', or at least its first 4 digits",
+                optarg);
         }
         return CLI_END;
     case OPTION_JSON:
@@ -145,8 +147,8 @@ static int invite_do_revoke(struct invite *i) {
         return local_complain(&i->local, rc);
     }
     if (i->matches != 1) {
-        cli_error(i->matches == 0 ? "invite: there is no ticket %s: see 'shoal invite --list'"
-                                  : "invite: more than one ticket begins with %s: give more of its id",
+        cli_error(i->matches == 0 ? "invite: no ticket %s exists; see 'shoal invite --list'"
+                                  : "invite: more than one ticket id starts with %s; give more digits",
                   i->revoke);
         return i->matches == 0 ? CLI_NOT_FOUND : CLI_FAILED;
     }
@@ -186,7 +188,8 @@ static int invite_read(struct cli_args *args, struct invite *i) {
         return CLI_STOP;
     }
     if (i->list + (i->revoke != NULL) + i->makes > 1 || (i->json && !i->list)) {
-        return cli_refuse(args, "give either --list [--json], or --revoke ID, or what the new ticket is good for");
+        return cli_refuse(
+            args, "--list, --revoke and the options for a new ticket exclude each other, and --json needs --list");
     }
     return CLI_END;
 }
@@ -224,18 +227,19 @@ static int invite_run(int argc, char **argv) {
 
 const struct cli_command command_invite = {
     .name = "invite",
-    .summary = "make a ticket that lets a node join; list and revoke them",
-    .usage =
-        "  shoal invite [-d DIR] [--expires TIME] [--uses N]\n"
-        "  shoal invite [-d DIR] --list [--json]\n"
-        "  shoal invite [-d DIR] --revoke ID\n\n"
-        "  --expires TIME  how long it is good for: 30m, 1h (default), 7d\n"
-        "  --uses N        how many nodes may join with it; default 1\n"
-        "  --list          all tickets: id, which node made it and when, until when and for how many it is good\n"
-        "  --json          [{id, by, by_name, made, expires, uses, over}]\n"
-        "  --revoke ID     nobody joins with it any more; the beginning of an id will do if no other has it\n"
-        "  -d, --data DIR  data directory of the node to ask\n\n"
-        "Prints the ticket. Whoever has it can join: give it away like a password. It names up to five nodes, and\n"
-        "any of them lets the guest in. 'shoal remove' revokes what the removed node had made.\n",
+    .summary = "create, list or revoke tickets for joining the swarm",
+    .usage = "  shoal invite [-d DIR] [--expires TIME] [--uses N]\n"
+             "  shoal invite [-d DIR] --list [--json]\n"
+             "  shoal invite [-d DIR] --revoke ID\n\n"
+             "  --expires TIME  Set the ticket's lifetime, from 1s to 30d (default 1h).\n"
+             "  --uses N        Let N nodes join with the ticket (default 1).\n"
+             "  --list          List all tickets. 'over' marks those that can no longer be used.\n"
+             "  --json          With --list, print [{id, by, by_name, made, expires, uses, over}].\n"
+             "  --revoke ID     Revoke a ticket. A unique prefix of at least 4 digits is enough.\n"
+             "  -d, --data DIR  Use the node with this data directory.\n\n"
+             "Prints a new ticket. Anyone who has the ticket can join the swarm, so treat it like a password. It\n"
+             "lists up to five members, and any of them can admit the new node. A node that is admitted but does\n"
+             "not come up within an hour needs a new ticket and an empty directory. 'shoal remove' revokes the\n"
+             "tickets that the removed node created.\n",
     .run = invite_run,
 };

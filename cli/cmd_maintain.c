@@ -50,7 +50,7 @@ static int maintain_do(struct local *l, const struct cli_member *member, struct 
     } else if (led == 0) {
         printf("node %u is in maintenance for %s, and leads nothing\n", request->u.member.node, span);
     } else {
-        printf("node %u is in maintenance for %s, and leads %u arcs that no other node can lead yet\n",
+        printf("node %u is in maintenance for %s, and still leads %u arcs that no other node can lead yet\n",
                request->u.member.node, span, led);
     }
     return cli_finish_output();
@@ -67,7 +67,8 @@ static int maintain_read_options(struct cli_args *args, struct client_message *r
         bool valid = option == OPTION_END || parse_duration(optarg, &s->away_for_ms) == 0;
         if (!valid || (option == OPTION_FOR && s->away_for_ms < MAINTAIN_LEAST_MS) ||
             s->away_for_ms > MEMBER_AWAY_MAX_MS) {
-            return cli_refuse(args, "--for %s: give a time like 30m or 2h, at most 24h", optarg);
+            return cli_refuse(args, "--for %s: expected a duration such as 30m or 2h, at least 1s and at most 24h",
+                              optarg);
         }
     }
     if (given != 1) {
@@ -99,17 +100,16 @@ static int maintain_run(int argc, char **argv) {
 
 const struct cli_command command_maintain = {
     .name = "maintain",
-    .summary = "tell the swarm that a node will be away for a while",
-    .usage =
-        "  shoal maintain [-d DIR] NODE --for TIME\n"
-        "  shoal maintain [-d DIR] NODE --end\n\n"
-        "  NODE            its number or its name, as 'shoal status' shows them\n"
-        "  --for TIME      for how long, from now on: 30m, 2h, at most 24h; given again, it counts anew\n"
-        "  --end           it is over\n"
-        "  -d, --data DIR  data directory of the node to ask\n\n"
-        "Others lead what the node led, and do not take over its data while it is away: it is not 'out' before the\n"
-        "time has ended and --out-after has passed once more. 'shoal status' shows it as a note, not as a fault. "
-        "Whether\n"
-        "the others can do without the node is for 'shoal ok-to-stop' to say.\n",
+    .summary = "announce or end planned downtime of a node",
+    .usage = "  shoal maintain [-d DIR] NODE --for TIME\n"
+             "  shoal maintain [-d DIR] NODE --end\n\n"
+             "  --for TIME      Start maintenance for TIME, at most 24h. Repeat the command to restart the timer.\n"
+             "  --end           End maintenance now.\n"
+             "  -d, --data DIR  Use the node with this data directory.\n\n"
+             "NODE is a number or name from 'shoal status'.\n\n"
+             "The node hands over leadership, and its data stays where it is while it is down. It is not marked\n"
+             "'out' until maintenance has ended and the --out-after time has passed after that. 'shoal status'\n"
+             "shows a note, not a fault. Its arcs have one replica fewer while it is down, so run\n"
+             "'shoal ok-to-stop' before you stop it.\n",
     .run = maintain_run,
 };

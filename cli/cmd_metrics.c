@@ -28,14 +28,12 @@ static int metrics_run(int argc, char **argv) {
 
 const struct cli_command command_metrics = {
     .name = "metrics",
-    .summary = "print what a node counts and measures, for Prometheus",
-    .usage =
-        "  shoal metrics [-d DIR]\n\n"
-        "  -d, --data DIR  data directory of the node to ask\n\n"
-        "Prints counters, gauges and histograms in the text format of Prometheus, each with a line that says what\n"
-        "it is: requests by what came of them, and their latency; traffic, elections, commits, repair, the disk.\n"
-        "Counters begin with the node's start, and are of this node alone. To have Prometheus read them, let\n"
-        "its node_exporter collect a file, written again every few seconds:\n"
-        "  shoal metrics > shoal.prom.new && mv shoal.prom.new shoal.prom\n",
+    .summary = "print a node's metrics in Prometheus format",
+    .usage = "  shoal metrics [-d DIR]\n\n"
+             "  -d, --data DIR  Use the node with this data directory.\n\n"
+             "Prints counters, gauges and histograms in the Prometheus text format: requests and their latency,\n"
+             "traffic, elections, commits, repair and disk activity. The values cover this node only, and counters\n"
+             "start at 0 when the node starts. For node_exporter's textfile collector, run this periodically:\n"
+             "  shoal metrics > shoal.prom.new && mv shoal.prom.new shoal.prom\n",
     .run = metrics_run,
 };

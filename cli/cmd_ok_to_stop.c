@@ -18,8 +18,8 @@ static int ok_to_stop_run(int argc, char **argv) {
     }
     int exit_code;
     if (local_change(command_ok_to_stop.name, args.dir, &member, &request, &exit_code) == 0) {
-        printf("node %u may be stopped: every arc keeps a majority\n"
-               "if it will be away for more than some minutes, say so first: 'shoal maintain %u --for 1h'\n",
+        printf("node %u may be stopped: every arc keeps a quorum\n"
+               "if it will be down for more than a few minutes, first run 'shoal maintain %u --for 1h'\n",
                request.u.member.node, request.u.member.node);
         exit_code = cli_finish_output();
     }
@@ -28,11 +28,12 @@ static int ok_to_stop_run(int argc, char **argv) {
 
 const struct cli_command command_ok_to_stop = {
     .name = "ok-to-stop",
-    .summary = "tell whether the swarm can do without a node for a while",
+    .summary = "check whether a node can be stopped without losing quorum",
     .usage = "  shoal ok-to-stop [-d DIR] NODE\n\n"
-             "  NODE            its number or its name, as 'shoal status' shows them\n"
-             "  -d, --data DIR  data directory of the node to ask\n\n"
-             "Exit status 0: while the node is stopped, everything can still be read and written. 1: not so; the\n"
-             "reason is told. It holds for the moment, and for one node: ask again before the next.\n",
+             "  -d, --data DIR  Use the node with this data directory.\n\n"
+             "NODE is a number or name from 'shoal status'.\n\n"
+             "Exits with status 0 if all data stays readable and writable while NODE is stopped. Otherwise prints\n"
+             "the reason and exits with status 1. The result holds for this moment and for one node: check again\n"
+             "before you stop the next one.\n",
     .run = ok_to_stop_run,
 };

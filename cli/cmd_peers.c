@@ -37,7 +37,7 @@ static void print_text(const struct client_peer *p) {
         }
     }
     if (strcmp(p->listed, p->tried) != 0) {
-        printf("; the member table says %s", p->listed);
+        printf("; the member table lists %s", p->listed);
     }
     printf("\n");
 }
@@ -126,13 +126,16 @@ static int peers_run(int argc, char **argv) {
 
 const struct cli_command command_peers = {
     .name = "peers",
-    .summary = "show where a node looks for the others, and whom it finds",
+    .summary = "show a node's connections to the other members",
     .usage = "  shoal peers [-d DIR] [--json]\n\n"
-             "  -d, --data DIR  data directory of the node to ask\n"
-             "  --json          [{node, name, heard, silent_ms, way, tried, listed, said, known}]\n\n"
-             "For each other member: whether this node hears it; whether it is connected to it, has dialled it,\n"
-             "rests, as neither needs the other, or nobody with its key answers; the address tried last, others that "
-             "are tried in turn, and what the member\n"
-             "table says, if that is another. A node that finds nobody wants 'shoal node --peer HOST:PORT'.\n",
+             "  --json          Print [{node, name, heard, silent_ms, way, tried, listed, said, known}].\n"
+             "  -d, --data DIR  Use the node with this data directory.\n\n"
+             "Prints one line for each other member, and works without a quorum. The columns are:\n"
+             "  heard           'yes' if the member is reachable, otherwise the time of the last contact.\n"
+             "  way             connected, dialled (a connection attempt is in progress),\n"
+             "                  resting (no connection is needed now) or nobody (unreachable).\n"
+             "  address         The address tried last, other known addresses, and the address in the member\n"
+             "                  table if that differs.\n\n"
+             "If a node finds no member, restart it with 'shoal node --peer HOST:PORT'.\n",
     .run = peers_run,
 };

@@ -40,13 +40,13 @@ const struct cli_command command_remove = {
     .name = "remove",
     .summary = "remove a node that will not come back",
     .usage = "  shoal remove [-d DIR] [--force] [--keep-tickets] NODE\n\n"
-             "  NODE            its number or its name, as 'shoal status' shows them\n"
-             "  --force         also when it is alive, or when no majority that is alive would be left of some arc;\n"
-             "                  not without a majority of the member table's own nodes, the root group\n"
-             "  --keep-tickets  the tickets that it made stay good; otherwise they are revoked with it\n"
-             "  -d, --data DIR  data directory of the node to ask\n\n"
-             "The node is removed for good, without what only it may hold; others make new copies of the rest. It is\n"
-             "never let in again: should the machine come back, give it an empty directory and a new ticket. A node\n"
-             "that is alive is better drained: 'shoal drain'.\n",
+             "  --force         Remove the node even if it is running, or if an arc would be left without a\n"
+             "                  quorum. The root group, which holds the member table, still needs a quorum.\n"
+             "  --keep-tickets  Keep the tickets that the node created; by default they are revoked.\n"
+             "  -d, --data DIR  Use the node with this data directory.\n\n"
+             "NODE is a number or name from 'shoal status'.\n\n"
+             "Removes the node at once and permanently. Data that only this node holds is lost; other nodes\n"
+             "rebuild the replicas of the rest. Its identity is never admitted again: to reuse the machine, join\n"
+             "with an empty directory and a new ticket. For a running node, prefer 'shoal drain'.\n",
     .run = remove_run,
 };

@@ -22,7 +22,7 @@ static int scrub_read_options(struct cli_args *args, struct client_message *requ
             request->u.scrub.rate_bytes = 0;
         } else if (parse_size(optarg, &request->u.scrub.rate_bytes) != 0 || request->u.scrub.rate_bytes == 0 ||
                    request->u.scrub.rate_bytes == CLIENT_SIZE_UNKNOWN) {
-            return cli_refuse(args, "scrub: --rate %s: give bytes a second, as 10MiB, or auto", optarg);
+            return cli_refuse(args, "scrub: --rate %s: expected bytes per second, such as 10MiB, or auto", optarg);
         }
     }
     return cli_expect_operands(args, 0, 0);
@@ -75,15 +75,15 @@ static int scrub_run(int argc, char **argv) {
 
 const struct cli_command command_scrub = {
     .name = "scrub",
-    .summary = "have a node read again all that it keeps",
-    .usage =
-        "  shoal scrub [-d DIR] [--now] [--rate RATE]\n\n"
-        "  --now           begin a pass over everything, from the start\n"
-        "  --rate RATE     read at most so many bytes a second, as 10MiB, from now on; auto: as many as it takes\n"
-        "  -d, --data DIR  data directory of the node to ask\n\n"
-        "Every node reads all of its rows and chunks again within 30 days, compares them with their checksums and\n"
-        "digests, and has what is damaged written anew from the others' copies. It gives way to whoever uses the\n"
-        "node. Without an option, and after it did what it was told, the command tells how far the node is; 'shoal\n"
-        "status' tells it of all nodes. A pass that was asked for reads 64 MiB a second unless told otherwise.\n",
+    .summary = "verify a node's stored data and repair corruption",
+    .usage = "  shoal scrub [-d DIR] [--now] [--rate RATE]\n\n"
+             "  --now           Start a full pass from the beginning.\n"
+             "  --rate RATE     Limit reads to RATE bytes per second, such as 10MiB; the limit survives restarts.\n"
+             "                  With 'auto', scheduled passes read as fast as 30 days require, and a pass\n"
+             "                  started with --now reads 64 MiB per second.\n"
+             "  -d, --data DIR  Use the node with this data directory.\n\n"
+             "Every node verifies all its rows and chunks against their checksums and digests within 30 days, and\n"
+             "repairs corrupt data from other nodes. The scrub yields to client requests and resumes after a\n"
+             "restart. This command prints the local node's progress; 'shoal status' shows it for all nodes.\n",
     .run = scrub_run,
 };

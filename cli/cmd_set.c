@@ -26,7 +26,7 @@ static int set_run(int argc, char **argv) {
     }
     int exit_code;
     if (local_change(command_set.name, args.dir, &member, &request, &exit_code) == 0) {
-        printf("the settings of node %u are changed\n", request.u.member.node);
+        printf("changed the settings of node %u\n", request.u.member.node);
         exit_code = cli_finish_output();
     }
     return exit_code;
@@ -34,16 +34,16 @@ static int set_run(int argc, char **argv) {
 
 const struct cli_command command_set = {
     .name = "set",
-    .summary = "change the name, the zone or the capacity of a node",
-    .usage =
-        "  shoal set [-d DIR] NODE [name=NAME] [zone=ZONE] [capacity=SIZE]\n\n"
-        "  NODE            its number or its name, as 'shoal status' shows them\n"
-        "  name=NAME       what commands and people may call it; no two nodes have the same name\n"
-        "  zone=ZONE       replicas are kept in different zones (rooms, sites) while there are enough\n"
-        "  capacity=SIZE   bytes that it may use: 500GB, 10TiB, or all that its file system holds\n"
-        "  -d, --data DIR  data directory of the node to ask\n\n"
-        "Any node can be asked, and the one that is changed may be down. It holds until it is changed again, whatever\n"
-        "'shoal node' is given at later starts. Another zone or capacity moves data. Of a capacity that is much\n"
-        "larger than before, a part counts from the next start of that node on.\n",
+    .summary = "change the name, zone or capacity of a node",
+    .usage = "  shoal set [-d DIR] NODE [name=NAME] [zone=ZONE] [capacity=SIZE]\n\n"
+             "  -d, --data DIR  Use the node with this data directory.\n\n"
+             "NODE is a number or name from 'shoal status'; that node may be down. The settings are:\n"
+             "  name=NAME       A unique name that commands accept in place of the node's number.\n"
+             "  zone=ZONE       A failure domain, such as a room or site. Replicas are placed in different\n"
+             "                  zones if there are enough zones.\n"
+             "  capacity=SIZE   The disk space that the node may use: 500GB, 10TiB, or 'all'.\n\n"
+             "A setting survives restarts, unless the matching option of 'shoal node' changes between two starts.\n"
+             "Changing a zone or capacity moves data. A large increase in capacity takes full effect only after\n"
+             "that node restarts.\n",
     .run = set_run,
 };

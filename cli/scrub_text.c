@@ -4,7 +4,7 @@
 
 static const char *when(uint64_t ms, char out[FORMAT_TIME_MAX]) {
     if (ms == 0) {
-        return "never yet";
+        return "never";
     }
     format_time(ms, out);
     return out;
@@ -15,17 +15,17 @@ void scrubbed_print_text(FILE *out, const struct client_member *m) {
     const struct scrubbed *s = &m->scrub;
     fprintf(out, "node %u: ", m->node);
     if (!m->alive) {
-        fputs("not heard of\n", out);
+        fputs("unreachable\n", out);
         return;
     }
     if (s->permille < SCRUBBED_WHOLE) {
-        fprintf(out, "%u.%u %% of a pass: %llu rows and %llu chunks so far, %llu damaged; whole before: %s\n",
+        fprintf(out, "%u.%u %% done: %llu rows and %llu chunks so far, %llu corrupt; last completed: %s\n",
                 s->permille / 10, s->permille % 10, (unsigned long long)s->rows, (unsigned long long)s->chunks,
                 (unsigned long long)s->found, when(s->ended_ms, time));
     } else if (s->ended_ms == 0) {
-        fputs("not yet\n", out);
+        fputs("not scrubbed yet\n", out);
     } else {
-        fprintf(out, "whole at %s: %llu rows and %llu chunks, %llu damaged\n", when(s->ended_ms, time),
+        fprintf(out, "completed at %s: %llu rows and %llu chunks, %llu corrupt\n", when(s->ended_ms, time),
                 (unsigned long long)s->rows, (unsigned long long)s->chunks, (unsigned long long)s->found);
     }
 }

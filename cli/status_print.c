@@ -80,7 +80,7 @@ static void print_member(FILE *out, const struct client_member *m, bool self) {
     if (m->clock_off) {
         char span[CLOCKS_SPAN_MAX];
         clocks_span(m->clock_ms, span);
-        fprintf(out, "        its clock is %s %s those of a majority: nothing goes by it; set it\n", span,
+        fprintf(out, "        its clock is %s %s the majority's and is ignored; set the time\n", span,
                 m->clock_ms > 0 ? "ahead of" : "behind");
     }
 }

@@ -32,18 +32,18 @@ struct job_options {
 static void usage(FILE *out) {
     fputs("usage: shoal-simnet --seed N | --seeds A..B\n"
           "       shoal-simnet SCENARIO... | --scenarios | --list\n" OPTIONS_HELP
-          "  --jobs N        seeds run at once, each in its own process (1)\n"
-          "  --schedule      the faults, and what users ask and hear, one line each, on standard output\n"
-          "  --history       what the users of spaces asked and heard, one JSON object a line, on standard output\n"
-          "  --metrics       at the end what the nodes of all runs have counted together, as by `shoal metrics`; of a\n"
-          "                  gauge, the highest value that a node had when it ended\n"
-          "  --twice         run every seed twice and compare the hashes\n"
-          "  --trace         every event, on standard error\n"
-          "  --verbose       more about each run, on standard error\n"
-          "  --shrink        find a small run that fails like this seed\n"
-          "  --scenarios     all scenarios, each from the given seeds (1)\n"
-          "  --list          the scenarios, and what they attack\n"
-          "  --limit N       seconds of real time for that (600)\n",
+          "  --jobs N        Run N seeds at once, each in its own process (default 1).\n"
+          "  --schedule      Print the faults and the clients' requests and responses, one per line.\n"
+          "  --history       Print the requests and responses of space clients as JSON lines.\n"
+          "  --metrics       Print the metrics of all nodes and runs at the end, as `shoal metrics` does.\n"
+          "                  Counters are summed; a gauge shows the highest final value of any node.\n"
+          "  --twice         Run every seed twice and compare the hashes.\n"
+          "  --trace         Print every event on standard error.\n"
+          "  --verbose       Print details of each run on standard error.\n"
+          "  --shrink        Search for a smaller run that fails like this seed.\n"
+          "  --scenarios     Run all scenarios with the given seeds (default 1).\n"
+          "  --list          List the scenarios and what each one tests.\n"
+          "  --limit N       Limit --shrink to N seconds of real time (default 600).\n",
           out);
 }
 
@@ -239,7 +239,7 @@ static bool take_options(int argc, char **argv, struct job_options *o) {
     }
     for (; optind < argc && o->scenario_count < scenario_count(); optind++) {
         if (!scenario_find(argv[optind])) {
-            fprintf(stderr, "shoal-simnet: there is no scenario '%s'; --list shows them\n", argv[optind]);
+            fprintf(stderr, "shoal-simnet: unknown scenario '%s'; see --list\n", argv[optind]);
             return false;
         }
         o->scenarios[o->scenario_count++] = argv[optind];
@@ -268,8 +268,8 @@ static bool play(struct job_options *o) {
         return true;
     }
     if (!noise_aesgcm_available()) {
-        fputs("shoal-simnet: this processor has no AES instructions, so no simulated one has: runs are as elsewhere, "
-              "their hashes are not\n",
+        fputs("shoal-simnet: this processor has no AES instructions, so simulated nodes do not use AES-GCM; runs "
+              "behave as on other machines, but their hashes differ\n",
               stderr);
     }
     if (o->shrink) {
@@ -286,7 +286,7 @@ int main(int argc, char **argv) {
     o.run.seed = o.first;
     o.scenarios = calloc(scenario_count(), sizeof(*o.scenarios));
     if (!o.scenarios || crypto_init() != 0) {
-        fputs("shoal-simnet: no memory, or no crypto library\n", stderr);
+        fputs("shoal-simnet: out of memory, or libsodium failed to initialize\n", stderr);
         rc = 1;
     } else if (take_options(argc, argv, &o)) {
         rc = play(&o) ? 0 : 1;

@@ -8,12 +8,12 @@
 #include "node/base/log.h"
 
 /* X(id, name, what is counted). New ones at the end: their order is that of the wire. */
-#define DAMAGE_KINDS(X)                                                                             \
-    X(STATE, "state", "replicas of which a row was not what had been written")                      \
-    X(CHUNK, "chunks", "copies of chunks that did not match their digest, or could not be read")    \
-    X(JOURNAL, "journal", "records of the journal that were not what had been written")             \
-    X(REPLICA, "replicas", "replicas that differed from the others at the same index of their log") \
-    X(LOCAL, "local", "rows of what this node keeps for itself")
+#define DAMAGE_KINDS(X)                                                                    \
+    X(STATE, "state", "replicas with a corrupt row")                                       \
+    X(CHUNK, "chunks", "chunks that failed their digest check or were unreadable")         \
+    X(JOURNAL, "journal", "corrupt journal records")                                       \
+    X(REPLICA, "replicas", "replicas that differed from the others at the same log index") \
+    X(LOCAL, "local", "corrupt rows of the node's local state")
 
 enum damage_kind {
 #define DAMAGE_KIND_ENUM(id, name, counted) DAMAGE_##id,

@@ -3,10 +3,10 @@
 #define SHOAL_DISK_STATE_H
 
 /* X(id, name, what it means). New ones at the end: their order is that of the wire. Of several the last is told. */
-#define DISK_STATES(X)                                                      \
-    X(WORKS, "works", "it takes and gives what it is asked for")            \
-    X(FULL, "full", "it takes no more chunks")                              \
-    X(HUNG, "hung", "a part of it has given nothing back for DISK_HUNG_MS") \
+#define DISK_STATES(X)                                               \
+    X(WORKS, "works", "reads and writes complete")                   \
+    X(FULL, "full", "it accepts no more chunks")                     \
+    X(HUNG, "hung", "a store has completed no I/O for DISK_HUNG_MS") \
     X(LOST, "lost", "files were deleted or replaced while the node has them open")
 
 enum disk_state {

@@ -36,7 +36,7 @@ static void tell_unsaid(struct log *l, enum log_kind kind) {
     uint32_t unsaid = l->windows[kind].unsaid;
     l->windows[kind].unsaid = 0;
     if (unsaid > 0) {
-        (void)snprintf(message, sizeof(message), "%" PRIu32 " more lines like these were left out", unsaid);
+        (void)snprintf(message, sizeof(message), "suppressed %" PRIu32 " more lines of this kind", unsaid);
         l->write(l->ctx, &(const struct log_event){kind, kinds[kind].level, message, LOG_FIELDS({"left_out", unsaid})});
     }
 }

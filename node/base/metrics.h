@@ -15,52 +15,52 @@
 
 /* X(type, name, label, label, help). Each row is a field of this name, with a value for every value of its labels. In
  * the text the name begins with shoal_, and ends as its type wants it. Units are part of the name. */
-#define METRICS(X)                                                                                                    \
-    X(COUNTER, operations, OPERATION, RESULT, "Requests of users that have ended.")                                   \
-    X(DURATION, operation_duration, OPERATION, NONE, "Time from a request of a user to the end of its answer.")       \
-    X(GAUGE, operations_waiting, NONE, NONE, "Requests of users that are under way.")                                 \
-    X(GAUGE, clients_bytes, NONE, NONE, "Bytes of files that programs have sent and that are not stored yet.")        \
-    X(COUNTER, clients_given_up, NONE, NONE, "Puts that were ended because nothing more came of them for long.")      \
-    X(COUNTER, peer_sent_bytes, LANE, NONE, "Bytes sent to other nodes.")                                             \
-    X(COUNTER, peer_received_bytes, LANE, NONE, "Bytes received from other nodes.")                                   \
-    X(GAUGE, peer_requests_waiting, NONE, NONE, "Requests of this node that others have not answered yet.")           \
-    X(GAUGE, peer_calls_waiting, NONE, NONE, "Requests of other nodes that this one has not answered yet.")           \
-    X(GAUGE, members, NONE, NONE, "Members of the swarm that are not gone, this node among them.")                    \
-    X(GAUGE, members_heard, NONE, NONE, "Members that this node hears, itself among them.")                           \
-    X(GAUGE, arcs_led, NONE, NONE, "Arcs that this node leads.")                                                      \
-    X(GAUGE, arcs_healthy, NONE, NONE, "Arcs led here of which every node that should keep them does.")               \
-    X(GAUGE, arcs_under_replicated, NONE, NONE, "Arcs led here of which some node that should keep them does not.")   \
-    X(COUNTER, raft_elections_begun, NONE, NONE, "Elections in which a replica here asked for votes.")                \
-    X(COUNTER, raft_elections_won, NONE, NONE, "Elections that a replica here has won.")                              \
-    X(COUNTER, raft_commits, NONE, NONE, "Times that entries of a group led here were committed, one or many.")       \
-    X(COUNTER, raft_committed_entries, NONE, NONE, "Entries committed in groups led here.")                           \
-    X(COUNTER, raft_messages, NONE, NONE, "Raft messages sent.")                                                      \
-    X(GAUGE, raft_log_bytes, NONE, NONE, "Memory of the entries that the logs of all replicas here retain.")          \
-    X(COUNTER, proposals_refused, RESULT, NONE, "Proposals to groups led here that were refused, by the reason.")     \
-    X(GAUGE, group_calls_waiting, NONE, NONE, "Proposals and queries of this node that no group has answered yet.")   \
-    X(COUNTER, txns_decided, NONE, NONE, "Transactions over several groups that this node has brought to an end.")    \
-    X(COUNTER, txns_pushed, NONE, NONE, "Times that one of them asked what became of another that was in its way.")   \
-    X(COUNTER, txns_late, NONE, NONE, "Decisions that were told to groups led here in place of who began them.")      \
-    X(COUNTER, snapshots_sent, NONE, NONE, "Snapshots of a group that another node has taken.")                       \
-    X(COUNTER, snapshots_installed, NONE, NONE, "Snapshots that became the state of a replica here.")                 \
-    X(COUNTER, groups_compared, NONE, NONE, "Groups led here of which all replicas were compared.")                   \
-    X(COUNTER, chunks_repaired, NONE, NONE, "Chunks that were missing or damaged here, and fetched from others.")     \
-    X(COUNTER, chunks_repaired_bytes, NONE, NONE, "Bytes of the chunks that were fetched so.")                        \
-    X(COUNTER, chunk_repair_retries, NONE, NONE, "Attempts to repair a chunk that failed, and are made again.")       \
-    X(COUNTER, chunk_fetches_late, NONE, NONE, "Chunks of which a second node was asked because the first was late.") \
-    X(GAUGE, chunk_repairs_waiting, NONE, NONE, "Chunks that should be here and are looked for.")                     \
-    X(COUNTER, chunks_spared_bytes, NONE, NONE, "Bytes of chunks that were not sent, as other nodes had them.")       \
-    X(COUNTER, scrubbed_rows, NONE, NONE, "Rows that the scrub has read again.")                                      \
-    X(COUNTER, scrubbed_chunks, NONE, NONE, "Chunks that the scrub has read again.")                                  \
-    X(COUNTER, damage_found, DAMAGE, NONE, "Damage found in what this node keeps.")                                   \
-    X(COUNTER, damage_mended, DAMAGE, NONE, "Damage of this node that was mended from others.")                       \
-    X(GAUGE, disk_capacity_bytes, NONE, NONE, "Bytes that this node may use.")                                        \
-    X(GAUGE, disk_used_bytes, NONE, NONE, "Bytes that this node uses.")                                               \
-    X(GAUGE, disk_free_bytes, NONE, NONE, "Bytes free on the file system of this node.")                              \
-    X(COUNTER, disk_refusals, STORE, NONE, "Writes that were refused because the disk has no room for them.")         \
-    X(DURATION, disk_commit_duration, STORE, NONE, "Time that transactions took to be synced to the disk.")           \
-    X(COUNTER, disk_commit_bytes, STORE, NONE, "Bytes that transactions have written to the disk.")                   \
-    X(GAUGE, disk_operations_waiting, STORE, NONE, "Operations that the disk has not finished yet.")
+#define METRICS(X)                                                                                                   \
+    X(COUNTER, operations, OPERATION, RESULT, "Client requests completed, by operation and result.")                 \
+    X(DURATION, operation_duration, OPERATION, NONE, "Time from a client request to the end of its response.")       \
+    X(GAUGE, operations_waiting, NONE, NONE, "Client requests in progress.")                                         \
+    X(GAUGE, clients_bytes, NONE, NONE, "Bytes received from clients and not stored yet.")                           \
+    X(COUNTER, clients_given_up, NONE, NONE, "Uploads aborted because the client stopped sending data.")             \
+    X(COUNTER, peer_sent_bytes, LANE, NONE, "Bytes sent to other nodes.")                                            \
+    X(COUNTER, peer_received_bytes, LANE, NONE, "Bytes received from other nodes.")                                  \
+    X(GAUGE, peer_requests_waiting, NONE, NONE, "Requests to other nodes that await a response.")                    \
+    X(GAUGE, peer_calls_waiting, NONE, NONE, "Requests from other nodes that are in progress.")                      \
+    X(GAUGE, members, NONE, NONE, "Members of the swarm that are not gone, including this node.")                    \
+    X(GAUGE, members_heard, NONE, NONE, "Members reachable from this node, including itself.")                       \
+    X(GAUGE, arcs_led, NONE, NONE, "Arcs that this node leads.")                                                     \
+    X(GAUGE, arcs_healthy, NONE, NONE, "Arcs led by this node that have all their replicas.")                        \
+    X(GAUGE, arcs_under_replicated, NONE, NONE, "Arcs led by this node that are missing a replica.")                 \
+    X(COUNTER, raft_elections_begun, NONE, NONE, "Elections started by replicas on this node.")                      \
+    X(COUNTER, raft_elections_won, NONE, NONE, "Elections won by replicas on this node.")                            \
+    X(COUNTER, raft_commits, NONE, NONE, "Commits of one or more entries in groups led by this node.")               \
+    X(COUNTER, raft_committed_entries, NONE, NONE, "Entries committed in groups led by this node.")                  \
+    X(COUNTER, raft_messages, NONE, NONE, "Raft messages sent.")                                                     \
+    X(GAUGE, raft_log_bytes, NONE, NONE, "Memory used by the retained Raft log entries of all local replicas.")      \
+    X(COUNTER, proposals_refused, RESULT, NONE, "Proposals refused by groups led by this node, by reason.")          \
+    X(GAUGE, group_calls_waiting, NONE, NONE, "Proposals and queries of this node that await a group's response.")   \
+    X(COUNTER, txns_decided, NONE, NONE, "Cross-group transactions that this node coordinated to a decision.")       \
+    X(COUNTER, txns_pushed, NONE, NONE, "Times a transaction queried the outcome of a conflicting one.")             \
+    X(COUNTER, txns_late, NONE, NONE, "Transaction decisions that this node delivered in place of the coordinator.") \
+    X(COUNTER, snapshots_sent, NONE, NONE, "Group snapshots sent to other nodes.")                                   \
+    X(COUNTER, snapshots_installed, NONE, NONE, "Group snapshots installed on this node.")                           \
+    X(COUNTER, groups_compared, NONE, NONE, "Completed comparisons of all replicas of a group led by this node.")    \
+    X(COUNTER, chunks_repaired, NONE, NONE, "Missing or corrupt chunks fetched from other nodes.")                   \
+    X(COUNTER, chunks_repaired_bytes, NONE, NONE, "Bytes of missing or corrupt chunks fetched from other nodes.")    \
+    X(COUNTER, chunk_repair_retries, NONE, NONE, "Chunk repairs that failed and were retried.")                      \
+    X(COUNTER, chunk_fetches_late, NONE, NONE, "Chunk reads sent to a second node because the first was slow.")      \
+    X(GAUGE, chunk_repairs_waiting, NONE, NONE, "Chunks queued for repair.")                                         \
+    X(COUNTER, chunks_spared_bytes, NONE, NONE, "Chunk bytes not sent because the receiving node already had them.") \
+    X(COUNTER, scrubbed_rows, NONE, NONE, "Rows verified by the scrub.")                                             \
+    X(COUNTER, scrubbed_chunks, NONE, NONE, "Chunks verified by the scrub.")                                         \
+    X(COUNTER, damage_found, DAMAGE, NONE, "Corruption found in this node's data, by kind.")                         \
+    X(COUNTER, damage_mended, DAMAGE, NONE, "Corruption repaired in this node's data, by kind.")                     \
+    X(GAUGE, disk_capacity_bytes, NONE, NONE, "Bytes that this node may use.")                                       \
+    X(GAUGE, disk_used_bytes, NONE, NONE, "Bytes that this node uses.")                                              \
+    X(GAUGE, disk_free_bytes, NONE, NONE, "Bytes free on the file system of this node.")                             \
+    X(COUNTER, disk_refusals, STORE, NONE, "Writes refused because the disk was full.")                              \
+    X(DURATION, disk_commit_duration, STORE, NONE, "Time to commit and sync a storage transaction.")                 \
+    X(COUNTER, disk_commit_bytes, STORE, NONE, "Bytes written to disk by storage transactions.")                     \
+    X(GAUGE, disk_operations_waiting, STORE, NONE, "Disk operations queued or in progress.")
 
 #define METRIC_OPERATIONS 64 /* by the numbers of node/wire/client.h */
 #define METRIC_LANES 2       /* enum lane */

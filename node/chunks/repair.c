@@ -406,8 +406,8 @@ static void say_mended(const struct repair_item *it) {
     const struct chunks *c = it->repair->chunks;
     char hex[HEX_SIZE(SHOWN_DIGEST)];
     hex_encode(it->digest.bytes, SHOWN_DIGEST, hex);
-    damage_mended(c->params.damage, DAMAGE_CHUNK,
-                  "chunk %s... of arc %" PRIu32 " was written anew, from another node's copy", hex, it->group - 1);
+    damage_mended(c->params.damage, DAMAGE_CHUNK, "repaired chunk %s... of arc %" PRIu32 " from another node", hex,
+                  it->group - 1);
 }
 
 /* ERR_NOT_FOUND: nobody references it any more. */
@@ -715,7 +715,7 @@ static void say_bad(const struct repair_item *it) {
     char hex[HEX_SIZE(SHOWN_DIGEST)];
     hex_encode(it->digest.bytes, SHOWN_DIGEST, hex);
     damage_found(c->params.damage, DAMAGE_CHUNK,
-                 "chunk %s... of arc %" PRIu32 " is not what was written: a good copy is fetched from the others", hex,
+                 "chunk %s... of arc %" PRIu32 " is corrupt; fetching an intact copy from another node", hex,
                  it->group - 1);
 }
 

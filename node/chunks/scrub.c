@@ -233,21 +233,21 @@ static void pass_on_row(struct scrub *s, enum scrub_stage stage, const struct sc
     shown(f, key);
     if (scrub_env(stage) == DISK_LOG) {
         damage_found(d, stage == SCRUB_LOCAL ? DAMAGE_LOCAL : DAMAGE_JOURNAL,
-                     "log: row %s... of table '%s' is not what was written: start this node anew while the "
-                     "others run, so that it finds out what it lacks",
+                     "log: row %s... of table '%s' is corrupt; restart this node while the others are running, so that "
+                     "it can recover the missing data",
                      key, scrub_table_name(stage));
     } else if (f->status == ERR_CORRUPT) {
         damage_found(d, DAMAGE_STATE,
-                     "meta: row %s... of table '%s' is whole, but its content is not what its digest says: the "
-                     "file was damaged before it was stored: put it again",
+                     "meta: row %s... of table '%s' has a valid checksum, but its content does not match its digest: "
+                     "the file was corrupted before it was stored; put it again",
                      key, scrub_table_name(stage));
     } else if (group_of_row(s, stage, f, &group)) {
-        groups_damaged(s->chunks->params.groups, group, "when it was scrubbed");
+        groups_damaged(s->chunks->params.groups, group, "during a scrub");
     } else {
-        damage_found(d, DAMAGE_STATE,
-                     "meta: row %s... of table '%s' is not what was written, and of no arc that is served here: "
-                     "nobody needs it",
-                     key, scrub_table_name(stage));
+        damage_found(
+            d, DAMAGE_STATE,
+            "meta: row %s... of table '%s' is corrupt, but belongs to no arc on this node; no action is needed", key,
+            scrub_table_name(stage));
     }
 }
 
@@ -292,7 +292,7 @@ static void pass_end(struct scrub *s) {
     s->asked = false;
     log_event(s->chunks->params.log, LOG_SCRUB,
               LOG_FIELDS({"rows", s->info.rows}, {"chunks", s->info.chunks}, {"damaged", s->info.found}),
-              "everything was read: %" PRIu64 " rows, %" PRIu64 " chunks, %" PRIu64 " of them damaged", s->info.rows,
+              "finished: checked %" PRIu64 " rows and %" PRIu64 " chunks, %" PRIu64 " corrupt", s->info.rows,
               s->info.chunks, s->info.found);
     save(s);
     idle(s);
@@ -313,8 +313,8 @@ static void page_failed(struct scrub *s, int status) {
     }
     s->info.found++;
     damage_found(d, s->place.stage == SCRUB_CHUNKS ? DAMAGE_CHUNK : DAMAGE_STATE,
-                 "table '%s' cannot be read on: %s: what follows in it was not scrubbed; let this node join anew "
-                 "with an empty directory while the others have everything",
+                 "cannot read the rest of table '%s', so it was not scrubbed: %s; while the other nodes are healthy, "
+                 "replace this node by joining with an empty directory",
                  scrub_table_name(s->place.stage), err_text(status));
     next_table(s);
     rest(s);
@@ -420,7 +420,7 @@ static void load_done(struct disk_op *op, int status) {
     }
     if (status && status != ERR_NOT_FOUND) {
         damage_found(s->chunks->params.damage, DAMAGE_LOCAL,
-                     "log: how far the scrub was is not what was written: it begins from the start");
+                     "log: the saved scrub position is corrupt; the scrub restarts from the beginning");
     }
     if (status) { /* what is here was written just now, or is read soon */
         s->last_began_ms = clock_wall_ms(s->chunks->params.clock) - (status == ERR_NOT_FOUND ? 0 : half_period_ms(s));

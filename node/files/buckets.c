@@ -166,7 +166,8 @@ static void set_done(void *ctx, int status, const struct raft_config *config, co
     (void)config;
     (void)r;
     if (status) {
-        fail(w, status, status == ERR_STALE ? "somebody else changed its settings at this moment: try again" : NULL);
+        fail(w, status,
+             status == ERR_STALE ? "another client changed the bucket's settings at the same time; retry" : NULL);
     }
     q->work = NULL;
     w->open--;
@@ -207,7 +208,7 @@ static void ask_on(struct bucket_work *w) {
         return;
     }
     if (!w->all && !w->sets && !w->result.status && w->count == 0) {
-        fail(w, ERR_NOT_FOUND, "there is no such bucket: see 'shoal bucket ls'");
+        fail(w, ERR_NOT_FOUND, "no such bucket; see 'shoal bucket ls'");
     }
     report(w);
 }
@@ -230,7 +231,7 @@ static struct bucket_work *work_new(struct files *f, const char *verb, const cha
         rc = rc == 0 && w->bucket.bucket_size != size ? ERR_INVALID : rc;
     }
     if (rc) {
-        fail(w, rc, "not a bucket: use [a-z0-9.-], at most 63 of them, and first a letter or a digit");
+        fail(w, rc, "invalid bucket name: use 1 to 63 characters from [a-z0-9.-], starting with a letter or digit");
         timer_start(f->params.timers, &w->timer, clock_now_ms(f->params.clock));
     }
     return w;

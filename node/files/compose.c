@@ -204,7 +204,7 @@ static void part_read(void *ctx, int status, const struct raft_config *config, c
     } else if (c->put && rc) {
         fail(c, p, rc, NULL);
     } else if (c->put && !name_row_intact(&row)) {
-        fail(c, p, ERR_CORRUPT, "what is kept under this name is not what its digest says was stored");
+        fail(c, p, ERR_CORRUPT, "the stored file is corrupt: it does not match its digest");
     } else if (c->put) {
         take_row(c, p, &row, &chunks);
     }
@@ -249,7 +249,7 @@ static void missed(struct composing *c, int status) {
     uint64_t now = clock_now_ms(c->files->params.clock);
     c->missed_ms = c->missed_ms ? c->missed_ms : now;
     if (status == ERR_NOT_FOUND) {
-        fail(c, p, ERR_STALE, "some of it is not there: try again; if that does not help, see 'shoal status'");
+        fail(c, p, ERR_STALE, "a chunk of the file is missing; retry, and check 'shoal status' if this persists");
     } else if (status == ERR_CORRUPT || now > c->missed_ms + FILES_TIMEOUT_MS) {
         fail(c, p, status, NULL);
     }
@@ -425,10 +425,10 @@ static bool has_parts(struct composing *c) {
     c->count = count_names(c);
     if (c->names.error || c->count > FILES_PARTS_MAX) {
         put_fail(c->put, ERR_TOO_LARGE,
-                 "these are too many parts at once, 10000 or 1 MiB of names: compose some of them first, and then what "
-                 "came of that");
+                 "too many parts: the limits are 10000 parts and 1 MiB of names; compose them in batches, then compose "
+                 "the results");
     } else if (c->count == 0) {
-        put_fail(c->put, ERR_INVALID, "there are no parts");
+        put_fail(c->put, ERR_INVALID, "no parts were given");
     } else if (f->parts + c->names.size + c->count * sizeof(c->parts[0]) > PARTS_BYTES_MAX) {
         put_fail(c->put, ERR_BUSY, NULL);
     } else {
@@ -452,7 +452,7 @@ static bool take_names(struct composing *c) {
             return false;
         }
         if (c->kind != FILES_COMPOSE && is_new_name(c, &name)) {
-            put_fail(c->put, ERR_INVALID, "both names are the same");
+            put_fail(c->put, ERR_INVALID, "the source and the destination are the same");
             return false;
         }
         if (c->kind == FILES_MOVE && strcmp(name.bucket, c->to.bucket) == 0) {

@@ -257,8 +257,8 @@ static void part_failed(struct files_get *g, int status) {
     char remedy[FILES_MESSAGE_MAX / 2];
     uint64_t now = clock_now_ms(g->files->params.clock);
     if (now > g->progress_ms + FILES_TIMEOUT_MS) {
-        (void)snprintf(remedy, sizeof(remedy), "from byte %" PRIu64 " on: %s", g->at,
-                       status == ERR_NOT_FOUND ? "no copy of it was found on the nodes that answer: see 'shoal status'"
+        (void)snprintf(remedy, sizeof(remedy), "at byte %" PRIu64 ": %s", g->at,
+                       status == ERR_NOT_FOUND ? "a chunk is missing on all reachable nodes; see 'shoal status'"
                                                : files_remedy(status));
         get_fail(g, status == ERR_NOT_FOUND ? ERR_CORRUPT : status, remedy);
     } else {
@@ -387,7 +387,7 @@ static void rechecked(struct files_get *g, const struct name_row *row, int rc) {
         drop_slots(g);
         timer_start(g->files->params.timers, &g->timer, clock_now_ms(g->files->params.clock) + FILES_RETRY_MS);
     } else if ((rc == 0 || rc == ERR_NOT_FOUND) && g->headed) {
-        get_fail(g, ERR_STALE, "it was replaced or removed while it was read: try again");
+        get_fail(g, ERR_STALE, "the file was replaced or removed while it was being read; retry");
     } else {
         CHECK(rc != 0);
         get_fail(g, rc, NULL);
@@ -402,12 +402,12 @@ static const char *missing(const struct files_get *g, int status) {
 static void first_look(struct files_get *g, const struct name_row *row, int rc, struct sequence *chunks) {
     drop_slots(g);
     if (rc == 0 && !name_row_intact(row)) {
-        get_fail(g, ERR_CORRUPT, "what is kept under this name is not what its digest says was stored");
+        get_fail(g, ERR_CORRUPT, "the stored file is corrupt: it does not match its digest");
         return;
     }
     rc = rc ? rc : take_row(g, row, chunks);
     if (rc) {
-        get_fail(g, rc, rc == ERR_INVALID ? "the offset lies behind the end" : missing(g, rc));
+        get_fail(g, rc, rc == ERR_INVALID ? "the offset is past the end of the file" : missing(g, rc));
     } else {
         begin_reading(g);
     }

@@ -109,8 +109,8 @@ void put_in_place(struct files_put *p); /* it needs no room in its bucket: the s
 void put_replace(struct files_put *p, const struct version *match); /* this or nothing, unless a condition was given */
 /* When it is named, this version gives up its name: both, or none of them. */
 void put_moves(struct files_put *p, const struct name *from, const struct version *version);
-#define PUT_RACED "it was replaced or removed meanwhile: try again" /* ERR_STALE */
-size_t put_keeps(const struct files_put *p);                        /* bytes of it that are here and not stored */
+#define PUT_RACED "the file was replaced or removed during the operation; retry" /* ERR_STALE */
+size_t put_keeps(const struct files_put *p); /* bytes of it that are here and not stored */
 /* It fails, unless it has already. remedy: what to tell, NULL: as usual. */
 void put_fail(struct files_put *p, int status, const char *remedy);
 void put_refuse(struct files_put *p, const struct files_result *why); /* the same, for a reason of somebody else */
@@ -133,7 +133,7 @@ void quota_release(struct files *f);
 
 /* The version of a name; zeros: what lies under it. */
 struct query files_query_of(const struct name *name, const struct version *version);
-#define FILES_NO_VERSION "no such version of it is kept: see 'shoal ls --versions'"
+#define FILES_NO_VERSION "no such version is kept; see 'shoal ls --versions'"
 
 /* outbox.c: removals on their way from names to chunks */
 int outbox_new(struct files *f);

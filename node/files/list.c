@@ -216,7 +216,7 @@ void files_list(struct files *f, const struct files_list_params *params) {
     rc = rc || params->after_size == 0 ? rc : name_parse(params->after, params->after_size, &from);
     if (rc) {
         files_fail(&l->result, rc, "ls", params->prefix, params->prefix_size,
-                   "not a prefix: use '', key... or bucket/key..., bucket in [a-z0-9.-]");
+                   "invalid prefix: use '', KEY... or BUCKET/KEY..., with a bucket name from [a-z0-9.-]");
         timer_start(f->params.timers, &l->timer, clock_now_ms(f->params.clock));
     } else {
         for (int i = 0; i < NAME_SHARDS; i++) {

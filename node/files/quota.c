@@ -101,11 +101,14 @@ static void refuse(struct quota_question *q, bool one_more) {
     const struct bucket_count *c = &q->bucket.count;
     char text[FILES_MESSAGE_MAX / 2];
     if (one_more && left(s->names_max, c->names) == 0) {
-        (void)snprintf(text, sizeof(text), "the bucket %s is full: %" PRIu64 " of %" PRIu64 " files", q->name.bucket,
-                       c->names, s->names_max);
+        (void)snprintf(text, sizeof(text),
+                       "the bucket %s is full: %" PRIu64 " of %" PRIu64
+                       " files; remove files, or raise the quota with 'shoal bucket set'",
+                       q->name.bucket, c->names, s->names_max);
     } else {
         (void)snprintf(text, sizeof(text),
-                       "the bucket %s is full: %" PRIu64 " of %" PRIu64 " bytes, and this file has %" PRIu64,
+                       "the bucket %s is full: %" PRIu64 " of %" PRIu64 " bytes used, and this file needs %" PRIu64
+                       "; remove files, or raise the quota with 'shoal bucket set'",
                        q->name.bucket, c->bytes, s->bytes_max, q->size);
     }
     answer(q, text);

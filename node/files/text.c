@@ -11,29 +11,28 @@ const char *files_remedy(int status) {
     switch (status) {
     case ERR_UNAVAILABLE:
     case ERR_TIMEOUT:
-        return "no quorum answered in time: are enough nodes running? see 'shoal status'";
+        return "no quorum responded before the timeout; check with 'shoal status' that enough nodes are running";
     case ERR_NO_SPACE:
-        return "no space left on the nodes that should keep it: remove something, or add a node";
+        return "disk full: no space left on the nodes that store this data; remove files or add a node";
     case ERR_NOT_FOUND:
-        return "there is no such file: see 'shoal ls'";
+        return "no such file; see 'shoal ls'";
     case ERR_PRECONDITION:
-        return "the condition does not hold: 'shoal stat' shows what is stored under this name";
+        return "the condition does not hold; 'shoal stat' shows the current version";
     case ERR_ABORTED:
-        return "the upload took so long that it was given up: try again";
+        return "the upload took too long and was aborted; retry";
     case ERR_CORRUPT:
-        return "no intact copy of a part of it was found";
+        return "a chunk is corrupt, and no intact copy was found; restore the file from a backup";
     case ERR_DAMAGED:
-        return "what is stored about it is damaged, and no node has it intact: see the log of the node that leads its "
-               "arc";
+        return "the file's metadata is corrupt on every node; check the log of the node that leads its arc";
     case ERR_STALE:
-        return "somebody has had the lock since: who comes with an older token is refused";
+        return "the fencing token is stale: the lock has had a newer holder; acquire the lock again";
     case ERR_IN_USE:
-        return "the name is guarded by another lock: --fence none, if that is no more";
+        return "the name is guarded by another lock; use --fence none if that lock is no longer in use";
     case ERR_REFUSED:
-        return "the name is guarded by a lock: write it under that, with --fence; or with --fence none, if no lock is "
-               "needed any more";
+        return "the name is guarded by a lock; hold the lock and write with --fence, or use --fence none to remove the "
+               "guard";
     case ERR_BUSY:
-        return "the node has too much to do: try again";
+        return "the node is overloaded; retry later";
     default:
         return err_text(status);
     }
@@ -60,8 +59,8 @@ void files_fail_at(const struct files *f, const struct name *at, struct files_re
     }
     uint32_t group = groups_of(f->params.groups, name_position(at));
     (void)snprintf(remedy, sizeof(remedy),
-                   "damaged: names of arc %" PRIu32 " on node %" PRIu32
-                   ", and no other node has them intact: put it again, or remove it",
+                   "corrupt metadata in arc %" PRIu32 " on node %" PRIu32
+                   ", and no other node has an intact copy; put the file again, or remove it",
                    group - 1, groups_route(f->params.groups, group)->leader);
     files_fail(result, status, verb, name, name_size, remedy);
 }
@@ -70,10 +69,12 @@ void files_fail_at(const struct files *f, const struct name *at, struct files_re
 int files_name(const char *bytes, size_t size, struct name *out, struct files_result *result, const char *verb) {
     int rc = name_parse(bytes, size, out);
     if (rc == ERR_TOO_LARGE) {
-        files_fail(result, rc, verb, "", 0, "the name is too long: at most 63 bytes of bucket and 1024 of key");
+        files_fail(result, rc, verb, "", 0,
+                   "the name is too long: the limits are 63 bytes for the bucket and 1024 for the key");
     } else if (rc) {
         files_fail(result, rc, verb, "", 0,
-                   "not a name: use key or bucket/key, UTF-8 without control characters, bucket in [a-z0-9.-]");
+                   "invalid name: use KEY or BUCKET/KEY, in UTF-8 without control characters, with a bucket name from "
+                   "[a-z0-9.-]");
     }
     return rc;
 }

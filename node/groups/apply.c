@@ -177,7 +177,7 @@ static void apply_ran(struct disk_op *op) {
         membership_applied(r, &before);
     }
     if (ours && !r->dead && a->damaged) {
-        (void)rebuild_begin(r, RAFT_DAMAGED, DAMAGE_STATE, "as an entry was applied");
+        (void)rebuild_begin(r, RAFT_DAMAGED, DAMAGE_STATE, "while applying an entry");
     }
     liveness_watch_end(r->groups, WATCH_STATE);
     release_results(a);

@@ -81,7 +81,7 @@ static void comparison_over(struct comparison *c, int status) {
     bool ours = r && r->generation == c->generation;
     keep(g, c->group, c->replica, c->index, ours ? status : ERR_STALE, &c->sum);
     if (ours && state_is_damage(status)) {
-        (void)rebuild_begin(r, RAFT_DAMAGED, DAMAGE_STATE, "as replicas were compared");
+        (void)rebuild_begin(r, RAFT_DAMAGED, DAMAGE_STATE, "while computing its digest");
     } else if (ours && status == 0) {
         rebuild_seen_whole(r);
     }
@@ -207,7 +207,7 @@ void serve_replica_differs(struct groups *g, struct peers_call *call, const stru
         peers_reply(call, ERR_REFUSED, NULL, 0);
         return;
     }
-    (void)rebuild_begin(r, RAFT_DAMAGED, DAMAGE_REPLICA, "when all were compared");
+    (void)rebuild_begin(r, RAFT_DAMAGED, DAMAGE_REPLICA, "while comparing replicas");
     peers_reply(call, 0, NULL, 0);
 }
 
@@ -291,10 +291,10 @@ static void judge(struct replica *r, struct poll *p) {
             continue;
         }
         log_event(g->params.log, LOG_DAMAGE, LOG_FIELDS({"node", row->node}, {"index", p->index}),
-                  sure ? "%s: the state of node %" PRIu32 " differs from the majority's at index %" PRIu64
-                         ": it is rebuilt"
-                       : "%s: the state of node %" PRIu32 " differs from the leader's at index %" PRIu64
-                         ", and nobody can know which is right: the leader's stays, as it is what was answered with",
+                  sure ? "%s: the state on node %" PRIu32 " differs from the majority's at index %" PRIu64
+                         "; rebuilding that replica"
+                       : "%s: the state on node %" PRIu32 " differs from the leader's at index %" PRIu64
+                         ", and no majority agrees; keeping the leader's state, which clients have seen",
                   groups_name(r->group, name), row->node, p->index);
         if (row->id == r->id) {
             own_differs = true;
@@ -304,7 +304,7 @@ static void judge(struct replica *r, struct poll *p) {
     }
     p->index = 0;
     if (own_differs) {
-        (void)rebuild_begin(r, RAFT_DAMAGED, DAMAGE_REPLICA, "when all were compared");
+        (void)rebuild_begin(r, RAFT_DAMAGED, DAMAGE_REPLICA, "while comparing replicas");
     }
 }
 

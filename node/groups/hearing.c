@@ -43,7 +43,7 @@ static bool is_heard(struct replica *r, uint32_t node, uint64_t id) {
         inquiry_stranger(r, node, id);
     } else {
         log_event(r->groups->params.log, LOG_CLAIM, LOG_FIELDS({"node", node}),
-                  "node %" PRIu32 " speaks as replica %" PRIu64 " of %s, which no group has: refused", node, id,
+                  "node %" PRIu32 " claims to be replica %" PRIu64 " of %s, which is not a valid id; refused", node, id,
                   groups_name(r->group, name));
     }
     return false;
@@ -61,8 +61,8 @@ static bool is_plausible(struct replica *r, uint32_t node, uint64_t term) {
         return true;
     }
     log_event(r->groups->params.log, LOG_CLAIM, LOG_FIELDS({"node", node}, {"term", term}),
-              "node %" PRIu32 " speaks of term %" PRIu64 " of %s, where this node is in term %" PRIu64
-              ": not believed before others say so",
+              "node %" PRIu32 " claims term %" PRIu64 " for %s, but the local term is %" PRIu64
+              "; ignored until other nodes confirm it",
               node, term, groups_name(r->group, name), own);
     inquiry_term(r, node);
     return false;

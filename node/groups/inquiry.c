@@ -386,8 +386,7 @@ static void say_unknown(const struct inquiry *q) {
     char name[GROUP_NAME_SIZE];
     if (q->about == INQUIRY_STRANGER) {
         log_event(q->replica->groups->params.log, LOG_CLAIM, LOG_FIELDS({"node", q->from}),
-                  "node %" PRIu32 " speaks as replica %" PRIu64
-                  " of %s, and nobody else says that it serves it: refused",
+                  "node %" PRIu32 " claims to be replica %" PRIu64 " of %s, but no other node confirms it; refused",
                   q->from, q->stranger, groups_name(q->replica->group, name));
     }
 }

@@ -81,9 +81,9 @@ static void removal_judged(struct replica *r, const struct removal_claim *remova
     groups_name(group, name);
     if (verdict == INQUIRY_REMOVED) {
         log_event(g->params.log, LOG_MOVED, NULL,
-                  "%s has moved to other nodes: replica %" PRIu64 " is deleted here, as node %" PRIu32
-                  " %s, and others agree",
-                  name, r->id, from ? from : g->self, from ? "says" : "itself asked");
+                  "%s has moved to other nodes: deleting local replica %" PRIu64 ", as node %" PRIu32
+                  " %s and other nodes confirm",
+                  name, r->id, from ? from : g->self, from ? "reports" : "found by its own check");
         destroy(r, removal->create ? NULL : removal->call);
         if (removal->create) {
             create(g, removal->call, group, removal->create);
@@ -97,8 +97,8 @@ static void removal_judged(struct replica *r, const struct removal_claim *remova
     }
     if (from) {
         log_event(g->params.log, LOG_REPLICA, LOG_FIELDS({"node", from}),
-                  "node %" PRIu32 " says that replica %" PRIu64
-                  " of %s here was removed; not enough of those who must know say so: it stays",
+                  "node %" PRIu32 " reports that local replica %" PRIu64
+                  " of %s was removed, but too few other nodes confirm it; keeping the replica",
                   from, r->id, name);
     }
     if (removal->call) {

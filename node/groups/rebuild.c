@@ -32,18 +32,17 @@ static void say_found(struct replica *r, enum damage_kind kind, const char *when
     groups_name(r->group, name);
     if (alone) {
         damage_found(g->params.damage, kind,
-                     "%s: a row of its state was not what had been written %s, and no other node has this state: "
-                     "what the row holds is lost until it is put again or removed; all else stays readable",
+                     "%s: found a corrupt row %s, and there is no other replica; the row's data is lost until it is "
+                     "put again or removed, and all other data stays readable",
                      name, when);
     } else if (kind == DAMAGE_REPLICA) {
         damage_found(g->params.damage, kind,
-                     "%s: its state here differs from the others' %s: it answers nothing any more, and is "
-                     "rebuilt from another node's",
+                     "%s: found that the local replica differs from the others %s; it stops serving and is rebuilt "
+                     "from another node",
                      name, when);
     } else {
         damage_found(g->params.damage, kind,
-                     "%s: its state here was not what had been written %s: it answers nothing any more, and is "
-                     "rebuilt from another node's",
+                     "%s: found corrupt state %s; the local replica stops serving and is rebuilt from another node",
                      name, when);
     }
 }
@@ -88,7 +87,7 @@ void groups_damaged(struct groups *g, uint32_t group, const char *when) {
 void rebuild_loaded(struct replica *r) {
     CHECK(r->lack != RAFT_WHOLE);
     r->damaged = 1 + DAMAGE_STATE;
-    say_found(r, DAMAGE_STATE, "when the node was started", false);
+    say_found(r, DAMAGE_STATE, "at startup", false);
 }
 
 /* What was damaged has been put again, or removed. */
@@ -96,8 +95,8 @@ void rebuild_seen_whole(struct replica *r) {
     struct groups *g = r->groups;
     char name[GROUP_NAME_SIZE];
     if (r->damaged != 0 && r->lack == RAFT_WHOLE) {
-        damage_mended(g->params.damage, (enum damage_kind)(r->damaged - 1),
-                      "%s: every row of its state can be read again", groups_name(r->group, name));
+        damage_mended(g->params.damage, (enum damage_kind)(r->damaged - 1), "%s: all rows are readable again",
+                      groups_name(r->group, name));
         r->damaged = 0;
     }
 }

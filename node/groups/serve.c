@@ -145,7 +145,7 @@ static bool still_here(const struct read *rd) {
  * to those that asked before. */
 static int judge(const struct read *rd, int status) {
     struct replica *r = rd->groups->replicas[rd->group];
-    if (r && state_is_damage(status) && !rebuild_begin(r, RAFT_DAMAGED, DAMAGE_STATE, "as a query was answered")) {
+    if (r && state_is_damage(status) && !rebuild_begin(r, RAFT_DAMAGED, DAMAGE_STATE, "while serving a query")) {
         return ERR_DAMAGED; /* nobody can say more */
     }
     if (r && r->lack != RAFT_WHOLE) {

@@ -116,7 +116,7 @@ static void out_give_up_fire(struct timer *t) {
 static void out_damaged(struct snapshot_out *s) {
     struct groups *g = s->groups;
     struct replica *r = g->replicas[s->group];
-    if (r && r->id == s->from && !rebuild_begin(r, RAFT_DAMAGED, DAMAGE_STATE, "as a snapshot was read")) {
+    if (r && r->id == s->from && !rebuild_begin(r, RAFT_DAMAGED, DAMAGE_STATE, "while reading a snapshot")) {
         s->again.fire = out_give_up_fire;
         timer_start(g->params.timers, &s->again, clock_now_ms(g->params.clock) + GROUPS_BARREN_MS);
         return;

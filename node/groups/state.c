@@ -82,7 +82,7 @@ static void rebuilt(struct replica *r, uint32_t node) {
     char name[GROUP_NAME_SIZE];
     if (r->damaged != 0) {
         damage_mended(g->params.damage, (enum damage_kind)(r->damaged - 1),
-                      "%s: its state was rebuilt from that of node %" PRIu32, groups_name(r->group, name), node);
+                      "%s: rebuilt the local replica from node %" PRIu32, groups_name(r->group, name), node);
     }
     r->lack = RAFT_WHOLE;
     r->damaged = 0;

@@ -139,14 +139,14 @@ static void on_fault(int number, siginfo_t *info, void *context) {
     (void)context;
     words.size = 0;
     add(&words, "shoal: ");
-    add(&words, found ? path : "a file that is mapped");
+    add(&words, found ? path : "a memory-mapped file");
     add(&words, " cannot be read");
     if (found) {
         add(&words, " at byte ");
         add_number(&words, offset);
     }
-    add(&words, ": the disk failed there, or the file was cut short; start the node again: what can be read of it is "
-                "kept, and the rest is fetched from the others\n");
+    add(&words, ": the disk failed, or the file was truncated; restart the node: it keeps the readable data and "
+                "fetches the rest from other nodes\n");
     ssize_t n = write(STDERR_FILENO, words.bytes, words.size);
     (void)n;
     if (found) {

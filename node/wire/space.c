@@ -54,13 +54,13 @@ static const struct {
     [SPACE_LIMIT_VALUE] = {"a value has", "bytes", " (32 KiB)"},
     [SPACE_LIMIT_STEPS] = {"the transaction has", "operations", ""},
     [SPACE_LIMIT_TXN_BYTES] = {"the transaction has", "bytes", " (128 KiB)"},
-    [SPACE_LIMIT_REMOVED_KEYS] = {"it removes at least", "keys at once", ": do it in parts"},
-    [SPACE_LIMIT_REMOVED_BYTES] = {"the keys that it removes have", "bytes", ": do it in parts"},
-    [SPACE_LIMIT_LEASE_KEYS] = {"the lease would have", "keys", ": take another lease"},
-    [SPACE_LIMIT_LEASE_BYTES] = {"the keys of the lease would have", "bytes", ": take another lease"},
-    [SPACE_LIMIT_LEASES] = {"the space would have", "leases", ": let keys share a lease, or wait until one ends"},
-    [SPACE_LIMIT_BYTES] = {"the space would hold more than it may,", "bytes",
-                           ": remove something first, or see 'shoal help space'"}};
+    [SPACE_LIMIT_REMOVED_KEYS] = {"the transaction removes at least", "keys at once", "; remove them in batches"},
+    [SPACE_LIMIT_REMOVED_BYTES] = {"the keys to remove have", "bytes", "; remove them in batches"},
+    [SPACE_LIMIT_LEASE_KEYS] = {"the lease would have", "keys", "; use another lease"},
+    [SPACE_LIMIT_LEASE_BYTES] = {"the keys of the lease would have", "bytes", "; use another lease"},
+    [SPACE_LIMIT_LEASES] = {"the space would have", "leases", "; let keys share a lease, or wait until one expires"},
+    [SPACE_LIMIT_BYTES] = {"the space is full: it would hold", "bytes",
+                           "; remove keys, or raise the limit with 'shoal space set'"}};
 
 static const struct field excess_fields[] = {F_RANGE(struct space_excess, limit, 0, SPACE_LIMITS - 1),
                                              F_UINT(struct space_excess, asked), F_UINT(struct space_excess, most)};
@@ -172,18 +172,18 @@ static bool steps_exceed(const struct space_step *steps, uint32_t count, struct 
 const char *space_steps_refusal(const struct space_step *steps, uint32_t count) {
     struct space_excess e;
     if (steps_exceed(steps, count, &e)) {
-        return "it is too large";
+        return "it exceeds a size limit";
     }
     for (uint32_t i = 0; i < count; i++) {
         if (!step_valid(&steps[i])) {
-            return "an operation makes no sense";
+            return "an operation is invalid";
         }
         if (lacks_grant(steps, count, &steps[i])) {
-            return "a key goes with a lease that it does not grant";
+            return "a key uses a new lease, but the transaction grants none";
         }
         for (uint32_t j = 0; j < i; j++) {
             if (quarrel(&steps[i], &steps[j])) {
-                return "it changes a key twice, grants two leases, or uses one that it releases";
+                return "it changes a key twice, grants two leases, or uses a lease that it releases";
             }
         }
     }

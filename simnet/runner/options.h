@@ -14,16 +14,17 @@
         "only-asks", required_argument, NULL, 'k'                                                     \
     }
 
-#define OPTIONS_HELP                                                                          \
-    "  --nodes N       hosts (5)\n"                                                           \
-    "  --minutes N     simulated time under faults (10)\n"                                    \
-    "  --seconds N     the same, in seconds\n"                                                \
-    "  --arcs N        a power of two (16)\n"                                                 \
-    "  --replicas N    of every arc (3)\n"                                                    \
-    "  --skip-faults LIST, --only-faults LIST\n"                                              \
-    "                  of the drawn faults, only some happen: numbers as in 1-5,9, or none\n" \
-    "  --skip-asks LIST, --only-asks LIST\n"                                                  \
-    "                  of what users ask, only some: 2 is all of user 2, 2:1-5,9/3 some of user 2 and all of 3\n"
+#define OPTIONS_HELP                                                                   \
+    "  --nodes N       Simulate N hosts (default 5).\n"                                \
+    "  --minutes N     Inject faults for N simulated minutes (default 10).\n"          \
+    "  --seconds N     Like --minutes, in seconds.\n"                                  \
+    "  --arcs N        Use N arcs, a power of two (default 16).\n"                     \
+    "  --replicas N    Keep N replicas of each arc (default 3).\n"                     \
+    "  --skip-faults LIST, --only-faults LIST\n"                                       \
+    "                  Skip or select drawn faults by number, as in 1-5,9, or none.\n" \
+    "  --skip-asks LIST, --only-asks LIST\n"                                           \
+    "                  Skip or select client requests: 2 is all of client 2;\n"        \
+    "                  2:1-5,9/3 is some of client 2 and all of client 3.\n"
 
 void options_init(struct run_options *out);
 /* A deep copy; to be released. */

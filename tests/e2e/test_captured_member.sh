@@ -55,7 +55,7 @@ lies() { # KIND WHAT PATTERN: what the logs say of it
     ok "$2: $(cat "$work/lies"); logged: $(head -n 1 "$work/said" | cut -c 1-150)"
 }
 
-lies remove "removals of all that is not its own" "says that replica .* was removed"
+lies remove "removals of all that is not its own" "reports that local replica .* was removed"
 lies term "terms that no election reached" "term"
 lies table "a table in which everybody else is gone" "member table of epoch 1000000"
 lies farewell "farewells to whoever knocks" "this node was removed"

@@ -81,7 +81,7 @@ told_by_others() {
     [ "$(status_json 1 '[.members[] | select(.damage.found > 0)] | length')" = 1 ]
 }
 wait_for 10 "the others tell which node it was" told_by_others
-grep -q 'damage: arc .* its state here was not what had been written' "$work/2.log" || fail "the log of node 2 says nothing"
+grep -q 'damage: arc .* found corrupt state' "$work/2.log" || fail "the log of node 2 says nothing"
 kill_nodes 1
 for f in $FILES; do
     wait_for 20 "docs/$f without node 1" same 2 "docs/$f" "$work/file$f"
@@ -101,7 +101,7 @@ stop_node 4
 damage 4 01 02 03 04
 start 4
 for f in 01 02 03 04; do
-    refused 1 'damaged: names of arc [0-9]* on node 1' "a damaged file of a single node is called so" \
+    refused 1 'corrupt metadata in arc [0-9]* on node 1' "a damaged file of a single node is called so" \
         "$SHOAL" get -d "$work/4" "docs/$f" "$work/wrong"
 done
 for f in 05 06 07 08 09 10 11 12; do
@@ -116,4 +116,4 @@ stop_node 4
 start 4
 must_be_same 4 docs/01 "$work/file01"
 refused 3 'no such file' "what was removed is gone" "$SHOAL" get -d "$work/4" docs/02 "$work/wrong"
-refused 1 'damaged' "and what is damaged stays so" "$SHOAL" get -d "$work/4" docs/03 "$work/wrong"
+refused 1 'corrupt' "and what is damaged stays so" "$SHOAL" get -d "$work/4" docs/03 "$work/wrong"

@@ -212,7 +212,7 @@ for pid in $getting; do
     wait "$pid" && fail "what is lost is read"
 done
 for lone in 6 7; do
-    said_once "no copy of it was found" "chunks that nobody has" "$work/lost.$lone"
+    said_once "a chunk is missing on all reachable nodes" "chunks that nobody has" "$work/lost.$lone"
     [ "$(status_json $lone '.arcs.under_replicated > 0')" = true ] ||
         fail "chunks are lost, and status says: $(status_json $lone .arcs)"
     must_be_same $lone kept "$work/file.0"

@@ -250,7 +250,7 @@ expect 75 "nothing is left to do" shoal 1 queue pop work -- true
 # The smallest size that a space may have.
 shoal 1 queue push narrow first && shoal 1 space set queue/narrow size=20KiB || fail "a queue has no size"
 while shoal 2 queue push narrow x 2>full; do :; done
-grep -q "hold more than it may" full || fail "a full queue says: $(cat full)"
+grep -q "the space is full" full || fail "a full queue says: $(cat full)"
 shoal 3 queue pop narrow -- grep -qx first || fail "a full queue cannot be worked on"
 ok "work that was not done is handed out again, and put aside when nobody can do it; a full queue can be emptied"
 
@@ -277,7 +277,7 @@ ok "a barrier, and a space that goes"
 
 is_late() { # N COMMAND [ARGUMENT...]: with the token $old it is refused
     ! echo old | shoal "$@" --fence "fenced$round:$old" 2>"err.$round" &&
-        grep -q "somebody has had the lock since" "err.$round" || fail "round $round: a late $2: $(cat "err.$round")"
+        grep -q "fencing token is stale" "err.$round" || fail "round $round: a late $2: $(cat "err.$round")"
 }
 
 # The holder is stopped beyond its lease, between two puts. Its command has left the process group, or it would be
@@ -296,7 +296,7 @@ fence_round() { # ROUND
     trap - EXIT
     wait $holder
     [ $? -eq 76 ] || fail "round $round: the first one does not hear that the lock was lost"
-    wait_for 30 "round $round: the first one is refused" grep -qs "somebody has had the lock since" "late.$round"
+    wait_for 30 "round $round: the first one is refused" grep -qs "fencing token is stale" "late.$round"
     echo new | shoal $next put --fence "fenced$round:$new" - "$ledger" || fail "round $round: who has the lock is refused"
     is_late $first put - "$ledger"
     is_late $first rm "$ledger"

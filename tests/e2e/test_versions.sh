@@ -38,7 +38,7 @@ shoal undo a || fail "a removed file does not come back"
 holds a large
 ok "what was replaced or removed comes back"
 shoal undo never 2>err && fail "what never was comes back"
-grep -q "no such version of it is kept" err || fail "undo of nothing: $(cat err)"
+grep -q "no such version is kept" err || fail "undo of nothing: $(cat err)"
 
 shoal put second a
 version=$(shoal ls --versions --json a | jq -r '.[] | select(.kept) | .version')

@@ -183,7 +183,7 @@ static void who_appends_at_the_same_time_is_told_to_try_again(void **state) {
         }
         for (int i = 0; i < 2; i++) {
             const struct user_result *r = &a[i].answer;
-            assert_true(r->status == 0 || (r->status == ERR_STALE && strstr(r->message, "log: it was replaced")));
+            assert_true(r->status == 0 || (r->status == ERR_STALE && strstr(r->message, "log: the file was replaced")));
             again += r->status != 0;
         }
     }

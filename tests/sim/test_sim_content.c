@@ -81,7 +81,7 @@ static void what_is_not_what_was_stored_is_not_delivered(void **state) {
         const struct user_result *r = get(&w, i + 1);
         assert_int_equal(r->status, i % 2 ? ERR_CORRUPT : 0);
         if (i % 2) {
-            assert_non_null(strstr(r->message, ": what is kept under this name is not what its digest says"));
+            assert_non_null(strstr(r->message, ": the stored file is corrupt: it does not match its digest"));
         } else {
             assert_true(r->content == content_identity(i + 1, sizes[i / 2]));
         }

@@ -441,7 +441,7 @@ static void silence_is_given_up(void **state) {
         RUN(f, "write", "--node", f->nodes[1].dir, "--clients", "2", "--seconds", "1", "--timeout", "300ms"),
         CLI_UNAVAILABLE);
     assert_non_null(strstr(f->err, "shoal: bench: no operation succeeded"));
-    assert_non_null(strstr(f->out, "took too long"));
+    assert_non_null(strstr(f->out, "timed out"));
 }
 
 static void a_file_that_is_gone_is_an_error(void **state) {
@@ -456,7 +456,7 @@ static void a_file_of_another_name_ends_the_run(void **state) {
     f->nodes[0].mixes_up = true;
     assert_int_equal(RUN(f, "read", "--clients", "2", "--seconds", "1"), CLI_FAILED);
     assert_string_equal(f->out, "");
-    assert_string_equal(f->err, "shoal: bench: what was read is not what was written under that name\n");
+    assert_string_equal(f->err, "shoal: bench: a read returned data that was never written under that name\n");
 }
 
 /* Every line of the history is of the promised shape, and the last write of each key is what the node has. */
@@ -546,7 +546,7 @@ static void a_history_that_cannot_be_written_is_told(void **state) {
     assert_int_equal(RUN(f, "write", "--history", "/nonexistent/history"), CLI_FAILED);
     assert_non_null(strstr(f->err, "/nonexistent/history"));
     assert_int_equal(RUN(f, "write", "--clients", "1", "--seconds", "1", "--history", "/dev/full"), CLI_FAILED);
-    assert_non_null(strstr(f->err, "/dev/full: the history could not be written"));
+    assert_non_null(strstr(f->err, "/dev/full: cannot write the complete history"));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

@@ -373,7 +373,7 @@ static void peers_shows_what_was_tried_page_after_page(void **state) {
     assert_int_equal(finish(f), CLI_DONE);
     assert_non_null(strstr(f->out, "    2  attic         yes          connected  b:1\n"));
     assert_non_null(
-        strstr(f->out, "    3  -             7 s ago      nobody     c:2; also c:1; the member table says c:1\n"));
+        strstr(f->out, "    3  -             7 s ago      nobody     c:2; also c:1; the member table lists c:1\n"));
     START(f, &command_peers, "--json");
     answer_peers(f);
     assert_int_equal(finish(f), CLI_DONE);
@@ -501,7 +501,7 @@ static void status_names_the_clock_that_is_off(void **state) {
     send_buf(f, &b);
     assert_int_equal(finish(f), CLI_DEGRADED);
     assert_non_null(strstr(f->out, "degraded: node 1 has a wrong clock\n    set the time there"));
-    assert_non_null(strstr(f->out, "its clock is 400 days ahead of those of a majority"));
+    assert_non_null(strstr(f->out, "its clock is 400 days ahead of the majority's"));
     assert_null(strstr(f->out, "its clock is 29 s"));
     assert_non_null(strstr(f->out, "the clocks of the nodes differ by 2 h, and no majority agrees"));
 }
@@ -526,8 +526,7 @@ static void scrub_asks_for_a_pass_and_tells_how_far_it_is(void **state) {
     client_encode_rows(&m, members, 2, &b);
     send_buf(f, &b);
     assert_int_equal(finish(f), CLI_DONE);
-    assert_string_equal(f->out,
-                        "node 2: 0.7 % of a pass: 12 rows and 3 chunks so far, 1 damaged; whole before: never yet\n");
+    assert_string_equal(f->out, "node 2: 0.7 % done: 12 rows and 3 chunks so far, 1 corrupt; last completed: never\n");
 }
 
 static void answer_status_of_a_dead_node(struct fixture *f) {

@@ -71,7 +71,7 @@ static void drain_tells_when_it_was_called_off(void **state) {
     answer_status(f, MEMBER_DRAINING, 9);
     answer_status(f, MEMBER_UP, 9);
     assert_int_equal(finish(f), CLI_FAILED);
-    assert_non_null(strstr(f->err, "called off"));
+    assert_non_null(strstr(f->err, "cancelled"));
 }
 
 static void drain_need_not_wait(void **state) {
@@ -81,7 +81,7 @@ static void drain_need_not_wait(void **state) {
     answer_result(f, 0, "");
     answer_status(f, MEMBER_DRAINING, 7);
     assert_int_equal(finish(f), CLI_DONE);
-    assert_string_equal(f->out, "node 2 is draining: 7 groups are still with it\n");
+    assert_string_equal(f->out, "node 2 is draining: 7 groups remain\n");
 }
 
 static void drain_is_cancelled(void **state) {
@@ -101,7 +101,7 @@ static void a_dry_run_drains_nothing(void **state) {
     answer_result(f, 0, "");
     answer_status(f, MEMBER_UP, 7);
     assert_int_equal(finish(f), CLI_DONE);
-    assert_string_equal(f->out, "node 2 may drain: 7 groups would go to others, about 0 B\n");
+    assert_string_equal(f->out, "node 2 may drain: 7 groups would move to other nodes, about 0 B\n");
 }
 
 static void whether_a_node_may_stop_is_its_exit_status(void **state) {
@@ -110,7 +110,7 @@ static void whether_a_node_may_stop_is_its_exit_status(void **state) {
     expect_change(f, CLIENT_MAY_STOP, 2, false);
     answer_result(f, 0, "");
     assert_int_equal(finish(f), CLI_DONE);
-    assert_non_null(strstr(f->out, "node 2 may be stopped: every arc keeps a majority\n"));
+    assert_non_null(strstr(f->out, "node 2 may be stopped: every arc keeps a quorum\n"));
     START(f, &command_ok_to_stop, "2");
     expect_change(f, CLIENT_MAY_STOP, 2, false);
     answer_result(f, ERR_REFUSED, "ok-to-stop: without node 2 no majority");
@@ -126,7 +126,7 @@ static void an_interrupted_drain_goes_on(void **state) {
     answer_status(f, MEMBER_DRAINING, 7);
     assert_int_equal(kill(f->child, SIGINT), 0);
     assert_int_equal(finish(f), -SIGINT); /* as the caller's shell expects */
-    assert_non_null(strstr(f->err, "the drain goes on"));
+    assert_non_null(strstr(f->err, "the drain continues"));
 }
 
 static void a_refused_drain_says_why(void **state) {

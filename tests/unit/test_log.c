@@ -78,14 +78,14 @@ static void what_was_left_out_is_counted(void **state) {
     r.now_ms++;
     log_event(&l, LOG_DAMAGE, NULL, "damage again");
     assert_int_equal(r.count, LOG_LINES + 2);
-    assert_string_equal(r.before, "3 more lines like these were left out");
+    assert_string_equal(r.before, "suppressed 3 more lines of this kind");
     assert_string_equal(r.last, "damage again");
     for (uint32_t i = 0; i < LOG_LINES; i++) {
         log_event(&l, LOG_DAMAGE, NULL, "damage");
     }
     r.now_ms += LOG_WINDOW_MS;
     log_look(&l); /* also when nothing more happens */
-    assert_string_equal(r.last, "1 more lines like these were left out");
+    assert_string_equal(r.last, "suppressed 1 more lines of this kind");
     assert_int_equal(r.number, 1);
     uint32_t count = r.count;
     log_look(&l);

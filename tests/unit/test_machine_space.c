@@ -394,7 +394,7 @@ static void a_lease_is_filled_to_its_limit(void **state) {
     const struct space_step two[] = {put_with("b", lease), put_with("c", lease)};
     assert_int_equal(transact(w, two, 2, &rows).status, ERR_TOO_LARGE);
     assert_string_equal(space_excess_reason(rows, reason),
-                        "the lease would have 4097 keys, and the limit is 4096: take another lease");
+                        "the lease would have 4097 keys, and the limit is 4096; use another lease");
     assert_int_equal(do_one(w, two[0]).status, 0);
     assert_int_equal(do_one(w, two[1]).status, ERR_TOO_LARGE);
     assert_int_equal(do_one(w, put_with("a", lease)).status, 0);
