@@ -332,62 +332,63 @@ void scenario_clock_jump(struct script *s) {
 
 /* ---- I4: what was sent to a replica before it was removed -------------------------------------------------------- */
 
-struct removed {
+#define OLD_GROUP 1
+#define OLD_GROUPS (1 + 16)
+#define OLD_NODES 4
+
+struct follower { /* of OLD_GROUP */
+    struct drill *drill;
     uint32_t node;
-    uint64_t replica;
+    uint64_t replicas[OLD_GROUPS]; /* its ids before the partition; 0: none */
 };
 
-/* The replica of `group` that `was` there at first and is not in `info`'s committed configuration any more. */
-static struct removed removed_from(struct drill *d, uint32_t group, const struct raft_config *was) {
-    uint32_t leader = stage_leader(&d->stage, group);
-    const struct groups_info info = drill_info(d, leader, group);
-    for (uint32_t i = 0; i < was->count && leader > 1 && info.committed.count > 0; i++) {
-        for (uint32_t node = 2; node <= 4; node++) {
-            bool it = swarm_node(&d->stage.swarm, node)->number == was->replicas[i].node;
-            if (it && !raft_config_find(&info.committed, was->replicas[i].id) && !drill_info(d, node, group).here) {
-                return (struct removed){node, was->replicas[i].id};
-            }
-        }
-    }
-    return (struct removed){0};
+static bool has_old_replica(const struct follower *f, uint32_t group) {
+    const struct groups_info info = drill_info(f->drill, f->node, group);
+    return info.here && info.replica == f->replicas[group];
 }
 
-/* The first leader is cut off; what it sent waits in its connections. Meanwhile its groups move, and replicas to which
- * it sent are removed. Then everything that it sent arrives. */
-void scenario_old_messages(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .founders = 4, .bits = 4});
-    struct raft_config was[1 + 16] = {0};
-    struct removed removed[1 + 16] = {0};
-    uint32_t count = 0;
-    for (uint32_t group = 1; group < group_count(d); group++) {
-        struct groups_info info = drill_info(d, 1, group);
-        if (info.leading) {
-            was[group] = info.config;
+static bool has_left_group(const void *ctx) {
+    return !has_old_replica(ctx, OLD_GROUP);
+}
+
+static struct follower find_follower(struct drill *d, uint32_t leader) {
+    struct follower f = {.drill = d};
+    for (uint32_t node = 1; node <= OLD_NODES; node++) {
+        if (node != leader && drill_info(d, node, OLD_GROUP).here) {
+            f.node = node;
         }
     }
+    for (uint32_t group = 1; group < OLD_GROUPS; group++) {
+        f.replicas[group] = drill_info(d, f.node, group).replica;
+    }
+    return f;
+}
+
+/* A leader is cut off, and its messages wait in its connections. A follower drains and its replica is removed. Then the
+ * messages arrive. With four nodes the replica can move to only one node, so no seed's placement prevents the move. */
+void scenario_old_messages(struct script *s) {
+    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = OLD_NODES, .bits = 4});
     drill_work(d);
     drill_pass(d, 500);
-    drill_isolate(d, 1, true);
+    uint32_t leader = drill_leader(d, OLD_GROUP);
+    const struct follower f = find_follower(d, leader);
+    script_arose(s, f.node != 0, "the group has a follower");
+    uint32_t number = s->failed ? 0 : swarm_node(&d->stage.swarm, f.node)->number;
+    drill_isolate(d, leader, true);
     drill_pass(d, 3000);
-    drill_join(d, 5, 2);
-    for (int i = 0; i < 60 && count < 2; i++) {
-        drill_pass(d, 100);
-        count = 0;
-        for (uint32_t group = 1; group < group_count(d) && !s->failed; group++) {
-            removed[group] = removed_from(d, group, &was[group]);
-            count += removed[group].node != 0;
-        }
-    }
-    script_arose(s, count > 0, "replicas are removed while messages for them wait");
-    drill_isolate(d, 1, false);
+    script_arose(s, drill_member(d, f.node, CLIENT_DRAIN, number, false) == 0, "the follower drains");
+    script_arose(s, drill_until(d, 6000, has_left_group, &f), "a replica is removed while messages for it wait");
+    bool removed[OLD_GROUPS] = {false};
+    drill_isolate(d, leader, false);
     for (int i = 0; i < 100; i++) {
-        drill_pass(d, 100);
-        for (uint32_t group = 1; group < group_count(d); group++) {
-            struct groups_info info = drill_info(d, removed[group].node, group);
-            script_expect(s, !info.here || info.replica != removed[group].replica,
-                          "replica %" PRIu64 " of group %" PRIu32 " lives again", info.replica, group);
+        for (uint32_t group = 1; group < OLD_GROUPS; group++) {
+            bool exists = has_old_replica(&f, group);
+            script_expect(s, !(removed[group] && exists), "the removed replica of group %" PRIu32 " is back", group);
+            removed[group] = !exists;
         }
+        drill_pass(d, 100);
     }
+    (void)drill_member(d, leader, CLIENT_DRAIN_STOP, number, false);
     drill_end(d);
 }
 
