@@ -112,7 +112,8 @@ shoal_library(shoal_runner simnet/runner shoal_faults)
 shoal_library(shoal_scenarios simnet/scenarios shoal_runner)
 
 # The program. Everything except main.c is also a library, so that tests can link it.
-file(GLOB cli_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/cli/*.c)
+file(GLOB cli_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/cli/*.c
+  ${CMAKE_CURRENT_SOURCE_DIR}/cli/tree/*.c)
 list(FILTER cli_sources EXCLUDE REGEX "/cli/main\\.c$")
 add_library(shoal_cli STATIC ${cli_sources})
 target_link_libraries(shoal_cli PUBLIC shoal_node shoal_uv PRIVATE shoal_options PkgConfig::JANSSON)

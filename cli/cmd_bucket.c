@@ -49,14 +49,15 @@ static int take_files(const char *text, struct bucket_settings *s) {
 }
 
 static int take_size(const char *text, struct bucket_settings *s) {
-    return parse_size(text, &s->bytes_max);
+    int rc = parse_size(text, &s->bytes_max);
+    return rc == 0 && s->bytes_max == 0 && strpbrk(text, "123456789") ? ERR_INVALID : rc; /* rounded to "no limit" */
 }
 
 static const struct bucket_setting settings[] = {
-    {"versions", "give how many versions of a file are kept beside it, from 0 to 100", take_versions},
-    {"keep", "give how long they are kept, like 12h or 30d, or 'forever'", take_keep},
-    {"files", "give how many files it may hold, or 0 for any number", take_files},
-    {"size", "give how much it may hold, like 500GB, or 0 for any size", take_size},
+    {"versions", "give the number of old versions to keep, from 0 to 100", take_versions},
+    {"keep", "give the time to keep old versions, such as 12h, 30d or forever", take_keep},
+    {"files", "give the maximum number of files, or 0 for no limit", take_files},
+    {"size", "give a quota of at least 1 byte, such as 500GB, or 0 for no limit", take_size},
 };
 
 static const struct bucket_setting *setting_of(const char *text, const char **ret_value) {
@@ -93,7 +94,13 @@ static int check_settings(struct bucket_command *c) {
         const char *value = NULL, *text = c->args.operands[i];
         const struct bucket_setting *setting = setting_of(text, &value);
         if (!setting) {
-            return cli_refuse(&c->args, "bucket: '%s': there are versions=, keep=, files= and size=", text);
+            return cli_refuse(&c->args, "bucket: unknown setting '%s': use versions=, keep=, files= or size=", text);
+        }
+        for (int k = 2; k < i; k++) {
+            const char *other = c->args.operands[k];
+            if (strncmp(other, text, (size_t)(value - text)) == 0 && strcmp(other, text) != 0) {
+                return cli_refuse(&c->args, "bucket: '%s' contradicts '%s': give each setting once", text, other);
+            }
         }
         if (setting->take(value, &s) != 0) {
             return cli_refuse(&c->args, "bucket: '%s': %s", text, setting->remedy);
@@ -151,10 +158,10 @@ static void print_kept(const struct bucket_settings *s) {
     char lasts[FORMAT_DURATION_MAX];
     format_duration(s->lasts_ms, lasts);
     if (s->versions == 0) {
-        puts("keeps     nothing of what is replaced or removed");
+        puts("keeps     no old versions");
     } else {
-        printf("keeps     what is replaced or removed: the last %" PRIu32 " version%s of a file, %s%s\n", s->versions,
-               s->versions == 1 ? "" : "s", s->lasts_ms ? "each for " : "for ever", s->lasts_ms ? lasts : "");
+        printf("keeps     the last %" PRIu32 " old version%s of a file, %s%s\n", s->versions,
+               s->versions == 1 ? "" : "s", s->lasts_ms ? "each for " : "forever", s->lasts_ms ? lasts : "");
     }
 }
 
@@ -206,7 +213,7 @@ static int bucket_create(struct bucket_command *c) {
     struct client_bucket b;
     int rc = buckets_find(&c->local, c->bucket, &b);
     if (rc == 0) {
-        return refuse(c, ERR_EXISTS, "it exists already: 'shoal bucket set' changes it");
+        return refuse(c, ERR_EXISTS, "the bucket already exists: change it with 'shoal bucket set'");
     }
     if (rc != ERR_NOT_FOUND) {
         return rc;
@@ -235,9 +242,9 @@ static int bucket_rm(struct bucket_command *c) {
         return rc;
     }
     if (b.names > 0) {
-        return refuse(c, ERR_PRECONDITION, "there are files in it: 'shoal rm -r --now' removes them for good");
+        return refuse(c, ERR_PRECONDITION, "there are files in it: remove them permanently with 'shoal rm -r --now'");
     }
-    return b.past > 0 ? refuse(c, ERR_PRECONDITION, "removed files are kept in it: 'shoal rm -r --now' gives them up")
+    return b.past > 0 ? refuse(c, ERR_PRECONDITION, "it holds kept versions: remove them with 'shoal rm -r --now'")
                       : send_settings(c, &(const struct bucket_settings){0});
 }
 
@@ -263,11 +270,12 @@ static const struct bucket_verb *verb_of(const char *name) {
 /* With or without its slash. */
 static int check_name(struct bucket_command *c, char name[NAME_BUCKET_MAX + 3]) {
     struct name parsed;
+    c->args.operands[1] += strncmp(c->args.operands[1], "s3://", strlen("s3://")) == 0 ? strlen("s3://") : 0;
     size_t size = strlen(c->args.operands[1]);
     size -= size > 0 && c->args.operands[1][size - 1] == '/';
     int length = snprintf(name, NAME_BUCKET_MAX + 3, "%.*s/x", (int)size, c->args.operands[1]);
     if (length > NAME_BUCKET_MAX + 2 || name_parse(name, (size_t)length, &parsed) != 0 || parsed.bucket_size != size) {
-        return cli_refuse(&c->args, "bucket: '%.70s' is none: at most 63 of a-z, 0-9, '.' and '-'",
+        return cli_refuse(&c->args, "bucket: '%.70s' is not a bucket name: use at most 63 of a-z, 0-9, '.' and '-'",
                           c->args.operands[1]);
     }
     name[size] = '\0';
@@ -293,7 +301,7 @@ static int bucket_run(int argc, char **argv) {
     }
     const struct bucket_verb *verb = verb_of(c.args.operands[0]);
     if (!verb) {
-        (void)cli_refuse(&c.args, "bucket: there are ls, stat, create, set and rm, not '%s'", c.args.operands[0]);
+        (void)cli_refuse(&c.args, "bucket: unknown action '%s': use ls, stat, create, set or rm", c.args.operands[0]);
         return c.args.exit;
     }
     if (cli_expect_operands(&c.args, verb->least, verb->most) == CLI_STOP ||
@@ -309,22 +317,28 @@ static int bucket_run(int argc, char **argv) {
 
 const struct cli_command command_bucket = {
     .name = "bucket",
-    .summary = "what buckets hold and keep, and how much they may",
-    .usage =
-        "  shoal bucket [-d DIR] [--json] ls\n"
-        "  shoal bucket [-d DIR] [--json] stat BUCKET\n"
-        "  shoal bucket [-d DIR] create BUCKET [SETTING=VALUE...]\n"
-        "  shoal bucket [-d DIR] set BUCKET SETTING=VALUE...\n"
-        "  shoal bucket [-d DIR] rm BUCKET\n\n"
-        "  versions=N      so many versions of a file are kept when it is replaced or removed, 0 to 100; default 1\n"
-        "  keep=TIME       each of them for so long: 12h, 30d, forever; default 1h, and less when a disk is nearly "
-        "full\n"
-        "  files=N         how many files it may hold; 0: any number. Counted every few seconds\n"
-        "  size=SIZE       how many bytes, as 500GB; 0: any number\n"
-        "  --json          {name, files, size, kept_versions, kept_size, versions, keep_seconds, files_max, size_max}\n"
-        "  -d, --data DIR  data directory of the node to ask\n\n"
-        "A bucket is what names begin with, up to their first slash; names without one are in bucket default. It is\n"
-        "there as soon as a file is in it; 'create' is for those who want to say first what it keeps. Where\n"
-        "neither was set before, 'versions' alone keeps them for ever, 'keep' alone up to 100 of them.\n",
+    .summary = "list buckets, and set their quotas and version retention",
+    .usage = "  shoal bucket [-d DIR] [--json] ls\n"
+             "  shoal bucket [-d DIR] [--json] stat BUCKET\n"
+             "  shoal bucket [-d DIR] create BUCKET [SETTING=VALUE...]\n"
+             "  shoal bucket [-d DIR] set BUCKET SETTING=VALUE...\n"
+             "  shoal bucket [-d DIR] rm BUCKET\n"
+             "\n"
+             "  --json                Print {name, files, size, kept_versions, kept_size, versions, keep_seconds,\n"
+             "                        files_max, size_max} for each bucket.\n"
+             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+             "\n"
+             "A bucket is the part of a name before the first slash. Names without a slash are in bucket default.\n"
+             "A bucket exists as soon as it has a file; use 'create' to choose its settings first. 'rm' removes\n"
+             "an empty bucket.\n"
+             "\n"
+             "versions=N keeps N old versions of each replaced or removed file: 0 to 100, default 1.\n"
+             "\n"
+             "keep=TIME keeps each old version for TIME, such as 12h, 30d or forever. The default is 1h, or less\n"
+             "when a disk is nearly full. In a bucket with neither setting, versions= alone implies keep=forever,\n"
+             "and keep= alone implies versions=100.\n"
+             "\n"
+             "files=N and size=SIZE set quotas, such as size=500GB; 0 means no limit. Usage is counted every few\n"
+             "seconds, so a bucket can exceed its quota briefly.\n",
     .run = bucket_run,
 };

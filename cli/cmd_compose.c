@@ -5,6 +5,7 @@
 #include "cli/local.h"
 #include "cli/meta.h"
 #include "cli/names.h"
+#include "crypto/check.h"
 
 enum { OPTION_IF_ABSENT = 256, OPTION_META };
 
@@ -25,15 +26,18 @@ static int compose_read(struct cli_args *args, struct metadata *meta, struct cli
             return CLI_STOP;
         }
     }
+    names_warn_of_dots(args->operands[0]);
     return meta_attach(args, meta, &m->u.put.attributes);
 }
 
-static int compose_ask(struct local *l, const struct cli_args *args, const struct client_message *m) {
+static int compose_ask(struct local *l, struct cli_args *args, const struct client_message *m) {
     struct client_message answer;
     int rc = local_send(l, m);
     for (int i = 1; i < args->operand_count && rc == 0; i++) {
         char line[CLIENT_NAME_MAX + 2];
-        int size = snprintf(line, sizeof(line), "%s\n", args->operands[i]);
+        struct client_text part;
+        CHECK(names_check(args, args->operands[i], &part) == CLI_END);
+        int size = snprintf(line, sizeof(line), "%.*s\n", (int)part.size, part.bytes);
         rc = local_send(
             l, &(const struct client_message){.kind = CLIENT_DATA, .u.data = {(const uint8_t *)line, (size_t)size}});
     }
@@ -68,15 +72,18 @@ static int compose_run(int argc, char **argv) {
 
 const struct cli_command command_compose = {
     .name = "compose",
-    .summary = "make one file of several stored ones",
-    .usage = "  shoal compose [-d DIR] [--if-absent] [--meta KEY=VALUE]... NEW PART...\n\n"
-             "  NEW               the name of the new file; when it is also a PART, that one grows\n"
-             "  PART              stored files, in the order in which they follow each other; 10000 at most\n"
-             "  --if-absent       only when there is no file of that name yet\n"
-             "  --meta KEY=VALUE  as for 'shoal put'\n"
-             "  -d, --data DIR    data directory of the node to use\n\n"
-             "No byte moves, whatever the sizes; what becomes of the parts does not touch the new file. The nodes\n"
-             "verify all of it whenever it is read, but unless every part but the last is of whole MiB, its digest is\n"
-             "not the one that 'shoal digest' prints of the same content.\n",
+    .summary = "concatenate stored files into one",
+    .usage = "  shoal compose [-d DIR] [--if-absent] [--meta KEY=VALUE]... NEW PART...\n"
+             "\n"
+             "  --if-absent           Fail with status 4 if NEW exists.\n"
+             "  --meta KEY=VALUE      Attach metadata to NEW, as 'shoal put' does.\n"
+             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+             "\n"
+             "NEW consists of the stored files PART, in order; at most 10000 of them. To append to a file, give\n"
+             "it as NEW and as the first PART. No data is copied, and later changes to a PART do not affect NEW.\n"
+             "\n"
+             "Nodes verify a composed file on every read. Unless each PART but the last is a whole number of MiB,\n"
+             "its digest differs from the one that 'shoal digest' prints for the same content. Then\n"
+             "'sync --checksum' treats it as changed, and 'get --resume' starts from the beginning.\n",
     .run = compose_run,
 };

@@ -10,22 +10,25 @@
 #include "cli/digest_file.h"
 #include "cli/format.h"
 
+/* Files in /proc and /sys occupy no blocks, and their content does not have the size that they report. */
 static int print_digest(const char *path) {
     struct stat st;
     struct digest digest;
     char text[HEX_SIZE(DIGEST_SIZE)];
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0 || fstat(fd, &st) != 0) {
-        cli_error("%s: %s", path, strerror(errno));
-        return CLI_FAILED; /* the process ends soon */
-    }
-    if (!S_ISREG(st.st_mode)) {
-        cli_error("%s: it is no file: the digest goes by the size, which must be known before", path);
+    int fd = strcmp(path, "-") == 0 ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    int rc = fd < 0 || fstat(fd, &st) != 0 ? errno : 0;
+    if (fd >= 0 && rc == 0 && S_ISCHR(st.st_mode) && fd != STDIN_FILENO) {
+        cli_error("%s: a character device may never end: pipe it into 'shoal digest -'", path);
         close(fd);
         return CLI_FAILED;
     }
-    int rc = digest_file(fd, (uint64_t)st.st_size, &digest);
-    close(fd);
+    if (fd >= 0 && rc == 0) {
+        bool has_size = fd != STDIN_FILENO && S_ISREG(st.st_mode) && st.st_blocks > 0;
+        rc = digest_file(fd, has_size ? (uint64_t)st.st_size : DIGEST_TO_END, &digest);
+    }
+    if (fd > STDIN_FILENO) {
+        close(fd);
+    }
     if (rc != 0) {
         cli_error("%s: %s", path, strerror(rc));
         return CLI_FAILED;
@@ -59,9 +62,10 @@ static int digest_run(int argc, char **argv) {
 
 const struct cli_command command_digest = {
     .name = "digest",
-    .summary = "print the digest of a file on this machine",
-    .usage = "  shoal digest FILE...\n\n"
-             "Of a stored file with the same content 'shoal stat' and 'shoal ls --digest' show the same. No node is "
-             "asked.\n",
+    .summary = "print the digest of a local file",
+    .usage = "  shoal digest FILE...\n"
+             "\n"
+             "The digest equals the one that 'shoal stat' and 'shoal ls --digest' show for a stored file with the\n"
+             "same content. FILE may be - for standard input. No node is needed.\n",
     .run = digest_run,
 };

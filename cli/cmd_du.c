@@ -5,6 +5,7 @@
 #include "cli/cli.h"
 #include "cli/format.h"
 #include "cli/listing.h"
+#include "cli/names.h"
 #include "crypto/check.h"
 
 enum { OPTION_JSON = 256 };
@@ -76,13 +77,13 @@ static int du_run(int argc, char **argv) {
     if (cli_expect_operands(&args, 0, 1) == CLI_STOP) {
         return args.exit;
     }
-    du.prefix = args.operand_count == 1 ? args.operands[0] : "";
-    if (strcmp(du.prefix, "/") == 0) {
-        (void)cli_refuse(&args, "du: 'shoal bucket ls' tells the sizes of all buckets");
+    char prefix[NAMES_TEXT_SIZE];
+    if (names_find_prefix(&args, args.operand_count == 1 ? args.operands[0] : "", prefix) == CLI_STOP) {
         return args.exit;
     }
-    if (strlen(du.prefix) > CLIENT_NAME_MAX) {
-        (void)cli_refuse(&args, "du: '%.40s...' is longer than any name", du.prefix);
+    du.prefix = prefix;
+    if (strcmp(du.prefix, "/") == 0) {
+        (void)cli_refuse(&args, "du: use 'shoal bucket ls' for the sizes of all buckets");
         return args.exit;
     }
     struct local l;
@@ -101,13 +102,13 @@ static int du_run(int argc, char **argv) {
 
 const struct cli_command command_du = {
     .name = "du",
-    .summary = "tell how much is stored below a name",
-    .usage =
-        "  shoal du [-d DIR] [--json] [PREFIX]\n\n"
-        "  PREFIX          names that begin so, as for 'shoal ls'\n"
-        "  --json          an array of {name, files, size}, sizes in bytes\n"
-        "  -d, --data DIR  data directory of the node to use\n\n"
-        "For each folder the size of all files below it and how many they are; last, of all that begin with PREFIX.\n"
-        "Copies are not counted.\n",
+    .summary = "show the size of stored folders",
+    .usage = "  shoal du [-d DIR] [--json] [PREFIX]\n"
+             "\n"
+             "  --json                Print an array of {name, files, size}, with sizes in bytes.\n"
+             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+             "\n"
+             "Prints the total size and the number of files of each folder that starts with PREFIX, and then of\n"
+             "all names that start with PREFIX (see 'shoal ls'). Replicas and kept versions are not counted.\n",
     .run = du_run,
 };

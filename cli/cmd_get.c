@@ -8,30 +8,30 @@
 
 #include "cli/cli.h"
 #include "cli/digest_threads.h"
-#include "cli/filter.h"
 #include "cli/interrupt.h"
 #include "cli/local.h"
+#include "cli/name_escape.h"
 #include "cli/names.h"
-#include "cli/output.h"
+#include "cli/tree/output.h"
 #include "cli/parse.h"
 #include "cli/progress.h"
-#include "cli/pull.h"
+#include "cli/tree/transfer.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
 #define PART_SIZE 4 /* bytes of a version that tell its part from that of another */
 
-enum { OPTION_RANGE = 256, OPTION_RESUME, OPTION_VERSION, OPTION_NO_METADATA };
+enum { OPTION_RANGE = 256, OPTION_RESUME, OPTION_VERSION };
 
 struct get {
     const char *name;
     const char *base; /* the last part of the name */
     const char *path;
-    bool recursive, partial, resumes, no_metadata;
+    bool recursive, partial, resumes;
     uint64_t had; /* bytes of it that came before */
-    struct filter filter;
-    char tree[CLIENT_NAME_MAX + 2]; /* what all names begin with */
-    char into[PATH_MAX];
+    struct tree_options options;
+    char stored[NAMES_TEXT_SIZE]; /* the name or folder in its stored form */
+    char into[NAMES_TEXT_SIZE];   /* its last part, as a local name */
     struct client_message request;
     struct local local;
     bool compares; /* the digest; of a range or a composed file only the node can do that */
@@ -52,7 +52,7 @@ static int get_read_range(struct cli_args *args, struct get *g) {
                (minus[1] == '\0' || parse_count(minus + 1, from, INT64_MAX, &to) == 0);
     }
     if (!good) {
-        return cli_refuse(args, "get: --range %s: give the first byte and the last, as in 0-99, or 100- for the rest",
+        return cli_refuse(args, "get: --range %s: give the first and last byte, such as 0-99, or 100- for the rest",
                           optarg);
     }
     g->partial = true;
@@ -61,32 +61,36 @@ static int get_read_range(struct cli_args *args, struct get *g) {
     return CLI_END;
 }
 
-/* All that is below a name, into a directory; by default called like the last part of it, here. */
+/* The default directory is the last part of the folder. */
 static int get_read_tree(struct cli_args *args, struct get *g) {
-    size_t size = strlen(g->name);
-    while (size > 0 && g->name[size - 1] == '/') {
-        size--;
+    if (names_find_folder(args, args->operands[0], g->stored) == CLI_STOP) {
+        return CLI_STOP;
     }
-    int length = snprintf(g->tree, sizeof(g->tree), "%.*s/", (int)size, g->name);
-    if (size == 0 || (size_t)length >= sizeof(g->tree)) {
-        return cli_refuse(args, "get: '%.40s' cannot be what names begin with", g->name);
+    size_t size = strlen(g->stored);
+    while (size > 1 && g->stored[size - 2] == '/') {
+        g->stored[--size] = '\0';
     }
-    g->tree[size] = '\0';
-    const char *slash = strrchr(g->tree, '/');
-    g->path = args->operand_count == 2 ? args->operands[1] : slash ? slash + 1 : g->tree;
-    (void)snprintf(g->into, sizeof(g->into), "%s", g->path);
-    g->path = g->into;
-    g->tree[size] = '/';
+    (void)snprintf(g->into, sizeof(g->into), "%.*s", (int)size - 1, g->stored);
+    g->path = args->operand_count == 2 ? args->operands[1] : NULL;
+    if (!g->path && parse_base_name(g->into, &g->path) != 0) {
+        return cli_refuse(args, "get: cannot name a directory after '%s': give DIRECTORY", g->stored);
+    }
     return CLI_END;
+}
+
+static int get_read_name(struct cli_args *args, struct get *g, const char *text, const char *remedy) {
+    g->name = g->stored;
+    return names_read(args, text, g->stored) == CLI_STOP
+               ? CLI_STOP
+               : names_check_file(args, g->stored, remedy, &g->request.u.get.name);
 }
 
 static int get_read_options(struct cli_args *args, struct get *g) {
     bool versioned = false;
     for (int option; (option = cli_next(args)) != CLI_END;) {
-        if (option == CLI_STOP || filter_read(args, &g->filter, option) == CLI_STOP) {
+        if (tree_options_read(args, &g->options, option) == CLI_STOP) {
             return CLI_STOP;
         }
-        g->no_metadata |= option == OPTION_NO_METADATA;
         g->resumes |= option == OPTION_RESUME;
         if (option == OPTION_RANGE && get_read_range(args, g) == CLI_STOP) {
             return CLI_STOP;
@@ -98,27 +102,25 @@ static int get_read_options(struct cli_args *args, struct get *g) {
         g->recursive = g->recursive || option == 'r';
     }
     if (g->recursive + g->partial + g->resumes > 1) {
-        return cli_refuse(args, "get: only one of -r, --range and --resume at a time");
+        return cli_refuse(args, "get: -r, --range and --resume cannot be combined");
     }
     if (g->recursive && versioned) {
-        return cli_refuse(args, "get: --version is of one file, not of all below a name");
+        return cli_refuse(args, "get: --version cannot be used with -r; use --at");
     }
-    if (!g->recursive && g->filter.count > 0) {
-        return cli_refuse(args, "get: --exclude and --include go with -r");
-    }
-    if (cli_expect_operands(args, 1, 2) == CLI_STOP) {
+    g->options.tree_option = g->options.json ? "--json" : g->options.tree_option;
+    if (tree_options_check(args, &g->options, g->recursive) == CLI_STOP ||
+        cli_expect_operands(args, 1, 2) == CLI_STOP) {
         return CLI_STOP;
     }
-    g->name = args->operands[0];
     if (g->recursive) {
         return get_read_tree(args, g);
     }
-    if (names_check_file(args, g->name, "give -r to fetch all that is in it", &g->request.u.get.name) == CLI_STOP) {
+    if (get_read_name(args, g, args->operands[0], "give -r to fetch everything in it") == CLI_STOP) {
         return CLI_STOP;
     }
     bool has_base = parse_base_name(g->name, &g->base) == 0;
     if (!has_base && args->operand_count == 1) {
-        return cli_refuse(args, "get: '%s' has no last part to call a file by: give FILE", g->name);
+        return cli_refuse(args, "get: cannot name a local file after '%s': give FILE", g->name);
     }
     g->base = has_base ? g->base : "";
     g->path = args->operand_count == 2 ? args->operands[1] : g->base;
@@ -132,12 +134,12 @@ static int get_judge(struct get *g, bool matches) {
     }
     progress_clear(&g->progress);
     if (g->had > 0) {
-        cli_error("get %s: its digest differs, most likely because %s was changed: it has been removed; try again",
-                  g->name, g->output.temp);
+        cli_error("get %s: the digest differs, probably because %s was changed; that file is removed, so retry",
+                  g->name, g->output.part);
         return CLI_FAILED;
     }
-    cli_error("get %s: what came is not what was stored, its digest differs: nothing was kept of it; try again, and if "
-              "it stays so, through another node",
+    cli_error("get %s: the received data is corrupt (its digest differs) and was discarded; retry, if necessary "
+              "through another node",
               g->name);
     return CLI_FAILED;
 }
@@ -193,23 +195,25 @@ static int get_add_part(struct get *g) {
     if (got > 0) {
         return CLI_DONE;
     }
-    cli_error("%s: %s", g->output.temp, got < 0 ? strerror(errno) : "it has become shorter");
+    cli_error("%s: %s", g->output.part, got < 0 ? strerror(errno) : "the file was truncated; retry");
     return CLI_FAILED;
 }
 
 static int get_give_up(struct get *g) {
     if (g->output.kept) {
-        cli_error("get %s: what has come is kept: go on with 'shoal get --resume'", g->name);
+        cli_error("get %s: the partial file is kept: continue with 'shoal get --resume'", g->name);
     }
     output_abandon(&g->output);
     return CLI_FAILED;
 }
 
 /* size: of what is to come. */
-static int get_into_output(struct get *g, uint64_t size, const struct client_message *head) {
+static int get_into_output(struct get *g, uint64_t size, const struct client_message *head,
+                           struct file_metadata *metadata) {
     struct digest announced, actual;
     memcpy(announced.bytes, head->u.head.digest, sizeof(announced.bytes));
     g->compares = !g->partial && !head->u.head.composed;
+    g->output.sparse = head->u.head.attributes.mode & METADATA_SPARSE;
     int exit_code = get_add_part(g);
     progress_init(&g->progress, g->name, g->had + size);
     g->progress.moved = g->progress.before = g->had;
@@ -227,18 +231,27 @@ static int get_into_output(struct get *g, uint64_t size, const struct client_mes
         int failed = get_give_up(g);
         return exit_code ? exit_code : failed;
     }
-    if (!g->partial && !g->no_metadata) {
-        output_restore(&g->output, &head->u.head.attributes);
+    struct metadata_failure failure = g->partial ? (struct metadata_failure){0} : output_restore(&g->output, metadata);
+    if (output_commit(&g->output) != 0) {
+        cli_error("%s", g->output.error);
+        return CLI_FAILED;
     }
-    if (output_commit(&g->output) == 0) {
-        return CLI_DONE;
+    return metadata_complain(g->output.path, failure);
+}
+
+/* A file that is named after an escaped name gets its original name back. */
+static const char *get_local_path(struct get *g, const struct attributes *stored) {
+    bool is_default = g->path == g->base;
+    if (stored->mode & METADATA_ESCAPED) {
+        (void)snprintf(g->into, sizeof(g->into), "%s", g->base);
+        name_unescape(g->into);
+        g->base = g->into;
     }
-    cli_error("%s", g->output.error);
-    return CLI_FAILED;
+    return is_default ? g->base : g->path;
 }
 
 /* Of which version there may be a part, and how much of it: the rest is asked for. */
-static int get_find_part(struct get *g, uint8_t ret_version[VERSION_SIZE]) {
+static int get_find_part(struct get *g, const struct node_guard *guard, uint8_t ret_version[VERSION_SIZE]) {
     struct client_message m = {.kind = CLIENT_STAT, .u.get = g->request.u.get}, answer;
     char part[HEX_SIZE(PART_SIZE)];
     int rc = local_send(&g->local, &m);
@@ -249,14 +262,15 @@ static int get_find_part(struct get *g, uint8_t ret_version[VERSION_SIZE]) {
     memcpy(ret_version, answer.u.stat_reply.version, VERSION_SIZE);
     hex_encode(ret_version, PART_SIZE, part);
     uint64_t size = answer.u.stat_reply.size;
-    if (output_resume(&g->output, g->path, g->base, part, &g->had) != 0) {
+    const char *path = get_local_path(g, &answer.u.stat_reply.attributes);
+    if (output_resume(&g->output, path, g->base, guard, part, &g->had) != 0) {
         cli_error("%s", g->output.error);
         return CLI_FAILED;
     }
     bool unsure = answer.u.stat_reply.composed; /* nothing would tell whether the part is what came */
     if (g->had > size || unsure) {
         if (ftruncate(g->output.fd, 0) != 0) {
-            cli_error("%s: %s", g->output.temp, strerror(errno));
+            cli_error("%s: %s", g->output.part, strerror(errno));
             return CLI_FAILED;
         }
         g->had = 0;
@@ -266,9 +280,9 @@ static int get_find_part(struct get *g, uint8_t ret_version[VERSION_SIZE]) {
     return CLI_DONE;
 }
 
-static int get_open(struct get *g, struct client_message *ret_head) {
+static int get_open(struct get *g, const struct node_guard *guard, struct client_message *ret_head) {
     uint8_t version[VERSION_SIZE];
-    int exit_code = g->resumes ? get_find_part(g, version) : CLI_DONE;
+    int exit_code = g->resumes ? get_find_part(g, guard, version) : CLI_DONE;
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
@@ -278,11 +292,12 @@ static int get_open(struct get *g, struct client_message *ret_head) {
         return rc == ERR_ABORTED ? CLI_FAILED : local_complain(&g->local, rc);
     }
     if (g->resumes && memcmp(version, ret_head->u.head.version, sizeof(version)) != 0) {
-        cli_error("get %s: it was replaced just now: try again", g->name);
+        cli_error("get %s: the file was replaced just now; retry", g->name);
         g->output.kept = false;
         return CLI_FAILED;
     }
-    if (!g->resumes && output_open(&g->output, g->path, g->base) != 0) {
+    const char *path = g->resumes ? NULL : get_local_path(g, &ret_head->u.head.attributes);
+    if (path && output_open(&g->output, path, g->base, guard) != 0) {
         cli_error("%s", g->output.error);
         return CLI_FAILED;
     }
@@ -295,14 +310,22 @@ static int get_transfer(struct get *g, const char *dir, int interrupt_fd) {
     if (rc != 0) {
         return rc == ERR_ABORTED ? CLI_FAILED : local_complain(&g->local, rc);
     }
-    g->output.fd = -1;
-    int exit_code = get_open(g, &head);
+    struct node_guard guard;
+    node_guard_init(&guard, dir);
+    g->output.fd = g->output.directory = -1;
+    int exit_code = get_open(g, &guard, &head);
     if (exit_code != CLI_DONE) {
         output_abandon(&g->output);
         return exit_code;
     }
     uint64_t size = head.u.head.size - g->request.u.get.offset;
-    return get_into_output(g, size < g->request.u.get.length ? size : g->request.u.get.length, &head);
+    struct file_metadata metadata; /* copied now: the next message overwrites the head's attributes */
+    metadata_decode(&head.u.head.attributes, &metadata);
+    (void)metadata_restrict(&metadata, &g->options.policy);
+    size = size < g->request.u.get.length ? size : g->request.u.get.length;
+    exit_code = get_into_output(g, size, &head, &metadata);
+    metadata_release(&metadata);
+    return exit_code;
 }
 
 static int get_run(int argc, char **argv) {
@@ -311,31 +334,30 @@ static int get_run(int argc, char **argv) {
                                             {"range", required_argument, NULL, OPTION_RANGE},
                                             {"resume", no_argument, NULL, OPTION_RESUME},
                                             {"version", required_argument, NULL, OPTION_VERSION},
-                                            {"no-metadata", no_argument, NULL, OPTION_NO_METADATA},
-                                            FILTER_OPTIONS,
+                                            TREE_OPTIONS,
+                                            TREE_LOCAL_OPTIONS,
+                                            TREE_RESTORE_OPTIONS,
                                             {0}};
     struct cli_args args = {.command = &command_get,
                             .argc = argc,
                             .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS "r",
+                            .short_options = CLI_SHORT_OPTIONS TREE_SHORT_OPTIONS "rx",
                             .long_options = options};
     struct get g = {.request = {.kind = CLIENT_GET, .u.get.length = CLIENT_SIZE_UNKNOWN}, .local = {.fd = -1}};
+    int exit_code;
+    tree_options_init(&g.options, &args, PLAN_RESTORE);
     if (get_read_options(&args, &g) == CLI_STOP) {
-        return args.exit;
+        exit_code = args.exit;
+    } else if (g.recursive) {
+        exit_code = tree_restore(&g.options, g.stored, g.path);
+    } else {
+        struct interrupt interrupt;
+        interrupt_open(&interrupt);
+        exit_code = get_transfer(&g, args.dir, interrupt.fd);
+        local_close(&g.local);
+        interrupt_close(&interrupt);
     }
-    if (g.recursive) {
-        return pull_run(&(const struct pull_params){.command = command_get.name,
-                                                    .dir = args.dir,
-                                                    .from = g.tree,
-                                                    .to = g.path,
-                                                    .filter = &g.filter,
-                                                    .no_metadata = g.no_metadata});
-    }
-    struct interrupt interrupt;
-    interrupt_open(&interrupt);
-    int exit_code = get_transfer(&g, args.dir, interrupt.fd);
-    local_close(&g.local);
-    interrupt_close(&interrupt);
+    tree_options_release(&g.options);
     return exit_code;
 }
 
@@ -352,11 +374,8 @@ static int cat_run(int argc, char **argv) {
         return args.exit;
     }
     for (int i = 0; i < args.operand_count; i++) {
-        struct get g = {.name = args.operands[i],
-                        .base = "",
-                        .path = "-",
-                        .request = {.kind = CLIENT_GET, .u.get.length = CLIENT_SIZE_UNKNOWN}};
-        if (names_check_file(&args, g.name, "'shoal ls' shows its files", &g.request.u.get.name) == CLI_STOP) {
+        struct get g = {.base = "", .path = "-", .request = {.kind = CLIENT_GET, .u.get.length = CLIENT_SIZE_UNKNOWN}};
+        if (get_read_name(&args, &g, args.operands[i], "'shoal ls' lists its files") == CLI_STOP) {
             return args.exit;
         }
         int failed = get_transfer(&g, args.dir, -1);
@@ -369,28 +388,36 @@ static int cat_run(int argc, char **argv) {
 const struct cli_command command_cat = {
     .name = "cat",
     .summary = "print stored files",
-    .usage = "  shoal cat [-d DIR] NAME...\n\n"
-             "  -d, --data DIR  data directory of the node to use\n\n"
-             "One after another, on standard output. Ends with 0 when all of them came whole.\n",
+    .usage = "  shoal cat [-d DIR] NAME...\n"
+             "\n"
+             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+             "\n"
+             "Writes the files to standard output, in order, and continues after one that fails. The exit status\n"
+             "is 0 only if all of them were complete.\n",
     .run = cat_run,
 };
 
 const struct cli_command command_get = {
     .name = "get",
-    .summary = "fetch a file from the swarm",
+    .summary = "fetch a file or folder from the swarm",
     .usage =
-        "  shoal get [-d DIR] [--version V] [--range A-B | --resume] [--no-metadata] NAME [FILE|-]\n"
-        "  shoal get [-d DIR] [--exclude P] [--include P] [--no-metadata] -r NAME/ [DIRECTORY]\n\n"
-        "  NAME             a stored file\n"
-        "  FILE             where to; a directory takes it under the last part of NAME; - is standard output;\n"
-        "                   default: the last part of NAME, here\n"
-        "  --version V      one that was replaced or removed and is kept: see 'shoal ls --versions'\n"
-        "  --range A-B      only the bytes from A to B, counted from 0; A-: to the end\n"
-        "  --resume         what comes is kept when this is interrupted, beside FILE, and the next time with --resume\n"
-        "                   only the rest is fetched; of some composed files all of it: see 'shoal compose'\n"
-        "  --no-metadata    modes and times are those of new files, not the stored ones\n"
-        "  -r, --recursive  all whose names begin with NAME/, into DIRECTORY; default: the last part of NAME, "
-        "here\n" FILTER_USAGE "  -d, --data DIR   data directory of the node to use\n\n"
-        "FILE is there whole or not at all, also when this is interrupted.\n",
+        "  shoal get [-d DIR] [--version V] [--range A-B | --resume] [OPTION...] NAME [FILE|-]\n"
+        "  shoal get [-d DIR] [OPTION...] -r FOLDER [DIRECTORY]\n"
+        "\n"
+        "  --version V           Fetch the kept version V (see 'shoal ls --versions').\n"
+        "  --range A-B           Fetch only bytes A to B, counted from 0. 'A-' means to the end.\n"
+        "  --resume              Keep a partial download in a .shoal-part file, and continue from one.\n"
+        "  -r, --recursive       Restore everything in FOLDER into DIRECTORY, and never outside of it.\n" TREE_USAGE
+            TREE_LOCAL_USAGE TREE_RESTORE_USAGE
+        "  --json                With -r, print the summary as {fetched, skipped, failed, size}.\n"
+        "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+        "\n"
+        "FILE and DIRECTORY default to the last part of NAME or FOLDER. If FILE is a directory, the file is\n"
+        "written into it; - is standard output.\n"
+        "\n"
+        "A file appears under its name only when it is complete and its digest is verified. Without -r, a\n"
+        "new file gets the stored mode less the umask, a replaced file keeps its mode and owner, and a\n"
+        "symbolic link is fetched as a file that contains its target.\n"
+        "\n" TREE_PATTERN_USAGE,
     .run = get_run,
 };

@@ -8,17 +8,22 @@
 #include "cli/format.h"
 #include "cli/listing.h"
 #include "cli/local.h"
+#include "cli/names.h"
 #include "cli/parse.h"
+#include "cli/snapshot.h"
 #include "cli/versions.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
 #include "node/machine/name.h"
 
-enum { OPTION_JSON = 256, OPTION_DIGEST, OPTION_VERSIONS };
+enum { OPTION_JSON = 256, OPTION_DIGEST, OPTION_VERSIONS, OPTION_AT };
+
+#define CLUSTER_MAX 8 /* bytes of short options in one argument */
 
 struct ls {
-    bool details, digest, json, versions;
+    bool details, digest, json, versions, human;
+    uint64_t at_ms;
     bool any; /* an entry was printed */
     struct local local;
     struct listing_params listing;
@@ -51,6 +56,9 @@ static void ls_print_text(const struct ls *ls, const struct client_entry *e, boo
     if (!is_folder(ls, e)) {
         format_time(e->modified_ms, modified);
         (void)snprintf(size, sizeof(size), "%llu", (unsigned long long)e->size);
+    }
+    if (!is_folder(ls, e) && ls->human) {
+        format_size(e->size, size);
     }
     hex_encode(e->digest, sizeof(e->digest), digest);
     if (ls->details) {
@@ -94,11 +102,11 @@ static int ls_list(struct ls *ls, const char *dir) {
     int exit_code = CLI_DONE;
     if (ls->versions) {
         exit_code = versions_run(command_ls.name, dir, prefix, ls_each_version, ls);
+    } else if (strcmp(prefix, "/") != 0) {
+        exit_code = snapshot_list(command_ls.name, dir, &ls->listing, ls->at_ms);
     } else {
         int rc = local_open(&ls->local, command_ls.name, dir, -1);
-        rc = rc                         ? rc
-             : strcmp(prefix, "/") == 0 ? buckets_run(&ls->local, ls_each_bucket, ls)
-                                        : listing_run(&ls->local, &ls->listing);
+        rc = rc ? rc : buckets_run(&ls->local, ls_each_bucket, ls);
         exit_code = rc ? local_complain(&ls->local, rc) : CLI_DONE;
     }
     if (exit_code != CLI_DONE) {
@@ -110,42 +118,68 @@ static int ls_list(struct ls *ls, const char *dir) {
     return cli_finish_output();
 }
 
+static bool is_cluster(const char *argument, char letter) {
+    size_t size = strlen(argument);
+    return argument[0] == '-' && size < CLUSTER_MAX && strspn(argument + 1, "lrh") == size - 1 &&
+           strchr(argument, letter);
+}
+
+/* -h alone prints help, as in every command. Beside -l it means what it means to ls(1), and is passed on as -H. */
+static void ls_rename_h(int argc, char **argv, char cluster[CLUSTER_MAX]) {
+    int with_h = 0;
+    bool has_l = false;
+    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
+        has_l |= is_cluster(argv[i], 'l');
+        with_h = is_cluster(argv[i], 'h') ? i : with_h;
+    }
+    if (has_l && with_h > 0) {
+        (void)snprintf(cluster, CLUSTER_MAX, "%s", argv[with_h]);
+        *strchr(cluster, 'h') = 'H';
+        argv[with_h] = cluster;
+    }
+}
+
 static int ls_run(int argc, char **argv) {
     static const struct option options[] = {CLI_LONG_OPTIONS,
                                             {"long", no_argument, NULL, 'l'},
                                             {"recursive", no_argument, NULL, 'r'},
                                             {"digest", no_argument, NULL, OPTION_DIGEST},
                                             {"versions", no_argument, NULL, OPTION_VERSIONS},
+                                            {"human-readable", no_argument, NULL, 'H'},
+                                            {"at", required_argument, NULL, OPTION_AT},
                                             {"json", no_argument, NULL, OPTION_JSON},
                                             {0}};
     struct cli_args args = {.command = &command_ls,
                             .argc = argc,
                             .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS "lr",
+                            .short_options = CLI_SHORT_OPTIONS "lrH",
                             .long_options = options};
-    struct ls ls = {.local = {.fd = -1}, .listing = {.prefix = "", .folders = true, .each = ls_each, .ctx = &ls}};
+    char cluster[CLUSTER_MAX], prefix[NAMES_TEXT_SIZE];
+    struct ls ls = {.at_ms = SNAPSHOT_NOW,
+                    .local = {.fd = -1},
+                    .listing = {.prefix = "", .folders = true, .each = ls_each, .ctx = &ls}};
+    ls_rename_h(argc, argv, cluster);
     for (int option; (option = cli_next(&args)) != CLI_END;) {
-        if (option == CLI_STOP) {
+        if (option == CLI_STOP || (option == OPTION_AT && snapshot_read_time(&args, optarg, &ls.at_ms) == CLI_STOP)) {
             return args.exit;
         }
-        ls.details |= option == 'l';
+        ls.details |= option == 'l' || option == 'H';
+        ls.human |= option == 'H';
         ls.digest |= option == OPTION_DIGEST;
         ls.json |= option == OPTION_JSON;
         ls.listing.folders &= option != 'r' && option != OPTION_VERSIONS;
         ls.versions |= option == OPTION_VERSIONS;
     }
-    if (cli_expect_operands(&args, 0, 1) == CLI_STOP) {
+    if (cli_expect_operands(&args, 0, 1) == CLI_STOP ||
+        names_find_prefix(&args, args.operand_count == 1 ? args.operands[0] : "", prefix) == CLI_STOP) {
         return args.exit;
     }
-    ls.listing.prefix = args.operand_count == 1 ? args.operands[0] : "";
-    bool buckets = strcmp(ls.listing.prefix, "/") == 0;
+    ls.listing.prefix = prefix;
+    bool buckets = strcmp(prefix, "/") == 0, past = ls.at_ms != SNAPSHOT_NOW;
     ls.listing.folders |= buckets;
-    if (buckets && ls.versions) {
-        (void)cli_refuse(&args, "ls: --versions needs to know of which bucket: BUCKET/");
-        return args.exit;
-    }
-    if (strlen(ls.listing.prefix) > CLIENT_NAME_MAX) {
-        (void)cli_refuse(&args, "ls: '%.40s...' is longer than any name", ls.listing.prefix);
+    if (buckets + ls.versions + past > 1) {
+        (void)cli_refuse(&args, buckets ? "ls: --versions and --at need a bucket: give BUCKET/"
+                                        : "ls: --at cannot be used with --versions");
         return args.exit;
     }
     int exit_code = ls_list(&ls, args.dir);
@@ -156,16 +190,21 @@ static int ls_run(int argc, char **argv) {
 const struct cli_command command_ls = {
     .name = "ls",
     .summary = "list stored files",
-    .usage =
-        "  shoal ls [-d DIR] [-r] [-l] [--digest] [--versions] [--json] [PREFIX]\n\n"
-        "  PREFIX          names that begin so: 'BUCKET/' or 'BUCKET/KEY...'; without a slash, in bucket default;\n"
-        "                  / for all buckets\n"
-        "  -r, --recursive all of them; default: what lies deeper is shown once, as a folder, up to its slash\n"
-        "  -l, --long      size in bytes and time of storing before each name\n"
-        "  --digest        the digest of the content before each name, as 'shoal digest' prints it\n"
-        "  --versions      also what was replaced or removed and is kept, with the version of each\n"
-        "  --json          an array of {name, size, modified, version, digest}; of a folder {name}; with --versions\n"
-        "                  also {kept}\n"
-        "  -d, --data DIR  data directory of the node to use\n",
+    .usage = "  shoal ls [-d DIR] [-r] [-l | -lh] [--digest] [--versions | --at TIME] [--json] [PREFIX]\n"
+             "\n"
+             "  -r, --recursive       List all names. By default, each folder is one line.\n"
+             "  -l, --long            Print the size in bytes and the time of storing.\n"
+             "  -H, --human-readable  Like -l, with sizes such as 1.5 GiB. -lh is the same.\n"
+             "  --digest              Print the digest of the content, as 'shoal digest' does.\n"
+             "  --versions            Print versions, and also list the kept ones of replaced or removed files.\n"
+             "  --at TIME             List the files as they were at TIME, from kept versions: 2026-01-31,\n"
+             "                        '2026-01-31 14:00' (local time), 2026-01-31T13:00:00Z or '2h ago'.\n"
+             "  --json                Print an array of {name, size, modified, version, digest}. A folder has only\n"
+             "                        {name}. --versions adds {kept}.\n"
+             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+             "\n"
+             "Lists the names that start with PREFIX, in order. BUCKET/ lists a bucket, and / lists the buckets.\n"
+             "A PREFIX without a slash lists matching names in bucket default or, if there are none, the bucket\n"
+             "of that name. On a terminal and in JSON, invisible characters are printed as \\uXXXX.\n",
     .run = ls_run,
 };

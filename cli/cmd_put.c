@@ -1,113 +1,162 @@
-/* shoal put: a file, or a directory and all below it, is handed to the node, which answers once it is safe. */
+/* shoal put: stores files, directories or the output of a command. */
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cli/cli.h"
-#include "cli/filter.h"
 #include "cli/format.h"
 #include "cli/meta.h"
+#include "cli/name_escape.h"
 #include "cli/names.h"
-#include "cli/parse.h"
-#include "cli/push.h"
-#include "cli/upload.h"
+#include "cli/tree/transfer.h"
+#include "cli/tree/upload.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
 
-enum { OPTION_IF_ABSENT = 256, OPTION_IF_VERSION, OPTION_META, OPTION_STDIN_FROM, OPTION_JSON, OPTION_FENCE };
+enum { OPTION_IF_ABSENT = 256, OPTION_IF_VERSION, OPTION_META, OPTION_STDIN_FROM, OPTION_FENCE };
 
 struct put {
-    struct upload upload;
-    struct progress progress;
-    struct filter filter;
+    struct client_message request; /* what all files have in common */
+    struct tree_options options;
     struct metadata meta;
-    bool recursive, from_command, json;
-    char name[CLIENT_NAME_MAX + 2];
+    bool recursive, from_command;
+    int source_count;
+    const char *destination; /* as typed; NULL if none was given */
+    /* The current source: */
+    struct upload upload;
+    char name[2 * NAMES_TEXT_SIZE];
+    bool is_escaped;
 };
 
 static int put_set_condition(struct cli_args *args, struct put *p, int option) {
     if (option != OPTION_IF_ABSENT && option != OPTION_IF_VERSION) {
         return CLI_END;
     }
-    if (p->upload.request.u.put.condition != CLIENT_ANY) {
-        return cli_refuse(args, "put: give --if-absent or --if-version, once");
+    if (p->request.u.put.condition != CLIENT_ANY) {
+        return cli_refuse(args, "put: give only one of --if-absent and --if-version");
     }
-    p->upload.request.u.put.condition = option == OPTION_IF_ABSENT ? CLIENT_ABSENT : CLIENT_MATCH;
-    return option == OPTION_IF_ABSENT ? CLI_END : names_check_version(args, optarg, p->upload.request.u.put.match);
+    p->request.u.put.condition = option == OPTION_IF_ABSENT ? CLIENT_ABSENT : CLIENT_MATCH;
+    return option == OPTION_IF_ABSENT ? CLI_END : names_check_version(args, optarg, p->request.u.put.match);
 }
 
-/* What a name that ends in a slash, or none, leaves to the path. */
-static int put_set_name(struct cli_args *args, struct put *p) {
-    const char *given = args->operand_count == 2 ? args->operands[1] : "", *base = "";
-    size_t size = strlen(given);
-    bool is_whole = size > 0 && (p->recursive || given[size - 1] != '/');
-    if (!is_whole && strcmp(p->upload.path, "-") == 0) {
-        return cli_refuse(args, "put: what comes from standard input needs a NAME");
+/* Appends the last part of the path to the folder in p->name. */
+static int put_append_base(struct cli_args *args, struct put *p, const char *path) {
+    char trimmed[PATH_MAX];
+    const char *base;
+    size_t size = strlen(path), used = strlen(p->name);
+    while (size > 1 && path[size - 1] == '/') {
+        size--;
     }
-    if (!is_whole && parse_base_name(p->upload.path, &base) != 0) {
-        return cli_refuse(args, "put: '%s' has no last part to call it by: give a NAME", p->upload.path);
+    (void)snprintf(trimmed, sizeof(trimmed), "%.*s", (int)size, path);
+    if (p->from_command || strcmp(path, "-") == 0) {
+        return cli_refuse(args, "put: standard input and --stdin-from need a whole NAME");
     }
-    const char *bucket = p->recursive && size == 0 ? "default/" : "";
-    const char *end = p->recursive && (size == 0 || given[size - 1] != '/') ? "/" : "";
-    int length = snprintf(p->name, sizeof(p->name), "%s%s%s%s", bucket, given, base, end);
-    return (size_t)length < sizeof(p->name) ? CLI_END : cli_refuse(args, "put: '%.40s...' is too long a name", p->name);
+    if (parse_base_name(trimmed, &base) != 0 || !name_escape(base, p->name + used, sizeof(p->name) - used)) {
+        return cli_refuse(args, "put: cannot derive a name from '%s': give a NAME", path);
+    }
+    p->is_escaped = name_has_escapes(p->name + used);
+    return CLI_END;
 }
 
-/* What makes no sense together. */
-static int put_check_options(struct cli_args *args, const struct put *p) {
-    if (p->recursive && (p->upload.request.u.put.condition != CLIENT_ANY || p->from_command ||
-                         p->upload.request.u.put.fence.token > 0)) {
-        return cli_refuse(args, "put: -r takes neither conditions nor --fence or --stdin-from");
+/* Sets p->name. A single directory is stored as the destination folder, and several are stored inside it. */
+static int put_set_name(struct cli_args *args, struct put *p, const char *path, bool is_tree) {
+    const char *given = p->destination && p->destination[0] != '\0' ? p->destination : NULL;
+    struct client_text checked;
+    p->is_escaped = false;
+    if (given && !p->recursive && !names_is_folder(given)) {
+        int rc = names_check(args, given, &checked);
+        (void)snprintf(p->name, sizeof(p->name), "%s", rc == CLI_END ? checked.bytes : "");
+        return rc;
     }
-    return !p->recursive && p->filter.count > 0 ? cli_refuse(args, "put: --exclude and --include go with -r") : CLI_END;
+    (void)snprintf(p->name, sizeof(p->name), "%s", is_tree ? "default/" : "");
+    if (given && names_read_folder(args, given, p->name) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (given && is_tree && p->source_count == 1) {
+        return CLI_END;
+    }
+    if (put_append_base(args, p, path) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (is_tree) {
+        size_t used = strlen(p->name);
+        (void)snprintf(p->name + used, sizeof(p->name) - used, "/");
+    }
+    return names_check(args, p->name, &checked);
 }
 
-/* NAME, then the command and its arguments. */
-static int put_read_command(struct cli_args *args, struct put *p) {
-    if (args->operand_count < 2) {
-        return cli_refuse(args, "put: --stdin-from needs a NAME and a command: --stdin-from NAME -- COMMAND ...");
+static bool put_is_tree(const struct put *p, const char *path) {
+    struct stat st;
+    return p->recursive && (p->source_count == 1 || (stat(path, &st) == 0 && S_ISDIR(st.st_mode)));
+}
+
+static int compare_texts(const void *a, const void *b) {
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+/* Checks all names before anything is stored: a later source must not overwrite an earlier one. */
+static int put_check_sources(struct cli_args *args, struct put *p) {
+    char **names = (char **)calloc((size_t)p->source_count, sizeof(char *));
+    int rc = CLI_END, count = 0;
+    CHECK(names);
+    while (count < p->source_count && (rc = put_set_name(args, p, args->operands[count], false)) == CLI_END) {
+        names[count] = strdup(p->name);
+        CHECK(names[count++]);
     }
-    const char *name = args->operands[0];
-    p->upload.command.argv = args->operands + 1;
-    p->upload.path = args->operands[1];
-    if (name[0] == '\0' || name[strlen(name) - 1] == '/') {
-        return cli_refuse(args, "put: what a command prints needs a whole NAME");
+    qsort((void *)names, (size_t)count, sizeof(char *), compare_texts);
+    for (int i = 0; i < count; i++) {
+        if (rc == CLI_END && i + 1 < count && strcmp(names[i], names[i + 1]) == 0) {
+            rc = cli_refuse(args, "put: two files would be stored as %s: store them separately", names[i]);
+        }
+        free(names[i]);
     }
-    return (size_t)snprintf(p->name, sizeof(p->name), "%s", name) < sizeof(p->name)
-               ? CLI_END
-               : cli_refuse(args, "put: '%.40s...' is too long a name", name);
+    free((void *)names);
+    return rc;
 }
 
 static int put_read_operands(struct cli_args *args, struct put *p) {
+    int count = args->operand_count;
+    p->source_count = p->from_command || count < 2 ? 1 : count - 1;
     if (p->from_command) {
-        return put_read_command(args, p);
+        p->destination = count > 0 ? args->operands[0] : NULL;
+        return count >= 2 ? CLI_END : cli_refuse(args, "put: use --stdin-from NAME -- COMMAND [ARGUMENT...]");
     }
-    if (cli_expect_operands(args, 1, 2) == CLI_STOP) {
+    if (cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
         return CLI_STOP;
     }
-    p->upload.path = args->operands[0];
-    return put_set_name(args, p);
+    p->destination = count > 1 ? args->operands[count - 1] : NULL;
+    if (count > 2 && !names_is_folder(args->operands[count - 1])) {
+        return cli_refuse(args, "put: to store several files, end with a folder such as BUCKET/, not '%s'",
+                          p->destination);
+    }
+    if (count > 2 && p->request.u.put.condition == CLIENT_MATCH) {
+        return cli_refuse(args, "put: --if-version applies to a single file");
+    }
+    return count > 2 ? put_check_sources(args, p) : CLI_END;
 }
 
 static int put_read_options(struct cli_args *args, struct put *p) {
     for (int option; (option = cli_next(args)) != CLI_END;) {
-        if (option == CLI_STOP || put_set_condition(args, p, option) == CLI_STOP ||
-            filter_read(args, &p->filter, option) == CLI_STOP ||
-            (option == OPTION_FENCE && names_check_fence(args, optarg, &p->upload.request.u.put.fence) == CLI_STOP) ||
+        if (tree_options_read(args, &p->options, option) == CLI_STOP ||
+            put_set_condition(args, p, option) == CLI_STOP ||
+            (option == OPTION_FENCE && names_check_fence(args, optarg, &p->request.u.put.fence) == CLI_STOP) ||
             (option == OPTION_META && meta_add(args, &p->meta, optarg) == CLI_STOP)) {
             return CLI_STOP;
         }
         p->recursive |= option == 'r';
         p->from_command |= option == OPTION_STDIN_FROM;
-        p->json |= option == OPTION_JSON;
     }
-    if (put_check_options(args, p) == CLI_STOP || put_read_operands(args, p) == CLI_STOP ||
-        meta_attach(args, &p->meta, &p->upload.request.u.put.attributes) == CLI_STOP) {
+    if (p->recursive &&
+        (p->request.u.put.condition != CLIENT_ANY || p->from_command || p->request.u.put.fence.token > 0)) {
+        return cli_refuse(args, "put: -r cannot be used with --if-absent, --if-version, --fence or --stdin-from");
+    }
+    if (tree_options_check(args, &p->options, p->recursive) == CLI_STOP || put_read_operands(args, p) == CLI_STOP) {
         return CLI_STOP;
     }
-    progress_init(&p->progress, p->name, PROGRESS_SIZE_UNKNOWN);
-    return p->recursive ? names_check_folder(args, p->name) : names_check(args, p->name, &p->upload.request.u.put.name);
+    p->options.policy.setuid = true; /* privileges are stored; a restore decides whether to trust them */
+    return meta_attach(args, &p->meta, &p->request.u.put.attributes);
 }
 
 static void print_json(const struct put *p) {
@@ -119,10 +168,9 @@ static void print_json(const struct put *p) {
            p->upload.before);
 }
 
-/* Of what is new, and needs no words, nothing is said. */
-static int tell_stored(const struct put *p) {
+static int print_stored(const struct put *p) {
     char size[FORMAT_SIZE_MAX], before[FORMAT_SIZE_MAX];
-    if (p->json) {
+    if (p->options.json) {
         print_json(p);
     } else if (p->upload.before > 0) {
         format_size(p->upload.size, size);
@@ -134,27 +182,60 @@ static int tell_stored(const struct put *p) {
     return cli_finish_output();
 }
 
-/* What is given as a name that ends in a slash is stored under it, by its own name. */
-static int put_file(struct put *p, const char *dir) {
-    int exit_code = upload_open(&p->upload);
-    p->progress.total = p->upload.request.u.put.size;
-    if (exit_code == CLI_DONE && S_ISDIR(p->upload.opened.st_mode)) {
-        cli_error("%s is a directory: store it and all below it with 'shoal put -r'", p->upload.path);
+static int put_file(struct put *p, const char *path, char **command) {
+    struct file_metadata metadata = {0};
+    struct progress progress;
+    struct upload *u = &p->upload;
+    *u = (struct upload){
+        .progress = &progress, .path = path, .command.argv = command, .metadata = &metadata, .request = p->request};
+    u->request.u.put.name = client_text_of(p->name);
+    int exit_code = upload_open(u, &p->options.policy);
+    metadata.flags |= p->is_escaped ? METADATA_ESCAPED : 0;
+    progress_init(&progress, p->name, u->request.u.put.size);
+    if (exit_code == CLI_DONE && S_ISDIR(u->opened.st_mode)) {
+        cli_error("%s is a directory: store it with 'shoal put -r'", path);
         exit_code = CLI_FAILED;
     }
     if (exit_code == CLI_DONE) {
         struct local local;
-        int rc = local_open(&local, command_put.name, dir, -1);
-        p->upload.block = malloc(LOCAL_BLOCK);
-        CHECK(p->upload.block);
-        p->upload.local = &local;
-        exit_code = rc ? local_complain(&local, rc) : upload_run(&p->upload);
-        progress_clear(&p->progress);
+        int rc = local_open(&local, command_put.name, p->options.data_directory, -1);
+        u->block = malloc(LOCAL_BLOCK);
+        CHECK(u->block);
+        u->local = &local;
+        exit_code = rc ? local_complain(&local, rc) : upload_run(u);
+        progress_clear(&progress);
         local_close(&local);
-        free(p->upload.block);
+        free(u->block);
     }
-    upload_close(&p->upload);
-    return exit_code == CLI_DONE ? tell_stored(p) : exit_code;
+    upload_close(u);
+    metadata_release(&metadata);
+    return exit_code == CLI_DONE ? print_stored(p) : exit_code;
+}
+
+/* As cp(1), it continues after a source that fails, and exits with the status of the first failure. */
+static int put_sources(struct cli_args *args, struct put *p) {
+    int exit_code = CLI_DONE;
+    for (int i = 0; i < p->source_count; i++) {
+        const char *path = args->operands[p->from_command ? 1 : i];
+        bool is_tree = put_is_tree(p, path);
+        if (put_set_name(args, p, path, is_tree) == CLI_STOP) {
+            return args->exit;
+        }
+        names_warn_of_dots(p->name);
+        int status = CLI_DONE;
+        if (is_tree) {
+            status = tree_store(&p->options, path, p->name, &p->request.u.put.attributes);
+        } else if (filter_judge(&p->options.filter, basename(path), false) != FILTER_TAKEN) {
+            continue;
+        } else if (p->options.dry_run) {
+            format_planned("store", p->name);
+            status = cli_finish_output();
+        } else {
+            status = put_file(p, path, p->from_command ? args->operands + 1 : NULL);
+        }
+        exit_code = exit_code ? exit_code : status;
+    }
+    return exit_code;
 }
 
 static int put_run(int argc, char **argv) {
@@ -165,58 +246,50 @@ static int put_run(int argc, char **argv) {
                                             {"meta", required_argument, NULL, OPTION_META},
                                             {"stdin-from", no_argument, NULL, OPTION_STDIN_FROM},
                                             {"fence", required_argument, NULL, OPTION_FENCE},
-                                            {"json", no_argument, NULL, OPTION_JSON},
-                                            FILTER_OPTIONS,
+                                            TREE_OPTIONS,
+                                            TREE_LOCAL_OPTIONS,
                                             {0}};
     struct cli_args args = {.command = &command_put,
                             .argc = argc,
                             .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS "r",
+                            .short_options = CLI_SHORT_OPTIONS TREE_SHORT_OPTIONS "rx",
                             .long_options = options};
-    struct put p = {.upload = {.fd = -1, .request = {.kind = CLIENT_PUT}}};
-    p.upload.progress = &p.progress;
-    int exit_code;
-    if (put_read_options(&args, &p) == CLI_STOP) {
-        exit_code = args.exit;
-    } else if (p.recursive) {
-        exit_code = push_run(&(const struct push_params){.command = command_put.name,
-                                                         .dir = args.dir,
-                                                         .from = p.upload.path,
-                                                         .to = p.name,
-                                                         .filter = &p.filter,
-                                                         .attached = p.upload.request.u.put.attributes,
-                                                         .json = p.json});
-    } else {
-        exit_code = put_file(&p, args.dir);
-    }
+    struct put p = {.request = {.kind = CLIENT_PUT}};
+    tree_options_init(&p.options, &args, PLAN_STORE);
+    int exit_code = put_read_options(&args, &p) == CLI_STOP ? args.exit : put_sources(&args, &p);
+    tree_options_release(&p.options);
     meta_release(&p.meta);
     return exit_code;
 }
 
 const struct cli_command command_put = {
     .name = "put",
-    .summary = "store a file in the swarm",
+    .summary = "store files or directories in the swarm",
     .usage =
-        "  shoal put [-d DIR] [--if-absent | --if-version V] [--meta KEY=VALUE]... [--json] FILE|- [NAME]\n"
-        "  shoal put [-d DIR] [--if-absent | --if-version V] [--meta KEY=VALUE]... [--json] --stdin-from NAME -- "
-        "COMMAND...\n"
-        "  shoal put [-d DIR] [--exclude P] [--include P] [--meta KEY=VALUE]... [--json] -r DIRECTORY [NAME/]\n\n"
-        "  FILE             what to store; - is standard input\n"
-        "  NAME             under which name; default: the last part of FILE; one that ends in a slash is followed\n"
-        "                   by that part\n"
-        "  -r, --recursive  the directory and all that is below it, each under NAME/ and its path there;\n"
-        "                   default: default/ and the last part of DIRECTORY\n" FILTER_USAGE
-        "  --stdin-from     what COMMAND prints; stored only when that ends with status 0\n"
-        "  --if-absent      only when there is no file of that name yet\n"
-        "  --if-version V   only when the stored version is V (see shoal stat)\n"
-        "  --fence L:TOKEN  refused when somebody had lock L after the one with this token (see shoal lock);\n"
-        "                  none: the name needs no lock any more\n"
-        "  --meta KEY=VALUE kept with the file and shown by 'shoal stat', such as content-type=text/html; may be\n"
-        "                   given several times\n"
-        "  --json           {name, version, size, already_stored}, sizes in bytes; with -r {stored, failed, size,\n"
-        "                   already_stored}\n"
-        "  -d, --data DIR   data directory of the node to use\n\n"
-        "When it returns with 0, all of it is on the disks of a majority of its replicas. What was interrupted is put\n"
-        "again by the same command: for about an hour, what had arrived is not sent anew.\n",
+        "  shoal put [-d DIR] [OPTION...] FILE|- [NAME]\n"
+        "  shoal put [-d DIR] [OPTION...] FILE... FOLDER/\n"
+        "  shoal put [-d DIR] [OPTION...] --stdin-from NAME -- COMMAND...\n"
+        "  shoal put [-d DIR] [OPTION...] -r DIRECTORY [FOLDER]\n"
+        "\n"
+        "  --stdin-from          Store the output of COMMAND, but only if it exits with status 0.\n"
+        "  --if-absent           Fail with status 4 if NAME exists.\n"
+        "  --if-version V        Fail with status 4 unless the current version is V (see 'shoal stat').\n"
+        "  --fence LOCK:TOKEN    Fail if LOCK has since been given a newer fencing token (see 'shoal lock').\n"
+        "                        '--fence none' removes the name's guard.\n"
+        "  --meta KEY=VALUE      Attach metadata, such as content-type=text/html. May be repeated, up to 2048\n"
+        "                        bytes in total.\n"
+        "  -r, --recursive       Store every file, directory and symbolic link in DIRECTORY under FOLDER.\n" TREE_USAGE
+            TREE_LOCAL_USAGE
+        "  --json                Print {name, version, size, already_stored} for each file, or with -r\n"
+        "                        {stored, skipped, failed, size, already_stored}. Sizes are in bytes.\n"
+        "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+        "\n"
+        "NAME is BUCKET/KEY, or KEY in bucket default. It defaults to the last part of FILE, which is also\n"
+        "appended to a NAME that ends in a slash. FOLDER defaults to default/ and the last part of DIRECTORY.\n"
+        "\n"
+        "Exit status 0 means that the data is on the disks of a majority of its replicas. Retry an\n"
+        "interrupted put within an hour, and the data that had arrived is not replicated again. A file that\n"
+        "grows while it is read is stored as it was when opened; one that is rewritten is not stored.\n"
+        "\n" TREE_PATTERN_USAGE,
     .run = put_run,
 };

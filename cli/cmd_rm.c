@@ -1,7 +1,7 @@
 /* shoal rm: removes files, one after another. */
 #include <string.h>
 
-#include "cli/below.h"
+#include "cli/tree/batch.h"
 #include "cli/names.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -44,6 +44,7 @@ static bool rm_below(const void *ctx, const struct client_entry *e, bool first, 
 static int rm_run(int argc, char **argv) {
     static const struct option options[] = {CLI_LONG_OPTIONS,
                                             {"recursive", no_argument, NULL, 'r'},
+                                            {"dry-run", no_argument, NULL, 'n'},
                                             {"now", no_argument, NULL, OPTION_NOW},
                                             {"version", required_argument, NULL, OPTION_VERSION},
                                             {"fence", required_argument, NULL, OPTION_FENCE},
@@ -51,10 +52,10 @@ static int rm_run(int argc, char **argv) {
     struct cli_args args = {.command = &command_rm,
                             .argc = argc,
                             .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS "r",
+                            .short_options = CLI_SHORT_OPTIONS "rn",
                             .long_options = options};
     struct client_message how = {.kind = CLIENT_RM, .u.put.condition = CLIENT_ANY};
-    bool recursive = false, now = false, versioned = false;
+    bool recursive = false, now = false, versioned = false, dry_run = false;
     for (int option; (option = cli_next(&args)) != CLI_END;) {
         if (option == CLI_STOP ||
             (option == OPTION_VERSION && names_check_version(&args, optarg, how.u.put.match) == CLI_STOP) ||
@@ -62,23 +63,29 @@ static int rm_run(int argc, char **argv) {
             return args.exit;
         }
         recursive |= option == 'r';
+        dry_run |= option == 'n';
         now |= option == OPTION_NOW;
         versioned |= option == OPTION_VERSION;
     }
-    if (how.u.put.fence.token > 0 && (recursive || versioned)) {
-        (void)cli_refuse(&args, "rm: --fence goes with neither -r nor --version");
-        return args.exit;
-    }
-    if (versioned && (recursive || now)) {
-        (void)cli_refuse(&args, "rm: --version removes one version of one file, at once; so neither -r nor --now");
+    const char *conflict = how.u.put.fence.token > 0 && (recursive || versioned)
+                               ? "--fence cannot be used with -r or --version"
+                           : versioned && (recursive || now) ? "--version cannot be used with -r or --now"
+                           : dry_run && !recursive           ? "--dry-run requires -r"
+                                                             : NULL;
+    if (conflict) {
+        (void)cli_refuse(&args, "rm: %s", conflict);
         return args.exit;
     }
     if (cli_expect_operands(&args, 1, recursive || versioned ? 1 : argc) == CLI_STOP) {
         return args.exit;
     }
     if (recursive) {
-        return below_run(
-            &args, &(const struct below_params){.done = "removed", .versions = now, .request = rm_below, .ctx = &now});
+        return batch_run(&args, &(const struct batch_params){.verb = "remove",
+                                                             .done = "removed",
+                                                             .dry_run = dry_run,
+                                                             .versions = now,
+                                                             .request = rm_below,
+                                                             .ctx = &now});
     }
     how.u.put.removal = versioned ? CLIENT_RM_VERSION : now ? CLIENT_RM_NOW : CLIENT_RM_KEPT;
     for (int i = 0; i < args.operand_count; i++) {
@@ -96,18 +103,20 @@ static int rm_run(int argc, char **argv) {
 
 const struct cli_command command_rm = {
     .name = "rm",
-    .summary = "remove files from the swarm",
-    .usage =
-        "  shoal rm [-d DIR] [--now] [--fence LOCK:TOKEN] NAME...\n"
-        "  shoal rm [-d DIR] [--now] -r NAME/\n"
-        "  shoal rm [-d DIR] --version V NAME\n\n"
-        "  -r, --recursive all whose names begin with NAME/; it ends with 3 when there are none\n"
-        "  --now           nothing of it is kept, nor what was kept before; the room it took is free at once\n"
-        "  --version V     not the file, but a version that was replaced or removed and is kept\n"
-        "  --fence L:TOKEN refused when somebody had lock L after the one with this token (see shoal lock);\n"
-        "                  none: the name needs no lock any more\n"
-        "  -d, --data DIR  data directory of the node to use\n\n"
-        "What is removed is kept for a while, an hour if nobody said otherwise ('shoal bucket set'): 'shoal undo'\n"
-        "brings it back.\n",
+    .summary = "remove stored files",
+    .usage = "  shoal rm [-d DIR] [--now] [--fence LOCK:TOKEN] NAME...\n"
+             "  shoal rm [-d DIR] [--now] [-n] -r FOLDER\n"
+             "  shoal rm [-d DIR] --version V NAME\n"
+             "\n"
+             "  -r, --recursive       Remove everything in FOLDER. Exit with status 3 if it is empty.\n"
+             "  -n, --dry-run         With -r, print what would be removed, and change nothing.\n"
+             "  --now                 Also remove all kept versions, and free their space. This cannot be undone.\n"
+             "  --version V           Remove only the kept version V, and leave the current file.\n"
+             "  --fence LOCK:TOKEN    Fail if LOCK has since been given a newer fencing token (see 'shoal lock').\n"
+             "                        '--fence none' removes the name's guard.\n"
+             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+             "\n"
+             "A removed file is kept for one hour, unless 'shoal bucket set' says otherwise or a disk is nearly\n"
+             "full. Until then, 'shoal undo' restores it. If one name fails, rm continues with the next.\n",
     .run = rm_run,
 };

@@ -9,6 +9,7 @@
 #include "cli/meta.h"
 #include "cli/names.h"
 #include "cli/parse.h"
+#include "cli/tree/metadata.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
@@ -36,6 +37,15 @@ static const char *stat_type(const struct attributes *a) {
     return S_ISLNK(a->mode) ? "link" : S_ISDIR(a->mode) ? "directory" : "file";
 }
 
+static void stat_print_owner(const struct attributes *a, bool json) {
+    struct file_metadata m;
+    metadata_decode(a, &m);
+    if (m.flags & METADATA_OWNER) {
+        printf(json ? ",\"uid\":%u,\"gid\":%u" : "owner     %u:%u\n", m.uid, m.gid);
+    }
+    metadata_release(&m);
+}
+
 static void stat_print_attributes_json(const struct attributes *a) {
     struct meta_reader r;
     struct client_text key, value;
@@ -43,6 +53,7 @@ static void stat_print_attributes_json(const struct attributes *a) {
     if (stat_was(a, mode, changed)) {
         printf(",\"type\":\"%s\",\"mode\":\"%s\",\"changed\":\"%s\"", stat_type(a), mode, changed);
     }
+    stat_print_owner(a, true);
     printf(",\"meta\":{");
     const char *separator = "";
     for (meta_read(&r, a); meta_next(&r, &key, &value); separator = ",") {
@@ -61,6 +72,7 @@ static void stat_print_attributes(const struct attributes *a) {
     if (stat_was(a, mode, changed)) {
         printf("source    a %s of mode %s, changed %s\n", stat_type(a), mode, changed);
     }
+    stat_print_owner(a, false);
     for (meta_read(&r, a); meta_next(&r, &key, &value);) {
         printf("meta      ");
         format_name(stdout, key.bytes, key.size);
@@ -160,16 +172,19 @@ static int stat_run(int argc, char **argv) {
 
 const struct cli_command command_stat = {
     .name = "stat",
-    .summary = "show what is known of a stored file",
-    .usage = "  shoal stat [-d DIR] [--version V] [--json] NAME\n\n"
-             "  --version V     one that was replaced or removed and is kept: see 'shoal ls --versions'\n"
-             "  --json          {name, size, modified, version, digest, composed, chunks, inline, arc, leader,\n"
-             "                  replicas, chunk_replicas_min, type, mode, changed, meta}; nodes by their numbers\n"
-             "  -d, --data DIR  data directory of the node to use\n\n"
-             "MODIFIED is when it was stored; SOURCE, what it was made from. The content of a link is where it leads.\n"
-             "KEPT BY and replicas are the nodes that are to keep what is stored under the name; chunk_replicas_min\n"
-             "is how many are to keep each chunk, at least. Copies are not counted: one that was away may still have\n"
-             "to fetch its own. DIGEST is of the content alone: files with the same content have the same one,\n"
-             "but for composed ones: see 'shoal compose'.\n",
+    .summary = "show the details of a stored file",
+    .usage = "  shoal stat [-d DIR] [--version V] [--json] NAME\n"
+             "\n"
+             "  --version V           Show the kept version V (see 'shoal ls --versions').\n"
+             "  --json                Print {name, size, modified, version, digest, composed, chunks, inline, arc,\n"
+             "                        leader, replicas, chunk_replicas_min, type, mode, changed, uid, gid, meta}.\n"
+             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+             "\n"
+             "'modified' is the time of storing. 'source' gives the type, mode and modification time of the\n"
+             "original file. The content of a symbolic link is its target. Files with the same content have the\n"
+             "same digest, except for composed files (see 'shoal compose').\n"
+             "\n"
+             "'kept by' and 'replicas' list the nodes assigned to the name, and 'chunk_replicas_min' is the\n"
+             "fewest nodes assigned to any chunk. A node that was unreachable may not have its replica yet.\n",
     .run = stat_run,
 };

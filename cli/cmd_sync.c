@@ -1,28 +1,31 @@
-/* shoal sync: a directory and a part of the swarm become alike, and what is alike already is not sent. */
-#include <stdio.h>
-#include <string.h>
-
+/* shoal sync: makes a stored folder match a local directory, or the reverse, and transfers only what differs. */
 #include "cli/cli.h"
 #include "cli/names.h"
-#include "cli/pull.h"
-#include "cli/push.h"
-#include "node/wire/client.h"
+#include "cli/tree/transfer.h"
 
-enum { OPTION_BACK = 256, OPTION_DELETE, OPTION_CHECKSUM, OPTION_DRY_RUN, OPTION_NO_METADATA };
+enum { OPTION_BACK = 256, OPTION_DELETE, OPTION_CHECKSUM, OPTION_ALLOW_EMPTY, OPTION_MAX_DELETE };
 
-struct sync {
-    bool back, remove, checksum, dry_run, no_metadata;
-    struct filter filter;
-    char name[CLIENT_NAME_MAX + 2]; /* ends in a slash */
-};
-
-static int sync_read_name(struct cli_args *args, struct sync *s, const char *given) {
-    size_t size = strlen(given);
-    const char *end = size > 0 && given[size - 1] == '/' ? "" : "/";
-    if ((size_t)snprintf(s->name, sizeof(s->name), "%s%s", given, end) >= sizeof(s->name)) {
-        return cli_refuse(args, "sync: '%.40s...' is too long a name", given);
+static int sync_read_options(struct cli_args *args, struct tree_options *o) {
+    struct plan_options *plan = &o->plan;
+    for (int option; (option = cli_next(args)) != CLI_END;) {
+        if (tree_options_read(args, o, option) == CLI_STOP) {
+            return CLI_STOP;
+        }
+        if (option == OPTION_MAX_DELETE && parse_count(optarg, 0, INT64_MAX, &plan->max_delete) != 0) {
+            return cli_refuse(args, "sync: --max-delete '%s' is not a number of files", optarg);
+        }
+        plan->direction = option == OPTION_BACK ? PLAN_RESTORE : plan->direction;
+        plan->delete_extra |= option == OPTION_DELETE;
+        plan->checksum |= option == OPTION_CHECKSUM;
+        plan->allow_empty |= option == OPTION_ALLOW_EMPTY;
     }
-    return names_check_folder(args, s->name);
+    if (o->restore_option && plan->direction != PLAN_RESTORE) {
+        return cli_refuse(args, "sync: %s requires --back", o->restore_option);
+    }
+    if (!plan->delete_extra && (plan->allow_empty || plan->max_delete != PLAN_NO_LIMIT)) {
+        return cli_refuse(args, "sync: --allow-empty and --max-delete require --delete");
+    }
+    return tree_options_check(args, o, true) == CLI_STOP ? CLI_STOP : cli_expect_operands(args, 2, 2);
 }
 
 static int sync_run(int argc, char **argv) {
@@ -30,68 +33,56 @@ static int sync_run(int argc, char **argv) {
                                             {"back", no_argument, NULL, OPTION_BACK},
                                             {"delete", no_argument, NULL, OPTION_DELETE},
                                             {"checksum", no_argument, NULL, OPTION_CHECKSUM},
-                                            {"dry-run", no_argument, NULL, OPTION_DRY_RUN},
-                                            {"no-metadata", no_argument, NULL, OPTION_NO_METADATA},
-                                            FILTER_OPTIONS,
+                                            {"allow-empty", no_argument, NULL, OPTION_ALLOW_EMPTY},
+                                            {"max-delete", required_argument, NULL, OPTION_MAX_DELETE},
+                                            TREE_OPTIONS,
+                                            TREE_LOCAL_OPTIONS,
+                                            TREE_RESTORE_OPTIONS,
                                             {0}};
     struct cli_args args = {.command = &command_sync,
                             .argc = argc,
                             .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
+                            .short_options = CLI_SHORT_OPTIONS TREE_SHORT_OPTIONS "x",
                             .long_options = options};
-    struct sync s = {.back = false};
-    for (int option; (option = cli_next(&args)) != CLI_END;) {
-        if (option == CLI_STOP || filter_read(&args, &s.filter, option) == CLI_STOP) {
-            return args.exit;
-        }
-        s.back |= option == OPTION_BACK;
-        s.remove |= option == OPTION_DELETE;
-        s.checksum |= option == OPTION_CHECKSUM;
-        s.dry_run |= option == OPTION_DRY_RUN;
-        s.no_metadata |= option == OPTION_NO_METADATA;
+    struct tree_options o;
+    char folder[NAMES_TEXT_SIZE];
+    int exit_code;
+    tree_options_init(&o, &args, PLAN_STORE);
+    o.plan.skip_unchanged = true;
+    if (sync_read_options(&args, &o) == CLI_STOP || names_read_folder(&args, args.operands[1], folder) == CLI_STOP) {
+        exit_code = args.exit;
+    } else if (o.plan.direction == PLAN_RESTORE) {
+        exit_code = tree_restore(&o, folder, args.operands[0]);
+    } else {
+        exit_code = tree_store(&o, args.operands[0], folder, &(const struct attributes){0});
     }
-    if (s.no_metadata && !s.back) {
-        (void)cli_refuse(&args, "sync: --no-metadata goes with --back");
-        return args.exit;
-    }
-    if (cli_expect_operands(&args, 2, 2) == CLI_STOP || sync_read_name(&args, &s, args.operands[1]) == CLI_STOP) {
-        return args.exit;
-    }
-    if (s.back) {
-        return pull_run(&(const struct pull_params){.command = command_sync.name,
-                                                    .dir = args.dir,
-                                                    .from = s.name,
-                                                    .to = args.operands[0],
-                                                    .no_metadata = s.no_metadata,
-                                                    .filter = &s.filter,
-                                                    .changed = true,
-                                                    .checksum = s.checksum,
-                                                    .remove = s.remove,
-                                                    .dry_run = s.dry_run});
-    }
-    return push_run(&(const struct push_params){.command = command_sync.name,
-                                                .dir = args.dir,
-                                                .from = args.operands[0],
-                                                .to = s.name,
-                                                .filter = &s.filter,
-                                                .changed = true,
-                                                .checksum = s.checksum,
-                                                .remove = s.remove,
-                                                .dry_run = s.dry_run});
+    tree_options_release(&o);
+    return exit_code;
 }
 
 const struct cli_command command_sync = {
     .name = "sync",
-    .summary = "make a part of the swarm like a directory, or back",
+    .summary = "make a stored folder match a directory, or the reverse",
     .usage =
-        "  shoal sync [-d DIR] [--back] [--delete] [--checksum] [--dry-run] [--exclude P] [--include P]\n"
-        "             [--no-metadata] DIRECTORY NAME/\n\n"
-        "  DIRECTORY        what is below it is stored under NAME/ and its path there, unless it is there already\n"
-        "  --back           the other way: what is below NAME/ comes into DIRECTORY\n"
-        "  --no-metadata    with --back: modes and times are not restored, and files are compared by content\n"
-        "  --delete         what the one has and the other lacks is removed, but for what is excluded\n"
-        "  --checksum       what is alike is told by the content, not by size and time\n"
-        "  --dry-run        nothing is done, but what would be is shown\n" FILTER_USAGE
-        "  -d, --data DIR   data directory of the node to use\n",
+        "  shoal sync [-d DIR] [--delete] [OPTION...] DIRECTORY FOLDER\n"
+        "  shoal sync [-d DIR] --back [--delete] [OPTION...] DIRECTORY FOLDER\n"
+        "\n"
+        "  --back                Restore: make DIRECTORY match FOLDER.\n"
+        "  --delete              Delete destination files that are not in the source.\n"
+        "  --allow-empty         Let --delete proceed even if the source has no files.\n"
+        "  --max-delete N        Delete nothing, and fail, if more than N files would be deleted.\n"
+        "  --checksum            Compare content instead of size and modification time.\n" TREE_USAGE TREE_LOCAL_USAGE
+            TREE_RESTORE_USAGE
+        "  --json                Print the summary as {stored or fetched, unchanged, removed, skipped,\n"
+        "                        failed, size, already_stored}. -v and -n add {actions: [{action, name}]}.\n"
+        "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+        "\n"
+        "Stores each file, directory and symbolic link in DIRECTORY that differs from its copy in FOLDER.\n"
+        "FOLDER is BUCKET or BUCKET/PATH. --setuid, --no-metadata and --at require --back; with\n"
+        "--no-metadata, files are compared by content.\n"
+        "\n"
+        "Deleting comes last, and is skipped if anything failed. Paths that are excluded, unreadable or\n"
+        "impossible to store are never deleted. The data directory of a node is never read or written.\n"
+        "\n" TREE_PATTERN_USAGE,
     .run = sync_run,
 };

@@ -1,5 +1,5 @@
 /* shoal undo: what was replaced or removed comes back. */
-#include "cli/below.h"
+#include "cli/tree/batch.h"
 #include "cli/names.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -59,14 +59,15 @@ static int undo_run(int argc, char **argv) {
         versioned |= option == OPTION_VERSION;
     }
     if (recursive && versioned) {
-        (void)cli_refuse(&args, "undo: --version is of one file, not of all below a name");
+        (void)cli_refuse(&args, "undo: --version cannot be used with -r");
         return args.exit;
     }
     if (cli_expect_operands(&args, 1, recursive || versioned ? 1 : argc) == CLI_STOP) {
         return args.exit;
     }
     if (recursive) {
-        return below_run(&args, &(const struct below_params){.done = "restored", .versions = true, .request = restore});
+        return batch_run(&args, &(const struct batch_params){
+                                    .verb = "restore", .done = "restored", .versions = true, .request = restore});
     }
     for (int i = 0; i < args.operand_count; i++) {
         struct client_text name;
@@ -79,16 +80,19 @@ static int undo_run(int argc, char **argv) {
 
 const struct cli_command command_undo = {
     .name = "undo",
-    .summary = "bring back what was replaced or removed",
+    .summary = "restore a file that was replaced, moved or removed",
     .usage = "  shoal undo [-d DIR] NAME...\n"
              "  shoal undo [-d DIR] --version V NAME\n"
-             "  shoal undo [-d DIR] -r NAME/\n\n"
-             "  --version V     this one, not the last: 'shoal ls --versions' shows which are kept\n"
-             "  -r, --recursive all that was removed below NAME/; what lies there now stays as it is\n"
-             "  -d, --data DIR  data directory of the node to use\n\n"
-             "If a file lies under the name now, it is kept, and a second 'undo' brings it back. How long there is\n"
-             "something to bring back the bucket says ('shoal bucket stat'): an hour, if nobody said otherwise, and\n"
-             "less when a disk is nearly full. Of versions that replace each other within five seconds, such a\n"
-             "bucket keeps only the one from before them.\n",
+             "  shoal undo [-d DIR] -r FOLDER\n"
+             "\n"
+             "  --version V           Restore version V, not the most recent one (see 'shoal ls --versions').\n"
+             "  -r, --recursive       Restore every removed file in FOLDER. Existing files stay as they are.\n"
+             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+             "\n"
+             "If the name has a current file, that file becomes a kept version, so a second undo restores it.\n"
+             "\n"
+             "By default a bucket keeps one old version for one hour, or less when a disk is nearly full; see\n"
+             "'shoal bucket stat'. With that default, a version that is replaced within five seconds is not kept\n"
+             "if an older one is.\n",
     .run = undo_run,
 };

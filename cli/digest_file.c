@@ -19,6 +19,8 @@ int digest_file(int fd, uint64_t size, struct digest *out) {
         if (got > 0) {
             digest_threads_add(&d, bytes, (size_t)got);
             left -= (uint64_t)got;
+        } else if (got == 0 && size == DIGEST_TO_END) {
+            break;
         } else if (got == 0 || errno != EINTR) {
             rc = got == 0 ? EIO : errno;
         }

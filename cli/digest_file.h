@@ -6,7 +6,9 @@
 
 #include "crypto/digest.h"
 
-/* Of the next `size` bytes. 0, or an errno; EIO: there are fewer. */
+#define DIGEST_TO_END UINT64_MAX
+
+/* Reads the next `size` bytes, or DIGEST_TO_END. Returns 0 or an errno; EIO if the input is shorter. */
 int digest_file(int fd, uint64_t size, struct digest *out);
 
 #endif

@@ -1,6 +1,7 @@
 #include "cli/versions.h"
 
 #include "crypto/errors.h"
+#include "node/base/buf.h"
 
 /* One of the two listings, over a connection of its own: so an entry stays while the other one goes on. */
 struct versions_side {
@@ -20,6 +21,10 @@ static void side_open(struct versions_side *s, const char *command, const char *
 
 static bool side_failed(const struct versions_side *s) {
     return s->status != 0 && s->status != ERR_NOT_FOUND;
+}
+
+uint64_t versions_ended_ms(const struct client_entry *e) {
+    return e->attributes.user_size == sizeof(uint64_t) ? get_u64(e->attributes.user) : UINT64_MAX;
 }
 
 int versions_run(const char *command, const char *dir, const char *prefix, versions_each *each, void *ctx) {

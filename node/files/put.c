@@ -482,13 +482,14 @@ void put_describe(struct files_put *p, const struct attributes *attributes) {
     attributes_keep(&p->attributes, attributes);
 }
 
+/* The old name keeps the moved version, so that undo restores that one and not an older one. */
 void put_moves(struct files_put *p, const struct name *from, const struct version *version) {
     p->moves = true;
     p->from = (struct command){.kind = COMMAND_NAME_RM,
                                .u.rm = {.name = *from,
                                         .condition = CONDITION_MATCH,
                                         .match = *version,
-                                        .removal = REMOVAL_MOVED,
+                                        .removal = REMOVAL_KEEPS,
                                         .fence = p->params.fence}};
 }
 

@@ -50,7 +50,7 @@ enum name_removal {
     REMOVAL_KEEPS,   /* what there was, for as long as the bucket says */
     REMOVAL_NOW,     /* nothing of it, nor what was kept of it before */
     REMOVAL_NO_ROOM, /* nothing that nobody asked to keep */
-    REMOVAL_MOVED    /* not what there was: it has another name; but what was kept of it before */
+    REMOVAL_MOVED    /* only the older versions; sent for a move by release 0.1.0 */
 };
 
 /* By their numbers, which travel and lie in logs: new ones come at the end, and none is used again. The row of each

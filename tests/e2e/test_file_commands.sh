@@ -169,7 +169,7 @@ mkdir mirror pulled && cp whole mirror/a && cp grown mirror/b
 shoal mv moved mirror/a && shoal mv grows mirror/b
 "$SHOAL" sync -d "$work/2" --back --checksum pulled mirror/ >said && diff -r mirror pulled || fail "sync: $(cat said)"
 shoal sync --checksum mirror mirror/ | grep -q '^2 stored' || fail "composed files are taken for others"
-shoal sync --checksum mirror mirror/ | grep -q '; 2 as they were' || fail "or stay so"
+shoal sync --checksum mirror mirror/ | grep -q '; 2 unchanged' || fail "or stay so"
 ok "sync copes with them"
 
 # --- parts of trees -------------------------------------------------------------------------------------------------
@@ -190,7 +190,7 @@ shoal ls -r sel/ | grep -qx sel/src/b.c || fail "sync --delete removes what is e
 mkdir -p part/build part/src/build && touch part/build/mine part/src/build/stale
 shoal sync --back --delete --exclude ./build part sel/ >/dev/null || fail "sync --back"
 [ -e part/build/mine ] && [ ! -e part/src/build ] || fail "./build is to be the one at the top: $(find part)"
-for pattern in /build ../build a//b a/./b .; do
+for pattern in / ../build a//b a/./b .; do
     refused 2 "matches nothing" "a pattern that protects nothing" shoal sync --back --delete --exclude $pattern part sel/
 done
 ok "what is excluded is neither stored, nor fetched, nor removed"

@@ -80,8 +80,8 @@ refused 2 'give -r' "a folder is no file to copy" "$SHOAL" cp -d "$work/1" tree/
 refused 2 'give -r' "or to move" "$SHOAL" mv -d "$work/1" tree/deep/ other/
 refused 2 'give -r' "or to fetch" "$SHOAL" get -d "$work/1" tree/deep/ "$work/folder"
 refused 2 'whole name' "or to compose" "$SHOAL" compose -d "$work/1" tree/deep/ tree/nothing
-refused 2 'lies in the other' "it goes neither into itself" "$SHOAL" cp -d "$work/1" -r tree/ tree/deep/
-refused 2 'lies in the other' "nor onto what holds it" "$SHOAL" mv -d "$work/1" -r tree/deep/ tree/
+refused 2 'inside the other' "it goes neither into itself" "$SHOAL" cp -d "$work/1" -r tree/ tree/deep/
+refused 2 'inside the other' "nor onto what holds it" "$SHOAL" mv -d "$work/1" -r tree/deep/ tree/
 refused 3 'nothing below' "and one that is not there is no success" "$SHOAL" cp -d "$work/1" -r tree/missing/ other/
 files=$(find "$src" ! -type d | wc -l)
 tells "$files copied" "$SHOAL" cp -d "$work/1" -r tree/ default/
@@ -142,7 +142,7 @@ tells "2 fetched" as_owner "$SHOAL" get -d "$work/1" -r modes/locked/ "$work/loc
 chmod -R u+w "$work/locked" && rm -r "$work/locked/goes" && mv "$work/locked/stays/old" "$work/locked/stays/new"
 chmod -R a-w "$work/locked/stays" && touch "$work/locked/top"
 tells "2 removed" "$SHOAL" sync -d "$work/1" --delete "$work/locked" modes/locked/
-tells "2 fetched, 0 B; 0 as they were; 2 removed" \
+tells "2 fetched, 0 B; 0 unchanged; 2 removed" \
     as_owner "$SHOAL" sync -d "$work/1" --back --delete "$work/locked.back" modes/locked/
 diff -r "$work/locked" "$work/locked.back" && [ -z "$(find "$work/locked.back" -type d -perm -u+w)" ] ||
     fail "read-only directories are not as they were stored"
@@ -157,11 +157,6 @@ ok "get -r that is killed leaves no part of a file"
 
 # --- what is no file, or leads out ----------------------------------------------------------------------------------
 
-printf x >"$src/$(printf 'not-\377-utf8')"
-mkfifo "$src/pipe"
-"$SHOAL" sync -d "$work/1" --delete "$src" tree/ >"$work/said" 2>&1 && fail "a file that has no name passes in silence"
-grep -q "not-.*no stored file can have" "$work/said" || fail "what cannot be stored is not named: $(cat "$work/said")"
-rm "$src/pipe" "$src"/not-*
 echo evil | "$SHOAL" put -d "$work/1" - "bad/../../elsewhere/evil"
 ln -s "$work/elsewhere" "$work/out"
 mkdir "$work/bad"

@@ -41,6 +41,7 @@ BEGIN {
     allow("node", "node/service node/client")
     allow("node/uv", "node node/store node/port")
     allow("cli", "node/uv")
+    allow("cli/tree", "cli")
     allow("simnet/station", "node/peers")
     allow("simnet/world", "node")
     allow("simnet/judges", "simnet/world")
@@ -49,7 +50,7 @@ BEGIN {
     allow("simnet/runner", "simnet/faults")
     allow("simnet/scenarios", "simnet/runner")
     allow("simnet", "simnet/scenarios")
-    allow("tests/unit", "node node/uv simnet cli")
+    allow("tests/unit", "node node/uv simnet cli cli/tree")
     allow("tests/sim", "simnet tests/unit")
     allow("tests/port", "node/uv simnet/world tests/unit")
     allow("tests/fuzz", "node tests/unit")
@@ -64,7 +65,7 @@ BEGIN {
     foreign("^sodium(\\.h|/)", "crypto node/uv tests/unit tests/fuzz")
     foreign("^cbor(\\.h|/)", "node/base")
     # The world outside: only through a port. (bsd/sys/queue.h is a set of macros.)
-    world = "node/uv node/store cli simnet simnet/world simnet/judges simnet/swarm simnet/runner simnet/scenarios " \
+    world = "node/uv node/store cli cli/tree simnet simnet/world simnet/judges simnet/swarm simnet/runner simnet/scenarios " \
         "tests/unit tests/port tests/sim tests/fuzz tests/e2e tests/e2e/powercut tests/e2e/preload tests/bench"
     foreign("^(unistd|fcntl|signal|poll|pthread|threads|dirent|netdb|time|dlfcn|syslog)\\.h$", world)
     foreign("^(sys|net|netinet|arpa|linux)/", world)
@@ -94,6 +95,8 @@ $1 == "file" {
         print path ":" line ": \"" name "\" is no file of this project, named from the top of the tree"
     else if (below == folder || (tests && below ~ ("^" folder "/")))
         ; # a neighbour, or test data beside its test
+    else if (path ~ /^cli\/cmd_/ && below == "cli/tree" && name !~ /internal\.h$/)
+        ; # commands stand above cli/tree, and the rest of cli below it
     else if (!((folder, below) in may))
         print path ":" line ": " folder " may not include \"" name "\""
     else if (name ~ /internal\.h$/ && folder != "tests/unit")

@@ -228,7 +228,7 @@ static void get_believes_no_bytes_with_another_digest(void **state) {
     answer_data(f, "0123456788");
     answer_end(f);
     assert_int_equal(finish(f), CLI_FAILED);
-    assert_non_null(strstr(f->err, "shoal: get a: what came is not what was stored"));
+    assert_non_null(strstr(f->err, "shoal: get a: the received data is corrupt"));
     assert_no_trace(f);
 }
 

@@ -17,7 +17,7 @@
 
 #include "cli/datadir.h"
 #include "cli/notify.h"
-#include "cli/output.h"
+#include "cli/tree/output.h"
 #include "cli/running.h"
 #include "crypto/errors.h"
 #include "tests/unit/scratch.h"
@@ -80,7 +80,7 @@ static void put_text(struct output *o, const char *text) {
 static void a_file_appears_only_when_it_is_whole(void **state) {
     struct fixture *f = *state;
     struct output o;
-    assert_int_equal(output_open(&o, f->path, "x"), 0);
+    assert_int_equal(output_open(&o, f->path, "x", NULL), 0);
     put_text(&o, "new");
     assert_int_equal(access(f->path, F_OK), -1);
     assert_int_equal(output_commit(&o), 0);
@@ -97,7 +97,7 @@ static void an_abandoned_file_leaves_the_old_one_and_no_trace(void **state) {
     struct fixture *f = *state;
     struct output o;
     write_file(f->path, "old", 0640);
-    assert_int_equal(output_open(&o, f->path, "x"), 0);
+    assert_int_equal(output_open(&o, f->path, "x", NULL), 0);
     put_text(&o, "half");
     output_abandon(&o);
     assert_file(f->path, "old");
@@ -109,7 +109,7 @@ static void a_replaced_file_keeps_its_mode(void **state) {
     struct output o;
     struct stat st;
     write_file(f->path, "old", 0640);
-    assert_int_equal(output_open(&o, f->path, "x"), 0);
+    assert_int_equal(output_open(&o, f->path, "x", NULL), 0);
     put_text(&o, "new");
     assert_int_equal(output_commit(&o), 0);
     assert_file(f->path, "new");
@@ -120,7 +120,7 @@ static void a_replaced_file_keeps_its_mode(void **state) {
 static void a_directory_takes_the_file_under_its_base_name(void **state) {
     struct fixture *f = *state;
     struct output o;
-    assert_int_equal(output_open(&o, f->dir, "file"), 0);
+    assert_int_equal(output_open(&o, f->dir, "file", NULL), 0);
     put_text(&o, "new");
     assert_int_equal(output_commit(&o), 0);
     assert_file(f->path, "new");
@@ -134,7 +134,7 @@ static void a_symbolic_link_stays_one(void **state) {
     snprintf(link, sizeof(link), "%s/link", f->dir);
     write_file(f->path, "old", 0600);
     assert_int_equal(symlink(f->path, link), 0);
-    assert_int_equal(output_open(&o, link, "x"), 0);
+    assert_int_equal(output_open(&o, link, "x", NULL), 0);
     put_text(&o, "new");
     assert_int_equal(output_commit(&o), 0);
     assert_file(f->path, "new");
@@ -146,7 +146,7 @@ static void a_device_is_written_in_place(void **state) {
     (void)state;
     struct output o;
     struct stat st;
-    assert_int_equal(output_open(&o, "/dev/null", "x"), 0);
+    assert_int_equal(output_open(&o, "/dev/null", "x", NULL), 0);
     put_text(&o, "gone");
     assert_int_equal(output_commit(&o), 0);
     assert_int_equal(stat("/dev/null", &st), 0);
@@ -156,7 +156,7 @@ static void a_device_is_written_in_place(void **state) {
 static void a_full_disk_is_told_by_name(void **state) {
     (void)state;
     struct output o;
-    assert_int_equal(output_open(&o, "/dev/full", "x"), 0);
+    assert_int_equal(output_open(&o, "/dev/full", "x", NULL), 0);
     assert_int_equal(output_write(&o, (const uint8_t *)"x", 1), ERR_NO_SPACE);
     assert_non_null(strstr(o.error, "/dev/full"));
     output_abandon(&o);
@@ -167,7 +167,7 @@ static void a_missing_directory_is_told_by_name(void **state) {
     struct output o;
     char path[128];
     snprintf(path, sizeof(path), "%s/none/file", f->dir);
-    assert_int_equal(output_open(&o, path, "x"), ERR_IO);
+    assert_int_equal(output_open(&o, path, "x", NULL), ERR_IO);
     assert_non_null(strstr(o.error, path));
 }
 

@@ -9,7 +9,6 @@
 #include <cmocka.h>
 
 #include "cli/cli.h"
-#include "cli/filter.h"
 #include "cli/format.h"
 #include "cli/parse.h"
 #include "crypto/errors.h"
@@ -189,29 +188,6 @@ static void characters_that_cannot_be_seen_are_told(void **state) {
     assert_string_equal(line, "a???????b");
 }
 
-static void the_first_pattern_that_matches_counts(void **state) {
-    (void)state;
-    static const struct filter f = {.rules = {{"keep.o", true}, {"*.o", false}, {"build", false}, {"src/*/tmp", false}},
-                                    .count = 4};
-    static const struct {
-        const char *path;
-        bool taken;
-    } cases[] = {{"a.c", true},
-                 {"a.o", false},
-                 {"deep/er/a.o", false},
-                 {"deep/keep.o", true},
-                 {"build/a.c", false},
-                 {"deep/build/", false},
-                 {"builder/a.c", true},
-                 {"src/x/tmp/a.c", false},
-                 {"src/x/y/tmp", true},
-                 {"other/x/tmp/a", true},
-                 {"", true}};
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        assert_int_equal(filter_takes(&f, cases[i].path), cases[i].taken);
-    }
-}
-
 static void every_error_has_its_exit_code(void **state) {
     (void)state;
     assert_int_equal(cli_exit_of(0), 0);
@@ -235,7 +211,6 @@ int main(void) {
         cmocka_unit_test(times_are_shown_in_utc),
         cmocka_unit_test(json_strings_are_escaped),
         cmocka_unit_test(characters_that_cannot_be_seen_are_told),
-        cmocka_unit_test(the_first_pattern_that_matches_counts),
         cmocka_unit_test(every_error_has_its_exit_code),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

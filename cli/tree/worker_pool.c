@@ -1,4 +1,4 @@
-#include "cli/crew.h"
+#include "cli/tree/worker_pool.h"
 
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -13,24 +13,24 @@
 #define NODE_DESCRIPTORS 16
 
 /* NULL: there is nothing more to do. */
-static void *take(struct crew *c) {
+static void *take(struct worker_pool *c) {
     void *job = NULL;
     pthread_mutex_lock(&c->lock);
     while (c->count == 0 && !c->over) {
         pthread_cond_wait(&c->has_job, &c->lock);
     }
     if (c->count > 0) {
-        job = c->line[c->first];
-        c->first = (c->first + 1) % CREW_LINE;
-        if (--c->count == CREW_LINE / 2) {
-            pthread_cond_signal(&c->has_room);
+        job = c->queue[c->first];
+        c->first = (c->first + 1) % POOL_QUEUE;
+        if (--c->count == POOL_QUEUE / 2) {
+            pthread_cond_signal(&c->has_space);
         }
     }
     pthread_mutex_unlock(&c->lock);
     return job;
 }
 
-static bool has_given_up(struct crew *c) {
+static bool has_given_up(struct worker_pool *c) {
     bool interrupted = interrupt_came(c->params.interrupt_fd);
     pthread_mutex_lock(&c->lock);
     if (interrupted && c->gave_up == CLI_DONE) {
@@ -42,8 +42,8 @@ static bool has_given_up(struct crew *c) {
 }
 
 /* A request that was not answered to its end leaves a connection that is of no use for the next. */
-static bool has_node(struct crew_worker *w) {
-    struct crew *c = w->crew;
+static bool has_node(struct pool_worker *w) {
+    struct worker_pool *c = w->pool;
     if (local_usable(&w->local)) {
         return true;
     }
@@ -59,13 +59,19 @@ static bool has_node(struct crew_worker *w) {
     return rc == 0;
 }
 
+static void drop(const struct worker_pool *c, void *job) {
+    if (c->params.drop) {
+        c->params.drop(job);
+    }
+}
+
 static void *worker_main(void *arg) {
-    struct crew_worker *w = arg;
-    struct crew *c = w->crew;
+    struct pool_worker *w = arg;
+    struct worker_pool *c = w->pool;
     void *job;
     while ((job = take(c)) != NULL) {
         if (has_given_up(c) || !has_node(w)) {
-            c->params.drop(job);
+            drop(c, job);
         } else if (c->params.work(c->params.ctx, w, job) != CLI_DONE && !interrupt_came(c->params.interrupt_fd)) {
             pthread_mutex_lock(&c->lock);
             c->failed++;
@@ -75,7 +81,7 @@ static void *worker_main(void *arg) {
     return NULL;
 }
 
-static void fit_descriptors(struct crew *c, pid_t process, uint32_t per_worker) {
+static void fit_descriptors(struct worker_pool *c, pid_t process, uint32_t per_worker) {
     struct rlimit files;
     if (prlimit(process, RLIMIT_NOFILE, NULL, &files) == 0 && files.rlim_cur / per_worker < c->workers_max) {
         c->workers_max = 1 + (uint32_t)(files.rlim_cur / per_worker);
@@ -83,7 +89,7 @@ static void fit_descriptors(struct crew *c, pid_t process, uint32_t per_worker) 
 }
 
 /* If there is no node, the first worker says so. */
-static void fit_node(struct crew *c) {
+static void fit_node(struct worker_pool *c) {
     struct local l;
     struct ucred node;
     socklen_t size = sizeof(node);
@@ -94,17 +100,15 @@ static void fit_node(struct crew *c) {
     local_close(&l);
 }
 
-void crew_start(struct crew *c, const struct crew_params *params) {
-    *c = (struct crew){.params = *params, .workers_max = CREW_WORKERS};
+void pool_start(struct worker_pool *c, const struct pool_params *params) {
+    *c = (struct worker_pool){.params = *params, .workers_max = POOL_WORKERS};
     CHECK(pthread_mutex_init(&c->lock, NULL) == 0);
-    CHECK(pthread_cond_init(&c->has_job, NULL) == 0 && pthread_cond_init(&c->has_room, NULL) == 0);
-    fit_descriptors(c, 0, OWN_DESCRIPTORS);
-    fit_node(c);
+    CHECK(pthread_cond_init(&c->has_job, NULL) == 0 && pthread_cond_init(&c->has_space, NULL) == 0);
 }
 
-static void add_worker(struct crew *c) {
-    struct crew_worker *w = &c->workers[c->worker_count];
-    *w = (struct crew_worker){.crew = c, .local.fd = -1, .block = malloc(LOCAL_BLOCK)};
+static void add_worker(struct worker_pool *c) {
+    struct pool_worker *w = &c->workers[c->worker_count];
+    *w = (struct pool_worker){.pool = c, .local.fd = -1, .block = malloc(LOCAL_BLOCK)};
     client_side_init(&w->local.side);
     buf_init(&w->local.out, 0);
     if (w->block && pthread_create(&w->thread, NULL, worker_main, w) == 0) {
@@ -116,27 +120,31 @@ static void add_worker(struct crew *c) {
     CHECK(c->worker_count > 0);
 }
 
-bool crew_give(struct crew *c, void *job) {
+bool pool_submit(struct worker_pool *c, void *job) {
+    if (c->worker_count == 0) {
+        fit_descriptors(c, 0, OWN_DESCRIPTORS);
+        fit_node(c);
+    }
     if (c->worker_count < c->workers_max) {
         add_worker(c);
     }
     pthread_mutex_lock(&c->lock);
-    while (c->count == CREW_LINE && c->gave_up == CLI_DONE) {
-        pthread_cond_wait(&c->has_room, &c->lock);
+    while (c->count == POOL_QUEUE && c->gave_up == CLI_DONE) {
+        pthread_cond_wait(&c->has_space, &c->lock);
     }
     bool takes = c->gave_up == CLI_DONE;
     if (takes) {
-        c->line[(c->first + c->count++) % CREW_LINE] = job;
+        c->queue[(c->first + c->count++) % POOL_QUEUE] = job;
         pthread_cond_signal(&c->has_job);
     }
     pthread_mutex_unlock(&c->lock);
     if (!takes) {
-        c->params.drop(job);
+        drop(c, job);
     }
     return takes;
 }
 
-int crew_end(struct crew *c) {
+int pool_finish(struct worker_pool *c) {
     pthread_mutex_lock(&c->lock);
     c->over = true;
     pthread_cond_broadcast(&c->has_job);
@@ -146,8 +154,9 @@ int crew_end(struct crew *c) {
         local_close(&c->workers[i].local);
         free(c->workers[i].block);
     }
+    bool gave_up = has_given_up(c); /* an interrupt may have ended the last job */
     pthread_cond_destroy(&c->has_job);
-    pthread_cond_destroy(&c->has_room);
+    pthread_cond_destroy(&c->has_space);
     pthread_mutex_destroy(&c->lock);
-    return c->gave_up != CLI_DONE ? c->gave_up : c->failed > 0 ? CLI_FAILED : CLI_DONE;
+    return gave_up ? c->gave_up : c->failed > 0 ? CLI_FAILED : CLI_DONE;
 }

@@ -1,0 +1,18 @@
+/* Stored names are UTF-8 without control characters, but a local name may hold any byte. Each byte that a stored name
+ * cannot hold becomes the private-use character U+EF00 plus that byte, so that 255 bytes still fit into a key. Those
+ * characters are themselves escaped byte by byte, which makes the mapping reversible.
+ *
+ * Only names whose metadata carries METADATA_ESCAPED are decoded. Any other name means exactly what it spells. */
+#ifndef SHOAL_NAME_ESCAPE_H
+#define SHOAL_NAME_ESCAPE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+/* Writes the terminated stored form of a local path. Returns false if it does not fit into out_size bytes. */
+bool name_escape(const char *path, char *out, size_t out_size);
+/* Decodes in place. It never produces NUL, '/' or '.', so the result has the same path components. */
+void name_unescape(char *name);
+bool name_has_escapes(const char *name);
+
+#endif

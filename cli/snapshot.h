@@ -1,0 +1,15 @@
+/* Lists stored names as they were at a past time, from the current and the kept versions. */
+#ifndef SHOAL_CLI_SNAPSHOT_H
+#define SHOAL_CLI_SNAPSHOT_H
+
+#include "cli/listing.h"
+
+#define SNAPSHOT_NOW UINT64_MAX
+
+/* Reads the value of --at as milliseconds since 1970. A time in whole seconds includes all of that second, so that the
+ * times that ls prints can be used. Returns CLI_END, or refuses with CLI_STOP. */
+int snapshot_read_time(struct cli_args *args, const char *text, uint64_t *ret_ms);
+/* As listing_run, as of `at_ms` or SNAPSHOT_NOW. Prints errors and warnings, and returns an exit code of cli.h. */
+int snapshot_list(const char *command, const char *dir, const struct listing_params *params, uint64_t at_ms);
+
+#endif

@@ -1,0 +1,67 @@
+/* The listing of a tree, local or stored: the input of the planner. Pure. */
+#ifndef SHOAL_ENTRIES_H
+#define SHOAL_ENTRIES_H
+
+#include "cli/parse.h"
+#include "cli/tree/metadata.h"
+#include "crypto/digest.h"
+
+/* Except for ENTRY_PRESENT, the listing does not show what is below the entry, and nothing there may be deleted. */
+enum entry_state {
+    ENTRY_PRESENT,
+    ENTRY_NOT_WALKED, /* a directory below which the filter takes nothing */
+    ENTRY_MOUNT,      /* a directory on another file system, with --one-file-system */
+    ENTRY_SPECIAL,    /* a device, socket or named pipe */
+    ENTRY_NODE,       /* the data directory of a node */
+    ENTRY_UNREADABLE, /* see `error` */
+    ENTRY_UNNAMEABLE  /* a local path that is too long for a name, or a name that leads out of the tree */
+};
+
+struct tree_entry {
+    struct tree_entry *parent; /* NULL for the root */
+    enum entry_state state;
+    int error; /* an errno: of ENTRY_UNREADABLE, or else from reading the extended attributes */
+    bool is_directory;
+    bool is_implied; /* a stored folder that exists only because names are below it */
+    bool has_digest;
+    struct file_metadata metadata;
+    uint64_t size;
+    struct digest digest;
+
+    /* Local entries. */
+    uint64_t device, inode, link_count;
+    uint64_t precision_ns; /* of times on its file system; 0 means exact */
+
+    /* Stored entries. */
+    char *name; /* owned; with its bucket */
+    uint8_t version[VERSION_SIZE];
+    bool has_record;   /* the listing leaves out part of the metadata, see METADATA_RECORD */
+    bool is_hard_link; /* its record will have METADATA_LINKED */
+
+    /* Set by the planner. */
+    bool taken;                      /* by the filter */
+    bool is_protected;               /* destination: it or something below it must stay */
+    bool blocked;                    /* source: it cannot be transferred */
+    bool changes;                    /* source: it is transferred, or something directly in it changes */
+    struct tree_entry *counterpart;  /* the entry of the same path and kind on the other side */
+    struct tree_entry *link_target;  /* source: the first hard link to the same file */
+    const struct tree_entry *staged; /* source: itself or a directory above it, see ACTION_SWAP */
+
+    char path[]; /* relative to the root, which is ""; no empty components and no final slash */
+};
+
+struct tree_entries {
+    struct tree_entry **all;
+    size_t count, capacity;
+};
+
+/* Appends a zeroed entry to a listing that started as all zeros. */
+struct tree_entry *entries_add(struct tree_entries *l, const char *path, bool is_directory);
+/* Sorts the listing, adds implied directories and sets `parent`. Each directory then directly precedes everything below
+ * it, and follows a file of the same path. Several stored names can have one path; the shortest name comes first. */
+void entries_finish(struct tree_entries *l);
+/* Searches a finished listing. Returns NULL if there is no such entry. */
+struct tree_entry *entries_find(const struct tree_entries *l, const char *path, bool is_directory);
+void entries_release(struct tree_entries *l);
+
+#endif

@@ -1,0 +1,228 @@
+#include "cli/tree/filter.h"
+
+#include <fnmatch.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+
+#define ANY_DEPTH "**"
+
+static void add_component(struct filter_rule *r, size_t *used, const char *text, size_t size) {
+    memcpy(r->components + *used, text, size);
+    r->components[*used + size] = '\0';
+    *used += size + 1;
+    r->count++;
+}
+
+/* A pattern without an inner slash matches at any depth. A final "**" needs at least one component. */
+static int compile(struct filter_rule *r, const char *pattern) {
+    size_t size = strlen(pattern), used = 0;
+    while (size > 0 && pattern[size - 1] == '/') {
+        size--;
+        r->directories_only = true;
+    }
+    const char *end = pattern + size;
+    if (!memchr(pattern, '/', size)) {
+        add_component(r, &used, ANY_DEPTH, strlen(ANY_DEPTH));
+    } else {
+        pattern += pattern[0] == '/' ? 1 : strncmp(pattern, "./", 2) == 0 ? 2 : 0;
+    }
+    for (const char *at = pattern; at <= end; at += size + 1) {
+        size = strcspn(at, "/");
+        if (size <= 2 && strspn(at, ".") == size) {
+            return ERR_INVALID;
+        }
+        add_component(r, &used, at, size);
+        if (at + size == end && size == strlen(ANY_DEPTH) && memcmp(at, ANY_DEPTH, size) == 0) {
+            add_component(r, &used, "*", 1);
+        }
+    }
+    return r->count <= FILTER_COMPONENTS_MAX ? 0 : ERR_INVALID;
+}
+
+int filter_add(struct filter *f, enum filter_kind kind, const char *pattern, const char *file) {
+    if (f->count == FILTER_RULES_MAX) {
+        return ERR_TOO_LARGE;
+    }
+    struct filter_rule r = {.kind = kind, .file = file, .text = strdup(pattern)};
+    r.components = malloc(strlen(pattern) + sizeof("**/*/"));
+    f->rules = reallocarray(f->rules, f->count + 1, sizeof(r));
+    CHECK(r.text && r.components && f->rules);
+    int rc = compile(&r, pattern);
+    if (rc != 0) {
+        free(r.text);
+        free(r.components);
+        return rc;
+    }
+    f->rules[f->count++] = r;
+    return 0;
+}
+
+void filter_release(struct filter *f) {
+    for (size_t i = 0; i < f->count; i++) {
+        free(f->rules[i].text);
+        free(f->rules[i].components);
+    }
+    free(f->rules);
+    *f = (struct filter){0};
+}
+
+/* ---- matching ---------------------------------------------------------------------------------------------------- */
+
+/* The pattern runs as an automaton over path components, so no number of "**" makes it backtrack. State i means that
+ * the first i components of the pattern have matched. */
+struct pattern_states {
+    bool at[FILTER_COMPONENTS_MAX + 1];
+};
+
+/* A NULL name only follows the "**" that match no component. */
+static void advance(const struct filter_rule *r, struct pattern_states *s, const char *name) {
+    struct pattern_states next = {.at = {name == NULL}};
+    const char *component = r->components;
+    for (size_t i = 0; i < r->count; i++, component += strlen(component) + 1) {
+        if (strcmp(component, ANY_DEPTH) == 0) {
+            next.at[i] |= s->at[i];
+            next.at[i + 1] |= next.at[i];
+        } else if (name && s->at[i] && fnmatch(component, name, 0) == 0) {
+            next.at[i + 1] = true;
+        }
+    }
+    *s = next;
+}
+
+struct pattern_match {
+    bool exactly;    /* the path itself */
+    bool applies;    /* the path or a directory above it */
+    bool may_follow; /* a path below it could match */
+};
+
+static struct pattern_match match(const struct filter_rule *r, const char *path, size_t size, bool is_directory) {
+    struct pattern_states s = {0};
+    struct pattern_match m = {0};
+    char name[PATH_MAX];
+    advance(r, &s, NULL);
+    for (size_t at = 0; at < size;) {
+        size_t length = strcspn(path + at, "/"), copied = length < sizeof(name) ? length : sizeof(name) - 1;
+        memcpy(name, path + at, copied);
+        name[copied] = '\0';
+        at += length + 1;
+        advance(r, &s, name);
+        m.exactly = s.at[r->count] && (at < size || is_directory || !r->directories_only);
+        m.applies |= m.exactly;
+    }
+    for (size_t i = 0; i < r->count; i++) {
+        m.may_follow |= s.at[i];
+    }
+    return m;
+}
+
+static size_t end_of_option(const struct filter *f, size_t first) {
+    size_t end = first + 1;
+    while (f->rules[first].file && end < f->count && f->rules[end].file == f->rules[first].file) {
+        end++;
+    }
+    return end;
+}
+
+static bool file_excludes(const struct filter *f, size_t first, const char *path, bool is_directory) {
+    size_t end = end_of_option(f, first), total = strlen(path);
+    for (size_t size = 0; size < total;) {
+        size += 1 + strcspn(path + size + 1, "/");
+        size_t i = end;
+        while (i > first && !match(&f->rules[i - 1], path, size, size < total || is_directory).exactly) {
+            i--;
+        }
+        if (i > first && f->rules[i - 1].kind == FILTER_EXCLUDE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool option_excludes(const struct filter *f, size_t first, const char *path, bool is_directory) {
+    const struct filter_rule *r = &f->rules[first];
+    return r->file ? file_excludes(f, first, path, is_directory)
+                   : r->kind == FILTER_EXCLUDE && match(r, path, strlen(path), is_directory).applies;
+}
+
+static bool is_include_option(const struct filter_rule *r) {
+    return r->kind == FILTER_INCLUDE && !r->file;
+}
+
+static bool is_excluded(struct filter *f, const char *path, bool is_directory) {
+    struct filter_rule *include = NULL;
+    for (size_t i = 0; i < f->count; i = end_of_option(f, i)) {
+        struct filter_rule *r = &f->rules[i];
+        if (!include && is_include_option(r) && match(r, path, strlen(path), is_directory).applies) {
+            include = r;
+        } else if (option_excludes(f, i, path, is_directory)) {
+            (include ? include : r)->had_effect = true;
+            return !include;
+        }
+    }
+    return false;
+}
+
+enum filter_verdict filter_judge(struct filter *f, const char *path, bool is_directory) {
+    bool has_only = false, selected = false;
+    if (path[0] == '\0') {
+        return FILTER_TAKEN;
+    }
+    if (is_excluded(f, path, is_directory)) {
+        return FILTER_EXCLUDED;
+    }
+    for (size_t i = 0; i < f->count; i++) {
+        struct filter_rule *r = &f->rules[i];
+        has_only |= r->kind == FILTER_ONLY;
+        if (r->kind == FILTER_ONLY && match(r, path, strlen(path), is_directory).applies) {
+            selected = r->had_effect = true;
+        }
+    }
+    return !has_only || selected ? FILTER_TAKEN : FILTER_UNSELECTED;
+}
+
+static bool may_apply_below(const struct filter_rule *r, const char *path) {
+    struct pattern_match m = match(r, path, strlen(path), true);
+    return m.applies || m.may_follow;
+}
+
+bool filter_descends(const struct filter *f, const char *path) {
+    bool has_only = false, selected = false, included = false;
+    for (size_t i = 0; i < f->count; i = end_of_option(f, i)) {
+        const struct filter_rule *r = &f->rules[i];
+        has_only |= r->kind == FILTER_ONLY;
+        selected |= r->kind == FILTER_ONLY && may_apply_below(r, path);
+        included |= is_include_option(r) && may_apply_below(r, path);
+        if (!included && option_excludes(f, i, path, true)) {
+            return false;
+        }
+    }
+    return !has_only || selected;
+}
+
+static bool matches_everything(const struct filter_rule *r) {
+    size_t single = 0;
+    const char *component = r->components;
+    for (size_t i = 0; i < r->count; i++, component += strlen(component) + 1) {
+        if (component[strspn(component, "*")] != '\0') {
+            return false;
+        }
+        single += strcmp(component, ANY_DEPTH) != 0;
+    }
+    return single == 1 && !r->directories_only;
+}
+
+const struct filter_rule *filter_unreachable_include(const struct filter *f) {
+    bool all_excluded = false;
+    for (size_t i = 0; i < f->count; i++) {
+        const struct filter_rule *r = &f->rules[i];
+        if (all_excluded && is_include_option(r)) {
+            return r;
+        }
+        all_excluded |= r->kind == FILTER_EXCLUDE && !r->file && matches_everything(r);
+    }
+    return NULL;
+}

@@ -1,0 +1,105 @@
+#include "cli/tree/hard_links.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/check.h"
+
+/* Entries with equal keys are the same file. */
+struct link_candidate {
+    struct digest key;
+    size_t index; /* in the listing */
+};
+
+typedef bool link_key_fn(const struct tree_entry *e, struct digest *out);
+typedef void link_group_fn(struct tree_entries *l, const struct link_candidate *group, size_t count);
+
+static int compare_candidates(const void *left, const void *right) {
+    const struct link_candidate *a = left, *b = right;
+    int order = memcmp(&a->key, &b->key, sizeof(a->key));
+    return order != 0 ? order : (a->index > b->index) - (a->index < b->index);
+}
+
+static void for_each_group(struct tree_entries *l, link_key_fn *key_of, link_group_fn *visit) {
+    struct link_candidate *all = calloc(l->count + 1, sizeof(*all));
+    size_t count = 0;
+    CHECK(all);
+    for (size_t i = 0; i < l->count; i++) {
+        const struct tree_entry *e = l->all[i];
+        if (e->taken && !e->blocked && !e->is_directory && key_of(e, &all[count].key)) {
+            all[count++].index = i;
+        }
+    }
+    qsort(all, count, sizeof(*all), compare_candidates);
+    for (size_t first = 0, end = 0; first < count; first = end) {
+        while (end < count && digest_equal(&all[end].key, &all[first].key)) {
+            end++;
+        }
+        if (end - first > 1) {
+            visit(l, all + first, end - first);
+        }
+    }
+    free(all);
+}
+
+static bool local_key(const struct tree_entry *e, struct digest *out) {
+    const uint64_t identity[] = {e->device, e->inode};
+    if (e->link_count > 1) {
+        digest_of(identity, sizeof(identity), out);
+    }
+    return e->link_count > 1;
+}
+
+/* The group is in path order, so its first and last members have the deepest directory that holds all of them. */
+static void record_group(struct tree_entries *l, const struct link_candidate *group, size_t count) {
+    const char *first = l->all[group[0].index]->path, *last = l->all[group[count - 1].index]->path;
+    struct digest id;
+    size_t shared = 0;
+    for (size_t i = 0; first[i] != '\0' && first[i] == last[i]; i++) {
+        shared = first[i] == '/' ? i + 1 : shared;
+    }
+    digest_of(first + shared, strlen(first + shared), &id);
+    for (size_t i = 0; i < count; i++) {
+        struct tree_entry *e = l->all[group[i].index];
+        e->metadata.flags |= METADATA_LINKED;
+        memcpy(e->metadata.link_id, id.bytes, sizeof(e->metadata.link_id));
+        e->metadata.link_depth = 1;
+        for (const char *at = e->path + shared; *at != '\0'; at++) {
+            e->metadata.link_depth += *at == '/';
+        }
+    }
+}
+
+void hard_links_record(struct tree_entries *local) {
+    for_each_group(local, local_key, record_group);
+}
+
+static bool stored_key(const struct tree_entry *e, struct digest *out) {
+    const struct file_metadata *m = &e->metadata;
+    if (!(m->flags & METADATA_LINKED)) {
+        return false;
+    }
+    const struct tree_entry *folder = e;
+    uint64_t above_root = m->link_depth;
+    for (; above_root > 0 && folder->parent; above_root--) {
+        folder = folder->parent;
+    }
+    const uint64_t numbers[] = {above_root, e->size, m->mode, m->mtime_ns, m->uid, m->gid};
+    const struct digest_part parts[] = {{folder->path, strlen(folder->path)},
+                                        {m->link_id, sizeof(m->link_id)},
+                                        {numbers, sizeof(numbers)},
+                                        {&e->digest, sizeof(e->digest)},
+                                        {m->xattrs ? m->xattrs : (const uint8_t *)"", m->xattrs_size}};
+    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), out);
+    return true;
+}
+
+static void resolve_group(struct tree_entries *l, const struct link_candidate *group, size_t count) {
+    for (size_t i = 1; i < count; i++) {
+        l->all[group[i].index]->link_target = l->all[group[0].index];
+    }
+}
+
+void hard_links_resolve(struct tree_entries *stored) {
+    for_each_group(stored, stored_key, resolve_group);
+}

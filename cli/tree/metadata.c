@@ -1,0 +1,177 @@
+#include "cli/tree/metadata.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "crypto/check.h"
+#include "node/base/codec.h"
+
+#define MODE_BITS 0xffffu
+#define RECORD_FIELDS 5
+#define NS_PER_S 1000000000
+
+void metadata_release(struct file_metadata *m) {
+    free(m->xattrs);
+    m->xattrs = NULL;
+    m->xattrs_size = 0;
+}
+
+int metadata_encode(const struct file_metadata *m, const struct attributes *pairs, struct buf *space,
+                    struct attributes *out) {
+    bool has_owner = m->flags & METADATA_OWNER, is_linked = m->flags & METADATA_LINKED;
+    *out = (struct attributes){
+        .mode = m->mode | m->flags, .changed_ns = m->mtime_ns, .user = pairs->user, .user_size = pairs->user_size};
+    if (!(has_owner && (m->uid != 0 || m->gid != 0)) && !is_linked && m->xattrs_size == 0) {
+        return 0;
+    }
+    buf_clear(space);
+    if (pairs->user_size > 0) {
+        buf_append(space, pairs->user, pairs->user_size);
+    } else {
+        cbor_put_array(space, 0);
+    }
+    cbor_put_array(space, RECORD_FIELDS);
+    cbor_put_uint(space, has_owner ? m->uid : 0);
+    cbor_put_uint(space, has_owner ? m->gid : 0);
+    cbor_put_uint(space, m->link_depth);
+    cbor_put_bytes(space, m->link_id, sizeof(m->link_id));
+    cbor_put_bytes(space, m->xattrs, m->xattrs_size);
+    out->mode |= METADATA_RECORD;
+    out->user = space->bytes;
+    out->user_size = space->size;
+    return space->error;
+}
+
+static bool decode_record(const struct attributes *a, struct file_metadata *m) {
+    struct cbor_reader r;
+    size_t size = 0;
+    cbor_reader_init(&r, a->user, a->user_size);
+    for (uint64_t texts = cbor_get_array(&r, ATTRIBUTES_USER_MAX); texts > 0; texts--) {
+        (void)cbor_get_text(&r, ATTRIBUTES_USER_MAX, &size);
+    }
+    cbor_require(&r, cbor_get_array(&r, ATTRIBUTES_USER_MAX) >= RECORD_FIELDS);
+    m->uid = (uint32_t)cbor_get_uint(&r, UINT32_MAX - 1); /* to chown(2), -1 means "no change" */
+    m->gid = (uint32_t)cbor_get_uint(&r, UINT32_MAX - 1);
+    m->link_depth = (uint32_t)cbor_get_uint(&r, UINT32_MAX);
+    cbor_get_fixed(&r, m->link_id, sizeof(m->link_id));
+    const uint8_t *xattrs = cbor_get_bytes(&r, ATTRIBUTES_USER_MAX, &size);
+    if (r.error == 0 && size > 0) {
+        m->xattrs = malloc(size);
+        CHECK(m->xattrs);
+        memcpy(m->xattrs, xattrs, size);
+        m->xattrs_size = size;
+    }
+    return r.error == 0;
+}
+
+void metadata_decode(const struct attributes *a, struct file_metadata *out) {
+    *out = (struct file_metadata){
+        .mode = a->mode & MODE_BITS, .flags = a->mode & ~(MODE_BITS | METADATA_RECORD), .mtime_ns = a->changed_ns};
+    if (!(a->mode & METADATA_RECORD)) {
+        out->flags &= ~(uint32_t)METADATA_LINKED;
+    } else if (a->user_size == 0 || !decode_record(a, out)) {
+        out->flags = (out->flags & ~(uint32_t)(METADATA_OWNER | METADATA_LINKED)) | METADATA_NO_XATTRS;
+    }
+}
+
+bool metadata_next_xattr(const struct file_metadata *m, size_t *offset, struct metadata_xattr *out) {
+    if (*offset >= m->xattrs_size) {
+        return false;
+    }
+    size_t left = m->xattrs_size - *offset;
+    const uint8_t *at = m->xattrs + *offset;
+    size_t head = strnlen((const char *)at, left) + 1 + sizeof(uint16_t);
+    if (head > left || get_u16(at + head - sizeof(uint16_t)) > left - head) {
+        return false;
+    }
+    *out = (struct metadata_xattr){
+        .name = (const char *)at, .value = at + head, .size = get_u16(at + head - sizeof(uint16_t))};
+    *offset += head + out->size;
+    return true;
+}
+
+bool metadata_has_xattr(const struct file_metadata *m, const char *name) {
+    struct metadata_xattr x;
+    for (size_t at = 0; metadata_next_xattr(m, &at, &x);) {
+        if (strcmp(x.name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool metadata_xattr_allowed(const char *name, const struct metadata_policy *policy) {
+    static const char user[] = "user.", acl[] = "system.posix_acl_";
+    if (!policy->xattrs || (!policy->setuid && strcmp(name, "security.capability") == 0)) {
+        return false;
+    }
+    return policy->privileged || strncmp(name, user, sizeof(user) - 1) == 0 || strncmp(name, acl, sizeof(acl) - 1) == 0;
+}
+
+static bool restrict_xattrs(struct file_metadata *m, const struct metadata_policy *policy) {
+    struct metadata_xattr x;
+    size_t kept = 0, before = m->xattrs_size;
+    for (size_t at = 0, from = 0; metadata_next_xattr(m, &at, &x); from = at) {
+        if (metadata_xattr_allowed(x.name, policy)) {
+            memmove(m->xattrs + kept, m->xattrs + from, at - from);
+            kept += at - from;
+        }
+    }
+    m->xattrs_size = kept;
+    m->flags |= policy->xattrs ? 0 : METADATA_NO_XATTRS;
+    return policy->xattrs && kept < before;
+}
+
+bool metadata_restrict(struct file_metadata *m, const struct metadata_policy *policy) {
+    if (policy->nothing) {
+        bool is_link = S_ISLNK(m->mode);
+        metadata_release(m);
+        *m = (struct file_metadata){.mode = is_link ? m->mode : 0,
+                                    .mtime_ns = is_link ? m->mtime_ns : 0,
+                                    .flags = m->flags & (METADATA_ESCAPED | METADATA_SPARSE)};
+        return false;
+    }
+    bool withheld = restrict_xattrs(m, policy);
+    m->flags &= policy->owners ? UINT32_MAX : ~(uint32_t)METADATA_OWNER;
+    /* Without its owner, a set-ID program would run with the rights of the user who restored it. */
+    bool has_owner = m->flags & METADATA_OWNER;
+    uint32_t cleared = S_ISDIR(m->mode) ? 0 : !has_owner ? S_ISUID | S_ISGID : policy->setuid ? 0 : S_ISUID;
+    withheld |= has_owner && (m->mode & cleared) != 0;
+    m->mode &= ~cleared;
+    return withheld;
+}
+
+bool metadata_knows_xattrs(const struct file_metadata *m) {
+    return !(m->flags & METADATA_NO_XATTRS) && (m->xattrs_size > 0 || (m->flags & (METADATA_OWNER | METADATA_LINKED)));
+}
+
+static bool next_compared_xattr(const struct file_metadata *m, size_t *offset, struct metadata_xattr *out) {
+    while (metadata_next_xattr(m, offset, out)) {
+        if (strcmp(out->name, "security.selinux") != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool metadata_same_xattrs(const struct file_metadata *a, const struct file_metadata *b) {
+    struct metadata_xattr x, y;
+    size_t in_a = 0, in_b = 0;
+    while (next_compared_xattr(a, &in_a, &x)) {
+        if (!next_compared_xattr(b, &in_b, &y) || strcmp(x.name, y.name) != 0 || x.size != y.size ||
+            memcmp(x.value, y.value, x.size) != 0) {
+            return false;
+        }
+    }
+    return !next_compared_xattr(b, &in_b, &y);
+}
+
+uint64_t metadata_time_of(const struct timespec *t) {
+    return (uint64_t)t->tv_sec * NS_PER_S + (uint64_t)t->tv_nsec;
+}
+
+struct timespec metadata_timespec(uint64_t ns) {
+    int64_t seconds = (int64_t)ns / NS_PER_S, part = (int64_t)ns % NS_PER_S;
+    return (struct timespec){.tv_sec = seconds - (part < 0), .tv_nsec = part < 0 ? part + NS_PER_S : part};
+}

@@ -1,0 +1,82 @@
+/* The metadata of a file, and its encoding in the attributes that a node stores with each name. Pure.
+ *
+ * Nodes do not interpret attributes, and release 0.1.0 masks the mode and stops reading after the user's pairs. So:
+ *
+ *   mode, bits 16 and up    the flags below, which every listing returns
+ *   user, after the pairs   with METADATA_RECORD, the CBOR array [uid, gid, link_depth, link_id, xattrs]
+ *
+ * xattrs is a byte string: for each attribute in order of name, the terminated name, a 16-bit size and the value.
+ * Readers ignore further array items. */
+#ifndef SHOAL_METADATA_H
+#define SHOAL_METADATA_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <time.h>
+
+#include "node/base/buf.h"
+#include "node/wire/attributes.h"
+
+#define METADATA_LINK_ID_SIZE 16
+
+enum metadata_flag {
+    METADATA_ESCAPED = 1 << 16,   /* the name is to be decoded, see cli/name_escape.h */
+    METADATA_RECORD = 1 << 17,    /* the record is present; only in the encoding */
+    METADATA_OWNER = 1 << 18,     /* uid and gid are known; both are 0 without a record */
+    METADATA_SPARSE = 1 << 19,    /* the file had holes */
+    METADATA_LINKED = 1 << 20,    /* the file had other hard links in its tree */
+    METADATA_NO_XATTRS = 1 << 21, /* its extended attributes are unknown, rather than absent */
+};
+
+struct file_metadata {
+    uint32_t mode; /* type and permissions; 0 if unknown */
+    uint32_t flags;
+    uint64_t mtime_ns; /* modulo 2^64 */
+    uint32_t uid, gid;
+    /* Hard links to one file share the id and the folder that is link_depth components above each of them. The record
+     * holds no path, so it cannot point outside a tree, and a copy of the tree is not linked to the original. */
+    uint32_t link_depth;
+    uint8_t link_id[METADATA_LINK_ID_SIZE];
+    uint8_t *xattrs; /* owned */
+    size_t xattrs_size;
+};
+
+/* Which metadata a command stores or restores. */
+struct metadata_policy {
+    bool nothing; /* --no-metadata */
+    bool owners;
+    bool xattrs;
+    bool privileged; /* also the extended attributes that only root can set */
+    bool setuid;     /* also set-user-ID bits and file capabilities */
+};
+
+struct metadata_xattr {
+    const char *name;
+    const uint8_t *value;
+    size_t size;
+};
+
+void metadata_release(struct file_metadata *m);
+/* Sets `out` to the metadata and the user's pairs in `pairs`. It points into `space`, which the caller initializes with
+ * a limit of ATTRIBUTES_USER_MAX. Returns ERR_TOO_LARGE if the record does not fit. */
+int metadata_encode(const struct file_metadata *m, const struct attributes *pairs, struct buf *space,
+                    struct attributes *out);
+/* If the record is missing, as in a listing, or malformed, `out` has only what the mode and the time say. */
+void metadata_decode(const struct attributes *a, struct file_metadata *out);
+/* Removes what the policy does not restore. Returns true if that included a privilege or an extended attribute for
+ * which the user should get a notice. */
+bool metadata_restrict(struct file_metadata *m, const struct metadata_policy *policy);
+
+/* Iterates over the extended attributes; *offset starts at 0. */
+bool metadata_next_xattr(const struct file_metadata *m, size_t *offset, struct metadata_xattr *out);
+bool metadata_has_xattr(const struct file_metadata *m, const char *name);
+bool metadata_xattr_allowed(const char *name, const struct metadata_policy *policy);
+/* A missing attribute means "none" only if the writer recorded more than release 0.1.0 did. */
+bool metadata_knows_xattrs(const struct file_metadata *m);
+/* Ignores SELinux labels, which the local policy assigns to every new file. */
+bool metadata_same_xattrs(const struct file_metadata *a, const struct file_metadata *b);
+
+uint64_t metadata_time_of(const struct timespec *t);
+struct timespec metadata_timespec(uint64_t ns);
+
+#endif

@@ -1,0 +1,181 @@
+#include "cli/tree/metadata_io.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "cli/cli.h"
+#include "crypto/check.h"
+
+#define NAMES_SIZE 4096 /* more than can be stored */
+#define STAT_BLOCK_SIZE 512
+
+struct metadata_policy metadata_default_policy(void) {
+    bool is_root = geteuid() == 0;
+    return (struct metadata_policy){.owners = is_root, .xattrs = true, .privileged = is_root};
+}
+
+static int compare_names(const void *a, const void *b) {
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+static int append_xattr(struct metadata_file file, const char *name, struct buf *out) {
+    uint8_t value[ATTRIBUTES_USER_MAX], size_field[sizeof(uint16_t)];
+    ssize_t size = file.fd >= 0 ? fgetxattr(file.fd, name, value, sizeof(value))
+                                : lgetxattr(file.path, name, value, sizeof(value));
+    if (size < 0) {
+        return errno == ENODATA ? 0 : errno == ERANGE ? E2BIG : errno;
+    }
+    put_u16(size_field, (uint16_t)size);
+    buf_append(out, name, strlen(name) + 1);
+    buf_append(out, size_field, sizeof(size_field));
+    buf_append(out, value, (size_t)size);
+    return out->error ? E2BIG : 0;
+}
+
+static int read_xattrs(struct metadata_file file, const struct metadata_policy *policy, struct file_metadata *m) {
+    char list[NAMES_SIZE];
+    const char *names[NAMES_SIZE / 2];
+    size_t count = 0;
+    ssize_t size = file.fd >= 0 ? flistxattr(file.fd, list, sizeof(list)) : llistxattr(file.path, list, sizeof(list));
+    if (size <= 0) {
+        return size == 0 || errno == ENOTSUP || errno == ENOSYS ? 0 : errno == ERANGE ? E2BIG : errno;
+    }
+    for (const char *name = list; name < list + size && count < NAMES_SIZE / 2; name += strlen(name) + 1) {
+        if (metadata_xattr_allowed(name, policy)) {
+            names[count++] = name;
+        }
+    }
+    qsort((void *)names, count, sizeof(names[0]), compare_names);
+    struct buf all;
+    int error = 0;
+    buf_init(&all, ATTRIBUTES_USER_MAX);
+    for (size_t i = 0; i < count && !error; i++) {
+        error = append_xattr(file, names[i], &all);
+    }
+    if (!error) {
+        buf_detach(&all, &m->xattrs, &m->xattrs_size);
+    }
+    buf_release(&all);
+    return error;
+}
+
+int metadata_read(struct metadata_file file, const struct stat *st, const struct metadata_policy *policy,
+                  struct file_metadata *out) {
+    *out = (struct file_metadata){
+        .mode = st->st_mode, .mtime_ns = metadata_time_of(&st->st_mtim), .uid = st->st_uid, .gid = st->st_gid};
+    out->flags |= policy->owners ? METADATA_OWNER : 0;
+    out->flags |= S_ISREG(st->st_mode) && st->st_blocks * STAT_BLOCK_SIZE < st->st_size ? METADATA_SPARSE : 0;
+    int error = policy->xattrs ? read_xattrs(file, policy, out) : 0;
+    out->flags |= error || !policy->xattrs ? METADATA_NO_XATTRS : 0;
+    return error;
+}
+
+/* ---- applying ---------------------------------------------------------------------------------------------------- */
+
+static void note(struct metadata_failure *f, int rc, const char *what, const char *remedy) {
+    if (rc != 0 && f->error == 0) {
+        *f = (struct metadata_failure){.error = errno, .what = what, .remedy = remedy};
+    }
+}
+
+static void apply_owner(int fd, const struct file_metadata *m, struct metadata_failure *f) {
+    struct stat st;
+    if ((m->flags & METADATA_OWNER) && (fstat(fd, &st) != 0 || st.st_uid != m->uid || st.st_gid != m->gid)) {
+        note(f, fchownat(fd, "", m->uid, m->gid, AT_EMPTY_PATH), "owner", "--no-owners");
+    }
+}
+
+/* An existing directory may have stale attributes, and a new file may have inherited an ACL. The security namespace
+ * belongs to the local policy. */
+static void remove_other_xattrs(int fd, const struct file_metadata *m, struct metadata_failure *f) {
+    static const char security[] = "security.";
+    const struct metadata_policy policy = metadata_default_policy();
+    char list[NAMES_SIZE];
+    ssize_t size = flistxattr(fd, list, sizeof(list));
+    note(f, size < 0 && errno != ENOTSUP && errno != ENOSYS, "extended attributes", "--no-xattrs");
+    for (ssize_t at = 0; at < size; at += (ssize_t)strlen(list + at) + 1) {
+        const char *name = list + at;
+        if (strncmp(name, security, sizeof(security) - 1) != 0 && metadata_xattr_allowed(name, &policy) &&
+            !metadata_has_xattr(m, name)) {
+            note(f, fremovexattr(fd, name), "extended attributes", "--no-xattrs");
+        }
+    }
+}
+
+static void apply_xattrs(struct metadata_file file, const struct file_metadata *m, struct metadata_failure *f) {
+    struct metadata_xattr x;
+    for (size_t at = 0; metadata_next_xattr(m, &at, &x);) {
+        int rc = file.fd >= 0 ? fsetxattr(file.fd, x.name, x.value, x.size, 0)
+                              : lsetxattr(file.path, x.name, x.value, x.size, 0);
+        note(f, rc, "extended attributes", "--no-xattrs");
+    }
+}
+
+/* The order matters: chown clears set-ID bits and capabilities, and the mode may forbid writing attributes. */
+struct metadata_failure metadata_apply(int fd, const struct file_metadata *m) {
+    const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, metadata_timespec(m->mtime_ns)};
+    struct metadata_failure f = {0};
+    apply_owner(fd, m, &f);
+    mode_t permissions = m->mode & (f.error ? ACCESSPERMS | S_ISVTX : ALLPERMS);
+    if (metadata_knows_xattrs(m)) {
+        remove_other_xattrs(fd, m, &f);
+        apply_xattrs((struct metadata_file){.fd = fd}, m, &f);
+    }
+    if (m->mode != 0) {
+        note(&f, fchmod(fd, permissions), "mode", "--no-metadata");
+    }
+    if (m->mode != 0 || m->mtime_ns != 0) {
+        note(&f, futimens(fd, times), "modification time", "--no-metadata");
+    }
+    return f;
+}
+
+struct metadata_failure metadata_apply_link(int parent, const char *parent_path, const char *name,
+                                            const struct file_metadata *m) {
+    const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, metadata_timespec(m->mtime_ns)};
+    struct metadata_failure f = {0};
+    struct stat st;
+    /* The owner of the directory could have put a hard link to another user's file in the link's place. */
+    int fd = openat(parent, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    errno = fd < 0 ? errno : ESTALE;
+    note(&f, fd < 0 || fstat(fd, &st) != 0 || !S_ISLNK(st.st_mode), "metadata", "--no-metadata");
+    if (f.error == 0) {
+        apply_owner(fd, m, &f);
+        note(&f, utimensat(parent, name, times, AT_SYMLINK_NOFOLLOW), "modification time", "--no-metadata");
+    }
+    if (f.error == 0 && m->xattrs_size > 0) {
+        char path[2 * PATH_MAX];
+        (void)snprintf(path, sizeof(path), "/proc/self/fd/%d/%s", parent, name);
+        if (lstat(path, &st) != 0) {
+            (void)snprintf(path, sizeof(path), "%s/%s", parent_path, name);
+        }
+        apply_xattrs((struct metadata_file){.fd = -1, .path = path}, m, &f);
+    }
+    if (fd >= 0) {
+        close(fd);
+    }
+    return f;
+}
+
+void metadata_inherit_owner(struct file_metadata *m, const struct stat *replaced) {
+    if (geteuid() == 0) {
+        m->flags |= METADATA_OWNER | (metadata_knows_xattrs(m) ? 0 : METADATA_NO_XATTRS);
+        m->uid = replaced->st_uid;
+        m->gid = replaced->st_gid;
+    }
+}
+
+int metadata_complain(const char *path, struct metadata_failure failure) {
+    if (failure.error == 0) {
+        return CLI_DONE;
+    }
+    cli_error("%s: cannot restore the %s: %s; use %s to restore without", path, failure.what, strerror(failure.error),
+              failure.remedy);
+    return CLI_FAILED;
+}

@@ -1,0 +1,37 @@
+/* Reads metadata from local files, and applies it to them. */
+#ifndef SHOAL_METADATA_IO_H
+#define SHOAL_METADATA_IO_H
+
+#include <sys/stat.h>
+
+#include "cli/tree/metadata.h"
+
+/* A file is named by its descriptor or, if that is -1, by a path whose last component is not followed. */
+struct metadata_file {
+    int fd;
+    const char *path;
+};
+
+/* The first step that failed. Later steps are still tried. */
+struct metadata_failure {
+    int error; /* an errno, or 0 */
+    const char *what, *remedy;
+};
+
+/* The defaults for the user who runs the command. */
+struct metadata_policy metadata_default_policy(void);
+/* Returns 0, or the errno with which the extended attributes could not be read (E2BIG: they are too large to store).
+ * `out` is complete in any case, with METADATA_NO_XATTRS after an error. */
+int metadata_read(struct metadata_file file, const struct stat *st, const struct metadata_policy *policy,
+                  struct file_metadata *out);
+/* Applies the owner, extended attributes, mode and time of restricted metadata to an open file or directory. */
+struct metadata_failure metadata_apply(int fd, const struct file_metadata *m);
+/* The same for the symbolic link `name` in the directory `parent`, whose path is `parent_path`. */
+struct metadata_failure metadata_apply_link(int parent, const char *parent_path, const char *name,
+                                            const struct file_metadata *m);
+/* Gives a new file the owner of the file that it replaces, as far as this user may. */
+void metadata_inherit_owner(struct file_metadata *m, const struct stat *replaced);
+/* Prints the error. Returns an exit code of cli.h. */
+int metadata_complain(const char *path, struct metadata_failure failure);
+
+#endif

@@ -1,0 +1,67 @@
+#include "cli/tree/node_guard.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "node/parts.h"
+
+#define STORES_MIN 2 /* a key alone proves nothing: ssh also has a file called "identity" */
+#define DEPTH_MAX (PATH_MAX / 2)
+
+void node_guard_init(struct node_guard *g, const char *data_directory) {
+    g->count = 0;
+    for (int env = 0; env < DISK_ENVS; env++) {
+        char path[PATH_MAX];
+        int size = snprintf(path, sizeof(path), "%s/%s", data_directory, parts_env_name((enum disk_env)env));
+        g->count += size > 0 && (size_t)size < sizeof(path) && stat(path, &g->stores[g->count]) == 0;
+    }
+}
+
+static bool same_file(const struct stat *a, const struct stat *b) {
+    return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
+}
+
+static bool has(int directory, const char *name) {
+    struct stat st;
+    return fstatat(directory, name, &st, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+bool node_guard_matches(const struct node_guard *g, int directory, const struct stat *st) {
+    int stores = 0;
+    for (int i = 0; i < g->count; i++) {
+        if (same_file(st, &g->stores[i])) {
+            return true;
+        }
+    }
+    for (int env = 0; env < DISK_ENVS; env++) {
+        stores += has(directory, parts_env_name((enum disk_env)env));
+    }
+    for (int key = PARTS_KEY_NONE + 1; stores >= STORES_MIN && key < PARTS_KEYS; key++) {
+        if (has(directory, parts_key_name((enum parts_key)key))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool node_guard_encloses(const struct node_guard *g, int directory) {
+    struct stat st, below = {0};
+    bool found = false;
+    int at = openat(directory, ".", O_PATH | O_DIRECTORY | O_CLOEXEC);
+    for (int depth = 0; at >= 0 && !found && depth < DEPTH_MAX; depth++) {
+        if (fstat(at, &st) != 0 || same_file(&st, &below)) {
+            break;
+        }
+        found = node_guard_matches(g, at, &st);
+        int above = openat(at, "..", O_PATH | O_DIRECTORY | O_CLOEXEC);
+        close(at);
+        at = above;
+        below = st;
+    }
+    if (at >= 0) {
+        close(at);
+    }
+    return found;
+}

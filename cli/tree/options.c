@@ -1,0 +1,140 @@
+#include "cli/tree/options.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/tree/metadata_io.h"
+#include "cli/snapshot.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+
+#define PATTERN_FILE_MAX (1 << 20)
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+
+void tree_options_init(struct tree_options *o, const struct cli_args *args, enum plan_direction direction) {
+    *o = (struct tree_options){.command = args->command->name,
+                               .data_directory = args->dir,
+                               .plan = {.direction = direction, .max_delete = PLAN_NO_LIMIT},
+                               .policy = metadata_default_policy(),
+                               .at_ms = SNAPSHOT_NOW};
+}
+
+void tree_options_release(struct tree_options *o) {
+    filter_release(&o->filter);
+}
+
+static int add_rule(struct cli_args *args, struct tree_options *o, enum filter_kind kind, const char *pattern,
+                    const char *file) {
+    int rc = filter_add(&o->filter, kind, pattern, file);
+    if (rc == ERR_TOO_LARGE) {
+        return cli_refuse(args, "%s: more than %d patterns", o->command, FILTER_RULES_MAX);
+    }
+    return rc == 0 ? CLI_END
+                   : cli_refuse(args, "%s: pattern '%s' matches nothing: give a path inside the tree, such as /build",
+                                o->command, pattern);
+}
+
+/* gitignore(5): trailing spaces are dropped unless a backslash quotes them, '#' starts a comment and '!' negates. */
+static int add_line(struct cli_args *args, struct tree_options *o, char *line, const char *file) {
+    size_t size = strlen(line);
+    while (size > 0 && (line[size - 1] == '\r' || (line[size - 1] == ' ' && (size < 2 || line[size - 2] != '\\')))) {
+        line[--size] = '\0';
+    }
+    if (size == 0 || line[0] == '#') {
+        return CLI_END;
+    }
+    return add_rule(args, o, line[0] == '!' ? FILTER_INCLUDE : FILTER_EXCLUDE, line + (line[0] == '!'), file);
+}
+
+static int add_file(struct cli_args *args, struct tree_options *o, const char *path) {
+    FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+    if (!file) {
+        return cli_refuse(args, "%s: --exclude-from %s: %s", o->command, path, strerror(errno));
+    }
+    char *text = calloc(1, PATTERN_FILE_MAX + 2);
+    CHECK(text);
+    size_t size = fread(text, 1, PATTERN_FILE_MAX + 1, file);
+    const char *problem = ferror(file)              ? strerror(errno)
+                          : size > PATTERN_FILE_MAX ? "the file is larger than 1 MiB"
+                          : strlen(text) < size     ? "not a text file; save it as UTF-8"
+                                                    : NULL;
+    int rc = problem ? cli_refuse(args, "%s: --exclude-from %s: %s", o->command, path, problem) : CLI_END;
+    char *rest = text + (strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0 ? strlen(BYTE_ORDER_MARK) : 0);
+    while (rest && rc == CLI_END) {
+        rc = add_line(args, o, strsep(&rest, "\n"), path);
+    }
+    free(text);
+    if (file != stdin) {
+        (void)fclose(file);
+    }
+    return rc;
+}
+
+static int read_tree_option(struct cli_args *args, struct tree_options *o, int option) {
+    switch (option) {
+    case TREE_EXCLUDE:
+        o->tree_option = "--exclude";
+        return add_rule(args, o, FILTER_EXCLUDE, optarg, NULL);
+    case TREE_INCLUDE:
+        o->tree_option = "--include";
+        return add_rule(args, o, FILTER_INCLUDE, optarg, NULL);
+    case TREE_ONLY:
+        o->tree_option = "--only";
+        return add_rule(args, o, FILTER_ONLY, optarg, NULL);
+    case TREE_EXCLUDE_FROM:
+        o->tree_option = "--exclude-from";
+        return add_file(args, o, optarg);
+    case TREE_AT:
+        o->tree_option = o->restore_option = "--at";
+        return snapshot_read_time(args, optarg, &o->at_ms);
+    case 'n':
+        o->tree_option = "--dry-run";
+        o->dry_run = true;
+        return CLI_END;
+    case 'v':
+        o->tree_option = "--verbose";
+        o->verbose = true;
+        return CLI_END;
+    case 'x':
+        o->tree_option = "--one-file-system";
+        o->one_file_system = true;
+        return CLI_END;
+    default:
+        return CLI_END;
+    }
+}
+
+int tree_options_read(struct cli_args *args, struct tree_options *o, int option) {
+    o->json |= option == TREE_JSON;
+    o->owners_given |= option == TREE_OWNERS;
+    o->no_owners_given |= option == TREE_NO_OWNERS;
+    o->policy.owners = (o->policy.owners || o->owners_given) && !o->no_owners_given;
+    o->policy.xattrs &= option != TREE_NO_XATTRS;
+    o->policy.setuid |= option == TREE_SETUID;
+    o->policy.nothing |= option == TREE_NO_METADATA;
+    if (option == TREE_SETUID || option == TREE_NO_METADATA) {
+        o->restore_option = option == TREE_SETUID ? "--setuid" : "--no-metadata";
+    }
+    return option == CLI_STOP ? CLI_STOP : read_tree_option(args, o, option);
+}
+
+int tree_options_check(struct cli_args *args, const struct tree_options *o, bool recursive) {
+    const struct filter_rule *include = filter_unreachable_include(&o->filter);
+    if (!recursive && o->tree_option) {
+        return cli_refuse(args, "%s: %s requires -r", o->command, o->tree_option);
+    }
+    if (include) {
+        return cli_refuse(args,
+                          "%s: --include '%s' follows an --exclude of everything: use --only '%s' instead of both",
+                          o->command, include->text, include->text);
+    }
+    if (o->owners_given && (o->no_owners_given || o->policy.nothing)) {
+        return cli_refuse(args, "%s: --owners contradicts --no-owners and --no-metadata", o->command);
+    }
+    if (o->policy.setuid && (!o->policy.owners || o->policy.nothing)) {
+        return cli_refuse(args, "%s: --setuid requires that owners are restored: add --owners", o->command);
+    }
+    return CLI_END;
+}

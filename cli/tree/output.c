@@ -1,0 +1,292 @@
+#include "cli/tree/output.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/parse.h"
+#include "crypto/check.h"
+#include "crypto/digest.h"
+#include "crypto/errors.h"
+
+#define WRITEBACK_BYTES (8 << 20)
+#define PART_SUFFIX ".shoal-part"
+#define PART_STEM_DIGEST_SIZE 16
+
+static int __attribute__((format(printf, 3, 4))) output_fail(struct output *o, int status, const char *format, ...) {
+    va_list list;
+    va_start(list, format);
+    vsnprintf(o->error, sizeof(o->error), format, list);
+    va_end(list);
+    return status;
+}
+
+static int output_fail_errno(struct output *o) {
+    int rc = errno == ENOSPC || errno == EDQUOT ? ERR_NO_SPACE : ERR_IO;
+    return output_fail(o, rc, "%s: %s", o->path, strerror(errno));
+}
+
+/* The directory part with its slash, "" for the current directory. */
+static int directory_size(const char *path) {
+    const char *slash = strrchr(path, '/');
+    return !slash ? 0 : (int)(slash - path) + 1;
+}
+
+static int output_set_path(struct output *o, const char *path, const char *base) {
+    struct stat st;
+    bool is_directory = stat(path, &st) == 0 && S_ISDIR(st.st_mode);
+    int size = snprintf(o->path, sizeof(o->path), is_directory ? "%s/%s" : "%s%.0s", path, base);
+    if (size < 0 || (size_t)size >= sizeof(o->path)) {
+        return output_fail(o, ERR_INVALID, "%.100s...: the path is too long", path);
+    }
+    /* A file that is reached through a symbolic link is to be replaced, not the link. */
+    char real[PATH_MAX];
+    if (realpath(o->path, real)) {
+        memcpy(o->path, real, strlen(real) + 1);
+    }
+    return 0;
+}
+
+static mode_t less_umask(mode_t mode) {
+    mode_t mask = umask(0);
+    umask(mask);
+    return mode & ~mask;
+}
+
+static const char *base_name(const struct output *o) {
+    return o->path + directory_size(o->path);
+}
+
+static int open_directory(struct output *o, const struct node_guard *guard) {
+    char directory[PATH_MAX + 1];
+    (void)snprintf(directory, sizeof(directory), "%.*s.", directory_size(o->path), o->path);
+    o->directory = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (o->directory < 0) {
+        return output_fail_errno(o);
+    }
+    if (guard && node_guard_encloses(guard, o->directory)) {
+        return output_fail(o, ERR_INVALID, "%s: inside the data directory of a Shoal node: write elsewhere", o->path);
+    }
+    return 0;
+}
+
+/* A file that root replaces stays with its owner. Other users cannot give a file away, but may keep its group. */
+static int take_over(struct output *o, const struct stat *replaced) {
+    if (fchown(o->fd, replaced->st_uid, replaced->st_gid) != 0 && fchown(o->fd, (uid_t)-1, replaced->st_gid) != 0 &&
+        errno != EPERM && errno != EINVAL) {
+        return output_fail_errno(o);
+    }
+    return fchmod(o->fd, replaced->st_mode & ACCESSPERMS) == 0 ? 0 : output_fail_errno(o);
+}
+
+static int open_temp(struct output *o, const struct stat *replaced, const struct node_guard *guard) {
+    int rc = open_directory(o, guard);
+    if (rc == 0) {
+        errno = temp_file_open(&o->temp, o->directory, 0600);
+        o->fd = o->temp.fd;
+        rc = o->fd < 0                              ? output_fail_errno(o)
+             : replaced                             ? take_over(o, replaced)
+             : fchmod(o->fd, less_umask(0666)) == 0 ? 0
+                                                    : output_fail_errno(o);
+    }
+    if (rc != 0) {
+        output_abandon(o);
+    }
+    return rc;
+}
+
+static void output_clear(struct output *o) {
+    memset(o, 0, sizeof(*o));
+    o->fd = o->directory = o->temp.fd = -1;
+}
+
+/* What the shell opened for us is written as it is, whatever it leads to; -1: it is another path. */
+static int descriptor_of(const char *path) {
+    static const char prefix[] = "/dev/fd/";
+    uint64_t fd;
+    if (strcmp(path, "-") == 0 || strcmp(path, "/dev/stdout") == 0) {
+        return STDOUT_FILENO;
+    }
+    if (strcmp(path, "/dev/stderr") == 0) {
+        return STDERR_FILENO;
+    }
+    bool is_one =
+        strncmp(path, prefix, sizeof(prefix) - 1) == 0 && parse_count(path + sizeof(prefix) - 1, 0, INT_MAX, &fd) == 0;
+    return is_one ? (int)fd : -1;
+}
+
+int output_open(struct output *o, const char *path, const char *base, const struct node_guard *guard) {
+    CHECK(path && base);
+    struct stat st;
+    output_clear(o);
+    int given = descriptor_of(path);
+    o->fd = given;
+    if (given >= 0) {
+        snprintf(o->path, sizeof(o->path), "%s", given == STDOUT_FILENO ? "standard output" : path);
+        int flags = fcntl(given, F_GETFD);
+        if (flags >= 0 && !(flags & FD_CLOEXEC)) {
+            return 0;
+        }
+        o->fd = -1;
+        return output_fail(o, ERR_INVALID, "%s: %s", path, strerror(EBADF)); /* or it is one of our own */
+    }
+    int rc = output_set_path(o, path, base);
+    if (rc != 0) {
+        return rc;
+    }
+    bool exists = stat(o->path, &st) == 0;
+    if (!exists || S_ISREG(st.st_mode)) {
+        return open_temp(o, exists ? &st : NULL, guard);
+    }
+    o->fd = open(o->path, O_WRONLY | O_CLOEXEC);
+    return o->fd < 0 ? output_fail_errno(o) : 0;
+}
+
+/* A file has one part at a time. Parts of other versions differ only in the tag. A part that cannot be removed merely
+ * takes space, so errors are ignored. */
+static void remove_other_parts(const struct output *o, size_t tag_size) {
+    size_t size = strlen(o->part), suffix = size - strlen(PART_SUFFIX);
+    char directory[PATH_MAX + 1];
+    (void)snprintf(directory, sizeof(directory), "%.*s.", directory_size(o->path), o->path);
+    DIR *d = opendir(directory);
+    if (!d) {
+        return;
+    }
+    for (const struct dirent *e; (e = readdir(d)) != NULL;) {
+        if (strlen(e->d_name) == size && strncmp(e->d_name, o->part, suffix - tag_size) == 0 &&
+            strcmp(e->d_name + suffix, PART_SUFFIX) == 0 && strcmp(e->d_name, o->part) != 0) {
+            (void)unlinkat(dirfd(d), e->d_name, 0);
+        }
+    }
+    (void)closedir(d);
+}
+
+/* Where the file's name leaves no space for the suffix, its digest stands for it. */
+static void name_part(struct output *o, const char *tag) {
+    char stem[HEX_SIZE(PART_STEM_DIGEST_SIZE)];
+    struct digest digest;
+    long name_max = fpathconf(o->directory, _PC_NAME_MAX);
+    int size = snprintf(o->part, sizeof(o->part), "%s.%s" PART_SUFFIX, base_name(o), tag);
+    if (size > NAME_MAX || (name_max > 0 && size > name_max)) {
+        digest_of(base_name(o), strlen(base_name(o)), &digest);
+        hex_encode(digest.bytes, PART_STEM_DIGEST_SIZE, stem);
+        (void)snprintf(o->part, sizeof(o->part), "%s.%s" PART_SUFFIX, stem, tag);
+    }
+}
+
+int output_resume(struct output *o, const char *path, const char *base, const struct node_guard *guard, const char *tag,
+                  uint64_t *ret_size) {
+    struct stat replaced, st;
+    output_clear(o);
+    int rc = output_set_path(o, path, base);
+    if (rc != 0) {
+        return rc;
+    }
+    bool replaces = stat(o->path, &replaced) == 0;
+    if (descriptor_of(path) >= 0 || (replaces && !S_ISREG(replaced.st_mode))) {
+        return output_fail(o, ERR_INVALID, "%s: --resume needs a regular file as its destination", path);
+    }
+    rc = open_directory(o, guard);
+    if (rc == 0) {
+        name_part(o, tag);
+        o->kept = true;
+        o->fd = openat(o->directory, o->part, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0666);
+        rc = o->fd < 0 || fstat(o->fd, &st) != 0 ? output_fail_errno(o) : replaces ? take_over(o, &replaced) : 0;
+    }
+    if (rc != 0) {
+        output_abandon(o);
+        return rc;
+    }
+    remove_other_parts(o, strlen(tag));
+    *ret_size = (uint64_t)lseek(o->fd, 0, SEEK_END);
+    return lseek(o->fd, 0, SEEK_SET) == 0 ? 0 : output_fail_errno(o);
+}
+
+/* The disk begins to write while the rest of the file is still to come. This is a hint: fsync reports any error. */
+static void start_writeback(struct output *o, size_t size) {
+    o->unstarted += (off_t)size;
+    if (o->directory >= 0 && o->unstarted >= WRITEBACK_BYTES) {
+        (void)sync_file_range(o->fd, o->started, o->unstarted, SYNC_FILE_RANGE_WRITE);
+        o->started += o->unstarted;
+        o->unstarted = 0;
+    }
+}
+
+int output_write(struct output *o, const uint8_t *bytes, size_t size) {
+    CHECK(o->fd >= 0);
+    bool sparse = o->sparse && o->directory >= 0;
+    errno = file_write(o->fd, bytes, size, sparse);
+    if (errno != 0 || (sparse && ftruncate(o->fd, lseek(o->fd, 0, SEEK_CUR)) != 0)) {
+        return output_fail_errno(o);
+    }
+    start_writeback(o, size);
+    return 0;
+}
+
+struct metadata_failure output_restore(struct output *o, struct file_metadata *stored) {
+    if (o->directory < 0 || !S_ISREG(stored->mode)) {
+        return (struct metadata_failure){0};
+    }
+    stored->mode = less_umask(stored->mode);
+    if (access(o->path, F_OK) == 0) {
+        stored->mode = 0;
+        stored->flags &= ~(uint32_t)METADATA_OWNER;
+    }
+    return metadata_apply(o->fd, stored);
+}
+
+/* A directory that may be written but not read cannot be opened for fsync, so its whole file system is flushed. */
+static int commit_file(struct output *o) {
+    int file = fcntl(o->fd, F_DUPFD_CLOEXEC, 0);
+    if (file < 0) {
+        return errno;
+    }
+    int error = fsync(o->fd) != 0    ? errno
+                : o->part[0] == '\0' ? temp_file_commit(&o->temp, base_name(o))
+                : renameat(o->directory, o->part, o->directory, base_name(o)) == 0 ? 0
+                                                                                   : errno;
+    int directory = error ? -1 : openat(o->directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (!error && (directory >= 0 ? fsync(directory) : syncfs(file)) != 0) {
+        error = errno;
+    }
+    if (directory >= 0) {
+        close(directory);
+    }
+    close(file);
+    return error;
+}
+
+int output_commit(struct output *o) {
+    CHECK(o->fd >= 0);
+    int fd = o->fd;
+    if (o->directory < 0) {
+        o->fd = -1;
+        return fd <= STDERR_FILENO || close(fd) == 0 ? 0 : output_fail_errno(o);
+    }
+    errno = commit_file(o);
+    int rc = errno != 0 ? output_fail_errno(o) : 0;
+    output_abandon(o);
+    return rc;
+}
+
+void output_abandon(struct output *o) {
+    if (o->directory >= 0 && o->part[0] == '\0') {
+        temp_file_close(&o->temp);
+    } else if (o->fd > STDERR_FILENO) {
+        close(o->fd);
+    }
+    if (o->directory >= 0 && o->part[0] != '\0' && !o->kept) {
+        (void)unlinkat(o->directory, o->part, 0);
+    }
+    if (o->directory >= 0) {
+        close(o->directory);
+    }
+    o->fd = o->directory = -1;
+}

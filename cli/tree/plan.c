@@ -1,0 +1,300 @@
+#include "cli/tree/plan.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/tree/hard_links.h"
+#include "crypto/check.h"
+
+struct planner {
+    struct tree_entries *source, *destination;
+    const struct plan_options *options;
+    struct tree_plan *plan;
+};
+
+static void emit(struct planner *p, enum action_kind kind, struct tree_entry *e, const struct tree_entry *obstacle) {
+    struct tree_plan *plan = p->plan;
+    if (plan->count == plan->capacity) {
+        plan->capacity = 2 * plan->capacity + 64;
+        plan->actions = reallocarray(plan->actions, plan->capacity, sizeof(*plan->actions));
+        CHECK(plan->actions);
+    }
+    plan->actions[plan->count++] = (struct plan_action){.kind = kind, .entry = e, .obstacle = obstacle};
+    plan->failures += kind == ACTION_FAIL;
+}
+
+static bool is_restore(const struct planner *p) {
+    return p->options->direction == PLAN_RESTORE;
+}
+
+/* ---- what is taken, and what must stay --------------------------------------------------------------------------- */
+
+/* With --only, the directories that lead to a selected source entry are taken too, so that they keep their modes. */
+static void apply_filter(struct tree_entries *l, struct filter *filter, bool takes_parents) {
+    for (size_t i = 0; i < l->count; i++) {
+        struct tree_entry *e = l->all[i];
+        bool may_hide_taken = e->state == ENTRY_UNREADABLE && e->is_directory && filter_descends(filter, e->path);
+        e->taken = filter_judge(filter, e->path, e->is_directory) == FILTER_TAKEN || may_hide_taken;
+        for (struct tree_entry *above = e->parent; takes_parents && e->taken && above && !above->taken;
+             above = above->parent) {
+            above->taken = above->is_implied || filter_judge(filter, above->path, true) == FILTER_UNSELECTED;
+        }
+    }
+}
+
+static struct tree_entry *find_either(const struct tree_entries *l, const struct tree_entry *e) {
+    return e->counterpart ? e->counterpart : entries_find(l, e->path, !e->is_directory);
+}
+
+static void pair_entries(struct planner *p) {
+    for (size_t i = 0; i < p->source->count; i++) {
+        struct tree_entry *e = p->source->all[i];
+        e->counterpart = entries_find(p->destination, e->path, e->is_directory);
+    }
+    for (size_t i = 0; i < p->destination->count; i++) {
+        struct tree_entry *e = p->destination->all[i];
+        e->counterpart = entries_find(p->source, e->path, e->is_directory);
+    }
+}
+
+/* Returns true if the source does not show what is at or below the path of a destination entry. */
+static bool is_hidden_in_source(const struct planner *p, const struct tree_entry *e) {
+    for (const struct tree_entry *at = e; at; at = at->parent) {
+        const struct tree_entry *other = find_either(p->source, at);
+        if (other && (other->state != ENTRY_PRESENT || (!other->taken && (at == e || !other->is_directory)))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A stored folder is only a name, so it can be deleted while names below it stay. A local directory cannot. */
+static void protect(struct planner *p) {
+    for (size_t i = p->destination->count; i-- > 0;) {
+        struct tree_entry *e = p->destination->all[i];
+        e->is_protected |= !p->options->delete_extra || !e->taken || e->state != ENTRY_PRESENT || e->counterpart ||
+                           is_hidden_in_source(p, e);
+        if (e->is_protected && e->parent && is_restore(p)) {
+            e->parent->is_protected = true;
+        }
+    }
+}
+
+/* ---- comparing --------------------------------------------------------------------------------------------------- */
+
+bool plan_compares_digests(const struct tree_entry *source, const struct tree_entry *destination,
+                           const struct plan_options *options) {
+    uint32_t mode = source->metadata.mode;
+    return options->skip_unchanged && !source->is_directory && source->size == destination->size &&
+           (options->checksum || mode == 0 || S_ISLNK(mode));
+}
+
+static bool same_time(const struct tree_entry *source, const struct tree_entry *destination) {
+    uint64_t a = source->metadata.mtime_ns, b = destination->metadata.mtime_ns;
+    return a == b || a - b < destination->precision_ns || b - a < destination->precision_ns;
+}
+
+/* A name that was stored without an owner is restored as root's when root restores it. */
+static bool same_owner(const struct planner *p, const struct file_metadata *from, const struct file_metadata *to) {
+    if (!(from->flags & METADATA_OWNER)) {
+        return true;
+    }
+    if (!is_restore(p) && !(to->flags & METADATA_OWNER)) {
+        return from->uid == 0 && from->gid == 0 && !(from->mode & (S_ISUID | S_ISGID));
+    }
+    return from->uid == to->uid && from->gid == to->gid;
+}
+
+static bool same_metadata(const struct planner *p, const struct file_metadata *from, const struct file_metadata *to) {
+    if (!is_restore(p)) {
+        return from->mode == to->mode && same_owner(p, from, to) &&
+               ((from->flags & METADATA_NO_XATTRS) || metadata_same_xattrs(from, to)) &&
+               from->link_depth == to->link_depth && memcmp(from->link_id, to->link_id, sizeof(to->link_id)) == 0;
+    }
+    /* Set-ID bits that the restore withholds are not taken from a file that is otherwise up to date. */
+    uint32_t ignored = (S_ISUID | (S_ISDIR(to->mode) && (from->flags & METADATA_OWNER) ? 0 : S_ISGID)) & ~from->mode;
+    bool same_mode = from->mode == 0 ? !S_ISLNK(to->mode) : from->mode == (to->mode & ~ignored);
+    return same_mode && same_owner(p, from, to) && (!metadata_knows_xattrs(from) || metadata_same_xattrs(from, to));
+}
+
+static bool is_unchanged(const struct planner *p, const struct tree_entry *e) {
+    const struct tree_entry *other = e->counterpart;
+    if (!p->options->skip_unchanged || !other || other->is_implied ||
+        !same_metadata(p, &e->metadata, &other->metadata)) {
+        return false;
+    }
+    if (e->is_directory) {
+        return e->metadata.mode == 0 || same_time(e, other);
+    }
+    if (plan_compares_digests(e, other, p->options)) {
+        bool same_content = e->has_digest && other->has_digest && digest_equal(&e->digest, &other->digest);
+        return same_content && (!S_ISLNK(e->metadata.mode) || same_time(e, other));
+    }
+    return e->size == other->size && same_time(e, other);
+}
+
+static bool is_linked_already(const struct tree_entry *e) {
+    const struct tree_entry *mine = e->counterpart, *target = e->link_target->counterpart;
+    return !e->link_target->changes && mine && target && mine->device == target->device && mine->inode == target->inode;
+}
+
+/* ---- actions ----------------------------------------------------------------------------------------------------- */
+
+static void check_source_state(struct planner *p, struct tree_entry *e) {
+    if (e->state == ENTRY_UNREADABLE || e->state == ENTRY_UNNAMEABLE) {
+        emit(p, ACTION_FAIL, e, NULL);
+    } else if (e->state == ENTRY_SPECIAL || e->state == ENTRY_NODE || e->state == ENTRY_MOUNT) {
+        emit(p, ACTION_SKIP, e, NULL);
+    }
+    e->blocked = e->state != ENTRY_PRESENT && e->state != ENTRY_MOUNT && e->state != ENTRY_NOT_WALKED;
+}
+
+/* The swarm can hold a file and a folder of one name, so the new one is stored even though that is an error. */
+static void check_stored_obstacle(struct planner *p, struct tree_entry *e) {
+    const struct tree_entry *other = entries_find(p->destination, e->path, !e->is_directory);
+    if (other && other->taken && !p->options->delete_extra) {
+        emit(p, ACTION_FAIL, e, other);
+    }
+}
+
+static void check_local_obstacle(struct planner *p, struct tree_entry *e) {
+    struct tree_entry *other = find_either(p->destination, e);
+    if (!other) {
+        return;
+    }
+    bool same_kind = other == e->counterpart;
+    if (same_kind && other->state == ENTRY_MOUNT) {
+        emit(p, ACTION_SKIP, other, NULL);
+        e->blocked = true;
+    } else if (same_kind ? other->state == ENTRY_NODE || other->state == ENTRY_UNREADABLE : other->is_protected) {
+        emit(p, ACTION_FAIL, e, other);
+        e->blocked = true;
+    } else if (!same_kind) {
+        e->staged = e;
+    }
+}
+
+static void find_obstacles(struct planner *p) {
+    for (size_t i = 0; i < p->source->count; i++) {
+        struct tree_entry *e = p->source->all[i];
+        e->staged = e->parent ? e->parent->staged : NULL;
+        e->blocked = e->parent && e->parent->blocked;
+        if (e->taken && !e->blocked) {
+            check_source_state(p, e);
+        }
+        if (e->taken && !e->blocked && is_restore(p)) {
+            check_local_obstacle(p, e);
+        } else if (e->taken && !e->blocked) {
+            check_stored_obstacle(p, e);
+        }
+    }
+}
+
+/* A restore has to create every directory above a taken entry, also an excluded one, which gets no metadata. */
+static void take_needed_directories(struct planner *p) {
+    for (size_t i = p->source->count; i-- > 0;) {
+        struct tree_entry *e = p->source->all[i];
+        if (e->taken && e->parent && !e->parent->taken) {
+            e->parent->taken = true;
+            metadata_release(&e->parent->metadata);
+            e->parent->metadata = (struct file_metadata){0};
+        }
+    }
+}
+
+static void find_changes(struct planner *p) {
+    for (size_t i = 0; i < p->source->count; i++) {
+        struct tree_entry *e = p->source->all[i];
+        if (!e->taken || e->blocked) {
+            continue;
+        }
+        bool unchanged = e->link_target ? is_linked_already(e) : is_unchanged(p, e);
+        e->changes = !unchanged && (is_restore(p) || !e->is_implied);
+        p->plan->selected += !e->is_directory;
+        p->plan->unchanged += !e->is_directory && unchanged;
+        if (is_restore(p) && e->changes && e->parent && !(e->is_directory && e->counterpart)) {
+            e->parent->changes = true; /* its time has to be set again */
+        }
+    }
+    for (size_t i = 0; i < p->destination->count; i++) {
+        const struct tree_entry *e = p->destination->all[i];
+        struct tree_entry *above = e->parent ? e->parent->counterpart : NULL;
+        p->plan->deletions += !e->is_protected && !e->is_directory;
+        if (is_restore(p) && !e->is_protected && above && above->taken && !above->blocked) {
+            above->changes = true;
+        }
+    }
+}
+
+static void emit_changes(struct planner *p) {
+    for (size_t i = 0; i < p->source->count; i++) {
+        struct tree_entry *e = p->source->all[i];
+        bool is_existing_root = is_restore(p) && !e->parent && e->counterpart && !e->counterpart->is_implied;
+        if (e->changes && !is_existing_root) {
+            emit(p, e->is_directory ? ACTION_DIRECTORY : e->link_target ? ACTION_LINK : ACTION_TRANSFER, e, NULL);
+        }
+    }
+}
+
+static void emit_destructive(struct planner *p) {
+    for (size_t i = p->destination->count; i-- > 0;) {
+        struct tree_entry *e = p->destination->all[i];
+        if (!e->is_protected && !e->is_implied) {
+            emit(p, ACTION_DELETE, e, NULL);
+        }
+    }
+    for (size_t i = p->source->count; i-- > 0;) {
+        struct tree_entry *e = p->source->all[i];
+        if (e->staged == e) {
+            emit(p, ACTION_SWAP, e, NULL);
+        }
+        if (p->options->direction != PLAN_MOVE) {
+            continue;
+        }
+        e->is_protected |= !e->taken || e->blocked;
+        if (e->is_protected && e->parent) {
+            e->parent->is_protected = true;
+        } else if (!e->is_protected && e->is_directory && !e->is_implied) {
+            emit(p, ACTION_VACATE, e, NULL);
+        }
+    }
+}
+
+void plan_make(struct tree_entries *source, struct tree_entries *destination, struct filter *filter,
+               const struct plan_options *options, struct tree_plan *out) {
+    struct planner p = {.source = source, .destination = destination, .options = options, .plan = out};
+    CHECK(source->count > 0 && destination->count > 0);
+    *out = (struct tree_plan){0};
+    apply_filter(source, filter, true);
+    apply_filter(destination, filter, false);
+    if (is_restore(&p)) {
+        take_needed_directories(&p);
+    }
+    pair_entries(&p);
+    protect(&p);
+    find_obstacles(&p);
+    if (options->direction == PLAN_STORE) {
+        hard_links_record(source);
+    } else if (is_restore(&p)) {
+        hard_links_resolve(source);
+    }
+    find_changes(&p);
+    if (out->selected == 0 && out->deletions > 0 && out->failures == 0 && !options->allow_empty) {
+        out->refusal = PLAN_EMPTY_SOURCE;
+        out->count = 0;
+        return;
+    }
+    emit_changes(&p);
+    emit_destructive(&p);
+    out->refusal = out->deletions > options->max_delete ? PLAN_TOO_MANY : PLAN_ACCEPTED;
+}
+
+void plan_release(struct tree_plan *p) {
+    free(p->actions);
+    *p = (struct tree_plan){0};
+}
+
+bool plan_may_delete(const struct tree_plan *p, bool all_succeeded) {
+    return all_succeeded && p->failures == 0 && p->refusal == PLAN_ACCEPTED;
+}

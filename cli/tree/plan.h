@@ -1,0 +1,67 @@
+/* The planner of sync, put -r, get -r, cp -r and mv -r: a pure function from two listings, a filter and options to a
+ * list of actions. It alone decides what is deleted, and plan_may_delete alone decides whether. */
+#ifndef SHOAL_PLAN_H
+#define SHOAL_PLAN_H
+
+#include "cli/tree/entries.h"
+#include "cli/tree/filter.h"
+
+#define PLAN_NO_LIMIT UINT64_MAX
+
+enum plan_direction { PLAN_STORE, PLAN_RESTORE, PLAN_COPY, PLAN_MOVE };
+
+struct plan_options {
+    enum plan_direction direction;
+    bool skip_unchanged;
+    bool checksum; /* compare digests instead of times */
+    bool delete_extra;
+    bool allow_empty;
+    uint64_t max_delete; /* files and links */
+};
+
+/* Actions appear in the order of the listings, except for ACTION_DELETE and ACTION_VACATE, which list a directory after
+ * its content. The last three kinds are destructive: they run after all others, and only if plan_may_delete says so. */
+enum action_kind {
+    ACTION_SKIP,      /* print a notice: `entry` is left out because of its state */
+    ACTION_FAIL,      /* print an error: `entry` cannot be transferred because of its state, or `obstacle` */
+    ACTION_DIRECTORY, /* create the directory if necessary, and set its metadata */
+    ACTION_TRANSFER,  /* a file or symbolic link */
+    ACTION_LINK,      /* make it a hard link to entry->link_target, after all transfers */
+    ACTION_DELETE,    /* `entry` is in the destination */
+    ACTION_VACATE,    /* remove a source folder whose content has moved */
+    /* A local file becomes a directory or the reverse. The new one was written under a temporary name, the old one has
+     * just been deleted, and `entry` now gets its name. */
+    ACTION_SWAP
+};
+
+struct plan_action {
+    enum action_kind kind;
+    struct tree_entry *entry;
+    const struct tree_entry *obstacle; /* of ACTION_FAIL: the destination entry that is in the way, or NULL */
+};
+
+enum plan_refusal {
+    PLAN_ACCEPTED,
+    PLAN_EMPTY_SOURCE, /* the plan has no actions */
+    PLAN_TOO_MANY      /* the plan has its transfers, but nothing is deleted */
+};
+
+struct tree_plan {
+    struct plan_action *actions;
+    size_t count, capacity;
+    enum plan_refusal refusal;
+    uint64_t selected, unchanged, deletions; /* files and links */
+    uint64_t failures;                       /* number of ACTION_FAIL */
+};
+
+/* Both listings are finished. The actions point into them, and the planner's fields in their entries are set. */
+void plan_make(struct tree_entries *source, struct tree_entries *destination, struct filter *filter,
+               const struct plan_options *options, struct tree_plan *out);
+void plan_release(struct tree_plan *p);
+/* `all_succeeded`: every action that is not destructive has run without error, and its result is durable. */
+bool plan_may_delete(const struct tree_plan *p, bool all_succeeded);
+/* Returns true if the planner will compare the digests of two files or links, so the local one has to be computed. */
+bool plan_compares_digests(const struct tree_entry *source, const struct tree_entry *destination,
+                           const struct plan_options *options);
+
+#endif

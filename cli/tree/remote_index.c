@@ -1,0 +1,197 @@
+#include "cli/tree/remote_index.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/name_escape.h"
+#include "cli/tree/worker_pool.h"
+#include "cli/snapshot.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/machine/name.h"
+
+#define SUBSTITUTE_STEM_MAX 200 /* bytes of the original component */
+#define SUBSTITUTE_TAG_SIZE 4   /* bytes of a digest */
+
+bool remote_name(const char *prefix, const struct tree_entry *e, char out[REMOTE_NAME_SIZE]) {
+    size_t size = strlen(prefix), bucket_size = strcspn(prefix, "/") + 1;
+    CHECK(size < REMOTE_NAME_SIZE - 1 && bucket_size <= size);
+    memcpy(out, prefix, size);
+    if (!name_escape(e->path, out + size, REMOTE_NAME_SIZE - size - 1)) {
+        return false;
+    }
+    size = strlen(out);
+    if (e->is_directory && e->path[0] != '\0') {
+        out[size++] = '/';
+        out[size] = '\0';
+    }
+    return size - bucket_size <= NAME_KEY_MAX;
+}
+
+/* ---- listing ----------------------------------------------------------------------------------------------------- */
+
+struct index_reader {
+    const char *prefix;
+    bool for_local_paths;
+    struct tree_entries *entries;
+};
+
+/* Resolves empty components, "." and "..". Returns false if a ".." leads out of the tree; it is kept in the path. */
+static bool normalize(const char *name, char *out) {
+    size_t used = 0, outside = 0;
+    for (size_t size; *name != '\0'; name += size + (name[size] == '/')) {
+        size = strcspn(name, "/");
+        bool is_up = size == 2 && name[0] == '.' && name[1] == '.';
+        if (is_up && used > outside) {
+            const char *slash = memrchr(out, '/', used);
+            used = slash ? (size_t)(slash - out) : 0;
+        } else if (size > 1 || (size == 1 && name[0] != '.')) {
+            used += (size_t)snprintf(out + used, size + 2, "%s%.*s", used > 0 ? "/" : "", (int)size, name);
+            outside = is_up ? used : outside;
+        }
+    }
+    out[used] = '\0';
+    return outside == 0;
+}
+
+static bool add_entry(void *ctx, const struct client_entry *listed) {
+    const struct index_reader *r = ctx;
+    char name[REMOTE_NAME_SIZE + sizeof("default/")], path[sizeof(name)];
+    bool has_bucket = memchr(listed->name.bytes, '/', listed->name.size) != NULL;
+    int size = snprintf(name, sizeof(name), "%s%.*s", has_bucket ? "" : "default/", (int)listed->name.size,
+                        listed->name.bytes);
+    if (strncmp(name, r->prefix, strlen(r->prefix)) != 0) {
+        return true;
+    }
+    bool is_inside = normalize(name + strlen(r->prefix), path);
+    bool is_directory = name[size - 1] == '/' && listed->size == 0;
+    if (listed->attributes.mode & METADATA_ESCAPED) {
+        name_unescape(path);
+    }
+    if (!is_inside) {
+        for (char *slash = path; (slash = strchr(slash, '/')) != NULL;) {
+            *slash = '_'; /* so that it implies no directory */
+        }
+    }
+    struct tree_entry *e = entries_add(r->entries, is_directory || path[0] != '\0' ? path : "unnamed", is_directory);
+    e->state = is_inside || !r->for_local_paths ? ENTRY_PRESENT : ENTRY_UNNAMEABLE;
+    e->name = strdup(name);
+    CHECK(e->name);
+    e->size = listed->size;
+    e->has_digest = true;
+    e->has_record = listed->attributes.mode & METADATA_RECORD;
+    e->is_hard_link = listed->attributes.mode & METADATA_LINKED;
+    memcpy(e->version, listed->version, sizeof(e->version));
+    memcpy(e->digest.bytes, listed->digest, sizeof(e->digest.bytes));
+    metadata_decode(
+        &(const struct attributes){.mode = listed->attributes.mode, .changed_ns = listed->attributes.changed_ns},
+        &e->metadata);
+    return true;
+}
+
+int remote_index_read(const struct tree_options *o, const char *prefix, struct tree_entries *out) {
+    bool for_local_paths = o->plan.direction == PLAN_STORE || o->plan.direction == PLAN_RESTORE;
+    struct index_reader r = {.prefix = prefix, .for_local_paths = for_local_paths, .entries = out};
+    const struct listing_params params = {.prefix = prefix, .each = add_entry, .ctx = &r};
+    int exit_code = snapshot_list(o->command, o->data_directory, &params, o->at_ms);
+    entries_finish(out);
+    return exit_code;
+}
+
+bool remote_index_is_empty(const struct tree_entries *l) {
+    return l->count == 1 && l->all[0]->is_implied;
+}
+
+/* ---- substitute paths -------------------------------------------------------------------------------------------- */
+
+static size_t append_substitute(char *out, const char *component, size_t size, const char *seed, size_t seed_size) {
+    char tag[HEX_SIZE(SUBSTITUTE_TAG_SIZE)];
+    struct digest digest;
+    size_t stem = size < SUBSTITUTE_STEM_MAX ? size : SUBSTITUTE_STEM_MAX;
+    while (stem > 0 && stem < size && (component[stem] & 0xc0) == 0x80) {
+        stem--;
+    }
+    digest_of(seed, seed_size, &digest);
+    hex_encode(digest.bytes, SUBSTITUTE_TAG_SIZE, tag);
+    return (size_t)snprintf(out, NAME_MAX + 1, "%.*s~%s", (int)stem, component, tag);
+}
+
+static void substitute_path(const struct tree_entry *e, bool collides, char out[PATH_MAX]) {
+    size_t used = 0;
+    for (const char *at = e->path;; at++) {
+        size_t size = strcspn(at, "/");
+        if (at[size] == '\0' && collides) {
+            used += append_substitute(out + used, at, size, e->name, strlen(e->name));
+        } else if (size > NAME_MAX) {
+            used += append_substitute(out + used, at, size, at, size);
+        } else {
+            memcpy(out + used, at, size);
+            used += size;
+        }
+        at += size;
+        out[used++] = *at;
+        if (*at == '\0') {
+            return;
+        }
+    }
+}
+
+void remote_index_make_restorable(struct tree_entries *l) {
+    struct tree_entries result = {0};
+    for (size_t i = 0; i < l->count; i++) {
+        struct tree_entry *e = l->all[i];
+        char path[PATH_MAX];
+        bool is_first = entries_find(l, e->path, e->is_directory) == e;
+        if (e->is_implied || (e->is_directory && !is_first)) {
+            continue;
+        }
+        substitute_path(e, !is_first || (!e->is_directory && entries_find(l, e->path, true)), path);
+        if (strcmp(path, e->path) != 0 && !e->is_directory && e->state == ENTRY_PRESENT) {
+            cli_error("warning: %s has no valid local path of its own; its path is %s", e->name, path);
+        }
+        struct tree_entry *copy = entries_add(&result, path, e->is_directory);
+        memcpy(copy, e, offsetof(struct tree_entry, path));
+        e->name = NULL;
+        e->metadata.xattrs = NULL;
+    }
+    entries_release(l);
+    entries_finish(&result);
+    *l = result;
+}
+
+/* ---- records ----------------------------------------------------------------------------------------------------- */
+
+/* A version that was replaced since the listing keeps its incomplete metadata, and so counts as changed. */
+static int load_record(void *ctx, struct pool_worker *w, void *job) {
+    struct tree_entry *e = job;
+    struct client_message request = {.kind = CLIENT_STAT, .u.get.name = client_text_of(e->name)}, reply;
+    (void)ctx;
+    memcpy(request.u.get.version, e->version, sizeof(e->version));
+    int rc = local_send(&w->local, &request);
+    rc = rc < 0 ? rc : local_expect(&w->local, CLIENT_STAT_REPLY, &reply, NULL);
+    if (rc == 0) {
+        metadata_decode(&reply.u.stat_reply.attributes, &e->metadata);
+    }
+    return rc == 0 || rc == ERR_NOT_FOUND ? CLI_DONE : local_complain(&w->local, rc);
+}
+
+int remote_index_load_records(const struct tree_options *o, struct tree_entries *l, const struct tree_entries *local) {
+    struct worker_pool *pool = malloc(sizeof(*pool));
+    CHECK(pool);
+    pool_start(pool, &(const struct pool_params){
+                         .command = o->command, .dir = o->data_directory, .interrupt_fd = -1, .work = load_record});
+    for (size_t i = 0; i < l->count; i++) {
+        struct tree_entry *e = l->all[i];
+        bool is_compared = o->plan.skip_unchanged && entries_find(local, e->path, e->is_directory);
+        bool is_planned = o->plan.direction == PLAN_RESTORE && (e->is_directory || e->is_hard_link);
+        if (e->has_record && (is_compared || is_planned) && !pool_submit(pool, e)) {
+            break;
+        }
+    }
+    int exit_code = pool_finish(pool);
+    free(pool);
+    return exit_code;
+}

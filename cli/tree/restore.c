@@ -1,0 +1,327 @@
+/* get -r and sync --back: executes a plan whose destination is a local directory.
+ *
+ *   unlock and create directories -> files -> hard links -> syncfs -> delete, swap -> directory metadata -> syncfs */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/interrupt.h"
+#include "cli/names.h"
+#include "cli/tree/metadata_io.h"
+#include "cli/tree/remote_index.h"
+#include "cli/tree/restore_internal.h"
+#include "cli/tree/scan.h"
+#include "crypto/check.h"
+
+static void fail_if(struct tree_restoring *r, const struct tree_entry *e, int error) {
+    if (error) {
+        (void)transfer_error(&r->transfer, r->transfer.to, e->path, strerror(error));
+        r->transfer.failed++;
+    }
+}
+
+/* Runs one system call on the last component of a path. Returns 0 or an errno. */
+static int at_parent(const struct tree_restoring *r, const char *path,
+                     int (*call)(int parent, const char *base, const struct tree_entry *e),
+                     const struct tree_entry *e) {
+    const char *base;
+    int parent = safe_open_parent(r->root, path, &base);
+    int error = parent < 0 || call(parent, base, e) != 0 ? errno : 0;
+    if (parent >= 0) {
+        close(parent);
+    }
+    return error;
+}
+
+/* ---- directories ------------------------------------------------------------------------------------------------- */
+
+static int change_mode(const struct tree_restoring *r, const struct tree_entry *e, mode_t mode) {
+    int fd = safe_open(r->root, e->path, O_RDONLY | O_DIRECTORY);
+    int error = fd < 0 || fchmod(fd, mode & ALLPERMS) != 0 ? errno : 0;
+    if (fd >= 0) {
+        close(fd);
+    }
+    return error;
+}
+
+/* An earlier restore may have made a directory read-only. The planner's `changes` is unused in the destination, and
+ * marks the directories that were unlocked. If unlocking fails, writing reports the error. */
+static void unlock_directories(struct tree_restoring *r) {
+    const struct transfer *t = &r->transfer;
+    for (size_t i = 0; i < t->destination.count && !t->options->policy.nothing; i++) {
+        struct tree_entry *e = t->destination.all[i];
+        const struct tree_entry *stored = e->counterpart;
+        bool is_written = stored ? stored->changes && stored->metadata.mode != 0 : e->taken;
+        if (e->is_directory && !e->is_implied && e->state == ENTRY_PRESENT && is_written &&
+            (e->metadata.mode & S_IRWXU) != S_IRWXU && (stored || t->options->plan.delete_extra)) {
+            e->changes = change_mode(r, e, e->metadata.mode | S_IRWXU) == 0;
+        }
+    }
+}
+
+static void relock_directories(struct tree_restoring *r) {
+    for (size_t i = r->transfer.destination.count; i-- > 0;) {
+        const struct tree_entry *e = r->transfer.destination.all[i];
+        int error = e->changes ? change_mode(r, e, e->metadata.mode) : 0;
+        fail_if(r, e, error == ENOENT || error == ENOTDIR || error == ELOOP ? 0 : error);
+    }
+}
+
+/* A directory stays private until it gets its own mode. */
+static int make_directory(int parent, const char *base, const struct tree_entry *e) {
+    return mkdirat(parent, base, e->metadata.mode != 0 ? S_IRWXU : ACCESSPERMS) == 0 || errno == EEXIST ? 0 : -1;
+}
+
+static void create_directories(struct tree_restoring *r) {
+    const struct tree_plan *plan = &r->transfer.plan;
+    for (size_t i = 0; i < plan->count; i++) {
+        struct tree_entry *e = plan->actions[i].entry;
+        char path[PATH_MAX];
+        if (plan->actions[i].kind == ACTION_DIRECTORY && e->parent && !e->counterpart) {
+            int error = at_parent(r, restore_path(r, e, path), make_directory, e);
+            fail_if(r, e, error);
+            e->blocked = error != 0;
+        }
+    }
+}
+
+static void finish_directories(struct tree_restoring *r) {
+    struct transfer *t = &r->transfer;
+    for (size_t i = t->plan.count; i-- > 0;) {
+        const struct tree_entry *e = t->plan.actions[i].entry;
+        char shown[2 * PATH_MAX];
+        if (t->plan.actions[i].kind != ACTION_DIRECTORY || e->blocked || e->metadata.mode == 0 ||
+            (e->staged && !r->swapped)) {
+            continue;
+        }
+        int fd = safe_open(r->root, e->path, O_RDONLY | O_DIRECTORY);
+        fail_if(r, e, fd < 0 ? errno : 0);
+        if (fd >= 0) {
+            (void)snprintf(shown, sizeof(shown), "%s/%s", t->to, e->path);
+            t->failed += metadata_complain(shown, metadata_apply(fd, &e->metadata)) != CLI_DONE;
+            close(fd);
+        }
+    }
+}
+
+/* Flushes the file system of the root, and those that are mounted below it. */
+static void flush(struct tree_restoring *r) {
+    struct transfer *t = &r->transfer;
+    for (size_t i = 0; i < t->destination.count; i++) {
+        const struct tree_entry *e = t->destination.all[i];
+        char cause[128];
+        if (e->parent && (!e->is_directory || e->state != ENTRY_PRESENT || e->device == e->parent->device)) {
+            continue;
+        }
+        int fd = e->parent ? safe_open(r->root, e->path, O_RDONLY | O_DIRECTORY) : r->root;
+        if (fd < 0 || syncfs(fd) != 0) {
+            (void)snprintf(cause, sizeof(cause), "cannot flush to disk: %s; check the disk and retry", strerror(errno));
+            (void)transfer_error(t, t->to, e->path, cause);
+            t->failed++;
+        }
+        if (fd >= 0 && fd != r->root) {
+            close(fd);
+        }
+    }
+}
+
+/* ---- deleting ---------------------------------------------------------------------------------------------------- */
+
+static int remove_entry(int parent, const char *base, const struct tree_entry *e) {
+    return unlinkat(parent, base, e->is_directory ? AT_REMOVEDIR : 0);
+}
+
+/* The file may have been written since the scan. On a file system that ignores case, it may be one just restored. */
+static int remove_if_unchanged(int parent, const char *base, const struct tree_entry *e) {
+    struct stat st;
+    if (fstatat(parent, base, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+        return -1;
+    }
+    if (!e->is_directory && (st.st_ino != e->inode || (uint64_t)st.st_size != e->size ||
+                             metadata_time_of(&st.st_mtim) != e->metadata.mtime_ns)) {
+        errno = ESTALE;
+        return -1;
+    }
+    return remove_entry(parent, base, e);
+}
+
+static int rename_to_final(int parent, const char *base, const struct tree_entry *e) {
+    const char *slash = strrchr(e->path, '/');
+    return renameat(parent, base, parent, slash ? slash + 1 : e->path);
+}
+
+/* Signals wait until the end: the old entry of a swap must not go without the new one taking its name. */
+static void delete_and_swap(struct tree_restoring *r) {
+    struct transfer *t = &r->transfer;
+    for (size_t i = 0; i < t->plan.count; i++) {
+        const struct plan_action *a = &t->plan.actions[i];
+        char path[PATH_MAX];
+        int error = a->kind == ACTION_DELETE ? at_parent(r, a->entry->path, remove_if_unchanged, a->entry)
+                    : a->kind == ACTION_SWAP ? at_parent(r, restore_path(r, a->entry, path), rename_to_final, a->entry)
+                                             : 0;
+        if (a->kind == ACTION_DELETE && error == 0) {
+            transfer_done(t, a);
+        } else if (a->kind == ACTION_DELETE && (error == ESTALE || error == ENOTEMPTY || error == EEXIST)) {
+            (void)transfer_error(t, t->to, a->entry->path, "changed during the run: not deleted");
+            t->skipped++;
+        } else {
+            fail_if(r, a->entry, a->kind == ACTION_DELETE && error == ENOENT ? 0 : error);
+        }
+    }
+    r->swapped = true;
+}
+
+static void discard_staged(struct tree_restoring *r) {
+    const struct tree_entries *source = &r->transfer.source;
+    for (size_t i = source->count; i-- > 0;) {
+        const struct tree_entry *e = source->all[i];
+        char path[PATH_MAX];
+        int error = e->staged && e->changes ? at_parent(r, restore_path(r, e, path), remove_entry, e) : 0;
+        fail_if(r, e, error == ENOENT ? 0 : error);
+    }
+}
+
+/* ---- the run ----------------------------------------------------------------------------------------------------- */
+
+static bool has_destructive_actions(const struct tree_plan *plan) {
+    return plan->count > 0 && plan->actions[plan->count - 1].kind >= ACTION_DELETE;
+}
+
+static void execute(struct tree_restoring *r) {
+    struct transfer *t = &r->transfer;
+    struct interrupt interrupt;
+    interrupt_open(&interrupt);
+    t->interrupt_fd = interrupt.fd;
+    temp_name(r->stage);
+    unlock_directories(r);
+    create_directories(r);
+    transfer_run(t, 1 << ACTION_TRANSFER, restore_file, r);
+    transfer_run(t, 1 << ACTION_LINK, restore_hard_link, r);
+    if (has_destructive_actions(&t->plan)) {
+        flush(r);
+    }
+    if (transfer_may_delete(t)) {
+        delete_and_swap(r);
+    } else {
+        discard_staged(r);
+    }
+    relock_directories(r);
+    finish_directories(r);
+    flush(r);
+    if (r->withheld) {
+        cli_error("warning: set-user-ID bits, capabilities or privileged extended attributes were not restored; if you "
+                  "trust the stored tree, restore as root with --setuid");
+    }
+    interrupt_close(&interrupt);
+}
+
+static int open_root(struct tree_restoring *r, const struct node_guard *guard) {
+    struct transfer *t = &r->transfer;
+    char copy[PATH_MAX];
+    (void)snprintf(copy, sizeof(copy), "%s", t->to);
+    r->root = open(t->to, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool is_missing = r->root < 0 && errno == ENOENT && t->to[0] != '\0';
+    int nearest = is_missing ? open(dirname(copy), O_PATH | O_DIRECTORY | O_CLOEXEC) : r->root;
+    if (nearest < 0) {
+        return is_missing && t->options->dry_run ? CLI_DONE : transfer_error(t, t->to, "", strerror(errno));
+    }
+    bool is_guarded = node_guard_encloses(guard, nearest);
+    if (is_missing) {
+        close(nearest);
+    }
+    return is_guarded ? transfer_error(t, t->to, "", "inside the data directory of a Shoal node: restore elsewhere")
+                      : CLI_DONE;
+}
+
+static int create_root(struct tree_restoring *r) {
+    struct transfer *t = &r->transfer;
+    if (make_directory(AT_FDCWD, t->to, t->source.all[0]) == 0) {
+        r->root = open(t->to, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    }
+    return r->root >= 0 ? CLI_DONE : transfer_error(t, t->to, "", strerror(errno));
+}
+
+/* An existing root keeps its own metadata. The exception is an empty directory, such as the mount point of a new disk,
+ * in a restore with owners. A shared directory like /tmp is never changed. */
+static bool is_blank_root(const struct tree_restoring *r) {
+    const struct transfer *t = &r->transfer;
+    if (!(t->source.all[0]->metadata.flags & METADATA_OWNER) || (t->destination.all[0]->metadata.mode & S_ISVTX)) {
+        return false;
+    }
+    DIR *directory = opendir(t->to);
+    bool is_blank = directory != NULL;
+    for (const struct dirent *e; is_blank && (e = readdir(directory)) != NULL;) {
+        is_blank = strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 || strcmp(e->d_name, "lost+found") == 0;
+    }
+    if (directory) {
+        (void)closedir(directory);
+    }
+    return is_blank;
+}
+
+static int read_destination(struct tree_restoring *r) {
+    struct transfer *t = &r->transfer;
+    struct tree_options *o = t->options;
+    struct node_guard guard;
+    node_guard_init(&guard, o->data_directory);
+    int exit_code = open_root(r, &guard);
+    struct scan_params scan = {.root = r->root,
+                               .root_path = t->to,
+                               .prefix = t->from,
+                               .filter = &o->filter,
+                               .guard = &guard,
+                               .only = o->plan.delete_extra ? NULL : &t->source,
+                               .policy = o->policy,
+                               .one_file_system = o->one_file_system,
+                               .interrupt_fd = -1};
+    scan.policy.xattrs &= o->plan.skip_unchanged && !o->policy.nothing;
+    if (r->root >= 0 && exit_code == CLI_DONE) {
+        scan_tree(&scan, &t->destination);
+    } else {
+        entries_finish(&t->destination);
+    }
+    exit_code = exit_code ? exit_code : remote_index_load_records(o, &t->source, &t->destination);
+    for (size_t i = 0; i < t->source.count; i++) {
+        (void)metadata_restrict(&t->source.all[i]->metadata, &o->policy); /* files report this when they are written */
+    }
+    if (exit_code == CLI_DONE && r->root >= 0) {
+        t->destination.all[0]->is_implied = is_blank_root(r);
+    }
+    if (exit_code == CLI_DONE && r->root >= 0 && o->plan.skip_unchanged) {
+        scan_digests(&scan, &t->destination, &t->source, &o->filter, &o->plan);
+        scan_precision(r->root, &t->destination, &t->source);
+    }
+    return exit_code;
+}
+
+int tree_restore(struct tree_options *o, const char *folder, const char *directory) {
+    struct tree_restoring *r = calloc(1, sizeof(*r));
+    CHECK(r);
+    struct transfer *t = &r->transfer;
+    transfer_init(t, o, folder, directory);
+    r->root = -1;
+    int exit_code = remote_index_read(o, folder, &t->source);
+    if (exit_code == CLI_DONE && remote_index_is_empty(&t->source) && !o->plan.allow_empty) {
+        exit_code = names_complain_of_empty_folder(o->command, folder);
+    }
+    remote_index_make_restorable(&t->source);
+    exit_code = exit_code ? exit_code : read_destination(r);
+    if (exit_code == CLI_DONE && transfer_plan(t)) {
+        exit_code = r->root < 0 ? create_root(r) : CLI_DONE;
+        if (exit_code == CLI_DONE) {
+            execute(r);
+        }
+    }
+    exit_code = exit_code == CLI_DONE ? transfer_finish(t) : exit_code;
+    if (r->root >= 0) {
+        close(r->root);
+    }
+    transfer_release(t);
+    free(r);
+    return exit_code;
+}

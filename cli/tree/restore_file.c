@@ -1,0 +1,205 @@
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/tree/metadata_io.h"
+#include "cli/tree/restore_internal.h"
+#include "cli/snapshot.h"
+#include "crypto/errors.h"
+#include "node/machine/file_digest.h"
+
+#define STAGE_TAG_SIZE 8 /* bytes of a digest */
+
+struct file_restoring {
+    struct tree_restoring *tree;
+    struct tree_entry *entry;
+    struct pool_worker *worker;
+    int parent;
+    const char *base;
+    struct temp_file temp; /* fd -1: the content is a link's target and goes into the worker's block */
+    struct file_metadata metadata;
+    struct metadata_failure failure;
+};
+
+const char *restore_path(const struct tree_restoring *r, const struct tree_entry *e, char out[PATH_MAX]) {
+    char tag[HEX_SIZE(STAGE_TAG_SIZE)];
+    struct digest digest;
+    if (!e->staged || r->swapped) {
+        return e->path;
+    }
+    const char *above = e->staged->parent->path;
+    size_t size = strlen(e->staged->path);
+    digest_of(e->staged->path, size, &digest);
+    hex_encode(digest.bytes, STAGE_TAG_SIZE, tag);
+    (void)snprintf(out, PATH_MAX, "%s%s%s-%s%s", above, above[0] != '\0' ? "/" : "", r->stage, tag, e->path + size);
+    return out;
+}
+
+static int fail(struct file_restoring *f, const char *cause) {
+    return transfer_error(&f->tree->transfer, f->tree->transfer.to, f->entry->path, cause);
+}
+
+/* The response may be unfinished, in which case the pool opens a new connection. */
+static int fail_request(struct file_restoring *f, int rc) {
+    progress_clear(&f->tree->transfer.progress);
+    return rc == ERR_ABORTED ? CLI_FAILED : local_complain(&f->worker->local, rc);
+}
+
+/* `digest` is NULL for a composed file, which only the node can verify. */
+static int receive(struct file_restoring *f, uint64_t size, const struct digest *digest) {
+    struct local *l = &f->worker->local;
+    struct file_digester digester;
+    struct client_message m;
+    file_digester_init(&digester, size);
+    for (uint64_t taken = 0;; taken += m.u.data.size) {
+        int rc = local_receive(l, &m, NULL), error = 0;
+        if (rc == 0 && m.kind == CLIENT_END) {
+            bool matches = taken == size && (!digest || file_digester_matches(&digester, digest));
+            return matches ? CLI_DONE : fail(f, "the received data is corrupt (its digest differs); retry");
+        }
+        rc = rc                             ? rc
+             : m.kind != CLIENT_DATA        ? local_refused(l, &m)
+             : m.u.data.size > size - taken ? local_broken(l)
+                                            : 0;
+        if (rc != 0) {
+            return fail_request(f, rc);
+        }
+        file_digester_add(&digester, m.u.data.bytes, m.u.data.size);
+        if (f->temp.fd >= 0) {
+            error = file_write(f->temp.fd, m.u.data.bytes, m.u.data.size, f->metadata.flags & METADATA_SPARSE);
+        } else {
+            memcpy(f->worker->block + taken, m.u.data.bytes, m.u.data.size);
+        }
+        if (error) {
+            return fail(f, strerror(error));
+        }
+        progress_add(&f->tree->transfer.progress, m.u.data.size);
+    }
+}
+
+static int write_link(struct file_restoring *f, uint64_t size, const struct digest *digest) {
+    char *target = (char *)f->worker->block, above[2 * PATH_MAX], path[PATH_MAX];
+    int exit_code = size < PATH_MAX ? receive(f, size, digest) : fail(f, "the target of the link is too long");
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    target[size] = '\0';
+    temp_name(f->temp.name);
+    if (strlen(target) != size || symlinkat(target, f->parent, f->temp.name) != 0) {
+        return fail(f, strerror(strlen(target) != size ? EINVAL : errno));
+    }
+    f->temp.is_named = true;
+    (void)snprintf(above, sizeof(above), "%s/%s", f->tree->transfer.to, restore_path(f->tree, f->entry->parent, path));
+    f->failure = metadata_apply_link(f->parent, above, f->temp.name, &f->metadata);
+    if (renameat(f->parent, f->temp.name, f->parent, f->base) != 0) {
+        return fail(f, strerror(errno));
+    }
+    f->temp.is_named = false;
+    return CLI_DONE;
+}
+
+/* A file that replaces another is on the disk first. New files share one syncfs at the end. */
+static int write_file(struct file_restoring *f, uint64_t size, const struct digest *digest) {
+    const struct tree_entry *replaced = f->entry->counterpart;
+    int error = temp_file_open(&f->temp, f->parent, f->metadata.mode != 0 ? 0600 : 0666);
+    int exit_code = error ? fail(f, strerror(error)) : receive(f, size, digest);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    if ((f->metadata.flags & METADATA_SPARSE) && ftruncate(f->temp.fd, (off_t)size) != 0) {
+        return fail(f, strerror(errno));
+    }
+    if (replaced && !(f->metadata.flags & METADATA_OWNER) && S_ISREG(replaced->metadata.mode)) {
+        const struct stat st = {.st_uid = replaced->metadata.uid, .st_gid = replaced->metadata.gid};
+        metadata_inherit_owner(&f->metadata, &st);
+    }
+    f->failure = metadata_apply(f->temp.fd, &f->metadata);
+    error = replaced && fsync(f->temp.fd) != 0 ? errno : temp_file_commit(&f->temp, f->base);
+    return error ? fail(f, strerror(error)) : CLI_DONE;
+}
+
+/* The metadata comes with the content, so the two match even if the name was written since the listing. */
+static int fetch(struct file_restoring *f) {
+    const struct tree_options *o = f->tree->transfer.options;
+    struct client_message head, get = {.kind = CLIENT_GET, .u.get.length = CLIENT_SIZE_UNKNOWN};
+    struct digest digest;
+    get.u.get.name = client_text_of(f->entry->name);
+    if (o->at_ms != SNAPSHOT_NOW) {
+        memcpy(get.u.get.version, f->entry->version, sizeof(get.u.get.version));
+    }
+    int rc = local_send(&f->worker->local, &get);
+    rc = rc < 0 ? rc : local_expect(&f->worker->local, CLIENT_HEAD, &head, NULL);
+    if (rc != 0) {
+        return fail_request(f, rc);
+    }
+    if (memcmp(head.u.head.version, f->entry->version, sizeof(f->entry->version)) != 0) {
+        f->entry->blocked = true; /* its hard links were planned for another version */
+    }
+    memcpy(digest.bytes, head.u.head.digest, sizeof(digest.bytes));
+    metadata_decode(&head.u.head.attributes, &f->metadata);
+    if (metadata_restrict(&f->metadata, &o->policy)) {
+        f->tree->withheld = true;
+    }
+    return (S_ISLNK(f->metadata.mode) ? write_link : write_file)(f, head.u.head.size,
+                                                                 head.u.head.composed ? NULL : &digest);
+}
+
+int restore_file(void *ctx, struct pool_worker *w, void *action) {
+    char path[PATH_MAX], shown[2 * PATH_MAX];
+    struct file_restoring f = {.tree = ctx, .entry = ((struct plan_action *)action)->entry, .worker = w};
+    f.parent = safe_open_parent(f.tree->root, restore_path(f.tree, f.entry, path), &f.base);
+    f.temp = (struct temp_file){.directory = f.parent, .fd = -1};
+    int exit_code = f.parent < 0 ? fail(&f, strerror(errno)) : fetch(&f);
+    temp_file_close(&f.temp);
+    metadata_release(&f.metadata);
+    if (f.parent >= 0) {
+        close(f.parent);
+    }
+    if (exit_code != CLI_DONE) {
+        f.entry->blocked = true;
+        return exit_code;
+    }
+    transfer_done(&f.tree->transfer, action);
+    (void)snprintf(shown, sizeof(shown), "%s/%s", f.tree->transfer.to, f.entry->path);
+    return metadata_complain(shown, f.failure);
+}
+
+/* Returns 0 or an errno. */
+static int make_hard_link(struct tree_restoring *r, const struct tree_entry *e) {
+    char path[PATH_MAX], target_path[PATH_MAX], temp[TEMP_NAME_SIZE];
+    const char *base, *target_base;
+    int target_parent = safe_open_parent(r->root, restore_path(r, e->link_target, target_path), &target_base);
+    if (target_parent < 0) {
+        return errno;
+    }
+    temp_name(temp);
+    int parent = safe_open_parent(r->root, restore_path(r, e, path), &base);
+    int error = parent < 0 || linkat(target_parent, target_base, parent, temp, 0) != 0 ? errno : 0;
+    if (!error) {
+        error = renameat(parent, temp, parent, base) == 0 ? 0 : errno;
+        (void)unlinkat(parent, temp, 0); /* rename keeps both names if they are the same file already */
+    }
+    if (parent >= 0) {
+        close(parent);
+    }
+    close(target_parent);
+    return error;
+}
+
+int restore_hard_link(void *ctx, struct pool_worker *w, void *action) {
+    struct tree_restoring *r = ctx;
+    const struct tree_entry *e = ((struct plan_action *)action)->entry;
+    if (e->link_target->blocked) {
+        return restore_file(ctx, w, action);
+    }
+    int error = make_hard_link(r, e);
+    if (error) {
+        cli_error("warning: %s/%s: cannot make a hard link: %s; restoring a copy", r->transfer.to, e->path,
+                  strerror(error));
+        return restore_file(ctx, w, action);
+    }
+    transfer_done(&r->transfer, action);
+    return CLI_DONE;
+}

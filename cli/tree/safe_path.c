@@ -1,0 +1,170 @@
+#include "cli/tree/safe_path.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <linux/openat2.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "crypto/check.h"
+
+#define HOLE_BLOCK 4096
+#define SELF_PATH_SIZE 32
+
+static int open_component(int at, const char *path, size_t size, int flags) {
+    char name[NAME_MAX + 1];
+    if (size > NAME_MAX || size == 0 || (size == 2 && path[0] == '.' && path[1] == '.')) {
+        errno = size > NAME_MAX ? ENAMETOOLONG : EXDEV;
+        return -1;
+    }
+    memcpy(name, path, size);
+    name[size] = '\0';
+    return openat(at, name, flags | O_NOFOLLOW | O_CLOEXEC);
+}
+
+static int open_stepwise(int root, const char *path, int flags) {
+    for (int at = root;;) {
+        size_t size = strcspn(path, "/");
+        bool is_last = path[size] == '\0';
+        int fd = open_component(at, path, size, is_last ? flags : O_PATH | O_DIRECTORY), error = errno;
+        if (at != root) {
+            close(at);
+        }
+        if (fd < 0 || is_last) {
+            errno = error;
+            return fd;
+        }
+        at = fd;
+        path += size + 1;
+    }
+}
+
+int safe_open(int root, const char *path, int flags) {
+    const struct open_how how = {.flags = (uint64_t)(flags | O_CLOEXEC),
+                                 .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS};
+    path = path[0] != '\0' ? path : ".";
+    int fd = (int)syscall(SYS_openat2, root, path, &how, sizeof(how));
+    /* Old kernels and seccomp filters refuse the call. */
+    return fd < 0 && (errno == ENOSYS || errno == EPERM || errno == EAGAIN) ? open_stepwise(root, path, flags) : fd;
+}
+
+int safe_open_parent(int root, const char *path, const char **ret_base) {
+    char parent[PATH_MAX];
+    const char *slash = strrchr(path, '/');
+    size_t size = slash ? (size_t)(slash - path) : 0;
+    *ret_base = slash ? slash + 1 : path;
+    if (size >= sizeof(parent) || strcmp(*ret_base, "..") == 0) {
+        errno = size >= sizeof(parent) ? ENAMETOOLONG : EXDEV;
+        return -1;
+    }
+    memcpy(parent, path, size);
+    parent[size] = '\0';
+    return safe_open(root, parent, O_PATH | O_DIRECTORY);
+}
+
+/* ---- temporary files --------------------------------------------------------------------------------------------- */
+
+void temp_name(char out[TEMP_NAME_SIZE]) {
+    uint64_t number;
+    CHECK(getrandom(&number, sizeof(number), 0) == sizeof(number));
+    (void)snprintf(out, TEMP_NAME_SIZE, ".shoal-%016" PRIx64, number);
+}
+
+static const char *self_path(int fd, char out[SELF_PATH_SIZE]) {
+    (void)snprintf(out, SELF_PATH_SIZE, "/proc/self/fd/%d", fd);
+    return out;
+}
+
+int temp_file_open(struct temp_file *t, int directory, mode_t mode) {
+    char self[SELF_PATH_SIZE];
+    *t = (struct temp_file){.directory = directory};
+    t->fd = openat(directory, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, mode);
+    if (t->fd >= 0 && access(self_path(t->fd, self), F_OK) == 0) {
+        return 0;
+    }
+    temp_file_close(t); /* an unnamed file can only be linked through /proc */
+    temp_name(t->name);
+    t->fd = openat(directory, t->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+    t->is_named = t->fd >= 0;
+    return t->fd >= 0 ? 0 : errno;
+}
+
+/* Network file systems report failed writes on close, so a file is closed before it replaces another. */
+int temp_file_commit(struct temp_file *t, const char *name) {
+    char self[SELF_PATH_SIZE];
+    if (!t->is_named && linkat(AT_FDCWD, self_path(t->fd, self), t->directory, name, AT_SYMLINK_FOLLOW) != 0) {
+        temp_name(t->name);
+        if (linkat(AT_FDCWD, self, t->directory, t->name, AT_SYMLINK_FOLLOW) != 0) {
+            return errno;
+        }
+        t->is_named = true;
+    }
+    int rc = close(t->fd);
+    t->fd = -1;
+    if (rc != 0 || (t->is_named && renameat(t->directory, t->name, t->directory, name) != 0)) {
+        return errno;
+    }
+    t->is_named = false;
+    return 0;
+}
+
+/* This runs after an error that is being reported, so a second one would add nothing. */
+void temp_file_close(struct temp_file *t) {
+    if (t->fd >= 0) {
+        close(t->fd);
+    }
+    if (t->is_named) {
+        (void)unlinkat(t->directory, t->name, 0);
+    }
+    t->fd = -1;
+    t->is_named = false;
+}
+
+/* ---- writing ----------------------------------------------------------------------------------------------------- */
+
+static int write_all(int fd, const uint8_t *bytes, size_t size) {
+    while (size > 0) {
+        ssize_t wrote = write(fd, bytes, size);
+        if (wrote < 0 && errno != EINTR) {
+            return errno;
+        }
+        bytes += wrote > 0 ? wrote : 0;
+        size -= wrote > 0 ? (size_t)wrote : 0;
+    }
+    return 0;
+}
+
+/* Returns the size of the leading run of blocks that are all zeros, or that are not. */
+static size_t run_size(const uint8_t *bytes, size_t size, bool zeros) {
+    size_t run = 0;
+    while (run < size) {
+        size_t block = size - run < HOLE_BLOCK ? size - run : HOLE_BLOCK;
+        if ((bytes[run] == 0 && memcmp(bytes + run, bytes + run + 1, block - 1) == 0) != zeros) {
+            break;
+        }
+        run += block;
+    }
+    return run;
+}
+
+int file_write(int fd, const uint8_t *bytes, size_t size, bool sparse) {
+    while (size > 0) {
+        size_t hole = sparse ? run_size(bytes, size, true) : 0;
+        size_t data = sparse ? run_size(bytes + hole, size - hole, false) : size;
+        if (hole > 0 && lseek(fd, (off_t)hole, SEEK_CUR) < 0) {
+            return errno;
+        }
+        int error = write_all(fd, bytes + hole, data);
+        if (error) {
+            return error;
+        }
+        bytes += hole + data;
+        size -= hole + data;
+    }
+    return 0;
+}

@@ -1,0 +1,194 @@
+#include "cli/tree/scan.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/digest_file.h"
+#include "cli/digest_threads.h"
+#include "cli/interrupt.h"
+#include "cli/tree/metadata_io.h"
+#include "cli/tree/remote_index.h"
+#include "cli/tree/safe_path.h"
+
+#define COARSEST_NS 2000000000u         /* FAT */
+#define PROBE_NS 1000000001999999999ull /* just before an even second */
+
+static void mark_unreadable(struct tree_entry *e, int error) {
+    e->state = ENTRY_UNREADABLE;
+    e->error = error;
+}
+
+static void describe(const struct scan_params *p, struct tree_entry *e, const struct stat *st, int fd) {
+    char path[2 * PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s/%s", p->root_path, e->path);
+    e->size = e->is_directory ? 0 : (uint64_t)st->st_size;
+    e->device = st->st_dev;
+    e->inode = st->st_ino;
+    e->link_count = st->st_nlink;
+    e->error = metadata_read((struct metadata_file){.fd = fd, .path = path}, st, &p->policy, &e->metadata);
+}
+
+static void add_child(const struct scan_params *p, struct tree_entries *l, const struct tree_entry *above, int at,
+                      const struct dirent *child) {
+    char path[PATH_MAX], name[REMOTE_NAME_SIZE];
+    struct stat st;
+    (void)snprintf(path, sizeof(path), "%s%s%s", above->path, above->path[0] != '\0' ? "/" : "", child->d_name);
+    if (p->only && !entries_find(p->only, path, false) && !entries_find(p->only, path, true)) {
+        return;
+    }
+    if (fstatat(at, child->d_name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+        int error = errno;
+        if (error != ENOENT) {
+            mark_unreadable(entries_add(l, path, child->d_type == DT_DIR), error);
+        }
+        return;
+    }
+    struct tree_entry *e = entries_add(l, path, S_ISDIR(st.st_mode));
+    describe(p, e, &st, -1);
+    if (!e->is_directory && !S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) {
+        e->state = ENTRY_SPECIAL;
+    } else if (!remote_name(p->prefix, e, name)) {
+        e->state = ENTRY_UNNAMEABLE;
+    } else if (e->is_directory && !filter_descends(p->filter, path)) {
+        e->state = ENTRY_NOT_WALKED;
+    } else if (e->is_directory && p->one_file_system && e->device != l->all[0]->device) {
+        e->state = ENTRY_MOUNT;
+    }
+}
+
+static void read_directory(const struct scan_params *p, struct tree_entries *l, struct tree_entry *e) {
+    int fd = safe_open(p->root, e->path, O_RDONLY | O_DIRECTORY);
+    DIR *directory = fd >= 0 ? fdopendir(fd) : NULL;
+    if (!directory) {
+        mark_unreadable(e, errno);
+        if (fd >= 0) {
+            close(fd);
+        }
+        return;
+    }
+    if (node_guard_matches(p->guard, fd, &(const struct stat){.st_dev = e->device, .st_ino = e->inode})) {
+        e->state = ENTRY_NODE;
+    }
+    while (e->state == ENTRY_PRESENT) {
+        errno = 0;
+        const struct dirent *child = readdir(directory);
+        if (!child && errno != 0) {
+            mark_unreadable(e, errno);
+        } else if (!child) {
+            break;
+        } else if (strcmp(child->d_name, ".") != 0 && strcmp(child->d_name, "..") != 0) {
+            add_child(p, l, e, fd, child);
+        }
+    }
+    (void)closedir(directory);
+}
+
+/* The listing is its own queue, so only one directory is open at a time. */
+void scan_tree(const struct scan_params *params, struct tree_entries *out) {
+    struct tree_entry *root = entries_add(out, "", true);
+    struct stat st;
+    if (fstat(params->root, &st) != 0) {
+        mark_unreadable(root, errno);
+    } else {
+        describe(params, root, &st, params->root);
+    }
+    for (size_t i = 0; i < out->count; i++) {
+        struct tree_entry *e = out->all[i];
+        if (e->is_directory && e->state == ENTRY_PRESENT && interrupt_came(params->interrupt_fd)) {
+            mark_unreadable(e, EINTR);
+        } else if (e->is_directory && e->state == ENTRY_PRESENT) {
+            read_directory(params, out, e);
+        }
+    }
+    entries_finish(out);
+}
+
+ssize_t scan_read_link(int root, const char *path, char *out, size_t out_size) {
+    const char *base;
+    int parent = safe_open_parent(root, path, &base);
+    if (parent < 0) {
+        return -1;
+    }
+    ssize_t size = readlinkat(parent, base, out, out_size);
+    int error = errno;
+    close(parent);
+    errno = error;
+    return size;
+}
+
+static bool digest_entry(int root, struct tree_entry *e) {
+    if (S_ISLNK(e->metadata.mode)) {
+        char target[PATH_MAX];
+        ssize_t size = scan_read_link(root, e->path, target, sizeof(target));
+        if (size >= 0) {
+            file_digest_inline((const uint8_t *)target, (size_t)size, &e->digest);
+        }
+        return size >= 0;
+    }
+    int fd = safe_open(root, e->path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
+    bool is_read = fd >= 0 && digest_file(fd, e->size, &e->digest) == 0;
+    if (fd >= 0) {
+        close(fd);
+    }
+    return is_read;
+}
+
+void scan_digests(const struct scan_params *params, struct tree_entries *local, const struct tree_entries *stored,
+                  struct filter *filter, const struct plan_options *options) {
+    for (size_t i = 0; i < local->count; i++) {
+        struct tree_entry *e = local->all[i];
+        const struct tree_entry *other = entries_find(stored, e->path, e->is_directory);
+        bool stores = options->direction == PLAN_STORE;
+        if (other && e->state == ENTRY_PRESENT &&
+            plan_compares_digests(stores ? e : other, stores ? other : e, options) &&
+            filter_judge(filter, e->path, false) == FILTER_TAKEN && !interrupt_came(params->interrupt_fd)) {
+            e->has_digest = digest_entry(params->root, e);
+        }
+    }
+}
+
+/* Returns 0, for exact times, if the directory cannot be written to. */
+static uint64_t probe_precision(int root, const char *path) {
+    const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, metadata_timespec(PROBE_NS)};
+    struct temp_file probe;
+    struct stat st, before;
+    uint64_t precision_ns = 0;
+    int directory = safe_open(root, path, O_PATH | O_DIRECTORY);
+    if (directory < 0) {
+        return 0;
+    }
+    bool has_time = fstat(directory, &before) == 0;
+    if (temp_file_open(&probe, directory, 0600) == 0 && futimens(probe.fd, times) == 0 && fstat(probe.fd, &st) == 0) {
+        uint64_t lost_ns = PROBE_NS - metadata_time_of(&st.st_mtim);
+        precision_ns = lost_ns < COARSEST_NS ? lost_ns + 1 : 0;
+    }
+    bool touched_directory = probe.is_named;
+    temp_file_close(&probe);
+    if (touched_directory && has_time) { /* if this fails, the next run sets the directory's time */
+        (void)utimensat(directory, ".", (const struct timespec[2]){{.tv_nsec = UTIME_OMIT}, before.st_mtim}, 0);
+    }
+    close(directory);
+    return precision_ns;
+}
+
+void scan_precision(int root, struct tree_entries *local, const struct tree_entries *stored) {
+    uint64_t device = 0, precision_ns = 0;
+    for (size_t i = 0; i < local->count; i++) {
+        struct tree_entry *e = local->all[i];
+        const struct tree_entry *other = entries_find(stored, e->path, e->is_directory);
+        uint64_t ahead_ns = other ? other->metadata.mtime_ns - e->metadata.mtime_ns : 0;
+        if (ahead_ns == 0 || ahead_ns >= COARSEST_NS || e->state != ENTRY_PRESENT) {
+            continue;
+        }
+        if (precision_ns == 0 || device != e->device) {
+            device = e->device;
+            precision_ns = probe_precision(root, e->is_directory ? e->path : e->parent->path);
+        }
+        e->precision_ns = precision_ns;
+    }
+}

@@ -1,0 +1,32 @@
+/* Lists a local tree for the planner. No symbolic link below the root is followed. */
+#ifndef SHOAL_SCAN_H
+#define SHOAL_SCAN_H
+
+#include <sys/types.h>
+
+#include "cli/tree/node_guard.h"
+#include "cli/tree/plan.h"
+
+struct scan_params {
+    int root;
+    const char *root_path;
+    const char *prefix; /* of the stored names, which limits the length of a path */
+    const struct filter *filter;
+    const struct node_guard *guard;
+    const struct tree_entries *only; /* if set, paths that are not in this listing are passed over */
+    struct metadata_policy policy;
+    bool one_file_system;
+    int interrupt_fd;
+};
+
+/* Fills an empty listing and finishes it. What cannot be read becomes an ENTRY_UNREADABLE. */
+void scan_tree(const struct scan_params *params, struct tree_entries *out);
+/* Computes the local digests that the planner needs. A file that cannot be read gets none and counts as changed. */
+void scan_digests(const struct scan_params *params, struct tree_entries *local, const struct tree_entries *stored,
+                  struct filter *filter, const struct plan_options *options);
+/* Sets `precision_ns` of the local entries whose time is close to the stored one, by trying a temporary file. */
+void scan_precision(int root, struct tree_entries *local, const struct tree_entries *stored);
+/* Reads a symbolic link below the root, unterminated. Returns its size, or -1 and sets errno. */
+ssize_t scan_read_link(int root, const char *path, char *out, size_t out_size);
+
+#endif

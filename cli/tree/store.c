@@ -1,0 +1,163 @@
+/* put -r and sync: executes a plan whose source is a local directory. */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/name_escape.h"
+#include "cli/tree/remote_index.h"
+#include "cli/tree/safe_path.h"
+#include "cli/tree/scan.h"
+#include "cli/tree/transfer.h"
+#include "cli/tree/upload.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+
+struct tree_storing {
+    struct transfer transfer;
+    const struct attributes *pairs; /* from --meta */
+    int root;
+};
+
+static int store_file(struct tree_storing *s, struct tree_entry *e, struct upload *u) {
+    u->fd = safe_open(s->root, e->path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
+    if (u->fd < 0 || fstat(u->fd, &u->opened) != 0) {
+        return transfer_error(&s->transfer, s->transfer.from, e->path, strerror(errno));
+    }
+    if (!S_ISREG(u->opened.st_mode) || u->opened.st_mode != e->metadata.mode || u->opened.st_uid != e->metadata.uid) {
+        return transfer_error(&s->transfer, s->transfer.from, e->path, "its type, mode or owner just changed; retry");
+    }
+    e->metadata.mtime_ns = metadata_time_of(&u->opened.st_mtim);
+    e->size = u->request.u.put.size = (uint64_t)u->opened.st_size;
+    return upload_run(u);
+}
+
+/* The content of a symbolic link is its target. A directory has none. */
+static int store_other(struct tree_storing *s, const struct tree_entry *e, struct upload *u) {
+    ssize_t size = e->is_directory ? 0 : scan_read_link(s->root, e->path, (char *)u->block, PATH_MAX);
+    return size < 0 ? transfer_error(&s->transfer, s->transfer.from, e->path, strerror(errno))
+                    : upload_block(u, (size_t)size);
+}
+
+/* An entry that is stored already keeps its name, whichever way that is spelled. */
+static int store_entry(void *ctx, struct pool_worker *w, void *job) {
+    struct tree_storing *s = ctx;
+    struct transfer *t = &s->transfer;
+    struct tree_entry *e = ((struct plan_action *)job)->entry;
+    char name[REMOTE_NAME_SIZE], path[2 * PATH_MAX];
+    CHECK(remote_name(t->to, e, name));
+    if (strchr(name, '/')[1] == '\0') {
+        return CLI_DONE; /* a bucket has no metadata */
+    }
+    const struct tree_entry *stored = e->counterpart && e->counterpart->name ? e->counterpart : NULL;
+    e->metadata.flags |= stored                                   ? stored->metadata.flags & METADATA_ESCAPED
+                         : name_has_escapes(name + strlen(t->to)) ? METADATA_ESCAPED
+                                                                  : 0;
+    (void)snprintf(path, sizeof(path), "%s/%s", t->from, e->path);
+    struct upload u = {.local = &w->local,
+                       .progress = &t->progress,
+                       .block = w->block,
+                       .path = path,
+                       .fd = -1,
+                       .in_tree = true,
+                       .metadata = &e->metadata,
+                       .xattr_error = e->error,
+                       .request = {.kind = CLIENT_PUT, .u.put.attributes = *s->pairs}};
+    u.request.u.put.name = client_text_of(stored ? stored->name : name);
+    /* A name that was stored literally may spell the same as this escaped one. It must not be overwritten. */
+    bool may_collide = !stored && t->options->plan.skip_unchanged && (e->metadata.flags & METADATA_ESCAPED);
+    u.request.u.put.condition = may_collide ? CLIENT_ABSENT : CLIENT_ANY;
+    int exit_code = S_ISREG(e->metadata.mode) ? store_file(s, e, &u) : store_other(s, e, &u);
+    upload_close(&u);
+    t->already_stored += u.before;
+    if (exit_code == CLI_DONE) {
+        transfer_done(t, job);
+    }
+    return exit_code;
+}
+
+/* A name that was written since the listing stays. */
+static int delete_entry(void *ctx, struct pool_worker *w, void *job) {
+    struct tree_storing *s = ctx;
+    int rc = transfer_remove_name(&w->local, ((struct plan_action *)job)->entry);
+    if (rc == 0) {
+        transfer_done(&s->transfer, job);
+    }
+    if (rc == 0 || rc == ERR_NOT_FOUND || rc == ERR_PRECONDITION) {
+        return CLI_DONE;
+    }
+    progress_clear(&s->transfer.progress);
+    return local_complain(&w->local, rc);
+}
+
+/* The swarm is listed first, so a file that is stored by another command during the scan is not deleted. */
+static int read_listings(struct tree_storing *s) {
+    struct transfer *t = &s->transfer;
+    struct tree_options *o = t->options;
+    struct node_guard guard;
+    struct scan_params scan = {.root = s->root,
+                               .root_path = t->from,
+                               .prefix = t->to,
+                               .filter = &o->filter,
+                               .guard = &guard,
+                               .policy = o->policy,
+                               .one_file_system = o->one_file_system,
+                               .interrupt_fd = -1};
+    scan.policy.setuid = true; /* privileges are stored; a restore decides whether to trust them */
+    node_guard_init(&guard, o->data_directory);
+    if (node_guard_encloses(&guard, s->root)) {
+        return transfer_error(t, t->from, "", "belongs to the data directory of a Shoal node, which is never stored");
+    }
+    int exit_code = CLI_DONE;
+    if (o->plan.skip_unchanged) {
+        exit_code = remote_index_read(o, t->to, &t->destination);
+    } else {
+        entries_finish(&t->destination);
+    }
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    scan_tree(&scan, &t->source);
+    scan_digests(&scan, &t->source, &t->destination, &o->filter, &o->plan);
+    return remote_index_load_records(o, &t->destination, &t->source);
+}
+
+/* Extended attributes that cannot be stored are an error in every run, not only when the file has changed. */
+static void report_incomplete(struct transfer *t) {
+    for (size_t i = 0; i < t->source.count; i++) {
+        const struct tree_entry *e = t->source.all[i];
+        if (e->taken && !e->blocked && !e->changes && e->error) {
+            char path[2 * PATH_MAX];
+            (void)snprintf(path, sizeof(path), "%s/%s", t->from, e->path);
+            upload_complain_of_xattrs(path, e->error);
+            t->failed++;
+        }
+    }
+}
+
+int tree_store(struct tree_options *o, const char *directory, const char *folder, const struct attributes *pairs) {
+    struct tree_storing *s = calloc(1, sizeof(*s));
+    CHECK(s);
+    struct transfer *t = &s->transfer;
+    transfer_init(t, o, directory, folder);
+    s->pairs = pairs;
+    s->root = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int exit_code = s->root < 0 ? transfer_error(t, directory, "", strerror(errno)) : read_listings(s);
+    if (exit_code == CLI_DONE && transfer_plan(t)) {
+        report_incomplete(t);
+        transfer_run(t, 1 << ACTION_DIRECTORY | 1 << ACTION_TRANSFER, store_entry, s);
+        if (transfer_may_delete(t)) {
+            transfer_run(t, 1 << ACTION_DELETE, delete_entry, s);
+        }
+    }
+    exit_code = exit_code == CLI_DONE ? transfer_finish(t) : exit_code;
+    if (s->root >= 0) {
+        close(s->root);
+    }
+    transfer_release(t);
+    free(s);
+    return exit_code;
+}

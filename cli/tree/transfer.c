@@ -1,0 +1,299 @@
+#include "cli/tree/transfer.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/format.h"
+#include "cli/name_escape.h"
+#include "cli/tree/remote_index.h"
+#include "crypto/check.h"
+
+#define SHOWN_PATH_SIZE (2 * PATH_MAX)
+
+static const struct {
+    const char *action, *done;
+} verbs[] = {[PLAN_STORE] = {"store", "stored"},
+             [PLAN_RESTORE] = {"get", "fetched"},
+             [PLAN_COPY] = {"copy", "copied"},
+             [PLAN_MOVE] = {"move", "moved"}};
+
+void transfer_init(struct transfer *t, struct tree_options *options, const char *from, const char *to) {
+    *t = (struct transfer){.options = options, .from = from, .to = to, .interrupt_fd = -1};
+    progress_init(&t->progress, options->plan.direction == PLAN_STORE ? to : from, PROGRESS_SIZE_UNKNOWN);
+}
+
+void transfer_release(struct transfer *t) {
+    plan_release(&t->plan);
+    entries_release(&t->source);
+    entries_release(&t->destination);
+}
+
+int transfer_request(struct local *l, const struct client_message *request) {
+    struct client_message response;
+    int rc = local_send(l, request);
+    return rc < 0 ? rc : local_expect(l, CLIENT_RESULT, &response, NULL);
+}
+
+int transfer_remove_name(struct local *l, const struct tree_entry *e) {
+    struct client_message m = {.kind = CLIENT_RM,
+                               .u.put = {.name = client_text_of(e->name), .condition = CLIENT_MATCH}};
+    memcpy(m.u.put.match, e->version, sizeof(e->version));
+    return transfer_request(l, &m);
+}
+
+/* ---- messages ---------------------------------------------------------------------------------------------------- */
+
+static const char *join(const char *root, const char *path, char out[SHOWN_PATH_SIZE]) {
+    bool needs_slash = path[0] != '\0' && root[0] != '\0' && root[strlen(root) - 1] != '/';
+    (void)snprintf(out, SHOWN_PATH_SIZE, "%s%s%s", root, needs_slash ? "/" : "", path);
+    return out;
+}
+
+/* A long path is cut in the middle, so that the cause still fits into the line. */
+int transfer_error(struct transfer *t, const char *root, const char *path, const char *cause) {
+    enum { END_SIZE = 400 };
+    char shown[SHOWN_PATH_SIZE];
+    size_t size = strlen(join(root, path, shown));
+    progress_clear(&t->progress);
+    if (size > 2 * (size_t)END_SIZE) {
+        cli_error("%.*s...%s: %s", END_SIZE, shown, shown + size - END_SIZE, cause);
+    } else {
+        cli_error("%s: %s", shown, cause);
+    }
+    return CLI_FAILED;
+}
+
+static const char *state_text(const struct tree_entry *e) {
+    switch (e->state) {
+    case ENTRY_MOUNT:
+        return "on another file system: its content is left out";
+    case ENTRY_SPECIAL:
+        return "not a regular file, directory or symbolic link: left out";
+    case ENTRY_NODE:
+        return "the data directory of a Shoal node: left out";
+    case ENTRY_UNNAMEABLE:
+        return e->name ? "this name leads outside of the destination: fetch it with 'shoal get NAME FILE'"
+                       : "the path is too long to store: a key has at most 1024 bytes";
+    default:
+        return strerror(e->error);
+    }
+}
+
+static const char *obstacle_text(const struct transfer *t, const struct tree_entry *obstacle) {
+    if (obstacle->state == ENTRY_NODE) {
+        return "the data directory of a Shoal node: nothing is restored there; use --exclude, or another destination";
+    }
+    if (obstacle->state != ENTRY_PRESENT && obstacle->state != ENTRY_NOT_WALKED) {
+        return state_text(obstacle);
+    }
+    if (t->options->plan.direction == PLAN_STORE) {
+        return obstacle->is_directory ? "the swarm still has a folder of this name: use --delete to remove it"
+                                      : "the swarm still has a file of this name: use --delete to remove it";
+    }
+    if (t->options->plan.delete_extra) {
+        return "in the way, but it is or contains something that may not be deleted: move it away";
+    }
+    return S_ISLNK(obstacle->metadata.mode)
+               ? "a symbolic link, which could lead outside of the destination, is in the way: use 'sync --back "
+                 "--delete'"
+               : "a file and a directory have this name: move it away, or use 'sync --back --delete'";
+}
+
+static void report_problem(struct transfer *t, const struct plan_action *a) {
+    const char *local_root = t->options->plan.direction == PLAN_RESTORE ? t->to : t->from;
+    if (a->obstacle) {
+        (void)transfer_error(t, local_root, a->entry->path, obstacle_text(t, a->obstacle));
+    } else {
+        const struct tree_entry *e = a->entry;
+        (void)transfer_error(t, e->name ? "" : local_root, e->name ? e->name : e->path, state_text(e));
+    }
+    t->failed += a->kind == ACTION_FAIL;
+    t->skipped += a->kind == ACTION_SKIP;
+}
+
+static void warn_of_rules(const struct transfer *t) {
+    static const char *const options[] = {
+        [FILTER_EXCLUDE] = "--exclude", [FILTER_INCLUDE] = "--include", [FILTER_ONLY] = "--only"};
+    const struct filter *f = &t->options->filter;
+    for (size_t i = 0; i < f->count; i++) {
+        const struct filter_rule *r = &f->rules[i];
+        if (r->had_effect || (r->file && i > 0 && f->rules[i - 1].file == r->file)) {
+            continue;
+        }
+        cli_error("warning: %s '%s' had no effect: %s", r->file ? "--exclude-from" : options[r->kind],
+                  r->file ? r->file : r->text,
+                  r->kind == FILTER_INCLUDE && !r->file
+                      ? "it only overrides a later --exclude; use --only to select files"
+                      : "it matches no path that another rule has not decided; paths start at the top of the tree");
+    }
+    if (f->count > 0 && t->plan.selected == 0) {
+        cli_error("warning: the patterns select no file in %s", t->from);
+    }
+}
+
+/* Returns NULL for an action that users do not see. */
+static const char *shown_name(const struct transfer *t, const struct plan_action *a, char out[SHOWN_PATH_SIZE]) {
+    const struct tree_entry *e = a->entry;
+    enum plan_direction direction = t->options->plan.direction;
+    if (a->kind == ACTION_SKIP || a->kind == ACTION_FAIL || a->kind == ACTION_VACATE || a->kind == ACTION_SWAP ||
+        (e->is_directory && direction != PLAN_STORE)) {
+        return NULL;
+    }
+    if (e->name) {
+        return e->name;
+    }
+    if (direction == PLAN_RESTORE) {
+        return join(t->to, e->path, out);
+    }
+    return remote_name(t->to, e, out) && strchr(out, '/')[1] != '\0' ? out : NULL;
+}
+
+static void print_action(struct transfer *t, const struct plan_action *a) {
+    char shown[SHOWN_PATH_SIZE], escaped[3 * SHOWN_PATH_SIZE];
+    const char *name = shown_name(t, a, shown);
+    const char *verb = a->kind == ACTION_DELETE ? "remove" : verbs[t->options->plan.direction].action;
+    if (!name) {
+        return;
+    }
+    progress_clear(&t->progress);
+    flockfile(stdout);
+    if (t->options->json) {
+        if (!a->entry->name && t->options->plan.direction == PLAN_RESTORE) {
+            CHECK(name_escape(name, escaped, sizeof(escaped))); /* JSON is UTF-8 */
+            name = escaped;
+        }
+        printf("%s{\"action\":\"%s\",", t->has_listed ? ",\n " : "{\"actions\":[", verb);
+        format_json_pair(stdout, "name", name, strlen(name));
+        putchar('}');
+    } else {
+        format_planned(verb, name);
+    }
+    t->has_listed = true;
+    funlockfile(stdout);
+}
+
+void transfer_done(struct transfer *t, const struct plan_action *a) {
+    if (a->kind == ACTION_TRANSFER || a->kind == ACTION_LINK) {
+        progress_add_file(&t->progress, a->entry->size);
+    }
+    t->removed += a->kind == ACTION_DELETE && !a->entry->is_directory;
+    if (t->options->verbose || t->options->dry_run) {
+        print_action(t, a);
+    }
+}
+
+/* ---- running ----------------------------------------------------------------------------------------------------- */
+
+bool transfer_plan(struct transfer *t) {
+    struct tree_options *o = t->options;
+    plan_make(&t->source, &t->destination, &o->filter, &o->plan, &t->plan);
+    warn_of_rules(t);
+    if (t->plan.refusal == PLAN_EMPTY_SOURCE) {
+        cli_error("%s: %s has no files, so --delete would remove %" PRIu64
+                  " from %s; check that the source is mounted, or use --allow-empty",
+                  o->command, t->from, t->plan.deletions, t->to);
+        return false;
+    }
+    for (size_t i = 0; i < t->plan.count; i++) {
+        if (t->plan.actions[i].kind == ACTION_SKIP || t->plan.actions[i].kind == ACTION_FAIL) {
+            report_problem(t, &t->plan.actions[i]);
+        }
+    }
+    bool shows_deletions = o->dry_run && transfer_may_delete(t);
+    for (size_t i = 0; o->dry_run && i < t->plan.count; i++) {
+        if (t->plan.actions[i].kind != ACTION_DELETE || shows_deletions) {
+            transfer_done(t, &t->plan.actions[i]);
+        }
+    }
+    return !o->dry_run;
+}
+
+void transfer_run(struct transfer *t, unsigned kinds, transfer_work *work, void *ctx) {
+    if (t->gave_up != CLI_DONE) {
+        return;
+    }
+    pool_start(&t->pool, &(const struct pool_params){.command = t->options->command,
+                                                     .dir = t->options->data_directory,
+                                                     .interrupt_fd = t->interrupt_fd,
+                                                     .work = work,
+                                                     .ctx = ctx});
+    for (size_t i = 0; i < t->plan.count; i++) {
+        if ((kinds >> t->plan.actions[i].kind & 1) && !pool_submit(&t->pool, &t->plan.actions[i])) {
+            break;
+        }
+    }
+    (void)pool_finish(&t->pool); /* its two causes are taken separately */
+    t->failed += t->pool.failed;
+    t->gave_up = t->pool.gave_up;
+}
+
+bool transfer_may_delete(struct transfer *t) {
+    const struct tree_options *o = t->options;
+    bool may = plan_may_delete(&t->plan, t->failed == 0 && t->gave_up == CLI_DONE);
+    progress_clear(&t->progress);
+    if (t->plan.refusal == PLAN_TOO_MANY) {
+        cli_error("%s: nothing is deleted: %" PRIu64 " files in %s are not in the source, and --max-delete is %" PRIu64,
+                  o->command, t->plan.deletions, t->to, o->plan.max_delete);
+    } else if (!may && t->plan.deletions > 0) {
+        cli_error("%s: nothing is deleted from %s because of the errors above; fix them and retry", o->command, t->to);
+    }
+    return may;
+}
+
+/* ---- the summary ------------------------------------------------------------------------------------------------- */
+
+static void print_json_summary(const struct transfer *t) {
+    const struct tree_options *o = t->options;
+    fputs(t->has_listed ? "],\n " : o->verbose || o->dry_run ? "{\"actions\":[]," : "{", stdout);
+    printf("\"%s\":%" PRIu64 ",\"failed\":%llu,\"size\":%" PRIu64 ",\"already_stored\":%llu",
+           verbs[o->plan.direction].done, t->progress.files, t->failed, t->progress.files_bytes, t->already_stored);
+    printf(",\"unchanged\":%" PRIu64 ",\"removed\":%llu,\"skipped\":%" PRIu64 "}\n", t->plan.unchanged, t->removed,
+           t->skipped);
+}
+
+static void print_count(unsigned long long count, const char *what) {
+    if (count > 0) {
+        printf("; %llu %s", count, what);
+    }
+}
+
+static void print_summary(const struct transfer *t) {
+    const struct plan_options *o = &t->options->plan;
+    char size[FORMAT_SIZE_MAX];
+    printf("%" PRIu64 " %s", t->progress.files, verbs[o->direction].done);
+    if (o->direction == PLAN_STORE || o->direction == PLAN_RESTORE) {
+        format_size(t->progress.files_bytes, size);
+        printf(", %s", size);
+    }
+    if (t->already_stored > 0) {
+        format_size(t->already_stored, size);
+        printf(", %s of it was there already", size);
+    }
+    if (o->skip_unchanged) {
+        printf("; %" PRIu64 " unchanged", t->plan.unchanged);
+    }
+    print_count(t->removed, "removed");
+    print_count(t->skipped, "left out");
+    print_count(t->failed, "failed");
+    puts(t->gave_up != CLI_DONE ? "; the rest was not tried" : "");
+}
+
+int transfer_finish(struct transfer *t) {
+    progress_clear(&t->progress);
+    if (t->plan.refusal == PLAN_EMPTY_SOURCE) {
+        return CLI_FAILED;
+    }
+    if (t->options->json) {
+        print_json_summary(t);
+    } else if (!t->options->dry_run) {
+        print_summary(t);
+    }
+    int written = cli_finish_output();
+    return t->gave_up != CLI_DONE                              ? t->gave_up
+           : t->failed > 0 || t->plan.refusal != PLAN_ACCEPTED ? CLI_FAILED
+                                                               : written;
+}

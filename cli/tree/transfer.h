@@ -1,0 +1,54 @@
+/* One run of a tree command: its listings and plan, the worker pool that executes the plan, and what the user is told.
+ */
+#ifndef SHOAL_TRANSFER_H
+#define SHOAL_TRANSFER_H
+
+#include <stdatomic.h>
+
+#include "cli/progress.h"
+#include "cli/tree/options.h"
+#include "cli/tree/worker_pool.h"
+
+struct transfer {
+    struct tree_options *options;
+    const char *from, *to; /* a local directory, or a stored folder with its final slash */
+    struct tree_entries source, destination;
+    struct tree_plan plan;
+    struct progress progress; /* also counts the transferred files and their bytes */
+    struct worker_pool pool;
+    int interrupt_fd;
+    int gave_up; /* the exit code, once the node is unreachable or the user has interrupted */
+    bool has_listed;
+    uint64_t skipped;
+    atomic_ullong failed, removed, already_stored;
+};
+
+/* Executes one action and prints its errors. Returns an exit code of cli.h. */
+typedef int transfer_work(void *ctx, struct pool_worker *w, void *action);
+
+void transfer_init(struct transfer *t, struct tree_options *options, const char *from, const char *to);
+void transfer_release(struct transfer *t);
+/* Makes the plan from the two listings, and prints its notices, warnings and errors. Returns true if the plan is to be
+ * executed. For a dry run it prints the plan and returns false. */
+bool transfer_plan(struct transfer *t);
+/* Executes all actions whose kind is in the bit set `kinds`, in parallel. */
+void transfer_run(struct transfer *t, unsigned kinds, transfer_work *work, void *ctx);
+/* Returns true if the destructive actions may run now. Otherwise it tells the user why they do not. */
+bool transfer_may_delete(struct transfer *t);
+/* Counts an action that has succeeded, and prints it with --verbose. Thread-safe. */
+void transfer_done(struct transfer *t, const struct plan_action *a);
+/* Prints an error about a path below `root` and returns CLI_FAILED. Thread-safe. */
+int transfer_error(struct transfer *t, const char *root, const char *path, const char *cause);
+/* Prints the summary and returns the exit code of the command. */
+int transfer_finish(struct transfer *t);
+/* Sends a request whose response is a CLIENT_RESULT. Returns 0 or an error of errors.h. */
+int transfer_request(struct local *l, const struct client_message *request);
+/* Removes the listed version of a stored entry. ERR_PRECONDITION: the name has been written since. */
+int transfer_remove_name(struct local *l, const struct tree_entry *e);
+
+/* The commands. Each prints its errors and its summary, and returns an exit code of cli.h. */
+int tree_store(struct tree_options *o, const char *directory, const char *folder, const struct attributes *pairs);
+int tree_restore(struct tree_options *o, const char *folder, const char *directory);
+int tree_copy(struct tree_options *o, const char *from, const char *to, bool if_absent);
+
+#endif

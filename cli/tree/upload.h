@@ -1,0 +1,42 @@
+/* Sends one file, or the output of a command, to the node. The functions print their errors and return an exit code of
+ * cli.h. */
+#ifndef SHOAL_UPLOAD_H
+#define SHOAL_UPLOAD_H
+
+#include <sys/stat.h>
+
+#include "cli/local.h"
+#include "cli/parse.h"
+#include "cli/piped.h"
+#include "cli/progress.h"
+#include "cli/tree/metadata.h"
+
+struct upload {
+    struct local *local;
+    struct progress *progress;
+    uint8_t *block; /* LOCAL_BLOCK */
+    const char *path;
+    struct piped command; /* whose output is stored, in place of a path */
+    int fd;
+    struct stat opened;             /* the file when it was opened */
+    off_t start;                    /* the offset at which reading begins */
+    bool in_tree;                   /* the user did not name this file, so reading it is always bounded */
+    struct file_metadata *metadata; /* all zeros if the input is not a file */
+    int xattr_error;                /* from metadata_read */
+    struct client_message request;  /* a PUT, with the user's pairs as its attributes */
+    /* Set once the file is stored: */
+    uint8_t version[VERSION_SIZE];
+    uint64_t size, before; /* its bytes, and how many of them were stored already */
+};
+
+/* Opens the file or starts the command, and sets `opened`, the size and the metadata. */
+int upload_open(struct upload *u, const struct metadata_policy *policy);
+/* Stores the content of `fd`. A regular file is read up to the size that it had when it was opened. If its extended
+ * attributes cannot be stored, the file is stored without them and the result is CLI_FAILED. */
+int upload_run(struct upload *u);
+/* The same for the first `size` bytes of `block`. */
+int upload_block(struct upload *u, size_t size);
+void upload_close(struct upload *u);
+void upload_complain_of_xattrs(const char *path, int error);
+
+#endif

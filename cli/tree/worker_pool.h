@@ -1,0 +1,48 @@
+/* Threads that take jobs from a bounded queue. Each has its own connection to the node. */
+#ifndef SHOAL_WORKER_POOL_H
+#define SHOAL_WORKER_POOL_H
+
+#include <pthread.h>
+
+#include "cli/local.h"
+
+#define POOL_WORKERS 128 /* at most: the more files are in flight, the more of them share one sync */
+#define POOL_QUEUE 1024
+
+struct pool_worker {
+    struct worker_pool *pool;
+    pthread_t thread;
+    struct local local;
+    uint8_t *block; /* LOCAL_BLOCK */
+};
+
+struct pool_params {
+    const char *command; /* its name */
+    const char *dir;     /* of the node */
+    int interrupt_fd;    /* as in struct local */
+    /* Runs a job and prints its errors. Returns an exit code of cli.h. */
+    int (*work)(void *ctx, struct pool_worker *w, void *job);
+    void (*drop)(void *job); /* receives each job that is not run; may be NULL */
+    void *ctx;
+};
+
+struct worker_pool {
+    struct pool_params params;
+    pthread_mutex_t lock;
+    pthread_cond_t has_job, has_space;
+    void *queue[POOL_QUEUE];
+    uint32_t first, count;
+    bool over;   /* no more jobs will be submitted */
+    int gave_up; /* the exit code, once the node is unreachable or the user has interrupted */
+    uint64_t failed;
+    uint32_t worker_count, workers_max;
+    struct pool_worker workers[POOL_WORKERS];
+};
+
+void pool_start(struct worker_pool *c, const struct pool_params *params);
+/* Blocks while the queue is full. Returns false, and drops the job, if the pool has given up. */
+bool pool_submit(struct worker_pool *c, void *job);
+/* Waits for all jobs. Returns CLI_DONE, CLI_FAILED if a job failed, or the exit code with which the pool gave up. */
+int pool_finish(struct worker_pool *c);
+
+#endif
