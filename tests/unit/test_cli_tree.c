@@ -1,0 +1,162 @@
+/* The pure parts of cli/tree besides the planner: patterns, escaped names, stored metadata and hard links. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include <cmocka.h>
+
+#include "cli/meta.h"
+#include "cli/name_escape.h"
+#include "cli/tree/filter.h"
+#include "cli/tree/hard_links.h"
+#include "node/machine/name.h"
+
+static void patterns_follow_gitignore(void **state) {
+    static const struct {
+        const char *pattern, *path;
+        bool is_directory, excluded;
+    } cases[] = {{"*.o", "a/b/c.o", false, true},
+                 {"build", "a/build/c", false, true},
+                 {"build", "builder/c", false, false},
+                 {"/build", "a/build", true, false},
+                 {"./build", "build/c", false, true},
+                 {"src/*/tmp", "src/x/y/tmp", false, false},
+                 {"src/*/tmp", "src/x/tmp/a", false, true},
+                 {"cache/", "a/cache", false, false},
+                 {"cache/", "a/cache", true, true},
+                 {"cache/", "cache/a", false, true},
+                 {"**/*.env", ".env", false, true},
+                 {"**/*.env", "a/b/c.env", false, true},
+                 {"a/**/z", "a/z", false, true},
+                 {"a/**/z", "a/b/c/z", false, true},
+                 {"a/**", "a", true, false},
+                 {"a/**", "a/b/c", false, true},
+                 {"*", "", true, false}};
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct filter f = {0};
+        assert_int_equal(filter_add(&f, FILTER_EXCLUDE, cases[i].pattern, NULL), 0);
+        if ((filter_judge(&f, cases[i].path, cases[i].is_directory) == FILTER_EXCLUDED) != cases[i].excluded) {
+            fail_msg("pattern %s, path %s", cases[i].pattern, cases[i].path);
+        }
+        filter_release(&f);
+    }
+}
+
+static void an_earlier_include_reaches_into_an_excluded_directory(void **state) {
+    struct filter f = {0};
+    (void)state;
+    assert_int_equal(filter_add(&f, FILTER_INCLUDE, "build/keep.o", NULL), 0);
+    assert_int_equal(filter_add(&f, FILTER_EXCLUDE, "build", NULL), 0);
+    assert_int_equal(filter_judge(&f, "build/keep.o", false), FILTER_TAKEN);
+    assert_int_equal(filter_judge(&f, "build/other.o", false), FILTER_EXCLUDED);
+    assert_true(filter_descends(&f, "build"));
+    assert_false(filter_descends(&f, "src/build"));
+    filter_release(&f);
+}
+
+static void in_a_pattern_file_the_last_line_wins(void **state) {
+    static const char file[] = "ignore";
+    struct filter f = {0};
+    (void)state;
+    assert_int_equal(filter_add(&f, FILTER_EXCLUDE, "*", file), 0);
+    assert_int_equal(filter_add(&f, FILTER_INCLUDE, "*/", file), 0);
+    assert_int_equal(filter_add(&f, FILTER_INCLUDE, "*.jpg", file), 0);
+    assert_int_equal(filter_add(&f, FILTER_EXCLUDE, "/tmp", file), 0);
+    assert_int_equal(filter_judge(&f, "a/b.jpg", false), FILTER_TAKEN);
+    assert_int_equal(filter_judge(&f, "a/b.txt", false), FILTER_EXCLUDED);
+    assert_int_equal(filter_judge(&f, "tmp/b.jpg", false), FILTER_EXCLUDED);
+    assert_null(filter_unreachable_include(&f));
+    filter_release(&f);
+}
+
+static void every_name_escapes_to_a_valid_key_and_back(void **state) {
+    static const char *const starts[] = {"b/", "b/\xee", "b/\xee\xbf", "b/\xed", "b/\xf4\x90"};
+    char path[16], stored[64];
+    struct name parsed;
+    (void)state;
+    for (size_t i = 0; i < sizeof(starts) / sizeof(starts[0]); i++) {
+        for (unsigned pair = 0x100; pair <= UINT16_MAX; pair++) {
+            (void)snprintf(path, sizeof(path), "%s%c%c", starts[i], (char)(pair >> 8), (char)pair);
+            assert_true(name_escape(path, stored, sizeof(stored)));
+            assert_int_equal(name_parse(stored, strlen(stored), &parsed), 0);
+            assert_true(name_has_escapes(stored) || strcmp(stored, path) == 0);
+            name_unescape(stored);
+            assert_string_equal(stored, path);
+        }
+    }
+}
+
+static void unescaping_makes_no_slash_dot_or_nul(void **state) {
+    static const char forged[] = "\xee\xbc\xae\xee\xbc\xae\xee\xbc\xaf\xee\xbc\x80";
+    char name[sizeof(forged)];
+    (void)state;
+    memcpy(name, forged, sizeof(forged));
+    name_unescape(name);
+    assert_string_equal(name, forged);
+}
+
+static void a_record_is_hidden_from_the_pairs_and_useless_when_cut(void **state) {
+    static const uint8_t pairs[] = {0x82, 0x61, 'k', 0x61, 'v'};
+    uint8_t xattrs[] = "user.a\0\0\1x";
+    const struct metadata_policy trusting = {.owners = true, .xattrs = true, .setuid = true};
+    struct file_metadata read, m = {.mode = S_IFREG | 06755, .flags = METADATA_OWNER, .uid = 7, .gid = 8};
+    struct attributes a;
+    struct buf space;
+    struct meta_reader reader;
+    struct client_text key, value;
+    (void)state;
+    m.xattrs = xattrs;
+    m.xattrs_size = sizeof(xattrs) - 1;
+    buf_init(&space, ATTRIBUTES_USER_MAX);
+    assert_int_equal(metadata_encode(&m, &(struct attributes){.user = pairs, .user_size = sizeof(pairs)}, &space, &a),
+                     0);
+    meta_read(&reader, &a);
+    assert_true(meta_next(&reader, &key, &value));
+    assert_false(meta_next(&reader, &key, &value));
+    metadata_decode(&a, &read);
+    assert_true(read.uid == 7 && read.gid == 8 && metadata_has_xattr(&read, "user.a"));
+    metadata_release(&read);
+    while (a.user_size-- > 0) {
+        metadata_decode(&a, &read);
+        (void)metadata_restrict(&read, &trusting);
+        assert_int_equal(read.mode, S_IFREG | 0755);
+        assert_false(read.flags & METADATA_OWNER);
+        metadata_release(&read);
+    }
+    buf_release(&space);
+}
+
+static void a_forged_record_links_to_no_file_of_another_owner(void **state) {
+    static const char *const paths[] = {"a", "b", "c"};
+    struct tree_entries l = {0};
+    struct tree_entry *e[3];
+    (void)state;
+    for (int i = 0; i < 3; i++) {
+        e[i] = entries_add(&l, paths[i], false);
+        e[i]->taken = true;
+        e[i]->metadata = (struct file_metadata){.flags = METADATA_LINKED, .link_depth = UINT32_MAX, .uid = i == 1};
+    }
+    entries_finish(&l);
+    hard_links_resolve(&l);
+    assert_null(e[1]->link_target);
+    assert_ptr_equal(e[2]->link_target, e[0]);
+    entries_release(&l);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(patterns_follow_gitignore),
+        cmocka_unit_test(an_earlier_include_reaches_into_an_excluded_directory),
+        cmocka_unit_test(in_a_pattern_file_the_last_line_wins),
+        cmocka_unit_test(every_name_escapes_to_a_valid_key_and_back),
+        cmocka_unit_test(unescaping_makes_no_slash_dot_or_nul),
+        cmocka_unit_test(a_record_is_hidden_from_the_pairs_and_useless_when_cut),
+        cmocka_unit_test(a_forged_record_links_to_no_file_of_another_owner),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
