@@ -102,6 +102,7 @@ shoal_library(shoal_spaces node/spaces shoal_txns)
 shoal_library(shoal_service node/service shoal_files shoal_spaces shoal_members)
 shoal_library(shoal_node node shoal_service shoal_client)
 shoal_library(shoal_uv node/uv shoal_port shoal_store shoal_node PkgConfig::UV Threads::Threads resolv)
+shoal_library(shoal_import cli/import shoal_store shoal_dht)
 # Runs on the real or the simulated ports, whichever the program links.
 shoal_library(shoal_station simnet/station shoal_peers)
 shoal_library(shoal_world simnet/world shoal_node)
@@ -116,7 +117,7 @@ file(GLOB cli_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/cli/*.c
   ${CMAKE_CURRENT_SOURCE_DIR}/cli/tree/*.c)
 list(FILTER cli_sources EXCLUDE REGEX "/cli/main\\.c$")
 add_library(shoal_cli STATIC ${cli_sources})
-target_link_libraries(shoal_cli PUBLIC shoal_node shoal_uv PRIVATE shoal_options PkgConfig::JANSSON)
+target_link_libraries(shoal_cli PUBLIC shoal_node shoal_uv shoal_import PRIVATE shoal_options PkgConfig::JANSSON)
 add_executable(shoal cli/main.c)
 target_link_libraries(shoal PRIVATE shoal_cli shoal_options)
 

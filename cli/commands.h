@@ -48,6 +48,7 @@
     COMMAND(remove) \
     COMMAND(scrub) \
     COMMAND(rescue) \
+    COMMAND(import) \
     TOPIC("About this program") \
     COMMAND(help) \
     COMMAND(version)
