@@ -89,7 +89,7 @@ if(TARGET shoal)
   target_link_libraries(check_history PRIVATE shoal_judges)
   target_link_libraries(liar PRIVATE shoal_station)
   # Loaded before the C library, so it is compiled without what the programs are.
-  foreach(name fail_malloc hang_disk restricted_system)
+  foreach(name fail_malloc hang_disk lmdb_one restricted_system)
     add_library(${name} MODULE ${tests}/e2e/preload/${name}.c)
     target_compile_definitions(${name} PRIVATE _GNU_SOURCE)
   endforeach()
