@@ -1,0 +1,74 @@
+# Shared by the compatibility tests and by make_fixtures.sh. Source it after tests/e2e/lib.sh.
+# shellcheck shell=dash disable=SC2154,SC2034 # Variables are shared with tests/e2e/lib.sh and the tests.
+compat=$(cd "$e2e/../compat" && pwd)
+export TZ=UTC
+
+# unpack ARCHIVE: replaces the node directories in $work with those of a fixture, and lists them in $nodes.
+unpack() {
+    rm -rf "${work:?}"/[123] "$work"/*.pid "$work"/*.port
+    tar -xJf "$1" -C "$work" --no-same-owner || fail "cannot unpack $1"
+    nodes=$(cd "$work" && echo [123])
+}
+
+# Starts the unpacked nodes on free ports. They remember other ports, so each is given the new ones.
+start_unpacked() {
+    local node peers=
+    for node in $nodes; do
+        /usr/bin/python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])' \
+            >"$work/$node.port"
+        peers="$peers --peer 127.0.0.1:$(cat "$work/$node.port")"
+    done
+    for node in $nodes; do
+        # shellcheck disable=SC2086 # a list
+        launch "$node" $peers
+    done
+    # shellcheck disable=SC2086 # a list
+    await $nodes
+    await_healthy 1 "$(echo "$nodes" | wc -w)"
+}
+
+stop_unpacked() {
+    local node
+    for node in $nodes; do
+        stop_node "$node"
+        [ "$status" -eq 0 ] || fail "node $node stopped with status $status"
+    done
+}
+
+# contents N: prints the stored data as node N serves it. Fields are picked by name, so that later releases may add
+# others. Nothing that expires is printed.
+contents() {
+    local n=$1 bucket name version space
+    for bucket in files kept other; do
+        shoal "$n" ls -r --json "$bucket/"
+    done | jq -r '.[].name' | while read -r name; do
+        shoal "$n" stat --json "$name" |
+            jq -c '{name, size, modified, version, digest, composed, chunks, inline, type, mode, changed, meta}'
+        case $name in
+        */) ;;
+        *) shoal "$n" get "$name" - | sha256sum ;;
+        esac
+    done
+    shoal "$n" ls -r --versions --json kept/ | jq -r '.[] | "\(.version) \(.name)"' | while read -r version name; do
+        echo "$name $version $(shoal "$n" get --version "$version" "$name" - | sha256sum)"
+    done
+    shoal "$n" bucket --json stat kept | jq -c '{name, versions, keep_seconds, files_max, size_max}'
+    for space in config bank; do
+        shoal "$n" kv --json ls "$space" | jq -c '.[] | {key, value, revision, created, version}'
+        shoal "$n" space --json stat "$space" | jq -c '{name, keys, size, size_max}'
+    done
+    shoal "$n" counter get visits
+    shoal "$n" queue ls jobs
+    status_json "$n" '{swarm, replicas, arcs: .arcs.total,
+        members: [.members[] | select(.state == "up") | {node, name, id, zone, capacity}]}' -c
+}
+
+# rows SET: prints the rows of the unpacked nodes, as the code of this tree reads and writes them.
+rows() {
+    local node
+    tar -xJf "$1/founded.tar.xz" -C "$work" --no-same-owner || return 1
+    for node in $nodes; do
+        echo "node $node"
+        "$TOOLS/read_rows" "$work/$node" "$work/founded" || return 1
+    done
+}

@@ -1,0 +1,146 @@
+#!/bin/sh
+# Makes the fixtures of one release, with the program of that release. See README.md.
+#
+#   SHOAL=OLD_PROGRAM TOOLS=build/dev sh tests/compat/make_fixtures.sh tests/compat/RELEASE
+# shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
+. "$(dirname "$0")/../e2e/lib.sh"
+. "$(dirname "$0")/lib.sh"
+out=$(mkdir -p "${1:?the directory of the fixture set}" && cd "$1" && pwd)
+
+must() { # COMMAND [ARGUMENT...]: through node 1
+    shoal 1 "$@" >"$work/must" || fail "shoal $*"
+}
+
+text() { # WORD BYTES: content that compresses well
+    yes "$1" | head -c "$2"
+}
+
+store_files() {
+    mkdir -p "$work/tree/empty-directory"
+    printf 'hello\n' >"$work/tree/small"
+    : >"$work/tree/empty"
+    text heap 20000 >"$work/tree/heap"
+    text chunks 2200000 >"$work/tree/chunks"
+    ln -s small "$work/tree/link"
+    chmod 750 "$work/tree/heap"
+    must put -r "$work/tree" files/tree/
+    must put --meta content-type=text/plain "$work/tree/small" "files/Köln und 東京"
+    must put "$work/tree/small" "files/$(text long 600 | tr '\n' -)"
+    must cp files/tree/chunks files/copy
+    must compose files/composed files/tree/chunks files/tree/small files/tree/heap
+    must cp files/tree/small files/before-move
+    must mv files/before-move other/after-move
+    must bucket create kept versions=5 keep=forever files=1000 size=1GB
+    text first 50000 | must put - kept/replaced
+    text second 10 | must put - kept/replaced
+    text third 10 | must put - kept/replaced
+    text removed 10 | must put - kept/removed
+    must rm kept/removed
+    text dropped 50000 | must put - files/dropped
+    must rm --now files/dropped
+}
+
+store_spaces() {
+    must kv put config color red
+    must kv put config color blue --id once
+    must kv put config gone soon
+    must kv rm config gone
+    must space set config size=1MiB
+    must kv put leased key value --lease 24h
+    must counter add visits 41
+    must counter add visits
+    must queue push jobs first
+    must queue push jobs second
+    echo '{"space": "bank", "then": [{"add": "anna", "by": 10}, {"space": "config", "put": "paid", "value": "yes"},
+        {"file": "files/receipt", "text": "paid"}]}' | must txn
+    must lock guard -- true
+    # shellcheck disable=SC2016 # expanded by the inner shell
+    must lock guard -- sh -c 'echo fenced | "$0" put -d "$1" --fence "guard:$SHOAL_FENCE" - files/fenced' "$SHOAL" "$work/1"
+    must invite --expires 7d --uses 2
+    must set 2 name=second zone=cellar capacity=2GB
+    must scrub --now
+}
+
+pack() { # NAME NODE...
+    local name=$1
+    shift
+    tar -C "$work" --sparse --owner=0 --group=0 --numeric-owner --exclude='*.sock' -cf - "$@" | xz -9 >"$out/$name.tar.xz"
+}
+
+# Fixed ports below the ephemeral range: no test listens where a fixture first looks for its peers.
+for n in 1 2 3; do
+    echo "1746$n" >"$work/$n.port"
+done
+must init --arcs 4
+cp -a "$work/1" "$work/founded"
+pack founded founded
+start 1 --capacity 1GB --name first
+join 2 1 --capacity 1GB --name two
+join 3 1 --capacity 1GB --name third
+await_healthy 1 3
+store_files
+store_spaces
+# An upload that never ends leaves pending references.
+mkfifo "$work/upload"
+"$SHOAL" put -d "$work/1" - files/unfinished <"$work/upload" 2>/dev/null &
+upload=$!
+pids="$pids $upload"
+exec 3>"$work/upload"
+text unfinished 20000000 >&3
+signal TERM "$upload"
+wait "$upload" 2>/dev/null
+exec 3>&-
+sleep 2 # Lets the node record that the chunks are kept for a retry.
+nodes='1 2 3'
+stop_unpacked
+pack stopped 1 2 3
+
+for n in 1 2 3; do launch "$n"; done
+await 1 2 3
+await_healthy 1 3
+contents 1 >"$out/stopped.contents" # After a restart, because a raised capacity counts in full only then.
+
+# Work in flight leaves rows that otherwise exist only for a moment: TXNS and OUTBOX.
+text churn 40000 >"$work/churn"
+"$SHOAL" bench -d "$work/2" --clients 4 --keys 8 --spaces 8 --every 100ms --seconds 60 txn >/dev/null 2>&1 &
+load=$!
+while put 3 "$work/churn" churn/a && shoal 3 mv churn/a churn/b && shoal 3 rm --now churn/b; do
+    sleep 0.05
+done 2>/dev/null &
+load="$load $!"
+pids="$pids $load"
+sleep 1.5
+# The last writes are acknowledged just before the kill, so that only the journals hold them.
+text late 50000 | must put - files/late-chunk
+must cp files/late-chunk files/late-dropped
+must mv files/late-dropped other/late-moved
+must kv put config late yes
+text last 10 | must put - files/last
+kill_nodes 1 2 3
+# shellcheck disable=SC2086 # a list
+signal KILL $load
+pack killed 1 2 3
+for n in 1 2 3; do launch "$n"; done
+await 1 2 3
+await_healthy 1 3
+contents 1 >"$out/killed.contents"
+stop_unpacked
+
+# A node that goes on alone has rows of its own.
+unpack "$out/stopped.tar.xz"
+rm -rf "${work:?}/2" "${work:?}/3"
+nodes=1
+must rescue --alone --yes
+pack rescuing 1
+start_unpacked
+contents 1 >"$out/rescued.contents"
+cp "$out/rescued.contents" "$out/rescuing.contents"
+stop_unpacked
+pack rescued 1
+
+for name in stopped killed rescuing rescued; do
+    unpack "$out/$name.tar.xz"
+    rows "$out" >"$out/$name.rows" || fail "cannot read the rows of $name"
+done
+grep -q 'unapplied [1-9]' "$out/killed.rows" || fail "the killed nodes had applied every entry: run this again"
+ok "the fixtures are in $out"

@@ -1,0 +1,150 @@
+"""Records what a client and a node send each other on the local socket, and replays the client's side.
+
+    socket_exchange.py record PROGRAM NODE_DIR RECORDING
+    socket_exchange.py replay NODE_DIR RECORDING
+
+Both run against the fixture `stopped`. A response that depends only on stored data must come back byte for byte. Any
+other must have the recorded shape: the same message kind, number of fields and field types.
+"""
+
+import json
+import os
+import select
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+
+import cbor2
+
+SOCKET = "shoal.sock"
+TIMEOUT_SECONDS = 60
+RESULT = 14  # The kind of the message whose first field is a status.
+
+# How the response is compared, the command, and its standard input.
+COMMANDS = [
+    ("exact", "get files/tree/small -", ""),
+    ("exact", "get --range 1048570-1048590 files/tree/chunks -", ""),
+    ("exact", "ls -r --json files/tree/", ""),
+    ("exact", "ls --versions kept/", ""),
+    ("shape", "get files/missing -", ""),
+    ("shape", "stat files/copy", ""),
+    ("shape", "status", ""),
+    ("shape", "peers", ""),
+    ("shape", "metrics", ""),
+    ("shape", "invite", ""),
+    ("shape", "invite --list", ""),
+    ("shape", "ok-to-stop 2", ""),
+    ("shape", "scrub --now", ""),
+    ("shape", "put --meta a=b - new/file", "content"),
+    ("shape", "put --if-absent - new/file", "again"),
+    ("shape", "cp new/file new/copy", ""),
+    ("shape", "mv new/copy new/moved", ""),
+    ("shape", "compose new/both new/file new/moved", ""),
+    ("shape", "rm new/file", ""),
+    ("shape", "undo new/file", ""),
+    ("shape", "bucket set new versions=2", ""),
+    ("shape", "bucket stat kept", ""),
+    ("shape", "kv put new key value", ""),
+    ("shape", "kv get config color", ""),
+    ("shape", "kv ls config", ""),
+    ("shape", "counter add visits", ""),
+    ("shape", "space set new size=1MiB", ""),
+    ("shape", "space stat config", ""),
+    ("shape", "txn", '{"space": "new", "then": [{"put": "a", "value": "b"}, {"file": "new/txn", "text": "c"}]}'),
+]
+
+
+def connect(node_dir):
+    connection = socket.socket(socket.AF_UNIX)
+    connection.settimeout(TIMEOUT_SECONDS)
+    connection.connect(os.path.join(node_dir, SOCKET))
+    return connection
+
+
+def read_frame(connection):
+    """Returns the next frame with its length prefix, or b"" at the end of the stream."""
+    frame, size = b"", 4
+    while len(frame) < size:
+        more = connection.recv(size - len(frame))
+        if not more:
+            return b""
+        frame += more
+        if len(frame) == 4:
+            size += int.from_bytes(frame, "big")
+    return frame
+
+
+def relay(client, node, frames):
+    with client, node:
+        while True:
+            source = select.select([client, node], [], [])[0][0]
+            frame = read_frame(source)
+            if not frame:
+                return
+            frames.append(("> " if source is client else "< ") + frame.hex())
+            (node if source is client else client).sendall(frame)
+
+
+def record(program, node_dir, path):
+    exchanges = []
+    with tempfile.TemporaryDirectory() as proxy, socket.socket(socket.AF_UNIX) as listener:
+        listener.bind(os.path.join(proxy, SOCKET))
+        listener.listen()
+        for compare, command, stdin in COMMANDS:
+            process = subprocess.Popen(
+                [program, *command.split()],
+                env={"SHOAL_DATA": proxy},
+                stdin=subprocess.PIPE,
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.DEVNULL,
+            )
+            process.stdin.write(stdin.encode())
+            process.stdin.close()
+            while process.poll() is None:
+                if select.select([listener], [], [], 0.05)[0]:
+                    frames = []
+                    exchanges.append({"command": command, "compare": compare, "frames": frames})
+                    threading.Thread(target=relay, args=(listener.accept()[0], connect(node_dir), frames)).start()
+    with open(path, "w") as out:
+        json.dump(exchanges, out, indent=1)
+        out.write("\n")
+
+
+def shape(item):
+    """The types in an item. Rows count once for each distinct shape, because their number may vary."""
+    if not isinstance(item, list):
+        return type(item).__name__
+    if all(isinstance(row, list) for row in item):
+        return sorted({repr(shape(row)) for row in item})
+    return [shape(field) for field in item]
+
+
+def comparable(frame, compare):
+    message = cbor2.loads(frame[4:])
+    if compare == "exact":
+        return frame
+    return message[: 2 if message[0] == RESULT else 1], shape(message)
+
+
+def replay(node_dir, path):
+    with open(path) as recording:
+        exchanges = json.load(recording)
+    for exchange in exchanges:
+        with connect(node_dir) as node:
+            for line in exchange["frames"]:
+                recorded = bytes.fromhex(line[2:])
+                if line[0] == ">":
+                    node.sendall(recorded)
+                    continue
+                frame = read_frame(node)
+                wanted = comparable(recorded, exchange["compare"])
+                got = comparable(frame, exchange["compare"]) if frame else "a closed connection"
+                if got != wanted:
+                    sys.exit(f"{exchange['command']}:\n  recorded {wanted}\n  received {got}")
+    print(f"{len(exchanges)} connections replayed")
+
+
+if __name__ == "__main__":
+    {"record": record, "replay": replay}[sys.argv[1]](*sys.argv[2:])

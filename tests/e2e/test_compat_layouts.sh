@@ -1,0 +1,21 @@
+#!/bin/sh
+# The encodings and row layouts of every released format are frozen: see tests/compat/README.md.
+# shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
+. "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/../compat/lib.sh"
+
+remedy='a released format must not change; give the new layout a new format number and its own fixture set'
+
+# The golden tests tie these files to the encoders. Writing them again does not change the sums.
+for sums in "$compat"/*/encodings.sha256; do
+    (cd "$e2e/../fuzz/corpus" && sha256sum --quiet -c "$sums") || fail "${sums#"$compat"/}: $remedy"
+    ok "${sums#"$compat"/}: $(wc -l <"$sums") golden encodings are unchanged"
+done
+
+for expected in "$compat"/*/*.rows; do
+    unpack "${expected%.rows}.tar.xz"
+    rows "${expected%/*}" >"$work/rows" || fail "${expected#"$compat"/}: $remedy"
+    diff -u "$expected" "$work/rows" || fail "${expected#"$compat"/}: $remedy"
+    ! grep DIFFERS "$work/rows" || fail "${expected#"$compat"/}: $remedy"
+    ok "${expected#"$compat"/}: the layouts are unchanged"
+done
