@@ -205,7 +205,8 @@ static void add_way_back(const struct swarm_seen *s, struct verdict_reason *out)
         add(out->remedy, ", and other nodes rebuild the replicas");
     } else {
         add(out->remedy, "; if %s permanently lost, add %s with 'shoal invite', then 'shoal remove' %s",
-            single ? "its" : "their", single ? "a new node" : "new nodes", single ? "the lost one" : "the lost ones");
+            single ? "it is" : "they are", single ? "a new node" : "new nodes",
+            single ? "the lost one" : "the lost ones");
     }
 }
 
