@@ -94,7 +94,7 @@ static int run(const struct cli_command *command, bool moves, int argc, char **a
         recursive |= option == 'r';
     }
     tree.tree_option = tree.json ? "--json" : tree.tree_option;
-    bool refused = rc == CLI_STOP || tree_options_check(&args, &tree, recursive) == CLI_STOP ||
+    bool refused = rc == CLI_STOP || tree_options_finish(&args, &tree, recursive) == CLI_STOP ||
                    cli_expect_operands(&args, 2, 2) == CLI_STOP;
     int exit_code = refused ? args.exit : recursive ? copy_tree(&args, &tree, &copy) : copy_file(&args, copy);
     tree_options_release(&tree);

@@ -108,7 +108,7 @@ static int get_read_options(struct cli_args *args, struct get *g) {
         return cli_refuse(args, "get: --version cannot be used with -r; use --at");
     }
     g->options.tree_option = g->options.json ? "--json" : g->options.tree_option;
-    if (tree_options_check(args, &g->options, g->recursive) == CLI_STOP ||
+    if (tree_options_finish(args, &g->options, g->recursive) == CLI_STOP ||
         cli_expect_operands(args, 1, 2) == CLI_STOP) {
         return CLI_STOP;
     }

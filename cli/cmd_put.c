@@ -152,10 +152,9 @@ static int put_read_options(struct cli_args *args, struct put *p) {
         (p->request.u.put.condition != CLIENT_ANY || p->from_command || p->request.u.put.fence.token > 0)) {
         return cli_refuse(args, "put: -r cannot be used with --if-absent, --if-version, --fence or --stdin-from");
     }
-    if (tree_options_check(args, &p->options, p->recursive) == CLI_STOP || put_read_operands(args, p) == CLI_STOP) {
+    if (tree_options_finish(args, &p->options, p->recursive) == CLI_STOP || put_read_operands(args, p) == CLI_STOP) {
         return CLI_STOP;
     }
-    p->options.policy.setuid = true; /* privileges are stored; a restore decides whether to trust them */
     return meta_attach(args, &p->meta, &p->request.u.put.attributes);
 }
 

@@ -25,7 +25,7 @@ static int sync_read_options(struct cli_args *args, struct tree_options *o) {
     if (!plan->delete_extra && (plan->allow_empty || plan->max_delete != PLAN_NO_LIMIT)) {
         return cli_refuse(args, "sync: --allow-empty and --max-delete require --delete");
     }
-    return tree_options_check(args, o, true) == CLI_STOP ? CLI_STOP : cli_expect_operands(args, 2, 2);
+    return tree_options_finish(args, o, true) == CLI_STOP ? CLI_STOP : cli_expect_operands(args, 2, 2);
 }
 
 static int sync_run(int argc, char **argv) {

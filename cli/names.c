@@ -102,6 +102,10 @@ int names_read_folder(struct cli_args *args, const char *text, char out[NAMES_TE
     if (names_read(args, text, out) == CLI_STOP) {
         return CLI_STOP;
     }
+    if (out[0] == '\0' || out[0] == '/') {
+        return cli_refuse(args, "%s: '%s' is not a stored folder: give BUCKET or BUCKET/PATH", args->command->name,
+                          text);
+    }
     if (!names_is_folder(out)) {
         memcpy(out + strlen(out), "/", sizeof("/"));
     }

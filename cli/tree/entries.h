@@ -29,6 +29,7 @@ struct tree_entry {
     struct digest digest;
 
     /* Local entries. */
+    bool is_unlocked; /* a restore has made this directory writable for the time being */
     uint64_t device, inode, link_count;
     uint64_t precision_ns; /* of times on its file system; 0 means exact */
 
@@ -42,7 +43,7 @@ struct tree_entry {
     bool taken;                      /* by the filter */
     bool is_protected;               /* destination: it or something below it must stay */
     bool blocked;                    /* source: it cannot be transferred */
-    bool changes;                    /* source: it is transferred, or something directly in it changes */
+    bool changes;                    /* source: it is transferred, or its content changes */
     struct tree_entry *counterpart;  /* the entry of the same path and kind on the other side */
     struct tree_entry *link_target;  /* source: the first hard link to the same file */
     const struct tree_entry *staged; /* source: itself or a directory above it, see ACTION_SWAP */

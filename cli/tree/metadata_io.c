@@ -65,15 +65,19 @@ static int read_xattrs(struct metadata_file file, const struct metadata_policy *
     return error;
 }
 
+int metadata_read_xattrs(struct metadata_file file, const struct metadata_policy *policy, struct file_metadata *m) {
+    int error = policy->xattrs ? read_xattrs(file, policy, m) : 0;
+    m->flags = error || !policy->xattrs ? m->flags | METADATA_NO_XATTRS : m->flags & ~(uint32_t)METADATA_NO_XATTRS;
+    return error;
+}
+
 int metadata_read(struct metadata_file file, const struct stat *st, const struct metadata_policy *policy,
                   struct file_metadata *out) {
     *out = (struct file_metadata){
         .mode = st->st_mode, .mtime_ns = metadata_time_of(&st->st_mtim), .uid = st->st_uid, .gid = st->st_gid};
     out->flags |= policy->owners ? METADATA_OWNER : 0;
     out->flags |= S_ISREG(st->st_mode) && st->st_blocks * STAT_BLOCK_SIZE < st->st_size ? METADATA_SPARSE : 0;
-    int error = policy->xattrs ? read_xattrs(file, policy, out) : 0;
-    out->flags |= error || !policy->xattrs ? METADATA_NO_XATTRS : 0;
-    return error;
+    return metadata_read_xattrs(file, policy, out);
 }
 
 /* ---- applying ---------------------------------------------------------------------------------------------------- */

@@ -24,6 +24,8 @@ struct metadata_policy metadata_default_policy(void);
  * `out` is complete in any case, with METADATA_NO_XATTRS after an error. */
 int metadata_read(struct metadata_file file, const struct stat *st, const struct metadata_policy *policy,
                   struct file_metadata *out);
+/* The part of metadata_read that sets the extended attributes and METADATA_NO_XATTRS. */
+int metadata_read_xattrs(struct metadata_file file, const struct metadata_policy *policy, struct file_metadata *m);
 /* Applies the owner, extended attributes, mode and time of restricted metadata to an open file or directory. */
 struct metadata_failure metadata_apply(int fd, const struct file_metadata *m);
 /* The same for the symbolic link `name` in the directory `parent`, whose path is `parent_path`. */

@@ -120,7 +120,7 @@ int tree_options_read(struct cli_args *args, struct tree_options *o, int option)
     return option == CLI_STOP ? CLI_STOP : read_tree_option(args, o, option);
 }
 
-int tree_options_check(struct cli_args *args, const struct tree_options *o, bool recursive) {
+int tree_options_finish(struct cli_args *args, struct tree_options *o, bool recursive) {
     const struct filter_rule *include = filter_unreachable_include(&o->filter);
     if (!recursive && o->tree_option) {
         return cli_refuse(args, "%s: %s requires -r", o->command, o->tree_option);
@@ -136,5 +136,6 @@ int tree_options_check(struct cli_args *args, const struct tree_options *o, bool
     if (o->policy.setuid && (!o->policy.owners || o->policy.nothing)) {
         return cli_refuse(args, "%s: --setuid requires that owners are restored: add --owners", o->command);
     }
+    o->policy.setuid |= o->plan.direction == PLAN_STORE; /* only a restore has to decide whether to trust privileges */
     return CLI_END;
 }

@@ -73,7 +73,7 @@ void tree_options_init(struct tree_options *o, const struct cli_args *args, enum
 void tree_options_release(struct tree_options *o);
 /* Takes one result of cli_next and ignores the command's own options. Returns CLI_END, or refuses with CLI_STOP. */
 int tree_options_read(struct cli_args *args, struct tree_options *o, int option);
-/* Refuses contradictory options, after all have been read. */
-int tree_options_check(struct cli_args *args, const struct tree_options *o, bool recursive);
+/* Refuses contradictory options and completes the policy, after all options have been read. */
+int tree_options_finish(struct cli_args *args, struct tree_options *o, bool recursive);
 
 #endif

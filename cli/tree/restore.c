@@ -49,8 +49,7 @@ static int change_mode(const struct tree_restoring *r, const struct tree_entry *
     return error;
 }
 
-/* An earlier restore may have made a directory read-only. The planner's `changes` is unused in the destination, and
- * marks the directories that were unlocked. If unlocking fails, writing reports the error. */
+/* An earlier restore may have made a directory read-only. If unlocking fails, writing reports the error. */
 static void unlock_directories(struct tree_restoring *r) {
     const struct transfer *t = &r->transfer;
     for (size_t i = 0; i < t->destination.count && !t->options->policy.nothing; i++) {
@@ -59,7 +58,7 @@ static void unlock_directories(struct tree_restoring *r) {
         bool is_written = stored ? stored->changes && stored->metadata.mode != 0 : e->taken;
         if (e->is_directory && !e->is_implied && e->state == ENTRY_PRESENT && is_written &&
             (e->metadata.mode & S_IRWXU) != S_IRWXU && (stored || t->options->plan.delete_extra)) {
-            e->changes = change_mode(r, e, e->metadata.mode | S_IRWXU) == 0;
+            e->is_unlocked = change_mode(r, e, e->metadata.mode | S_IRWXU) == 0;
         }
     }
 }
@@ -67,7 +66,7 @@ static void unlock_directories(struct tree_restoring *r) {
 static void relock_directories(struct tree_restoring *r) {
     for (size_t i = r->transfer.destination.count; i-- > 0;) {
         const struct tree_entry *e = r->transfer.destination.all[i];
-        int error = e->changes ? change_mode(r, e, e->metadata.mode) : 0;
+        int error = e->is_unlocked ? change_mode(r, e, e->metadata.mode) : 0;
         fail_if(r, e, error == ENOENT || error == ENOTDIR || error == ELOOP ? 0 : error);
     }
 }

@@ -25,12 +25,16 @@ static void mark_unreadable(struct tree_entry *e, int error) {
 
 static void describe(const struct scan_params *p, struct tree_entry *e, const struct stat *st, int fd) {
     char path[2 * PATH_MAX];
-    (void)snprintf(path, sizeof(path), "%s/%s", p->root_path, e->path);
+    struct metadata_policy policy = p->policy;
+    policy.xattrs &= !p->defers_xattrs || !S_ISREG(st->st_mode);
+    if (policy.xattrs) {
+        (void)snprintf(path, sizeof(path), "%s/%s", p->root_path, e->path);
+    }
     e->size = e->is_directory ? 0 : (uint64_t)st->st_size;
     e->device = st->st_dev;
     e->inode = st->st_ino;
     e->link_count = st->st_nlink;
-    e->error = metadata_read((struct metadata_file){.fd = fd, .path = path}, st, &p->policy, &e->metadata);
+    e->error = metadata_read((struct metadata_file){.fd = fd, .path = path}, st, &policy, &e->metadata);
 }
 
 static void add_child(const struct scan_params *p, struct tree_entries *l, const struct tree_entry *above, int at,

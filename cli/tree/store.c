@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/name_escape.h"
+#include "cli/tree/metadata_io.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/safe_path.h"
 #include "cli/tree/scan.h"
@@ -29,6 +30,10 @@ static int store_file(struct tree_storing *s, struct tree_entry *e, struct uploa
     }
     if (!S_ISREG(u->opened.st_mode) || u->opened.st_mode != e->metadata.mode || u->opened.st_uid != e->metadata.uid) {
         return transfer_error(&s->transfer, s->transfer.from, e->path, "its type, mode or owner just changed; retry");
+    }
+    if (!s->transfer.options->plan.skip_unchanged) {
+        u->xattr_error =
+            metadata_read_xattrs((struct metadata_file){.fd = u->fd}, &s->transfer.options->policy, &e->metadata);
     }
     e->metadata.mtime_ns = metadata_time_of(&u->opened.st_mtim);
     e->size = u->request.u.put.size = (uint64_t)u->opened.st_size;
@@ -104,9 +109,9 @@ static int read_listings(struct tree_storing *s) {
                                .filter = &o->filter,
                                .guard = &guard,
                                .policy = o->policy,
+                               .defers_xattrs = !o->plan.skip_unchanged,
                                .one_file_system = o->one_file_system,
                                .interrupt_fd = -1};
-    scan.policy.setuid = true; /* privileges are stored; a restore decides whether to trust them */
     node_guard_init(&guard, o->data_directory);
     if (node_guard_encloses(&guard, s->root)) {
         return transfer_error(t, t->from, "", "belongs to the data directory of a Shoal node, which is never stored");

@@ -59,7 +59,9 @@ int transfer_error(struct transfer *t, const char *root, const char *path, const
     char shown[SHOWN_PATH_SIZE];
     size_t size = strlen(join(root, path, shown));
     progress_clear(&t->progress);
-    if (size > 2 * (size_t)END_SIZE) {
+    if (size == 0) {
+        cli_error("%s: the name of the directory is empty", t->options->command);
+    } else if (size > 2 * (size_t)END_SIZE) {
         cli_error("%.*s...%s: %s", END_SIZE, shown, shown + size - END_SIZE, cause);
     } else {
         cli_error("%s: %s", shown, cause);
