@@ -42,6 +42,7 @@ struct host {
     enum parts_key key; /* what is in it, and under which name the key */
     struct node_options options;
     uint64_t allowed, capacity; /* bytes: as settings.h says, and what the disk has of that */
+    struct settings_history history;
     char name[MEMBER_NAME_SIZE];
     struct identity identity;
     struct uv_world world;
@@ -90,7 +91,7 @@ static void host_on_settled(void *ctx, const struct member *own) {
     struct host *h = ctx;
     char text[SETTINGS_TEXT_MAX];
     if (!h->settled) {
-        settings_compare(&h->options, own, text);
+        settings_compare(&h->options, &h->history, own, text);
         if (text[0] != '\0') {
             log_event(&h->log, LOG_NODE, NULL, "%s", text);
         }
@@ -100,6 +101,16 @@ static void host_on_settled(void *ctx, const struct member *own) {
     }
     h->settled = true;
     h->allowed = own->allowed;
+}
+
+static void host_on_change_committed(void *ctx) {
+    struct host *h = ctx;
+    char text[SETTINGS_TEXT_MAX];
+    settings_format(&h->history.pending, text);
+    if (settings_committed(&h->dir, &h->history) != 0) {
+        log_event_as(&h->log, LOG_DISK, LOG_ERROR, NULL, "%s", h->dir.error);
+    }
+    log_event(&h->log, LOG_NODE, NULL, "applied the changed options: %s", text);
 }
 
 static void host_on_ready(void *ctx, const struct node_ready *ready) {
@@ -235,7 +246,7 @@ static int host_open_identity(struct host *h) {
 }
 
 static int host_load_settings(struct host *h) {
-    int rc = settings_load(&h->dir, &h->options, &h->allowed);
+    int rc = settings_load(&h->dir, &h->options, &h->history, &h->allowed);
     const struct member_settings *given = &h->options.settings;
     if (rc != 0) {
         cli_error("%s", h->dir.error);
@@ -337,12 +348,16 @@ static int host_start_node(struct host *h) {
         .zone = h->options.settings.zone,
         .capacity = h->capacity,
         .allowed = h->allowed,
+        .change = h->history.pending,
+        .arcs = h->options.arcs,
+        .replicas = h->options.replicas,
         .clients_max = h->files.clients,
         .strangers_max = h->files.strangers,
         .begin = h->key == PARTS_KEY_WHOLE ? NODE_START : NODE_JOIN,
         .join = h->options.joining ? &h->options.ticket : NULL,
         .joined = host_on_joined,
         .settled = host_on_settled,
+        .change_committed = host_on_change_committed,
         .ready = host_on_ready,
         .failed = host_on_failed,
         .left = host_on_left,
@@ -459,6 +474,8 @@ const struct cli_command command_node = {
              "  --zone ZONE            Place the node in a failure zone, such as a room or a site. Replicas go\n"
              "                         to different zones while there are enough.\n"
              "  --capacity SIZE        Use at most SIZE of the disk: 500GB, 10TiB or all (default).\n"
+             "  --arcs N               Refuse to start unless the swarm has N arcs. 'shoal init' sets the number.\n"
+             "  --replicas N           Refuse to start unless the swarm keeps N replicas.\n"
              "  --out-after TIME       Copy an unreachable node's data to other nodes after this timeout\n"
              "                         (default: 10m; 0 for never). Use the same value on all nodes.\n"
              "  --reads quorum|lease   Confirm each read with a quorum (default), or let a leader answer alone\n"
@@ -473,6 +490,8 @@ const struct cli_command command_node = {
              "\n"
              "DIR must hold a node, made by 'shoal init' or by --join. 'shoal setup' runs a node as a system\n"
              "service instead. 'shoal set' changes the name, zone and capacity of a running node.\n"
+             "At a restart, --zone and --capacity take effect only if they differ from the previous start, so an\n"
+             "unchanged option does not undo 'shoal set'. Omitting an option keeps the current setting.\n"
              "\n"
              "The node prints a line that starts with 'ready:' when it serves requests, and notifies systemd\n"
              "(Type=notify). SIGTERM or Ctrl-C stops it; a second signal stops it at once. It exits with status 0\n"

@@ -119,10 +119,23 @@ static const char *read_capacity(struct node_options *o, char *value) {
     return read_setting(o, "capacity", value);
 }
 
-static const char *read_founding(struct node_options *o, char *value) {
-    (void)o;
-    (void)value;
-    return "this setting is fixed when the swarm is founded: give it to 'shoal init'";
+static const char *read_replicas(struct node_options *o, char *value) {
+    uint64_t count = 0;
+    _Static_assert(PLACEMENT_REPLICAS_MAX == 7, "the error names the limit");
+    if (parse_count(value, 1, PLACEMENT_REPLICAS_MAX, &count) != 0) {
+        return "expected the number given to 'shoal init', from 1 to 7";
+    }
+    o->replicas = (uint32_t)count;
+    return NULL;
+}
+
+static const char *read_arcs(struct node_options *o, char *value) {
+    uint64_t count = 0;
+    if (parse_count(value, 1, UINT64_C(1) << RING_BITS_MAX, &count) != 0 || (count & (count - 1)) != 0) {
+        return "expected the number given to 'shoal init', a power of two";
+    }
+    o->arcs = (uint32_t)count;
+    return NULL;
 }
 
 static const char *read_out_after(struct node_options *o, char *value) {
@@ -191,8 +204,8 @@ static const struct option_row {
     {"name", read_name, 0},
     {"zone", read_zone, 0},
     {"capacity", read_capacity, 0},
-    {"replicas", read_founding, 0},
-    {"arcs", read_founding, 0},
+    {"replicas", read_replicas, 0},
+    {"arcs", read_arcs, 0},
     {"out-after", read_out_after, 0},
     {"reads", read_reads, 0},
     {"log", read_log, 0},

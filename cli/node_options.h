@@ -19,6 +19,7 @@ struct node_options {
     uint32_t peer_count;
     char advertise[MEMBER_ADDR_SIZE]; /* "": use an address of the machine's interfaces */
     struct member_settings settings;  /* only those that were given */
+    uint32_t arcs, replicas;          /* that the swarm must have; 0: any */
     uint64_t out_after_ms;            /* 0: never */
     bool lease_reads;
     bool json;    /* the format of the log */

@@ -1,21 +1,37 @@
-/* Settings of a node: as users write them, and the copy of what must be known before its disk is opened. The member
- * table has them; options of `shoal node` only say what they are at first. */
+/* The name, zone and capacity of a node. The member table is their authority. The data directory holds two files:
+ *
+ *   settings  the capacity from the member table, which is needed before the stores are opened
+ *   options   --zone and --capacity of the last start, and changes to them that are not committed yet
+ *
+ * Functions that take a directory return 0, or an error that dir->error describes. */
 #ifndef SHOAL_SETTINGS_H
 #define SHOAL_SETTINGS_H
 
 #include "cli/datadir.h"
 #include "cli/node_options.h"
 
-/* How many bytes this node may use, 0 for all: as the member table said last, else as the option says, if it was given.
- * 0, or an error that dir->error tells. */
-int settings_load(struct datadir *dir, const struct node_options *o, uint64_t *ret_allowed);
-/* The member table says this of the node. */
-int settings_keep(struct datadir *dir, const struct member *own);
-/* One sentence about options that say something else than the table; "" when none does. */
 #define SETTINGS_TEXT_MAX 512
-void settings_compare(const struct node_options *o, const struct member *own, char out[SETTINGS_TEXT_MAX]);
 
-/* "name=attic", "zone=cellar", "capacity=500GB": adds it. ERR_INVALID; *ret_remedy then says what to give instead. */
+/* The contents of the file `options`. */
+struct settings_history {
+    struct member_settings given;   /* at the latest start */
+    struct member_settings pending; /* options that changed between two starts, until the member table has them */
+};
+
+/* Records this start's options durably. *ret_allowed is the number of bytes that the node may use, or 0 for all. */
+int settings_load(struct datadir *dir, const struct node_options *o, struct settings_history *ret_history,
+                  uint64_t *ret_allowed);
+/* Records that the pending changes are committed, and clears them. */
+int settings_committed(struct datadir *dir, struct settings_history *history);
+/* Stores the capacity from the node's row in the member table. */
+int settings_keep(struct datadir *dir, const struct member *own);
+/* Writes a log message about options that differ from the member table and are ignored, or "" if there are none. */
+void settings_compare(const struct node_options *o, const struct settings_history *history, const struct member *own,
+                      char out[SETTINGS_TEXT_MAX]);
+
+/* Adds "name=attic", "zone=cellar" or "capacity=500GB" to `s`. On ERR_INVALID, *ret_remedy describes a valid value. */
 int settings_parse(const char *text, struct member_settings *s, const char **ret_remedy);
+/* Writes the settings as operands of 'shoal set', separated by spaces. */
+void settings_format(const struct member_settings *s, char out[SETTINGS_TEXT_MAX]);
 
 #endif

@@ -118,9 +118,24 @@ static void on_started(void *ctx, int status) {
     boot_check_ready(n);
 }
 
+static bool option_matches(struct node *n, const char *name, uint32_t given, uint32_t actual) {
+    if (given == 0 || given == actual) {
+        return true;
+    }
+    report_failed(&n->report, ERR_REFUSED,
+                  "--%s %" PRIu32 " does not match the swarm, which was founded with --%s %" PRIu32
+                  "; the number cannot be changed, so start the node without this option",
+                  name, given, name, actual);
+    return false;
+}
+
 void boot_start(void *node) {
     struct node *n = node;
     ticket_release(&n->ticket); /* it may be good for others yet, and this node needs it no more */
+    if (!option_matches(n, "arcs", n->params.arcs, 1u << n->swarm.settings.bits) ||
+        !option_matches(n, "replicas", n->params.replicas, n->swarm.settings.replicas)) {
+        return;
+    }
     int rc = roster_start(n->roster, &n->swarm, &n->own);
     if (rc) {
         report_failed(&n->report, rc, "cannot place the groups: %s", err_text(rc));

@@ -261,6 +261,11 @@ static void on_settled(void *ctx, const struct member *own) {
     }
 }
 
+static void on_change_committed(void *ctx) {
+    const struct node *n = ctx;
+    n->params.change_committed(n->params.ctx);
+}
+
 static void on_failed(void *ctx, int status, const char *what) {
     struct node *n = ctx;
     report_failed(&n->report, status, "%s: %s", what, err_text(status));
@@ -409,6 +414,8 @@ static int make_parts(struct node *n) {
                                .begun = boot_start,
                                .changed = on_table,
                                .settled = on_settled,
+                               .change = n->params.change,
+                               .change_committed = on_change_committed,
                                .ctx = n};
     return rc ? rc : roster_new(&rp, &n->roster);
 }

@@ -50,8 +50,10 @@ struct node_params {
     /* Settings, which count until the member table has others. name: "" or NULL: "node"; what is taken gets a number.
      */
     const char *name, *zone;
-    bool name_chosen;           /* rather than to get another one this node does not join */
-    uint64_t capacity, allowed; /* bytes: that the disk has for it now, and that it may use at most; 0: all */
+    bool name_chosen;              /* rather than to get another one this node does not join */
+    uint64_t capacity, allowed;    /* bytes: that the disk has for it now, and that it may use at most; 0: all */
+    struct member_settings change; /* to commit to the member table, retried until it succeeds; `which` 0: none */
+    uint32_t arcs, replicas;       /* the node fails if its swarm has other numbers; 0: any */
     enum node_begin begin;
     const struct ticket *join;           /* copied. NODE_START: NULL, or of the swarm that it is to be of */
     uint32_t clients_max, strangers_max; /* connections: of local programs, of nobody known yet; 0: as usual */
@@ -62,6 +64,7 @@ struct node_params {
     /* The member table has this node's settings, these; again whenever it changes. `allowed` is to be known before the
      * disk is opened. May be NULL. */
     void (*settled)(void *ctx, const struct member *own);
+    void (*change_committed)(void *ctx);                        /* once, if `change` is not empty */
     void (*ready)(void *ctx, const struct node_ready *ready);   /* once: it serves */
     void (*failed)(void *ctx, int status, const char *message); /* fatal, at any time, once: stop the process */
     void (*left)(void *ctx, const char *message);               /* once: it is a member no more; stop the process */

@@ -123,6 +123,7 @@ void table_serve(struct roster *r, struct peers_call *call, const uint8_t *body,
 /* settings.c: what the table should say of this node; and what it says is followed */
 struct member settings_wanted(const struct roster *r);
 void settings_take(struct roster *r);
+bool settings_change_due(const struct roster *r, struct command *out); /* the command for params.change, if it is due */
 
 /* words.c: what others say of the table. Taken over when enough say the same. */
 int words_take_delta(struct roster *r, uint32_t from, const uint8_t *bytes, size_t size); /* from 0: as one joins */

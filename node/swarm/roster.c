@@ -32,11 +32,26 @@ static void announce_answer(void *ctx, int status, const struct raft_config *con
     }
 }
 
+static void change_answer(void *ctx, int status, const struct raft_config *config,
+                          const struct command_result *result) {
+    struct roster *r = ctx;
+    if (status == 0) {
+        r->params.change.which = 0;
+        r->params.change_committed(r->params.ctx);
+    }
+    announce_answer(r, status, config, result);
+}
+
 /* Until the table says of us what we say of ourselves. The founder of a swarm writes the table in the first place. */
 static void announce_fire(struct timer *t) {
     struct roster *r = CONTAINER(t, struct roster, announce);
     struct command c = {.kind = COMMAND_MEMBER_SET, .u.member = settings_wanted(r)};
     if (r->state != ROSTER_RUNNING || r->gone || r->announcing) {
+        return;
+    }
+    if (settings_change_due(r, &c)) {
+        r->announcing = true;
+        groups_command(r->params.groups, GROUPS_ROOT, &c, ROSTER_ROOT_MS, change_answer, r);
         return;
     }
     if (announced(r, &c.u.member)) {

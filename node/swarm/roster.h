@@ -40,6 +40,8 @@ struct roster_params {
     void (*changed)(void *ctx); /* there is a newer table */
     /* The table has this node's settings; again with every newer table. */
     void (*settled)(void *ctx, const struct member *own);
+    struct member_settings change; /* of this node's row, proposed until it is committed; `which` 0: none */
+    void (*change_committed)(void *ctx);
     void *ctx;
 };
 

@@ -39,3 +39,14 @@ void settings_take(struct roster *r) {
     }
     r->params.settled(r->params.ctx, row);
 }
+
+/* The command names the row that it changes, so a delayed copy of it cannot undo a later 'shoal set'. */
+bool settings_change_due(const struct roster *r, struct command *out) {
+    const struct member *row = members_find(r->members, r->swarm.self);
+    if (r->params.change.which == 0 || !row || (row->name[0] == '\0' && !r->introduced)) {
+        return false;
+    }
+    *out = (struct command){.kind = COMMAND_MEMBER_SETTINGS,
+                            .u.settings = {.node = row->node, .seen = row->changed, .change = r->params.change}};
+    return true;
+}

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Settings of nodes are the swarm's: they are given at the first start, changed from any node, also while the one that they are
-# about is down, and hold whatever that is started with later.
+# about is down, and are not undone by unchanged options at a later start.
 . "$(dirname "$0")/lib.sh"
 
 member() { # N MEMBER FIELD: as node N knows it
@@ -58,7 +58,7 @@ wait_for 20 "its settings are as they were set" member_is 3 3 capacity $((80 * m
 [ "$(member 3 3 name) $(member 3 3 zone)" = "tub barn" ] || fail "it is $(member 3 3 name) in $(member 3 3 zone)"
 grep -qF "'shoal set 3 name=pot zone=cellar capacity=$((64 * mib))'" "$work/3.log" ||
     fail "the log does not say that the options have no effect"
-ok "what was set while a node was down holds, whatever it is started with"
+ok "what was set while a node was down holds, although its unchanged options differ"
 stop_node 3
 start 3
 wait_for 20 "and holds still" member_is 1 3 capacity $((80 * mib))

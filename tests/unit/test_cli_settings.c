@@ -15,9 +15,10 @@
 static uint64_t loaded(const char *dir, uint64_t given, int wanted) {
     const struct node_options o = {.settings = {.which = SETTING_ALLOWED, .allowed = given}};
     struct datadir d;
+    struct settings_history history;
     uint64_t allowed = 0;
     assert_int_equal(datadir_open(&d, dir, true), 0);
-    assert_int_equal(settings_load(&d, &o, &allowed), wanted);
+    assert_int_equal(settings_load(&d, &o, &history, &allowed), wanted);
     datadir_close(&d);
     return allowed;
 }
@@ -30,21 +31,85 @@ static void keep(const char *dir, uint64_t allowed) {
     datadir_close(&d);
 }
 
-static void write_down(const char *dir, const char *text) {
+static void write_file(const char *dir, const char *name, const char *text) {
     struct datadir d;
     assert_int_equal(datadir_open(&d, dir, true), 0);
-    assert_int_equal(datadir_write(&d, "settings", text, strlen(text)), 0);
+    assert_int_equal(datadir_write(&d, name, text, strlen(text)), 0);
     datadir_close(&d);
+}
+
+static void write_down(const char *dir, const char *text) {
+    write_file(dir, "settings", text);
+}
+
+enum outcome { NO_QUORUM, COMMITS };
+
+/* Starts a node with one option (NULL: none), and checks the changes that it has to commit. */
+static void start(const char *dir, const char *option, const char *expected, enum outcome outcome) {
+    struct node_options o = {0};
+    struct settings_history history;
+    struct datadir d;
+    char text[SETTINGS_TEXT_MAX];
+    const char *remedy = NULL;
+    uint64_t allowed = 0;
+    assert_true(!option || settings_parse(option, &o.settings, &remedy) == 0);
+    assert_int_equal(datadir_open(&d, dir, true), 0);
+    assert_int_equal(settings_load(&d, &o, &history, &allowed), 0);
+    settings_format(&history.pending, text);
+    assert_string_equal(text, expected);
+    if (outcome == COMMITS && history.pending.which != 0) {
+        assert_int_equal(settings_committed(&d, &history), 0);
+    }
+    datadir_close(&d);
+}
+
+static void only_a_changed_option_is_applied(void **state) {
+    start(*state, "zone=attic", "", COMMITS);
+    start(*state, "zone=attic", "", COMMITS);
+    start(*state, "zone=barn", "zone=barn", COMMITS);
+    start(*state, "zone=barn", "", COMMITS);
+    start(*state, "zone=", "zone=", COMMITS);
+    start(*state, NULL, "", COMMITS);
+    start(*state, "name=tin", "", COMMITS);
+    start(*state, "capacity=all", "capacity=all", COMMITS);
+    start(*state, "capacity=1GiB", "capacity=1073741824", COMMITS);
+    start(*state, "capacity=1024MiB", "", COMMITS);
+}
+
+static void an_uncommitted_change_survives_restarts(void **state) {
+    start(*state, "zone=attic", "", COMMITS);
+    start(*state, "zone=barn", "zone=barn", NO_QUORUM);
+    start(*state, "zone=barn", "zone=barn", NO_QUORUM);
+    start(*state, "zone=attic", "zone=attic", NO_QUORUM);
+    start(*state, "capacity=all", "zone=attic capacity=all", NO_QUORUM);
+    start(*state, NULL, "zone=attic capacity=all", COMMITS);
+    start(*state, NULL, "", COMMITS);
+}
+
+static void no_option_is_applied_after_release_361ed56_ran(void **state) {
+    write_down(*state, "capacity all\n");
+    start(*state, "zone=attic", "", NO_QUORUM);
+    start(*state, "zone=barn", "zone=barn", COMMITS);
+    write_down(*state, "capacity all\n"); /* a rollback */
+    start(*state, "zone=cellar", "", COMMITS);
+}
+
+static void a_corrupt_options_file_is_refused(void **state) {
+    static const char *const texts[] = {"", "zone=a\n", "given zone\n", "given \npending name=a\n", "given \nx\n"};
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        write_file(*state, "options", texts[i]);
+        (void)loaded(*state, 0, ERR_INVALID);
+    }
 }
 
 static void what_is_given_counts_until_the_table_has_it(void **state) {
     const char *dir = *state;
     assert_int_equal(loaded(dir, GIB, 0), GIB);
-    assert_int_equal(loaded(dir, 2 * GIB, 0), 2 * GIB); /* the first start had failed */
     keep(dir, 3 * GIB);
     assert_int_equal(loaded(dir, GIB, 0), 3 * GIB);
     keep(dir, 0);
     assert_int_equal(loaded(dir, GIB, 0), 0);
+    assert_int_equal(loaded(dir, 2 * GIB, 0), 2 * GIB); /* the option has changed */
 }
 
 static void what_earlier_nodes_kept_is_read(void **state) {
@@ -67,14 +132,18 @@ static void options_that_come_too_late_are_told(void **state) {
     const struct member own = {.node = 3, .name = "box", .zone = "attic", .allowed = GIB};
     struct node_options o = {.settings = {.which = SETTING_ZONE | SETTING_ALLOWED, .zone = "attic", .allowed = GIB}};
     char text[SETTINGS_TEXT_MAX];
+    struct settings_history history = {0};
     (void)state;
-    settings_compare(&o, &own, text);
+    settings_compare(&o, &history, &own, text);
     assert_string_equal(text, "");
     o.settings.which |= SETTING_NAME;
     memcpy(o.settings.name, "tin", 4);
     o.settings.allowed = 0;
-    settings_compare(&o, &own, text);
+    settings_compare(&o, &history, &own, text);
     assert_non_null(strstr(text, "'shoal set 3 name=tin capacity=all'"));
+    history.pending.which = SETTING_ALLOWED;
+    settings_compare(&o, &history, &own, text);
+    assert_non_null(strstr(text, "'shoal set 3 name=tin'"));
 }
 
 static void settings_are_read(void **state) {
@@ -129,6 +198,10 @@ int main(void) {
         cmocka_unit_test_setup_teardown(what_is_given_counts_until_the_table_has_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(what_earlier_nodes_kept_is_read, set_up, tear_down),
         cmocka_unit_test_setup_teardown(what_no_node_wrote_is_refused, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(only_a_changed_option_is_applied, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_uncommitted_change_survives_restarts, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(no_option_is_applied_after_release_361ed56_ran, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_corrupt_options_file_is_refused, set_up, tear_down),
         cmocka_unit_test(options_that_come_too_late_are_told),
         cmocka_unit_test(settings_are_read),
         cmocka_unit_test(what_is_no_setting_is_refused),
