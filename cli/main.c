@@ -16,10 +16,36 @@ static const struct cli_command *command_for(const char *word) {
         return &command_version;
     }
     if (word[0] == '-') {
-        cli_error("options come after the command: shoal COMMAND %s ...; see: shoal help", word);
+        cli_error("option %s must come after the command; only -d and --data may precede it; see: shoal help", word);
         return NULL;
     }
     return help_find_command(word);
+}
+
+/* Returns the index of the first word after the -d and --data options. It exceeds argc if the last one has no value. */
+static int skip_data_options(int argc, char **argv) {
+    int at = 1;
+    while (at < argc) {
+        if (strcmp(argv[at], "-d") == 0 || strcmp(argv[at], "--data") == 0) {
+            at += 2;
+        } else if (strncmp(argv[at], "-d", strlen("-d")) == 0 || strncmp(argv[at], "--data=", strlen("--data=")) == 0) {
+            at++;
+        } else {
+            break;
+        }
+    }
+    return at;
+}
+
+/* Runs the command named by argv[at], as if the options before it had followed it. */
+static int run_command(const struct cli_command *command, int at, int argc, char **argv) {
+    if (command == &command_help || command == &command_version) {
+        return command->run(argc - at, argv + at); /* These use no data directory. */
+    }
+    char *name = argv[at];
+    memmove(argv + 2, argv + 1, (size_t)(at - 1) * sizeof(*argv));
+    argv[1] = name;
+    return command->run(argc - 1, argv + 1);
 }
 
 int main(int argc, char **argv) {
@@ -29,11 +55,16 @@ int main(int argc, char **argv) {
     /* Disable core dumps: keys, tickets and user data are in too many places to exclude them page by page. This also
      * keeps other processes of the same user from reading the memory; root still can, with a debugger. */
     (void)prctl(PR_SET_DUMPABLE, 0);
-    if (argc < 2) {
+    int at = skip_data_options(argc, argv);
+    if (argc > 1 && at > argc) {
+        cli_error("option %s needs a value; see: shoal help", argv[argc - 1]);
+        return CLI_USAGE;
+    }
+    if (at >= argc) {
         help_print_overview(stderr);
         return CLI_USAGE;
     }
-    const struct cli_command *command = command_for(argv[1]);
+    const struct cli_command *command = command_for(argv[at]);
     if (!command) {
         return CLI_USAGE;
     }
@@ -41,5 +72,5 @@ int main(int argc, char **argv) {
         cli_error("cannot initialize libsodium; check that the system provides random numbers (getrandom)");
         return CLI_FAILED;
     }
-    return command->run(argc - 1, argv + 1);
+    return run_command(command, at, argc, argv);
 }

@@ -11,7 +11,7 @@ random_file "$work/large" 20000000
 # --- wrong usage ----------------------------------------------------------------------------------------------------
 
 refused 2 "unknown command" "an unknown command" "$SHOAL" frobnicate
-refused 2 "options come after the command" "an option before the command" "$SHOAL" -d "$work/1" status
+refused 2 "must come after the command" "an option before the command" "$SHOAL" --json status
 refused 2 "too few" "put of nothing" "$SHOAL" put -d "$work/1"
 refused 2 "unknown option" "an unknown option" "$SHOAL" ls -d "$work/1" --frobnicate
 refused 2 "cannot be a name" "a name with a control character" put 1 "$work/file" "$(printf 'a\tb')"
