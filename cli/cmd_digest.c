@@ -65,6 +65,8 @@ const struct cli_command command_digest = {
     .summary = "print the digest of a local file",
     .usage = "  shoal digest FILE...\n"
              "\n"
+             "  -d, --data DIR  Do nothing. Scripts may pass this option to every command.\n"
+             "\n"
              "The digest equals the one that 'shoal stat' and 'shoal ls --digest' show for a stored file with the\n"
              "same content. FILE may be - for standard input. No node is needed.\n",
     .run = digest_run,
