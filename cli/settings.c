@@ -89,7 +89,7 @@ void settings_format(const struct member_settings *s, char out[SETTINGS_TEXT_MAX
 
 /* ---- the file `settings` ---------------------------------------------------------------------------------------- */
 
-struct stored {
+struct settings_file {
     bool found;
     bool options_stale; /* release 361ed56 ran last */
     uint64_t allowed;
@@ -104,10 +104,10 @@ static bool stored_parse_line(const char *line, uint64_t *allowed) {
            (strcmp(capacity, "all") == 0 || parse_count(capacity, MEMBER_ALLOWED_MIN, INT64_MAX, allowed) == 0);
 }
 
-static int stored_read(struct datadir *dir, struct stored *out) {
+static int stored_read(struct datadir *dir, struct settings_file *out) {
     char text[SETTINGS_FILE_MAX] = "", *rest = text;
     int rc = datadir_read(dir, SETTINGS_FILE, text, sizeof(text));
-    *out = (struct stored){.found = rc == 0, .options_stale = rc == 0 && !strstr(text, OPTIONS_CURRENT)};
+    *out = (struct settings_file){.found = rc == 0, .options_stale = rc == 0 && !strstr(text, OPTIONS_CURRENT)};
     for (char *line = strsep(&rest, "\n"); rc == 0 && line; line = strsep(&rest, "\n")) {
         if (!stored_parse_line(line, &out->allowed)) {
             snprintf(dir->error, sizeof(dir->error),
@@ -200,7 +200,7 @@ int settings_committed(struct datadir *dir, struct settings_history *history) {
 
 int settings_load(struct datadir *dir, const struct node_options *o, struct settings_history *ret_history,
                   uint64_t *ret_allowed) {
-    struct stored stored;
+    struct settings_file stored;
     struct settings_history h;
     int rc = stored_read(dir, &stored);
     if (rc != 0) {

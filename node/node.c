@@ -348,6 +348,29 @@ static int make_peers(struct node *n) {
     return peers_new(&pp, &n->peers);
 }
 
+static int make_roster(struct node *n) {
+    const struct node_params *np = &n->params;
+    struct roster_params rp = {.clock = np->clock,
+                               .random = np->random,
+                               .timers = &n->timers,
+                               .disk = np->disk,
+                               .peers = n->peers,
+                               .groups = n->groups,
+                               .chunks = n->chunks,
+                               .log = np->log,
+                               .damage = &n->damage,
+                               .report = &n->report,
+                               .tuning = np->tuning.members,
+                               .admitted = boot_admitted,
+                               .begun = boot_start,
+                               .changed = on_table,
+                               .settled = on_settled,
+                               .change = np->change,
+                               .change_committed = on_change_committed,
+                               .ctx = n};
+    return roster_new(&rp, &n->roster);
+}
+
 static int make_parts(struct node *n) {
     const struct node_params *np = &n->params;
     int rc = make_peers(n);
@@ -399,25 +422,7 @@ static int make_parts(struct node *n) {
     struct spaces_params sp = {
         .tuning = np->tuning.spaces, .clock = np->clock, .timers = &n->timers, .groups = n->groups, .txns = n->txns};
     rc = rc ? rc : spaces_new(&sp, &n->spaces);
-    struct roster_params rp = {.clock = np->clock,
-                               .random = np->random,
-                               .timers = &n->timers,
-                               .disk = np->disk,
-                               .peers = n->peers,
-                               .groups = n->groups,
-                               .chunks = n->chunks,
-                               .log = np->log,
-                               .damage = &n->damage,
-                               .report = &n->report,
-                               .tuning = np->tuning.members,
-                               .admitted = boot_admitted,
-                               .begun = boot_start,
-                               .changed = on_table,
-                               .settled = on_settled,
-                               .change = n->params.change,
-                               .change_committed = on_change_committed,
-                               .ctx = n};
-    return rc ? rc : roster_new(&rp, &n->roster);
+    return rc ? rc : make_roster(n);
 }
 
 static void listen_to_ports(struct node *n) {

@@ -39,7 +39,7 @@ refused 1 'has this name.*--name.*still valid' "nobody joins with a name that is
 start 4 --join "$ticket" --name can
 await_healthy 1 4
 ok "and then joins with another, by the same ticket"
-refused 4 'called tin' "nor can a node get one" "$SHOAL" set -d "$work/1" can name=tin
+refused 4 'already named tin' "nor can a node get one" "$SHOAL" set -d "$work/1" can name=tin
 refused 3 'no node is named barn' "a name that nobody has" "$SHOAL" ok-to-stop -d "$work/1" barn
 expect 0 "a member is asked for by its name" "$SHOAL" ok-to-stop -d "$work/2" can
 refused 2 'name=NAME' "what is no setting" "$SHOAL" set -d "$work/1" can weight=2
