@@ -1,4 +1,4 @@
-/* shoal rescue: a node that does not run, looked at and helped through its directory. */
+/* shoal rescue: inspects a stopped node, gives it addresses of other members, or lets it continue without them. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -56,10 +56,11 @@ static int read_peer(struct rescue_run *r) {
     }
     if (!equals || parse_count(number, 1, MEMBERS_MAX, &node) != 0 || strlen(equals + 1) >= MEMBER_ADDR_SIZE ||
         net_addr_parse(equals + 1, &addr) != 0 || addr.port_number == 0 || net_addr_is_wildcard(&addr)) {
-        return cli_refuse(&r->args, "--peer %s: give a member's number and where it is, like 3=192.0.2.7:7440", optarg);
+        return cli_refuse(&r->args, "--peer %s: expected a node's number and address, such as 3=192.0.2.7:7440",
+                          optarg);
     }
     if (r->peer_count == RESCUE_PEERS_MAX) {
-        return cli_refuse(&r->args, "--peer %s: give no more than %d at once", optarg, RESCUE_PEERS_MAX);
+        return cli_refuse(&r->args, "--peer %s: too many peers: give at most %d", optarg, RESCUE_PEERS_MAX);
     }
     r->peers[r->peer_count++] = (struct rescue_peer){.node = (uint32_t)node, .addr = equals + 1};
     return CLI_END;
@@ -97,10 +98,10 @@ static int read_options(struct rescue_run *r) {
         }
     }
     if (r->alone && r->peer_count > 0) {
-        return cli_refuse(&r->args, "--alone gives up all others, and --peer looks for them: give one of the two");
+        return cli_refuse(&r->args, "--alone and --peer cannot be combined: --alone abandons all other nodes");
     }
     if ((r->yes || r->empty_arcs) && !r->alone) {
-        return cli_refuse(&r->args, "--yes and --empty-arcs go with --alone");
+        return cli_refuse(&r->args, "--yes and --empty-arcs require --alone");
     }
     return cli_expect_operands(&r->args, 0, 0);
 }
@@ -133,19 +134,19 @@ static int open_disk(struct rescue_run *r) {
     int rc = uv_world_init(&r->world);
     r->has_world = rc == 0;
     if (rc != 0) {
-        cli_error("the event loop does not start: %s", err_text(rc));
+        cli_error("cannot start the event loop: %s", err_text(rc));
         return rc;
     }
     rc = uv_disk_open(r->world.loop, &options, &r->disk);
     if (rc != 0) {
-        cli_error("%s: the store does not open: %s%s%s", r->dir.path, err_text(rc), reason[0] != '\0' ? ": " : "",
+        cli_error("%s: cannot open the store: %s%s%s", r->dir.path, err_text(rc), reason[0] != '\0' ? ": " : "",
                   reason);
     }
     return rc;
 }
 
-/* The node says the same when it starts, and mends what it can: only from others. */
-static void tell_damage(const struct rescue_run *r) {
+/* The node logs the same at its start. It can repair corruption only from other replicas. */
+static void print_corruption(const struct rescue_run *r) {
     for (int env = 0; env < DISK_ENVS; env++) {
         const struct store_report *report = disk_report(r->disk, (enum disk_env)env);
         if (report->text[0] != '\0') {
@@ -175,7 +176,8 @@ static int read_disk(struct rescue_run *r) {
     int rc = rescue_new(&params, &r->rescue);
     rc = rc != 0 ? rc : wait_for_step(r);
     if (rc != 0) {
-        cli_error("%s: what the node knows of its swarm cannot be read: %s", r->dir.path, err_text(rc));
+        cli_error("%s: cannot read the node's member table: %s; check the disk, or use the directory of another node",
+                  r->dir.path, err_text(rc));
     }
     return rc;
 }
@@ -206,20 +208,22 @@ static int seek_peers(struct rescue_run *r) {
     for (size_t i = 0; i < r->peer_count; i++) {
         const struct rescue_peer *p = &r->peers[i];
         if (rescue_seek(r->rescue, p->node, p->addr) != 0) {
-            cli_error("--peer %" PRIu32 "=%s: node %" PRIu32
-                      " is no other member of this swarm: 'shoal rescue -d %s' shows them. Nothing was changed",
-                      p->node, p->addr, p->node, r->dir.path);
+            cli_error(
+                "--peer %" PRIu32 "=%s: node %" PRIu32
+                " is not another member of this swarm, so nothing was changed; 'shoal rescue -d %s' lists the members",
+                p->node, p->addr, p->node, r->dir.path);
             return ERR_NOT_FOUND;
         }
     }
     rescue_write(r->rescue);
     int rc = wait_for_step(r);
     if (rc != 0) {
-        cli_error("%s: the addresses cannot be written: %s", r->dir.path, err_text(rc));
+        cli_error("%s: cannot store the addresses: %s; fix the cause and retry", r->dir.path, err_text(rc));
         return rc;
     }
     for (size_t i = 0; i < r->peer_count; i++) {
-        printf("node %" PRIu32 " is looked for at %s from the next start on\n", r->peers[i].node, r->peers[i].addr);
+        printf("from its next start, this node tries node %" PRIu32 " at %s first\n", r->peers[i].node,
+               r->peers[i].addr);
     }
     return 0;
 }
@@ -247,13 +251,13 @@ static void print_lost_arcs(const struct rescue_run *r, uint32_t arcs) {
     printf("\n");
 }
 
-static void tell_loss(const struct rescue_run *r, const struct rescue_swarm *swarm, const struct rescue_loss *loss) {
+static void print_loss(const struct rescue_run *r, const struct rescue_swarm *swarm, const struct rescue_loss *loss) {
     const struct members *members = rescue_members(r->rescue);
     char newest[FORMAT_TIME_MAX] = "never";
     if (loss->newest_ms > 0) {
         format_time(loss->newest_ms, newest);
     }
-    printf("node %" PRIu32 " would go on without these members, for good:\n", swarm->self);
+    printf("node %" PRIu32 " would permanently abandon these members:\n", swarm->self);
     for (size_t i = 0; i < members_count(members); i++) {
         const struct member *row = members_at(members, i);
         if (row->state != MEMBER_GONE && row->node != swarm->self) {
@@ -265,11 +269,11 @@ static void tell_loss(const struct rescue_run *r, const struct rescue_swarm *swa
         printf("arcs that are lost:    ");
         print_lost_arcs(r, swarm->arcs);
     }
-    printf("newest change on it:   %s\n", newest);
-    printf("the logs on it end at: entry %" PRIu64 " (root group), %" PRIu64 " to %" PRIu64 " (arcs)\n",
-           loss->root_last, loss->arc_lasts[0], loss->arc_lasts[1]);
-    printf("What only the others had is lost: whatever was stored or removed while this node was away, and maybe the "
-           "last moments before.\n");
+    printf("newest change:         %s\n", newest);
+    printf("last log entry:        %" PRIu64 " (root group), %" PRIu64 " to %" PRIu64 " (arcs)\n", loss->root_last,
+           loss->arc_lasts[0], loss->arc_lasts[1]);
+    printf("Changes that reached only the other nodes are lost: all changes made while this node was down,\n"
+           "and possibly the last ones before it stopped.\n");
 }
 
 static int go_alone(struct rescue_run *r) {
@@ -278,31 +282,31 @@ static int go_alone(struct rescue_run *r) {
     rescue_swarm(r->rescue, &swarm);
     rescue_loss(r->rescue, &loss);
     if (loss.others == 0) {
-        cli_error("%s: this node is alone in its swarm: it needs nobody else, and nothing was changed", r->dir.path);
+        cli_error("%s: this node is the only member of its swarm and needs no rescue: start it with 'shoal node'",
+                  r->dir.path);
         return ERR_REFUSED;
     }
-    tell_loss(r, &swarm, &loss);
+    print_loss(r, &swarm, &loss);
     if (loss.stateless > 0) {
         cli_error("%s: the state of %" PRIu32
-                  " groups on this disk is lost, and only others could give it back: nothing "
-                  "was changed; use the disk of another node",
+                  " groups on this disk is missing or corrupt, so nothing was changed; rescue another node instead",
                   r->dir.path, loss.stateless);
         return ERR_DAMAGED;
     }
     if (!r->yes || (loss.arcs > 0 && !r->empty_arcs)) {
-        cli_error("nothing was changed. If the others are lost for good, and none of them runs anywhere, repeat this "
-                  "with %s",
-                  loss.arcs > 0 ? "--empty-arcs --yes: the lost arcs begin empty then" : "--yes");
+        cli_error("nothing was changed; if the other nodes are permanently lost and none is running, repeat the "
+                  "command with %s",
+                  loss.arcs > 0 ? "--empty-arcs --yes, which recreates the lost arcs empty" : "--yes");
         return ERR_REFUSED;
     }
     int rc = rescue_alone(r->rescue);
     rc = rc != 0 ? rc : wait_for_step(r);
     if (rc != 0) {
-        cli_error("%s: the node cannot go on alone: %s", r->dir.path, err_text(rc));
+        cli_error("%s: cannot rescue the node: %s; fix the cause and retry", r->dir.path, err_text(rc));
         return rc;
     }
-    printf("done: 'shoal node -d %s' starts it as a swarm of its own; invite other nodes, with empty directories, and "
-           "never start the others again in their old ones: see WHEN A MAJORITY IS LOST in 'man shoal'\n",
+    printf("done: start the node as a new swarm with 'shoal node -d %s'.\n"
+           "Add other machines with empty directories and new tickets. Never start their old directories again.\n",
            r->dir.path);
     return 0;
 }
@@ -355,7 +359,7 @@ static int rescue_main(int argc, char **argv) {
     rc = rc != 0 ? rc : open_disk(r);
     rc = rc != 0 ? rc : read_disk(r);
     if (rc == 0) {
-        tell_damage(r);
+        print_corruption(r);
     }
     if (rc == 0 && r->alone) {
         rc = go_alone(r);
@@ -373,22 +377,28 @@ done:
 
 const struct cli_command command_rescue = {
     .name = "rescue",
-    .summary = "look at a stopped node, and help it to find its swarm or to go on alone",
-    .usage =
-        "  shoal rescue [-d DIR]\n"
-        "  shoal rescue [-d DIR] --peer NODE=HOST:PORT...\n"
-        "  shoal rescue [-d DIR] --alone [--empty-arcs] [--yes]\n\n"
-        "  -d, --data DIR  data directory of a node that does not run\n"
-        "  --peer N=ADDR   from its next start on this node looks for member N there first\n"
-        "  --alone         from its next start on this node is a swarm of its own, with what it has: for when a\n"
-        "                  majority of the disks is lost for good. Without --yes it is only told what would be lost\n"
-        "  --empty-arcs    arcs of which no copy is here begin empty\n\n"
-        "Without options it shows what the node knows and changes nothing: its number, its swarm, and for each\n"
-        "member its state, whether it votes in the root group, which keeps the member table, and the addresses\n"
-        "where it is looked for, the likeliest first. An asterisk marks the node itself.\n"
-        "Give --peer when all nodes have got new addresses while they were stopped. It is enough that one of them\n"
-        "is told where each other is: nodes that have found one another tell the rest.\n"
-        "After --alone never start the others again in their old directories, and rescue no second one: see WHEN A\n"
-        "MAJORITY IS LOST in 'man shoal'.\n",
+    .summary = "inspect a stopped node, or recover from changed addresses or a lost quorum",
+    .usage = "  shoal rescue [-d DIR]\n"
+             "  shoal rescue [-d DIR] --peer NODE=HOST:PORT...\n"
+             "  shoal rescue [-d DIR] --alone [--empty-arcs] [--yes]\n\n"
+             "  -d, --data DIR         Use the stopped node with this data directory.\n"
+             "  --peer NODE=HOST:PORT  Try this address first for node number NODE, from the next start on.\n"
+             "                         Repeat the option for each node.\n"
+             "  --alone                Abandon all other nodes and continue as a new swarm with this node's data.\n"
+             "                         Without --yes, only print what would be lost, and exit with status 1.\n"
+             "  --empty-arcs           With --alone, recreate arcs that have no replica on this node as empty.\n"
+             "  --yes                  Confirm --alone. This cannot be undone.\n"
+             "\n"
+             "Without options, print the node's swarm and member table, and change nothing. Each row shows a\n"
+             "member's state, whether it votes in the root group (which stores the member table), and its known\n"
+             "addresses, the most likely first. An asterisk marks this node.\n"
+             "\n"
+             "Use --peer if all nodes changed address while they were down. It is enough to give the addresses to\n"
+             "one node, which passes them on.\n"
+             "\n"
+             "Use --alone only if a majority of the nodes is permanently lost, never during a network outage.\n"
+             "Changes that reached only the other nodes are lost. Rescue only one node: the one with the most arcs\n"
+             "and the newest change. Afterwards, add machines with empty directories, and never start the old\n"
+             "directories again. See 'When a majority is lost' in the manual page operations.md.\n",
     .run = rescue_main,
 };

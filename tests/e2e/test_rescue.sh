@@ -33,9 +33,9 @@ run rescue 1
     fail "a stopped node does not tell what it knows"
 }
 ok "a stopped node tells what it knows: $(sed -n 1p "$work/stdout")"
-refused 1 'no other member' "nobody is looked for who is no member" rescue 1 --peer "9=$(moved 2)"
-refused 1 'no other member' "a node does not look for itself" rescue 1 --peer "1=$(moved 2)"
-refused 2 'like 3=' "an address without a number" rescue 1 --peer "$(moved 2)"
+refused 1 'not another member' "nobody is looked for who is no member" rescue 1 --peer "9=$(moved 2)"
+refused 1 'not another member' "a node does not look for itself" rescue 1 --peer "1=$(moved 2)"
+refused 2 'such as 3=' "an address without a number" rescue 1 --peer "$(moved 2)"
 rescue 1 --peer "$two=$(moved 2)" --peer "$three=$(moved 3)" || fail "no address is taken"
 for n in 1 2 3; do
     launch "$n" --listen "$(moved "$n")"
@@ -67,10 +67,10 @@ grep -q "^  node $two " "$work/stdout" && grep -q 'arcs on this disk: *16 of 16'
 }
 cp -a "$work/1" "$work/9"
 head -c 1M /dev/zero >"$work/9/meta/data.mdb"
-refused 1 'only others could give it back' "a disk that has lost its state gives up nobody" rescue 9 --alone --yes --empty-arcs
+refused 1 'missing or corrupt.*rescue another node' "a disk that has lost its state gives up nobody" rescue 9 --alone --yes --empty-arcs
 rm -rf "$work/9"
 rescue 1 --alone --yes >"$work/told" || fail "the last node does not go on alone"
-refused 1 'alone in its swarm' "once is enough" rescue 1 --alone --yes
+refused 1 'only member of its swarm' "once is enough" rescue 1 --alone --yes
 start 1
 HEALTHY_LIMIT=20 await_healthy 1 1
 must_be_same 1 small "$work/small"
