@@ -114,7 +114,7 @@ shoal_library(shoal_scenarios simnet/scenarios shoal_runner)
 
 # The program. Everything except main.c is also a library, so that tests can link it.
 file(GLOB cli_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/cli/*.c
-  ${CMAKE_CURRENT_SOURCE_DIR}/cli/tree/*.c)
+  ${CMAKE_CURRENT_SOURCE_DIR}/cli/tree/*.c ${CMAKE_CURRENT_SOURCE_DIR}/cli/proc/*.c)
 list(FILTER cli_sources EXCLUDE REGEX "/cli/main\\.c$")
 add_library(shoal_cli STATIC ${cli_sources})
 target_link_libraries(shoal_cli PUBLIC shoal_node shoal_uv shoal_import PRIVATE shoal_options PkgConfig::JANSSON)

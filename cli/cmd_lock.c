@@ -10,6 +10,7 @@
 #include "cli/names.h"
 #include "cli/parse.h"
 #include "cli/turn.h"
+#include "cli/verb_options.h"
 #include "crypto/errors.h"
 #include "node/base/container.h"
 
@@ -27,14 +28,19 @@ enum {
     OPTION_GUARD,
     OPTION_JSON,
     OPTION_NODE,
-    OPTION_OWNER
+    OPTION_OWNER,
+    OPTION_GRACE,
+    OPTION_BACKGROUND
 };
 
 struct turns {
     struct cli_args args;
     struct line line;
     const char *name, *as;
-    uint64_t wait_ms, limit, owner;
+    uint64_t wait_ms, grace_ms, limit, owner;
+    enum supervisor_background background;
+    uint32_t given; /* options */
+    bool lacks_command;
     const char *guarded[GUARDED_MAX];
     uint32_t guarded_count;
     bool json;
@@ -165,7 +171,20 @@ static int agree_on_limit(struct turns *t) {
 static int take_option(struct turns *t, int option) {
     struct line *l = &t->line;
     int rc = 0;
-    if (option == OPTION_TTL) {
+    t->given |= OPTION_BIT(option);
+    if (option == OPTION_NODE && verb_options_need_value(&t->args, "--node", optarg) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (option == OPTION_AS &&
+        (strlen(optarg) >= LINE_WHO_MAX || !cbor_is_text((const uint8_t *)optarg, strlen(optarg)))) {
+        return cli_refuse(&t->args, "elect: --as takes at most %d bytes of UTF-8", LINE_WHO_MAX - 1);
+    }
+    if (option == OPTION_BACKGROUND) {
+        return turn_parse_background(&t->args, optarg, &t->background);
+    }
+    if (option == OPTION_GRACE) {
+        rc = parse_duration(optarg, &t->grace_ms);
+    } else if (option == OPTION_TTL) {
         rc = spaces_parse_lease(optarg, &l->lasts_ms);
     } else if (option == OPTION_WAIT) {
         rc = parse_duration(optarg, &t->wait_ms);
@@ -173,7 +192,6 @@ static int take_option(struct turns *t, int option) {
         rc = parse_count(optarg, 1, LINE_PLACES_MAX, &t->limit);
     } else if (option == OPTION_AS) {
         t->as = optarg;
-        rc = strlen(optarg) < LINE_WHO_MAX ? 0 : ERR_INVALID;
     }
     if (option == OPTION_OWNER && parse_count(optarg, 1, INT32_MAX, &t->owner) != 0) {
         return cli_refuse(&t->args, "lock: --owner-pid %s: expected a process ID", optarg);
@@ -195,10 +213,10 @@ static int take_option(struct turns *t, int option) {
     }
     l->shared |= option == OPTION_SHARED;
     t->json |= option == OPTION_JSON;
-    return rc ? cli_refuse(
-                    &t->args,
-                    "%s: invalid value '%s': --ttl takes 2s to 24h, --wait a time, --limit and --parties 1 to 1000",
-                    t->args.command->name, optarg)
+    return rc ? cli_refuse(&t->args,
+                           "%s: invalid value '%s': --ttl takes 2s to 24h, --wait and --grace a time,"
+                           " --limit and --parties 1 to 1000",
+                           t->args.command->name, optarg)
               : CLI_END;
 }
 
@@ -206,7 +224,7 @@ static int take_option(struct turns *t, int option) {
 static void tell_candidate(struct line *l, enum turn_state state) {
     static const char *const names[] = {[TURN_IS_HELD] = "held", [TURN_IS_UNSURE] = "unsure", [TURN_IS_LOST] = "lost"};
     const struct turns *t = CONTAINER(l, struct turns, line);
-    uint64_t ago_ms = state == TURN_IS_UNSURE ? line_now_ms() - (l->until_ms - l->lasts_ms) : 0;
+    uint64_t ago_ms = state == TURN_IS_UNSURE ? process_now_ms() - (l->until_ms - l->lasts_ms) : 0;
     char since[FORMAT_TIME_MAX];
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);
@@ -220,6 +238,22 @@ static void tell_candidate(struct line *l, enum turn_state state) {
 
 static bool has_verb(const struct turns *t, const char *verb) {
     return t->args.command == &command_lock && t->args.operand_count > 0 && strcmp(t->args.operands[0], verb) == 0;
+}
+
+static int check_options(struct turns *t) {
+    const uint32_t of_command = OPTION_BIT(OPTION_GRACE) | OPTION_BIT(OPTION_BACKGROUND);
+    const uint32_t of_holder = OPTION_BIT(OPTION_TTL) | OPTION_BIT(OPTION_WAIT) | OPTION_BIT(OPTION_SHARED) |
+                               OPTION_BIT(OPTION_GUARD) | OPTION_BIT(OPTION_AS);
+    if (t->lacks_command && !t->line.gathers) {
+        return cli_refuse(&t->args, "%s: the command after -- is missing", t->args.command->name);
+    }
+    if (t->line.gathers) {
+        return verb_options_check(&t->args, "without --parties", t->limit ? 0 : t->given & OPTION_BIT(OPTION_WAIT), 0);
+    }
+    if (t->args.operand_count == 1 || t->line.token != 0) {
+        return verb_options_check(&t->args, "unless a lock is being taken", 0, t->given & (of_command | of_holder));
+    }
+    return verb_options_check(&t->args, "with 'acquire'", 0, has_verb(t, "acquire") ? t->given & of_command : 0);
 }
 
 static int take_operands(struct turns *t) {
@@ -252,13 +286,15 @@ static int run(const struct cli_command *command, const struct option *options, 
                                .short_options = CLI_SHORT_OPTIONS,
                                .long_options = options},
                       .line = {.local.fd = -1, .interrupt_fd = -1, .lasts_ms = LASTS_MS, .places = 1},
-                      .wait_ms = UINT64_MAX};
+                      .wait_ms = UINT64_MAX,
+                      .grace_ms = SUPERVISOR_NEVER,
+                      .lacks_command = verb_options_lack_command(argc, argv)};
     for (int option; (option = cli_next(&t.args)) != CLI_END;) {
         if (option == CLI_STOP || take_option(&t, option) == CLI_STOP) {
             return t.args.exit;
         }
     }
-    if (take_operands(&t) == CLI_STOP) {
+    if (take_operands(&t) == CLI_STOP || check_options(&t) == CLI_STOP) {
         return t.args.exit;
     }
     if (t.args.operand_count == 1 && (!t.line.gathers || t.limit == 0)) {
@@ -279,6 +315,8 @@ static int run(const struct cli_command *command, const struct option *options, 
                                   .guarded = t.guarded,
                                   .guarded_count = t.guarded_count,
                                   .argv = t.line.gathers || stays ? NULL : t.args.operands + 1,
+                                  .grace_ms = t.grace_ms,
+                                  .background = t.background,
                                   .stays = stays,
                                   .tell = command == &command_elect ? tell_candidate : NULL};
     int exit_code = t.limit > 0 ? agree_on_limit(&t) : CLI_DONE;
@@ -291,8 +329,14 @@ static int run(const struct cli_command *command, const struct option *options, 
         "json", no_argument, NULL, OPTION_JSON                                                                      \
     }
 
+#define COMMAND_OPTIONS                                          \
+    {"grace", required_argument, NULL, OPTION_GRACE}, {          \
+        "background", required_argument, NULL, OPTION_BACKGROUND \
+    }
+
 static int lock_run(int argc, char **argv) {
     static const struct option options[] = {TURN_OPTIONS,
+                                            COMMAND_OPTIONS,
                                             {"shared", no_argument, NULL, OPTION_SHARED},
                                             {"guard", required_argument, NULL, OPTION_GUARD},
                                             {"owner-pid", required_argument, NULL, OPTION_OWNER},
@@ -301,7 +345,8 @@ static int lock_run(int argc, char **argv) {
 }
 
 static int semaphore_run(int argc, char **argv) {
-    static const struct option options[] = {TURN_OPTIONS, {"limit", required_argument, NULL, OPTION_LIMIT}, {0}};
+    static const struct option options[] = {
+        TURN_OPTIONS, COMMAND_OPTIONS, {"limit", required_argument, NULL, OPTION_LIMIT}, {0}};
     return run(&command_semaphore, options, argc, argv);
 }
 
@@ -311,7 +356,8 @@ static int barrier_run(int argc, char **argv) {
 }
 
 static int elect_run(int argc, char **argv) {
-    static const struct option options[] = {TURN_OPTIONS, {"as", required_argument, NULL, OPTION_AS}, {0}};
+    static const struct option options[] = {
+        TURN_OPTIONS, COMMAND_OPTIONS, {"as", required_argument, NULL, OPTION_AS}, {0}};
     return run(&command_elect, options, argc, argv);
 }
 
@@ -322,6 +368,12 @@ static int elect_run(int argc, char **argv) {
     "  --node DIR         Fail over to the local node with this data directory. May be repeated.\n"     \
     "  --json             List holders and waiters in order, as [{name, token, holds, shared, who}].\n" \
     "  -d, --data DIR     Use the node with this data directory.\n"
+
+#define COMMAND_USAGE                                                                                       \
+    "  --grace TIME       Kill COMMAND's processes TIME after a SIGTERM (default: wait for them). If the\n" \
+    "                     lease is being lost, they get at most a third of --ttl (default: up to 0.75s).\n" \
+    "  --background HOW   Handle processes that outlive COMMAND: 'wait' for them (default), 'kill' them,\n" \
+    "                     or 'keep' them running without the lock, as for a daemon.\n"
 
 #define EXIT_USAGE                                                                                          \
     "COMMAND's environment has SHOAL_LOCK, the name, and SHOAL_FENCE, a fencing token that is higher for\n" \
@@ -341,11 +393,14 @@ const struct cli_command command_lock = {
              "  --guard FILE       Fence the stored file FILE: refuse writes from earlier holders and writes\n"
              "                     without a token. Write it with 'shoal put --fence NAME:$SHOAL_FENCE'.\n"
              "  --owner-pid PID    Renew an acquired lock until process PID exits, then release it. In a script,\n"
-             "                     use --owner-pid $$.\n" COMMON_USAGE "\n"
+             "                     use --owner-pid $$.\n" COMMAND_USAGE COMMON_USAGE "\n"
              "Without a COMMAND, list the holders and waiters of NAME. 'ls' lists those of all locks.\n\n"
-             "COMMAND's process group is stopped before another client can get the lock, even if this program is\n"
-             "suspended or killed. Processes of another user cannot be stopped, so write 'sudo shoal lock ...'\n"
-             "and not 'shoal lock ... sudo'.\n\n"
+             "The lock is held until COMMAND and all its descendants have exited. If the lease is lost, they are\n"
+             "all killed before another client can get the lock, even if this program is suspended or killed.\n"
+             "SIGTERM is forwarded to all of them; SIGINT, SIGQUIT and SIGHUP to COMMAND's process group; SIGUSR1\n"
+             "and SIGUSR2 to COMMAND. Processes of another user may be out of reach, so write\n"
+             "'sudo shoal lock ...' and not 'shoal lock ... sudo'.\n"
+             "\n"
              "'acquire' is for scripts: it takes the lock and prints its token (with --json: {token, holds}). The\n"
              "lock lasts until 'release', or for --ttl after the last 'renew'. Both exit with 4 if the lock was\n"
              "already lost.\n\n" EXIT_USAGE,
@@ -358,8 +413,8 @@ const struct cli_command command_semaphore = {
     .usage =
         "  shoal semaphore [-d DIR] --limit N [--ttl TIME] [--wait TIME] NAME -- COMMAND...\n"
         "  shoal semaphore [-d DIR] [--json] NAME\n\n"
-        "  --limit N          Allow N holders at once (1 to 1000). All clients must give the same N.\n" COMMON_USAGE
-        "\n"
+        "  --limit N          Allow N holders at once (1 to 1000). All clients must give the same N.\n" COMMAND_USAGE
+            COMMON_USAGE "\n"
         "Without a COMMAND, list the holders and waiters. COMMAND is supervised as in 'shoal lock'.\n\n" EXIT_USAGE,
     .run = semaphore_run,
 };
@@ -367,16 +422,15 @@ const struct cli_command command_semaphore = {
 const struct cli_command command_elect = {
     .name = "elect",
     .summary = "elect a leader and run a command on it",
-    .usage =
-        "  shoal elect [-d DIR] [--as ID] [--ttl TIME] [--wait TIME] NAME -- COMMAND...\n"
-        "  shoal elect [-d DIR] [--json] NAME\n\n"
-        "  --as ID            Show this candidate as ID in listings (default: host name and process ID).\n" COMMON_USAGE
-        "\n"
-        "Run this on every candidate machine. COMMAND runs on the first candidate, supervised as in\n"
-        "'shoal lock'. When it exits or its machine becomes unreachable, the next candidate takes over.\n"
-        "Without a COMMAND, list the leader and the other candidates.\n\n"
-        "The leader reports each change of its state on standard error: held, unsure (a renewal failed) or\n"
-        "lost. With --json the report is {state, since}.\n\n" EXIT_USAGE,
+    .usage = "  shoal elect [-d DIR] [--as ID] [--ttl TIME] [--wait TIME] NAME -- COMMAND...\n"
+             "  shoal elect [-d DIR] [--json] NAME\n\n"
+             "  --as ID            Show this candidate as ID in listings (default: host name and process "
+             "ID).\n" COMMAND_USAGE COMMON_USAGE "\n"
+             "Run this on every candidate machine. COMMAND runs on the first candidate, supervised as in\n"
+             "'shoal lock'. When it exits or its machine becomes unreachable, the next candidate takes over.\n"
+             "Without a COMMAND, list the leader and the other candidates.\n\n"
+             "The leader reports each change of its state on standard error: held, unsure (a renewal failed) or\n"
+             "lost. With --json the report is {state, since}.\n\n" EXIT_USAGE,
     .run = elect_run,
 };
 

@@ -206,7 +206,7 @@ static int take(struct queue *q, void (*how)(struct steps *s, struct queue *q), 
             s.all[s.count++] =
                 (struct space_step){.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys.key = space_text_of(RESERVE)};
         }
-        q->line.until_ms = line_now_ms() + q->line.lasts_ms;
+        q->line.until_ms = process_now_ms() + q->line.lasts_ms;
         rc = rc ? rc : spaces_ask(&q->local, q->line.space, s.all, s.count, a, rows);
         if (rc == ERR_FULL && !full) {
             full = true;
@@ -345,8 +345,11 @@ static int work(struct queue *q) {
     }
     local_close(&q->local);
     line_close(&q->line);
-    return turn_run(&(const struct turn_params){
-        .line = &q->line, .name = q->args.operands[1], .leave = leave, .argv = q->args.operands + 2});
+    return turn_run(&(const struct turn_params){.line = &q->line,
+                                                .name = q->args.operands[1],
+                                                .leave = leave,
+                                                .grace_ms = SUPERVISOR_NEVER,
+                                                .argv = q->args.operands + 2});
 }
 
 /* ---- out, until a script says what came of it -------------------------------------------------------------------- */

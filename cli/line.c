@@ -4,8 +4,8 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
-#include <time.h>
+#include <bsd/stdlib.h>
+
 #include <unistd.h>
 
 #include "crypto/errors.h"
@@ -18,13 +18,9 @@
 #define PATIENCE_SHARE 6 /* A node has this part of the lease to answer before the next one is asked, */
 #define PATIENCE_MS 2000 /* and at most this. */
 #define DOUBLINGS_MAX 3  /* When all nodes were too slow, each gets twice the time. */
-#define ROUNDS 3         /* over all nodes, for a question that has no deadline */
-
-uint64_t line_now_ms(void) {
-    struct timespec t;
-    (void)clock_gettime(CLOCK_BOOTTIME, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
+#define BARRIER_RACES_MAX 10000
+#define BARRIER_CHECKED_MAX (SPACE_STEPS_MAX - 2)
+#define ROUNDS 3 /* over all nodes, for a question that has no deadline */
 
 void line_say_who(struct line *l, const char *as, pid_t process) {
     char host[LINE_WHO_MAX / 2] = "";
@@ -144,8 +140,9 @@ int line_join(struct line *l) {
     struct line_joining j;
     struct space_answer a;
     struct rows_reader rows;
-    uint64_t sent_ms = line_now_ms();
-    while (l->nonce == 0 && getrandom(&l->nonce, sizeof(l->nonce), 0) != (ssize_t)sizeof(l->nonce)) {
+    uint64_t sent_ms = process_now_ms();
+    if (l->nonce == 0) {
+        arc4random_buf(&l->nonce, sizeof(l->nonce));
     }
     line_joining_init(&j, l->who, l->shared, l->nonce, l->lasts_ms);
     int rc = line_ask(l, j.steps, LINE_JOIN_STEPS, &a, &rows);
@@ -160,7 +157,7 @@ int line_join(struct line *l) {
 
 int line_renew(struct line *l) {
     char key[LINE_KEY_SIZE];
-    uint64_t sent_ms = line_now_ms();
+    uint64_t sent_ms = process_now_ms();
     int rc = reach(l);
     rc = rc ? rc : spaces_renew_lease(&l->local, l->space, l->token);
     if (rc == 0 && l->places > 0) {
@@ -178,15 +175,24 @@ int line_renew(struct line *l) {
 }
 
 int line_leave(struct line *l) {
-    const struct space_step step = {
-        .when = SPACE_THEN, .kind = SPACE_RELEASE, .keys.span = SPACE_PREFIX, .number = l->token};
+    const struct space_step steps[] = {
+        {.when = SPACE_THEN, .kind = SPACE_RELEASE, .keys.span = SPACE_PREFIX, .number = l->token},
+        {.when = SPACE_THEN, .kind = SPACE_GET, .keys = {.span = SPACE_PREFIX, .key = {"", 0}}, .number = PLACE_KEYS}};
     struct space_answer a;
     struct rows_reader rows;
-    int rc = line_ask(l, &step, 1, &a, &rows);
-    if (rc == 0) {
-        l->token = 0;
+    struct space_row row;
+    int rc = line_ask(l, steps, l->places == 1 ? 2 : 1, &a, &rows);
+    if (rc != 0) {
+        return rc;
     }
-    return rc == 0 && (rows.left == 0 || (l->places > 0 && a.changes < PLACE_KEYS)) ? ERR_EXPIRED : rc;
+    l->token = 0;
+    if (rows_next(&rows, &row) != 0 || row.step != 0 || (l->places > 0 && a.changes < PLACE_KEYS)) {
+        return ERR_EXPIRED;
+    }
+    if (l->places == 1 && !a.more) {
+        spaces_remove_unused(&l->local, l->space);
+    }
+    return 0;
 }
 
 /* ---- waiting ----------------------------------------------------------------------------------------------------- */
@@ -220,7 +226,8 @@ static int look_at(void *ctx, const struct space_row *row) {
 struct gathering {
     const struct line *line;
     uint64_t passed, passed_changed;
-    uint64_t last; /* of those who complete it; 0: it is not complete */
+    uint64_t last;                        /* of those who complete it; 0: it is not complete */
+    uint64_t tokens[BARRIER_CHECKED_MAX]; /* of the first parties that wait */
     uint32_t count;
     bool found;
 };
@@ -233,38 +240,96 @@ static int count_place(void *ctx, const struct space_row *row) {
         return 0;
     }
     g->found = g->found || row->created == g->line->token;
+    if (row->created > g->passed && g->count < BARRIER_CHECKED_MAX) {
+        g->tokens[g->count] = row->created;
+    }
     if (row->created > g->passed && ++g->count == g->line->places) {
         g->last = row->created;
     }
     return 0;
 }
 
-/* Whoever sees that all are there says so, once for all: what then happens to them does not matter. */
-static int line_look_around(struct line *l, struct line_seen *ret_seen) {
-    struct gathering g = {.line = l};
-    struct space_answer a = {0};
-    struct rows_reader rows;
-    char last[24];
+/* Reads the barrier as of a revision; 0 is the current one. */
+static int read_barrier(struct line *l, uint64_t revision, struct gathering *out, struct space_answer *ret_answer) {
     const struct spaces_read r = {.space = l->space,
                                   .keys = {.span = SPACE_PREFIX, .key = space_text_of("line")},
+                                  .revision = revision,
                                   .each = count_place,
-                                  .ctx = &g};
+                                  .ctx = out};
+    *out = (struct gathering){.line = l};
     int rc = reach(l);
-    rc = rc ? rc : spaces_read_all(&l->local, &r, &a);
-    *ret_seen = (struct line_seen){.revision = a.revision, .before = LINE_PASSED, .turn = g.passed >= l->token};
-    if (rc != 0 || ret_seen->turn || !g.found) {
-        return rc ? fail(l, rc) : ret_seen->turn ? 0 : ERR_EXPIRED;
+    rc = rc ? rc : spaces_read_all(&l->local, &r, ret_answer);
+    return rc ? fail(l, rc) : 0;
+}
+
+/* A party that has left was counted only if its key existed just before the change that let its token pass. */
+static int was_counted(struct line *l, struct gathering g, bool *ret_counted) {
+    struct space_answer a;
+    int rc = 0;
+    while (rc == 0 && !g.found && g.passed >= l->token) {
+        rc = read_barrier(l, g.passed_changed - 1, &g, &a);
     }
-    if (g.last == 0) {
-        return 0;
-    }
-    (void)snprintf(last, sizeof(last), "%" PRIu64, g.last);
-    const struct space_step steps[] = {
-        {.kind = SPACE_IF_CHANGED, .keys.key = space_text_of(LINE_PASSED), .number = g.passed_changed},
-        {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = space_text_of(LINE_PASSED), .value = space_bytes_of(last)}};
-    rc = line_ask(l, steps, 2, &a, &rows);
-    ret_seen->turn = rc == 0 && a.held && g.last >= l->token;
+    *ret_counted = rc == 0 && g.found;
     return rc;
+}
+
+/* Passing and withdrawing both change LINE_PASSED on the condition that it is unchanged, so only one of them wins. */
+static int swap_passed(struct line *l, const struct gathering *g, bool withdraws, bool *ret_swapped) {
+    struct space_answer a;
+    struct rows_reader rows;
+    char value[24], keys[BARRIER_CHECKED_MAX][LINE_KEY_SIZE];
+    (void)snprintf(value, sizeof(value), "%" PRIu64, withdraws ? g->passed : g->last);
+    struct space_step steps[SPACE_STEPS_MAX] = {
+        {.kind = SPACE_IF_CHANGED, .keys.key = space_text_of(LINE_PASSED), .number = g->passed_changed},
+        {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = space_text_of(LINE_PASSED), .value = space_bytes_of(value)},
+        {.when = SPACE_THEN, .kind = SPACE_RELEASE, .keys.span = SPACE_PREFIX, .number = l->token}};
+    uint32_t count = withdraws ? 3 : 2;
+    /* An expired lease, or a party of release 0.1.0, leaves without changing LINE_PASSED. */
+    for (uint32_t i = 0; !withdraws && i < l->places && i < BARRIER_CHECKED_MAX; i++) {
+        steps[count++] = (struct space_step){
+            .kind = SPACE_IF_CREATED, .keys.key = space_text_of(key_of(g->tokens[i], keys[i])), .number = g->tokens[i]};
+    }
+    int rc = line_ask(l, steps, count, &a, &rows);
+    *ret_swapped = rc == 0 && a.held;
+    return rc;
+}
+
+/* The first party to see a complete group records that for all its members. */
+static int line_look_around(struct line *l, struct line_seen *ret_seen) {
+    for (int race = 0; race < BARRIER_RACES_MAX; race++) {
+        struct gathering g;
+        struct space_answer a = {0};
+        bool swapped = false;
+        int rc = read_barrier(l, 0, &g, &a);
+        *ret_seen = (struct line_seen){.revision = a.revision, .before = LINE_PASSED, .turn = g.passed >= l->token};
+        if (rc != 0 || !g.found || ret_seen->turn || g.last == 0) {
+            return rc ? rc : g.found ? 0 : ERR_EXPIRED;
+        }
+        rc = swap_passed(l, &g, false, &swapped);
+        ret_seen->turn = swapped && g.last >= l->token;
+        if (rc != 0 || ret_seen->turn) {
+            return rc;
+        }
+    }
+    return ERR_BUSY;
+}
+
+int line_withdraw(struct line *l, bool *ret_passed) {
+    bool swapped = false;
+    *ret_passed = false;
+    for (int race = 0; race < BARRIER_RACES_MAX && !swapped; race++) {
+        struct gathering g;
+        struct space_answer a;
+        int rc = read_barrier(l, 0, &g, &a);
+        if (rc == 0 && g.passed >= l->token) {
+            return was_counted(l, g, ret_passed);
+        }
+        rc = rc ? rc : swap_passed(l, &g, true, &swapped);
+        if (rc != 0) {
+            return rc;
+        }
+    }
+    return swapped ? 0 : ERR_BUSY;
 }
 
 int line_look(struct line *l, struct line_seen *ret_seen) {

@@ -6,6 +6,7 @@
 
 #include <sys/types.h>
 
+#include "cli/proc/process.h"
 #include "cli/spaces.h"
 
 #define LINE_WHO_MAX 200
@@ -35,13 +36,10 @@ struct line {
     bool gathers;           /* nobody has a turn before so many are there; then all of them do: a barrier */
     uint64_t token;         /* 0: in no line */
     uint64_t nonce;         /* of the one who stands there */
-    uint64_t until_ms;      /* of line_now_ms: the place is sure until then */
+    uint64_t until_ms;      /* of process_now_ms: the place is sure until then */
     int interrupt_fd;       /* readable: whatever is asked or waited for gives ERR_ABORTED */
     char error[LOCAL_ERROR_MAX];
 };
-
-/* A clock that also runs while the machine sleeps. */
-uint64_t line_now_ms(void);
 
 void line_say_who(struct line *l, const char *as, pid_t process); /* as NULL: this host and the process; 0: this one */
 
@@ -52,7 +50,10 @@ void line_say_who(struct line *l, const char *as, pid_t process); /* as NULL: th
 int line_join(struct line *l);
 /* A place whose key somebody has removed is lost, too. */
 int line_renew(struct line *l);
+/* The last client to leave a lock or an election also removes its space. */
 int line_leave(struct line *l);
+/* Leaves a barrier, and reports whether this party was counted in a group that passed. It may be retried. */
+int line_withdraw(struct line *l, bool *ret_passed);
 /* Anything else about the same space. */
 int line_ask(struct line *l, const struct space_step *steps, uint32_t count, struct space_answer *a,
              struct rows_reader *rows);

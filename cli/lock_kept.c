@@ -5,10 +5,9 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/syscall.h>
+
 #include <unistd.h>
 
-#include "cli/detach.h"
 #include "cli/format.h"
 #include "crypto/errors.h"
 
@@ -34,7 +33,7 @@ static int hand_over(struct line *l, int owner_fd, bool json) {
         cli_error("%s", l->error);
         return TURN_FAILED;
     }
-    pid_t keeper = owner_fd >= 0 ? detach(owner_fd) : 1;
+    pid_t keeper = owner_fd >= 0 ? process_detach(owner_fd) : 1;
     if (keeper == 0) {
         turn_keep(l, STDIN_FILENO);
         _exit(0);
@@ -53,9 +52,9 @@ static int hand_over(struct line *l, int owner_fd, bool json) {
 }
 
 int lock_kept_acquire(const struct turn_params *p, pid_t owner, bool json) {
-    int owner_fd = owner > 0 ? (int)syscall(SYS_pidfd_open, owner, 0) : -1;
+    int owner_fd = owner > 0 ? process_watch(owner) : -1;
     if (owner > 0 && owner_fd < 0) {
-        cli_error("lock: --owner-pid %ld: no such process", (long)owner);
+        cli_error("lock: --owner-pid %ld: %s", (long)owner, strerror(errno));
         return CLI_FAILED;
     }
     struct turn_params owned = *p;

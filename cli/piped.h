@@ -1,19 +1,19 @@
-/* A command whose output is stored: what it printed counts only when it ended well. */
+/* A command whose output is stored. The output counts only if the command exits with status 0. */
 #ifndef SHOAL_PIPED_H
 #define SHOAL_PIPED_H
 
-#include <sys/types.h>
+#include "cli/proc/supervisor.h"
 
 struct piped {
-    char **argv; /* NULL: there is no command */
-    pid_t pid;   /* 0: it does not run */
+    char **argv; /* NULL if there is no command */
+    struct supervisor supervisor;
 };
 
-/* A descriptor with its output; -1, with errno. */
+/* Returns a descriptor with the command's output, or -1 with errno. */
 int piped_start(struct piped *p);
-/* It has closed its output: waits for its end. 0 when that was with status 0; else complains. */
+/* Waits for the command after the end of its output. Returns 0 if it succeeded, and prints an error otherwise. */
 int piped_end(struct piped *p);
-/* Nobody reads its output any more. */
+/* Stops the command and its descendants, if it is still running. */
 void piped_stop(struct piped *p);
 
 #endif

@@ -8,7 +8,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/detach.h"
 #include "cli/format.h"
 #include "cli/interrupt.h"
 #include "cli/line.h"
@@ -69,16 +68,16 @@ static void look(struct registration *r) {
         r->passing = answers;
         r->same = 0;
         r->listed.said = r->known.said = false;
-        r->changed_ms = line_now_ms();
+        r->changed_ms = process_now_ms();
     }
-    r->probed_ms = line_now_ms();
+    r->probed_ms = process_now_ms();
 }
 
 /* ---- the two keys ------------------------------------------------------------------------------------------------ */
 
 /* ERR_NOT_FOUND: the lease lives and the key is not its own, so somebody has taken the registration back. */
 static int renew(struct registration *r, struct registration_key *k) {
-    uint64_t began = line_now_ms();
+    uint64_t began = process_now_ms();
     int rc = spaces_renew_lease(r->local, k->space, k->lease);
     rc = rc ? rc : spaces_check_leased(r->local, k->space, r->p->address, k->lease);
     k->renewed_ms = rc == 0 ? began : k->renewed_ms;
@@ -106,7 +105,7 @@ static int say(struct registration *r, struct registration_key *k) {
          .value = space_bytes_of(text),
          .number = k->lease ? k->lease : LEASE_NEW},
         {.when = SPACE_THEN, .kind = SPACE_GRANT, .keys.span = SPACE_PREFIX, .number = k->lasts_ms}};
-    uint64_t began = line_now_ms();
+    uint64_t began = process_now_ms();
     bool repeats = k->grant[0] != '\0';
     if (!k->lease && !repeats) {
         (void)snprintf(k->grant, sizeof(k->grant), "%ld %" PRIu64, (long)getpid(), began);
@@ -133,16 +132,16 @@ static int say(struct registration *r, struct registration_key *k) {
 }
 
 static int keep_key(struct registration *r, struct registration_key *k) {
-    int rc = k->lease && line_now_ms() >= spaces_renewal_due_ms(k->renewed_ms, k->lasts_ms) ? renew(r, k) : 0;
+    int rc = k->lease && process_now_ms() >= spaces_renewal_due_ms(k->renewed_ms, k->lasts_ms) ? renew(r, k) : 0;
     return rc || k->said ? rc : say(r, k);
 }
 
 /* As well as that can be done: the list does not wait for it. */
 static void keep_known(struct registration *r) {
-    if (line_now_ms() >= r->known_ms) {
+    if (process_now_ms() >= r->known_ms) {
         r->local->patience_ms = KNOWN_SILENCE_MS;
         int rc = keep_key(r, &r->known);
-        r->known_ms = rc == 0 || rc == ERR_EXPIRED ? 0 : line_now_ms() + KNOWN_AGAIN_MS;
+        r->known_ms = rc == 0 || rc == ERR_EXPIRED ? 0 : process_now_ms() + KNOWN_AGAIN_MS;
         r->local->patience_ms = 0;
     }
 }
@@ -176,7 +175,7 @@ static int leave(struct registration *r) {
 
 static bool node_drains(struct registration *r) {
     struct client_member self;
-    r->asked_ms = line_now_ms();
+    r->asked_ms = process_now_ms();
     return local_member(r->local, &(const struct cli_member){0}, &self) == 0 &&
            (self.state == MEMBER_DRAINING || self.state == MEMBER_GONE);
 }
@@ -184,30 +183,30 @@ static bool node_drains(struct registration *r) {
 /* Does what is due; what fails is due again. Gives the reason for which the registration ends, or NULL. */
 static const char *keep(struct registration *r) {
     const struct registration_params *p = r->p;
-    if (p->check && line_now_ms() >= r->probed_ms + p->every_ms) {
+    if (p->check && process_now_ms() >= r->probed_ms + p->every_ms) {
         look(r);
     }
-    if (!r->passing && line_now_ms() - r->changed_ms >= p->critical_ms) {
+    if (!r->passing && process_now_ms() - r->changed_ms >= p->critical_ms) {
         return "deregistered because it was critical for too long";
     }
     if (!local_usable(r->local) && reconnect(r, r->interrupt.fd) != 0) {
-        return line_now_ms() - r->reached_ms >= p->lasts_ms ? "deregistered because its node has stopped" : NULL;
+        return process_now_ms() - r->reached_ms >= p->lasts_ms ? "deregistered because its node has stopped" : NULL;
     }
     /* An instance that was lost comes back, unless it was taken back meanwhile. */
     int rc = !r->listed.lease && r->known.lease ? renew(r, &r->known) : 0;
     rc = rc ? rc : keep_key(r, &r->listed);
-    r->reached_ms = line_now_ms();
+    r->reached_ms = process_now_ms();
     if (rc != 0) {
         return rc == ERR_NOT_FOUND ? "another client deregistered it or registered it again" : NULL;
     }
     keep_known(r);
-    bool asks = local_usable(r->local) && line_now_ms() >= r->asked_ms + DRAIN_LOOK_MS;
+    bool asks = local_usable(r->local) && process_now_ms() >= r->asked_ms + DRAIN_LOOK_MS;
     return asks && node_drains(r) ? "deregistered because its node is draining" : NULL;
 }
 
 static int keep_until_end(struct registration *r) {
     const char *why = NULL;
-    r->reached_ms = line_now_ms();
+    r->reached_ms = process_now_ms();
     while (!why && poll(&(struct pollfd){.fd = r->interrupt.fd, .events = POLLIN}, 1, PAUSE_MS) <= 0) {
         why = keep(r);
     }
@@ -218,9 +217,9 @@ static int keep_until_end(struct registration *r) {
 
 static int keep_detached(struct registration *r) {
     local_close(r->local);
-    pid_t keeper = detach(r->interrupt.fd);
+    pid_t keeper = process_detach(-1);
     if (keeper == 0) {
-        r->interrupt.fd = r->interrupt.fd >= 0 ? STDIN_FILENO : -1;
+        interrupt_open(&r->interrupt);
         _exit(cli_exit_of(keep_until_end(r)));
     }
     if (keeper < 0) {

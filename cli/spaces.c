@@ -148,6 +148,15 @@ int spaces_ask_once(struct local *l, const char *space, const char *id, const st
     return rc;
 }
 
+void spaces_remove_unused(struct local *l, const char *space) {
+    const struct client_message m = {.kind = CLIENT_SPACE_SET,
+                                     .u.space = {.name = space_text_of(space), .removes = true}};
+    struct client_message answer;
+    if (local_send(l, &m) >= 0) {
+        (void)local_expect(l, CLIENT_RESULT, &answer, NULL);
+    }
+}
+
 int spaces_each(struct local *l, void (*each)(void *ctx, const struct client_space *space), void *ctx) {
     struct client_message m = {.kind = CLIENT_SPACES, .u.spaces.from_start = true}, answer = {0};
     struct client_space e;

@@ -10,9 +10,10 @@
 #include <sys/epoll.h>
 #include <sys/signalfd.h>
 #include <sys/timerfd.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/guard.h"
+#include "crypto/check.h"
 #include "crypto/errors.h"
 
 #define WARN_SHARE 8    /* this part of it is left when the command is asked to end; */
@@ -25,7 +26,7 @@
 struct turn_events {
     int all;
     int signals, alarm;
-    sigset_t taken, before;
+    sigset_t before;
 };
 
 struct turn {
@@ -55,7 +56,7 @@ static void events_close(const struct turn_events *e) {
 }
 
 static int events_open(struct turn_events *e) {
-    static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT};
+    static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2};
     sigset_t set;
     (void)sigemptyset(&set);
     for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++) {
@@ -66,20 +67,11 @@ static int events_open(struct turn_events *e) {
     }
     sigset_t before;
     (void)sigprocmask(SIG_BLOCK, &set, &before);
-    *e = (struct turn_events){.taken = set,
-                              .before = before,
+    *e = (struct turn_events){.before = before,
                               .all = epoll_create1(EPOLL_CLOEXEC),
                               .signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK),
                               .alarm = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK)};
     return events_add(e, e->signals) == 0 && events_add(e, e->alarm) == 0 ? 0 : -1;
-}
-
-/* And those that tell of a command: which begins now. */
-static void events_of_command(struct turn_events *e) {
-    (void)sigaddset(&e->taken, SIGCHLD);
-    (void)sigaddset(&e->taken, SIGTSTP);
-    (void)sigprocmask(SIG_BLOCK, &e->taken, NULL);
-    (void)signalfd(e->signals, &e->taken, 0);
 }
 
 static bool is_ready(int fd) {
@@ -94,7 +86,8 @@ static uint64_t earlier(uint64_t a, uint64_t b) {
 static void events_alarm(const struct turn_events *e, uint64_t at_ms) {
     const struct itimerspec at = {
         .it_value = {.tv_sec = (time_t)(at_ms / 1000), .tv_nsec = (long)(at_ms % 1000) * 1000000 + 1}};
-    (void)timerfd_settime(e->alarm, TFD_TIMER_ABSTIME, at_ms == UINT64_MAX ? &(const struct itimerspec){0} : &at, NULL);
+    const struct itimerspec never = {0};
+    CHECK(timerfd_settime(e->alarm, TFD_TIMER_ABSTIME, at_ms == UINT64_MAX ? &never : &at, NULL) == 0);
 }
 
 static void events_wait(const struct turn_events *e, uint64_t until_ms) {
@@ -112,10 +105,16 @@ static uint64_t due_ms(const struct line *l) {
     return spaces_renewal_due_ms(l->until_ms - l->lasts_ms, l->lasts_ms);
 }
 
-/* The command has time to end before anybody else has the turn. */
-static struct guard_time time_of(const struct line *l) {
-    uint64_t warn_ms = earlier(l->lasts_ms / WARN_SHARE, WARN_MS);
-    return (struct guard_time){.warn_ms = l->until_ms - warn_ms, .end_ms = l->until_ms - warn_ms / KILL_SHARE};
+/* The command must have exited before the lease expires. A grace period gets at most a third of the lease, so that a
+ * renewal, which is due after the first third, has the second third to succeed. */
+static struct supervisor_deadline deadline_of(const struct turn *t) {
+    const struct line *l = t->line;
+    uint64_t term_ms = earlier(l->lasts_ms / WARN_SHARE, WARN_MS);
+    const uint64_t kill_ms = term_ms / KILL_SHARE;
+    if (t->p->argv && t->p->grace_ms != SUPERVISOR_NEVER) {
+        term_ms = kill_ms + earlier(t->p->grace_ms, l->lasts_ms / SPACES_RENEWALS - kill_ms);
+    }
+    return (struct supervisor_deadline){.term_ms = l->until_ms - term_ms, .kill_ms = l->until_ms - kill_ms};
 }
 
 /* ERR_EXPIRED: it lost its place, and may line up again. ERR_BUSY: its turn did not come in time. */
@@ -123,9 +122,10 @@ static int await(struct turn *t) {
     struct line *l = t->line;
     struct line_seen seen = {0};
     bool looked = false, current = false;
-    const uint64_t answer_ms = line_now_ms() + ANSWER_MS; /* by then it has looked once, also when its time is over */
+    const uint64_t answer_ms =
+        process_now_ms() + ANSWER_MS; /* by then it has looked once, also when its time is over */
     for (int rc = 0;;) {
-        uint64_t now = line_now_ms(), sure_ms = time_of(l).warn_ms;
+        uint64_t now = process_now_ms(), sure_ms = deadline_of(t).term_ms;
         if (rc == ERR_EXPIRED || now >= sure_ms) {
             return ERR_EXPIRED;
         }
@@ -154,16 +154,30 @@ static int await(struct turn *t) {
             current = rc == ERR_ABORTED;
         }
         if (rc != 0 && rc != ERR_ABORTED && rc != ERR_EXPIRED) {
-            events_wait(&t->events, line_now_ms() + RETRY_MS);
+            events_wait(&t->events, process_now_ms() + RETRY_MS);
         }
     }
 }
 
-/* Who was counted for a barrier has his turn, whatever has become of his place since. */
-static bool has_passed(const struct turn *t) {
-    struct line_seen seen = {0};
-    events_alarm(&t->events, line_now_ms() + ANSWER_MS);
-    return t->line->gathers && line_look(t->line, &seen) == 0 && seen.turn;
+/* Leaves a barrier. Returns 0 if this party had been counted, ERR_EXPIRED if it was not and no longer can be, and
+ * ERR_UNSURE if no node could decide that. Signals do not interrupt it. */
+static int withdraw(struct turn *t) {
+    struct line *l = t->line;
+    const uint64_t until_ms = process_now_ms() + ANSWER_MS;
+    bool passed = false;
+    int rc;
+    line_close(l);
+    l->interrupt_fd = t->events.alarm;
+    events_alarm(&t->events, until_ms);
+    while ((rc = line_withdraw(l, &passed)) != 0 && rc != ERR_STALE && process_now_ms() + RETRY_MS < until_ms) {
+        (void)poll(NULL, 0, RETRY_MS);
+    }
+    line_close(l);
+    l->interrupt_fd = t->events.all;
+    if (rc == 0 && !passed) {
+        l->token = l->nonce = 0;
+    }
+    return rc ? ERR_UNSURE : passed ? 0 : ERR_EXPIRED;
 }
 
 /* Without a node there is no line; but whoever stood in one comes back to it, and a busy node is asked again. */
@@ -172,16 +186,17 @@ static int line_up(struct turn *t) {
     uint32_t tries = 0;
     int rc;
     do {
-        if (stood && has_passed(t)) {
-            return 0;
+        if (t->line->token != 0 && t->line->gathers && (rc = withdraw(t)) != ERR_EXPIRED) {
+            return rc;
         }
         events_alarm(&t->events, t->until_ms == UINT64_MAX ? UINT64_MAX : t->until_ms + ANSWER_MS);
         rc = line_join(t->line);
         stood = stood || rc == 0;
         if (rc == 0) {
             rc = await(t);
-        } else if (((stood || rc == ERR_BUSY) && line_now_ms() < t->until_ms) || line_tries_next(t->line, rc, &tries)) {
-            events_wait(&t->events, line_now_ms() + RETRY_MS);
+        } else if (((stood || rc == ERR_BUSY) && process_now_ms() < t->until_ms) ||
+                   line_tries_next(t->line, rc, &tries)) {
+            events_wait(&t->events, process_now_ms() + RETRY_MS);
             rc = ERR_EXPIRED;
         } else if (rc == ERR_BUSY) {
             rc = ERR_UNREACHABLE;
@@ -196,12 +211,12 @@ static int leave_once(const struct turn *t, bool done) {
 
 /* Signals do not end this. What cannot be said to any node the lease says a little later. */
 static int leave(struct turn *t, bool done) {
-    const uint64_t until_ms = earlier(t->line->until_ms, line_now_ms() + ANSWER_MS);
+    const uint64_t until_ms = earlier(t->line->until_ms, process_now_ms() + ANSWER_MS);
     line_close(t->line); /* signals end what was begun with it */
     t->line->interrupt_fd = t->events.alarm;
     events_alarm(&t->events, until_ms);
     int rc = leave_once(t, done);
-    while (rc != 0 && rc != ERR_EXPIRED && line_now_ms() + RETRY_MS < until_ms) {
+    while (rc != 0 && rc != ERR_EXPIRED && process_now_ms() + RETRY_MS < until_ms) {
         (void)poll(NULL, 0, RETRY_MS);
         rc = leave_once(t, done);
         rc = rc == ERR_EXPIRED ? 0 : rc; /* the answer before was lost */
@@ -211,10 +226,11 @@ static int leave(struct turn *t, bool done) {
 
 /* ---- the command ------------------------------------------------------------------------------------------------- */
 
-static void pass_on(const struct turn *t, struct guard *g) {
+static void forward_signals(const struct turn *t, const struct supervisor *s) {
     struct signalfd_siginfo taken;
     while (read(t->events.signals, &taken, sizeof(taken)) == (ssize_t)sizeof(taken)) {
-        guard_signal(g, (int)taken.ssi_signo);
+        /* A terminal sends SIGINT and SIGQUIT to the process group, but SIGHUP only to the session leader. */
+        supervisor_signal(s, (int)taken.ssi_signo, taken.ssi_code == SI_KERNEL && taken.ssi_signo != SIGHUP);
     }
 }
 
@@ -225,47 +241,53 @@ static void tell(struct turn *t, enum turn_state state) {
     t->told = state;
 }
 
-static bool renew(struct turn *t, struct guard *g) {
-    struct guard_time time = time_of(t->line);
-    events_alarm(&t->events, time.warn_ms);
+/* Returns false if the lease is lost. */
+static bool renew(struct turn *t, const struct supervisor *s) {
+    const struct supervisor_deadline deadline = deadline_of(t);
+    events_alarm(&t->events, deadline.term_ms);
     int rc = line_renew(t->line);
-    if (rc == ERR_EXPIRED || line_now_ms() >= time.warn_ms) {
-        guard_allow(g, &(const struct guard_time){.end_ms = rc == ERR_EXPIRED ? 0 : time.end_ms});
+    if (rc == ERR_EXPIRED || process_now_ms() >= deadline.term_ms) {
+        supervisor_set_deadline(s, (struct supervisor_deadline){.kill_ms = rc == ERR_EXPIRED ? 0 : deadline.kill_ms});
         return false;
     }
     if (rc == 0) {
-        time = time_of(t->line);
-        guard_allow(g, &time);
+        supervisor_set_deadline(s, deadline_of(t));
         tell(t, TURN_IS_HELD);
     } else if (rc != ERR_ABORTED) {
         tell(t, TURN_IS_UNSURE);
-        events_wait(&t->events, line_now_ms() + RETRY_MS);
+        events_wait(&t->events, process_now_ms() + RETRY_MS);
     }
     return true;
 }
 
-/* Its exit status. *ret_lost: the turn was over before. */
-static int guarded(struct turn *t, bool *ret_lost) {
-    const struct guard_time time = time_of(t->line);
-    struct guard g;
+/* Runs the command and renews the lease until its last descendant has exited. Returns the exit status. */
+static int supervise(struct turn *t, bool *ret_lost) {
+    const struct supervisor_params params = {
+        .argv = t->p->argv, .deadline = deadline_of(t), .grace_ms = t->p->grace_ms, .background = t->p->background};
+    struct supervisor s;
     tell(t, TURN_IS_HELD);
-    events_of_command(&t->events);
-    if (guard_start(&g, t->p->argv, &time) != 0) {
-        cli_error("%s: %s", t->p->argv[0], strerror(errno));
+    if (supervisor_start(&s, &params) != 0) {
+        cli_error("cannot run '%s': %s", params.argv[0], strerror(errno));
         return TURN_FAILED;
     }
-    (void)events_add(&t->events, g.pid_fd);
-    for (bool sure = true; !is_ready(g.pid_fd);) {
-        pass_on(t, &g);
-        if (sure && line_now_ms() >= due_ms(t->line)) {
-            sure = renew(t, &g);
+    CHECK(events_add(&t->events, s.fd) == 0);
+    for (bool held = true; !is_ready(s.fd);) {
+        forward_signals(t, &s);
+        if (held && process_now_ms() >= due_ms(t->line)) {
+            held = renew(t, &s);
         } else {
-            events_wait(&t->events, sure ? due_ms(t->line) : UINT64_MAX);
+            events_wait(&t->events, held ? due_ms(t->line) : UINT64_MAX);
         }
     }
-    int exit_code = guard_end(&g);
-    *ret_lost = g.cut_short;
-    return exit_code;
+    supervisor_wait(&s);
+    if (s.result.start_error != 0) {
+        cli_error("cannot run '%s': %s", params.argv[0], strerror(s.result.start_error));
+    }
+    if (WIFSIGNALED(s.result.status) && WTERMSIG(s.result.status) == SIGINT) {
+        (void)raise(SIGINT); /* stays pending until the lock is released, and then stops a calling script */
+    }
+    *ret_lost = s.result.cut_short;
+    return supervisor_exit_code(&s.result);
 }
 
 /* Who had the turn before and does not know that it is over writes there no more. */
@@ -273,9 +295,9 @@ static int guard_name(struct turn *t, const char *name) {
     uint32_t tries = 0;
     int rc;
     do {
-        events_alarm(&t->events, time_of(t->line).warn_ms);
+        events_alarm(&t->events, deadline_of(t).term_ms);
         rc = line_guard(t->line, name);
-        rc = rc == 0 && line_now_ms() >= due_ms(t->line) ? line_renew(t->line) : rc;
+        rc = rc == 0 && process_now_ms() >= due_ms(t->line) ? line_renew(t->line) : rc;
     } while (line_tries_next(t->line, rc, &tries));
     return rc;
 }
@@ -296,11 +318,12 @@ static int run(struct turn *t) {
     char token[24];
     bool lost = false;
     (void)snprintf(token, sizeof(token), "%" PRIu64, t->line->token);
-    if (setenv("SHOAL_LOCK", p->name, 1) != 0 || setenv("SHOAL_FENCE", token, 1) != 0 || guard_names(t) != 0) {
+    if (setenv("SHOAL_LOCK", p->name, 1) != 0 || setenv("SHOAL_FENCE", token, 1) != 0 || guard_names(t) != 0 ||
+        is_called_off(t)) {
         (void)leave(t, false);
         return TURN_FAILED;
     }
-    int exit_code = guarded(t, &lost);
+    int exit_code = supervise(t, &lost);
     int rc = leave(t, exit_code == 0 && !lost);
     if (rc != 0 && rc != ERR_EXPIRED && exit_code == 0 && p->leave) {
         cli_error("%s", t->line->error);
@@ -318,16 +341,14 @@ static int run(struct turn *t) {
 
 int turn_run(const struct turn_params *p) {
     struct turn t = {.p = p, .line = p->line, .told = TURN_IS_LOST};
-    t.until_ms = p->wait_ms > UINT64_MAX / 2 ? UINT64_MAX : line_now_ms() + p->wait_ms;
+    t.until_ms = p->wait_ms > UINT64_MAX / 2 ? UINT64_MAX : process_now_ms() + p->wait_ms;
     int rc = events_open(&t.events), exit_code = TURN_FAILED;
-    if (rc != 0) {
-        cli_error("%s: %s", p->line->command, strerror(errno));
+    if (rc != 0 || (p->owner_fd > 0 && events_add(&t.events, p->owner_fd) != 0)) {
+        cli_error("%s: cannot wait for events: %s", p->line->command, strerror(errno));
         events_close(&t.events);
         return TURN_FAILED;
     }
-    if (p->owner_fd > 0) {
-        (void)events_add(&t.events, p->owner_fd);
-    }
+
     t.line->interrupt_fd = t.events.all;
     rc = p->line->token == 0 ? line_up(&t) : 0;
     if (rc == 0 && !p->argv) {
@@ -337,14 +358,12 @@ int turn_run(const struct turn_params *p) {
         }
     } else if (rc == 0) {
         exit_code = run(&t);
-    } else if (t.line->token != 0) {
-        uint64_t token = t.line->token;
+    } else if (t.line->token != 0 && !t.line->gathers) {
         (void)leave(&t, false);
-        t.line->token = token;
-        if (rc == ERR_BUSY && has_passed(&t)) {
-            rc = 0;
-            exit_code = CLI_DONE;
-        }
+    } else if (t.line->token != 0 && rc != ERR_UNSURE) {
+        int withdrawn = withdraw(&t);
+        rc = withdrawn == ERR_EXPIRED ? rc : withdrawn;
+        exit_code = rc == 0 ? CLI_DONE : exit_code;
     }
     if (rc == ERR_BUSY) {
         cli_error(p->argv    ? "%s %s: timeout: held by another client; '%s' was not run"
@@ -352,6 +371,8 @@ int turn_run(const struct turn_params *p) {
                              : "%s %s: timeout: not all parties arrived",
                   p->line->command, p->name, p->argv ? p->argv[0] : "");
         exit_code = TURN_TOO_LATE;
+    } else if (rc == ERR_UNSURE && t.line->gathers) {
+        cli_error("barrier %s: no quorum is reachable, so it is unknown whether the other parties passed", p->name);
     } else if (rc != 0 && rc != ERR_ABORTED) {
         cli_error("%s", rc == ERR_TIMEOUT ? "timeout: the node did not respond; check 'shoal status' and its log"
                                           : t.line->error);
@@ -368,15 +389,27 @@ void turn_keep(struct line *l, int until_fd) {
     l->interrupt_fd = t.events.all;
     /* The lease may outlast a long election, so only a node that is gone is a reason to give up. */
     uint64_t give_up_ms = l->until_ms;
-    while (rc != ERR_EXPIRED && line_now_ms() < give_up_ms && !is_ready(until_fd) && !is_ready(t.events.signals)) {
-        events_wait(&t.events, rc == 0 ? due_ms(l) : line_now_ms() + RETRY_MS);
-        events_alarm(&t.events, line_now_ms() + l->lasts_ms);
+    while (rc != ERR_EXPIRED && process_now_ms() < give_up_ms && !is_ready(until_fd) && !is_ready(t.events.signals)) {
+        events_wait(&t.events, rc == 0 ? due_ms(l) : process_now_ms() + RETRY_MS);
+        events_alarm(&t.events, process_now_ms() + l->lasts_ms);
         rc = line_renew(l);
-        give_up_ms = rc == ERR_UNREACHABLE ? give_up_ms : line_now_ms() + l->lasts_ms;
+        give_up_ms = rc == ERR_UNREACHABLE ? give_up_ms : process_now_ms() + l->lasts_ms;
     }
     if (is_ready(until_fd)) { /* otherwise the owner may still count on the rest of the lease */
         (void)leave(&t, true);
     }
     line_close(l);
     events_close(&t.events);
+}
+
+int turn_parse_background(struct cli_args *args, const char *text, enum supervisor_background *out) {
+    static const char *const names[] = {
+        [SUPERVISOR_WAIT] = "wait", [SUPERVISOR_KILL] = "kill", [SUPERVISOR_KEEP] = "keep"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (strcmp(text, names[i]) == 0) {
+            *out = (enum supervisor_background)i;
+            return CLI_END;
+        }
+    }
+    return cli_refuse(args, "%s: --background %s: expected wait, kill or keep", args->command->name, text);
 }

@@ -3,6 +3,7 @@
 #define SHOAL_TURN_H
 
 #include "cli/line.h"
+#include "cli/proc/supervisor.h"
 
 /* What the command ended with; or one of these, which few commands use. */
 enum turn_exit {
@@ -22,13 +23,17 @@ struct turn_params {
     uint32_t guarded_count;
     /* Instead of line_leave, which it calls or not; done: the command ended with 0, in time. It may be called again. */
     int (*leave)(struct line *l, bool done);
-    char **argv;  /* NULL: the turn itself is all */
+    char **argv;       /* NULL: the turn itself is all */
+    uint64_t grace_ms; /* from SIGTERM to SIGKILL, or SUPERVISOR_NEVER */
+    enum supervisor_background background;
     bool stays;   /* without a command: the place is not left, and is the caller's to renew */
     int owner_fd; /* readable when the process has ended for which the turn is waited for; 0: there is none */
     /* Called when the command begins, when a renewal fails or succeeds again, and when the turn is lost. May be NULL.
      */
     void (*tell)(struct line *l, enum turn_state state);
 };
+/* Reads the value of --background. Returns CLI_END or CLI_STOP. */
+int turn_parse_background(struct cli_args *args, const char *text, enum supervisor_background *out);
 /* A line with a token has its turn already. */
 int turn_run(const struct turn_params *p);
 /* Renews the place until the descriptor is readable, and leaves then; or until the place is lost. */

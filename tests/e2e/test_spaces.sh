@@ -280,12 +280,15 @@ is_late() { # N COMMAND [ARGUMENT...]: with the token $old it is refused
         grep -q "fencing token is stale" "err.$round" || fail "round $round: a late $2: $(cat "err.$round")"
 }
 
-# The holder is stopped beyond its lease, between two puts. Its command has left the process group, or it would be
+# The holder is stopped beyond its lease, between two puts. The writer runs outside its command, or it would be
 # killed in time and the fence would not be tried. It goes on when the successor has read, and is refused.
 fence_round() { # ROUND
     round=$1 first=$(($1 % 3 + 1)) next=$((($1 + 1) % 3 + 1)) ledger=ledger$1
-    "$SHOAL" lock -d $first --ttl 3s --guard "$ledger" "fenced$round" -- setsid -fw sh holder.sh $first "$round" 2>/dev/null &
-    holder=$! writer=
+    "$SHOAL" lock -d $first --ttl 3s --guard "$ledger" "fenced$round" -- sh -c 'echo "$SHOAL_FENCE" >"$0"; sleep 600' "token.$round" 2>/dev/null &
+    holder=$!
+    wait_for 30 "round $round: the first one has the lock" test -s "token.$round"
+    SHOAL_LOCK=fenced$round SHOAL_FENCE=$(cat "token.$round") sh holder.sh $first "$round" &
+    writer=$!
     trap 'kill -KILL $holder $writer' EXIT
     wait_for 30 "round $round: the first one has written" test -s "holds.$round"
     read -r old writer <"holds.$round"

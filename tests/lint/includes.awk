@@ -41,7 +41,8 @@ BEGIN {
     allow("node", "node/service node/client")
     allow("node/uv", "node node/store node/port")
     allow("cli/import", "node/store dht")
-    allow("cli", "node/uv cli/import")
+    allow("cli/proc", "crypto")
+    allow("cli", "node/uv cli/import cli/proc")
     allow("cli/tree", "cli")
     allow("simnet/station", "node/peers")
     allow("simnet/world", "node")
@@ -66,7 +67,7 @@ BEGIN {
     foreign("^sodium(\\.h|/)", "crypto node/uv tests/unit tests/fuzz")
     foreign("^cbor(\\.h|/)", "node/base")
     # The world outside: only through a port. (bsd/sys/queue.h is a set of macros.)
-    world = "cli/import " \
+    world = "cli/import cli/proc " \
         "node/uv node/store cli cli/tree simnet simnet/world simnet/judges simnet/swarm simnet/runner simnet/scenarios " \
         "tests/unit tests/port tests/sim tests/fuzz tests/e2e tests/e2e/powercut tests/e2e/preload tests/bench"
     foreign("^(unistd|fcntl|signal|poll|pthread|threads|dirent|netdb|time|dlfcn|syslog)\\.h$", world)

@@ -1,0 +1,135 @@
+#include "cli/proc/descendants_internal.h"
+
+#include <dirent.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cli/proc/process.h"
+#include "crypto/check.h"
+
+#define PID_LIMIT (1 << 22) /* PID_MAX_LIMIT of Linux */
+#define PROBE_WINDOW 32768  /* PIDs that are probed beyond the last child found */
+#define PAUSE_MS_MAX 512
+
+struct descendant {
+    struct process_info info;
+    bool ours;
+};
+
+struct descendant_list {
+    struct descendant *all;
+    size_t count, capacity;
+};
+
+static void append(struct descendant_list *list, const struct process_info *info, bool ours) {
+    if (list->count == list->capacity) {
+        size_t capacity = 2 * list->capacity + 256;
+        struct descendant *all = reallocarray(list->all, capacity, sizeof(*all));
+        if (!all) {
+            return; /* descendants_kill() finds the rest in a later round */
+        }
+        list->all = all;
+        list->capacity = capacity;
+    }
+    list->all[list->count++] = (struct descendant){*info, ours};
+}
+
+static int compare_pids(const void *a, const void *b) {
+    return ((const struct descendant *)a)->info.pid - ((const struct descendant *)b)->info.pid;
+}
+
+/* Returns whether it found a descendant. */
+static bool scan_proc(struct descendant_list *list) {
+    const pid_t self = getpid();
+    DIR *proc = process_has_proc() ? opendir("/proc") : NULL;
+    if (!proc) {
+        return false;
+    }
+    bool found = false;
+    for (const struct dirent *entry; (entry = readdir(proc));) {
+        struct process_info info;
+        pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
+        if (pid > 0 && process_read(pid, &info)) {
+            append(list, &info, info.parent == self);
+            found = found || info.parent == self;
+        }
+    }
+    closedir(proc);
+    if (!found || !list->all) {
+        return false;
+    }
+    qsort(list->all, list->count, sizeof(*list->all), compare_pids);
+    for (bool grew = true; grew;) {
+        grew = false;
+        for (struct descendant *d = list->all; d < list->all + list->count; d++) {
+            const struct descendant key = {.info.pid = d->info.parent};
+            const struct descendant *parent = bsearch(&key, list->all, list->count, sizeof(key), compare_pids);
+            if (!d->ours && parent && parent->ours) {
+                d->ours = grew = true;
+            }
+        }
+    }
+    return true;
+}
+
+static bool has_child(idtype_t type, pid_t pid) {
+    siginfo_t info;
+    return waitid(type, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
+}
+
+/* waitid(2) reveals whether a PID is a child. PIDs are assigned in rising order, so the search starts at our own. */
+static void probe_children(struct descendant_list *list) {
+    const pid_t self = getpid();
+    for (pid_t step = 1, last = PID_LIMIT; step < PID_LIMIT && step < last; step++) {
+        pid_t pid = (self + step) % PID_LIMIT;
+        if (pid > 0 && has_child(P_PID, pid)) {
+            append(list, &(const struct process_info){.pid = pid, .parent = self, .group = getpgid(pid)}, true);
+            last = step + PROBE_WINDOW;
+        }
+    }
+}
+
+static bool is_selected(struct descendants_filter filter, const struct process_info *p) {
+    if (filter.missed != 0) {
+        return p->group != filter.group || (p->ignored >> (filter.missed - 1) & 1);
+    }
+    return filter.group == 0 || p->group == filter.group;
+}
+
+/* The list is complete before the first signal, so processes that a signal handler starts are not signalled. A failed
+ * kill(2) means that the process has exited or belongs to another user; the caller waits for it in both cases. */
+void descendants_signal(struct descendants_filter filter, pid_t own_group, int signal) {
+    struct descendant_list list = {0};
+    bool group_signalled = false;
+    if (has_child(P_ALL, 0) && !scan_proc(&list)) {
+        probe_children(&list);
+    }
+    for (size_t i = 0; i < list.count; i++) {
+        const struct process_info *p = &list.all[i].info;
+        if (!list.all[i].ours || !is_selected(filter, p)) {
+            continue;
+        }
+        if (own_group == 0 || p->group != own_group || filter.missed != 0) {
+            (void)kill(p->pid, signal);
+        } else if (!group_signalled) {
+            (void)kill(-own_group, signal);
+            group_signalled = true;
+        }
+    }
+    free(list.all);
+}
+
+void descendants_kill(pid_t own_group, pid_t command, int *ret_status) {
+    sigset_t exits;
+    CHECK(sigemptyset(&exits) == 0 && sigaddset(&exits, SIGCHLD) == 0);
+    for (long pause_ms = 1; has_child(P_ALL, 0); pause_ms = pause_ms < PAUSE_MS_MAX ? 2 * pause_ms : pause_ms) {
+        int status;
+        descendants_signal((struct descendants_filter){0}, own_group, SIGKILL);
+        (void)sigtimedwait(&exits, NULL, &(const struct timespec){.tv_nsec = pause_ms * 1000000});
+        for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
+            *ret_status = pid == command ? status : *ret_status;
+        }
+    }
+}

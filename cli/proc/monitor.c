@@ -1,0 +1,272 @@
+#include "cli/proc/monitor_internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/timerfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cli/proc/cgroup_internal.h"
+#include "cli/proc/descendants_internal.h"
+#include "cli/proc/process.h"
+#include "crypto/check.h"
+
+#define ORPHAN_GRACE_MS 1000 /* after the caller's death, if it set no grace period */
+#define EXIT_CANNOT_EXECUTE 126
+#define EXIT_NOT_FOUND 127
+
+struct monitor {
+    const struct supervisor_params *params;
+    char cgroup[CGROUP_PATH_SIZE];
+    int socket_fd, signal_fd, timer_fd;
+    int *start_error; /* shared with the command until it execs */
+    pid_t command, group;
+    pid_t own_group; /* `group` if it is not the caller's, otherwise 0 */
+    struct supervisor_deadline deadline;
+    uint64_t grace_end_ms;
+    bool exited;      /* the command was reaped */
+    bool terminating; /* SIGTERM was sent */
+    bool orphaned;    /* the caller is gone */
+    struct supervisor_result result;
+};
+
+static uint64_t earlier(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+/* ---- starting ---------------------------------------------------------------------------------------------------- */
+
+static _Noreturn void fail_to_start(int socket_fd) {
+    const struct supervisor_result result = {.status = W_EXITCODE(EXIT_CANNOT_EXECUTE, 0), .start_error = errno};
+    (void)send(socket_fd, &result, sizeof(result), MSG_NOSIGNAL);
+    _exit(1);
+}
+
+/* Ignored signals stay ignored, as nohup(1) expects, except SIGCHLD, which the backstop has reset. */
+static _Noreturn void run_command(const struct monitor *m, bool shares_group, pid_t parent) {
+    const struct supervisor_params *p = m->params;
+    sigset_t none;
+    bool ready = (shares_group || setpgid(0, 0) == 0) && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0;
+    for (int fd = 0; fd <= STDERR_FILENO; fd++) {
+        ready = ready && (p->stdio[fd] == 0 || dup2(p->stdio[fd], fd) == fd);
+    }
+    if (getppid() != parent || process_now_ms() >= m->deadline.term_ms) {
+        _exit(EXIT_CANNOT_EXECUTE);
+    }
+    ready = ready && sigemptyset(&none) == 0 && sigprocmask(SIG_SETMASK, &none, NULL) == 0;
+    if (ready && !p->argv) {
+        process_close_from(STDERR_FILENO + 1, -1, -1);
+        _exit(p->function(p->ctx));
+    }
+    if (ready) {
+        execvp(p->argv[0], p->argv);
+    }
+    *m->start_error = errno;
+    _exit(errno == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_EXECUTE);
+}
+
+static bool has_terminal(void) {
+    int fd = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd >= 0) {
+        close(fd);
+    }
+    return fd >= 0;
+}
+
+static bool start_command(struct monitor *m) {
+    const pid_t self = getpid();
+    const bool shares_group = has_terminal();
+    sigset_t exits;
+    CHECK(sigemptyset(&exits) == 0 && sigaddset(&exits, SIGCHLD) == 0);
+    m->signal_fd = signalfd(-1, &exits, SFD_CLOEXEC | SFD_NONBLOCK);
+    m->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC);
+    m->start_error = mmap(NULL, sizeof(int), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (m->signal_fd < 0 || m->timer_fd < 0 || m->start_error == MAP_FAILED || prctl(PR_SET_CHILD_SUBREAPER, 1) != 0) {
+        return false;
+    }
+    m->command = cgroup_fork(m->cgroup);
+    if (m->command == 0) {
+        run_command(m, shares_group, self);
+    }
+    if (m->command < 0) {
+        return false;
+    }
+    m->own_group = shares_group ? 0 : m->command;
+    m->group = shares_group ? getpgrp() : m->command;
+    if (!shares_group) {
+        (void)setpgid(m->command, m->command); /* fails only if the command has done it already */
+    }
+    /* A signal to the caller's process group or session must not reach the monitor. */
+    CHECK(setsid() > 0);
+    /* The monitor must not hold pipes or sockets open that others wait on. */
+    CHECK(dup2(m->socket_fd, STDIN_FILENO) >= 0);
+    m->socket_fd = STDIN_FILENO;
+    process_close_from(STDOUT_FILENO, m->signal_fd, m->timer_fd);
+    return true;
+}
+
+/* ---- signals ----------------------------------------------------------------------------------------------------- */
+
+static void terminate(struct monitor *m, struct descendants_filter filter, uint64_t grace_ms) {
+    descendants_signal(filter, m->own_group, SIGTERM);
+    descendants_signal(filter, m->own_group, SIGCONT);
+    m->terminating = true;
+    if (grace_ms < SUPERVISOR_NEVER / 2) {
+        m->grace_end_ms = earlier(m->grace_end_ms, process_now_ms() + grace_ms);
+    }
+}
+
+static bool is_interrupt(int signal) {
+    return signal == SIGINT || signal == SIGQUIT || signal == SIGHUP;
+}
+
+/* A shell's background jobs ignore SIGINT, and other process groups never get it. Both would outlast Ctrl-C. */
+static void terminate_uninterrupted(struct monitor *m, int signal) {
+    terminate(m, (struct descendants_filter){.group = m->group, .missed = signal}, m->params->grace_ms);
+}
+
+static void forward(struct monitor *m, const struct monitor_request *r) {
+    if (r->signal == SIGTERM) {
+        terminate(m, (struct descendants_filter){0}, m->params->grace_ms);
+    } else if (is_interrupt(r->signal)) {
+        pid_t group = m->exited ? m->group : getpgid(m->command);
+        if (!r->from_terminal || group != m->group || m->own_group != 0) {
+            descendants_signal((struct descendants_filter){.group = group}, m->own_group, r->signal);
+        }
+        if (m->exited) {
+            terminate_uninterrupted(m, r->signal);
+        }
+    } else if (m->exited) {
+        descendants_signal((struct descendants_filter){0}, m->own_group, r->signal);
+    } else {
+        (void)kill(m->command, r->signal);
+    }
+}
+
+static void read_requests(struct monitor *m) {
+    struct monitor_request r;
+    ssize_t size;
+    while ((size = recv(m->socket_fd, &r, sizeof(r), MSG_DONTWAIT)) == (ssize_t)sizeof(r)) {
+        if (r.signal != 0) {
+            forward(m, &r);
+        } else if (!m->result.cut_short || r.deadline.kill_ms < m->deadline.kill_ms) {
+            m->deadline = r.deadline;
+        }
+    }
+    if (size >= 0 || errno != EAGAIN) {
+        const uint64_t grace_ms = m->params->grace_ms;
+        m->orphaned = true;
+        terminate(m, (struct descendants_filter){0}, grace_ms == SUPERVISOR_NEVER ? ORPHAN_GRACE_MS : grace_ms);
+    }
+}
+
+/* ---- waiting ----------------------------------------------------------------------------------------------------- */
+
+/* Returns whether a descendant is left. */
+static bool reap(struct monitor *m) {
+    struct signalfd_siginfo taken;
+    int status;
+    pid_t pid;
+    while (read(m->signal_fd, &taken, sizeof(taken)) > 0) {
+    }
+    while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
+        if (pid == m->command && !m->exited) {
+            m->exited = true;
+            m->result.status = status;
+            int signal = supervisor_exit_code(&m->result) - 128;
+            if (is_interrupt(signal)) {
+                terminate_uninterrupted(m, signal);
+            }
+        }
+    }
+    return pid == 0;
+}
+
+/* Unlike the timeout of poll(2), the timer counts the time during which the machine is suspended. */
+static bool sleep_until(const struct monitor *m, uint64_t at_ms) {
+    const struct itimerspec at = {
+        .it_value = {.tv_sec = (time_t)(at_ms / 1000), .tv_nsec = (long)(at_ms % 1000) * 1000000 + 1}};
+    struct pollfd fds[] = {{.fd = m->timer_fd, .events = POLLIN},
+                           {.fd = m->signal_fd, .events = POLLIN},
+                           {.fd = m->orphaned ? -1 : m->socket_fd, .events = POLLIN}};
+    return timerfd_settime(m->timer_fd, TFD_TIMER_ABSTIME, &at, NULL) == 0 && (poll(fds, 3, -1) >= 0 || errno == EINTR);
+}
+
+/* Returns whether there are descendants that must be killed now. */
+static bool supervise(struct monitor *m) {
+    for (;;) {
+        if (!m->orphaned) {
+            read_requests(m);
+        }
+        const bool any_left = reap(m), was_cut_short = m->result.cut_short;
+        const uint64_t now_ms = process_now_ms(), kill_ms = earlier(m->deadline.kill_ms, m->grace_end_ms);
+        m->result.cut_short = was_cut_short || now_ms >= m->deadline.term_ms;
+        if (!any_left || now_ms >= kill_ms) {
+            return any_left;
+        }
+        if (m->result.cut_short && !m->terminating) {
+            terminate(m, (struct descendants_filter){0}, SUPERVISOR_NEVER);
+        }
+        if (m->exited && !m->terminating && m->params->background != SUPERVISOR_WAIT) {
+            return m->params->background == SUPERVISOR_KILL;
+        }
+        if (!sleep_until(m, m->result.cut_short ? kill_ms : earlier(kill_ms, m->deadline.term_ms))) {
+            m->result.cut_short = true;
+            return true;
+        }
+    }
+}
+
+static _Noreturn void run_monitor(struct monitor *m) {
+    if (!start_command(m)) {
+        fail_to_start(m->socket_fd);
+    }
+    if (supervise(m)) {
+        (void)cgroup_kill(m->cgroup);
+        descendants_kill(m->own_group, m->exited ? 0 : m->command, &m->result.status);
+    }
+    cgroup_remove(m->cgroup);
+    m->result.start_error = *m->start_error;
+    (void)send(m->socket_fd, &m->result, sizeof(m->result), MSG_NOSIGNAL); /* the caller may be gone */
+    _exit(0);
+}
+
+void monitor_run(int socket_fd, const struct supervisor_params *params) {
+    struct monitor m = {
+        .params = params, .socket_fd = socket_fd, .deadline = params->deadline, .grace_end_ms = SUPERVISOR_NEVER};
+    int status = -1;
+    CHECK(signal(SIGCHLD, SIG_DFL) != SIG_ERR);
+    /* Under a name of their own, both processes survive 'killall shoal' for long enough to stop the command. */
+    (void)prctl(PR_SET_NAME, "cmd-monitor");
+    if (params->argv && params->background != SUPERVISOR_KEEP) {
+        cgroup_create(m.cgroup);
+    }
+    pid_t monitor = prctl(PR_SET_CHILD_SUBREAPER, 1) == 0 ? fork() : -1;
+    if (monitor == 0) {
+        run_monitor(&m);
+    }
+    if (monitor < 0) {
+        int error = errno;
+        cgroup_remove(m.cgroup);
+        errno = error;
+        fail_to_start(socket_fd);
+    }
+    CHECK(setsid() > 0);
+    process_close_from(STDIN_FILENO, socket_fd, -1);
+    /* A stop that was sent to the caller's process group before the monitor left it is undone here. */
+    while (waitpid(monitor, &status, WUNTRACED) == monitor && WIFSTOPPED(status)) {
+        (void)kill(monitor, SIGCONT);
+    }
+    if (status != 0) {
+        (void)cgroup_kill(m.cgroup);
+        descendants_kill(0, 0, &status);
+        cgroup_remove(m.cgroup);
+    }
+    _exit(0);
+}

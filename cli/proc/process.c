@@ -1,0 +1,132 @@
+#include "cli/proc/process.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "crypto/check.h"
+
+#define WATCH_INTERVAL_MS 100
+#define DESCRIPTORS_MAX (1 << 20)
+
+/* Field numbers of /proc/PID/stat; see proc(5). */
+enum { STAT_STATE = 3, STAT_PARENT = 4, STAT_GROUP = 5, STAT_IGNORED = 33 };
+
+uint64_t process_now_ms(void) {
+    struct timespec t;
+    CHECK(clock_gettime(CLOCK_BOOTTIME, &t) == 0);
+    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+}
+
+bool process_has_proc(void) {
+    char self[24] = "";
+    return readlink("/proc/self", self, sizeof(self) - 1) > 0 && strtol(self, NULL, 10) == getpid();
+}
+
+bool process_read(pid_t pid, struct process_info *out) {
+    char path[32], text[1024] = "";
+    (void)snprintf(path, sizeof(path), "/proc/%d/stat", pid);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return false;
+    }
+    /* The program's name, in parentheses, may contain any character. */
+    const char *at = read(fd, text, sizeof(text) - 1) > 0 ? strrchr(text, ')') : NULL;
+    close(fd);
+    *out = (struct process_info){.pid = pid};
+    for (int field = STAT_STATE; at && (at = strchr(at, ' ')); field++) {
+        at++;
+        if (field == STAT_STATE) {
+            out->zombie = *at == 'Z';
+        } else if (field == STAT_PARENT) {
+            out->parent = (pid_t)strtol(at, NULL, 10);
+        } else if (field == STAT_GROUP) {
+            out->group = (pid_t)strtol(at, NULL, 10);
+        } else if (field == STAT_IGNORED) {
+            out->ignored = strtoull(at, NULL, 10);
+            return true;
+        }
+    }
+    return false;
+}
+
+void process_close_from(int first, int keep, int keep_too) {
+    int fd = first;
+    for (; fd <= keep || fd <= keep_too; fd++) {
+        if (fd != keep && fd != keep_too) {
+            close(fd);
+        }
+    }
+    /* closefrom(3) aborts where it has neither this system call nor /proc. */
+    if (syscall(SYS_close_range, fd, ~0u, 0) != 0) {
+        for (long limit = sysconf(_SC_OPEN_MAX); fd < limit && fd < DESCRIPTORS_MAX; fd++) {
+            close(fd);
+        }
+    }
+}
+
+pid_t process_detach(int input) {
+    int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    if (null < 0) {
+        return -1;
+    }
+    (void)fflush(NULL);
+    pid_t child = fork();
+    if (child != 0) {
+        int error = errno;
+        close(null);
+        errno = error;
+        return child;
+    }
+    sigset_t none;
+    CHECK(setsid() > 0 && sigemptyset(&none) == 0);
+    for (int number = 1; number < NSIG; number++) {
+        (void)signal(number, SIG_DFL); /* fails only for signals that cannot be ignored either */
+    }
+    CHECK(sigprocmask(SIG_SETMASK, &none, NULL) == 0 && dup2(input >= 0 ? input : null, STDIN_FILENO) >= 0);
+    CHECK(dup2(null, STDOUT_FILENO) >= 0 && dup2(null, STDERR_FILENO) >= 0);
+    process_close_from(STDERR_FILENO + 1, -1, -1);
+    return 0;
+}
+
+static bool is_running(pid_t pid) {
+    struct process_info info;
+    return (kill(pid, 0) == 0 || errno == EPERM) && !(process_has_proc() && process_read(pid, &info) && info.zombie);
+}
+
+/* Without pidfd_open, a helper polls the process. It exits when the process is gone or its socket has no peer. */
+int process_watch(pid_t pid) {
+    int ends[2], fd = (int)syscall(SYS_pidfd_open, pid, 0);
+    if (fd >= 0) {
+        return fd;
+    }
+    if (!is_running(pid)) {
+        errno = ESRCH;
+        return -1;
+    }
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) {
+        return -1;
+    }
+    pid_t helper = process_detach(ends[1]);
+    if (helper == 0) {
+        struct pollfd peer = {.fd = STDIN_FILENO, .events = POLLIN};
+        while (is_running(pid) && poll(&peer, 1, WATCH_INTERVAL_MS) <= 0) {
+        }
+        _exit(0);
+    }
+    int error = errno;
+    close(ends[1]);
+    if (helper < 0) {
+        close(ends[0]);
+    }
+    errno = error;
+    return helper < 0 ? -1 : ends[0];
+}

@@ -1,0 +1,29 @@
+/* Helpers for processes that work without /proc, pidfd_open(2) and close_range(2). */
+#ifndef SHOAL_PROCESS_H
+#define SHOAL_PROCESS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+struct process_info {
+    pid_t pid, parent, group;
+    uint64_t ignored; /* bit N - 1 is set if signal N is ignored */
+    bool zombie;
+};
+
+/* Milliseconds of a monotonic clock that also runs while the machine is suspended. */
+uint64_t process_now_ms(void);
+/* Whether /proc is mounted and shows this PID namespace. */
+bool process_has_proc(void);
+/* Reads /proc/PID/stat. Returns false if the process is not visible there. */
+bool process_read(pid_t pid, struct process_info *out);
+/* Closes every descriptor from `first` on, except `keep` and `keep_too`, which may be -1. */
+void process_close_from(int first, int keep, int keep_too);
+/* Like fork(2), for a process that outlives the command. The child has its own session and default signal handling.
+ * Its standard input is `input` (-1: /dev/null), its output is discarded, and all other descriptors are closed. */
+pid_t process_detach(int input);
+/* Returns a descriptor that becomes readable when the process has exited, or -1 with errno (ESRCH: no such process). */
+int process_watch(pid_t pid);
+
+#endif
