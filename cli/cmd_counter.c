@@ -1,11 +1,14 @@
 /* shoal counter: a number that many may change at once. */
+#include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "cli/cli.h"
 #include "cli/format.h"
 #include "cli/spaces.h"
+#include "cli/verb_options.h"
 #include "crypto/errors.h"
 
 #define COUNTERS "counter" /* each is a space of its own */
@@ -50,6 +53,63 @@ static int run(const struct cli_args *args, const char *space, const char *id, s
     return exit_code;
 }
 
+struct counter_command {
+    struct cli_args args;
+    struct space_step step;
+    const char *id;
+    const char *negative; /* an operand such as -5, which getopt(3) takes for an option */
+    uint32_t given;       /* options */
+    char value[24];       /* for 'set' */
+};
+
+static int take_number(struct counter_command *c, const char *text, int64_t *out) {
+    char *end;
+    errno = 0;
+    *out = strtoll(text, &end, 10);
+    return errno == 0 && end != text && *end == '\0'
+               ? CLI_END
+               : cli_refuse(&c->args, "counter: invalid number '%s': expected a 64-bit integer", text);
+}
+
+static int take_option(struct counter_command *c, int option) {
+    c->given |= OPTION_BIT(option);
+    if (option >= '0' && option <= '9') {
+        const bool first = c->negative == NULL;
+        c->negative = c->args.argv[optind - 1];
+        return first ? CLI_END : cli_refuse(&c->args, "counter: unexpected argument '%s'", c->negative);
+    }
+    if (option == OPTION_ID) {
+        c->id = optarg;
+        return verb_options_need_value(&c->args, "--id", optarg);
+    }
+    return option == OPTION_JSON ? CLI_END : take_number(c, optarg, option == OPTION_LEAST ? &c->step.least : &c->step.most);
+}
+
+static int take_operands(struct counter_command *c) {
+    struct cli_args *args = &c->args;
+    if (cli_expect_operands(args, 2, c->negative ? 2 : 3) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    const char *verb = args->operands[0], *number = args->operand_count > 2 ? args->operands[2] : c->negative;
+    if (number && take_number(c, number, &c->step.add) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (c->step.least > c->step.most) {
+        return cli_refuse(args, "counter: --least is above --most");
+    }
+    if (strcmp(verb, "get") == 0 && !number) {
+        c->step.kind = SPACE_GET;
+        return verb_options_check(args, "with 'get'", 0, c->given & ~OPTION_BIT(OPTION_JSON));
+    }
+    if (strcmp(verb, "set") == 0 && number) {
+        (void)snprintf(c->value, sizeof(c->value), "%" PRId64, c->step.add);
+        c->step.kind = SPACE_PUT;
+        c->step.value = space_bytes_of(c->value);
+        return CLI_END;
+    }
+    return strcmp(verb, "add") == 0 ? CLI_END : cli_refuse(args, "counter: expected 'add NAME [N]', 'get NAME' or 'set NAME N'");
+}
+
 static int counter_run(int argc, char **argv) {
     static const struct option options[] = {CLI_LONG_OPTIONS,
                                             {"least", required_argument, NULL, OPTION_LEAST},
@@ -57,50 +117,26 @@ static int counter_run(int argc, char **argv) {
                                             {"id", required_argument, NULL, OPTION_ID},
                                             {"json", no_argument, NULL, OPTION_JSON},
                                             {0}};
-    struct cli_args args = {.command = &command_counter,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
-    struct space_step step = {.kind = SPACE_ADD, .add = 1, .least = INT64_MIN, .most = INT64_MAX};
+    struct counter_command c = {.args = {.command = &command_counter,
+                                         .argc = argc,
+                                         .argv = argv,
+                                         .short_options = CLI_SHORT_OPTIONS "0::1::2::3::4::5::6::7::8::9::",
+                                         .long_options = options},
+                                .step = {.kind = SPACE_ADD, .add = 1, .least = INT64_MIN, .most = INT64_MAX}};
     char space[SPACE_NAME_MAX + 1];
-    const char *id = NULL;
-    bool json = false;
-    for (int option; (option = cli_next(&args)) != CLI_END;) {
-        int64_t *bound = option == OPTION_LEAST ? &step.least : &step.most;
-        if (option == CLI_STOP) {
-            return args.exit;
-        }
-        if (option == OPTION_ID) {
-            id = optarg;
-        } else if (option == OPTION_JSON) {
-            json = true;
-        } else if (!spaces_parse_number(optarg, bound)) {
-            (void)cli_refuse(&args, "counter: invalid number '%s': expected a 64-bit integer", optarg);
-            return args.exit;
+    for (int option; (option = cli_next(&c.args)) != CLI_END;) {
+        if (option == CLI_STOP || take_option(&c, option) == CLI_STOP) {
+            return c.args.exit;
         }
     }
-    if (cli_expect_operands(&args, 2, 3) == CLI_STOP) {
-        return args.exit;
+    if (take_operands(&c) == CLI_STOP || spaces_name(&c.args, COUNTERS, c.args.operands[1], space) == CLI_STOP) {
+        return c.args.exit;
     }
-    if (spaces_name(&args, COUNTERS, args.operands[1], space) == CLI_STOP) {
-        return args.exit;
+    if (c.step.kind == SPACE_PUT && (c.step.add < c.step.least || c.step.add > c.step.most)) {
+        cli_error("%s: %s is out of bounds; nothing was changed", space, c.value);
+        return CLI_PRECONDITION;
     }
-    const char *verb = args.operands[0], *number = args.operand_count > 2 ? args.operands[2] : NULL;
-    if (number && !spaces_parse_number(number, &step.add)) {
-        (void)cli_refuse(&args, "counter: invalid number '%s': expected a 64-bit integer", number);
-        return args.exit;
-    }
-    if (strcmp(verb, "get") == 0 && !number) {
-        step.kind = SPACE_GET;
-    } else if (strcmp(verb, "set") == 0 && number) {
-        step.kind = SPACE_PUT;
-        step.value = space_bytes_of(number);
-    } else if (strcmp(verb, "add") != 0) {
-        (void)cli_refuse(&args, "counter: expected 'add NAME [N]', 'get NAME' or 'set NAME N'");
-        return args.exit;
-    }
-    return run(&args, space, id, step, json);
+    return run(&c.args, space, c.id, c.step, c.given & OPTION_BIT(OPTION_JSON));
 }
 
 const struct cli_command command_counter = {
@@ -116,7 +152,7 @@ const struct cli_command command_counter = {
              "  --json          Print {value, revision}. A number beyond 2^53 is printed as a string.\n"
              "  -d, --data DIR  Use the node with this data directory.\n\n"
              "A counter is a signed 64-bit integer that starts at 0. 'add' adds N (default 1) and prints the\n"
-             "result. Write a negative number after --, as in 'shoal counter add NAME -- -5'.\n\n"
+             "result. N may be negative, as in 'shoal counter add NAME -5'.\n\n"
              "Exit status 8 means that the outcome is unknown. Use --id to make a retry safe.\n",
     .run = counter_run,
 };

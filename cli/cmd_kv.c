@@ -9,6 +9,7 @@
 #include "cli/interrupt.h"
 #include "cli/parse.h"
 #include "cli/spaces.h"
+#include "cli/verb_options.h"
 #include "crypto/errors.h"
 
 enum {
@@ -28,7 +29,8 @@ struct kv {
     struct local local;
     const char *space, *key, *before, *id;
     bool json, if_absent, conditional, prefix, stale, any;
-    uint64_t revision;        /* --if-revision, --at */
+    uint32_t given; /* options */
+uint64_t revision; /* --if-revision, --at */
     uint64_t lease, lease_ms; /* --lease: one that there is, or how long a new one lasts */
 };
 
@@ -44,7 +46,7 @@ static int print_value(void *ctx, const struct space_row *row) {
     struct kv *kv = ctx;
     kv->any = true;
     if (kv->json) {
-        spaces_print_json(row);
+        spaces_print_json(stdout, row);
         putchar('\n');
     } else {
         (void)fwrite(row->value.bytes, 1, row->value.size, stdout);
@@ -56,7 +58,7 @@ static int print_line(void *ctx, const struct space_row *row) {
     struct kv *kv = ctx;
     if (kv->json) {
         fputs(kv->any ? ",\n " : "[", stdout);
-        spaces_print_json(row);
+        spaces_print_json(stdout, row);
     } else {
         format_name(stdout, row->key.bytes, row->key.size);
         putchar('\n');
@@ -214,7 +216,7 @@ static void print_changes(const struct space_answer *a, struct rows_reader *rows
         puts("{\"reset\":true}");
     }
     while (rows_next(rows, &row) == 0) {
-        spaces_print_json(&row);
+        spaces_print_json(stdout, &row);
         putchar('\n');
     }
     if (a->status != 0) {
@@ -254,12 +256,19 @@ static int kv_watch(struct kv *kv) {
 
 /* ---- the command ------------------------------------------------------------------------------------------------- */
 
+#define CONDITIONS (OPTION_BIT(OPTION_IF_ABSENT) | OPTION_BIT(OPTION_IF_REVISION))
+
 static const struct kv_verb {
     const char *name;
     int least, most; /* operands, with the verb */
     int (*run)(struct kv *kv);
-} verbs[] = {{"get", 3, 3, kv_get}, {"put", 3, 4, kv_put},     {"rm", 3, 3, kv_rm},
-             {"ls", 2, 3, kv_ls},   {"watch", 2, 3, kv_watch}, {"renew", 3, 3, kv_renew}};
+    uint32_t refused, ignored; /* options */
+} verbs[] = {{"get", 3, 3, kv_get, CONDITIONS, OPTION_BIT(OPTION_ID) | OPTION_BIT(OPTION_PREFIX)},
+             {"put", 3, 4, kv_put, OPTION_BIT(OPTION_AT), OPTION_BIT(OPTION_STALE) | OPTION_BIT(OPTION_PREFIX)},
+             {"rm", 3, 3, kv_rm, OPTION_BIT(OPTION_AT) | OPTION_BIT(OPTION_IF_ABSENT), OPTION_BIT(OPTION_STALE)},
+             {"ls", 2, 3, kv_ls, CONDITIONS, OPTION_BIT(OPTION_ID)},
+             {"watch", 2, 3, kv_watch, CONDITIONS, OPTION_BIT(OPTION_ID) | OPTION_BIT(OPTION_STALE)},
+             {"renew", 3, 3, kv_renew, CONDITIONS, ~OPTION_BIT(OPTION_JSON)}};
 
 static const struct kv_verb *verb_of(const char *name) {
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
@@ -272,6 +281,7 @@ static const struct kv_verb *verb_of(const char *name) {
 
 /* A lease that there is by its number, or a new one by its time. */
 static int take_lease(struct kv *kv) {
+kv->lease = kv->lease_ms = 0;
     if (parse_count(optarg, 1, INT64_MAX, &kv->lease) == 0) {
         return CLI_END;
     }
@@ -281,12 +291,13 @@ static int take_lease(struct kv *kv) {
 }
 
 static int take_option(struct kv *kv, int option) {
-    if (option == OPTION_LEASE) {
+    kv->given |= OPTION_BIT(option);
+if (option == OPTION_LEASE) {
         return take_lease(kv);
     }
     if (option == OPTION_ID) {
         kv->id = optarg;
-        return CLI_END;
+return verb_options_need_value(&kv->args, "--id", optarg);
     }
     if (option == OPTION_BEFORE) {
         kv->before = optarg;
@@ -318,9 +329,16 @@ static const struct kv_verb *check(struct kv *kv) {
         return NULL;
     }
     if ((kv->lease || kv->lease_ms) && verb->run != kv_put) {
-        (void)cli_refuse(&kv->args, "kv: --lease applies only to 'put'");
-        return NULL;
-    }
+(void)cli_refuse(&kv->args, "kv: --lease applies only to 'put'");
+return NULL;
+}
+if (kv->if_absent && kv->conditional) {
+(void)cli_refuse(&kv->args, "kv: give --if-absent or --if-revision, not both");
+return NULL;
+}
+if (verb_options_check(&kv->args, "with this subcommand", kv->given & verb->refused, kv->given & verb->ignored) == CLI_STOP) {
+return NULL;
+}
     if (kv->before && (kv->prefix || (verb->run != kv_ls && verb->run != kv_watch))) {
         (void)cli_refuse(&kv->args, "kv: --before applies only to 'ls' and 'watch', and not with --prefix");
         return NULL;

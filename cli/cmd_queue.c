@@ -5,6 +5,9 @@
  * is put aside. */
 #include <errno.h>
 #include <inttypes.h>
+
+#include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +18,7 @@
 #include "cli/format.h"
 #include "cli/parse.h"
 #include "cli/turn.h"
+#include "cli/verb_options.h"
 #include "crypto/errors.h"
 #include "node/base/buf.h"
 #include "node/base/container.h"
@@ -29,10 +33,12 @@
 #define RACES 100 /* that somebody else may win */
 #define TAKEN_MAX (1024 * 1024)
 #define LASTS_MS 15000
+#define PAUSE_MS 1000 /* of a worker after a failure */
+#define RECONNECT_MS 250
 #define TRIES 5
 #define TRIES_MAX 1000000
 
-enum { OPTION_JSON = 256, OPTION_FAILED, OPTION_TTL, OPTION_TRIES, OPTION_ID };
+enum { OPTION_JSON = 256, OPTION_FAILED, OPTION_TTL, OPTION_TRIES, OPTION_ID, OPTION_WAIT, OPTION_DELAY, OPTION_GRACE, OPTION_BACKGROUND };
 
 /* What stands behind item/, taken/, tried/ and failed/ of the same value. */
 struct queue_place {
@@ -46,6 +52,10 @@ struct queue {
     const char *id;   /* of what is pushed; NULL: none */
     bool json, any, failed;
     uint64_t tries_max, tries;
+uint64_t wait_ms, delay_ms, grace_ms;
+uint64_t looked; /* the revision at which look() began; 0 if the space did not exist */
+enum supervisor_background background;
+uint32_t given; /* options */
     struct buf taken; /* places */
     struct queue_place place;
     uint8_t value[SPACE_VALUE_MAX + 1];
@@ -140,7 +150,8 @@ static int look(struct queue *q) {
                             .ctx = q};
     buf_clear(&q->taken);
     int rc = spaces_read_all(&q->local, &r, &a);
-    r.keys.key = space_text_of(items_of(q));
+    q->looked = rc == 0 ? a.revision : 0;
+r.keys.key = space_text_of(items_of(q));
     r.each = note_first;
     rc = rc ? rc : spaces_read_all(&q->local, &r, &a);
     if (rc == 0 || rc == ERR_NOT_FOUND) {
@@ -149,6 +160,28 @@ static int look(struct queue *q) {
         return ERR_NOT_FOUND;
     }
     return rc == ERR_EXISTS ? 0 : rc;
+}
+
+/* Waits until the queue changes, or until the deadline. A watch uses up its connection, so this opens a new one. */
+static int await_change(struct queue *q, uint64_t until_ms) {
+    const struct client_message m = {.kind = CLIENT_WATCH, .u.space = {.name = space_text_of(q->line.space), .keys.span = SPACE_PREFIX, .revision = q->looked}};
+    struct client_message reply;
+    struct rows_reader rows;
+    bool changed = false;
+    int rc = local_usable(&q->local) ? local_send(&q->local, &m) : ERR_CLOSED;
+    for (uint64_t now_ms; rc >= 0 && !changed && (now_ms = process_now_ms()) < until_ms;) {
+        q->local.silence_ms = until_ms - now_ms < LOCAL_SILENCE_MS ? (int)(until_ms - now_ms) : LOCAL_SILENCE_MS;
+        rc = local_expect(&q->local, CLIENT_CHANGES, &reply, &rows);
+        changed = rc == 0 && (rows.left > 0 || (reply.u.answer.held && q->looked != 0));
+    }
+    bool pauses = rc < 0 && rc != ERR_TIMEOUT;
+    do {
+        (void)poll(NULL, 0, pauses ? RECONNECT_MS : 0);
+        local_close(&q->local);
+        rc = local_open(&q->local, command_queue.name, q->args.dir, -1);
+        pauses = true;
+    } while (rc != 0 && process_now_ms() < until_ms);
+    return rc;
 }
 
 /* ---- steps about it ---------------------------------------------------------------------------------------------- */
@@ -192,7 +225,7 @@ static void begin_steps(struct steps *s, const struct queue *q) {
 }
 
 /* Takes the first one, in the way given; when somebody else was faster, the next. */
-static int take(struct queue *q, void (*how)(struct steps *s, struct queue *q), struct space_answer *a,
+static int take_now(struct queue *q, void (*how)(struct steps *s, struct queue *q), struct space_answer *a,
                 struct rows_reader *rows) {
     struct steps s;
     int rc = 0;
@@ -221,6 +254,17 @@ static int take(struct queue *q, void (*how)(struct steps *s, struct queue *q), 
     return rc;
 }
 
+/* The same with --wait. An unknown outcome is not retried, because the value may have been removed. */
+static int take(struct queue *q, void (*how)(struct steps *s, struct queue *q), struct space_answer *a, struct rows_reader *rows) {
+    const uint64_t until_ms = process_now_ms() + (q->wait_ms < UINT64_MAX / 2 ? q->wait_ms : UINT64_MAX / 2);
+    int rc = take_now(q, how, a, rows);
+    while ((rc == ERR_NOT_FOUND || cli_exit_of(rc) == CLI_UNAVAILABLE) && process_now_ms() < until_ms) {
+        rc = await_change(q, until_ms);
+        rc = rc ? rc : take_now(q, how, a, rows);
+    }
+    return rc;
+}
+
 /* ---- out, for good ----------------------------------------------------------------------------------------------- */
 
 static void for_good(struct steps *s, struct queue *q) {
@@ -238,7 +282,7 @@ static void print_value(const struct queue *q) {
         return;
     }
     putchar('{');
-    spaces_print_value((struct space_bytes){q->value, q->value_size});
+    spaces_print_value(stdout, (struct space_bytes){q->value, q->value_size});
     if (q->line.token != 0) {
         printf(",\"receipt\":%s,\"try\":%" PRIu64, format_json_uint(q->line.token).text, q->tries);
     }
@@ -248,11 +292,21 @@ static void print_value(const struct queue *q) {
 static int queue_pop(struct queue *q) {
     struct space_answer a;
     struct rows_reader rows;
-    int rc = take(q, for_good, &a, &rows);
-    if (rc == 0) {
-        print_value(q);
-    }
-    return rc;
+    struct steps s = {0};
+int rc = take(q, for_good, &a, &rows);
+if (rc != 0) {
+return rc;
+}
+(void)signal(SIGPIPE, SIG_IGN);
+print_value(q);
+if (fflush(stdout) == 0 && !ferror(stdout)) {
+return 0;
+}
+const int error = errno;
+add_step(&s, q, SPACE_PUT, items_of(q))->value = (struct space_bytes){q->value, q->value_size};
+rc = spaces_ask(&q->local, q->line.space, s.all, s.count, &a, &rows);
+(void)snprintf(q->local.error, sizeof(q->local.error), "queue pop: cannot write standard output: %s; %s", strerror(error), rc ? "the value may be lost" : "the value was returned to the queue");
+return ERR_IO;
 }
 
 /* ---- out, to be done --------------------------------------------------------------------------------------------- */
@@ -277,6 +331,29 @@ static uint64_t tries_of(struct rows_reader *rows) {
     return tries;
 }
 
+/* Hands the value over to a lease that nobody renews. Until that expires, every worker takes the value for busy. */
+static int postpone(struct queue *q) {
+    struct steps s = {0};
+    struct space_answer a = {0};
+    struct rows_reader rows;
+    add_condition(&s, q, SPACE_IF_LEASE, TAKEN, q->line.token);
+    add_step(&s, q, SPACE_PUT, TAKEN)->number = LEASE_NEW;
+    add_lease(&s, SPACE_GRANT, q->delay_ms);
+    add_lease(&s, SPACE_RELEASE, q->line.token);
+    int rc = line_ask(&q->line, s.all, s.count, &a, &rows);
+    return rc == 0 && !a.held ? ERR_EXPIRED : rc;
+}
+
+/* Slows a failing worker down, so that it cannot use up the tries of a whole queue at once. It keeps the value meanwhile,
+ * which also serves for delays that are shorter than the shortest lease. */
+static void pause_after_failure(struct line *l) {
+    const struct queue *q = CONTAINER(l, struct queue, line);
+    const uint64_t pause_ms = q->delay_ms < LEASE_LEAST_MS ? q->delay_ms : PAUSE_MS;
+    for (int half = 0; half < 2 && pause_ms > 0 && line_renew(l) == 0; half++) {
+        (void)poll(NULL, 0, (int)(pause_ms / 2));
+    }
+}
+
 /* The work is done, or was tried too often: the value goes. Otherwise others may try. ERR_EXPIRED: it is no more his.
  */
 static int leave(struct line *l, bool done) {
@@ -285,8 +362,8 @@ static int leave(struct line *l, bool done) {
     struct space_answer a = {0};
     struct rows_reader rows;
     if (!done && q->tries < q->tries_max) {
-        return line_leave(l);
-    }
+return q->delay_ms < LEASE_LEAST_MS ? line_leave(l) : postpone(q);
+}
     add_condition(&s, q, SPACE_IF_CREATED, TAKEN, l->token);
     (void)add_step(&s, q, SPACE_REMOVE, ITEMS);
     (void)add_step(&s, q, SPACE_REMOVE, TRIED);
@@ -347,8 +424,7 @@ static int work(struct queue *q) {
     line_close(&q->line);
     return turn_run(&(const struct turn_params){.line = &q->line,
                                                 .name = q->args.operands[1],
-                                                .leave = leave,
-                                                .grace_ms = SUPERVISOR_NEVER,
+                                                .leave = leave, .failed = pause_after_failure, .grace_ms = q->grace_ms, .background = q->background,
                                                 .argv = q->args.operands + 2});
 }
 
@@ -377,7 +453,10 @@ static int queue_settle(struct queue *q) {
                                   .ctx = q};
     int rc = spaces_read_all(&q->local, &r, &a);
     if (rc == ERR_EXISTS) {
-        rc = leave(&q->line, done);
+if (!done) {
+pause_after_failure(&q->line);
+}
+rc = leave(&q->line, done);
         (void)snprintf(q->local.error, sizeof(q->local.error), "%s", q->line.error);
     } else if (rc == 0 || rc == ERR_NOT_FOUND) {
         rc = ERR_EXPIRED;
@@ -400,7 +479,7 @@ static int print_item(void *ctx, const struct space_row *row) {
     struct queue *q = ctx;
     if (q->json) {
         fputs(q->any ? ",\n " : "[", stdout);
-        spaces_print_json(row);
+        spaces_print_json(stdout, row);
     } else {
         format_name(stdout, (const char *)row->value.bytes, row->value.size);
         putchar('\n');
@@ -429,13 +508,24 @@ static int take_option(struct queue *q, int option) {
     int rc = 0;
     q->json |= option == OPTION_JSON;
     q->failed |= option == OPTION_FAILED;
-    q->id = option == OPTION_ID ? optarg : q->id;
-    if (option == OPTION_TTL) {
+    q->given |= OPTION_BIT(option);
+if (option == OPTION_ID) {
+q->id = optarg;
+return verb_options_need_value(&q->args, "--id", optarg);
+}
+if (option == OPTION_BACKGROUND) {
+return turn_parse_background(&q->args, optarg, &q->background);
+}
+if (option == OPTION_WAIT || option == OPTION_GRACE) {
+rc = parse_duration(optarg, option == OPTION_WAIT ? &q->wait_ms : &q->grace_ms);
+} else if (option == OPTION_DELAY) {
+rc = parse_duration(optarg, &q->delay_ms) == 0 && q->delay_ms <= (uint64_t)LEASE_MOST_MS ? 0 : ERR_INVALID;
+} else if (option == OPTION_TTL) {
         rc = spaces_parse_lease(optarg, &q->line.lasts_ms);
     } else if (option == OPTION_TRIES) {
         rc = parse_count(optarg, 1, TRIES_MAX, &q->tries_max);
     }
-    return rc ? cli_refuse(&q->args, "queue: invalid value '%s': --ttl takes 2s to 24h, --tries 1 to 1000000", optarg)
+    return rc ? cli_refuse(&q->args, "queue: invalid value '%s': --ttl takes 2s to 24h, --tries 1 to 1000000, " "--retry-delay 0s to 24h, --wait and --grace a time", optarg)
               : CLI_END;
 }
 
@@ -455,6 +545,38 @@ static int (*verb_of(struct queue *q))(struct queue *) {
                                                                     : NULL;
 }
 
+static int check_options(struct queue *q, int (*run)(struct queue *)) {
+    const uint32_t of_taker = OPTION_BIT(OPTION_WAIT) | OPTION_BIT(OPTION_TTL) | OPTION_BIT(OPTION_TRIES);
+    const uint32_t effective = run == queue_push ? OPTION_BIT(OPTION_ID)
+                               : run == queue_pop ? OPTION_BIT(OPTION_FAILED) | OPTION_BIT(OPTION_WAIT)
+                               : run == queue_ls ? OPTION_BIT(OPTION_FAILED)
+                               : run == queue_take ? of_taker
+                               : run == queue_settle ? OPTION_BIT(OPTION_DELAY)
+                               : ~OPTION_BIT(OPTION_ID);
+    return verb_options_check(&q->args, "with this subcommand", 0, q->given & ~(effective | OPTION_BIT(OPTION_JSON)));
+}
+
+/* `run` is NULL for a pop with a command. */
+static int execute(struct queue *q, int (*run)(struct queue *)) {
+    const bool works = run == NULL;
+    q->line.dir = q->args.dir;
+    line_say_who(&q->line, NULL, 0);
+    buf_init(&q->taken, TAKEN_MAX);
+    int rc = local_open(&q->local, command_queue.name, q->args.dir, -1);
+    int exit_code = rc ? local_complain(&q->local, rc) : 0;
+    exit_code = rc && works ? (int)TURN_FAILED : exit_code;
+    if (rc == 0 && works) {
+        exit_code = work(q);
+    } else if (rc == 0) {
+        rc = run(q);
+        exit_code = rc ? local_complain(&q->local, rc) : cli_finish_output();
+    }
+    local_close(&q->local);
+    line_close(&q->line);
+    buf_release(&q->taken);
+    return exit_code;
+}
+
 static int queue_run(int argc, char **argv) {
     static const struct option options[] = {CLI_LONG_OPTIONS,
                                             {"json", no_argument, NULL, OPTION_JSON},
@@ -462,6 +584,10 @@ static int queue_run(int argc, char **argv) {
                                             {"ttl", required_argument, NULL, OPTION_TTL},
                                             {"tries", required_argument, NULL, OPTION_TRIES},
                                             {"id", required_argument, NULL, OPTION_ID},
+{"wait", required_argument, NULL, OPTION_WAIT},
+{"retry-delay", required_argument, NULL, OPTION_DELAY},
+{"grace", required_argument, NULL, OPTION_GRACE},
+{"background", required_argument, NULL, OPTION_BACKGROUND},
                                             {0}};
     struct queue q = {.args = {.command = &command_queue,
                                .argc = argc,
@@ -469,7 +595,10 @@ static int queue_run(int argc, char **argv) {
                                .short_options = CLI_SHORT_OPTIONS,
                                .long_options = options},
                       .line = {.local.fd = -1, .interrupt_fd = -1, .command = command_queue.name, .lasts_ms = LASTS_MS},
-                      .tries_max = TRIES};
+                      .tries_max = TRIES,
+.delay_ms = PAUSE_MS,
+.grace_ms = SUPERVISOR_NEVER};
+const bool lacks_command = verb_options_lack_command(argc, argv);
     for (int option; (option = cli_next(&q.args)) != CLI_END;) {
         if (option == CLI_STOP || take_option(&q, option) == CLI_STOP) {
             return q.args.exit;
@@ -485,41 +614,36 @@ static int queue_run(int argc, char **argv) {
                                    "'ack|nack NAME RECEIPT' or 'ls NAME'"),
                q.args.exit;
     }
-    if (spaces_name(&q.args, QUEUES, q.args.operands[1], q.line.space) == CLI_STOP) {
+    if (lacks_command && run == queue_pop) {
+return cli_refuse(&q.args, "queue: the command after -- is missing"), q.args.exit;
+}
+if (check_options(&q, run) == CLI_STOP || spaces_name(&q.args, QUEUES, q.args.operands[1], q.line.space) == CLI_STOP) {
         return q.args.exit;
     }
-    q.line.dir = q.args.dir;
-    line_say_who(&q.line, NULL, 0);
-    buf_init(&q.taken, TAKEN_MAX);
-    int rc = local_open(&q.local, command_queue.name, q.args.dir, -1);
-    int exit_code = rc ? local_complain(&q.local, rc) : 0;
-    exit_code = rc && works ? (int)TURN_FAILED : exit_code;
-    if (rc == 0 && works) {
-        exit_code = work(&q);
-    } else if (rc == 0) {
-        rc = run(&q);
-        exit_code = rc ? local_complain(&q.local, rc) : cli_finish_output();
-    }
-    local_close(&q.local);
-    line_close(&q.line);
-    buf_release(&q.taken);
-    return exit_code;
+    return execute(&q, run);
 }
 
 const struct cli_command command_queue = {
     .name = "queue",
     .summary = "push values to a work queue and process them",
     .usage = "  shoal queue [-d DIR] [--json] push NAME [VALUE] [--id ID]\n"
-             "  shoal queue [-d DIR] pop NAME [--ttl TIME] [--tries N] -- COMMAND...\n"
-             "  shoal queue [-d DIR] [--json] pop NAME [--failed]\n"
-             "  shoal queue [-d DIR] [--json] take NAME [--ttl TIME] [--tries N]\n"
-             "  shoal queue [-d DIR] [--json] ack|nack NAME RECEIPT\n"
+             "  shoal queue [-d DIR] pop NAME [--wait TIME] [--ttl TIME] [--tries N] [--retry-delay TIME]\n"
+"              [--grace TIME] [--background HOW] -- COMMAND...\n"
+             "  shoal queue [-d DIR] [--json] pop NAME [--wait TIME] [--failed]\n"
+             "  shoal queue [-d DIR] [--json] take NAME [--wait TIME] [--ttl TIME] [--tries N]\n"
+             "  shoal queue [-d DIR] [--json] ack|nack NAME RECEIPT [--retry-delay TIME]\n"
              "  shoal queue [-d DIR] [--json] ls NAME [--failed]\n\n"
              "  --id ID             Set an idempotency key: a retry of the same push within 24 hours adds nothing.\n"
              "  --ttl TIME          Deliver the value again if this worker is unreachable for TIME, or does not\n"
              "                      acknowledge a 'take' within TIME (2s to 24h; default 15s).\n"
              "  --tries N           Move a value to the failed list after N tries (default 5).\n"
-             "  --failed            Pop or list the failed values.\n"
+             "  --wait TIME         Wait up to TIME for a value (default: do not wait).\n"
+"  --retry-delay TIME  Do not deliver a value again for TIME after a failed COMMAND or a 'nack'\n"
+"                      (0s to 24h; default 1s). The worker pauses for TIME, or 1s if TIME is 2s or\n"
+"                      more, so that a broken worker cannot fail a whole queue at once.\n"
+"  --grace TIME        Kill COMMAND's processes TIME after a SIGTERM, as in 'shoal lock'.\n"
+"  --background HOW    Choose to 'wait' for (default), 'kill' or 'keep' processes outliving COMMAND.\n"
+"  --failed            Pop or list the failed values.\n"
              "  --json              Print {revision} for push, {value} for pop, {value, receipt, try} for take,\n"
              "                      and {done} for ack and nack.\n"
              "  -d, --data DIR      Use the node with this data directory.\n\n"

@@ -7,6 +7,7 @@
 #include "cli/format.h"
 #include "cli/parse.h"
 #include "cli/spaces.h"
+#include "cli/verb_options.h"
 #include "crypto/errors.h"
 
 enum { OPTION_JSON = 256, OPTION_ALL };
@@ -195,7 +196,8 @@ static int space_run(int argc, char **argv) {
         return c.args.exit;
     }
     c.space = c.args.operand_count > 1 ? c.args.operands[1] : "x";
-    if (cli_expect_operands(&c.args, verb->operands, verb->operands) == CLI_STOP ||
+    const uint32_t ignored = c.all && verb->run != space_rm ? OPTION_BIT(OPTION_ALL) : 0;
+if (verb_options_check(&c.args, "without 'rm'", 0, ignored) == CLI_STOP || cli_expect_operands(&c.args, verb->operands, verb->operands) == CLI_STOP ||
         spaces_check_name(&c.args, c.space) == CLI_STOP) {
         return c.args.exit;
     }

@@ -1,4 +1,5 @@
 /* shoal txn: a transaction over spaces and files, as JSON. */
+#include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -10,7 +11,13 @@
 #include "cli/parse.h"
 #include "cli/spaces.h"
 #include "crypto/check.h"
+#include "cli/txn_once.h"
+#include "cli/verb_options.h"
 #include "crypto/errors.h"
+
+#define INPUT_MAX ((size_t)8 * 1024 * 1024) /* holds the largest transaction even if every byte is escaped */
+#define OUTPUT_MAX ((size_t)256 * 1024 * 1024)
+#define UTF8_BOM "\xef\xbb\xbf"
 
 enum { OPTION_ID = 256, OPTION_JSON };
 
@@ -29,7 +36,8 @@ struct txn_command {
     uint32_t part_count;
     const char *spaces[CLIENT_PARTS_MAX];
     uint32_t space_count;
-    uint32_t number; /* of the step that is read */
+    struct txn_once once;
+uint32_t number; /* of the step that is read */
     bool more;       /* rows were left out of the answer */
     char error[200];
 };
@@ -174,7 +182,10 @@ static bool take_operands(struct txn_command *t, const json_t *o, struct txn_ste
         s->least = take_number(o, "least", INT64_MIN);
         s->most = take_number(o, "most", INT64_MAX);
     }
-    add_step(t, of_space);
+    if (s->least > s->most) {
+return wrong(t, "\"least\" is above \"most\"");
+}
+add_step(t, of_space);
     return true;
 }
 
@@ -229,7 +240,10 @@ static bool take_condition(struct txn_command *t, const json_t *o, struct client
 static bool take_file(struct txn_command *t, json_t *o, enum space_when when, struct space_text file) {
     static const struct txn_shape compared = {.texts = "file version ", .flags = "absent "};
     static const struct txn_shape changed = {.texts = "file text ", .flags = "remove "};
-    struct client_part *p = part_of_file(t, file);
+    if (file.size > 0 && file.bytes[file.size - 1] == '/' && json_object_get(o, "text")) {
+return wrong(t, "a file name cannot end in a slash");
+}
+struct client_part *p = part_of_file(t, file);
     struct space_text text;
     if (!p || when == SPACE_ELSE) {
         return wrong(t, p ? "files are allowed only in \"if\" and \"then\""
@@ -332,27 +346,26 @@ static bool take_all(struct txn_command *t, json_t *all) {
     if (good && t->space_count + t->part_count == 0) {
         return wrong(t, "the transaction is empty");
     }
-    if (good && t->id && (t->space_count != 1 || t->part_count > 0)) {
-        (void)snprintf(t->error, sizeof(t->error), "--id works only in a transaction on one space");
-        return false;
+    if (good && t->id && t->space_count + t->part_count == CLIENT_PARTS_MAX) {
+        return wrong(t, "with --id a transaction has at most 127 files and spaces");
     }
     return good;
 }
 
 /* ---- what comes of it -------------------------------------------------------------------------------------------- */
 
-static void print_rows(struct txn_command *t, const struct space_answer *a, struct rows_reader *rows) {
+static void print_rows(FILE *out, struct txn_command *t, const struct space_answer *a, struct rows_reader *rows) {
     struct space_row row;
     const char *between = "";
     t->more |= a->more;
-    printf("\"revision\":%s,\"changes\":%" PRIu32 ",\"more\":%s,\"rows\":[", format_json_uint(a->revision).text,
+    fprintf(out, "\"revision\":%s,\"changes\":%" PRIu32 ",\"more\":%s,\"rows\":[", format_json_uint(a->revision).text,
            a->changes, a->more ? "true" : "false");
     while (rows_next(rows, &row) == 0) {
-        fputs(between, stdout);
-        spaces_print_json(&row);
+        fputs(between, out);
+        spaces_print_json(out, &row);
         between = ",\n ";
     }
-    fputs("]}", stdout);
+    fputs("]}", out);
 }
 
 static int in_one_space(struct txn_command *t, struct local *l) {
@@ -364,7 +377,7 @@ static int in_one_space(struct txn_command *t, struct local *l) {
         return local_complain(l, rc);
     }
     printf("{\"held\":%s,", a.held ? "true" : "false");
-    print_rows(t, &a, &rows);
+    print_rows(stdout, t, &a, &rows);
     putchar('\n');
     int exit_code = cli_finish_output();
     return exit_code == CLI_DONE && !a.held ? CLI_PRECONDITION : exit_code;
@@ -381,7 +394,17 @@ static int send_parts(struct txn_command *t, struct local *l) {
             .kind = CLIENT_PART_SPACE, .name = client_text_of(t->spaces[i]), .bytes = {steps[i].bytes, steps[i].size}};
     }
     client_parts_encode(t->parts, t->part_count + t->space_count, &all);
-    int rc = all.error;
+    if (t->id && all.error == 0) {
+struct buf marker;
+buf_init(&marker, CLIENT_DATA_MAX);
+txn_once_init(&t->once, t->id, &all);
+space_steps_encode(t->once.steps, TXN_ONCE_STEPS, &marker);
+t->parts[t->part_count + t->space_count] = (struct client_part){.kind = CLIENT_PART_SPACE, .name = client_text_of(t->once.space), .bytes = {marker.bytes, marker.size}};
+buf_clear(&all);
+client_parts_encode(t->parts, t->part_count + t->space_count + 1, &all);
+buf_release(&marker);
+}
+int rc = all.error;
     if (rc) {
         (void)snprintf(l->error, sizeof(l->error), "txn: the encoded transaction exceeds 1 MiB; split it");
     }
@@ -395,33 +418,62 @@ static int send_parts(struct txn_command *t, struct local *l) {
     return rc < 0 ? rc : 0;
 }
 
-static int in_several(struct txn_command *t, struct local *l) {
+/* Collects the output, so that a transaction that fails halfway through its replies prints none. */
+static int commit(struct txn_command *t, struct local *l, struct buf *ret_output) {
     struct client_message m;
     struct rows_reader rows;
+    uint64_t marker_lease = 0;
+    char *text = NULL;
+    size_t size = 0;
+    FILE *out = open_memstream(&text, &size);
+    CHECK(out);
     int rc = send_parts(t, l);
     for (uint32_t i = 0; i < t->space_count && rc == 0; i++) {
         rc = local_expect(l, CLIENT_SPACE_REPLY, &m, &rows);
         if (rc == 0) {
-            fputs(i == 0 ? "{\"held\":true,\"spaces\":[{" : ",\n{", stdout);
-            format_json_pair(stdout, "space", t->spaces[i], strlen(t->spaces[i]));
-            putchar(',');
-            print_rows(t, &m.u.answer, &rows);
+            fputs(i == 0 ? "{\"held\":true,\"spaces\":[{" : ",\n{", out);
+            format_json_pair(out, "space", t->spaces[i], strlen(t->spaces[i]));
+            putc(',', out);
+            print_rows(out, t, &m.u.answer, &rows);
         }
     }
+    if (rc == 0 && t->id && (rc = local_expect(l, CLIENT_SPACE_REPLY, &m, &rows)) == 0) {
+        marker_lease = m.u.answer.revision;
+    }
     rc = rc ? rc : local_expect(l, CLIENT_RESULT, &m, NULL);
-    rc = spaces_unsure(l, command_txn.name, rc);
+    fputs(t->space_count > 0 ? "]}\n" : "{\"held\":true}\n", out);
+    CHECK(fclose(out) == 0);
+    buf_append(ret_output, text, rc == 0 ? size : 0);
+    CHECK(ret_output->error == 0);
+    free(text);
+    if (rc == 0 && t->id) {
+        txn_once_record(&t->once, l, marker_lease, ret_output);
+    }
+    return spaces_unsure(l, command_txn.name, rc);
+}
+
+static int in_several(struct txn_command *t, struct local *l) {
+    struct buf output;
+    buf_init(&output, OUTPUT_MAX);
+    int rc = commit(t, l, &output);
+    if (t->once.key[0] != '\0' && local_usable(l) && rc != 0 && rc != ERR_UNSURE && rc != ERR_INVALID && cli_exit_of(rc) != CLI_UNAVAILABLE) {
+        rc = txn_once_settle(&t->once, l, rc, &output);
+    }
     if (rc == ERR_PRECONDITION) {
         fputs("{\"held\":false,", stdout);
         format_json_pair(stdout, "why", l->error, strlen(l->error));
         puts("}");
-        int exit_code = cli_finish_output();
-        return exit_code == CLI_DONE ? CLI_PRECONDITION : exit_code;
+    } else if (rc == 0 && output.size == 0) {
+        puts("{\"held\":true,\"repeated\":true,\"spaces\":[]}");
+    } else if (rc == 0) {
+        (void)fwrite(output.bytes, 1, output.size, stdout);
     }
-    if (rc) {
+    buf_release(&output);
+    if (rc != 0 && rc != ERR_PRECONDITION) {
         return local_complain(l, rc);
     }
-    puts(t->space_count > 0 ? "]}" : "{\"held\":true}");
-    return cli_finish_output();
+    int exit_code = cli_finish_output();
+    return exit_code == CLI_DONE ? cli_exit_of(rc) : exit_code;
 }
 
 static int run(struct txn_command *t) {
@@ -438,11 +490,47 @@ static int run(struct txn_command *t) {
     return exit_code;
 }
 
+static json_t *parse(const char *path, const char *text, size_t size) {
+    json_error_t error;
+    const size_t bom = size >= 3 && memcmp(text, UTF8_BOM, 3) == 0 ? 3 : 0;
+    if (size > INPUT_MAX) {
+        cli_error("txn: %s: the input exceeds the limit of 8 MiB; split the transaction", path);
+        return NULL;
+    }
+    if (size >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0)) {
+        cli_error("txn: %s: the input is UTF-16; convert it with 'iconv -f UTF-16 -t UTF-8'", path);
+        return NULL;
+    }
+    json_t *all = json_loadb(text + bom, size - bom, JSON_REJECT_DUPLICATES, &error);
+    if (!all) {
+        cli_error("txn: %s: invalid JSON in line %d: %s", path, error.line, size > bom ? error.text : "the input is empty");
+    }
+    return all;
+}
+
+/* Prints an error and returns NULL on failure. */
+static json_t *load(const char *path) {
+    char *text = malloc(INPUT_MAX + 1);
+    CHECK(text);
+    FILE *in = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+    size_t size = in ? fread(text, 1, INPUT_MAX + 1, in) : 0;
+    json_t *all = NULL;
+    if (!in || ferror(in)) {
+        cli_error("txn: cannot read %s: %s", path, strerror(errno));
+    } else {
+        all = parse(path, text, size);
+    }
+    if (in && in != stdin) {
+        (void)fclose(in);
+    }
+    free(text);
+    return all;
+}
+
 static int txn_run(int argc, char **argv) {
     static const struct option options[] = {
         CLI_LONG_OPTIONS, {"id", required_argument, NULL, OPTION_ID}, {"json", no_argument, NULL, OPTION_JSON}, {0}};
     struct txn_command *t = calloc(1, sizeof(*t));
-    json_error_t error;
     CHECK(t);
     t->args = (struct cli_args){.command = &command_txn,
                                 .argc = argc,
@@ -453,18 +541,15 @@ static int txn_run(int argc, char **argv) {
     while ((option = cli_next(&t->args)) >= 0) {
         t->id = option == OPTION_ID ? optarg : t->id;
     }
-    if (option != CLI_END || cli_expect_operands(&t->args, 0, 1) == CLI_STOP) {
+    if (option != CLI_END || (t->id && verb_options_need_value(&t->args, "--id", t->id) == CLI_STOP) || cli_expect_operands(&t->args, 0, 1) == CLI_STOP) {
         int exit_code = t->args.exit;
         free(t);
         return exit_code;
     }
     const char *path = t->args.operand_count > 0 ? t->args.operands[0] : "-";
-    json_t *all = strcmp(path, "-") == 0 ? json_loadf(stdin, JSON_REJECT_DUPLICATES, &error)
-                                         : json_load_file(path, JSON_REJECT_DUPLICATES, &error);
+    json_t *all = load(path);
     int exit_code = CLI_FAILED;
-    if (!all) {
-        cli_error(error.line > 0 ? "txn: %s: %s, line %d" : "txn: %s: %s", path, error.text, error.line);
-    } else if (take_all(t, all)) {
+    if (all && take_all(t, all)) {
         exit_code = run(t);
     } else if (t->error[0] != '\0') {
         cli_error("txn: %s: %s", path, t->error);
@@ -486,7 +571,7 @@ const struct cli_command command_txn = {
         "FILE (default: standard input) holds {\"space\": S, \"if\": [...], \"then\": [...], \"else\": [...]}.\n"
         "If every condition in \"if\" holds, the steps in \"then\" run; otherwise the steps in \"else\" run. Every\n"
         "step sees the state before the transaction and may name its own \"space\". \"else\" is allowed only in\n"
-        "a transaction on one space. A transaction has at most 128 steps on keys.\n\n"
+        "a transaction on one space. A transaction has at most 128 steps on keys and 8 MiB of JSON.\n\n"
         "Conditions:\n\n"
         "    {\"key\": K} with any of \"value\": V, \"revision\": N, \"created\": N, \"version\": N, \"lease\": N,\n"
         "        \"absent\": true or false\n"
@@ -497,7 +582,9 @@ const struct cli_command command_txn = {
         "    {\"remove\": K} or {\"get\": K}; \"prefix\": true selects all keys that start with K, and\n"
         "        \"until\": L selects the keys from K up to, but not including, L\n"
         "    {\"file\": F, \"text\": T} (at most 32 KiB) or {\"file\": F, \"remove\": true}\n\n"
-        "For one space the output is {held, revision, changes, more, rows}. For several spaces or a file it\n"
+        "With several spaces or a file, a retry whose first result was lost or exceeded 32 KiB prints only\n"
+"{\"held\": true, \"repeated\": true, \"spaces\": []}.\n" "\n"
+"For one space the output is {held, revision, changes, more, rows}. For several spaces or a file it\n"
         "is {held, spaces}, with one such object per space. 'more' is true if rows were omitted; a\n"
         "transaction reads at most 64 KiB per space. The exit status is 4 if a condition failed, and 8 if the\n"
         "outcome is unknown. Use --id to make a retry after status 8 safe.\n\n"

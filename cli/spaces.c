@@ -263,31 +263,31 @@ uint64_t spaces_number(const struct space_row *row) {
     return strtoull(text, NULL, 10);
 }
 
-void spaces_print_value(struct space_bytes value) {
+void spaces_print_value(FILE *out, struct space_bytes value) {
     if (cbor_is_text(value.bytes, value.size)) {
-        format_json_pair(stdout, "value", (const char *)value.bytes, value.size);
+        format_json_pair(out, "value", (const char *)value.bytes, value.size);
     } else {
-        fputs("\"hex\":\"", stdout);
+        fputs("\"hex\":\"", out);
         for (size_t i = 0; i < value.size; i++) {
-            printf("%02x", value.bytes[i]);
+            fprintf(out, "%02x", value.bytes[i]);
         }
-        putchar('"');
+        putc('"', out);
     }
 }
 
-void spaces_print_json(const struct space_row *row) {
-    putchar('{');
-    format_json_pair(stdout, "key", row->key.bytes, row->key.size);
+void spaces_print_json(FILE *out, const struct space_row *row) {
+    putc('{', out);
+    format_json_pair(out, "key", row->key.bytes, row->key.size);
     if (row->version == 0) {
-        printf(",\"removed\":true,\"revision\":%s}", format_json_uint(row->changed).text);
+        fprintf(out, ",\"removed\":true,\"revision\":%s}", format_json_uint(row->changed).text);
         return;
     }
-    putchar(',');
-    spaces_print_value(row->value);
-    printf(",\"revision\":%s,\"created\":%s,\"version\":%s", format_json_uint(row->changed).text,
+    putc(',', out);
+    spaces_print_value(out, row->value);
+    fprintf(out, ",\"revision\":%s,\"created\":%s,\"version\":%s", format_json_uint(row->changed).text,
            format_json_uint(row->created).text, format_json_uint(row->version).text);
     if (row->lease != 0) {
-        printf(",\"lease\":%s", format_json_uint(row->lease).text);
+        fprintf(out, ",\"lease\":%s", format_json_uint(row->lease).text);
     }
-    putchar('}');
+    putc('}', out);
 }

@@ -3,6 +3,8 @@
 #ifndef SHOAL_SPACES_CLI_H
 #define SHOAL_SPACES_CLI_H
 
+#include <stdio.h>
+
 #include "cli/local.h"
 
 #define SPACES_PAGE 500
@@ -63,11 +65,11 @@ int spaces_read_value(struct local *l, uint8_t value[SPACE_VALUE_MAX + 1], size_
 /* Says that a value of this size is beyond the limit, and gives ERR_TOO_LARGE. */
 int spaces_refuse_value(struct local *l, size_t size);
 /* The member "value" or, for a value that is no text, "hex" of a JSON object. */
-void spaces_print_value(struct space_bytes value);
+void spaces_print_value(FILE *out, struct space_bytes value);
 uint64_t spaces_number(const struct space_row *row); /* that is its value */
 
 /* {"key":..., "value":..., "revision":..., "created":..., "version":...}. A value that is no text is in "hex"; of a
  * removed key there are "removed": true and its revision. */
-void spaces_print_json(const struct space_row *row);
+void spaces_print_json(FILE *out, const struct space_row *row);
 
 #endif

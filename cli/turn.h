@@ -23,7 +23,8 @@ struct turn_params {
     uint32_t guarded_count;
     /* Instead of line_leave, which it calls or not; done: the command ended with 0, in time. It may be called again. */
     int (*leave)(struct line *l, bool done);
-    char **argv;       /* NULL: the turn itself is all */
+    void (*failed)(struct line *l); /* called before `leave` if the command failed while the lease held; may be NULL */
+char **argv;       /* NULL: the turn itself is all */
     uint64_t grace_ms; /* from SIGTERM to SIGKILL, or SUPERVISOR_NEVER */
     enum supervisor_background background;
     bool stays;   /* without a command: the place is not left, and is the caller's to renew */
