@@ -31,6 +31,7 @@ pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
 pkg_check_modules(CBOR REQUIRED IMPORTED_TARGET libcbor)
 pkg_check_modules(BSD REQUIRED IMPORTED_TARGET libbsd)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
+pkg_check_modules(CURL REQUIRED libcurl) # headers only: cli/http_check.c loads the library when it is needed
 
 add_library(shoal_options INTERFACE)
 target_include_directories(shoal_options INTERFACE ${CMAKE_CURRENT_SOURCE_DIR})
@@ -118,6 +119,8 @@ file(GLOB cli_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/cli/*.c
 list(FILTER cli_sources EXCLUDE REGEX "/cli/main\\.c$")
 add_library(shoal_cli STATIC ${cli_sources})
 target_link_libraries(shoal_cli PUBLIC shoal_node shoal_uv shoal_import PRIVATE shoal_options PkgConfig::JANSSON)
+target_include_directories(shoal_cli SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})
+target_link_libraries(shoal_cli PRIVATE ${CMAKE_DL_LIBS})
 add_executable(shoal cli/main.c)
 target_link_libraries(shoal PRIVATE shoal_cli shoal_options)
 

@@ -82,7 +82,8 @@ static int take_option(struct counter_command *c, int option) {
         c->id = optarg;
         return verb_options_need_value(&c->args, "--id", optarg);
     }
-    return option == OPTION_JSON ? CLI_END : take_number(c, optarg, option == OPTION_LEAST ? &c->step.least : &c->step.most);
+    return option == OPTION_JSON ? CLI_END
+                                 : take_number(c, optarg, option == OPTION_LEAST ? &c->step.least : &c->step.most);
 }
 
 static int take_operands(struct counter_command *c) {
@@ -107,7 +108,8 @@ static int take_operands(struct counter_command *c) {
         c->step.value = space_bytes_of(c->value);
         return CLI_END;
     }
-    return strcmp(verb, "add") == 0 ? CLI_END : cli_refuse(args, "counter: expected 'add NAME [N]', 'get NAME' or 'set NAME N'");
+    return strcmp(verb, "add") == 0 ? CLI_END
+                                    : cli_refuse(args, "counter: expected 'add NAME [N]', 'get NAME' or 'set NAME N'");
 }
 
 static int counter_run(int argc, char **argv) {

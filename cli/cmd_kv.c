@@ -29,8 +29,8 @@ struct kv {
     struct local local;
     const char *space, *key, *before, *id;
     bool json, if_absent, conditional, prefix, stale, any;
-    uint32_t given; /* options */
-uint64_t revision; /* --if-revision, --at */
+    uint32_t given;           /* options */
+    uint64_t revision;        /* --if-revision, --at */
     uint64_t lease, lease_ms; /* --lease: one that there is, or how long a new one lasts */
 };
 
@@ -281,7 +281,7 @@ static const struct kv_verb *verb_of(const char *name) {
 
 /* A lease that there is by its number, or a new one by its time. */
 static int take_lease(struct kv *kv) {
-kv->lease = kv->lease_ms = 0;
+    kv->lease = kv->lease_ms = 0;
     if (parse_count(optarg, 1, INT64_MAX, &kv->lease) == 0) {
         return CLI_END;
     }
@@ -292,12 +292,12 @@ kv->lease = kv->lease_ms = 0;
 
 static int take_option(struct kv *kv, int option) {
     kv->given |= OPTION_BIT(option);
-if (option == OPTION_LEASE) {
+    if (option == OPTION_LEASE) {
         return take_lease(kv);
     }
     if (option == OPTION_ID) {
         kv->id = optarg;
-return verb_options_need_value(&kv->args, "--id", optarg);
+        return verb_options_need_value(&kv->args, "--id", optarg);
     }
     if (option == OPTION_BEFORE) {
         kv->before = optarg;
@@ -329,16 +329,17 @@ static const struct kv_verb *check(struct kv *kv) {
         return NULL;
     }
     if ((kv->lease || kv->lease_ms) && verb->run != kv_put) {
-(void)cli_refuse(&kv->args, "kv: --lease applies only to 'put'");
-return NULL;
-}
-if (kv->if_absent && kv->conditional) {
-(void)cli_refuse(&kv->args, "kv: give --if-absent or --if-revision, not both");
-return NULL;
-}
-if (verb_options_check(&kv->args, "with this subcommand", kv->given & verb->refused, kv->given & verb->ignored) == CLI_STOP) {
-return NULL;
-}
+        (void)cli_refuse(&kv->args, "kv: --lease applies only to 'put'");
+        return NULL;
+    }
+    if (kv->if_absent && kv->conditional) {
+        (void)cli_refuse(&kv->args, "kv: give --if-absent or --if-revision, not both");
+        return NULL;
+    }
+    if (verb_options_check(&kv->args, "with this subcommand", kv->given & verb->refused, kv->given & verb->ignored) ==
+        CLI_STOP) {
+        return NULL;
+    }
     if (kv->before && (kv->prefix || (verb->run != kv_ls && verb->run != kv_watch))) {
         (void)cli_refuse(&kv->args, "kv: --before applies only to 'ls' and 'watch', and not with --prefix");
         return NULL;

@@ -38,7 +38,17 @@
 #define TRIES 5
 #define TRIES_MAX 1000000
 
-enum { OPTION_JSON = 256, OPTION_FAILED, OPTION_TTL, OPTION_TRIES, OPTION_ID, OPTION_WAIT, OPTION_DELAY, OPTION_GRACE, OPTION_BACKGROUND };
+enum {
+    OPTION_JSON = 256,
+    OPTION_FAILED,
+    OPTION_TTL,
+    OPTION_TRIES,
+    OPTION_ID,
+    OPTION_WAIT,
+    OPTION_DELAY,
+    OPTION_GRACE,
+    OPTION_BACKGROUND
+};
 
 /* What stands behind item/, taken/, tried/ and failed/ of the same value. */
 struct queue_place {
@@ -52,10 +62,10 @@ struct queue {
     const char *id;   /* of what is pushed; NULL: none */
     bool json, any, failed;
     uint64_t tries_max, tries;
-uint64_t wait_ms, delay_ms, grace_ms;
-uint64_t looked; /* the revision at which look() began; 0 if the space did not exist */
-enum supervisor_background background;
-uint32_t given; /* options */
+    uint64_t wait_ms, delay_ms, grace_ms;
+    uint64_t looked; /* the revision at which look() began; 0 if the space did not exist */
+    enum supervisor_background background;
+    uint32_t given;   /* options */
     struct buf taken; /* places */
     struct queue_place place;
     uint8_t value[SPACE_VALUE_MAX + 1];
@@ -151,7 +161,7 @@ static int look(struct queue *q) {
     buf_clear(&q->taken);
     int rc = spaces_read_all(&q->local, &r, &a);
     q->looked = rc == 0 ? a.revision : 0;
-r.keys.key = space_text_of(items_of(q));
+    r.keys.key = space_text_of(items_of(q));
     r.each = note_first;
     rc = rc ? rc : spaces_read_all(&q->local, &r, &a);
     if (rc == 0 || rc == ERR_NOT_FOUND) {
@@ -164,7 +174,9 @@ r.keys.key = space_text_of(items_of(q));
 
 /* Waits until the queue changes, or until the deadline. A watch uses up its connection, so this opens a new one. */
 static int await_change(struct queue *q, uint64_t until_ms) {
-    const struct client_message m = {.kind = CLIENT_WATCH, .u.space = {.name = space_text_of(q->line.space), .keys.span = SPACE_PREFIX, .revision = q->looked}};
+    const struct client_message m = {
+        .kind = CLIENT_WATCH,
+        .u.space = {.name = space_text_of(q->line.space), .keys.span = SPACE_PREFIX, .revision = q->looked}};
     struct client_message reply;
     struct rows_reader rows;
     bool changed = false;
@@ -226,7 +238,7 @@ static void begin_steps(struct steps *s, const struct queue *q) {
 
 /* Takes the first one, in the way given; when somebody else was faster, the next. */
 static int take_now(struct queue *q, void (*how)(struct steps *s, struct queue *q), struct space_answer *a,
-                struct rows_reader *rows) {
+                    struct rows_reader *rows) {
     struct steps s;
     int rc = 0;
     bool full = false;
@@ -255,7 +267,8 @@ static int take_now(struct queue *q, void (*how)(struct steps *s, struct queue *
 }
 
 /* The same with --wait. An unknown outcome is not retried, because the value may have been removed. */
-static int take(struct queue *q, void (*how)(struct steps *s, struct queue *q), struct space_answer *a, struct rows_reader *rows) {
+static int take(struct queue *q, void (*how)(struct steps *s, struct queue *q), struct space_answer *a,
+                struct rows_reader *rows) {
     const uint64_t until_ms = process_now_ms() + (q->wait_ms < UINT64_MAX / 2 ? q->wait_ms : UINT64_MAX / 2);
     int rc = take_now(q, how, a, rows);
     while ((rc == ERR_NOT_FOUND || cli_exit_of(rc) == CLI_UNAVAILABLE) && process_now_ms() < until_ms) {
@@ -293,20 +306,21 @@ static int queue_pop(struct queue *q) {
     struct space_answer a;
     struct rows_reader rows;
     struct steps s = {0};
-int rc = take(q, for_good, &a, &rows);
-if (rc != 0) {
-return rc;
-}
-(void)signal(SIGPIPE, SIG_IGN);
-print_value(q);
-if (fflush(stdout) == 0 && !ferror(stdout)) {
-return 0;
-}
-const int error = errno;
-add_step(&s, q, SPACE_PUT, items_of(q))->value = (struct space_bytes){q->value, q->value_size};
-rc = spaces_ask(&q->local, q->line.space, s.all, s.count, &a, &rows);
-(void)snprintf(q->local.error, sizeof(q->local.error), "queue pop: cannot write standard output: %s; %s", strerror(error), rc ? "the value may be lost" : "the value was returned to the queue");
-return ERR_IO;
+    int rc = take(q, for_good, &a, &rows);
+    if (rc != 0) {
+        return rc;
+    }
+    (void)signal(SIGPIPE, SIG_IGN);
+    print_value(q);
+    if (fflush(stdout) == 0 && !ferror(stdout)) {
+        return 0;
+    }
+    const int error = errno;
+    add_step(&s, q, SPACE_PUT, items_of(q))->value = (struct space_bytes){q->value, q->value_size};
+    rc = spaces_ask(&q->local, q->line.space, s.all, s.count, &a, &rows);
+    (void)snprintf(q->local.error, sizeof(q->local.error), "queue pop: cannot write standard output: %s; %s",
+                   strerror(error), rc ? "the value may be lost" : "the value was returned to the queue");
+    return ERR_IO;
 }
 
 /* ---- out, to be done --------------------------------------------------------------------------------------------- */
@@ -344,8 +358,8 @@ static int postpone(struct queue *q) {
     return rc == 0 && !a.held ? ERR_EXPIRED : rc;
 }
 
-/* Slows a failing worker down, so that it cannot use up the tries of a whole queue at once. It keeps the value meanwhile,
- * which also serves for delays that are shorter than the shortest lease. */
+/* Slows a failing worker down, so that it cannot use up the tries of a whole queue at once. It keeps the value
+ * meanwhile, which also serves for delays that are shorter than the shortest lease. */
 static void pause_after_failure(struct line *l) {
     const struct queue *q = CONTAINER(l, struct queue, line);
     const uint64_t pause_ms = q->delay_ms < LEASE_LEAST_MS ? q->delay_ms : PAUSE_MS;
@@ -362,8 +376,8 @@ static int leave(struct line *l, bool done) {
     struct space_answer a = {0};
     struct rows_reader rows;
     if (!done && q->tries < q->tries_max) {
-return q->delay_ms < LEASE_LEAST_MS ? line_leave(l) : postpone(q);
-}
+        return q->delay_ms < LEASE_LEAST_MS ? line_leave(l) : postpone(q);
+    }
     add_condition(&s, q, SPACE_IF_CREATED, TAKEN, l->token);
     (void)add_step(&s, q, SPACE_REMOVE, ITEMS);
     (void)add_step(&s, q, SPACE_REMOVE, TRIED);
@@ -424,7 +438,10 @@ static int work(struct queue *q) {
     line_close(&q->line);
     return turn_run(&(const struct turn_params){.line = &q->line,
                                                 .name = q->args.operands[1],
-                                                .leave = leave, .failed = pause_after_failure, .grace_ms = q->grace_ms, .background = q->background,
+                                                .leave = leave,
+                                                .failed = pause_after_failure,
+                                                .grace_ms = q->grace_ms,
+                                                .background = q->background,
                                                 .argv = q->args.operands + 2});
 }
 
@@ -453,10 +470,10 @@ static int queue_settle(struct queue *q) {
                                   .ctx = q};
     int rc = spaces_read_all(&q->local, &r, &a);
     if (rc == ERR_EXISTS) {
-if (!done) {
-pause_after_failure(&q->line);
-}
-rc = leave(&q->line, done);
+        if (!done) {
+            pause_after_failure(&q->line);
+        }
+        rc = leave(&q->line, done);
         (void)snprintf(q->local.error, sizeof(q->local.error), "%s", q->line.error);
     } else if (rc == 0 || rc == ERR_NOT_FOUND) {
         rc = ERR_EXPIRED;
@@ -509,23 +526,26 @@ static int take_option(struct queue *q, int option) {
     q->json |= option == OPTION_JSON;
     q->failed |= option == OPTION_FAILED;
     q->given |= OPTION_BIT(option);
-if (option == OPTION_ID) {
-q->id = optarg;
-return verb_options_need_value(&q->args, "--id", optarg);
-}
-if (option == OPTION_BACKGROUND) {
-return turn_parse_background(&q->args, optarg, &q->background);
-}
-if (option == OPTION_WAIT || option == OPTION_GRACE) {
-rc = parse_duration(optarg, option == OPTION_WAIT ? &q->wait_ms : &q->grace_ms);
-} else if (option == OPTION_DELAY) {
-rc = parse_duration(optarg, &q->delay_ms) == 0 && q->delay_ms <= (uint64_t)LEASE_MOST_MS ? 0 : ERR_INVALID;
-} else if (option == OPTION_TTL) {
+    if (option == OPTION_ID) {
+        q->id = optarg;
+        return verb_options_need_value(&q->args, "--id", optarg);
+    }
+    if (option == OPTION_BACKGROUND) {
+        return turn_parse_background(&q->args, optarg, &q->background);
+    }
+    if (option == OPTION_WAIT || option == OPTION_GRACE) {
+        rc = parse_duration(optarg, option == OPTION_WAIT ? &q->wait_ms : &q->grace_ms);
+    } else if (option == OPTION_DELAY) {
+        rc = parse_duration(optarg, &q->delay_ms) == 0 && q->delay_ms <= (uint64_t)LEASE_MOST_MS ? 0 : ERR_INVALID;
+    } else if (option == OPTION_TTL) {
         rc = spaces_parse_lease(optarg, &q->line.lasts_ms);
     } else if (option == OPTION_TRIES) {
         rc = parse_count(optarg, 1, TRIES_MAX, &q->tries_max);
     }
-    return rc ? cli_refuse(&q->args, "queue: invalid value '%s': --ttl takes 2s to 24h, --tries 1 to 1000000, " "--retry-delay 0s to 24h, --wait and --grace a time", optarg)
+    return rc ? cli_refuse(&q->args,
+                           "queue: invalid value '%s': --ttl takes 2s to 24h, --tries 1 to 1000000, "
+                           "--retry-delay 0s to 24h, --wait and --grace a time",
+                           optarg)
               : CLI_END;
 }
 
@@ -547,12 +567,12 @@ static int (*verb_of(struct queue *q))(struct queue *) {
 
 static int check_options(struct queue *q, int (*run)(struct queue *)) {
     const uint32_t of_taker = OPTION_BIT(OPTION_WAIT) | OPTION_BIT(OPTION_TTL) | OPTION_BIT(OPTION_TRIES);
-    const uint32_t effective = run == queue_push ? OPTION_BIT(OPTION_ID)
-                               : run == queue_pop ? OPTION_BIT(OPTION_FAILED) | OPTION_BIT(OPTION_WAIT)
-                               : run == queue_ls ? OPTION_BIT(OPTION_FAILED)
-                               : run == queue_take ? of_taker
+    const uint32_t effective = run == queue_push     ? OPTION_BIT(OPTION_ID)
+                               : run == queue_pop    ? OPTION_BIT(OPTION_FAILED) | OPTION_BIT(OPTION_WAIT)
+                               : run == queue_ls     ? OPTION_BIT(OPTION_FAILED)
+                               : run == queue_take   ? of_taker
                                : run == queue_settle ? OPTION_BIT(OPTION_DELAY)
-                               : ~OPTION_BIT(OPTION_ID);
+                                                     : ~OPTION_BIT(OPTION_ID);
     return verb_options_check(&q->args, "with this subcommand", 0, q->given & ~(effective | OPTION_BIT(OPTION_JSON)));
 }
 
@@ -584,10 +604,10 @@ static int queue_run(int argc, char **argv) {
                                             {"ttl", required_argument, NULL, OPTION_TTL},
                                             {"tries", required_argument, NULL, OPTION_TRIES},
                                             {"id", required_argument, NULL, OPTION_ID},
-{"wait", required_argument, NULL, OPTION_WAIT},
-{"retry-delay", required_argument, NULL, OPTION_DELAY},
-{"grace", required_argument, NULL, OPTION_GRACE},
-{"background", required_argument, NULL, OPTION_BACKGROUND},
+                                            {"wait", required_argument, NULL, OPTION_WAIT},
+                                            {"retry-delay", required_argument, NULL, OPTION_DELAY},
+                                            {"grace", required_argument, NULL, OPTION_GRACE},
+                                            {"background", required_argument, NULL, OPTION_BACKGROUND},
                                             {0}};
     struct queue q = {.args = {.command = &command_queue,
                                .argc = argc,
@@ -596,9 +616,9 @@ static int queue_run(int argc, char **argv) {
                                .long_options = options},
                       .line = {.local.fd = -1, .interrupt_fd = -1, .command = command_queue.name, .lasts_ms = LASTS_MS},
                       .tries_max = TRIES,
-.delay_ms = PAUSE_MS,
-.grace_ms = SUPERVISOR_NEVER};
-const bool lacks_command = verb_options_lack_command(argc, argv);
+                      .delay_ms = PAUSE_MS,
+                      .grace_ms = SUPERVISOR_NEVER};
+    const bool lacks_command = verb_options_lack_command(argc, argv);
     for (int option; (option = cli_next(&q.args)) != CLI_END;) {
         if (option == CLI_STOP || take_option(&q, option) == CLI_STOP) {
             return q.args.exit;
@@ -615,9 +635,10 @@ const bool lacks_command = verb_options_lack_command(argc, argv);
                q.args.exit;
     }
     if (lacks_command && run == queue_pop) {
-return cli_refuse(&q.args, "queue: the command after -- is missing"), q.args.exit;
-}
-if (check_options(&q, run) == CLI_STOP || spaces_name(&q.args, QUEUES, q.args.operands[1], q.line.space) == CLI_STOP) {
+        return cli_refuse(&q.args, "queue: the command after -- is missing"), q.args.exit;
+    }
+    if (check_options(&q, run) == CLI_STOP ||
+        spaces_name(&q.args, QUEUES, q.args.operands[1], q.line.space) == CLI_STOP) {
         return q.args.exit;
     }
     return execute(&q, run);
@@ -628,7 +649,7 @@ const struct cli_command command_queue = {
     .summary = "push values to a work queue and process them",
     .usage = "  shoal queue [-d DIR] [--json] push NAME [VALUE] [--id ID]\n"
              "  shoal queue [-d DIR] pop NAME [--wait TIME] [--ttl TIME] [--tries N] [--retry-delay TIME]\n"
-"              [--grace TIME] [--background HOW] -- COMMAND...\n"
+             "              [--grace TIME] [--background HOW] -- COMMAND...\n"
              "  shoal queue [-d DIR] [--json] pop NAME [--wait TIME] [--failed]\n"
              "  shoal queue [-d DIR] [--json] take NAME [--wait TIME] [--ttl TIME] [--tries N]\n"
              "  shoal queue [-d DIR] [--json] ack|nack NAME RECEIPT [--retry-delay TIME]\n"
@@ -638,12 +659,12 @@ const struct cli_command command_queue = {
              "                      acknowledge a 'take' within TIME (2s to 24h; default 15s).\n"
              "  --tries N           Move a value to the failed list after N tries (default 5).\n"
              "  --wait TIME         Wait up to TIME for a value (default: do not wait).\n"
-"  --retry-delay TIME  Do not deliver a value again for TIME after a failed COMMAND or a 'nack'\n"
-"                      (0s to 24h; default 1s). The worker pauses for TIME, or 1s if TIME is 2s or\n"
-"                      more, so that a broken worker cannot fail a whole queue at once.\n"
-"  --grace TIME        Kill COMMAND's processes TIME after a SIGTERM, as in 'shoal lock'.\n"
-"  --background HOW    Choose to 'wait' for (default), 'kill' or 'keep' processes outliving COMMAND.\n"
-"  --failed            Pop or list the failed values.\n"
+             "  --retry-delay TIME  Do not deliver a value again for TIME after a failed COMMAND or a 'nack'\n"
+             "                      (0s to 24h; default 1s). The worker pauses for TIME, or 1s if TIME is 2s or\n"
+             "                      more, so that a broken worker cannot fail a whole queue at once.\n"
+             "  --grace TIME        Kill COMMAND's processes TIME after a SIGTERM, as in 'shoal lock'.\n"
+             "  --background HOW    Choose to 'wait' for (default), 'kill' or 'keep' processes outliving COMMAND.\n"
+             "  --failed            Pop or list the failed values.\n"
              "  --json              Print {revision} for push, {value} for pop, {value, receipt, try} for take,\n"
              "                      and {done} for ack and nack.\n"
              "  -d, --data DIR      Use the node with this data directory.\n\n"

@@ -12,15 +12,16 @@
 #include "cli/format.h"
 #include "cli/interrupt.h"
 #include "cli/parse.h"
-#include "cli/probe.h"
+
 #include "cli/registration.h"
 #include "cli/spaces.h"
+#include "cli/verb_options.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
 
-#define SPACE "service/"
-#define KNOWN "known-service"
+#define SPACE REGISTRATION_LISTED "/"
+
 #define KNOWN_TURN "turn" /* of round-robin; all others there are addresses */
 #define LASTS_MS 15000
 #define CRITICAL_MS 3600000
@@ -39,12 +40,15 @@ enum {
     OPTION_TTL,
     OPTION_REMOVE_AFTER,
     OPTION_FOREGROUND,
+    OPTION_TIMEOUT,
+    OPTION_INSECURE,
     OPTION_JSON
 };
 
 struct service_instance {
-    char address[PROBE_ADDRESS_MAX];
-    bool passing, tagged;
+    char address[HEALTH_ADDRESS_MAX];
+    char reason[HEALTH_REASON_SIZE]; /* of the last check; "" without one */
+    bool passing, tagged, failed;
     bool lost; /* it has gone without a word */
     uint64_t weight;
 };
@@ -54,6 +58,7 @@ struct service_command {
     struct local local;
     struct registration_params given;
     const char *pick;
+    uint32_t options; /* that were given */
     bool any;
 
     struct service_instance *instances; /* ls, resolve */
@@ -104,13 +109,16 @@ static int take_instance(void *ctx, const struct space_row *row) {
     json_t *about = json_loadb((const char *)row->value.bytes, row->value.size, 0, NULL);
     const char *state = json_string_value(json_object_get(about, "state"));
     json_int_t weight = json_integer_value(json_object_get(about, "weight"));
-    if (state && s->count < INSTANCES_MAX && row->key.size < PROBE_ADDRESS_MAX) {
+    if (state && s->count < INSTANCES_MAX && row->key.size < HEALTH_ADDRESS_MAX) {
         struct service_instance *i = &s->instances[s->count++];
         *i = (struct service_instance){.passing = strcmp(state, "passing") == 0,
                                        .lost = s->reads_known,
                                        .weight = weight > 0 && weight <= WEIGHT_MAX ? (uint64_t)weight : 1,
                                        .tagged = has_tag(json_object_get(about, "tags"), s->given.tags)};
         memcpy(i->address, row->key.bytes, row->key.size);
+        const char *reason = json_string_value(json_object_get(about, "reason"));
+        (void)snprintf(i->reason, sizeof(i->reason), "%s", reason ? reason : "");
+        i->failed = json_is_true(json_object_get(about, "failed"));
     }
     json_decref(about);
     return 0;
@@ -162,6 +170,10 @@ static const char *state_of(const struct service_instance *i) {
 static void print_json(const struct service_command *s, const struct service_instance *i) {
     putchar('{');
     format_json_pair(stdout, "address", i->address, strlen(i->address));
+    if (i->reason[0] != '\0') {
+        putchar(',');
+        format_json_pair(stdout, "reason", i->reason, strlen(i->reason));
+    }
     printf(",\"state\":\"%s\",\"weight\":%" PRIu64 ",\"stale\":%s}", state_of(i), i->weight,
            s->stale ? "true" : "false");
 }
@@ -173,6 +185,10 @@ static void print_instance(struct service_command *s, const struct service_insta
     } else {
         printf("%-8s  %4" PRIu64 "  ", state_of(i), i->weight);
         format_name(stdout, i->address, strlen(i->address));
+        if (i->failed) {
+            fputs("  ", stdout);
+            format_name(stdout, i->reason, strlen(i->reason));
+        }
         putchar('\n');
     }
     s->any = true;
@@ -238,8 +254,8 @@ static const struct service_instance *pick_fast(const struct service_command *s)
     }
     uint32_t a = (uint32_t)draw(s->count), b = (a + 1 + (uint32_t)draw(s->count - 1)) % s->count;
     uint64_t ms_a = 0, ms_b = 0;
-    bool takes_a = probe_tcp(s->instances[a].address, REGISTRATION_PROBE_MS, &ms_a);
-    bool takes_b = probe_tcp(s->instances[b].address, REGISTRATION_PROBE_MS, &ms_b);
+    bool takes_a = health_connect(s->instances[a].address, REGISTRATION_PROBE_MS, &ms_a) == 0;
+    bool takes_b = health_connect(s->instances[b].address, REGISTRATION_PROBE_MS, &ms_b) == 0;
     return takes_b && (!takes_a || ms_b < ms_a) ? &s->instances[b] : &s->instances[a];
 }
 
@@ -273,14 +289,15 @@ static int take_turn(struct service_command *s, uint64_t *ret_turn) {
     return rc;
 }
 
-/* Those that it may be; when most of them have gone without a word, the lost ones, too. */
+/* Keeps the passing instances. If there is none and most are lost, it keeps those that passed before they were lost. */
 static void choose(struct service_command *s) {
-    uint32_t count = 0, lost = 0, tagged = 0;
+    uint32_t count = 0, lost = 0, tagged = 0, passing = 0;
     for (uint32_t i = 0; i < s->count; i++) {
         tagged += s->instances[i].tagged;
+        passing += s->instances[i].tagged && s->instances[i].passing && !s->instances[i].lost;
         lost += s->instances[i].tagged && s->instances[i].lost;
     }
-    bool all = 2 * lost > tagged;
+    bool all = passing == 0 && 2 * lost > tagged;
     for (uint32_t i = 0; i < s->count; i++) {
         const struct service_instance *x = &s->instances[i];
         if (x->passing && x->tagged && (all || !x->lost)) {
@@ -317,8 +334,10 @@ static int service_resolve(struct service_command *s) {
                                                                                 : pick_weighted(s);
         if (s->given.json) {
             print_json(s, i);
+        } else {
+            format_name(stdout, i->address, strlen(i->address));
         }
-        puts(s->given.json ? "" : i->address);
+        putchar('\n');
     }
     return rc;
 }
@@ -402,6 +421,7 @@ static const struct service_verb {
 
 static int take_option(struct service_command *s, int option) {
     int rc = 0;
+    s->options |= OPTION_BIT(option);
     switch (option) {
     case OPTION_TAG:
         rc = json_array_append_new(s->given.tags, json_string(optarg)) == 0 ? 0 : ERR_INVALID;
@@ -410,7 +430,14 @@ static int take_option(struct service_command *s, int option) {
         rc = parse_count(optarg, 1, WEIGHT_MAX, &s->given.weight);
         break;
     case OPTION_CHECK:
-        s->given.check = optarg;
+        s->given.check = optarg + strspn(optarg, " \t\n");
+        break;
+    case OPTION_TIMEOUT:
+        rc = parse_duration(optarg, &s->given.timeout_ms);
+        rc = rc == 0 && (s->given.timeout_ms == 0 || s->given.timeout_ms > CRITICAL_MS) ? ERR_INVALID : rc;
+        break;
+    case OPTION_INSECURE:
+        s->given.insecure = true;
         break;
     case OPTION_EVERY:
         rc = parse_duration(optarg, &s->given.every_ms);
@@ -434,7 +461,7 @@ static int take_option(struct service_command *s, int option) {
     case OPTION_PICK:
         s->pick = optarg;
         rc = strcmp(optarg, "weighted") == 0 || strcmp(optarg, "random") == 0 || strcmp(optarg, "least-time") == 0 ||
-                     strcmp(optarg, "round-robin") == 0 || strncmp(optarg, "hash=", 5) == 0
+                     strcmp(optarg, "round-robin") == 0 || (strncmp(optarg, "hash=", 5) == 0 && optarg[5] != '\0')
                  ? 0
                  : ERR_INVALID;
         break;
@@ -444,8 +471,27 @@ static int take_option(struct service_command *s, int option) {
     return rc ? cli_refuse(&s->args, "service: invalid option value '%s'", optarg) : CLI_END;
 }
 
+static int check_options(struct service_command *s, const struct service_verb *verb) {
+    struct registration_params *p = &s->given;
+    char reason[HEALTH_REASON_SIZE];
+    uint32_t effective = OPTION_BIT(OPTION_JSON);
+    if (verb->run == service_register) {
+        effective = ~OPTION_BIT(OPTION_PICK);
+    } else if (verb->run == service_resolve || (verb->run == service_ls && p->name)) {
+        effective |= OPTION_BIT(OPTION_TAG) | (verb->run == service_resolve ? OPTION_BIT(OPTION_PICK) : 0);
+    }
+    if (p->check && !health_check_validate(p->check, reason)) {
+        return cli_refuse(&s->args, "service: --check '%s': %s", p->check, reason);
+    }
+    if (p->timeout_ms == 0) {
+        const uint64_t renewal_ms = p->lasts_ms / SPACES_RENEWALS;
+        p->timeout_ms = renewal_ms < REGISTRATION_PROBE_MS ? renewal_ms : REGISTRATION_PROBE_MS;
+    }
+    return verb_options_check(&s->args, "with this subcommand", 0, s->options & ~effective);
+}
+
 static const struct service_verb *check_operands(struct service_command *s) {
-    char host[PROBE_ADDRESS_MAX], port[PROBE_ADDRESS_MAX];
+    char host[HEALTH_ADDRESS_MAX], port[HEALTH_ADDRESS_MAX];
     const struct service_verb *verb = NULL;
     if (cli_expect_operands(&s->args, 1, 3) == CLI_STOP) {
         return NULL;
@@ -467,11 +513,14 @@ static const struct service_verb *check_operands(struct service_command *s) {
     const char *name = s->given.name ? s->given.name : "x";
     (void)snprintf(s->given.listed, sizeof(s->given.listed), SPACE "%s", name);
     s->given.dir = s->args.dir;
-    if (s->given.address && !probe_splits(s->given.address, host, port)) {
+    if (s->given.address && !health_split_address(s->given.address, host, port)) {
         (void)cli_refuse(&s->args, "service: invalid address '%s': expected HOST:PORT", s->given.address);
         return NULL;
     }
-    return spaces_name(&s->args, KNOWN, name, s->given.known) == CLI_STOP ? NULL : verb;
+    return spaces_name(&s->args, REGISTRATION_KNOWN, name, s->given.known) == CLI_STOP ||
+                   check_options(s, verb) == CLI_STOP
+               ? NULL
+               : verb;
 }
 
 static int service_run(int argc, char **argv) {
@@ -479,6 +528,8 @@ static int service_run(int argc, char **argv) {
                                             {"tag", required_argument, NULL, OPTION_TAG},
                                             {"weight", required_argument, NULL, OPTION_WEIGHT},
                                             {"check", required_argument, NULL, OPTION_CHECK},
+                                            {"check-timeout", required_argument, NULL, OPTION_TIMEOUT},
+                                            {"check-insecure", no_argument, NULL, OPTION_INSECURE},
                                             {"every", required_argument, NULL, OPTION_EVERY},
                                             {"fall", required_argument, NULL, OPTION_FALL},
                                             {"rise", required_argument, NULL, OPTION_RISE},
@@ -522,16 +573,18 @@ const struct cli_command command_service = {
     .summary = "register service instances and find a healthy one",
     .usage = "  shoal service [-d DIR] [--json] register NAME HOST:PORT [--tag TAG]... [--weight N]\n"
              "                [--check CHECK] [--every TIME] [--fall N] [--rise N] [--remove-after TIME]\n"
-             "                [--ttl TIME] [--foreground]\n"
+             "                [--check-timeout TIME] [--check-insecure] [--ttl TIME] [--foreground]\n"
              "  shoal service [-d DIR] [--json] deregister NAME HOST:PORT\n"
              "  shoal service [-d DIR] [--json] [--tag TAG]... ls [NAME]\n"
              "  shoal service [-d DIR] [--json] [--tag TAG]... [--pick HOW] resolve NAME\n"
              "  shoal service [-d DIR] watch NAME\n\n"
              "  --tag TAG             Label the instance. With ls and resolve, select instances with all tags.\n"
              "  --weight N            Set the instance's share of 'resolve' results (1 to 1000; default 1).\n"
-             "  --check CHECK         Set the health check: 'tcp' connects to HOST:PORT, an http:// URL must\n"
-             "                        return a status from 200 to 399, and anything else is a shell command that\n"
-             "                        must exit with 0. The timeout is 2s, or a third of --ttl if that is less.\n"
+             "  --check CHECK         Set the health check: 'tcp' connects to HOST:PORT, and tcp://HOST:PORT to\n"
+             "                        another address. An http:// or https:// URL must return a status from 200\n"
+             "                        to 399. Anything else is a shell command that must exit with 0.\n"
+             "  --check-timeout TIME  Fail a check after TIME (at most 1h; default 2s, or a third of --ttl).\n"
+             "  --check-insecure      Do not verify the certificate in an https:// check.\n"
              "  --every TIME          Wait TIME between checks (at least 100ms; default 5s).\n"
              "  --fall N              Mark the instance critical after N failed checks in a row (default 3).\n"
              "  --rise N              Mark it passing again after N successful checks in a row (default 2).\n"
@@ -540,15 +593,17 @@ const struct cli_command command_service = {
              "  --foreground          Keep running, and deregister when interrupted. Use it in a service manager.\n"
              "  --pick HOW            Choose by 'weighted' (default), 'random', 'least-time' (the faster of two),\n"
              "                        'round-robin' (across all clients) or 'hash=KEY' (stable for each KEY).\n"
-             "  --json                Print {address, state, weight, stale}; 'ls' prints a list of these, or\n"
+             "  --json                Print {address, state, weight, stale, reason}; 'ls' prints a list, or\n"
              "                        [{name, instances}] without a NAME.\n"
              "  -d, --data DIR        Use the node with this data directory.\n\n"
              "'register' returns when the instance is listed. A background process then runs the checks until the\n"
-             "instance is deregistered or registered again, or its node drains or stops. An instance without a\n"
-             "check always passes. 'ls' shows a lost instance for ten minutes.\n\n"
-             "'resolve' prints the address of one passing instance, or exits with 3 if there is none. If more than\n"
-             "half of the instances are lost, or there is no quorum for two seconds, it uses the last known list\n"
-             "and prints a warning.\n\n"
+             "instance is deregistered or registered again, or its node drains. A lost instance returns with its\n"
+             "node, also after a reboot. An instance without a check always passes. 'ls' shows the reason if the\n"
+             "last check failed, and shows a lost instance for ten minutes.\n\n"
+             "'resolve' prints the address of one passing instance, or exits with 3 if there is none. It uses the\n"
+             "last known list, with a warning, if none passes and more than half are lost, or if there is no\n"
+             "quorum for two seconds.\n"
+             "\n"
              "'watch' prints {address, is} or {address, gone} for each change. The lines between {reset} and\n"
              "{listed} are the complete list. {cut_off, since} reports when the node loses or regains its quorum.\n",
     .run = service_run,

@@ -197,7 +197,8 @@ static int space_run(int argc, char **argv) {
     }
     c.space = c.args.operand_count > 1 ? c.args.operands[1] : "x";
     const uint32_t ignored = c.all && verb->run != space_rm ? OPTION_BIT(OPTION_ALL) : 0;
-if (verb_options_check(&c.args, "without 'rm'", 0, ignored) == CLI_STOP || cli_expect_operands(&c.args, verb->operands, verb->operands) == CLI_STOP ||
+    if (verb_options_check(&c.args, "without 'rm'", 0, ignored) == CLI_STOP ||
+        cli_expect_operands(&c.args, verb->operands, verb->operands) == CLI_STOP ||
         spaces_check_name(&c.args, c.space) == CLI_STOP) {
         return c.args.exit;
     }

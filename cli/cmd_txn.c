@@ -37,7 +37,7 @@ struct txn_command {
     const char *spaces[CLIENT_PARTS_MAX];
     uint32_t space_count;
     struct txn_once once;
-uint32_t number; /* of the step that is read */
+    uint32_t number; /* of the step that is read */
     bool more;       /* rows were left out of the answer */
     char error[200];
 };
@@ -183,9 +183,9 @@ static bool take_operands(struct txn_command *t, const json_t *o, struct txn_ste
         s->most = take_number(o, "most", INT64_MAX);
     }
     if (s->least > s->most) {
-return wrong(t, "\"least\" is above \"most\"");
-}
-add_step(t, of_space);
+        return wrong(t, "\"least\" is above \"most\"");
+    }
+    add_step(t, of_space);
     return true;
 }
 
@@ -241,9 +241,9 @@ static bool take_file(struct txn_command *t, json_t *o, enum space_when when, st
     static const struct txn_shape compared = {.texts = "file version ", .flags = "absent "};
     static const struct txn_shape changed = {.texts = "file text ", .flags = "remove "};
     if (file.size > 0 && file.bytes[file.size - 1] == '/' && json_object_get(o, "text")) {
-return wrong(t, "a file name cannot end in a slash");
-}
-struct client_part *p = part_of_file(t, file);
+        return wrong(t, "a file name cannot end in a slash");
+    }
+    struct client_part *p = part_of_file(t, file);
     struct space_text text;
     if (!p || when == SPACE_ELSE) {
         return wrong(t, p ? "files are allowed only in \"if\" and \"then\""
@@ -359,7 +359,7 @@ static void print_rows(FILE *out, struct txn_command *t, const struct space_answ
     const char *between = "";
     t->more |= a->more;
     fprintf(out, "\"revision\":%s,\"changes\":%" PRIu32 ",\"more\":%s,\"rows\":[", format_json_uint(a->revision).text,
-           a->changes, a->more ? "true" : "false");
+            a->changes, a->more ? "true" : "false");
     while (rows_next(rows, &row) == 0) {
         fputs(between, out);
         spaces_print_json(out, &row);
@@ -395,16 +395,17 @@ static int send_parts(struct txn_command *t, struct local *l) {
     }
     client_parts_encode(t->parts, t->part_count + t->space_count, &all);
     if (t->id && all.error == 0) {
-struct buf marker;
-buf_init(&marker, CLIENT_DATA_MAX);
-txn_once_init(&t->once, t->id, &all);
-space_steps_encode(t->once.steps, TXN_ONCE_STEPS, &marker);
-t->parts[t->part_count + t->space_count] = (struct client_part){.kind = CLIENT_PART_SPACE, .name = client_text_of(t->once.space), .bytes = {marker.bytes, marker.size}};
-buf_clear(&all);
-client_parts_encode(t->parts, t->part_count + t->space_count + 1, &all);
-buf_release(&marker);
-}
-int rc = all.error;
+        struct buf marker;
+        buf_init(&marker, CLIENT_DATA_MAX);
+        txn_once_init(&t->once, t->id, &all);
+        space_steps_encode(t->once.steps, TXN_ONCE_STEPS, &marker);
+        t->parts[t->part_count + t->space_count] = (struct client_part){
+            .kind = CLIENT_PART_SPACE, .name = client_text_of(t->once.space), .bytes = {marker.bytes, marker.size}};
+        buf_clear(&all);
+        client_parts_encode(t->parts, t->part_count + t->space_count + 1, &all);
+        buf_release(&marker);
+    }
+    int rc = all.error;
     if (rc) {
         (void)snprintf(l->error, sizeof(l->error), "txn: the encoded transaction exceeds 1 MiB; split it");
     }
@@ -456,7 +457,8 @@ static int in_several(struct txn_command *t, struct local *l) {
     struct buf output;
     buf_init(&output, OUTPUT_MAX);
     int rc = commit(t, l, &output);
-    if (t->once.key[0] != '\0' && local_usable(l) && rc != 0 && rc != ERR_UNSURE && rc != ERR_INVALID && cli_exit_of(rc) != CLI_UNAVAILABLE) {
+    if (t->once.key[0] != '\0' && local_usable(l) && rc != 0 && rc != ERR_UNSURE && rc != ERR_INVALID &&
+        cli_exit_of(rc) != CLI_UNAVAILABLE) {
         rc = txn_once_settle(&t->once, l, rc, &output);
     }
     if (rc == ERR_PRECONDITION) {
@@ -503,7 +505,8 @@ static json_t *parse(const char *path, const char *text, size_t size) {
     }
     json_t *all = json_loadb(text + bom, size - bom, JSON_REJECT_DUPLICATES, &error);
     if (!all) {
-        cli_error("txn: %s: invalid JSON in line %d: %s", path, error.line, size > bom ? error.text : "the input is empty");
+        cli_error("txn: %s: invalid JSON in line %d: %s", path, error.line,
+                  size > bom ? error.text : "the input is empty");
     }
     return all;
 }
@@ -541,7 +544,8 @@ static int txn_run(int argc, char **argv) {
     while ((option = cli_next(&t->args)) >= 0) {
         t->id = option == OPTION_ID ? optarg : t->id;
     }
-    if (option != CLI_END || (t->id && verb_options_need_value(&t->args, "--id", t->id) == CLI_STOP) || cli_expect_operands(&t->args, 0, 1) == CLI_STOP) {
+    if (option != CLI_END || (t->id && verb_options_need_value(&t->args, "--id", t->id) == CLI_STOP) ||
+        cli_expect_operands(&t->args, 0, 1) == CLI_STOP) {
         int exit_code = t->args.exit;
         free(t);
         return exit_code;
@@ -583,8 +587,9 @@ const struct cli_command command_txn = {
         "        \"until\": L selects the keys from K up to, but not including, L\n"
         "    {\"file\": F, \"text\": T} (at most 32 KiB) or {\"file\": F, \"remove\": true}\n\n"
         "With several spaces or a file, a retry whose first result was lost or exceeded 32 KiB prints only\n"
-"{\"held\": true, \"repeated\": true, \"spaces\": []}.\n" "\n"
-"For one space the output is {held, revision, changes, more, rows}. For several spaces or a file it\n"
+        "{\"held\": true, \"repeated\": true, \"spaces\": []}.\n"
+        "\n"
+        "For one space the output is {held, revision, changes, more, rows}. For several spaces or a file it\n"
         "is {held, spaces}, with one such object per space. 'more' is true if rows were omitted; a\n"
         "transaction reads at most 64 KiB per space. The exit status is 4 if a condition failed, and 8 if the\n"
         "outcome is unknown. Use --id to make a retry after status 8 safe.\n\n"

@@ -57,7 +57,8 @@ int line_withdraw(struct line *l, bool *ret_passed);
 /* Anything else about the same space. */
 int line_ask(struct line *l, const struct space_step *steps, uint32_t count, struct space_answer *a,
              struct rows_reader *rows);
-/* From now on writers of the file with a lower token are refused. Sets *ret_reset if it had to replace a token that the lock never issued. */
+/* From now on writers of the file with a lower token are refused. Sets *ret_reset if it had to replace a token that the
+ * lock never issued. */
 int line_guard(struct line *l, const char *name, bool *ret_reset);
 /* Whether a question that ended so is worth asking of the next node. *tries is 0 at first. */
 bool line_tries_next(const struct line *l, int status, uint32_t *tries);

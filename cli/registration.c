@@ -1,17 +1,19 @@
 #include "cli/registration.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "cli/format.h"
 #include "cli/interrupt.h"
-#include "cli/line.h"
-#include "cli/probe.h"
+#include "cli/proc/process.h"
+#include "cli/service_record.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
@@ -35,9 +37,17 @@ struct registration {
     struct interrupt interrupt;
     struct registration_key listed, known;
     uint64_t probed_ms, changed_ms; /* the last check, and the last change of the state */
-    uint64_t reached_ms, asked_ms;  /* the node took a connection, and said whether it drains */
-    uint64_t known_ms;              /* no sooner is that key tried again */
-    uint64_t same;                  /* answers, one after the other, that are not as the state says */
+    uint64_t asked_ms;              /* the node last reported whether it is draining */
+    struct health_check check;
+    struct service_record record;
+    char reason[HEALTH_REASON_SIZE]; /* as published */
+    bool check_failed;               /* the last check, whatever the state */
+    bool unverified;                 /* a lease was granted since the record was last read */
+
+    bool unreachable;
+    const char *printed; /* the last state */
+    uint64_t known_ms;   /* no sooner is that key tried again */
+    uint64_t same;       /* answers, one after the other, that are not as the state says */
     bool passing;
 };
 
@@ -57,20 +67,50 @@ static void print_state(const struct registration_params *p, const char *state) 
     (void)fflush(stdout);
 }
 
-/* The first answer counts at once; later it takes several that differ. */
-static void look(struct registration *r) {
+/* The first result counts at once; later it takes several in a row to change the state. */
+static void take_result(struct registration *r, bool passed) {
     const struct registration_params *p = r->p;
-    uint64_t limit_ms =
-        p->lasts_ms / SPACES_RENEWALS < REGISTRATION_PROBE_MS ? p->lasts_ms / SPACES_RENEWALS : REGISTRATION_PROBE_MS;
-    bool answers = !p->check || probe_check(p->check, p->address, (int)limit_ms);
-    r->same = answers == r->passing ? 0 : r->same + 1;
-    if (r->probed_ms == 0 || r->same >= (answers ? p->rise : p->fall)) {
-        r->passing = answers;
+    r->same = passed == r->passing ? 0 : r->same + 1;
+    if (r->probed_ms == 0 || r->same >= (passed ? p->rise : p->fall)) {
+        r->passing = passed;
         r->same = 0;
         r->listed.said = r->known.said = false;
         r->changed_ms = process_now_ms();
     }
+    if (strcmp(r->reason, r->check.reason) != 0) {
+        memcpy(r->reason, r->check.reason, sizeof(r->reason));
+        r->listed.said = false;
+    }
+    r->check_failed = !passed;
     r->probed_ms = process_now_ms();
+}
+
+static void start_check(struct registration *r) {
+    const struct registration_params *p = r->p;
+    health_check_start(&r->check,
+                       &(const struct health_check_params){p->check, p->address, p->timeout_ms, p->insecure});
+    if (!r->check.running) {
+        take_result(r, false);
+    }
+}
+
+/* Returns false after an interrupt. */
+static bool pause_for_check(struct registration *r) {
+    if (health_check_poll(&r->check, r->interrupt.fd, PAUSE_MS)) {
+        take_result(r, r->check.passed);
+    }
+    return !interrupt_came(r->interrupt.fd);
+}
+
+static void run_first_check(struct registration *r) {
+    if (r->p->check) {
+        start_check(r);
+    } else {
+        take_result(r, true);
+    }
+    while (r->check.running && pause_for_check(r)) {
+    }
+    health_check_cancel(&r->check);
 }
 
 /* ---- the two keys ------------------------------------------------------------------------------------------------ */
@@ -91,7 +131,9 @@ static int renew(struct registration *r, struct registration_key *k) {
 /* With a new lease; or with the one that it has, if the key is still its own. */
 static int say(struct registration *r, struct registration_key *k) {
     const char *state = r->passing ? "passing" : "critical";
-    json_t *about = json_pack("{s:s,s:I,s:O}", "state", state, "weight", (json_int_t)r->p->weight, "tags", r->p->tags);
+    json_t *about =
+        json_pack("{s:s,s:I,s:O,s:s*,s:o*}", "state", state, "weight", (json_int_t)r->p->weight, "tags", r->p->tags,
+                  "reason", r->p->check ? r->reason : NULL, "failed", r->check_failed ? json_true() : NULL);
     char *text = json_dumps(about, JSON_COMPACT);
     CHECK(text);
     struct space_answer a;
@@ -123,9 +165,11 @@ static int say(struct registration *r, struct registration_key *k) {
     if (!k->lease) {
         k->renewed_ms = repeats ? 0 : began; /* the lease may be as old as the first request */
         k->lease = a.revision;
+        r->unverified = true;
     }
     k->said = true;
-    if (k == &r->listed) {
+    if (k == &r->listed && r->printed != state) {
+        r->printed = state;
         print_state(r->p, state);
     }
     return 0;
@@ -183,19 +227,27 @@ static bool node_drains(struct registration *r) {
 /* Does what is due; what fails is due again. Gives the reason for which the registration ends, or NULL. */
 static const char *keep(struct registration *r) {
     const struct registration_params *p = r->p;
-    if (p->check && process_now_ms() >= r->probed_ms + p->every_ms) {
-        look(r);
+    if (p->check && !r->check.running && process_now_ms() >= r->probed_ms + p->every_ms) {
+        start_check(r);
     }
     if (!r->passing && process_now_ms() - r->changed_ms >= p->critical_ms) {
         return "deregistered because it was critical for too long";
     }
     if (!local_usable(r->local) && reconnect(r, r->interrupt.fd) != 0) {
-        return process_now_ms() - r->reached_ms >= p->lasts_ms ? "deregistered because its node has stopped" : NULL;
+        if (!r->unreachable) {
+            cli_error("service %s %s: the node is unreachable; waiting for it to return", p->name, p->address);
+        }
+        r->unreachable = true;
+        return access(p->dir, F_OK) != 0 && errno == ENOENT ? "the data directory of its node was removed" : NULL;
     }
+    r->unreachable = false;
     /* An instance that was lost comes back, unless it was taken back meanwhile. */
     int rc = !r->listed.lease && r->known.lease ? renew(r, &r->known) : 0;
+    if (rc == 0 && r->record.revision != 0 && (r->unverified || !r->listed.lease)) {
+        rc = service_record_verify(r->local, p, &r->record);
+        r->unverified = rc != 0;
+    }
     rc = rc ? rc : keep_key(r, &r->listed);
-    r->reached_ms = process_now_ms();
     if (rc != 0) {
         return rc == ERR_NOT_FOUND ? "another client deregistered it or registered it again" : NULL;
     }
@@ -204,13 +256,19 @@ static const char *keep(struct registration *r) {
     return asks && node_drains(r) ? "deregistered because its node is draining" : NULL;
 }
 
+/* A signal, as at shutdown, leaves the record in place, so that the node restores the instance. */
 static int keep_until_end(struct registration *r) {
     const char *why = NULL;
-    r->reached_ms = process_now_ms();
-    while (!why && poll(&(struct pollfd){.fd = r->interrupt.fd, .events = POLLIN}, 1, PAUSE_MS) <= 0) {
+    bool removed = false;
+    while (!why && pause_for_check(r)) {
         why = keep(r);
     }
+    health_check_cancel(&r->check);
     int rc = leave(r);
+    if (why && rc == 0 && r->record.revision != 0 && service_record_remove(r->local, r->p, &r->record, &removed) == 0 &&
+        removed) {
+        service_record_forget(r->p->dir, &r->record);
+    }
     interrupt_take(&r->interrupt);
     return why ? explain(r->local, r->p, ERR_EXPIRED, why) : rc;
 }
@@ -220,7 +278,7 @@ static int keep_detached(struct registration *r) {
     pid_t keeper = process_detach(-1);
     if (keeper == 0) {
         interrupt_open(&r->interrupt);
-        _exit(cli_exit_of(keep_until_end(r)));
+        _exit(service_record_claim(&r->record) ? cli_exit_of(keep_until_end(r)) : 0);
     }
     if (keeper < 0) {
         int error = errno;
@@ -230,34 +288,100 @@ static int keep_detached(struct registration *r) {
     return 0;
 }
 
-int registration_run(struct local *l, const struct registration_params *p) {
+static void registration_init(struct registration *r, struct local *l, const struct registration_params *p) {
     const uint64_t known_ms = p->lasts_ms + KNOWN_MS < LEASE_MOST_MS ? p->lasts_ms + KNOWN_MS : LEASE_MOST_MS;
-    struct registration r = {.p = p,
-                             .local = l,
-                             .listed = {.space = p->listed, .lasts_ms = p->lasts_ms},
-                             .known = {.space = p->known, .lasts_ms = known_ms}};
+    *r = (struct registration){.p = p,
+                               .local = l,
+                               .listed = {.space = p->listed, .lasts_ms = p->lasts_ms},
+                               .known = {.space = p->known, .lasts_ms = known_ms}};
+}
+
+int registration_run(struct local *l, const struct registration_params *p) {
+    struct registration r;
+    bool restorable = true, removed;
+    registration_init(&r, l, p);
     if (node_drains(&r)) {
         return explain(l, p, ERR_REFUSED, "the node is draining; register on another node");
     }
     interrupt_open(&r.interrupt);
-    look(&r);
+    run_first_check(&r);
     int rc = reconnect(&r, r.interrupt.fd);
+    if (rc == 0) {
+        rc = p->foreground ? service_record_remove(l, p, NULL, &removed)
+                           : service_record_save(l, p, &r.record, &restorable);
+    }
     rc = rc ? rc : say(&r, &r.listed);
+    if (rc == 0 && !restorable) {
+        cli_error(
+            "service %s: warning: the check cannot be saved in %s, so the instance will not return after a reboot; "
+            "register it as the node's user, or run --foreground in a service manager",
+            p->name, p->dir);
+    }
     if (rc == 0) {
         keep_known(&r);
         rc = p->foreground ? keep_until_end(&r) : keep_detached(&r);
     }
+    if (rc != 0 && r.record.revision != 0 && reconnect(&r, -1) == 0) {
+        (void)service_record_remove(l, p, &r.record, &removed);
+        (void)explain(l, p, rc, err_text(rc));
+    }
     interrupt_close(&r.interrupt);
     return rc;
+}
+
+static void keep_restored(struct local *l, const struct registration_params *p, const struct service_record *record) {
+    struct registration r;
+    registration_init(&r, l, p);
+    r.record = *record;
+    interrupt_open(&r.interrupt);
+    run_first_check(&r);
+    (void)keep_until_end(&r);
+}
+
+static _Noreturn void restore(const char *dir) {
+    struct local l;
+    char byte;
+    while (read(STDIN_FILENO, &byte, 1) < 0 && errno == EINTR) {
+    }
+    while (local_open(&l, command_service.name, dir, -1) == 0 &&
+           cli_exit_of(service_record_restore(&l, dir, keep_restored)) == CLI_UNAVAILABLE) {
+        local_close(&l);
+        (void)sleep(1);
+    }
+    _exit(0);
+}
+
+int registration_restore_later(const char *dir) {
+    int ends[2];
+    if (pipe2(ends, O_CLOEXEC) != 0) {
+        return -1;
+    }
+    /* The second fork spares the node from reaping the process. */
+    pid_t child = process_detach(ends[0]);
+    if (child == 0) {
+        if (fork() == 0) {
+            restore(dir);
+        }
+        _exit(0);
+    }
+    close(ends[0]);
+    if (child < 0) {
+        close(ends[1]);
+        return -1;
+    }
+    (void)waitpid(child, NULL, 0);
+    return ends[1];
 }
 
 int registration_remove(struct local *l, const struct registration_params *p) {
     const struct space_step step = {.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys.key = space_text_of(p->address)};
     struct space_answer known, listed;
     struct rows_reader rows;
-    int rc = spaces_ask(l, p->known, &step, 1, &known, &rows); /* first, or the instance would seem lost */
+    bool recorded = false;
+    int rc = service_record_remove(l, p, NULL, &recorded);
+    rc = rc ? rc : spaces_ask(l, p->known, &step, 1, &known, &rows); /* first, or the instance would seem lost */
     rc = rc ? rc : spaces_ask(l, p->listed, &step, 1, &listed, &rows);
-    if (rc == 0 && known.changes + listed.changes == 0) {
+    if (rc == 0 && !recorded && known.changes + listed.changes == 0) {
         return explain(l, p, ERR_NOT_FOUND, "no such instance; see 'shoal service ls'");
     }
     if (rc == 0 && p->json) {

@@ -6,7 +6,11 @@
 
 #include <jansson.h>
 
+#include "cli/health_check.h"
 #include "cli/spaces.h"
+
+#define REGISTRATION_LISTED "service"
+#define REGISTRATION_KNOWN "known-service"
 
 #define REGISTRATION_PROBE_MS 2000 /* that an instance has to answer */
 
@@ -18,7 +22,8 @@ struct registration_params {
     uint64_t weight, every_ms, fall, rise;
     uint64_t lasts_ms;    /* when nobody renews it */
     uint64_t critical_ms; /* it is removed when it was critical for so long */
-    bool foreground, json;
+    uint64_t timeout_ms;  /* of a check */
+    bool insecure, foreground, json;
 };
 
 /* Both give 0 or an error, with its reason in the connection. */
@@ -27,5 +32,10 @@ struct registration_params {
 int registration_run(struct local *l, const struct registration_params *p);
 /* From any node. ERR_NOT_FOUND: there is no such instance. */
 int registration_remove(struct local *l, const struct registration_params *p);
+
+/* Starts a detached process that restores the node's background registrations once a quorum is reachable. A node calls
+ * this before it starts threads. The process waits until the returned descriptor is closed, which the node does when it
+ * is ready. Returns -1 if the process cannot be started. */
+int registration_restore_later(const char *dir);
 
 #endif

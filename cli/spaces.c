@@ -285,7 +285,7 @@ void spaces_print_json(FILE *out, const struct space_row *row) {
     putc(',', out);
     spaces_print_value(out, row->value);
     fprintf(out, ",\"revision\":%s,\"created\":%s,\"version\":%s", format_json_uint(row->changed).text,
-           format_json_uint(row->created).text, format_json_uint(row->version).text);
+            format_json_uint(row->created).text, format_json_uint(row->version).text);
     if (row->lease != 0) {
         fprintf(out, ",\"lease\":%s", format_json_uint(row->lease).text);
     }

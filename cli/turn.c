@@ -297,10 +297,11 @@ static int guard_name(struct turn *t, const char *name) {
     do {
         events_alarm(&t->events, deadline_of(t).term_ms);
         bool reset = false;
-rc = line_guard(t->line, name, &reset);
-if (reset) {
-cli_error("lock %s: warning: %s had a fencing token that this lock never issued; it was reset", t->p->name, name);
-}
+        rc = line_guard(t->line, name, &reset);
+        if (reset) {
+            cli_error("lock %s: warning: %s had a fencing token that this lock never issued; it was reset", t->p->name,
+                      name);
+        }
         rc = rc == 0 && process_now_ms() >= due_ms(t->line) ? line_renew(t->line) : rc;
     } while (line_tries_next(t->line, rc, &tries));
     return rc;
@@ -329,10 +330,10 @@ static int run(struct turn *t) {
     }
     int exit_code = supervise(t, &lost);
     if (exit_code != 0 && !lost && p->failed) {
-events_alarm(&t->events, t->line->until_ms);
-p->failed(t->line);
-}
-int rc = leave(t, exit_code == 0 && !lost);
+        events_alarm(&t->events, t->line->until_ms);
+        p->failed(t->line);
+    }
+    int rc = leave(t, exit_code == 0 && !lost);
     if (rc != 0 && rc != ERR_EXPIRED && exit_code == 0 && p->leave) {
         cli_error("%s", t->line->error);
         return TURN_LOST; /* nobody knows that it was done */
@@ -362,7 +363,9 @@ int turn_run(const struct turn_params *p) {
     if (rc == 0 && !p->argv) {
         exit_code = guard_names(&t) == 0 ? CLI_DONE : (int)TURN_FAILED;
         if (!p->stays || exit_code != CLI_DONE) {
-            (void)leave(&t, true); } } else if (rc == 0) {
+            (void)leave(&t, true);
+        }
+    } else if (rc == 0) {
         exit_code = run(&t);
     } else if (t.line->token != 0 && !t.line->gathers) {
         (void)leave(&t, false);

@@ -24,8 +24,8 @@ struct turn_params {
     /* Instead of line_leave, which it calls or not; done: the command ended with 0, in time. It may be called again. */
     int (*leave)(struct line *l, bool done);
     void (*failed)(struct line *l); /* called before `leave` if the command failed while the lease held; may be NULL */
-char **argv;       /* NULL: the turn itself is all */
-    uint64_t grace_ms; /* from SIGTERM to SIGKILL, or SUPERVISOR_NEVER */
+    char **argv;                    /* NULL: the turn itself is all */
+    uint64_t grace_ms;              /* from SIGTERM to SIGKILL, or SUPERVISOR_NEVER */
     enum supervisor_background background;
     bool stays;   /* without a command: the place is not left, and is the caller's to renew */
     int owner_fd; /* readable when the process has ended for which the turn is waited for; 0: there is none */

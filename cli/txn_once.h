@@ -19,9 +19,9 @@ void txn_once_init(struct txn_once *once, const char *id, const struct buf *enco
 /* Stores the output of the committed transaction; `lease` is the revision of the additional part. If that fails, or the
  * output exceeds 32 KiB, retries learn only that the transaction committed. */
 void txn_once_record(const struct txn_once *once, struct local *l, uint64_t lease, const struct buf *output);
-/* Handles a refusal, whose message is in l->error. If this is the first attempt, records and returns the refusal, so that
- * no delayed attempt can commit later. Otherwise returns the first attempt's status, with its message in l->error or its
- * output (empty if unknown) in `ret_output`. Returns ERR_UNSURE if the marker cannot be read. */
+/* Handles a refusal, whose message is in l->error. If this is the first attempt, records and returns the refusal, so
+ * that no delayed attempt can commit later. Otherwise returns the first attempt's status, with its message in l->error
+ * or its output (empty if unknown) in `ret_output`. Returns ERR_UNSURE if the marker cannot be read. */
 int txn_once_settle(const struct txn_once *once, struct local *l, int status, struct buf *ret_output);
 
 #endif

@@ -138,6 +138,6 @@ wait_for 10 "node 3 knows the last one" run_ok shoal 3 kv get --stale service/la
 kill_nodes 1 2
 [ "$(shoal 3 service resolve --json last 2>said | jq -c '[.address, .stale]')" = '["10.0.4.1:80",true]' ] &&
     grep -q "may be stale" said || fail "without a leader: $(cat said)"
-wait_for 20 "a registration ends with its node" grep -q "its node has stopped" last
+wait_for 20 "a registration waits for its node" grep -q "waiting for it to return" last
 [ -z "${LONG:-}" ] || wait_for 60 "a watch says that it is cut off" grep -q '"cut_off":true' watched
-ok "services end with their nodes, and what no leader confirms is marked"
+ok "services wait for their nodes, and what no leader confirms is marked"

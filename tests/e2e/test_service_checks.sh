@@ -1,0 +1,80 @@
+#!/bin/sh
+# Health checks report what a server does, and registrations return with their node.
+# shellcheck disable=SC2016 # jq expands these
+# shellcheck source=tests/e2e/lib.sh
+. "$(dirname "$0")/lib.sh"
+
+found 1 --arcs 16
+cd "$work" || exit 1
+export SHOAL_DATA="$work/1"
+
+python3 -u -c '
+import http.server
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_error(200 if self.path == "/h?a=1&b=2" else 503)
+server = http.server.HTTPServer(("127.0.0.1", 0), Handler)
+print(server.server_port)
+server.serve_forever()' >port 2>/dev/null &
+pids="$pids $!"
+wait_for 30 "the HTTP server starts" test -s port
+server=127.0.0.1:$(cat port)
+
+listed() { # NAME PATTERN: of the state and the reason
+    "$SHOAL" service ls "$1" --json 2>/dev/null | jq -r '.[] | "\(.state) \(.reason)"' | grep -q "$2"
+}
+
+checks() { # PATTERN CHECK [OPTION...]
+    local pattern=$1 check=$2
+    shift 2
+    http_proxy=http://127.0.0.1:1 "$SHOAL" service register web "$server" --ttl 3s --check-timeout 20s --check "$check" "$@" >/dev/null
+    listed web "$pattern" || fail "$check: $("$SHOAL" service ls web)"
+    "$SHOAL" service deregister web "$server"
+    ok "$check: $pattern"
+}
+
+checks "passing HTTP status 200" "http://$server/h?a=1&b=2"
+checks "critical HTTP status 503" "HTTP://$server/other"
+checks "critical .*connect" "https://127.0.0.1:1/h?a=1&b=2"
+checks "critical .*connect" "http://[::1]:1/h"
+checks "critical Connection refused" tcp://127.0.0.1:1
+checks "critical exit status 3: no disk" "printf 'no\ndisk\n'; exit 3"
+checks "critical timeout" "sleep 300" --check-timeout 200ms
+for check in "" "$server/h?a=1&b=2" "grpc://$server" "http://a b"; do
+    refused 2 "expected" "the check '$check'" "$SHOAL" service register web "$server" --check "$check"
+done
+
+"$SHOAL" service register mixed 127.0.0.1:1 --ttl 3s >/dev/null
+for port in 2 3; do "$SHOAL" kv put known-service/mixed 127.0.0.1:$port '{"state": "passing", "weight": 1000}'; done
+[ "$("$SHOAL" service resolve mixed)" = 127.0.0.1:1 ] || fail "a lost instance is preferred to a passing one"
+
+# The check notes the process that keeps the registration: the parent of its two monitors.
+cat >check <<'EOF'
+pid=$1
+for _ in 1 2; do read -r _ _ _ pid _ <"/proc/$pid/stat"; done
+echo "$pid" >keeper.new && mv keeper.new keeper
+EOF
+has_keeper() {
+    [ "$(cat keeper)" != "$1" ] && kill -0 "$(cat keeper)" 2>/dev/null
+}
+"$SHOAL" service register kept "$server" --ttl 2s --every 100ms --check 'sh check $PPID' >/dev/null &
+first=$!
+wait $first
+wait_for 20 "the keeper runs a check" has_keeper $first
+keeper=$(cat keeper)
+kill_nodes 1
+sleep 3 # longer than the lease
+start 1
+kill -0 "$keeper" || fail "the keeper gives up on its node"
+wait_for 30 "the instance is listed" listed kept passing
+
+kill -KILL "$keeper"
+wait_for 30 "the instance is lost" listed kept lost
+kill_nodes 1
+start 1
+wait_for 30 "the instance returns after a reboot" listed kept passing
+has_keeper "$keeper" || fail "the restored instance is not checked"
+"$SHOAL" service deregister kept "$server" && "$SHOAL" service deregister mixed 127.0.0.1:1 || fail "cannot deregister"
+wait_for 30 "saved checks are removed" sh -c '[ -z "$(ls 1/checks)" ]'
+[ -z "$("$SHOAL" kv ls service-registry)" ] || fail "a record outlives its registration"
+ok "registrations return with their node, until they are deregistered"
