@@ -21,7 +21,7 @@
 #define EXIT_CANNOT_EXECUTE 126
 #define EXIT_NOT_FOUND 127
 
-struct monitor {
+struct command_monitor {
     const struct supervisor_params *params;
     char cgroup[CGROUP_PATH_SIZE];
     int socket_fd, signal_fd, timer_fd;
@@ -49,7 +49,7 @@ static _Noreturn void fail_to_start(int socket_fd) {
 }
 
 /* Ignored signals stay ignored, as nohup(1) expects, except SIGCHLD, which the backstop has reset. */
-static _Noreturn void run_command(const struct monitor *m, bool shares_group, pid_t parent) {
+static _Noreturn void run_command(const struct command_monitor *m, bool shares_group, pid_t parent) {
     const struct supervisor_params *p = m->params;
     sigset_t none;
     bool ready = (shares_group || setpgid(0, 0) == 0) && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0;
@@ -79,7 +79,7 @@ static bool has_terminal(void) {
     return fd >= 0;
 }
 
-static bool start_command(struct monitor *m) {
+static bool start_command(struct command_monitor *m) {
     const pid_t self = getpid();
     const bool shares_group = has_terminal();
     sigset_t exits;
@@ -113,7 +113,7 @@ static bool start_command(struct monitor *m) {
 
 /* ---- signals ----------------------------------------------------------------------------------------------------- */
 
-static void terminate(struct monitor *m, struct descendants_filter filter, uint64_t grace_ms) {
+static void terminate(struct command_monitor *m, struct descendants_filter filter, uint64_t grace_ms) {
     descendants_signal(filter, m->own_group, SIGTERM);
     descendants_signal(filter, m->own_group, SIGCONT);
     m->terminating = true;
@@ -127,11 +127,11 @@ static bool is_interrupt(int signal) {
 }
 
 /* A shell's background jobs ignore SIGINT, and other process groups never get it. Both would outlast Ctrl-C. */
-static void terminate_uninterrupted(struct monitor *m, int signal) {
+static void terminate_uninterrupted(struct command_monitor *m, int signal) {
     terminate(m, (struct descendants_filter){.group = m->group, .missed = signal}, m->params->grace_ms);
 }
 
-static void forward(struct monitor *m, const struct monitor_request *r) {
+static void forward(struct command_monitor *m, const struct monitor_request *r) {
     if (r->signal == SIGTERM) {
         terminate(m, (struct descendants_filter){0}, m->params->grace_ms);
     } else if (is_interrupt(r->signal)) {
@@ -149,7 +149,7 @@ static void forward(struct monitor *m, const struct monitor_request *r) {
     }
 }
 
-static void read_requests(struct monitor *m) {
+static void read_requests(struct command_monitor *m) {
     struct monitor_request r;
     ssize_t size;
     while ((size = recv(m->socket_fd, &r, sizeof(r), MSG_DONTWAIT)) == (ssize_t)sizeof(r)) {
@@ -169,7 +169,7 @@ static void read_requests(struct monitor *m) {
 /* ---- waiting ----------------------------------------------------------------------------------------------------- */
 
 /* Returns whether a descendant is left. */
-static bool reap(struct monitor *m) {
+static bool reap(struct command_monitor *m) {
     struct signalfd_siginfo taken;
     int status;
     pid_t pid;
@@ -189,7 +189,7 @@ static bool reap(struct monitor *m) {
 }
 
 /* Unlike the timeout of poll(2), the timer counts the time during which the machine is suspended. */
-static bool sleep_until(const struct monitor *m, uint64_t at_ms) {
+static bool sleep_until(const struct command_monitor *m, uint64_t at_ms) {
     const struct itimerspec at = {
         .it_value = {.tv_sec = (time_t)(at_ms / 1000), .tv_nsec = (long)(at_ms % 1000) * 1000000 + 1}};
     struct pollfd fds[] = {{.fd = m->timer_fd, .events = POLLIN},
@@ -199,7 +199,7 @@ static bool sleep_until(const struct monitor *m, uint64_t at_ms) {
 }
 
 /* Returns whether there are descendants that must be killed now. */
-static bool supervise(struct monitor *m) {
+static bool supervise(struct command_monitor *m) {
     for (;;) {
         if (!m->orphaned) {
             read_requests(m);
@@ -223,7 +223,7 @@ static bool supervise(struct monitor *m) {
     }
 }
 
-static _Noreturn void run_monitor(struct monitor *m) {
+static _Noreturn void run_monitor(struct command_monitor *m) {
     if (!start_command(m)) {
         fail_to_start(m->socket_fd);
     }
@@ -238,7 +238,7 @@ static _Noreturn void run_monitor(struct monitor *m) {
 }
 
 void monitor_run(int socket_fd, const struct supervisor_params *params) {
-    struct monitor m = {
+    struct command_monitor m = {
         .params = params, .socket_fd = socket_fd, .deadline = params->deadline, .grace_end_ms = SUPERVISOR_NEVER};
     int status = -1;
     CHECK(signal(SIGCHLD, SIG_DFL) != SIG_ERR);

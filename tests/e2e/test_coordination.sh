@@ -9,7 +9,7 @@ cd "$work" || exit 1
 export SHOAL_DATA="$work/1"
 
 outputs() { # EXPECTED ARGUMENT...
-    local expected=$1
+    local expected="$1"
     shift
     [ "$("$SHOAL" "$@")" = "$expected" ] || fail "shoal $* does not print '$expected'"
 }
@@ -32,7 +32,9 @@ forged=$(printf 'a\nb')
 [ "$("$SHOAL" elect --as "$forged" e -- "$SHOAL" elect e 2>/dev/null | wc -l)" -eq 1 ] || fail "a candidate forges a line"
 
 printf '\357\273\277{"then": [{"space": "a", "add": "n"}, {"space": "b", "add": "n"}]}' >both
-"$SHOAL" txn --id x both >first && "$SHOAL" txn --id x both >second && cmp first second || fail "a retry differs"
+"$SHOAL" txn --id x both >first
+"$SHOAL" txn --id x both >second
+cmp first second || fail "a retry differs"
 retries=
 for _ in 1 2 3 4; do
     "$SHOAL" txn --id y both >/dev/null &
@@ -72,7 +74,8 @@ for value in new-queue old-queue; do
     "$SHOAL" queue pop jobs --wait 1m -- cat >popped &
     sleep 0.2 # the result is the same if the worker is not waiting yet
     "$SHOAL" queue push jobs $value
-    wait $! && [ "$(cat popped)" = $value ] || fail "pop --wait misses $value"
+    wait $!
+    [ "$(cat popped)" = $value ] || fail "pop --wait misses $value"
 done
 expect 75 "pop --wait times out" "$SHOAL" queue pop jobs --wait 100ms -- true
 "$SHOAL" queue push jobs one && "$SHOAL" queue push jobs two

@@ -25,7 +25,7 @@ listed() { # NAME PATTERN: of the state and the reason
 }
 
 checks() { # PATTERN CHECK [OPTION...]
-    local pattern=$1 check=$2
+    local pattern="$1" check="$2"
     shift 2
     http_proxy=http://127.0.0.1:1 "$SHOAL" service register web "$server" --ttl 3s --check-timeout 20s --check "$check" "$@" >/dev/null
     listed web "$pattern" || fail "$check: $("$SHOAL" service ls web)"
@@ -74,7 +74,8 @@ kill_nodes 1
 start 1
 wait_for 30 "the instance returns after a reboot" listed kept passing
 has_keeper "$keeper" || fail "the restored instance is not checked"
-"$SHOAL" service deregister kept "$server" && "$SHOAL" service deregister mixed 127.0.0.1:1 || fail "cannot deregister"
+"$SHOAL" service deregister kept "$server"
+"$SHOAL" service deregister mixed 127.0.0.1:1 || fail "cannot deregister"
 wait_for 30 "saved checks are removed" sh -c '[ -z "$(ls 1/checks)" ]'
 [ -z "$("$SHOAL" kv ls service-registry)" ] || fail "a record outlives its registration"
 ok "registrations return with their node, until they are deregistered"

@@ -26,7 +26,7 @@ hold() { # COMMAND...: starts it, and waits for the worker
 }
 
 contained() { # WHAT [WRAPPER...]
-    local what=$1 escape='timeout 300 setsid -f sh worker; timeout 300 sleep 300; true'
+    local what="$1" escape='timeout 300 setsid -f sh worker; timeout 300 sleep 300; true'
     shift
     hold "$@" "$SHOAL" lock --ttl 3s m -- sh -c "$escape"
     signal STOP "$holder"
