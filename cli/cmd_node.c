@@ -51,9 +51,8 @@ struct host {
     struct node *node;
     struct descriptors files;
     bool has_identity, has_world;
-    int restorer_fd; /* closing it starts the restoring of service registrations */
-    bool served;     /* it was ready once */
-    bool settled;    /* the member table has its settings */
+    bool served;  /* it was ready once */
+    bool settled; /* the member table has its settings */
     bool failed;
     bool needs_operator;  /* a restart would fail in the same way */
     char local[PATH_MAX]; /* path of the Unix socket */
@@ -118,8 +117,6 @@ static void host_on_change_committed(void *ctx) {
 static void host_on_ready(void *ctx, const struct node_ready *ready) {
     struct host *h = ctx;
     h->served = true;
-    close(h->restorer_fd);
-    h->restorer_fd = -1;
     char id[HEX_SIZE(READY_ID)], swarm[HEX_SIZE(READY_ID)], state[NODE_LINE_MAX];
     hex_encode(h->identity.public_key, READY_ID, id);
     hex_encode(ready->swarm, READY_ID, swarm);
@@ -441,7 +438,7 @@ static int node_run(int argc, char **argv) {
         exit_code = args.exit;
         goto done;
     }
-    h->restorer_fd = registration_restore_later(args.dir);
+    registration_restore_later(args.dir);
     umask(077);
     if (host_open(h, args.dir) == 0) {
         uv_world_run(&h->world);
@@ -449,7 +446,6 @@ static int node_run(int argc, char **argv) {
         h->failed = true;
     }
     host_close(h);
-    close(h->restorer_fd);
     exit_code = !h->failed ? CLI_DONE : h->options.service && h->needs_operator ? EX_CONFIG : CLI_FAILED;
 done:
     node_options_release(&h->options);

@@ -1,7 +1,6 @@
 #include "cli/registration.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
@@ -338,39 +337,33 @@ static void keep_restored(struct local *l, const struct registration_params *p, 
     (void)keep_until_end(&r);
 }
 
-static _Noreturn void restore(const char *dir) {
-    struct local l;
-    char byte;
-    while (read(STDIN_FILENO, &byte, 1) < 0 && errno == EINTR) {
-    }
-    while (local_open(&l, command_service.name, dir, -1) == 0 &&
-           cli_exit_of(service_record_restore(&l, dir, keep_restored)) == CLI_UNAVAILABLE) {
+static _Noreturn void restore(const char *dir, pid_t node) {
+    struct pollfd node_exit = {.fd = process_watch(node), .events = POLLIN};
+    int rc = ERR_UNREACHABLE;
+    while (node_exit.fd >= 0 && cli_exit_of(rc) == CLI_UNAVAILABLE && poll(&node_exit, 1, PAUSE_MS) == 0) {
+        struct local l;
+        rc = local_open(&l, command_service.name, dir, -1);
+        rc = rc ? rc : service_record_restore(&l, dir, keep_restored);
         local_close(&l);
-        (void)sleep(1);
     }
     _exit(0);
 }
 
-int registration_restore_later(const char *dir) {
-    int ends[2];
-    if (pipe2(ends, O_CLOEXEC) != 0) {
-        return -1;
-    }
+void registration_restore_later(const char *dir) {
+    const pid_t node = getpid();
+    int status = 0;
     /* The second fork spares the node from reaping the process. */
-    pid_t child = process_detach(ends[0]);
+    pid_t child = process_detach(-1);
     if (child == 0) {
-        if (fork() == 0) {
-            restore(dir);
+        child = fork();
+        if (child == 0) {
+            restore(dir, node);
         }
-        _exit(0);
+        _exit(child < 0);
     }
-    close(ends[0]);
-    if (child < 0) {
-        close(ends[1]);
-        return -1;
+    if (child < 0 || (waitpid(child, &status, 0) == child && status != 0)) {
+        cli_error("warning: cannot start the process that restores service registrations; check the process limit");
     }
-    (void)waitpid(child, NULL, 0);
-    return ends[1];
 }
 
 int registration_remove(struct local *l, const struct registration_params *p) {

@@ -33,9 +33,8 @@ int registration_run(struct local *l, const struct registration_params *p);
 /* From any node. ERR_NOT_FOUND: there is no such instance. */
 int registration_remove(struct local *l, const struct registration_params *p);
 
-/* Starts a detached process that restores the node's background registrations once a quorum is reachable. A node calls
- * this before it starts threads. The process waits until the returned descriptor is closed, which the node does when it
- * is ready. Returns -1 if the process cannot be started. */
-int registration_restore_later(const char *dir);
+/* Starts a detached process that restores the node's background registrations as soon as the node serves and has a
+ * quorum. A node calls this before it starts threads. Prints a warning on failure. */
+void registration_restore_later(const char *dir);
 
 #endif
