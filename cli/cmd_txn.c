@@ -259,7 +259,7 @@ static bool take_file(struct txn_command *t, json_t *o, enum space_when when, st
         return take_condition(t, o, p);
     }
     if (p->kind != CLIENT_PART_CHECK) {
-        return wrong(t, "the file is changed twice");
+        return wrong(t, "a file can be changed only once, but the transaction changes it twice");
     }
     if (take_text(o, "text", &text)) {
         p->kind = CLIENT_PART_PUT;
