@@ -127,8 +127,7 @@ target_link_libraries(shoal PRIVATE shoal_cli shoal_options)
 # `product` builds every file that is installed, and no test. A generated file adds its target with add_dependencies().
 add_custom_target(product ALL)
 add_dependencies(product shoal)
-install(FILES cli/shoal.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
-install(FILES cli/shoal.bash-completion DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME shoal)
+include(cli/reference/reference.cmake)
 
 include(cli/packaging/install.cmake)
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The commands that are built on spaces, from every node: their help, manual and completions, their JSON and exit codes,
+# The commands that are built on spaces, from every node: their JSON and exit codes,
 # and who has a turn when.
 . "$(dirname "$0")/lib.sh"
 
@@ -29,28 +29,6 @@ runs() { # NAME
 line_is() { # HOLDS COMMAND NAME
     wait_for 20 "the line of $2 $3 is $1" is "$1" 'map(.holds)' 2 "$2" "$3"
 }
-
-completions() { # WORD...: of the last one
-    bash -c '. "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _shoal; echo "${COMPREPLY[*]}"' \
-        "$e2e/../../cli/shoal.bash-completion" "$SHOAL" "$@"
-}
-
-# --- help, manual, completions ----------------------------------------------------------------------------------------
-
-for command in kv space txn counter queue lock semaphore barrier elect service bench; do
-    "$SHOAL" $command --help | grep -q "^  shoal $command " || fail "$command has no help"
-    [ "$(completions $command)" = $command ] || fail "$command is not completed"
-    grep -q "^\.It Cm $command$" "$e2e/../../cli/shoal.1" || fail "the manual lacks $command"
-    for option in $(completions $command --); do
-        grep -q -- "Fl ${option#-}\b" "$e2e/../../cli/shoal.1" || fail "the manual lacks $command $option"
-        ! "$SHOAL" $command "$option" x --help 2>&1 | grep "unknown option" || fail "the help of $command names $option"
-    done
-    run "$SHOAL" $command --nonsense
-    [ "$status" -eq 2 ] || fail "$command takes any option"
-done
-[ "$(completions lock re), $(completions queue -d x ''), $(completions kv get ''), $(completions elect --a)" = \
-    "release renew, ack ls nack pop push take, , --as" ] || fail "verbs and options are not completed"
-ok "help, manual and completions agree"
 
 swarm 3 --arcs 16
 cd "$work" || exit 1

@@ -1,0 +1,107 @@
+#!/bin/sh
+# The help texts, and the man page and completions that the build generates from them (cli/reference).
+# shellcheck shell=dash source=tests/e2e/lib.sh
+. "$(dirname "$0")/lib.sh"
+
+reference=$(cd "$(dirname "$SHOAL")/reference" && pwd) || fail "the build has no reference directory"
+for tool in zsh fish mandoc; do
+    command -v "$tool" >/dev/null || skip "$tool is not installed"
+done
+export HOME=$work XDG_CONFIG_HOME=$work XDG_DATA_HOME=$work
+mkdir "$work/cwd" "$work/functions"
+: >"$work/cwd/zfile" # must not be offered as the value of --zone
+cp "$reference/shoal.zsh" "$work/functions/_shoal"
+cd "$work/cwd" || exit 1
+commands=$("$SHOAL" help | sed -n 's/^  shoal \([^ ]*\).*/\1/p')
+
+# --- help -------------------------------------------------------------------------------------------------------------
+
+contains() { # TEXT PART
+    case $1 in *"$2"*) return 0 ;; esac
+    return 1
+}
+
+# The unknown options stop the command before it does anything. The first may be taken as the value of OPTION.
+accepts() { # COMMAND OPTION
+    ! contains "$("$SHOAL" "$1" "$2" --no-such-option --no-such-option 2>&1 </dev/null)" "unknown option $2;"
+}
+
+# The candidates are the long options of all commands, taken from the sources, and their one-letter forms.
+candidates=$(cat "$e2e"/../../cli/*.[ch] "$e2e"/../../cli/*/*.[ch] | tee "$work/sources" |
+    sed -En 's/.*\{"([a-z0-9-]+)", (no|required|optional)_argument.*/--\1/p' | sort -u)
+letters=$(sed -n 's/.*CLI_SHORT_OPTIONS "\([^"]*\)".*/\1/p' "$work/sources" | grep -o '[a-zA-Z]' | sort -u | sed 's/^/-/')
+if ! contains "$candidates" --if-absent || ! contains "$letters" -r; then
+    fail "found no option table in the sources"
+fi
+problems=
+for command in $commands; do
+    case $command in help | version) continue ;; esac
+    run "$SHOAL" "$command" --no-such-option
+    [ "$status" -eq 2 ] || fail "$command accepts an unknown option"
+    listed=$("$SHOAL" help "$command" | sed -En '/^  -/ { s/^  //; s/  .*//; s/,//g; p }' | tr ' ' '\n' |
+        grep '^-.' | tr '\n' ' ')
+    for option in $listed; do
+        accepts "$command" "$option" || problems="$problems $command rejects $option;"
+    done
+    for option in -d $letters $candidates; do
+        # An abbreviation of a listed option counts as listed.
+        if ! contains " -h --help $listed" " $option" && accepts "$command" "$option"; then
+            problems="$problems the help of $command omits $option;"
+        fi
+    done
+done
+[ -z "$problems" ] || fail "$problems"
+ok "each command accepts exactly the options in its help"
+
+# --- man page ---------------------------------------------------------------------------------------------------------
+
+mandoc -Tlint -Wwarning "$reference/shoal.1" || fail "mandoc reports problems in the man page"
+page=$(mandoc -Tascii "$reference/shoal.1" | sed 's/.\x08//g' | tr -d ' \n')
+for command in $commands; do
+    help=$("$SHOAL" help "$command" | tail -n +2 | tr -d ' \n')
+    contains "$page" "$help" || fail "the man page differs from the help of $command"
+done
+ok "the man page contains the help of every command"
+
+# --- completions ------------------------------------------------------------------------------------------------------
+
+# Each function prints the completions of the last word of LINE, one on each line.
+in_bash() { # LINE
+    bash -s "$reference/shoal.bash" "$1" <<'END'
+. "$1"
+read -ra COMP_WORDS <<<"${2//=/ = }"
+[[ $2 != *' ' ]] || COMP_WORDS+=('')
+COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
+_shoal
+printf '%s\n' "${COMPREPLY[@]}"
+END
+}
+
+in_fish() { # LINE
+    # shellcheck disable=SC2016 # fish expands these
+    fish --no-config -c 'source $argv[1]; complete -C $argv[2]' "$reference/shoal.fish" "$1" | cut -f1
+}
+
+in_zsh() { # LINE
+    zsh -f "$e2e/complete.zsh" "$work/functions" "$1"
+}
+
+completes() { # SHELL LINE EXPECTED
+    local got
+    got=$("in_$1" "$2" | sort -u | grep . | paste -sd " ")
+    [ "$got" = "$3" ] || fail "$1 completes '$2' with '$got', not '$3'"
+}
+
+for shell in bash zsh fish; do
+    completes $shell 'shoal ' "$(echo "$commands" | sort | paste -sd " ")"
+    completes $shell 'shoal -d kv ok' 'ok-to-stop'
+    completes $shell 'shoal help sem' 'semaphore'
+    completes $shell 'shoal lock re' 'release renew'
+    completes $shell 'shoal service re' 'register resolve'
+    completes $shell 'shoal queue -d x p' 'pop push'
+    completes $shell 'shoal kv get wa' ''
+    completes $shell 'shoal --data=x put --if' '--if-absent --if-version'
+    completes $shell 'shoal node --log ' 'json text'
+    completes $shell 'shoal node --zone z' ''
+    ok "$shell completes commands, subcommands, options and their values"
+done
