@@ -8,6 +8,7 @@
 
 #include "cli/format.h"
 #include "cli/parse.h"
+#include "cli/system_node.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "dht/members.h"
@@ -80,7 +81,9 @@ int cli_finish_output(void) {
 
 void cli_print_usage(const struct cli_command *command) {
     printf("shoal %s: %s\n\n%s", command->name, command->summary, command->usage);
-    puts("\nWithout -d, DIR is $SHOAL_DATA, or else ~/.local/share/shoal.");
+    puts(command->opens_dir
+             ? "\nWithout -d, DIR is $SHOAL_DATA, or else ~/.local/share/shoal."
+             : "\nWithout -d, DIR is $SHOAL_DATA, else ~/.local/share/shoal if it holds a node, else the system node.");
 }
 
 static int cli_default_dir(struct cli_args *args) {
@@ -95,7 +98,9 @@ static int cli_default_dir(struct cli_args *args) {
     } else if (home && home[0] != '\0') {
         size = snprintf(args->dir, sizeof(args->dir), "%s/.local/share/shoal", home);
     }
-    if (size > 0 && (size_t)size < sizeof(args->dir)) {
+    bool usable = size > 0 && (size_t)size < sizeof(args->dir);
+    bool own = (dir && dir[0] != '\0') || args->command->opens_dir || (usable && system_node_dir_used(args->dir));
+    if ((!own && system_node_find(args->dir, sizeof(args->dir))) || usable) {
         return CLI_END;
     }
     return cli_refuse(args, "%s: no data directory: give one with -d DIR", args->command->name);

@@ -26,6 +26,7 @@ struct cli_command {
     const char *summary; /* for `shoal help` */
     const char *usage;   /* for `shoal help NAME`: whole lines */
     int (*run)(int argc, char **argv);
+    bool opens_dir; /* it opens the data directory itself, so it never defaults to the system node */
 };
 
 #define CLI_SKIP_TOPIC(heading)

@@ -256,5 +256,6 @@ const struct cli_command command_init = {
              "\n"
              "A directory that holds a node or other files is refused and left unchanged; hidden files and\n"
              "lost+found do not count. It is safe to retry an interrupted 'shoal init'.\n",
+    .opens_dir = true,
     .run = init_run,
 };

@@ -498,5 +498,6 @@ const struct cli_command command_node = {
              "The node prints a line that starts with 'ready:' when it serves requests, and notifies systemd\n"
              "(Type=notify). SIGTERM or Ctrl-C stops it; a second signal stops it at once. It exits with status 0\n"
              "when it leaves its swarm, and with status 1 if it is started in the same DIR after that.\n",
+    .opens_dir = true,
     .run = node_run,
 };

@@ -400,5 +400,6 @@ const struct cli_command command_rescue = {
              "Changes that reached only the other nodes are lost. Rescue only one node: the one with the most arcs\n"
              "and the newest change. Afterwards, add machines with empty directories, and never start the old\n"
              "directories again. See 'When a majority is lost' in the manual page operations.md.\n",
+    .opens_dir = true,
     .run = rescue_main,
 };

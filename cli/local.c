@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "cli/advice.h"
+#include "cli/system_node.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
@@ -28,6 +29,10 @@ int local_broken(struct local *l) {
 }
 
 static int local_connect_failed(struct local *l, const char *dir, int error) {
+    bool stopped = error == ENOENT || error == ECONNREFUSED;
+    if ((stopped || error == EACCES) && system_node_explain(dir, error, l->error, sizeof(l->error))) {
+        return stopped ? ERR_UNREACHABLE : ERR_REFUSED;
+    }
     switch (error) {
     case ENOENT:
     case ENOTDIR:

@@ -1,2 +1,25 @@
-# The files that `cmake --install` installs, besides the man page and the completions.
-install(TARGETS shoal RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
+# The installed files, besides the man page and the completions. Files without a component are in every installation.
+# The component "program" is in `cmake --install` and the Debian package; package.cmake adds "debian" and "portable".
+set(packaging ${CMAKE_CURRENT_LIST_DIR})
+set(packaging_out ${CMAKE_BINARY_DIR}/packaging)
+
+install(TARGETS shoal RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT program)
+
+function(shoal_unit name unit_description unit_suffix)
+  configure_file(${packaging}/shoal.service.in ${packaging_out}/${name} @ONLY)
+endfunction()
+shoal_unit(shoal.service "Shoal storage node" "")
+shoal_unit(shoal@.service "Shoal storage node %i" "-%i")
+set(units ${packaging_out}/shoal.service ${packaging_out}/shoal@.service)
+
+# `shoal setup` looks for these templates in ../share/shoal, relative to the program.
+install(FILES ${units} ${packaging}/node.conf DESTINATION share/shoal)
+
+install(DIRECTORY cli/manual DESTINATION ${CMAKE_INSTALL_DOCDIR} FILES_MATCHING PATTERN "*.md")
+install(FILES README.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR} OPTIONAL)
+
+if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
+  include(${packaging}/portable.cmake)
+  include(${packaging}/package.cmake)
+endif()
