@@ -42,6 +42,9 @@ struct get {
 
 /* "100-199", "100-": bytes from the first on, the last included. */
 static int get_read_range(struct cli_args *args, struct get *g) {
+    if (g->partial) {
+        return cli_refuse(args, "get: give --range only once");
+    }
     const char *minus = strchr(optarg, '-');
     char first[32];
     uint64_t from = 0, to = UINT64_MAX - 1;
@@ -71,6 +74,9 @@ static int get_read_tree(struct cli_args *args, struct get *g) {
         g->stored[--size] = '\0';
     }
     (void)snprintf(g->into, sizeof(g->into), "%.*s", (int)size - 1, g->stored);
+    if (!name_has_escapes(args->operands[0])) {
+        name_unescape(g->into); /* back to the bytes that were typed */
+    }
     g->path = args->operand_count == 2 ? args->operands[1] : NULL;
     if (!g->path && parse_base_name(g->into, &g->path) != 0) {
         return cli_refuse(args, "get: cannot name a directory after '%s': give DIRECTORY", g->stored);
@@ -111,6 +117,9 @@ static int get_read_options(struct cli_args *args, struct get *g) {
     if (tree_options_finish(args, &g->options, g->recursive) == CLI_STOP ||
         cli_expect_operands(args, 1, 2) == CLI_STOP) {
         return CLI_STOP;
+    }
+    if (args->operand_count == 2 && args->operands[1][0] == '\0') {
+        return cli_refuse(args, "get: the destination is empty: give a path, or omit it");
     }
     if (g->recursive) {
         return get_read_tree(args, g);
@@ -321,7 +330,7 @@ static int get_transfer(struct get *g, const char *dir, int interrupt_fd) {
     uint64_t size = head.u.head.size - g->request.u.get.offset;
     struct file_metadata metadata; /* copied now: the next message overwrites the head's attributes */
     metadata_decode(&head.u.head.attributes, &metadata);
-    (void)metadata_restrict(&metadata, &g->options.policy);
+    (void)metadata_restrict(&metadata, false, &g->options.policy);
     size = size < g->request.u.get.length ? size : g->request.u.get.length;
     exit_code = get_into_output(g, size, &head, &metadata);
     metadata_release(&metadata);

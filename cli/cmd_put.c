@@ -56,13 +56,14 @@ static int put_append_base(struct cli_args *args, struct put *p, const char *pat
     if (parse_base_name(trimmed, &base) != 0 || !name_escape(base, p->name + used, sizeof(p->name) - used)) {
         return cli_refuse(args, "put: cannot derive a name from '%s': give a NAME", path);
     }
-    p->is_escaped = name_has_escapes(p->name + used);
+    p->is_escaped = name_has_escapes(p->name + used) ||
+                    (p->destination && !name_has_escapes(p->destination) && name_has_escapes(p->name));
     return CLI_END;
 }
 
 /* Sets p->name. A single directory is stored as the destination folder, and several are stored inside it. */
 static int put_set_name(struct cli_args *args, struct put *p, const char *path, bool is_tree) {
-    const char *given = p->destination && p->destination[0] != '\0' ? p->destination : NULL;
+    const char *given = p->destination;
     struct client_text checked;
     p->is_escaped = false;
     if (given && !p->recursive && !names_is_folder(given)) {
@@ -127,6 +128,9 @@ static int put_read_operands(struct cli_args *args, struct put *p) {
         return CLI_STOP;
     }
     p->destination = count > 1 ? args->operands[count - 1] : NULL;
+    if (p->destination && p->destination[0] == '\0') {
+        return cli_refuse(args, "put: NAME is empty: give a name, or omit it");
+    }
     if (count > 2 && !names_is_folder(args->operands[count - 1])) {
         return cli_refuse(args, "put: to store several files, end with a folder such as BUCKET/, not '%s'",
                           p->destination);

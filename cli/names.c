@@ -45,8 +45,9 @@ bool names_is_folder(const char *text) {
 }
 
 static int refuse_long(struct cli_args *args, const char *text) {
-    return cli_refuse(args, "%s: name '%.40s...' is too long: a bucket has at most %d bytes, and a key %d",
-                      args->command->name, text, NAME_BUCKET_MAX, NAME_KEY_MAX);
+    (void)cli_refuse(args, "%s: name '%.40s...' is too long: a bucket has at most %d bytes, and a key %d",
+                     args->command->name, text, NAME_BUCKET_MAX, NAME_KEY_MAX);
+    return CLI_STOP;
 }
 
 int names_check(struct cli_args *args, const char *text, struct client_text *ret_name) {
@@ -188,8 +189,11 @@ int names_complain_of_empty_folder(const char *command, const char *folder) {
 
 int names_check_version(struct cli_args *args, const char *text, uint8_t ret_version[16]) {
     CHECK(text);
-    static const uint8_t current[VERSION_SIZE]; /* on the wire, zeros mean that no version was given */
-    if (parse_version(text, ret_version) == 0 && memcmp(ret_version, current, sizeof(current)) != 0) {
+    static const uint8_t none[VERSION_SIZE]; /* on the wire, zeros mean that no version was given */
+    if (memcmp(ret_version, none, sizeof(none)) != 0) {
+        return cli_refuse(args, "%s: give only one version", args->command->name);
+    }
+    if (parse_version(text, ret_version) == 0 && memcmp(ret_version, none, sizeof(none)) != 0) {
         return CLI_END;
     }
     return cli_refuse(args, "%s: '%s' is not a version: give the 32 hex digits that 'shoal ls --versions' shows",
@@ -199,6 +203,9 @@ int names_check_version(struct cli_args *args, const char *text, uint8_t ret_ver
 int names_check_fence(struct cli_args *args, const char *text, struct fence *ret_fence) {
     char space[SPACE_NAME_MAX + 1];
     const char *colon = strrchr(text, ':');
+    if (ret_fence->token != 0) {
+        return cli_refuse(args, "%s: give --fence only once: a name has one guard", args->command->name);
+    }
     if (strcmp(text, "none") == 0) {
         ret_fence->token = FENCE_NONE;
         return CLI_END;

@@ -31,9 +31,9 @@ bool names_is_folder(const char *text);
 void names_warn_of_dots(const char *name);
 /* Prints the error and returns CLI_NOT_FOUND. */
 int names_complain_of_empty_folder(const char *command, const char *folder);
-/* --if-version V */
+/* Reads a version into an output that starts as zeros, and refuses a second one. */
 int names_check_version(struct cli_args *args, const char *text, uint8_t ret_version[16]);
-/* --fence LOCK:TOKEN */
+/* The same for --fence LOCK:TOKEN. */
 int names_check_fence(struct cli_args *args, const char *text, struct fence *ret_fence);
 
 #endif

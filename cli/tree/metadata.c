@@ -123,7 +123,10 @@ static bool restrict_xattrs(struct file_metadata *m, const struct metadata_polic
     return policy->xattrs && kept < before;
 }
 
-bool metadata_restrict(struct file_metadata *m, const struct metadata_policy *policy) {
+bool metadata_restrict(struct file_metadata *m, bool is_directory, const struct metadata_policy *policy) {
+    if (m->mode != 0) {
+        m->mode = (m->mode & ALLPERMS) | (is_directory ? S_IFDIR : S_ISLNK(m->mode) ? S_IFLNK : S_IFREG);
+    }
     if (policy->nothing) {
         bool is_link = S_ISLNK(m->mode);
         metadata_release(m);

@@ -63,9 +63,9 @@ int metadata_encode(const struct file_metadata *m, const struct attributes *pair
                     struct attributes *out);
 /* If the record is missing, as in a listing, or malformed, `out` has only what the mode and the time say. */
 void metadata_decode(const struct attributes *a, struct file_metadata *out);
-/* Removes what the policy does not restore. Returns true if that included a privilege or an extended attribute for
- * which the user should get a notice. */
-bool metadata_restrict(struct file_metadata *m, const struct metadata_policy *policy);
+/* Removes what the policy does not restore. The name decides whether an entry is a directory, whatever its mode claims.
+ * Returns true if a privilege or an extended attribute was removed for which the user should get a notice. */
+bool metadata_restrict(struct file_metadata *m, bool is_directory, const struct metadata_policy *policy);
 
 /* Iterates over the extended attributes; *offset starts at 0. */
 bool metadata_next_xattr(const struct file_metadata *m, size_t *offset, struct metadata_xattr *out);

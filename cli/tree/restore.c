@@ -286,7 +286,8 @@ static int read_destination(struct tree_restoring *r) {
     }
     exit_code = exit_code ? exit_code : remote_index_load_records(o, &t->source, &t->destination);
     for (size_t i = 0; i < t->source.count; i++) {
-        (void)metadata_restrict(&t->source.all[i]->metadata, &o->policy); /* files report this when they are written */
+        struct tree_entry *e = t->source.all[i];
+        (void)metadata_restrict(&e->metadata, e->is_directory, &o->policy); /* fetching gives the notice */
     }
     if (exit_code == CLI_DONE && r->root >= 0) {
         t->destination.all[0]->is_implied = is_blank_root(r);

@@ -139,7 +139,7 @@ static int fetch(struct file_restoring *f) {
     }
     memcpy(digest.bytes, head.u.head.digest, sizeof(digest.bytes));
     metadata_decode(&head.u.head.attributes, &f->metadata);
-    if (metadata_restrict(&f->metadata, &o->policy)) {
+    if (metadata_restrict(&f->metadata, false, &o->policy)) {
         f->tree->withheld = true;
     }
     return (S_ISLNK(f->metadata.mode) ? write_link : write_file)(f, head.u.head.size,

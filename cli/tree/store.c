@@ -58,9 +58,9 @@ static int store_entry(void *ctx, struct pool_worker *w, void *job) {
         return CLI_DONE; /* a bucket has no metadata */
     }
     const struct tree_entry *stored = e->counterpart && e->counterpart->name ? e->counterpart : NULL;
-    e->metadata.flags |= stored                                   ? stored->metadata.flags & METADATA_ESCAPED
-                         : name_has_escapes(name + strlen(t->to)) ? METADATA_ESCAPED
-                                                                  : 0;
+    e->metadata.flags |= stored                   ? stored->metadata.flags & METADATA_ESCAPED
+                         : name_has_escapes(name) ? METADATA_ESCAPED
+                                                  : 0;
     (void)snprintf(path, sizeof(path), "%s/%s", t->from, e->path);
     struct upload u = {.local = &w->local,
                        .progress = &t->progress,

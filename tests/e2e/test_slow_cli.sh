@@ -18,7 +18,7 @@ refused 2 "cannot be a name" "a name with a control character" put 1 "$work/file
 refused 2 "cannot be a name" "a name that is not UTF-8" put 1 "$work/file" "$(printf 'a\377b')"
 refused 2 "cannot be a name.*no capitals" "a bucket in capitals" put 1 "$work/file" Bucket/key
 refused 2 "not a version" "a version that is none" put 1 "$work/file" x --if-version 12
-refused 2 "once" "both conditions" put 1 "$work/file" x --if-absent --if-version 00000000000000000000000000000000
+refused 2 "only one" "both conditions" put 1 "$work/file" x --if-absent --if-version 00000000000000000000000000000000
 refused 2 "NAME" "standard input without a name" "$SHOAL" put -d "$work/1" -
 refused 2 "replicas" "no replicas" "$SHOAL" init -d "$work/x" --replicas 0
 refused 2 "power of two" "seven arcs" "$SHOAL" init -d "$work/x" --arcs 7

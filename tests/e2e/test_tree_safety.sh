@@ -184,6 +184,15 @@ s put d/a d/b s3://photos/two/
 is "$(files s3://photos/two/)" "photos/two/a photos/two/b"
 fails 2 "two files" put d/a one/a photos/two/
 fails 2 "end with a folder" put d/a d/b photos/two
+fails 2 "empty" put d/a ''
+fails 2 "empty" get photos/a ''
+fails 2 "not a stored folder" rm -r ''
+fails 2 "only once" put --fence a:1 --fence b:2 d/a photos/fenced
+fails 2 "only one version" rm --version "$(printf '%032d' 1)" --version "$(printf '%032d' 2)" photos/a
+s put -r "odd/$latin" d b/several/
+s get -r b/several/ several
+s get -r "b/several/$latin"
+diff -r "several/$latin" "$latin" || fail "a folder does not get its original name back"
 s put -r d
 s get -r d d.back
 diff -r d d.back || fail "get -r does not find what put -r stored"

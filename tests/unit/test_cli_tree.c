@@ -123,12 +123,19 @@ static void a_record_is_hidden_from_the_pairs_and_useless_when_cut(void **state)
     metadata_release(&read);
     while (a.user_size-- > 0) {
         metadata_decode(&a, &read);
-        (void)metadata_restrict(&read, &trusting);
+        (void)metadata_restrict(&read, false, &trusting);
         assert_int_equal(read.mode, S_IFREG | 0755);
         assert_false(read.flags & METADATA_OWNER);
         metadata_release(&read);
     }
     buf_release(&space);
+}
+
+static void a_file_that_claims_to_be_a_directory_gets_no_setuid(void **state) {
+    struct file_metadata m = {.mode = S_IFDIR | 04755, .flags = METADATA_OWNER};
+    (void)state;
+    assert_true(metadata_restrict(&m, false, &(const struct metadata_policy){.owners = true}));
+    assert_int_equal(m.mode, S_IFREG | 0755);
 }
 
 static void a_forged_record_links_to_no_file_of_another_owner(void **state) {
@@ -156,6 +163,7 @@ int main(void) {
         cmocka_unit_test(every_name_escapes_to_a_valid_key_and_back),
         cmocka_unit_test(unescaping_makes_no_slash_dot_or_nul),
         cmocka_unit_test(a_record_is_hidden_from_the_pairs_and_useless_when_cut),
+        cmocka_unit_test(a_file_that_claims_to_be_a_directory_gets_no_setuid),
         cmocka_unit_test(a_forged_record_links_to_no_file_of_another_owner),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
