@@ -75,7 +75,7 @@ int cli_finish_output(void) {
     if (fflush(stdout) == 0 && ferror(stdout) == 0) {
         return CLI_DONE;
     }
-    cli_error("standard output: %s", strerror(errno));
+    cli_error("cannot write to standard output: %s", strerror(errno));
     return CLI_FAILED;
 }
 
@@ -103,13 +103,14 @@ static int cli_default_dir(struct cli_args *args) {
     if ((!own && system_node_find(args->dir, sizeof(args->dir))) || usable) {
         return CLI_END;
     }
-    return cli_refuse(args, "%s: no data directory: give one with -d DIR", args->command->name);
+    return cli_refuse(args, "%s: cannot determine the data directory; use -d DIR or set SHOAL_DATA",
+                      args->command->name);
 }
 
 static int cli_bad_option(struct cli_args *args, int code) {
     const char *text = args->argv[optind - 1];
     char letter[3] = {'-', (char)optopt, '\0'};
-    /* An unknown letter may stand inside a cluster of them, so it is named by itself. */
+    /* A short option may be part of a group such as -rx, so report only its letter. */
     if (optopt != 0 && strncmp(text, "--", 2) != 0) {
         text = letter;
     }
@@ -140,7 +141,7 @@ int cli_next(struct cli_args *args) {
         args->dir_given = true;
         int size = snprintf(args->dir, sizeof(args->dir), "%s", optarg);
         if (size <= 0 || (size_t)size >= sizeof(args->dir)) {
-            return cli_refuse(args, "-d: not a directory name");
+            return cli_refuse(args, "option -d needs a path of 1 to %zu bytes", sizeof(args->dir) - 1);
         }
     }
 }
@@ -153,7 +154,7 @@ int cli_expect_operands(struct cli_args *args, int least, int most) {
     if (args->operand_count < least) {
         return cli_refuse(args, "%s: too few arguments", args->command->name);
     }
-    return cli_refuse(args, "%s: one argument too many: '%s'", args->command->name, args->operands[most]);
+    return cli_refuse(args, "%s: too many arguments, starting with '%s'", args->command->name, args->operands[most]);
 }
 
 int cli_expect_member(struct cli_args *args, int least, int most, struct cli_member *ret_member) {
@@ -168,7 +169,7 @@ int cli_expect_member(struct cli_args *args, int least, int most, struct cli_mem
         return CLI_END;
     }
     if (strlen(text) >= MEMBER_NAME_SIZE || !member_name_valid(text)) {
-        return cli_refuse(args, "%s: give the number or the name of a node as 'shoal status' shows it", text);
+        return cli_refuse(args, "'%s' is not a node number or name; 'shoal status' lists the nodes", text);
     }
     ret_member->name = text;
     return CLI_END;

@@ -22,6 +22,7 @@ done
 ok "help and version ignore -d"
 
 refused 2 "option -d needs a value" "-d without a directory" "$SHOAL" -d
+refused 2 "option -d needs a path" "-d with an empty path" "$SHOAL" -d '' ls
 refused 2 "--json must come after the command" "another option before the command" "$SHOAL" -d "$work/1" --json ls
 refused 2 "unknown command 'lsx'" "an unknown command after -d" "$SHOAL" -d "$work/1" lsx
 expect 2 "-d DIR without a command" "$SHOAL" -d "$work/1"
