@@ -261,7 +261,7 @@ Stop it:
 
   $stop
 
-More: $shoal help, or man $here/cli/shoal.1
+More: $shoal help, or man $build/reference/shoal.1
 END
 }
 

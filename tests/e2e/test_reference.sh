@@ -26,13 +26,14 @@ accepts() { # COMMAND OPTION
     ! contains "$("$SHOAL" "$1" "$2" --no-such-option --no-such-option 2>&1 </dev/null)" "unknown option $2;"
 }
 
-# The candidates are the long options of all commands, taken from the sources, and their one-letter forms.
-candidates=$(cat "$e2e"/../../cli/*.[ch] "$e2e"/../../cli/*/*.[ch] | tee "$work/sources" |
-    sed -En 's/.*\{"([a-z0-9-]+)", (no|required|optional)_argument.*/--\1/p' | sort -u)
-letters=$(sed -n 's/.*CLI_SHORT_OPTIONS "\([^"]*\)".*/\1/p' "$work/sources" | grep -o '[a-zA-Z]' | sort -u | sed 's/^/-/')
-if ! contains "$candidates" --if-absent || ! contains "$letters" -r; then
-    fail "found no option table in the sources"
-fi
+# Prints the options that the files may define: each string that could be a long option, and the short options.
+candidates_in() { # FILE...
+    grep -ohE '"[a-z][a-z0-9-]+"' "$@" | sed 's/"\(.*\)"/--\1/' | sort -u
+    sed -n 's/.*_SHORT[A-Z_]* "\([^"]*\)".*/\1/p' "$@" | grep -o '[a-zA-Z]' | sort -u | sed 's/^/-/'
+}
+
+cli=$e2e/../../cli
+shared=$(candidates_in "$cli/cli.h" "$cli/tree/options.h")
 problems=
 for command in $commands; do
     case $command in help | version) continue ;; esac
@@ -43,7 +44,10 @@ for command in $commands; do
     for option in $listed; do
         accepts "$command" "$option" || problems="$problems $command rejects $option;"
     done
-    for option in -d $letters $candidates; do
+    source=$(grep -l "^const struct cli_command command_$(echo "$command" | tr - _) = " "$cli"/*.c) ||
+        fail "no file defines the command $command"
+    [ "$command" != node ] || source=$cli/node_options.c
+    for option in -d $shared $(candidates_in "$source"); do
         # An abbreviation of a listed option counts as listed.
         if ! contains " -h --help $listed" " $option" && accepts "$command" "$option"; then
             problems="$problems the help of $command omits $option;"
