@@ -49,8 +49,7 @@ static int take_files(const char *text, struct bucket_settings *s) {
 }
 
 static int take_size(const char *text, struct bucket_settings *s) {
-    int rc = parse_size(text, &s->bytes_max);
-    return rc == 0 && s->bytes_max == 0 && strpbrk(text, "123456789") ? ERR_INVALID : rc; /* rounded to "no limit" */
+    return parse_size(text, &s->bytes_max);
 }
 
 static const struct bucket_setting settings[] = {

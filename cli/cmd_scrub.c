@@ -20,7 +20,7 @@ static int scrub_read_options(struct cli_args *args, struct client_message *requ
             request->u.scrub.now = true;
         } else if (strcmp(optarg, "auto") == 0) {
             request->u.scrub.rate_bytes = 0;
-        } else if (parse_size(optarg, &request->u.scrub.rate_bytes) != 0 || request->u.scrub.rate_bytes == 0 ||
+        } else if (parse_rate(optarg, &request->u.scrub.rate_bytes) != 0 || request->u.scrub.rate_bytes == 0 ||
                    request->u.scrub.rate_bytes == CLIENT_SIZE_UNKNOWN) {
             return cli_refuse(args, "scrub: --rate %s: expected bytes per second, such as 10MiB, or auto", optarg);
         }

@@ -2,14 +2,73 @@
 
 #include <stdbool.h>
 #include <string.h>
+#include <strings.h>
 
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
 
-#define DECIMALS_MAX 3
+#define DIGITS "0123456789"
+#define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+#define SPELLINGS_MAX 6
+#define DAY_MS 86400000ull
 
-/* Digits at *text, which moves past them. No digit, or a number over UINT64_MAX, is an error. */
+struct unit {
+    uint64_t factor;
+    const char *spellings[SPELLINGS_MAX]; /* compared without regard to case */
+};
+
+/* Both tables end with a factor of 0. */
+static const struct unit size_units[] = {
+    {1, {"", "B", "byte", "bytes"}},
+    {1000ull, {"kB", "kilobyte", "kilobytes"}},
+    {1000000ull, {"MB", "megabyte", "megabytes"}},
+    {1000000000ull, {"GB", "gigabyte", "gigabytes"}},
+    {1000000000000ull, {"TB", "terabyte", "terabytes"}},
+    {1000000000000000ull, {"PB", "petabyte", "petabytes"}},
+    {1000000000000000000ull, {"EB", "exabyte", "exabytes"}},
+    {1ull << 10, {"K", "Ki", "KiB", "kibibyte", "kibibytes"}},
+    {1ull << 20, {"M", "Mi", "MiB", "mebibyte", "mebibytes"}},
+    {1ull << 30, {"G", "Gi", "GiB", "gibibyte", "gibibytes"}},
+    {1ull << 40, {"T", "Ti", "TiB", "tebibyte", "tebibytes"}},
+    {1ull << 50, {"P", "Pi", "PiB", "pebibyte", "pebibytes"}},
+    {1ull << 60, {"E", "Ei", "EiB", "exbibyte", "exbibytes"}},
+    {0},
+};
+
+static const struct unit duration_units[] = {
+    {1, {"ms", "msec", "msecs", "millisecond", "milliseconds"}},
+    {1000, {"s", "sec", "secs", "second", "seconds"}},
+    {60000, {"m", "min", "mins", "minute", "minutes"}},
+    {3600000, {"h", "hr", "hrs", "hour", "hours"}},
+    {DAY_MS, {"d", "day", "days"}},
+    {7 * DAY_MS, {"w", "wk", "wks", "week", "weeks"}},
+    {30 * DAY_MS, {"mo", "month", "months"}},
+    {365 * DAY_MS, {"y", "yr", "yrs", "year", "years"}},
+    {0},
+};
+
+/* A decimal number as it was typed. */
+struct decimal {
+    uint64_t whole;
+    const char *fraction; /* the digits after the point, without trailing zeros */
+    size_t fraction_size;
+};
+
+/* Each take_ function reads at *text and advances it. */
+
+/* Skips ASCII white space, and the no-break and thin spaces that documents put between a number and its unit. */
+static void take_blanks(const char **text) {
+    static const char *const blanks[] = {" ", "\t", "\r", "\n", "\xc2\xa0", "\xe2\x80\x89", "\xe2\x80\xaf"};
+    for (size_t i = 0; i < sizeof(blanks) / sizeof(blanks[0]);) {
+        size_t size = strlen(blanks[i]);
+        bool found = strncmp(*text, blanks[i], size) == 0;
+        *text += found ? size : 0;
+        i = found ? 0 : i + 1;
+    }
+}
+
+/* Fails if there is no digit, or if the number exceeds UINT64_MAX. */
 static int take_number(const char **text, uint64_t *ret_number) {
     const char *p = *text;
     uint64_t v = 0;
@@ -26,95 +85,106 @@ static int take_number(const char **text, uint64_t *ret_number) {
     return 0;
 }
 
-/* ".5" as thousandths. */
-static int take_fraction(const char **text, uint64_t *ret_thousandths) {
-    const char *p = *text;
-    *ret_thousandths = 0;
-    if (*p != '.') {
-        return 0;
-    }
-    uint64_t v;
-    p++;
-    const char *first = p;
-    if (take_number(&p, &v) != 0 || p - first > DECIMALS_MAX) {
+/* "2", "2.5" or ".5". A comma is not accepted: 1,500 has two readings. */
+static int take_decimal(const char **text, struct decimal *out) {
+    struct decimal d = {0};
+    if (**text != '.' && take_number(text, &d.whole) != 0) {
         return ERR_INVALID;
     }
-    for (size_t i = (size_t)(p - first); i < DECIMALS_MAX; i++) {
-        v *= 10;
+    if (**text == '.') {
+        d.fraction = *text + 1;
+        d.fraction_size = strspn(d.fraction, DIGITS);
+        if (d.fraction_size == 0) {
+            return ERR_INVALID;
+        }
+        *text = d.fraction + d.fraction_size;
     }
-    CHECK(v < 1000);
-    *text = p;
-    *ret_thousandths = v;
+    while (d.fraction_size > 0 && d.fraction[d.fraction_size - 1] == '0') {
+        d.fraction_size--;
+    }
+    *out = d;
     return 0;
 }
 
-static int size_unit(const char *text, uint64_t *ret_unit) {
-    static const char letters[] = "kMGTPE";
-    uint64_t thousands = 1;
-    uint64_t binary = 1;
-    *ret_unit = 1;
-    if (text[0] == '\0' || strcmp(text, "B") == 0) {
-        return 0;
+static int take_unit(const char **text, const struct unit *units, uint64_t *ret_factor) {
+    size_t size = strspn(*text, LETTERS);
+    if (units == duration_units && size == 1 && **text == 'M') {
+        return ERR_INVALID; /* months to systemd and rclone, minutes to others */
     }
-    for (size_t i = 0; letters[i] != '\0'; i++) {
-        thousands *= 1000;
-        binary *= 1024;
-        if (text[0] != letters[i] && !(text[0] == 'K' && letters[i] == 'k')) {
-            continue;
+    for (const struct unit *u = units; u->factor != 0; u++) {
+        for (size_t i = 0; i < SPELLINGS_MAX && u->spellings[i]; i++) {
+            if (strlen(u->spellings[i]) == size && strncasecmp(*text, u->spellings[i], size) == 0) {
+                *text += size;
+                *ret_factor = u->factor;
+                return 0;
+            }
         }
-        bool decimal = strcmp(text + 1, "B") == 0;
-        *ret_unit = decimal ? thousands : binary;
-        return decimal || text[1] == '\0' || strcmp(text + 1, "iB") == 0 || strcmp(text + 1, "i") == 0 ? 0
-                                                                                                       : ERR_INVALID;
     }
     return ERR_INVALID;
 }
 
-int parse_size(const char *text, uint64_t *ret_bytes) {
-    CHECK(text && ret_bytes);
-    uint64_t whole, thousandths, unit, bytes;
-    if (take_number(&text, &whole) != 0 || take_fraction(&text, &thousandths) != 0 || size_unit(text, &unit) != 0) {
+/* Multiplies and rounds down. A fraction of the smallest unit is an error, and so is a positive number that would
+ * become 0, because 0 often means "no limit". */
+static int decimal_scale(const struct decimal *d, uint64_t factor, uint64_t *ret_value) {
+    CHECK(factor > 0 && factor <= UINT64_MAX / 10);
+    uint64_t part = 0, value;
+    for (size_t i = d->fraction_size; i > 0; i--) {
+        part = (part + (uint64_t)(d->fraction[i - 1] - '0') * factor) / 10;
+    }
+    if (__builtin_mul_overflow(d->whole, factor, &value) || __builtin_add_overflow(value, part, &value)) {
         return ERR_INVALID;
     }
-    uint64_t part = unit / 1000 * thousandths + unit % 1000 * thousandths / 1000;
-    if (__builtin_mul_overflow(whole, unit, &bytes) || __builtin_add_overflow(bytes, part, &bytes)) {
+    if (d->fraction_size > 0 && (factor == 1 || value == 0)) {
+        return ERR_INVALID;
+    }
+    *ret_value = value;
+    return 0;
+}
+
+/* A number and its unit, with any blanks around them. */
+static int take_quantity(const char **text, const struct unit *units, uint64_t *ret_value) {
+    struct decimal number;
+    uint64_t factor;
+    take_blanks(text);
+    if (take_decimal(text, &number) != 0) {
+        return ERR_INVALID;
+    }
+    take_blanks(text);
+    if (take_unit(text, units, &factor) != 0) {
+        return ERR_INVALID;
+    }
+    take_blanks(text);
+    return decimal_scale(&number, factor, ret_value);
+}
+
+static int parse_bytes(const char *text, const char *optional_suffix, uint64_t *ret_bytes) {
+    CHECK(text && ret_bytes);
+    uint64_t bytes;
+    if (take_quantity(&text, size_units, &bytes) != 0 || (*text != '\0' && strcmp(text, optional_suffix) != 0)) {
         return ERR_INVALID;
     }
     *ret_bytes = bytes;
     return 0;
 }
 
-static int take_duration_unit(const char **text, uint64_t *ret_ms) {
-    static const struct {
-        const char *name;
-        uint64_t ms;
-    } units[] = {{"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}, {"w", 604800000}};
-    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
-        size_t size = strlen(units[i].name);
-        if (strncmp(*text, units[i].name, size) == 0) {
-            *text += size;
-            *ret_ms = units[i].ms;
-            return 0;
-        }
-    }
-    return ERR_INVALID;
+int parse_size(const char *text, uint64_t *ret_bytes) {
+    return parse_bytes(text, "", ret_bytes);
+}
+
+int parse_rate(const char *text, uint64_t *ret_bytes_per_second) {
+    /* Unlike "500mb" for a size, "100Mb/s" commonly means bits. */
+    return strstr(text, "b/s") ? ERR_INVALID : parse_bytes(text, "/s", ret_bytes_per_second);
 }
 
 int parse_duration(const char *text, uint64_t *ret_ms) {
     CHECK(text && ret_ms);
     uint64_t total = 0;
-    if (*text == '\0') {
-        return ERR_INVALID;
-    }
-    while (*text != '\0') {
-        uint64_t number, unit, ms;
-        if (take_number(&text, &number) != 0 || take_duration_unit(&text, &unit) != 0) {
+    do {
+        uint64_t ms;
+        if (take_quantity(&text, duration_units, &ms) != 0 || __builtin_add_overflow(total, ms, &total)) {
             return ERR_INVALID;
         }
-        if (__builtin_mul_overflow(number, unit, &ms) || __builtin_add_overflow(total, ms, &total)) {
-            return ERR_INVALID;
-        }
-    }
+    } while (*text != '\0');
     *ret_ms = total;
     return 0;
 }

@@ -1,5 +1,6 @@
-/* What people type: sizes, durations, numbers, versions. All return 0 or ERR_INVALID and leave the output untouched
- * on failure. Nothing but the value may be in the text. */
+/* Parses typed values: sizes, durations, numbers and versions. Every function returns 0 or ERR_INVALID, and leaves
+ * its output untouched on failure. The text must hold only the value. Sizes and durations may have a decimal
+ * fraction, white space around numbers and units, and units in either case or as words. */
 #ifndef SHOAL_PARSE_H
 #define SHOAL_PARSE_H
 
@@ -8,15 +9,19 @@
 
 #define VERSION_SIZE 16
 
-/* "4096", "500MB" (powers of 1000), "10GiB" or "10G" (powers of 1024), up to three decimals: "1.5TiB". Bytes. */
+/* "4096", "500MB" (powers of 1000), "10 GiB" or "1.5g" (powers of 1024), rounded down to whole bytes. A fraction
+ * of a byte, such as "0.5", is refused. */
 int parse_size(const char *text, uint64_t *ret_bytes);
-/* "30s", "30m", "1h", "7d", and sums like "1h30m". Milliseconds. A bare number is refused: of what? */
+/* A size, optionally followed by "/s". */
+int parse_rate(const char *text, uint64_t *ret_bytes_per_second);
+/* "30s", "90min", "1.5h", "30 days", or a sum such as "1h30m". A month has 30 days and a year 365. A number without
+ * a unit is refused, and so is the ambiguous unit "M". */
 int parse_duration(const char *text, uint64_t *ret_ms);
 /* A decimal number from least to most. */
 int parse_count(const char *text, uint64_t least, uint64_t most, uint64_t *ret_count);
 /* 32 hex digits, as `shoal stat` shows them. */
 int parse_version(const char *text, uint8_t ret_version[VERSION_SIZE]);
-/* What follows the last slash of a path; ERR_INVALID when that is nothing, "." or "..". */
+/* The last component of a path; ERR_INVALID if it is empty, "." or "..". */
 int parse_base_name(const char *path, const char **ret_base);
 
 #endif

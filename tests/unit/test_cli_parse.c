@@ -31,6 +31,26 @@ static void sizes_are_read_in_powers_of_1000_and_1024(void **state) {
                 {"1.5TiB", 1649267441664},
                 {"0.001MB", 1000},
                 {"2.5kB", 2500},
+                {"1 GiB", 1073741824},
+                {"10g", 10737418240},
+                {"500mb", 500000000},
+                {"500Mb", 500000000},
+                {"2gib", 2147483648},
+                {"1KB", 1000},
+                {"4Mi", 4194304},
+                {"17b", 17},
+                {"17 bytes", 17},
+                {"2 Terabytes", 2000000000000},
+                {" 1 kB \r\n", 1000},
+                {"1\xc2\xa0"
+                 "GB",
+                 1000000000},
+                {".5k", 512},
+                {"1.2345MB", 1234500},
+                {"1.0", 1},
+                {"0.0", 0},
+                {"1.001k", 1025},
+                {"15.999999999999999999999EiB", UINT64_MAX},
                 {"15EiB", 17293822569102704640ull},
                 {"18446744073709551615", UINT64_MAX}};
     for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
@@ -46,28 +66,50 @@ static void what_is_no_size_is_refused(void **state) {
                                       "GiB",
                                       "-1",
                                       "+1",
-                                      " 1",
-                                      "1 ",
-                                      "1 GiB",
                                       "1X",
                                       "1MiBB",
                                       "1MBi",
                                       "1.",
-                                      "1.2345",
                                       "1..5",
                                       "1e3",
                                       "0x10",
                                       "16EiB",
                                       "1bb",
-                                      "1KB ",
                                       "18446744073709551616",
                                       "99999999999999999999999",
                                       "18446744073709551615k",
-                                      "1BB"};
+                                      "1BB",
+                                      " ",
+                                      ".",
+                                      "0.5",
+                                      "1.5",
+                                      "0.5B",
+                                      "0.0001k",
+                                      "1,5G",
+                                      "1,000",
+                                      "1 000",
+                                      "1G 1M",
+                                      "1 G B",
+                                      "10Mbit",
+                                      "10MB/s",
+                                      "50%"};
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         uint64_t v = 7;
         assert_int_equal(parse_size(bad[i], &v), ERR_INVALID);
         assert_int_equal(v, 7);
+    }
+}
+
+static void a_rate_is_a_size_per_second(void **state) {
+    (void)state;
+    uint64_t v = 7;
+    assert_int_equal(parse_rate("10MiB", &v), 0);
+    assert_int_equal(v, 10485760);
+    assert_int_equal(parse_rate("5 MB/s", &v), 0);
+    assert_int_equal(v, 5000000);
+    static const char *const bad[] = {"/s", "5MB/h", "100Mb/s", "100Mbit/s", "100Mbps"};
+    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+        assert_int_equal(parse_rate(bad[i], &v), ERR_INVALID);
     }
 }
 
@@ -76,9 +118,44 @@ static void durations_are_sums_of_numbers_with_units(void **state) {
     static const struct {
         const char *text;
         uint64_t ms;
-    } good[] = {{"250ms", 250},     {"30s", 30000},     {"30m", 1800000}, {"1h", 3600000}, {"7d", 604800000},
-                {"2w", 1209600000}, {"1h30m", 5400000}, {"1m1ms", 60001}, {"0s", 0}};
-    static const char *const bad[] = {"", "1", "h", "1h30", "-1h", "1 h", "1y", "1h ", "1.5h", "99999999999999999w"};
+    } good[] = {{"250ms", 250},
+                {"30s", 30000},
+                {"30m", 1800000},
+                {"1h", 3600000},
+                {"7d", 604800000},
+                {"2w", 1209600000},
+                {"1h30m", 5400000},
+                {"1m1ms", 60001},
+                {"0s", 0},
+                {"90min", 5400000},
+                {"30days", 2592000000},
+                {"1.5h", 5400000},
+                {"1y", 31536000000},
+                {"6 months", 15552000000},
+                {"1 hour 30 minutes", 5400000},
+                {"1h 30m", 5400000},
+                {"24H", 86400000},
+                {"2 Weeks", 1209600000},
+                {".5s", 500},
+                {"10sec", 10000},
+                {" 1h\r\n", 3600000}};
+    static const char *const bad[] = {"",
+                                      "1",
+                                      "h",
+                                      "1h30",
+                                      "-1h",
+                                      " ",
+                                      "0",
+                                      "1M",
+                                      "1,5h",
+                                      "1.h",
+                                      "1:30",
+                                      "0.5ms",
+                                      "0.0001s",
+                                      "1 fortnight",
+                                      "1h m",
+                                      "99999999999999999w",
+                                      "500000000y500000000y"};
     uint64_t v;
     for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
         assert_int_equal(parse_duration(good[i].text, &v), 0);
@@ -203,6 +280,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(sizes_are_read_in_powers_of_1000_and_1024),
         cmocka_unit_test(what_is_no_size_is_refused),
+        cmocka_unit_test(a_rate_is_a_size_per_second),
         cmocka_unit_test(durations_are_sums_of_numbers_with_units),
         cmocka_unit_test(counts_keep_to_their_range),
         cmocka_unit_test(versions_are_32_hex_digits),
