@@ -1,8 +1,9 @@
 #include "cli/meta.h"
 
+#include <ctype.h>
 #include <string.h>
 
-#define KEY_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789-_."
+#define KEY_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
 #define PAIRS_MAX (ATTRIBUTES_USER_MAX / 2)
 
 static bool meta_has(const struct metadata *m, const char *key, size_t key_size) {
@@ -17,21 +18,46 @@ static bool meta_has(const struct metadata *m, const char *key, size_t key_size)
     return false;
 }
 
+/* Returns the value that follows a key, or NULL. In "KEY=VALUE" every byte after the sign belongs to the value; in
+ * "KEY = VALUE" and in an HTTP header, "KEY: VALUE", the leading spaces do not. */
+static const char *value_after(const char *key_end) {
+    if (key_end[0] == '=') {
+        return key_end + 1;
+    }
+    const char *sign = key_end + strspn(key_end, " ");
+    return sign[0] == '=' || strncmp(sign, ": ", 2) == 0 ? sign + 1 + strspn(sign + 1, " ") : NULL;
+}
+
+static int refuse_too_large(struct cli_args *args) {
+    return cli_refuse(args, "%s: --meta: the keys and values take more than %d bytes in total; shorten them",
+                      args->command->name, ATTRIBUTES_USER_MAX);
+}
+
 int meta_add(struct cli_args *args, struct metadata *m, const char *pair) {
-    size_t key = strspn(pair, KEY_CHARACTERS), size = strlen(pair);
-    if (key == 0 || pair[key] != '=') {
-        return cli_refuse(args, "%s: --meta %s: give KEY=VALUE, with a KEY of a-z, 0-9, '-', '_' and '.'",
+    char key[ATTRIBUTES_USER_MAX];
+    size_t key_size = strspn(pair, KEY_CHARACTERS);
+    const char *value = value_after(pair + key_size);
+    if (key_size == 0 || !value) {
+        return cli_refuse(args,
+                          "%s: --meta %s: expected KEY=VALUE, with a KEY of ASCII letters, digits, '-', '_' and '.'",
                           args->command->name, pair);
+    }
+    if (key_size > sizeof(key)) {
+        return refuse_too_large(args);
+    }
+    for (size_t i = 0; i < key_size; i++) {
+        key[i] = (char)tolower((unsigned char)pair[i]);
     }
     if (m->count == 0) {
         buf_init(&m->pairs, ATTRIBUTES_USER_MAX);
         buf_init(&m->whole, ATTRIBUTES_USER_MAX);
     }
-    if (meta_has(m, pair, key)) {
-        return cli_refuse(args, "%s: --meta gives '%.*s' twice", args->command->name, (int)key, pair);
+    if (meta_has(m, key, key_size)) {
+        return cli_refuse(args, "%s: --meta sets the key '%.*s' twice; give each key once (case is ignored)",
+                          args->command->name, (int)key_size, key);
     }
-    cbor_put_text(&m->pairs, pair, key);
-    cbor_put_text(&m->pairs, pair + key + 1, size - key - 1);
+    cbor_put_text(&m->pairs, key, key_size);
+    cbor_put_text(&m->pairs, value, strlen(value));
     m->count++;
     return CLI_END;
 }
@@ -43,8 +69,7 @@ int meta_attach(struct cli_args *args, struct metadata *m, struct attributes *ou
     cbor_put_array(&m->whole, 2 * (uint64_t)m->count);
     buf_append(&m->whole, m->pairs.bytes, m->pairs.size);
     if (m->pairs.error || m->whole.error) {
-        return cli_refuse(args, "%s: what --meta attaches has more than %d bytes in all", args->command->name,
-                          ATTRIBUTES_USER_MAX);
+        return refuse_too_large(args);
     }
     out->user = m->whole.bytes;
     out->user_size = m->whole.size;
@@ -53,7 +78,11 @@ int meta_attach(struct cli_args *args, struct metadata *m, struct attributes *ou
     meta_read(&r, out);
     while (meta_next(&r, &key, &value)) {
     }
-    return r.left == 0 ? CLI_END : cli_refuse(args, "%s: a value of --meta is no UTF-8", args->command->name);
+    if (r.left > 0) {
+        return cli_refuse(args, "%s: --meta: a value is not valid UTF-8; convert it, for example with iconv",
+                          args->command->name);
+    }
+    return CLI_END;
 }
 
 void meta_release(struct metadata *m) {

@@ -1,4 +1,4 @@
-/* What users attach to a file: keys with values, as attributes.h has them. */
+/* User metadata of a file: key-value pairs, encoded as attributes.h describes. */
 #ifndef SHOAL_META_H
 #define SHOAL_META_H
 
@@ -10,12 +10,13 @@
 
 struct metadata {
     uint32_t count;
-    struct buf pairs; /* zeros: none yet */
+    struct buf pairs; /* uninitialised while count is 0 */
     struct buf whole;
 };
-/* "KEY=VALUE": CLI_END, or complains and gives CLI_STOP. */
+/* Adds "KEY=VALUE" or "KEY: VALUE", with the key in lower case. Returns CLI_END, or prints an error and returns
+ * CLI_STOP. */
 int meta_add(struct cli_args *args, struct metadata *m, const char *pair);
-/* All that were added; valid until meta_release. */
+/* Points `out` to the added pairs, which are valid until meta_release. Returns as meta_add does. */
 int meta_attach(struct cli_args *args, struct metadata *m, struct attributes *out);
 void meta_release(struct metadata *m);
 

@@ -120,6 +120,14 @@ shoal cp described copied && [ "$(stat_json 1 copied '.meta["content-type"]')" =
     fail "a copy has lost what was attached"
 refused 2 'KEY=VALUE' "what has no key cannot be attached" shoal put --meta nothing first
 refused 2 "'a' twice" "nor one key twice" shoal put --meta a=1 --meta ab=2 --meta a=3 first
+refused 2 "'a' twice" "nor one key in two cases" shoal put --meta a=1 --meta A=2 first
+refused 2 'not valid UTF-8' "nor a Latin-1 value" shoal put --meta "a=$(printf 'K\366ln')" first
+refused 2 'KEY=VALUE' "nor a key with a colon" shoal put --meta dc:title=x first
+shoal put --meta Content-Type=Text/X --meta 'Cache-Control: max-age=60' --meta 'a = b' --meta 'c= d' first typed ||
+    fail "cannot attach metadata as people type it"
+[ "$(stat_json 1 typed '.meta | [.["content-type"], .["cache-control"], .a, .c] | join("|")')" = \
+    'Text/X|max-age=60|b| d' ] || fail "stat: $(shoal stat typed)"
+shoal rm typed || fail "cannot remove"
 refused 2 'more than 2048 bytes' "nor too much" shoal put --meta "x=$(head -c 3000 /dev/zero | tr '\0' x)" first
 shoal put first "$(printf 'odd\342\200\256gpj.exe')" || fail "cannot store"
 shoal ls --json odd | grep -qF 'odd\u202egpj.exe' || fail "a name that turns its direction: $(shoal ls --json odd)"
