@@ -1,13 +1,15 @@
 #include "cli/node_options.h"
 
+#include <fcntl.h>
 #include <grp.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/parse.h"
+#include "cli/pasted_ticket.h"
 #include "cli/settings.h"
 #include "crypto/check.h"
-#include "crypto/errors.h"
 #include "node/uv/net_addr.h"
 
 #define OPTION_FIRST 256 /* the getopt code of the table's first row */
@@ -50,53 +52,29 @@ static const char *read_peer(struct node_options *o, char *value) {
     return NULL;
 }
 
-static const char *decode_ticket(struct node_options *o, const char *text) {
-    int rc = ticket_decode(text, strlen(text), &o->ticket);
-    o->joining = rc == 0;
-    if (rc == ERR_VERSION) {
-        return "the ticket is from an incompatible version of shoal: upgrade the older program";
-    }
-    return rc != 0 ? "the ticket is incomplete or damaged: copy the whole output of 'shoal invite'" : NULL;
-}
-
-/* Reads one line and leaves the rest of the stream. */
-static const char *read_ticket(struct node_options *o, FILE *f, const char *if_missing) {
-    char line[TICKET_TEXT_MAX + 2] = "";
-    (void)setvbuf(f, NULL, _IONBF, 0); /* a buffer would keep a copy of the secret */
-    bool read = fgets(line, sizeof(line), f) && strlen(line) + 1 < sizeof(line);
-    const char *problem = read ? decode_ticket(o, line) : if_missing;
-    explicit_bzero(line, sizeof(line));
-    return problem;
+static const char *use_ticket(struct node_options *o, enum pasted_ticket_result result) {
+    o->joining = result == PASTED_TICKET_OK;
+    return pasted_ticket_problem(result);
 }
 
 /* Every user can read a process's arguments (proc(5), /proc/pid/cmdline), so the ticket is overwritten there. */
 static const char *read_join(struct node_options *o, char *value) {
     if (strcmp(value, "-") == 0) {
-        return read_ticket(o, stdin, "no ticket on standard input: pipe in the output of 'shoal invite'");
+        return use_ticket(o, pasted_ticket_read(STDIN_FILENO, &o->ticket));
     }
-    const char *problem = decode_ticket(o, value);
+    const char *problem = use_ticket(o, pasted_ticket_parse(value, &o->ticket));
     memset(value, '*', strlen(value));
     return problem;
 }
 
-static bool is_ticket(const char *text) {
-    struct ticket ticket;
-    bool is = ticket_decode(text, strlen(text), &ticket) == 0;
-    explicit_bzero(&ticket, sizeof(ticket));
-    return is;
-}
-
 static const char *read_join_file(struct node_options *o, char *value) {
-    const char *missing = "no ticket can be read from this file: check its name and permissions";
-    if (is_ticket(value)) {
-        return "expected a file name; give a ticket with --join";
+    int fd = open(value, O_RDONLY | O_NOCTTY | O_CLOEXEC);
+    if (fd < 0) {
+        return pasted_ticket_is_secret(value) ? "expected a file name; give a ticket with --join"
+                                              : "no ticket can be read from this file: check its name and permissions";
     }
-    FILE *f = fopen(value, "re");
-    if (!f) {
-        return missing;
-    }
-    const char *problem = read_ticket(o, f, missing);
-    (void)fclose(f);
+    const char *problem = use_ticket(o, pasted_ticket_read(fd, &o->ticket));
+    (void)close(fd);
     return problem;
 }
 
@@ -232,7 +210,7 @@ static int apply(struct cli_args *args, struct node_options *o, const struct opt
     if (!problem) {
         return CLI_END;
     }
-    if (!value || (row->flags & ROW_SECRET) || is_ticket(value)) {
+    if (!value || (row->flags & ROW_SECRET) || pasted_ticket_is_secret(value)) {
         return cli_refuse(args, "%s%s: %s", where, row->name, problem);
     }
     return cli_refuse(args, "%s%s %s: %s", where, row->name, value, problem);
@@ -331,7 +309,7 @@ void node_options_init(struct node_options *o) {
 }
 
 int node_options_expect_end(struct cli_args *args) {
-    if (args->operand_count > 0 && is_ticket(args->operands[0])) {
+    if (args->operand_count > 0 && pasted_ticket_is_secret(args->operands[0])) {
         return cli_refuse(args, "%s: give a ticket with --join", args->command->name);
     }
     return cli_expect_operands(args, 0, 0);

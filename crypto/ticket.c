@@ -14,7 +14,8 @@
 #define BASE64 sodium_base64_VARIANT_URLSAFE_NO_PADDING
 #define CHECKSUM_SIZE 4
 #define FIXED_SIZE (SWARM_ID_SIZE + TICKET_ID_SIZE + TICKET_SECRET_SIZE + 8 + 1)
-#define BODY_MAX (FIXED_SIZE + TICKET_HOSTS_MAX * (32 + TICKET_ADDR_SIZE) + CHECKSUM_SIZE)
+#define HOST_ID_SIZE 32
+#define BODY_MAX (FIXED_SIZE + TICKET_HOSTS_MAX * (HOST_ID_SIZE + TICKET_ADDR_SIZE) + CHECKSUM_SIZE)
 
 _Static_assert(HEAD_SIZE + sodium_base64_ENCODED_LEN(BODY_MAX, BASE64) <= TICKET_TEXT_MAX, "every ticket fits");
 _Static_assert(TICKET_ADDR_SIZE <= 256, "an address length is one byte");
@@ -209,6 +210,41 @@ int ticket_decode(const char *text, size_t size, struct ticket *out) {
 done:
     sodium_memzero(body, sizeof(body));
     return rc;
+}
+
+/* As ticket_measure, in bytes of the body. For a body that ends early, the result is a lower bound. */
+static size_t body_measure(const uint8_t *body, size_t size) {
+    size_t at = FIXED_SIZE, count = size >= FIXED_SIZE ? body[FIXED_SIZE - 1] : 1;
+    if (count == 0 || count > TICKET_HOSTS_MAX) {
+        return 0;
+    }
+    for (size_t i = 0; i < count; i++) {
+        at += HOST_ID_SIZE + 1;
+        size_t length = at <= size ? body[at - 1] : 1;
+        if (length == 0 || length >= TICKET_ADDR_SIZE) {
+            return 0;
+        }
+        for (size_t end = at + length; at < end; at++) {
+            if (at < size && (body[at] <= ' ' || body[at] > '~')) {
+                return 0;
+            }
+        }
+    }
+    return at + CHECKSUM_SIZE;
+}
+
+size_t ticket_measure(const char *text, size_t size) {
+    CHECK(text || size == 0);
+    if (head_decode(text, size) != 0) {
+        return 0;
+    }
+    uint8_t body[TICKET_TEXT_MAX / 4 * 3];
+    size_t digits = (size < TICKET_TEXT_MAX ? size : TICKET_TEXT_MAX) - HEAD_SIZE, body_size = 0;
+    digits -= digits % 4; /* only whole groups of base64 always decode */
+    int rc = sodium_base642bin(body, sizeof(body), text + HEAD_SIZE, digits, NULL, &body_size, NULL, BASE64);
+    size_t needed = rc == 0 ? body_measure(body, body_size) : 0;
+    sodium_memzero(body, sizeof(body));
+    return needed == 0 ? 0 : HEAD_SIZE + sodium_base64_encoded_len(needed, BASE64) - 1;
 }
 
 void ticket_release(struct ticket *t) {

@@ -36,8 +36,12 @@ struct ticket {
 /* Text with its terminator. ERR_TOO_LARGE when `capacity` is short; ERR_INVALID when there is no address, too many,
  * or one is empty, unterminated or not of printable ASCII without spaces. */
 int ticket_encode(const struct ticket *t, char *out, size_t capacity);
-/* ERR_INVALID (not a ticket / damaged), ERR_VERSION. White space around the text is ignored. */
+/* ERR_INVALID (not a ticket, or corrupt), ERR_VERSION. White space around the text is ignored. */
 int ticket_decode(const char *text, size_t size, struct ticket *out);
+/* Returns the size in characters that the ticket at the start of `text` must have, according to its host count and
+ * address lengths. The result exceeds `size` if the ticket is cut short, and is 0 if no ticket of this version can
+ * start with `text`. The checksum is not verified. `text` holds only characters of the ticket's alphabet. */
+size_t ticket_measure(const char *text, size_t size);
 void ticket_release(struct ticket *t); /* wipes */
 /* What the root group keeps instead of the secret: an Ed25519 key. */
 void ticket_key(const uint8_t secret[TICKET_SECRET_SIZE], uint8_t ret_key[TICKET_KEY_SIZE]);

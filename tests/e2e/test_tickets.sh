@@ -27,14 +27,16 @@ found 1 --arcs 64
 good=$(invite)
 [ "$(printf '%s\n' "$good" | wc -l)" -eq 1 ] || fail "invite prints more than the ticket"
 
-try_join 2 damaged "not a ticket at all" "hello"
-try_join 2 damaged "a ticket with one character changed" "$(printf %s "$good" | sed 's/^\(.\{30\}\)Y/\1z/; t
+try_join 2 "no ticket found" "not a ticket at all" "hello"
+try_join 2 mistyped "a ticket with one character changed" "$(printf %s "$good" | sed 's/^\(.\{30\}\)Y/\1z/; t
     s/./Y/31')"
-try_join 2 damaged "half a ticket" "$(printf %s "$good" | cut -c 1-60)"
+try_join 2 "cut short" "half a ticket" "$(printf %s "$good" | cut -c 1-60)"
 for option in "" "--join-file"; do
     refused 2 'with --join;' "a ticket behind '$option'" "$SHOAL" node -d "$work/guest" $option "$good"
     ! grep -qF "$good" "$work/stderr" || fail "the ticket is in the message"
 done
+refused 2 'with --join;' "most of a ticket as a file name" "$SHOAL" node -d "$work/guest" --join-file "${good%?????}"
+! grep -qF "${good%?????}" "$work/stderr" || fail "the ticket's secret is in the message"
 try_join 1 "belongs to another swarm" "a ticket with another secret" "$(forged secret)"
 try_join 1 "belongs to another swarm" "a ticket with an unknown number" "$(forged id)"
 try_join 1 "belongs to another swarm" "a ticket of another swarm at this address" "$(forged swarm)"
@@ -46,8 +48,8 @@ try_join 1 expired "an expired ticket" "$brief"
 # The swarm's own opinion counts, not what the text says.
 try_join 1 expired "an expired ticket made to look fresh" "$(printf '%s\n' "$brief" | "$TOOLS/forge_ticket" expires)"
 
-start 2 --join "$good"
-ok "a good ticket lets a node in"
+start 2 --join "$(printf '"%s"' "$good" | fold -w 72)"
+ok "a good ticket, quoted and wrapped, lets a node in"
 try_join 1 "already used" "the same ticket once more" "$good"
 
 # One that was refused comes in with a good ticket, into the same directory.
@@ -112,9 +114,11 @@ await 6
 tr '\0' ' ' <"/proc/$(pid_of 6)/cmdline" | grep -q "${hidden#shoal2}" && fail "the ticket stands in the list of processes"
 tr '\0' '\n' <"/proc/$(pid_of 6)/cmdline" | grep -q '^\*\**$' || fail "the ticket was not overwritten"
 ok "a ticket on the command line is overwritten there"
-invite >"$work/ticket"
+{ printf '\357\273\277\n'; invite | fold -w 76; } | sed 's/$/\r/' >"$work/ticket"
 start 7 --join-file "$work/ticket"
-ok "a ticket is read from a file"
+ok "a ticket is read from a file with a BOM, a blank line, line breaks and CRLF"
+refused 1 "already used" "the same file on standard input" \
+    timeout 60 "$SHOAL" node -d "$work/guest" --listen 127.0.0.1:0 --join - <"$work/ticket"
 refused 2 "no ticket" "a file that is not there" \
     timeout 60 "$SHOAL" node -d "$work/guest" --listen 127.0.0.1:0 --join-file "$work/nothing"
 

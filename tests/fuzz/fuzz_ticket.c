@@ -16,8 +16,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static int decode(const char *text, size_t size, char canonical[TICKET_TEXT_MAX]) {
     struct ticket t;
     int rc = ticket_decode(text, size, &t);
+    size_t measured = ticket_measure(text, size);
     if (rc == 0) {
         CHECK(ticket_encode(&t, canonical, TICKET_TEXT_MAX) == 0);
+        CHECK(measured == size || strlen(canonical) < size); /* white space around it */
     }
     return rc;
 }
