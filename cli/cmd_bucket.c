@@ -56,7 +56,7 @@ static const struct bucket_setting settings[] = {
     {"versions", "give the number of old versions to keep, from 0 to 100", take_versions},
     {"keep", "give the time to keep old versions, such as 12h, 30d or forever", take_keep},
     {"files", "give the maximum number of files, or 0 for no limit", take_files},
-    {"size", "give a quota of at least 1 byte, such as 500GB, or 0 for no limit", take_size},
+    {"size", "give a quota in whole bytes, such as 500GB, or 0 for no limit", take_size},
 };
 
 static const struct bucket_setting *setting_of(const char *text, const char **ret_value) {
