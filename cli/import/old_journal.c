@@ -54,6 +54,7 @@ struct old_journal {
     struct old_batch_part *parts;
     struct buf buffer;
     uint64_t next_record;
+    bool at_file_end; /* no unused block follows the last record of the segment being read */
     bool corrupt;
 };
 
@@ -174,7 +175,11 @@ static uint64_t load_record(struct old_journal *j, int fd, const struct old_segm
         return 0;
     }
     size_t size = get_u32(header + 24);
-    if (get_u64(header) != s->salt || get_u64(header + 8) != s->number || size > s->size - offset - RECORD_HEADER) {
+    if (get_u64(header) != s->salt || get_u64(header + 8) != s->number) {
+        return 0;
+    }
+    j->at_file_end |= offset + RECORD_HEADER + size + BLOCK > s->size;
+    if (size > s->size - offset - RECORD_HEADER) {
         return 0;
     }
     if (!load(j, fd, size, offset + RECORD_HEADER)) {
@@ -190,6 +195,7 @@ static uint64_t load_record(struct old_journal *j, int fd, const struct old_segm
 static void read_records(struct old_journal *j, const struct old_segment *s) {
     int fd = open_segment(j, s);
     j->corrupt |= fd < 0 || s->size % BLOCK != 0;
+    j->at_file_end = s->size <= BLOCK;
     for (uint64_t offset = BLOCK; fd >= 0 && offset + RECORD_HEADER <= s->size; offset += BLOCK) {
         uint64_t number = load_record(j, fd, s, offset);
         if (number == 0 || number < j->next_record) {
@@ -279,8 +285,9 @@ static void read_batches(struct old_journal *j) {
 }
 
 bool old_journal_read(const char *dir, const struct old_checkpoint *checkpoint,
-                      const struct old_journal_visitor *visitor) {
+                      const struct old_journal_visitor *visitor, uint64_t *ret_filled_bytes) {
     DIR *list = opendir(dir);
+    *ret_filled_bytes = 0;
     if (!list) {
         return false;
     }
@@ -289,6 +296,9 @@ bool old_journal_read(const char *dir, const struct old_checkpoint *checkpoint,
     find_segments(&j, list);
     read_segments(&j);
     read_batches(&j);
+    if (j.at_file_end) {
+        *ret_filled_bytes = j.segments[j.segment_count - 1].size;
+    }
     struct old_batch_part *part = j.parts;
     HASH_CLEAR(hh, j.parts);
     while (part) {

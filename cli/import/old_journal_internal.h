@@ -32,8 +32,9 @@ struct old_journal_visitor {
 };
 
 /* Reads the journal files in directory `dir`. Returns false if records are missing or corrupt; the readable ones are
- * still reported. An incomplete last record is a write that a crash interrupted, and is not corruption. */
+ * still reported. An incomplete last record is a write that a crash interrupted, and is not corruption.
+ * *ret_filled_bytes is the size of the last segment file if its records reach the end of that file, or else 0. */
 bool old_journal_read(const char *dir, const struct old_checkpoint *checkpoint,
-                      const struct old_journal_visitor *visitor);
+                      const struct old_journal_visitor *visitor, uint64_t *ret_filled_bytes);
 
 #endif

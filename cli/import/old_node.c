@@ -21,6 +21,9 @@
 #define CONFIG_BYTES_MAX 4096
 #define BITS_MAX 20
 #define CHECKPOINT_SIZE 24
+#define SEGMENT_SHARE 64 /* a journal segment is this fraction of the node's capacity, within the following limits */
+#define SEGMENT_BYTES_MIN ((uint64_t)256 << 10)
+#define SEGMENT_BYTES_MAX ((uint64_t)8 << 20)
 
 static struct old_replica *find_replica(const struct old_node *node, uint32_t group) {
     struct old_replica *replica;
@@ -104,7 +107,7 @@ static bool read_swarm_row(struct old_node *node, struct cbor_reader *r) {
     return node->number != 0;
 }
 
-/* Members only appear in messages, so an invalid row is ignored. A later row of a member follows its earlier ones. */
+/* No file depends on a member, so an invalid row is ignored. A later row of a member follows its earlier ones. */
 static void read_member_row(struct old_node *node, struct cbor_reader *r) {
     struct old_member member = {0};
     uint8_t key[MEMBER_KEY_BYTES];
@@ -114,7 +117,7 @@ static void read_member_row(struct old_node *node, struct cbor_reader *r) {
     cbor_get_fixed(r, key, sizeof(key)); /* the signing key */
     cbor_get_fixed(r, key, sizeof(key)); /* the encryption key */
     member.removed = cbor_get_uint(r, UINT64_MAX) == MEMBER_STATE_GONE;
-    (void)cbor_get_uint(r, UINT64_MAX); /* the capacity */
+    member.capacity = cbor_get_uint(r, UINT64_MAX);
     member.epoch = cbor_get_uint(r, UINT64_MAX);
     const char *address = cbor_get_text(r, sizeof(member.address) - 1, &size);
     if (r->error || node->member_count == MEMBER_COUNT_MAX) {
@@ -258,13 +261,27 @@ static bool scan_table(const char *file, const char *table, pages_row_cb *row, v
     return pages_scan(file, &(const struct pages_range){.table = table}, row, ctx) == 0;
 }
 
+/* The size at which the node allocated its segment files. */
+static uint64_t segment_bytes(const struct old_node *node) {
+    uint64_t bytes = SEGMENT_BYTES_MAX;
+    for (size_t i = 0; i < node->member_count; i++) {
+        if (node->members[i].node == node->number) {
+            bytes = node->members[i].capacity / SEGMENT_SHARE;
+        }
+    }
+    return bytes < SEGMENT_BYTES_MIN ? SEGMENT_BYTES_MIN : bytes > SEGMENT_BYTES_MAX ? SEGMENT_BYTES_MAX : bytes;
+}
+
 static void read_log(struct old_node *node, const char *dir, const char *file) {
     const struct old_journal_visitor visitor = {log_row_found, log_truncated, entry_found, node};
     struct old_checkpoint checkpoint = {0};
     bool intact = scan_table(file, "log", checkpoint_found, &checkpoint);
     intact &= scan_table(file, "local", stored_log_row_found, node);
     intact &= scan_table(file, "hard", stored_log_row_found, node);
-    intact &= old_journal_read(dir, &checkpoint, &visitor);
+    uint64_t filled_bytes;
+    intact &= old_journal_read(dir, &checkpoint, &visitor, &filled_bytes);
+    /* A file that is full but smaller than it was allocated has been truncated, and may have lost records. */
+    intact &= filled_bytes == 0 || filled_bytes >= segment_bytes(node);
     node->log_corrupt |= !intact;
 }
 

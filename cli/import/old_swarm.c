@@ -68,7 +68,8 @@ static void report_corruption(const struct old_swarm *s, const struct old_node *
         old_swarm_warn(s, "%s: log/ is missing or corrupt, or the node never joined; using only its chunks",
                        node->path);
     } else if (node->log_corrupt) {
-        old_swarm_warn(s, "%s: the journal in log/ is corrupt; this node does not count toward a quorum", node->path);
+        old_swarm_warn(s, "%s: the journal in log/ is corrupt or truncated; this node does not count toward a quorum",
+                       node->path);
     }
     if (node->state_corrupt) {
         old_swarm_warn(s, "%s is missing or corrupt", node->meta_file);

@@ -24,7 +24,8 @@ enum old_arc_state {
 
 struct old_member {
     uint32_t node;
-    uint64_t epoch; /* of this version of the member's row */
+    uint64_t capacity; /* bytes */
+    uint64_t epoch;    /* of this version of the member's row */
     bool removed;
     char address[OLD_ADDRESS_SIZE];
 };

@@ -64,6 +64,14 @@ expect 1 "missing journals are reported" shoal 1 import --dry-run --json copy/?
 holds "the state has none of the last writes" '[.files[] | select(.name | startswith("journal/")) | [.name, .result]]
     | sort == [["journal/kept", "unchanged"], ["journal/overwritten", "unchanged"], ["journal/removed", "unchanged"]]'
 
+# An interrupted copy ends at a block boundary: between two records, or within one.
+for blocks in 5 20 57; do
+    unpack killed copy
+    truncate -s $((blocks * 4096)) copy/?/log/wal-0
+    expect 1 "journals truncated to $blocks blocks are reported" shoal 1 import --dry-run --json copy/?
+    [ "$(grep -c 'journal in log/ is corrupt or truncated' stderr)" -eq 4 ] || fail "not every node is named: $(cat stderr)"
+done
+
 expect 0 "a swarm that was killed, with a lagging node" shoal 1 import --overwrite --json killed/?
 all_imported killed
 expect 0 "a quorum of every arc is enough" shoal 1 import --json killed/1 killed/3 killed/4
