@@ -6,7 +6,7 @@
 #include <sys/un.h>
 
 #include "cli/bench.h"
-#include "cli/line.h"
+#include "cli/lock.h"
 #include "node/client/client_side.h"
 
 #define BENCH_MAGIC 0x62656e63u
@@ -71,7 +71,7 @@ struct bench_client {
     uint64_t revision;          /* of the last answer, */
     uint64_t sum;               /* and what the number is since then */
     uint64_t token;             /* of the lock that it has, or waits for */
-    char before[LINE_KEY_SIZE]; /* the place of whoever has to leave the line first; "": nobody */
+    char before[LOCK_KEY_SIZE]; /* the place of whoever has to leave the line first; "": nobody */
     enum bench_lock_part part;
     bool first;   /* the line was empty */
     bool more;    /* the line has another page */

@@ -110,20 +110,20 @@ static void transfer(struct bench_client *c) {
 
 /* The lease is as long as anybody waits: then the place of one who has given up goes, too. */
 static void join(struct bench_client *c) {
-    struct line_joining j;
-    line_joining_init(&j, WHO, false, bench_random(c->bench), as_lease_ms(c->bench->params->timeout_ns));
-    transact(c, j.steps, LINE_JOIN_STEPS);
+    struct lock_joining j;
+    lock_joining_init(&j, WHO, false, bench_random(c->bench), as_lease_ms(c->bench->params->timeout_ns));
+    transact(c, j.steps, LOCK_JOIN_STEPS);
 }
 
 static void look(struct bench_client *c) {
     struct space_name name;
-    char last[LINE_KEY_SIZE];
+    char last[LOCK_KEY_SIZE];
     if (!c->more) {
         c->before[0] = '\0';
     }
     const struct client_message m = {.kind = CLIENT_KEYS,
                                      .u.space = {.name = name_of(c->bench, c->key, &name),
-                                                 .keys = line_up_to(c->token, last),
+                                                 .keys = lock_keys_up_to(c->token, last),
                                                  .after = space_text_of(c->before),
                                                  .revision = c->more ? c->revision : 0,
                                                  .limit = SPACES_PAGE}};
@@ -167,7 +167,7 @@ static void take_line(struct bench_client *c, const struct space_answer *a) {
     c->told = c->told || (c->part == BENCH_WAITS && a->held);
     if (c->part == BENCH_JOINS) {
         c->token = a->revision;
-        c->first = line_was_empty(&c->rows);
+        c->first = lock_was_empty(&c->rows);
     }
     while (rows_next(&c->rows, &row) == 0) {
         c->told = c->told || (c->part == BENCH_WAITS && row.version == 0);

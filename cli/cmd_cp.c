@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli/local.h"
+#include "cli/lock_fence.h"
 #include "cli/names.h"
 #include "cli/parse.h"
 #include "cli/tree/transfer.h"
@@ -84,6 +85,7 @@ static int run(const struct cli_command *command, bool moves, int argc, char **a
                             .long_options = options};
     struct client_message copy = {.kind = CLIENT_COPY, .u.copy.moves = moves};
     struct tree_options tree;
+    const char *fence = NULL;
     bool recursive = false;
     int rc = CLI_END;
     tree_options_init(&tree, &args, moves ? PLAN_MOVE : PLAN_COPY);
@@ -91,11 +93,13 @@ static int run(const struct cli_command *command, bool moves, int argc, char **a
         rc = option == OPTION_FENCE ? names_check_fence(&args, optarg, &copy.u.copy.fence)
                                     : tree_options_read(&args, &tree, option);
         copy.u.copy.condition = option == OPTION_IF_ABSENT ? CLIENT_ABSENT : copy.u.copy.condition;
+        fence = option == OPTION_FENCE ? optarg : fence;
         recursive |= option == 'r';
     }
     tree.tree_option = tree.json ? "--json" : tree.tree_option;
     bool refused = rc == CLI_STOP || tree_options_finish(&args, &tree, recursive) == CLI_STOP ||
-                   cli_expect_operands(&args, 2, 2) == CLI_STOP;
+                   cli_expect_operands(&args, 2, 2) == CLI_STOP ||
+                   (!recursive && lock_fence_verify(&args, fence) == CLI_STOP);
     int exit_code = refused ? args.exit : recursive ? copy_tree(&args, &tree, &copy) : copy_file(&args, copy);
     tree_options_release(&tree);
     return exit_code;

@@ -6,10 +6,10 @@
 
 #include "cli/cli.h"
 #include "cli/format.h"
-#include "cli/lock_kept.h"
+#include "cli/lock_script.h"
 #include "cli/names.h"
 #include "cli/parse.h"
-#include "cli/turn.h"
+#include "cli/lock_run.h"
 #include "cli/verb_options.h"
 #include "crypto/errors.h"
 #include "node/base/container.h"
@@ -33,9 +33,9 @@ enum {
     OPTION_BACKGROUND
 };
 
-struct turns {
+struct lock_command {
     struct cli_args args;
-    struct line line;
+    struct lock lock;
     const char *name, *as;
     uint64_t wait_ms, grace_ms, limit, owner;
     enum supervisor_background background;
@@ -50,7 +50,7 @@ struct turns {
     bool alone;              /* one of them is */
 };
 
-static const struct space_keys places = {.span = SPACE_PREFIX, .key = {LINE_PLACES, sizeof(LINE_PLACES) - 1}};
+static const struct space_keys places = {.span = SPACE_PREFIX, .key = {LOCK_SLOTS, sizeof(LOCK_SLOTS) - 1}};
 
 /* ---- who stands in the line -------------------------------------------------------------------------------------- */
 
@@ -59,16 +59,16 @@ static bool is_key(const struct space_row *row, const char *key) {
 }
 
 static int print_place(void *ctx, const struct space_row *row) {
-    struct turns *t = ctx;
+    struct lock_command *t = ctx;
     const char *who = (const char *)row->value.bytes + 1;
     size_t size = row->value.size > 0 ? row->value.size - 1 : 0;
     bool shared = row->value.size > 0 && row->value.bytes[0] == 's';
-    t->limit = is_key(row, LINE_LIMIT) ? spaces_number(row) : t->limit;
-    t->passed = is_key(row, LINE_PASSED) ? spaces_number(row) : t->passed;
+    t->limit = is_key(row, LOCK_LIMIT) ? spaces_number(row) : t->limit;
+    t->passed = is_key(row, LOCK_PASSED) ? spaces_number(row) : t->passed;
     if (!space_keys_hold(&places, row->key) || row->created <= t->passed) {
         return 0;
     }
-    bool holds = !t->line.gathers && (t->before < (t->limit > 0 ? t->limit : 1) || (shared && !t->alone));
+    bool holds = !t->lock.is_barrier && (t->before < (t->limit > 0 ? t->limit : 1) || (shared && !t->alone));
     if (t->json) {
         fputs(t->any ? ",\n {" : "[{", stdout);
         format_json_pair(stdout, "name", t->name, strlen(t->name));
@@ -88,7 +88,7 @@ static int print_place(void *ctx, const struct space_row *row) {
     return 0;
 }
 
-static int list_line(struct turns *t, struct local *l, const char *space) {
+static int list_lock(struct lock_command *t, struct local *l, const char *space) {
     struct space_answer a;
     const struct spaces_read r = {
         .space = space, .keys = {.span = SPACE_PREFIX, .key = space_text_of("li")}, .each = print_place, .ctx = t};
@@ -100,13 +100,14 @@ static int list_line(struct turns *t, struct local *l, const char *space) {
 }
 
 static void note_lock(void *ctx, const struct client_space *e) {
-    if (e->name.size > strlen(LOCKS) && memcmp(e->name.bytes, LOCKS, strlen(LOCKS)) == 0 && e->state.leases > 0) {
+    if (e->name.size > strlen(LOCKS) && memcmp(e->name.bytes, LOCKS, strlen(LOCKS)) == 0 &&
+        (e->state.leases > 0 || e->state.keys == 0)) {
         buf_append(ctx, e->name.bytes, e->name.size);
         buf_append(ctx, "", 1);
     }
 }
 
-static int list_locks(struct turns *t, struct local *l) {
+static int list_locks(struct lock_command *t, struct local *l) {
     struct buf names;
     buf_init(&names, NAMES_BYTES_MAX);
     int rc = spaces_each(l, note_lock, &names);
@@ -114,16 +115,19 @@ static int list_locks(struct turns *t, struct local *l) {
         (void)snprintf(l->error, sizeof(l->error), "lock ls: too many locks to list; use 'shoal lock NAME'");
     }
     for (size_t at = 0; rc == 0 && at < names.size; at += strlen((const char *)names.bytes + at) + 1) {
-        rc = list_line(t, l, (const char *)names.bytes + at);
+        rc = list_lock(t, l, (const char *)names.bytes + at);
+        if (rc == 0 && t->before == 0) { /* left behind by a holder that crashed, or by release 0.1.0 */
+            spaces_remove_unused(l, (const char *)names.bytes + at);
+        }
     }
     buf_release(&names);
     return rc;
 }
 
-static int list(struct turns *t) {
+static int list(struct lock_command *t) {
     struct local l;
     int rc = local_open(&l, t->args.command->name, t->args.dir, -1);
-    rc = rc ? rc : t->all ? list_locks(t, &l) : list_line(t, &l, t->line.space);
+    rc = rc ? rc : t->all ? list_locks(t, &l) : list_lock(t, &l, t->lock.space);
     if (rc == 0 && t->json) {
         puts(t->any ? "]" : "[]");
     } else if (rc == 0 && !t->any && !t->all) {
@@ -137,7 +141,7 @@ static int list(struct turns *t) {
 /* ---- how many it lets in ----------------------------------------------------------------------------------------- */
 
 /* The first who comes says it, for all. */
-static int agree_on_limit(struct turns *t) {
+static int agree_on_limit(struct lock_command *t) {
     uint32_t tries = 0;
     struct space_answer a;
     struct rows_reader rows;
@@ -145,42 +149,42 @@ static int agree_on_limit(struct turns *t) {
     char limit[24];
     (void)snprintf(limit, sizeof(limit), "%" PRIu64, t->limit);
     const struct space_step steps[] = {
-        {.kind = SPACE_IF_CREATED, .keys.key = space_text_of(LINE_LIMIT)},
-        {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = space_text_of(LINE_LIMIT), .value = space_bytes_of(limit)},
-        {.when = SPACE_ELSE, .kind = SPACE_GET, .keys.key = space_text_of(LINE_LIMIT)}};
+        {.kind = SPACE_IF_CREATED, .keys.key = space_text_of(LOCK_LIMIT)},
+        {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = space_text_of(LOCK_LIMIT), .value = space_bytes_of(limit)},
+        {.when = SPACE_ELSE, .kind = SPACE_GET, .keys.key = space_text_of(LOCK_LIMIT)}};
     int rc;
     do {
-        rc = line_ask(&t->line, steps, 3, &a, &rows);
-    } while (line_tries_next(&t->line, rc, &tries));
-    int exit_code = rc ? (int)TURN_FAILED : CLI_DONE;
+        rc = lock_transact(&t->lock, steps, 3, &a, &rows);
+    } while (lock_tries_next(&t->lock, rc, &tries));
+    int exit_code = rc ? (int)LOCK_EXIT_FAILED : CLI_DONE;
     if (rc != 0) {
-        cli_error("%s", t->line.error);
+        cli_error("%s", t->lock.error);
     } else if (!a.held && rows_next(&rows, &row) == 0 &&
                (row.value.size != strlen(limit) || memcmp(row.value.bytes, limit, row.value.size) != 0)) {
-        cli_error("%s %s: the limit is already set to %.*s, not %s; reset it with 'shoal kv rm %s " LINE_LIMIT "'",
+        cli_error("%s %s: the limit is already set to %.*s, not %s; reset it with 'shoal kv rm %s " LOCK_LIMIT "'",
                   t->args.command->name, t->args.operands[0], (int)row.value.size, (const char *)row.value.bytes, limit,
-                  t->line.space);
-        exit_code = TURN_FAILED;
+                  t->lock.space);
+        exit_code = LOCK_EXIT_FAILED;
     }
-    line_close(&t->line);
+    lock_close(&t->lock);
     return exit_code;
 }
 
 /* ---- the commands ------------------------------------------------------------------------------------------------ */
 
-static int take_option(struct turns *t, int option) {
-    struct line *l = &t->line;
+static int take_option(struct lock_command *t, int option) {
+    struct lock *l = &t->lock;
     int rc = 0;
     t->given |= OPTION_BIT(option);
     if (option == OPTION_NODE && verb_options_need_value(&t->args, "--node", optarg) == CLI_STOP) {
         return CLI_STOP;
     }
     if (option == OPTION_AS &&
-        (strlen(optarg) >= LINE_WHO_MAX || !cbor_is_text((const uint8_t *)optarg, strlen(optarg)))) {
-        return cli_refuse(&t->args, "elect: --as takes at most %d bytes of UTF-8", LINE_WHO_MAX - 1);
+        (strlen(optarg) >= LOCK_WHO_MAX || !cbor_is_text((const uint8_t *)optarg, strlen(optarg)))) {
+        return cli_refuse(&t->args, "elect: --as takes at most %d bytes of UTF-8", LOCK_WHO_MAX - 1);
     }
     if (option == OPTION_BACKGROUND) {
-        return turn_parse_background(&t->args, optarg, &t->background);
+        return lock_run_parse_background(&t->args, optarg, &t->background);
     }
     if (option == OPTION_GRACE) {
         rc = parse_duration(optarg, &t->grace_ms);
@@ -189,7 +193,7 @@ static int take_option(struct turns *t, int option) {
     } else if (option == OPTION_WAIT) {
         rc = parse_duration(optarg, &t->wait_ms);
     } else if (option == OPTION_LIMIT) {
-        rc = parse_count(optarg, 1, LINE_PLACES_MAX, &t->limit);
+        rc = parse_count(optarg, 1, LOCK_SLOTS_MAX, &t->limit);
     } else if (option == OPTION_AS) {
         t->as = optarg;
     }
@@ -197,9 +201,9 @@ static int take_option(struct turns *t, int option) {
         return cli_refuse(&t->args, "lock: --owner-pid %s: expected a process ID", optarg);
     }
     if (option == OPTION_NODE) {
-        if (l->other_count == LINE_OTHERS_MAX) {
+        if (l->other_count == LOCK_OTHERS_MAX) {
             return cli_refuse(&t->args, "%s: --node can be given at most %d times", t->args.command->name,
-                              LINE_OTHERS_MAX);
+                              LOCK_OTHERS_MAX);
         }
         l->others[l->other_count++] = optarg;
     }
@@ -221,10 +225,10 @@ static int take_option(struct turns *t, int option) {
 }
 
 /* Standard output is the command's. A candidate is unsure since it sent the last renewal that was answered. */
-static void tell_candidate(struct line *l, enum turn_state state) {
-    static const char *const names[] = {[TURN_IS_HELD] = "held", [TURN_IS_UNSURE] = "unsure", [TURN_IS_LOST] = "lost"};
-    const struct turns *t = CONTAINER(l, struct turns, line);
-    uint64_t ago_ms = state == TURN_IS_UNSURE ? process_now_ms() - (l->until_ms - l->lasts_ms) : 0;
+static void tell_candidate(struct lock *l, enum lock_run_state state) {
+    static const char *const names[] = {[LOCK_IS_HELD] = "held", [LOCK_IS_UNSURE] = "unsure", [LOCK_IS_LOST] = "lost"};
+    const struct lock_command *t = CONTAINER(l, struct lock_command, lock);
+    uint64_t ago_ms = state == LOCK_IS_UNSURE ? process_now_ms() - (l->until_ms - l->lasts_ms) : 0;
     char since[FORMAT_TIME_MAX];
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);
@@ -236,36 +240,36 @@ static void tell_candidate(struct line *l, enum turn_state state) {
     }
 }
 
-static bool has_verb(const struct turns *t, const char *verb) {
+static bool has_verb(const struct lock_command *t, const char *verb) {
     return t->args.command == &command_lock && t->args.operand_count > 0 && strcmp(t->args.operands[0], verb) == 0;
 }
 
-static int check_options(struct turns *t) {
+static int check_options(struct lock_command *t) {
     const uint32_t of_command = OPTION_BIT(OPTION_GRACE) | OPTION_BIT(OPTION_BACKGROUND);
     const uint32_t of_holder = OPTION_BIT(OPTION_TTL) | OPTION_BIT(OPTION_WAIT) | OPTION_BIT(OPTION_SHARED) |
                                OPTION_BIT(OPTION_GUARD) | OPTION_BIT(OPTION_AS);
-    if (t->lacks_command && !t->line.gathers) {
+    if (t->lacks_command && !t->lock.is_barrier) {
         return cli_refuse(&t->args, "%s: the command after -- is missing", t->args.command->name);
     }
-    if (t->line.gathers) {
+    if (t->lock.is_barrier) {
         return verb_options_check(&t->args, "without --parties", t->limit ? 0 : t->given & OPTION_BIT(OPTION_WAIT), 0);
     }
-    if (t->args.operand_count == 1 || t->line.token != 0) {
+    if (t->args.operand_count == 1 || t->lock.token != 0) {
         return verb_options_check(&t->args, "unless a lock is being taken", 0, t->given & (of_command | of_holder));
     }
     return verb_options_check(&t->args, "with 'acquire'", 0, has_verb(t, "acquire") ? t->given & of_command : 0);
 }
 
-static int take_operands(struct turns *t) {
+static int take_operands(struct lock_command *t) {
     struct cli_args *args = &t->args;
     bool acquires = has_verb(t, "acquire"), changes = has_verb(t, "renew") || has_verb(t, "release");
     int least = changes ? 3 : acquires ? 2 : 1;
     t->all = has_verb(t, "ls");
-    t->line.gathers = args->command == &command_barrier;
-    if (cli_expect_operands(args, least, least > 1 || t->all || t->line.gathers ? least : args->argc) == CLI_STOP) {
+    t->lock.is_barrier = args->command == &command_barrier;
+    if (cli_expect_operands(args, least, least > 1 || t->all || t->lock.is_barrier ? least : args->argc) == CLI_STOP) {
         return CLI_STOP;
     }
-    if (changes && parse_count(args->operands[2], 1, INT64_MAX, &t->line.token) != 0) {
+    if (changes && parse_count(args->operands[2], 1, INT64_MAX, &t->lock.token) != 0) {
         return cli_refuse(args, "lock: invalid token '%s': expected the number that 'acquire' printed",
                           args->operands[2]);
     }
@@ -276,19 +280,19 @@ static int take_operands(struct turns *t) {
         return cli_refuse(args, "semaphore: --limit N is required to run a command");
     }
     t->name = args->operands[least > 1];
-    return spaces_name(args, args->command->name, t->name, t->line.space);
+    return spaces_name(args, args->command->name, t->name, t->lock.space);
 }
 
 static int run(const struct cli_command *command, const struct option *options, int argc, char **argv) {
-    struct turns t = {.args = {.command = command,
-                               .argc = argc,
-                               .argv = argv,
-                               .short_options = CLI_SHORT_OPTIONS,
-                               .long_options = options},
-                      .line = {.local.fd = -1, .interrupt_fd = -1, .lasts_ms = LASTS_MS, .places = 1},
-                      .wait_ms = UINT64_MAX,
-                      .grace_ms = SUPERVISOR_NEVER,
-                      .lacks_command = verb_options_lack_command(argc, argv)};
+    struct lock_command t = {.args = {.command = command,
+                                      .argc = argc,
+                                      .argv = argv,
+                                      .short_options = CLI_SHORT_OPTIONS,
+                                      .long_options = options},
+                             .lock = {.local.fd = -1, .interrupt_fd = -1, .lasts_ms = LASTS_MS, .slots = 1},
+                             .wait_ms = UINT64_MAX,
+                             .grace_ms = SUPERVISOR_NEVER,
+                             .lacks_command = verb_options_lack_command(argc, argv)};
     for (int option; (option = cli_next(&t.args)) != CLI_END;) {
         if (option == CLI_STOP || take_option(&t, option) == CLI_STOP) {
             return t.args.exit;
@@ -297,33 +301,33 @@ static int run(const struct cli_command *command, const struct option *options, 
     if (take_operands(&t) == CLI_STOP || check_options(&t) == CLI_STOP) {
         return t.args.exit;
     }
-    if (t.args.operand_count == 1 && (!t.line.gathers || t.limit == 0)) {
+    if (t.args.operand_count == 1 && (!t.lock.is_barrier || t.limit == 0)) {
         return list(&t);
     }
-    t.line.command = command->name;
-    t.line.dir = t.args.dir;
-    t.line.places = t.limit > 0 ? (uint32_t)t.limit : 1;
-    t.line.impatient = command == &command_elect;
-    line_say_who(&t.line, t.as, (pid_t)t.owner);
-    if (t.line.token != 0) {
-        return lock_kept_change(&t.line, t.name, has_verb(&t, "release"), t.json);
+    t.lock.command = command->name;
+    t.lock.dir = t.args.dir;
+    t.lock.slots = t.limit > 0 ? (uint32_t)t.limit : 1;
+    t.lock.impatient = command == &command_elect;
+    lock_set_holder(&t.lock, t.as, (pid_t)t.owner);
+    if (t.lock.token != 0) {
+        return lock_script_change(&t.lock, t.name, has_verb(&t, "release"), t.json);
     }
     const bool stays = has_verb(&t, "acquire");
-    const struct turn_params p = {.line = &t.line,
-                                  .name = t.name,
-                                  .wait_ms = t.wait_ms,
-                                  .guarded = t.guarded,
-                                  .guarded_count = t.guarded_count,
-                                  .argv = t.line.gathers || stays ? NULL : t.args.operands + 1,
-                                  .grace_ms = t.grace_ms,
-                                  .background = t.background,
-                                  .stays = stays,
-                                  .tell = command == &command_elect ? tell_candidate : NULL};
+    const struct lock_run_params p = {.lock = &t.lock,
+                                      .name = t.name,
+                                      .wait_ms = t.wait_ms,
+                                      .guarded = t.guarded,
+                                      .guarded_count = t.guarded_count,
+                                      .argv = t.lock.is_barrier || stays ? NULL : t.args.operands + 1,
+                                      .grace_ms = t.grace_ms,
+                                      .background = t.background,
+                                      .stays = stays,
+                                      .tell = command == &command_elect ? tell_candidate : NULL};
     int exit_code = t.limit > 0 ? agree_on_limit(&t) : CLI_DONE;
-    return exit_code ? exit_code : stays ? lock_kept_acquire(&p, (pid_t)t.owner, t.json) : turn_run(&p);
+    return exit_code ? exit_code : stays ? lock_script_acquire(&p, (pid_t)t.owner, t.json) : lock_run(&p);
 }
 
-#define TURN_OPTIONS                                                                                                \
+#define COMMON_OPTIONS                                                                                              \
     CLI_LONG_OPTIONS, {"ttl", required_argument, NULL, OPTION_TTL}, {"wait", required_argument, NULL, OPTION_WAIT}, \
         {"node", required_argument, NULL, OPTION_NODE}, {                                                           \
         "json", no_argument, NULL, OPTION_JSON                                                                      \
@@ -334,8 +338,8 @@ static int run(const struct cli_command *command, const struct option *options, 
         "background", required_argument, NULL, OPTION_BACKGROUND \
     }
 
-static int lock_run(int argc, char **argv) {
-    static const struct option options[] = {TURN_OPTIONS,
+static int lock_command_run(int argc, char **argv) {
+    static const struct option options[] = {COMMON_OPTIONS,
                                             COMMAND_OPTIONS,
                                             {"shared", no_argument, NULL, OPTION_SHARED},
                                             {"guard", required_argument, NULL, OPTION_GUARD},
@@ -346,18 +350,18 @@ static int lock_run(int argc, char **argv) {
 
 static int semaphore_run(int argc, char **argv) {
     static const struct option options[] = {
-        TURN_OPTIONS, COMMAND_OPTIONS, {"limit", required_argument, NULL, OPTION_LIMIT}, {0}};
+        COMMON_OPTIONS, COMMAND_OPTIONS, {"limit", required_argument, NULL, OPTION_LIMIT}, {0}};
     return run(&command_semaphore, options, argc, argv);
 }
 
 static int barrier_run(int argc, char **argv) {
-    static const struct option options[] = {TURN_OPTIONS, {"parties", required_argument, NULL, OPTION_LIMIT}, {0}};
+    static const struct option options[] = {COMMON_OPTIONS, {"parties", required_argument, NULL, OPTION_LIMIT}, {0}};
     return run(&command_barrier, options, argc, argv);
 }
 
 static int elect_run(int argc, char **argv) {
     static const struct option options[] = {
-        TURN_OPTIONS, COMMAND_OPTIONS, {"as", required_argument, NULL, OPTION_AS}, {0}};
+        COMMON_OPTIONS, COMMAND_OPTIONS, {"as", required_argument, NULL, OPTION_AS}, {0}};
     return run(&command_elect, options, argc, argv);
 }
 
@@ -404,7 +408,7 @@ const struct cli_command command_lock = {
              "'acquire' is for scripts: it takes the lock and prints its token (with --json: {token, holds}). The\n"
              "lock lasts until 'release', or for --ttl after the last 'renew'. Both exit with 4 if the lock was\n"
              "already lost.\n\n" EXIT_USAGE,
-    .run = lock_run,
+    .run = lock_command_run,
 };
 
 const struct cli_command command_semaphore = {

@@ -9,6 +9,7 @@
 #include "cli/format.h"
 #include "cli/meta.h"
 #include "cli/name_escape.h"
+#include "cli/lock_fence.h"
 #include "cli/names.h"
 #include "cli/tree/transfer.h"
 #include "cli/tree/upload.h"
@@ -142,6 +143,7 @@ static int put_read_operands(struct cli_args *args, struct put *p) {
 }
 
 static int put_read_options(struct cli_args *args, struct put *p) {
+    const char *fence = NULL;
     for (int option; (option = cli_next(args)) != CLI_END;) {
         if (tree_options_read(args, &p->options, option) == CLI_STOP ||
             put_set_condition(args, p, option) == CLI_STOP ||
@@ -149,6 +151,7 @@ static int put_read_options(struct cli_args *args, struct put *p) {
             (option == OPTION_META && meta_add(args, &p->meta, optarg) == CLI_STOP)) {
             return CLI_STOP;
         }
+        fence = option == OPTION_FENCE ? optarg : fence;
         p->recursive |= option == 'r';
         p->from_command |= option == OPTION_STDIN_FROM;
     }
@@ -156,7 +159,8 @@ static int put_read_options(struct cli_args *args, struct put *p) {
         (p->request.u.put.condition != CLIENT_ANY || p->from_command || p->request.u.put.fence.token > 0)) {
         return cli_refuse(args, "put: -r cannot be used with --if-absent, --if-version, --fence or --stdin-from");
     }
-    if (tree_options_finish(args, &p->options, p->recursive) == CLI_STOP || put_read_operands(args, p) == CLI_STOP) {
+    if (tree_options_finish(args, &p->options, p->recursive) == CLI_STOP || put_read_operands(args, p) == CLI_STOP ||
+        lock_fence_verify(args, fence) == CLI_STOP) {
         return CLI_STOP;
     }
     return meta_attach(args, &p->meta, &p->request.u.put.attributes);

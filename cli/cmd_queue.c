@@ -17,7 +17,7 @@
 #include "cli/cli.h"
 #include "cli/format.h"
 #include "cli/parse.h"
-#include "cli/turn.h"
+#include "cli/lock_run.h"
 #include "cli/verb_options.h"
 #include "crypto/errors.h"
 #include "node/base/buf.h"
@@ -58,7 +58,7 @@ struct queue_place {
 struct queue {
     struct cli_args args;
     struct local local;
-    struct line line; /* the lease of who works on it */
+    struct lock lock; /* the lease of who works on it */
     const char *id;   /* of what is pushed; NULL: none */
     bool json, any, failed;
     uint64_t tries_max, tries;
@@ -105,7 +105,7 @@ static int queue_push(struct queue *q) {
                                         .value = {reserve, sizeof(reserve)}},
                                        step,
                                        again};
-    int rc = spaces_ask_once(&q->local, q->line.space, q->id, steps, 4, &a, &rows);
+    int rc = spaces_ask_once(&q->local, q->lock.space, q->id, steps, 4, &a, &rows);
     if (rc == 0 && q->json) {
         printf("{\"revision\":%s}\n", format_json_uint(a.revision).text);
     }
@@ -154,7 +154,7 @@ static int note_first(void *ctx, const struct space_row *row) {
 
 static int look(struct queue *q) {
     struct space_answer a;
-    struct spaces_read r = {.space = q->line.space,
+    struct spaces_read r = {.space = q->lock.space,
                             .keys = {.span = SPACE_PREFIX, .key = space_text_of(TAKEN)},
                             .each = note_taken,
                             .ctx = q};
@@ -176,7 +176,7 @@ static int look(struct queue *q) {
 static int await_change(struct queue *q, uint64_t until_ms) {
     const struct client_message m = {
         .kind = CLIENT_WATCH,
-        .u.space = {.name = space_text_of(q->line.space), .keys.span = SPACE_PREFIX, .revision = q->looked}};
+        .u.space = {.name = space_text_of(q->lock.space), .keys.span = SPACE_PREFIX, .revision = q->looked}};
     struct client_message reply;
     struct rows_reader rows;
     bool changed = false;
@@ -251,8 +251,8 @@ static int take_now(struct queue *q, void (*how)(struct steps *s, struct queue *
             s.all[s.count++] =
                 (struct space_step){.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys.key = space_text_of(RESERVE)};
         }
-        q->line.until_ms = process_now_ms() + q->line.lasts_ms;
-        rc = rc ? rc : spaces_ask(&q->local, q->line.space, s.all, s.count, a, rows);
+        q->lock.until_ms = process_now_ms() + q->lock.lasts_ms;
+        rc = rc ? rc : spaces_ask(&q->local, q->lock.space, s.all, s.count, a, rows);
         if (rc == ERR_FULL && !full) {
             full = true;
             rc = 0;
@@ -288,16 +288,16 @@ static void for_good(struct steps *s, struct queue *q) {
 /* With its receipt, when it is still to be acknowledged. */
 static void print_value(const struct queue *q) {
     if (!q->json) {
-        if (q->line.token != 0) {
-            printf("%" PRIu64 " %" PRIu64 "\n", q->line.token, q->tries);
+        if (q->lock.token != 0) {
+            printf("%" PRIu64 " %" PRIu64 "\n", q->lock.token, q->tries);
         }
         (void)fwrite(q->value, 1, q->value_size, stdout);
         return;
     }
     putchar('{');
     spaces_print_value(stdout, (struct space_bytes){q->value, q->value_size});
-    if (q->line.token != 0) {
-        printf(",\"receipt\":%s,\"try\":%" PRIu64, format_json_uint(q->line.token).text, q->tries);
+    if (q->lock.token != 0) {
+        printf(",\"receipt\":%s,\"try\":%" PRIu64, format_json_uint(q->lock.token).text, q->tries);
     }
     puts("}");
 }
@@ -317,7 +317,7 @@ static int queue_pop(struct queue *q) {
     }
     const int error = errno;
     add_step(&s, q, SPACE_PUT, items_of(q))->value = (struct space_bytes){q->value, q->value_size};
-    rc = spaces_ask(&q->local, q->line.space, s.all, s.count, &a, &rows);
+    rc = spaces_ask(&q->local, q->lock.space, s.all, s.count, &a, &rows);
     (void)snprintf(q->local.error, sizeof(q->local.error), "queue pop: cannot write standard output: %s; %s",
                    strerror(error), rc ? "the value may be lost" : "the value was returned to the queue");
     return ERR_IO;
@@ -327,13 +327,13 @@ static int queue_pop(struct queue *q) {
 
 static void to_be_done(struct steps *s, struct queue *q) {
     struct space_step *step = add_step(s, q, SPACE_PUT, TAKEN);
-    step->value = space_bytes_of(q->line.who);
+    step->value = space_bytes_of(q->lock.who);
     step->number = LEASE_NEW;
     step = add_step(s, q, SPACE_ADD, TRIED);
     step->add = 1;
     step->least = 0;
     step->most = INT64_MAX;
-    add_lease(s, SPACE_GRANT, q->line.lasts_ms);
+    add_lease(s, SPACE_GRANT, q->lock.lasts_ms);
 }
 
 static uint64_t tries_of(struct rows_reader *rows) {
@@ -350,33 +350,33 @@ static int postpone(struct queue *q) {
     struct steps s = {0};
     struct space_answer a = {0};
     struct rows_reader rows;
-    add_condition(&s, q, SPACE_IF_LEASE, TAKEN, q->line.token);
+    add_condition(&s, q, SPACE_IF_LEASE, TAKEN, q->lock.token);
     add_step(&s, q, SPACE_PUT, TAKEN)->number = LEASE_NEW;
     add_lease(&s, SPACE_GRANT, q->delay_ms);
-    add_lease(&s, SPACE_RELEASE, q->line.token);
-    int rc = line_ask(&q->line, s.all, s.count, &a, &rows);
+    add_lease(&s, SPACE_RELEASE, q->lock.token);
+    int rc = lock_transact(&q->lock, s.all, s.count, &a, &rows);
     return rc == 0 && !a.held ? ERR_EXPIRED : rc;
 }
 
 /* Slows a failing worker down, so that it cannot use up the tries of a whole queue at once. It keeps the value
  * meanwhile, which also serves for delays that are shorter than the shortest lease. */
-static void pause_after_failure(struct line *l) {
-    const struct queue *q = CONTAINER(l, struct queue, line);
+static void pause_after_failure(struct lock *l) {
+    const struct queue *q = CONTAINER(l, struct queue, lock);
     const uint64_t pause_ms = q->delay_ms < LEASE_LEAST_MS ? q->delay_ms : PAUSE_MS;
-    for (int half = 0; half < 2 && pause_ms > 0 && line_renew(l) == 0; half++) {
+    for (int half = 0; half < 2 && pause_ms > 0 && lock_renew(l) == 0; half++) {
         (void)poll(NULL, 0, (int)(pause_ms / 2));
     }
 }
 
 /* The work is done, or was tried too often: the value goes. Otherwise others may try. ERR_EXPIRED: it is no more his.
  */
-static int leave(struct line *l, bool done) {
-    struct queue *q = CONTAINER(l, struct queue, line);
+static int leave(struct lock *l, bool done) {
+    struct queue *q = CONTAINER(l, struct queue, lock);
     struct steps s = {0};
     struct space_answer a = {0};
     struct rows_reader rows;
     if (!done && q->tries < q->tries_max) {
-        return q->delay_ms < LEASE_LEAST_MS ? line_leave(l) : postpone(q);
+        return q->delay_ms < LEASE_LEAST_MS ? lock_leave(l) : postpone(q);
     }
     add_condition(&s, q, SPACE_IF_CREATED, TAKEN, l->token);
     (void)add_step(&s, q, SPACE_REMOVE, ITEMS);
@@ -385,7 +385,7 @@ static int leave(struct line *l, bool done) {
     if (!done) {
         add_step(&s, q, SPACE_PUT, FAILED)->value = (struct space_bytes){q->value, q->value_size};
     }
-    int rc = line_ask(l, s.all, s.count, &a, &rows);
+    int rc = lock_transact(l, s.all, s.count, &a, &rows);
     return rc == 0 && !a.held ? ERR_EXPIRED : rc;
 }
 
@@ -406,14 +406,14 @@ static int take_work(struct queue *q) {
     struct rows_reader rows;
     int rc = take(q, to_be_done, &a, &rows);
     while (rc == 0) {
-        q->line.token = a.revision;
+        q->lock.token = a.revision;
         q->tries = tries_of(&rows);
         if (q->tries <= q->tries_max) {
             break;
         }
-        rc = leave(&q->line, false); /* whoever tried it last has not put it aside */
+        rc = leave(&q->lock, false); /* whoever tried it last has not put it aside */
         if (rc != 0 && rc != ERR_EXPIRED) {
-            (void)snprintf(q->local.error, sizeof(q->local.error), "%s", q->line.error);
+            (void)snprintf(q->local.error, sizeof(q->local.error), "%s", q->lock.error);
             return rc;
         }
         rc = take(q, to_be_done, &a, &rows);
@@ -426,23 +426,23 @@ static int work(struct queue *q) {
     int rc = take_work(q);
     if (rc != 0) {
         (void)local_complain(&q->local, rc);
-        return rc == ERR_NOT_FOUND ? TURN_TOO_LATE : TURN_FAILED;
+        return rc == ERR_NOT_FOUND ? LOCK_EXIT_TIMEOUT : LOCK_EXIT_FAILED;
     }
     (void)snprintf(tries, sizeof(tries), "%" PRIu64, q->tries);
     if (setenv("SHOAL_TRY", tries, 1) != 0 || give_value(q) != 0) {
         cli_error("queue pop: %s", strerror(errno));
-        (void)line_leave(&q->line);
-        return TURN_FAILED;
+        (void)lock_leave(&q->lock);
+        return LOCK_EXIT_FAILED;
     }
     local_close(&q->local);
-    line_close(&q->line);
-    return turn_run(&(const struct turn_params){.line = &q->line,
-                                                .name = q->args.operands[1],
-                                                .leave = leave,
-                                                .failed = pause_after_failure,
-                                                .grace_ms = q->grace_ms,
-                                                .background = q->background,
-                                                .argv = q->args.operands + 2});
+    lock_close(&q->lock);
+    return lock_run(&(const struct lock_run_params){.lock = &q->lock,
+                                                    .name = q->args.operands[1],
+                                                    .leave = leave,
+                                                    .failed = pause_after_failure,
+                                                    .grace_ms = q->grace_ms,
+                                                    .background = q->background,
+                                                    .argv = q->args.operands + 2});
 }
 
 /* ---- out, until a script says what came of it -------------------------------------------------------------------- */
@@ -457,24 +457,24 @@ static int queue_take(struct queue *q) {
 
 static int find_receipt(void *ctx, const struct space_row *row) {
     struct queue *q = ctx;
-    return row->lease == q->line.token && place_of(row, TAKEN, &q->place) ? ERR_EXISTS : 0;
+    return row->lease == q->lock.token && place_of(row, TAKEN, &q->place) ? ERR_EXISTS : 0;
 }
 
 /* Both 'ack' and 'nack'. */
 static int queue_settle(struct queue *q) {
     const bool done = strcmp(q->args.operands[0], "ack") == 0;
     struct space_answer a;
-    const struct spaces_read r = {.space = q->line.space,
+    const struct spaces_read r = {.space = q->lock.space,
                                   .keys = {.span = SPACE_PREFIX, .key = space_text_of(TAKEN)},
                                   .each = find_receipt,
                                   .ctx = q};
     int rc = spaces_read_all(&q->local, &r, &a);
     if (rc == ERR_EXISTS) {
         if (!done) {
-            pause_after_failure(&q->line);
+            pause_after_failure(&q->lock);
         }
-        rc = leave(&q->line, done);
-        (void)snprintf(q->local.error, sizeof(q->local.error), "%s", q->line.error);
+        rc = leave(&q->lock, done);
+        (void)snprintf(q->local.error, sizeof(q->local.error), "%s", q->lock.error);
     } else if (rc == 0 || rc == ERR_NOT_FOUND) {
         rc = ERR_EXPIRED;
     }
@@ -507,7 +507,7 @@ static int print_item(void *ctx, const struct space_row *row) {
 
 static int queue_ls(struct queue *q) {
     struct space_answer a;
-    const struct spaces_read r = {.space = q->line.space,
+    const struct spaces_read r = {.space = q->lock.space,
                                   .keys = {.span = SPACE_PREFIX, .key = space_text_of(items_of(q))},
                                   .each = print_item,
                                   .ctx = q};
@@ -531,14 +531,14 @@ static int take_option(struct queue *q, int option) {
         return verb_options_need_value(&q->args, "--id", optarg);
     }
     if (option == OPTION_BACKGROUND) {
-        return turn_parse_background(&q->args, optarg, &q->background);
+        return lock_run_parse_background(&q->args, optarg, &q->background);
     }
     if (option == OPTION_WAIT || option == OPTION_GRACE) {
         rc = parse_duration(optarg, option == OPTION_WAIT ? &q->wait_ms : &q->grace_ms);
     } else if (option == OPTION_DELAY) {
         rc = parse_duration(optarg, &q->delay_ms) == 0 && q->delay_ms <= (uint64_t)LEASE_MOST_MS ? 0 : ERR_INVALID;
     } else if (option == OPTION_TTL) {
-        rc = spaces_parse_lease(optarg, &q->line.lasts_ms);
+        rc = spaces_parse_lease(optarg, &q->lock.lasts_ms);
     } else if (option == OPTION_TRIES) {
         rc = parse_count(optarg, 1, TRIES_MAX, &q->tries_max);
     }
@@ -553,7 +553,7 @@ static int (*verb_of(struct queue *q))(struct queue *) {
     const char *verb = q->args.operands[0];
     if (strcmp(verb, "ack") == 0 || strcmp(verb, "nack") == 0) {
         bool has_receipt =
-            q->args.operand_count == 3 && parse_count(q->args.operands[2], 1, INT64_MAX, &q->line.token) == 0;
+            q->args.operand_count == 3 && parse_count(q->args.operands[2], 1, INT64_MAX, &q->lock.token) == 0;
         return has_receipt ? queue_settle : NULL;
     }
     if (strcmp(verb, "take") == 0) {
@@ -579,12 +579,12 @@ static int check_options(struct queue *q, int (*run)(struct queue *)) {
 /* `run` is NULL for a pop with a command. */
 static int execute(struct queue *q, int (*run)(struct queue *)) {
     const bool works = run == NULL;
-    q->line.dir = q->args.dir;
-    line_say_who(&q->line, NULL, 0);
+    q->lock.dir = q->args.dir;
+    lock_set_holder(&q->lock, NULL, 0);
     buf_init(&q->taken, TAKEN_MAX);
     int rc = local_open(&q->local, command_queue.name, q->args.dir, -1);
     int exit_code = rc ? local_complain(&q->local, rc) : 0;
-    exit_code = rc && works ? (int)TURN_FAILED : exit_code;
+    exit_code = rc && works ? (int)LOCK_EXIT_FAILED : exit_code;
     if (rc == 0 && works) {
         exit_code = work(q);
     } else if (rc == 0) {
@@ -592,7 +592,7 @@ static int execute(struct queue *q, int (*run)(struct queue *)) {
         exit_code = rc ? local_complain(&q->local, rc) : cli_finish_output();
     }
     local_close(&q->local);
-    line_close(&q->line);
+    lock_close(&q->lock);
     buf_release(&q->taken);
     return exit_code;
 }
@@ -614,7 +614,7 @@ static int queue_run(int argc, char **argv) {
                                .argv = argv,
                                .short_options = CLI_SHORT_OPTIONS,
                                .long_options = options},
-                      .line = {.local.fd = -1, .interrupt_fd = -1, .command = command_queue.name, .lasts_ms = LASTS_MS},
+                      .lock = {.local.fd = -1, .interrupt_fd = -1, .command = command_queue.name, .lasts_ms = LASTS_MS},
                       .tries_max = TRIES,
                       .delay_ms = PAUSE_MS,
                       .grace_ms = SUPERVISOR_NEVER};
@@ -638,7 +638,7 @@ static int queue_run(int argc, char **argv) {
         return cli_refuse(&q.args, "queue: the command after -- is missing"), q.args.exit;
     }
     if (check_options(&q, run) == CLI_STOP ||
-        spaces_name(&q.args, QUEUES, q.args.operands[1], q.line.space) == CLI_STOP) {
+        spaces_name(&q.args, QUEUES, q.args.operands[1], q.lock.space) == CLI_STOP) {
         return q.args.exit;
     }
     return execute(&q, run);

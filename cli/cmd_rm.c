@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cli/tree/batch.h"
+#include "cli/lock_fence.h"
 #include "cli/names.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -55,6 +56,7 @@ static int rm_run(int argc, char **argv) {
                             .short_options = CLI_SHORT_OPTIONS "rn",
                             .long_options = options};
     struct client_message how = {.kind = CLIENT_RM, .u.put.condition = CLIENT_ANY};
+    const char *fence = NULL;
     bool recursive = false, now = false, versioned = false, dry_run = false;
     for (int option; (option = cli_next(&args)) != CLI_END;) {
         if (option == CLI_STOP ||
@@ -62,6 +64,7 @@ static int rm_run(int argc, char **argv) {
             (option == OPTION_FENCE && names_check_fence(&args, optarg, &how.u.put.fence) == CLI_STOP)) {
             return args.exit;
         }
+        fence = option == OPTION_FENCE ? optarg : fence;
         recursive |= option == 'r';
         dry_run |= option == 'n';
         now |= option == OPTION_NOW;
@@ -76,7 +79,8 @@ static int rm_run(int argc, char **argv) {
         (void)cli_refuse(&args, "rm: %s", conflict);
         return args.exit;
     }
-    if (cli_expect_operands(&args, 1, recursive || versioned ? 1 : argc) == CLI_STOP) {
+    if (cli_expect_operands(&args, 1, recursive || versioned ? 1 : argc) == CLI_STOP ||
+        lock_fence_verify(&args, fence) == CLI_STOP) {
         return args.exit;
     }
     if (recursive) {

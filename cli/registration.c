@@ -295,6 +295,18 @@ static void registration_init(struct registration *r, struct local *l, const str
                                .known = {.space = p->known, .lasts_ms = known_ms}};
 }
 
+/* A registration that failed must not appear at the node's next start. The first error stays in the connection. */
+static void undo_record(const struct registration *r) {
+    struct local l;
+    bool removed;
+    if (local_open(&l, command_service.name, r->p->dir, -1) == 0) {
+        l.patience_ms = KNOWN_SILENCE_MS;
+        (void)service_record_remove(&l, r->p, &r->record, &removed);
+    }
+    local_close(&l);
+    service_record_forget(r->p->dir, &r->record);
+}
+
 int registration_run(struct local *l, const struct registration_params *p) {
     struct registration r;
     bool restorable = true, removed;
@@ -320,9 +332,8 @@ int registration_run(struct local *l, const struct registration_params *p) {
         keep_known(&r);
         rc = p->foreground ? keep_until_end(&r) : keep_detached(&r);
     }
-    if (rc != 0 && r.record.revision != 0 && reconnect(&r, -1) == 0) {
-        (void)service_record_remove(l, p, &r.record, &removed);
-        (void)explain(l, p, rc, err_text(rc));
+    if (rc != 0 && r.record.revision != 0) {
+        undo_record(&r);
     }
     interrupt_close(&r.interrupt);
     return rc;

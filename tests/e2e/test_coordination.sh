@@ -65,9 +65,23 @@ ok "both parties pass a barrier, or neither"
 before=$("$SHOAL" lock once -- sh -c 'echo $SHOAL_FENCE')
 expect 3 "an unused lock space is removed" "$SHOAL" space stat lock/once
 [ "$("$SHOAL" lock once -- sh -c 'echo $SHOAL_FENCE')" -gt "$before" ] || fail "a token did not rise"
-echo x | "$SHOAL" put --fence once:999999999 - f/guarded
-expect 0 "a token that was never issued" "$SHOAL" lock --guard f/guarded once -- \
-    sh -c 'echo y | "$0" put --fence "once:$SHOAL_FENCE" - f/guarded' "$SHOAL"
+echo x | "$SHOAL" put - f/guarded
+for line in 'put both f/guarded' 'rm f/guarded' 'mv f/guarded f/moved' 'cp f/guarded f/copy'; do
+    # shellcheck disable=SC2086 # a list
+    refused 1 "never issued" "an invented token in $line" "$SHOAL" $line --fence once:999999999
+done
+expect 3 "verifying a token leaves no space" "$SHOAL" space stat lock/once
+# A revision of the lock's space passes that check, although it is no token and is above the waiter's.
+token=$("$SHOAL" lock acquire once --ttl 10m)
+"$SHOAL" lock --guard f/guarded once -- sh -c '"$0" put --fence "once:$SHOAL_FENCE" both f/guarded' "$SHOAL" 2>said &
+waiter=$!
+wait_for 20 "the waiter joins" sh -c '"$0" lock once | grep -q waits' "$SHOAL"
+"$SHOAL" put --fence "once:$("$SHOAL" kv put --json lock/once other x | jq .revision)" both f/guarded
+"$SHOAL" lock release once "$token"
+expect 0 "a stored token that was never issued" wait $waiter
+grep -q "was reset" said || fail "the reset is not reported"
+"$SHOAL" lock acquire crashed --ttl 2s >/dev/null
+wait_for 20 "an abandoned lock space is removed" sh -c '"$0" lock ls && ! "$0" space ls | grep -q lock/crashed' "$SHOAL" >/dev/null
 expect 1 "an old token is still refused" "$SHOAL" rm --fence "once:$before" f/guarded
 
 for value in new-queue old-queue; do

@@ -4,20 +4,34 @@
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 
-found 1 --arcs 16
+swarm 3 --arcs 16
 cd "$work" || exit 1
 export SHOAL_DATA="$work/1"
 
-python3 -u -c '
-import http.server
+cat >server.py <<'EOF'
+import http.server, socket, ssl, sys
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         self.send_error(200 if self.path == "/h?a=1&b=2" else 503)
-server = http.server.HTTPServer(("127.0.0.1", 0), Handler)
+class Server(http.server.HTTPServer):
+    address_family = socket.AF_INET6 if ":" in sys.argv[1] else socket.AF_INET
+server = Server((sys.argv[1], 0), Handler)
+if len(sys.argv) > 2:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(sys.argv[2])
+    server.socket = context.wrap_socket(server.socket, server_side=True)
 print(server.server_port)
-server.serve_forever()' >port 2>/dev/null &
-pids="$pids $!"
-wait_for 30 "the HTTP server starts" test -s port
+server.serve_forever()
+EOF
+
+serve() { # HOST [CERTIFICATE]: writes the port to the file "port"
+    : >port
+    python3 -u server.py "$@" >port 2>/dev/null &
+    pids="$pids $!"
+    wait_for 30 "the HTTP server starts" test -s port
+}
+
+serve 127.0.0.1
 server=127.0.0.1:$(cat port)
 
 listed() { # NAME PATTERN: of the state and the reason
@@ -37,6 +51,14 @@ checks "passing HTTP status 200" "http://$server/h?a=1&b=2"
 checks "critical HTTP status 503" "HTTP://$server/other"
 checks "critical .*connect" "https://127.0.0.1:1/h?a=1&b=2"
 checks "critical .*connect" "http://[::1]:1/h"
+if grep -qs '^0\{31\}1 ' /proc/net/if_inet6; then
+    serve ::1
+    checks "passing" "http://[::1]:$(cat port)/h?a=1&b=2"
+fi
+openssl req -x509 -newkey ed25519 -nodes -subj /CN=test -keyout tls.pem -out tls.pem 2>/dev/null
+serve 127.0.0.1 tls.pem
+checks "critical .*certificate" "https://127.0.0.1:$(cat port)/h?a=1&b=2"
+checks "passing" "https://127.0.0.1:$(cat port)/h?a=1&b=2" --check-insecure
 checks "critical Connection refused" tcp://127.0.0.1:1
 checks "critical exit status 3: no disk" "printf 'no\ndisk\n'; exit 3"
 checks "critical timeout" "sleep 300" --check-timeout 200ms
@@ -70,12 +92,16 @@ wait_for 30 "the instance is listed" listed kept passing
 
 kill -KILL "$keeper"
 wait_for 30 "the instance is lost" listed kept lost
-kill_nodes 1
-start 1
+kill_nodes 1 2 3
+launch 1 && launch 2 && launch 3
+await 1 2 3
 wait_for 30 "the instance returns after a reboot" listed kept passing
 has_keeper "$keeper" || fail "the restored instance is not checked"
 "$SHOAL" service deregister kept "$server"
-"$SHOAL" service deregister mixed 127.0.0.1:1 || fail "cannot deregister"
+kill_nodes 1
+wait_for 30 "deregistering while the node is down" shoal 2 service deregister mixed 127.0.0.1:1
+start 1
 wait_for 30 "saved checks are removed" sh -c '[ -z "$(ls 1/checks)" ]'
+wait_for 30 "a deregistered instance stays away" sh -c '"$0" kv get service/mixed 127.0.0.1:1; [ $? -eq 3 ]' "$SHOAL" >/dev/null 2>&1
 [ -z "$("$SHOAL" kv ls service-registry)" ] || fail "a record outlives its registration"
 ok "registrations return with their node, until they are deregistered"

@@ -1,4 +1,4 @@
-#include "cli/lock_kept.h"
+#include "cli/lock_script.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -15,34 +15,34 @@ static void print_json(uint64_t token, bool holds) {
     printf("{\"token\":%s,\"holds\":%s}\n", format_json_uint(token).text, holds ? "true" : "false");
 }
 
-/* Of one node after the other. Sets *unsure when one of them may have done it without an answer. */
-static int ask_any(struct line *l, int (*ask)(struct line *l), bool *unsure) {
+/* Tries one node after the other. Sets *unsure if a request may have taken effect without a response. */
+static int ask_any(struct lock *l, int (*ask)(struct lock *l), bool *unsure) {
     uint32_t tries = 0;
     int rc;
     do {
         rc = ask(l);
         *unsure = *unsure || rc == ERR_UNSURE;
-    } while (line_tries_next(l, rc, &tries));
-    line_close(l);
+    } while (lock_tries_next(l, rc, &tries));
+    lock_close(l);
     return rc;
 }
 
-static int hand_over(struct line *l, int owner_fd, bool json) {
+static int hand_over(struct lock *l, int owner_fd, bool json) {
     bool unsure = false;
-    if (owner_fd < 0 && ask_any(l, line_renew, &unsure) != 0) { /* waiting has used a part of its time */
+    if (owner_fd < 0 && ask_any(l, lock_renew, &unsure) != 0) { /* waiting has used up part of the lease */
         cli_error("%s", l->error);
-        return TURN_FAILED;
+        return LOCK_EXIT_FAILED;
     }
     pid_t keeper = owner_fd >= 0 ? process_detach(owner_fd) : 1;
     if (keeper == 0) {
-        turn_keep(l, STDIN_FILENO);
+        lock_keep(l, STDIN_FILENO);
         _exit(0);
     }
     if (keeper < 0) {
         cli_error("lock: cannot start the renewal process: %s", strerror(errno));
-        return TURN_FAILED;
+        return LOCK_EXIT_FAILED;
     }
-    (void)signal(SIGPIPE, SIG_IGN); /* a lock whose token nobody reads is given back */
+    (void)signal(SIGPIPE, SIG_IGN); /* the lock is released if its token cannot be printed */
     if (json) {
         print_json(l->token, true);
     } else {
@@ -51,18 +51,18 @@ static int hand_over(struct line *l, int owner_fd, bool json) {
     return cli_finish_output();
 }
 
-int lock_kept_acquire(const struct turn_params *p, pid_t owner, bool json) {
+int lock_script_acquire(const struct lock_run_params *p, pid_t owner, bool json) {
     int owner_fd = owner > 0 ? process_watch(owner) : -1;
     if (owner > 0 && owner_fd < 0) {
         cli_error("lock: --owner-pid %ld: %s", (long)owner, strerror(errno));
         return CLI_FAILED;
     }
-    struct turn_params owned = *p;
+    struct lock_run_params owned = *p;
     owned.owner_fd = owner > 0 ? owner_fd : 0;
-    int exit_code = turn_run(&owned);
-    if (exit_code == CLI_DONE && (exit_code = hand_over(p->line, owner_fd, json)) != CLI_DONE) {
-        (void)line_leave(p->line);
-        line_close(p->line);
+    int exit_code = lock_run(&owned);
+    if (exit_code == CLI_DONE && (exit_code = hand_over(p->lock, owner_fd, json)) != CLI_DONE) {
+        (void)lock_leave(p->lock);
+        lock_close(p->lock);
     }
     if (owner_fd >= 0) {
         close(owner_fd);
@@ -70,10 +70,10 @@ int lock_kept_acquire(const struct turn_params *p, pid_t owner, bool json) {
     return exit_code;
 }
 
-int lock_kept_change(struct line *l, const char *name, bool releases, bool json) {
+int lock_script_change(struct lock *l, const char *name, bool releases, bool json) {
     const uint64_t token = l->token;
     bool unsure = false;
-    int rc = ask_any(l, releases ? line_leave : line_renew, &unsure);
+    int rc = ask_any(l, releases ? lock_leave : lock_renew, &unsure);
     if (json && (rc == 0 || rc == ERR_EXPIRED)) {
         print_json(token, rc == 0 && !releases);
     }

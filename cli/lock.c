@@ -1,4 +1,4 @@
-#include "cli/line.h"
+#include "cli/lock.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -10,78 +10,78 @@
 
 #include "crypto/errors.h"
 
-#define MINE "mine/" /* goes with a place, and is known before the place is */
+#define MINE "mine/" /* prefix of a second key of the lease, by which a retry finds its slot */
 #define SHARED 's'
 #define ALONE 'x'
-#define PLACE_KEYS 2     /* its own, and that below MINE */
-#define STEP_OF_FIRST 1  /* of those that join: it reads who is first */
-#define PATIENCE_SHARE 6 /* A node has this part of the lease to answer before the next one is asked, */
-#define PATIENCE_MS 2000 /* and at most this. */
-#define DOUBLINGS_MAX 3  /* When all nodes were too slow, each gets twice the time. */
+#define SLOT_KEYS 2      /* the slot and the key below MINE */
+#define STEP_OF_FIRST 1  /* the joining step that reads the first slot */
+#define PATIENCE_SHARE 6 /* a request fails over after this fraction of the lease, */
+#define PATIENCE_MS 2000 /* or after this time */
+#define DOUBLINGS_MAX 3  /* of the timeout, once for each round in which all nodes were too slow */
 #define BARRIER_RACES_MAX 10000
 #define BARRIER_CHECKED_MAX (SPACE_STEPS_MAX - 2)
-#define ROUNDS 3 /* over all nodes, for a question that has no deadline */
+#define ROUNDS 3 /* over all nodes, for a request without a deadline */
 
-void line_say_who(struct line *l, const char *as, pid_t process) {
-    char host[LINE_WHO_MAX / 2] = "";
+void lock_set_holder(struct lock *l, const char *as, pid_t process) {
+    char host[LOCK_WHO_MAX / 2] = "";
     (void)gethostname(host, sizeof(host) - 1);
     (void)snprintf(l->who, sizeof(l->who), as ? "%s" : "%s, process %ld", as ? as : host,
                    (long)(process ? process : getpid()));
 }
 
-/* ---- asking ------------------------------------------------------------------------------------------------------ */
+/* ---- requests ---------------------------------------------------------------------------------------------------- */
 
 static bool is_of_node(int status) {
     return status == ERR_UNSURE || cli_exit_of(status) == CLI_UNAVAILABLE;
 }
 
-bool line_tries_next(const struct line *l, int status, uint32_t *tries) {
+bool lock_tries_next(const struct lock *l, int status, uint32_t *tries) {
     return is_of_node(status) && (l->other_count > 0 || l->impatient) && ++*tries < ROUNDS * (l->other_count + 1);
 }
 
-/* After a failure of the node, the next question goes to the next node. */
-static int fail(struct line *l, int rc) {
+/* After a failure of the node, the next request goes to the next node. */
+static int fail(struct lock *l, int rc) {
     (void)snprintf(l->error, sizeof(l->error), "%s", l->local.error);
     l->silences += rc == ERR_TIMEOUT || rc == ERR_UNSURE;
     if (is_of_node(rc)) {
-        line_close(l);
+        lock_close(l);
         l->node = (l->node + 1) % (l->other_count + 1);
     }
     return rc;
 }
 
-static int patience_ms(const struct line *l) {
+static int patience_ms(const struct lock *l) {
     uint64_t ms = l->lasts_ms / PATIENCE_SHARE < PATIENCE_MS ? l->lasts_ms / PATIENCE_SHARE : PATIENCE_MS;
     uint32_t rounds = l->silences / (l->other_count + 1);
     bool gives_up = l->other_count > 0 || (l->impatient && l->token != 0 && l->silences == 0);
     return gives_up ? (int)(ms << (rounds < DOUBLINGS_MAX ? rounds : DOUBLINGS_MAX)) : 0;
 }
 
-static int reach(struct line *l) {
+static int reach(struct lock *l) {
     int rc = 0;
     if (!local_usable(&l->local)) {
-        line_close(l);
+        lock_close(l);
         rc = local_open(&l->local, l->command, l->node > 0 ? l->others[l->node - 1] : l->dir, l->interrupt_fd);
     }
     l->local.patience_ms = patience_ms(l);
     return rc;
 }
 
-void line_close(struct line *l) {
+void lock_close(struct lock *l) {
     if (l->local.fd >= 0) {
         local_close(&l->local);
         l->local.fd = -1;
     }
 }
 
-int line_ask(struct line *l, const struct space_step *steps, uint32_t count, struct space_answer *a,
-             struct rows_reader *rows) {
+int lock_transact(struct lock *l, const struct space_step *steps, uint32_t count, struct space_answer *a,
+                  struct rows_reader *rows) {
     int rc = reach(l);
     rc = rc ? rc : spaces_ask(&l->local, l->space, steps, count, a, rows);
     return rc ? fail(l, rc) : 0;
 }
 
-static int set_fence(struct line *l, const char *name, uint64_t token) {
+static int set_fence(struct lock *l, const char *name, uint64_t token) {
     struct client_message answer;
     struct client_message m = {.kind = CLIENT_GUARD, .u.put = {.name = client_text_of(name), .fence.token = token}};
     space_id_of(space_text_of(l->space), &m.u.put.fence.lock);
@@ -92,74 +92,74 @@ static int set_fence(struct line *l, const char *name, uint64_t token) {
 }
 
 /* If an exclusive holder's token is stale while it still holds the lock, no holder was ever given the higher token. */
-int line_guard(struct line *l, const char *name, bool *ret_reset) {
+int lock_guard(struct lock *l, const char *name, bool *ret_reset) {
     int rc = set_fence(l, name, l->token);
     if (rc != ERR_STALE || l->shared) {
         return rc;
     }
-    rc = line_renew(l);
+    rc = lock_renew(l);
     rc = rc ? rc : set_fence(l, name, FENCE_NONE);
     rc = rc ? rc : set_fence(l, name, l->token);
     *ret_reset = rc == 0;
-    return rc ? rc : line_renew(l);
+    return rc ? rc : lock_renew(l);
 }
 
-static const char *key_of(uint64_t token, char key[LINE_KEY_SIZE]) {
-    (void)snprintf(key, LINE_KEY_SIZE, LINE_PLACES "%016" PRIx64, token);
+static const char *key_of(uint64_t token, char key[LOCK_KEY_SIZE]) {
+    (void)snprintf(key, LOCK_KEY_SIZE, LOCK_SLOTS "%016" PRIx64, token);
     return key;
 }
 
-struct space_keys line_up_to(uint64_t token, char last[LINE_KEY_SIZE]) {
+struct space_keys lock_keys_up_to(uint64_t token, char last[LOCK_KEY_SIZE]) {
     return (struct space_keys){
-        .span = SPACE_UNTIL, .key = space_text_of(LINE_PLACES), .last = space_text_of(key_of(token + 1, last))};
+        .span = SPACE_UNTIL, .key = space_text_of(LOCK_SLOTS), .last = space_text_of(key_of(token + 1, last))};
 }
 
-/* The place of before: it lasts for as long as its lease did. */
-static int take_again(struct line *l, struct rows_reader *rows) {
+/* Resumes the slot of an earlier attempt. */
+static int take_again(struct lock *l, struct rows_reader *rows) {
     struct space_row row;
     if (rows_next(rows, &row) != 0) {
         return ERR_EXPIRED;
     }
     l->token = row.created;
-    return line_renew(l);
+    return lock_renew(l);
 }
 
-void line_joining_init(struct line_joining *j, const char *who, bool shared, uint64_t nonce, uint64_t lasts_ms) {
+void lock_joining_init(struct lock_joining *j, const char *who, bool shared, uint64_t nonce, uint64_t lasts_ms) {
     (void)snprintf(j->value, sizeof(j->value), "%c%s", shared ? SHARED : ALONE, who);
     (void)snprintf(j->mine, sizeof(j->mine), MINE "%016" PRIx64, nonce);
-    const struct space_step steps[LINE_JOIN_STEPS] = {
+    const struct space_step steps[LOCK_JOIN_STEPS] = {
         {.kind = SPACE_IF_CREATED, .keys.key = space_text_of(j->mine)},
         {.when = SPACE_THEN,
          .kind = SPACE_GET,
-         .keys = {.span = SPACE_PREFIX, .key = space_text_of(LINE_PLACES)},
+         .keys = {.span = SPACE_PREFIX, .key = space_text_of(LOCK_SLOTS)},
          .number = 1},
         {.when = SPACE_THEN, .kind = SPACE_GRANT, .keys.span = SPACE_PREFIX, .number = lasts_ms},
         {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = space_text_of(j->mine), .number = LEASE_NEW},
         {.when = SPACE_THEN,
          .kind = SPACE_LINE_UP,
-         .keys.key = space_text_of(LINE_PLACES),
+         .keys.key = space_text_of(LOCK_SLOTS),
          .value = space_bytes_of(j->value),
          .number = LEASE_NEW},
         {.when = SPACE_ELSE, .kind = SPACE_GET, .keys.key = space_text_of(j->mine)}};
     memcpy(j->steps, steps, sizeof(steps));
 }
 
-bool line_was_empty(struct rows_reader *rows) {
+bool lock_was_empty(struct rows_reader *rows) {
     struct space_row row;
     return rows_next(rows, &row) == 0 && row.step > STEP_OF_FIRST;
 }
 
-int line_join(struct line *l) {
-    struct line_joining j;
+int lock_join(struct lock *l) {
+    struct lock_joining j;
     struct space_answer a;
     struct rows_reader rows;
     uint64_t sent_ms = process_now_ms();
     if (l->nonce == 0) {
         arc4random_buf(&l->nonce, sizeof(l->nonce));
     }
-    line_joining_init(&j, l->who, l->shared, l->nonce, l->lasts_ms);
-    int rc = line_ask(l, j.steps, LINE_JOIN_STEPS, &a, &rows);
-    l->first = rc == 0 && a.held && line_was_empty(&rows);
+    lock_joining_init(&j, l->who, l->shared, l->nonce, l->lasts_ms);
+    int rc = lock_transact(l, j.steps, LOCK_JOIN_STEPS, &a, &rows);
+    l->first = rc == 0 && a.held && lock_was_empty(&rows);
     if (rc != 0 || !a.held) {
         return rc ? rc : take_again(l, &rows);
     }
@@ -168,16 +168,16 @@ int line_join(struct line *l) {
     return 0;
 }
 
-int line_renew(struct line *l) {
-    char key[LINE_KEY_SIZE];
+int lock_renew(struct lock *l) {
+    char key[LOCK_KEY_SIZE];
     uint64_t sent_ms = process_now_ms();
     int rc = reach(l);
     rc = rc ? rc : spaces_renew_lease(&l->local, l->space, l->token);
-    if (rc == 0 && l->places > 0) {
+    if (rc == 0 && l->slots > 0) {
         rc = spaces_check_leased(&l->local, l->space, key_of(l->token, key), l->token);
     }
     if (rc == ERR_NOT_FOUND) {
-        l->nonce = 0; /* or joining again would find the lease that has no place */
+        l->nonce = 0; /* or joining again would find a lease without a slot */
         rc = ERR_EXPIRED;
     }
     if (rc == 0) {
@@ -187,22 +187,22 @@ int line_renew(struct line *l) {
     return rc ? fail(l, rc) : 0;
 }
 
-int line_leave(struct line *l) {
+int lock_leave(struct lock *l) {
     const struct space_step steps[] = {
         {.when = SPACE_THEN, .kind = SPACE_RELEASE, .keys.span = SPACE_PREFIX, .number = l->token},
-        {.when = SPACE_THEN, .kind = SPACE_GET, .keys = {.span = SPACE_PREFIX, .key = {"", 0}}, .number = PLACE_KEYS}};
+        {.when = SPACE_THEN, .kind = SPACE_GET, .keys = {.span = SPACE_PREFIX, .key = {"", 0}}, .number = SLOT_KEYS}};
     struct space_answer a;
     struct rows_reader rows;
     struct space_row row;
-    int rc = line_ask(l, steps, l->places == 1 ? 2 : 1, &a, &rows);
+    int rc = lock_transact(l, steps, l->slots == 1 ? 2 : 1, &a, &rows);
     if (rc != 0) {
         return rc;
     }
     l->token = 0;
-    if (rows_next(&rows, &row) != 0 || row.step != 0 || (l->places > 0 && a.changes < PLACE_KEYS)) {
+    if (rows_next(&rows, &row) != 0 || row.step != 0 || (l->slots > 0 && a.changes < SLOT_KEYS)) {
         return ERR_EXPIRED;
     }
-    if (l->places == 1 && !a.more) {
+    if (l->slots == 1 && !a.more) {
         spaces_remove_unused(&l->local, l->space);
     }
     return 0;
@@ -211,19 +211,19 @@ int line_leave(struct line *l) {
 /* ---- waiting ----------------------------------------------------------------------------------------------------- */
 
 struct looking {
-    const struct line *line;
-    uint32_t before;                   /* how many are */
-    bool found, alone;                 /* alone: one of them is */
-    char *last;                        /* the key of whoever has to go */
-    uint64_t nearest[LINE_PLACES_MAX]; /* a ring: the tokens of the last `places` of them */
+    const struct lock *lock;
+    uint32_t before;                  /* clients ahead of this one */
+    bool found, alone;                /* alone: one of those is exclusive */
+    char *last;                       /* the key of the last exclusive one */
+    uint64_t nearest[LOCK_SLOTS_MAX]; /* a ring: the tokens of the last `slots` of them */
 };
 
 static int look_at(void *ctx, const struct space_row *row) {
     struct looking *k = ctx;
-    const struct line *l = k->line;
+    const struct lock *l = k->lock;
     if (row->created == l->token) {
         k->found = true;
-        return ERR_EXISTS; /* those behind it do not matter */
+        return ERR_EXISTS; /* later slots do not matter */
     }
     bool shares = l->shared && row->value.size > 0 && row->value.bytes[0] == SHARED;
     k->alone = k->alone || !shares;
@@ -231,15 +231,15 @@ static int look_at(void *ctx, const struct space_row *row) {
         memcpy(k->last, row->key.bytes, row->key.size);
         k->last[row->key.size] = '\0';
     }
-    k->nearest[k->before++ % l->places] = row->created;
+    k->nearest[k->before++ % l->slots] = row->created;
     return 0;
 }
 
-/* Who came after the last ones have passed. */
+/* The parties that arrived after the last group passed a barrier. */
 struct gathering {
-    const struct line *line;
+    const struct lock *lock;
     uint64_t passed, passed_changed;
-    uint64_t last;                        /* of those who complete it; 0: it is not complete */
+    uint64_t last;                        /* the token that completes the next group; 0 if it is incomplete */
     uint64_t tokens[BARRIER_CHECKED_MAX]; /* of the first parties that wait */
     uint32_t count;
     bool found;
@@ -247,36 +247,36 @@ struct gathering {
 
 static int count_place(void *ctx, const struct space_row *row) {
     struct gathering *g = ctx;
-    if (row->key.size == strlen(LINE_PASSED) && memcmp(row->key.bytes, LINE_PASSED, row->key.size) == 0) {
+    if (row->key.size == strlen(LOCK_PASSED) && memcmp(row->key.bytes, LOCK_PASSED, row->key.size) == 0) {
         g->passed = spaces_number(row);
         g->passed_changed = row->changed;
         return 0;
     }
-    g->found = g->found || row->created == g->line->token;
+    g->found = g->found || row->created == g->lock->token;
     if (row->created > g->passed && g->count < BARRIER_CHECKED_MAX) {
         g->tokens[g->count] = row->created;
     }
-    if (row->created > g->passed && ++g->count == g->line->places) {
+    if (row->created > g->passed && ++g->count == g->lock->slots) {
         g->last = row->created;
     }
     return 0;
 }
 
 /* Reads the barrier as of a revision; 0 is the current one. */
-static int read_barrier(struct line *l, uint64_t revision, struct gathering *out, struct space_answer *ret_answer) {
+static int read_barrier(struct lock *l, uint64_t revision, struct gathering *out, struct space_answer *ret_answer) {
     const struct spaces_read r = {.space = l->space,
                                   .keys = {.span = SPACE_PREFIX, .key = space_text_of("line")},
                                   .revision = revision,
                                   .each = count_place,
                                   .ctx = out};
-    *out = (struct gathering){.line = l};
+    *out = (struct gathering){.lock = l};
     int rc = reach(l);
     rc = rc ? rc : spaces_read_all(&l->local, &r, ret_answer);
     return rc ? fail(l, rc) : 0;
 }
 
 /* A party that has left was counted only if its key existed just before the change that let its token pass. */
-static int was_counted(struct line *l, struct gathering g, bool *ret_counted) {
+static int was_counted(struct lock *l, struct gathering g, bool *ret_counted) {
     struct space_answer a;
     int rc = 0;
     while (rc == 0 && !g.found && g.passed >= l->token) {
@@ -286,48 +286,48 @@ static int was_counted(struct line *l, struct gathering g, bool *ret_counted) {
     return rc;
 }
 
-/* Passing and withdrawing both change LINE_PASSED on the condition that it is unchanged, so only one of them wins. */
-static int swap_passed(struct line *l, const struct gathering *g, bool withdraws, bool *ret_swapped) {
+/* Passing and withdrawing both change LOCK_PASSED on the condition that it is unchanged, so only one of them wins. */
+static int swap_passed(struct lock *l, const struct gathering *g, bool withdraws, bool *ret_swapped) {
     struct space_answer a;
     struct rows_reader rows;
-    char value[24], keys[BARRIER_CHECKED_MAX][LINE_KEY_SIZE];
+    char value[24], keys[BARRIER_CHECKED_MAX][LOCK_KEY_SIZE];
     (void)snprintf(value, sizeof(value), "%" PRIu64, withdraws ? g->passed : g->last);
     struct space_step steps[SPACE_STEPS_MAX] = {
-        {.kind = SPACE_IF_CHANGED, .keys.key = space_text_of(LINE_PASSED), .number = g->passed_changed},
-        {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = space_text_of(LINE_PASSED), .value = space_bytes_of(value)},
+        {.kind = SPACE_IF_CHANGED, .keys.key = space_text_of(LOCK_PASSED), .number = g->passed_changed},
+        {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = space_text_of(LOCK_PASSED), .value = space_bytes_of(value)},
         {.when = SPACE_THEN, .kind = SPACE_RELEASE, .keys.span = SPACE_PREFIX, .number = l->token}};
     uint32_t count = withdraws ? 3 : 2;
-    /* An expired lease, or a party of release 0.1.0, leaves without changing LINE_PASSED. */
-    for (uint32_t i = 0; !withdraws && i < l->places && i < BARRIER_CHECKED_MAX; i++) {
+    /* An expired lease, or a party of release 0.1.0, leaves without changing LOCK_PASSED. */
+    for (uint32_t i = 0; !withdraws && i < l->slots && i < BARRIER_CHECKED_MAX; i++) {
         steps[count++] = (struct space_step){
             .kind = SPACE_IF_CREATED, .keys.key = space_text_of(key_of(g->tokens[i], keys[i])), .number = g->tokens[i]};
     }
-    int rc = line_ask(l, steps, count, &a, &rows);
+    int rc = lock_transact(l, steps, count, &a, &rows);
     *ret_swapped = rc == 0 && a.held;
     return rc;
 }
 
 /* The first party to see a complete group records that for all its members. */
-static int line_look_around(struct line *l, struct line_seen *ret_seen) {
+static int look_at_barrier(struct lock *l, struct lock_seen *ret_seen) {
     for (int race = 0; race < BARRIER_RACES_MAX; race++) {
         struct gathering g;
         struct space_answer a = {0};
         bool swapped = false;
         int rc = read_barrier(l, 0, &g, &a);
-        *ret_seen = (struct line_seen){.revision = a.revision, .before = LINE_PASSED, .turn = g.passed >= l->token};
-        if (rc != 0 || !g.found || ret_seen->turn || g.last == 0) {
+        *ret_seen = (struct lock_seen){.revision = a.revision, .before = LOCK_PASSED, .granted = g.passed >= l->token};
+        if (rc != 0 || !g.found || ret_seen->granted || g.last == 0) {
             return rc ? rc : g.found ? 0 : ERR_EXPIRED;
         }
         rc = swap_passed(l, &g, false, &swapped);
-        ret_seen->turn = swapped && g.last >= l->token;
-        if (rc != 0 || ret_seen->turn) {
+        ret_seen->granted = swapped && g.last >= l->token;
+        if (rc != 0 || ret_seen->granted) {
             return rc;
         }
     }
     return ERR_BUSY;
 }
 
-int line_withdraw(struct line *l, bool *ret_passed) {
+int lock_withdraw(struct lock *l, bool *ret_passed) {
     bool swapped = false;
     *ret_passed = false;
     for (int race = 0; race < BARRIER_RACES_MAX && !swapped; race++) {
@@ -345,41 +345,42 @@ int line_withdraw(struct line *l, bool *ret_passed) {
     return swapped ? 0 : ERR_BUSY;
 }
 
-int line_look(struct line *l, struct line_seen *ret_seen) {
-    if (l->gathers) {
-        return line_look_around(l, ret_seen);
+int lock_look(struct lock *l, struct lock_seen *ret_seen) {
+    if (l->is_barrier) {
+        return look_at_barrier(l, ret_seen);
     }
-    struct looking k = {.line = l, .last = ret_seen->before};
-    char last[LINE_KEY_SIZE];
+    struct looking k = {.lock = l, .last = ret_seen->before};
+    char last[LOCK_KEY_SIZE];
     struct space_answer a = {0};
-    const struct spaces_read r = {.space = l->space, .keys = line_up_to(l->token, last), .each = look_at, .ctx = &k};
-    *ret_seen = (struct line_seen){0};
+    const struct spaces_read r = {
+        .space = l->space, .keys = lock_keys_up_to(l->token, last), .each = look_at, .ctx = &k};
+    *ret_seen = (struct lock_seen){0};
     int rc = reach(l);
     rc = rc ? rc : spaces_read_all(&l->local, &r, &a);
     ret_seen->revision = a.revision;
     if (rc != 0 && !k.found) {
         return fail(l, rc);
     }
-    /* Its turn cannot come while the nearest `places` are all there. So one who leaves wakes at most that many. */
-    if (l->places > 1) {
-        (void)key_of(k.nearest[k.before % l->places], ret_seen->before);
+    /* The lock cannot be granted while the nearest `slots` are all there. A release thus wakes at most that many. */
+    if (l->slots > 1) {
+        (void)key_of(k.nearest[k.before % l->slots], ret_seen->before);
         (void)key_of(l->token, ret_seen->until);
     }
-    ret_seen->turn = k.before < l->places || !k.alone;
+    ret_seen->granted = k.before < l->slots || !k.alone;
     return k.found ? 0 : ERR_EXPIRED;
 }
 
-/* A listing says that what was changed since then is forgotten: then the line has to be looked at again. */
-static bool somebody_went(const struct line *l, const struct space_answer *a, struct rows_reader *rows) {
+/* A listing means that the history since the last reading is gone, so the queue must be read again. */
+static bool somebody_went(const struct lock *l, const struct space_answer *a, struct rows_reader *rows) {
     struct space_row row;
     bool went = a->held;
     while (rows_next(rows, &row) == 0) {
-        went = went || row.version == 0 || l->gathers;
+        went = went || row.version == 0 || l->is_barrier;
     }
     return went;
 }
 
-int line_wait(struct line *l, const struct line_seen *seen) {
+int lock_wait(struct lock *l, const struct lock_seen *seen) {
     const struct client_message m = {.kind = CLIENT_WATCH,
                                      .u.space = {.name = space_text_of(l->space),
                                                  .keys = {.span = seen->until[0] ? SPACE_UNTIL : SPACE_ONE,
@@ -389,7 +390,7 @@ int line_wait(struct line *l, const struct line_seen *seen) {
     struct client_message answer;
     struct rows_reader rows;
     bool went = false;
-    line_close(l); /* the connection that waits is the only one */
+    lock_close(l); /* a watch needs a connection of its own */
     int rc = reach(l);
     rc = rc ? rc : local_send(&l->local, &m);
     l->local.silence_ms = INT_MAX;
@@ -398,6 +399,6 @@ int line_wait(struct line *l, const struct line_seen *seen) {
         went = rc == 0 && answer.u.answer.status == 0 && somebody_went(l, &answer.u.answer, &rows);
     }
     rc = rc < 0 ? fail(l, rc) : 0;
-    line_close(l);
+    lock_close(l);
     return rc;
 }

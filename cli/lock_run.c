@@ -1,4 +1,4 @@
-#include "cli/turn.h"
+#include "cli/lock_run.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -16,36 +16,36 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
-#define WARN_SHARE 8    /* this part of it is left when the command is asked to end; */
-#define WARN_MS 1000    /* but never more than this; */
-#define KILL_SHARE 4    /* and this part of that when it has to */
-#define ANSWER_MS 10000 /* that a node has, also when no turn is waited for */
+#define WARN_SHARE 8    /* SIGTERM comes when this fraction of the lease is left, */
+#define WARN_MS 1000    /* but at most this time */
+#define KILL_SHARE 4    /* SIGKILL comes when this fraction of that time is left */
+#define ANSWER_MS 10000 /* the timeout of a request, even with --wait 0s */
 #define RETRY_MS 100
 
 /* What ends a wait: a signal, the end of the command, an alarm. */
-struct turn_events {
+struct lock_run_events {
     int all;
     int signals, alarm;
     sigset_t before;
 };
 
-struct turn {
-    const struct turn_params *p;
-    struct line *line;
-    struct turn_events events;
-    uint64_t until_ms; /* its turn has to come; UINT64_MAX: it waits */
-    enum turn_state told;
+struct lock_runner {
+    const struct lock_run_params *p;
+    struct lock *lock;
+    struct lock_run_events events;
+    uint64_t until_ms; /* the end of --wait, or UINT64_MAX */
+    enum lock_run_state told;
 };
 
-/* ---- what is waited for ------------------------------------------------------------------------------------------ */
+/* ---- events ------------------------------------------------------------------------------------------------------ */
 
-static int events_add(const struct turn_events *e, int fd) {
+static int events_add(const struct lock_run_events *e, int fd) {
     struct epoll_event in = {.events = EPOLLIN};
     return fd < 0 ? -1 : epoll_ctl(e->all, EPOLL_CTL_ADD, fd, &in);
 }
 
-/* A signal that was neither passed on nor taken has its usual effect here, so that the caller's shell sees it. */
-static void events_close(const struct turn_events *e) {
+/* A signal that was not forwarded has its usual effect here, so that the caller's shell sees it. */
+static void events_close(const struct lock_run_events *e) {
     const int fds[] = {e->all, e->signals, e->alarm};
     for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++) {
         if (fds[i] >= 0) {
@@ -55,7 +55,7 @@ static void events_close(const struct turn_events *e) {
     (void)sigprocmask(SIG_SETMASK, &e->before, NULL);
 }
 
-static int events_open(struct turn_events *e) {
+static int events_open(struct lock_run_events *e) {
     static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2};
     sigset_t set;
     (void)sigemptyset(&set);
@@ -67,10 +67,10 @@ static int events_open(struct turn_events *e) {
     }
     sigset_t before;
     (void)sigprocmask(SIG_BLOCK, &set, &before);
-    *e = (struct turn_events){.before = before,
-                              .all = epoll_create1(EPOLL_CLOEXEC),
-                              .signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK),
-                              .alarm = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK)};
+    *e = (struct lock_run_events){.before = before,
+                                  .all = epoll_create1(EPOLL_CLOEXEC),
+                                  .signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK),
+                                  .alarm = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK)};
     return events_add(e, e->signals) == 0 && events_add(e, e->alarm) == 0 ? 0 : -1;
 }
 
@@ -82,33 +82,34 @@ static uint64_t earlier(uint64_t a, uint64_t b) {
     return a < b ? a : b;
 }
 
-/* From now on whatever the line does ends at this time at the latest. */
-static void events_alarm(const struct turn_events *e, uint64_t at_ms) {
+/* Interrupts any request or wait of the lock at this time. */
+static void events_alarm(const struct lock_run_events *e, uint64_t at_ms) {
     const struct itimerspec at = {
         .it_value = {.tv_sec = (time_t)(at_ms / 1000), .tv_nsec = (long)(at_ms % 1000) * 1000000 + 1}};
     const struct itimerspec never = {0};
     CHECK(timerfd_settime(e->alarm, TFD_TIMER_ABSTIME, at_ms == UINT64_MAX ? &never : &at, NULL) == 0);
 }
 
-static void events_wait(const struct turn_events *e, uint64_t until_ms) {
+static void events_wait(const struct lock_run_events *e, uint64_t until_ms) {
     events_alarm(e, until_ms);
     (void)poll(&(struct pollfd){.fd = e->all, .events = POLLIN}, 1, -1);
 }
 
-/* ---- the place in the line --------------------------------------------------------------------------------------- */
+/* ---- the wait queue ------- ---------------------------------------------------------------------------------------
+ */
 
-static bool is_called_off(const struct turn *t) {
+static bool is_called_off(const struct lock_runner *t) {
     return is_ready(t->events.signals) || (t->p->owner_fd > 0 && is_ready(t->p->owner_fd));
 }
 
-static uint64_t due_ms(const struct line *l) {
+static uint64_t due_ms(const struct lock *l) {
     return spaces_renewal_due_ms(l->until_ms - l->lasts_ms, l->lasts_ms);
 }
 
 /* The command must have exited before the lease expires. A grace period gets at most a third of the lease, so that a
  * renewal, which is due after the first third, has the second third to succeed. */
-static struct supervisor_deadline deadline_of(const struct turn *t) {
-    const struct line *l = t->line;
+static struct supervisor_deadline deadline_of(const struct lock_runner *t) {
+    const struct lock *l = t->lock;
     uint64_t term_ms = earlier(l->lasts_ms / WARN_SHARE, WARN_MS);
     const uint64_t kill_ms = term_ms / KILL_SHARE;
     if (t->p->argv && t->p->grace_ms != SUPERVISOR_NEVER) {
@@ -117,13 +118,12 @@ static struct supervisor_deadline deadline_of(const struct turn *t) {
     return (struct supervisor_deadline){.term_ms = l->until_ms - term_ms, .kill_ms = l->until_ms - kill_ms};
 }
 
-/* ERR_EXPIRED: it lost its place, and may line up again. ERR_BUSY: its turn did not come in time. */
-static int await(struct turn *t) {
-    struct line *l = t->line;
-    struct line_seen seen = {0};
+/* Returns ERR_EXPIRED if the slot was lost and the client may join again, and ERR_BUSY if --wait timed out. */
+static int await(struct lock_runner *t) {
+    struct lock *l = t->lock;
+    struct lock_seen seen = {0};
     bool looked = false, current = false;
-    const uint64_t answer_ms =
-        process_now_ms() + ANSWER_MS; /* by then it has looked once, also when its time is over */
+    const uint64_t answer_ms = process_now_ms() + ANSWER_MS; /* the queue is read once, even with --wait 0s */
     for (int rc = 0;;) {
         uint64_t now = process_now_ms(), sure_ms = deadline_of(t).term_ms;
         if (rc == ERR_EXPIRED || now >= sure_ms) {
@@ -137,20 +137,20 @@ static int await(struct turn *t) {
         }
         if (now >= due_ms(l)) {
             events_alarm(&t->events, sure_ms);
-            rc = line_renew(l);
-        } else if (l->first && !l->gathers) {
+            rc = lock_renew(l);
+        } else if (l->first && !l->is_barrier) {
             return 0;
         } else if (!current) {
             events_alarm(&t->events, earlier(sure_ms, now + ANSWER_MS));
-            rc = line_look(l, &seen);
+            rc = lock_look(l, &seen);
             current = rc == 0;
             looked = looked || rc == 0;
-            if (rc == 0 && seen.turn) {
+            if (rc == 0 && seen.granted) {
                 return 0;
             }
         } else {
             events_alarm(&t->events, earlier(due_ms(l), t->until_ms));
-            rc = line_wait(l, &seen);
+            rc = lock_wait(l, &seen);
             current = rc == ERR_ABORTED;
         }
         if (rc != 0 && rc != ERR_ABORTED && rc != ERR_EXPIRED) {
@@ -161,18 +161,18 @@ static int await(struct turn *t) {
 
 /* Leaves a barrier. Returns 0 if this party had been counted, ERR_EXPIRED if it was not and no longer can be, and
  * ERR_UNSURE if no node could decide that. Signals do not interrupt it. */
-static int withdraw(struct turn *t) {
-    struct line *l = t->line;
+static int withdraw(struct lock_runner *t) {
+    struct lock *l = t->lock;
     const uint64_t until_ms = process_now_ms() + ANSWER_MS;
     bool passed = false;
     int rc;
-    line_close(l);
+    lock_close(l);
     l->interrupt_fd = t->events.alarm;
     events_alarm(&t->events, until_ms);
-    while ((rc = line_withdraw(l, &passed)) != 0 && rc != ERR_STALE && process_now_ms() + RETRY_MS < until_ms) {
+    while ((rc = lock_withdraw(l, &passed)) != 0 && rc != ERR_STALE && process_now_ms() + RETRY_MS < until_ms) {
         (void)poll(NULL, 0, RETRY_MS);
     }
-    line_close(l);
+    lock_close(l);
     l->interrupt_fd = t->events.all;
     if (rc == 0 && !passed) {
         l->token = l->nonce = 0;
@@ -180,22 +180,22 @@ static int withdraw(struct turn *t) {
     return rc ? ERR_UNSURE : passed ? 0 : ERR_EXPIRED;
 }
 
-/* Without a node there is no line; but whoever stood in one comes back to it, and a busy node is asked again. */
-static int line_up(struct turn *t) {
+/* Fails at once without a node. It retries if the node is busy, or if this client had joined before. */
+static int acquire(struct lock_runner *t) {
     bool stood = false;
     uint32_t tries = 0;
     int rc;
     do {
-        if (t->line->token != 0 && t->line->gathers && (rc = withdraw(t)) != ERR_EXPIRED) {
+        if (t->lock->token != 0 && t->lock->is_barrier && (rc = withdraw(t)) != ERR_EXPIRED) {
             return rc;
         }
         events_alarm(&t->events, t->until_ms == UINT64_MAX ? UINT64_MAX : t->until_ms + ANSWER_MS);
-        rc = line_join(t->line);
+        rc = lock_join(t->lock);
         stood = stood || rc == 0;
         if (rc == 0) {
             rc = await(t);
         } else if (((stood || rc == ERR_BUSY) && process_now_ms() < t->until_ms) ||
-                   line_tries_next(t->line, rc, &tries)) {
+                   lock_tries_next(t->lock, rc, &tries)) {
             events_wait(&t->events, process_now_ms() + RETRY_MS);
             rc = ERR_EXPIRED;
         } else if (rc == ERR_BUSY) {
@@ -205,28 +205,28 @@ static int line_up(struct turn *t) {
     return is_called_off(t) ? ERR_ABORTED : rc == ERR_ABORTED ? ERR_TIMEOUT : rc;
 }
 
-static int leave_once(const struct turn *t, bool done) {
-    return t->p->leave ? t->p->leave(t->line, done) : line_leave(t->line);
+static int leave_once(const struct lock_runner *t, bool done) {
+    return t->p->leave ? t->p->leave(t->lock, done) : lock_leave(t->lock);
 }
 
-/* Signals do not end this. What cannot be said to any node the lease says a little later. */
-static int leave(struct turn *t, bool done) {
-    const uint64_t until_ms = earlier(t->line->until_ms, process_now_ms() + ANSWER_MS);
-    line_close(t->line); /* signals end what was begun with it */
-    t->line->interrupt_fd = t->events.alarm;
+/* Signals do not interrupt this. If no node responds, the lease expires by itself. */
+static int leave(struct lock_runner *t, bool done) {
+    const uint64_t until_ms = earlier(t->lock->until_ms, process_now_ms() + ANSWER_MS);
+    lock_close(t->lock); /* this connection is interrupted by signals */
+    t->lock->interrupt_fd = t->events.alarm;
     events_alarm(&t->events, until_ms);
     int rc = leave_once(t, done);
     while (rc != 0 && rc != ERR_EXPIRED && process_now_ms() + RETRY_MS < until_ms) {
         (void)poll(NULL, 0, RETRY_MS);
         rc = leave_once(t, done);
-        rc = rc == ERR_EXPIRED ? 0 : rc; /* the answer before was lost */
+        rc = rc == ERR_EXPIRED ? 0 : rc; /* the previous response was lost */
     }
     return rc;
 }
 
 /* ---- the command ------------------------------------------------------------------------------------------------- */
 
-static void forward_signals(const struct turn *t, const struct supervisor *s) {
+static void forward_signals(const struct lock_runner *t, const struct supervisor *s) {
     struct signalfd_siginfo taken;
     while (read(t->events.signals, &taken, sizeof(taken)) == (ssize_t)sizeof(taken)) {
         /* A terminal sends SIGINT and SIGQUIT to the process group, but SIGHUP only to the session leader. */
@@ -234,49 +234,49 @@ static void forward_signals(const struct turn *t, const struct supervisor *s) {
     }
 }
 
-static void tell(struct turn *t, enum turn_state state) {
+static void tell(struct lock_runner *t, enum lock_run_state state) {
     if (t->p->tell && state != t->told) {
-        t->p->tell(t->line, state);
+        t->p->tell(t->lock, state);
     }
     t->told = state;
 }
 
 /* Returns false if the lease is lost. */
-static bool renew(struct turn *t, const struct supervisor *s) {
+static bool renew(struct lock_runner *t, const struct supervisor *s) {
     const struct supervisor_deadline deadline = deadline_of(t);
     events_alarm(&t->events, deadline.term_ms);
-    int rc = line_renew(t->line);
+    int rc = lock_renew(t->lock);
     if (rc == ERR_EXPIRED || process_now_ms() >= deadline.term_ms) {
         supervisor_set_deadline(s, (struct supervisor_deadline){.kill_ms = rc == ERR_EXPIRED ? 0 : deadline.kill_ms});
         return false;
     }
     if (rc == 0) {
         supervisor_set_deadline(s, deadline_of(t));
-        tell(t, TURN_IS_HELD);
+        tell(t, LOCK_IS_HELD);
     } else if (rc != ERR_ABORTED) {
-        tell(t, TURN_IS_UNSURE);
+        tell(t, LOCK_IS_UNSURE);
         events_wait(&t->events, process_now_ms() + RETRY_MS);
     }
     return true;
 }
 
 /* Runs the command and renews the lease until its last descendant has exited. Returns the exit status. */
-static int supervise(struct turn *t, bool *ret_lost) {
+static int supervise(struct lock_runner *t, bool *ret_lost) {
     const struct supervisor_params params = {
         .argv = t->p->argv, .deadline = deadline_of(t), .grace_ms = t->p->grace_ms, .background = t->p->background};
     struct supervisor s;
-    tell(t, TURN_IS_HELD);
+    tell(t, LOCK_IS_HELD);
     if (supervisor_start(&s, &params) != 0) {
         cli_error("cannot run '%s': %s", params.argv[0], strerror(errno));
-        return TURN_FAILED;
+        return LOCK_EXIT_FAILED;
     }
     CHECK(events_add(&t->events, s.fd) == 0);
     for (bool held = true; !is_ready(s.fd);) {
         forward_signals(t, &s);
-        if (held && process_now_ms() >= due_ms(t->line)) {
+        if (held && process_now_ms() >= due_ms(t->lock)) {
             held = renew(t, &s);
         } else {
-            events_wait(&t->events, held ? due_ms(t->line) : UINT64_MAX);
+            events_wait(&t->events, held ? due_ms(t->lock) : UINT64_MAX);
         }
     }
     supervisor_wait(&s);
@@ -290,86 +290,86 @@ static int supervise(struct turn *t, bool *ret_lost) {
     return supervisor_exit_code(&s.result);
 }
 
-/* Who had the turn before and does not know that it is over writes there no more. */
-static int guard_name(struct turn *t, const char *name) {
+/* Fences out earlier holders that have not noticed the loss of their lease. */
+static int guard_name(struct lock_runner *t, const char *name) {
     uint32_t tries = 0;
     int rc;
     do {
         events_alarm(&t->events, deadline_of(t).term_ms);
         bool reset = false;
-        rc = line_guard(t->line, name, &reset);
+        rc = lock_guard(t->lock, name, &reset);
         if (reset) {
             cli_error("lock %s: warning: %s had a fencing token that this lock never issued; it was reset", t->p->name,
                       name);
         }
-        rc = rc == 0 && process_now_ms() >= due_ms(t->line) ? line_renew(t->line) : rc;
-    } while (line_tries_next(t->line, rc, &tries));
+        rc = rc == 0 && process_now_ms() >= due_ms(t->lock) ? lock_renew(t->lock) : rc;
+    } while (lock_tries_next(t->lock, rc, &tries));
     return rc;
 }
 
-static int guard_names(struct turn *t) {
+static int guard_names(struct lock_runner *t) {
     int rc = 0;
     for (uint32_t i = 0; i < t->p->guarded_count && rc == 0; i++) {
         rc = guard_name(t, t->p->guarded[i]);
     }
     if (rc != 0 && !is_ready(t->events.signals)) {
-        cli_error("%s", t->line->error);
+        cli_error("%s", t->lock->error);
     }
     return rc;
 }
 
-static int run(struct turn *t) {
-    const struct turn_params *p = t->p;
+static int run(struct lock_runner *t) {
+    const struct lock_run_params *p = t->p;
     char token[24];
     bool lost = false;
-    (void)snprintf(token, sizeof(token), "%" PRIu64, t->line->token);
+    (void)snprintf(token, sizeof(token), "%" PRIu64, t->lock->token);
     if (setenv("SHOAL_LOCK", p->name, 1) != 0 || setenv("SHOAL_FENCE", token, 1) != 0 || guard_names(t) != 0 ||
         is_called_off(t)) {
         (void)leave(t, false);
-        return TURN_FAILED;
+        return LOCK_EXIT_FAILED;
     }
     int exit_code = supervise(t, &lost);
     if (exit_code != 0 && !lost && p->failed) {
-        events_alarm(&t->events, t->line->until_ms);
-        p->failed(t->line);
+        events_alarm(&t->events, t->lock->until_ms);
+        p->failed(t->lock);
     }
     int rc = leave(t, exit_code == 0 && !lost);
     if (rc != 0 && rc != ERR_EXPIRED && exit_code == 0 && p->leave) {
-        cli_error("%s", t->line->error);
-        return TURN_LOST; /* nobody knows that it was done */
+        cli_error("%s", t->lock->error);
+        return LOCK_EXIT_LOST; /* the success was not recorded */
     }
     if (rc == ERR_EXPIRED || lost) {
-        tell(t, TURN_IS_LOST);
+        tell(t, LOCK_IS_LOST);
         cli_error("%s %s: the lease was lost before '%s' finished: no quorum was reachable, this process was "
                   "suspended, or another client removed the key",
-                  t->line->command, p->name, p->argv[0]);
-        return TURN_LOST;
+                  t->lock->command, p->name, p->argv[0]);
+        return LOCK_EXIT_LOST;
     }
     return exit_code;
 }
 
-int turn_run(const struct turn_params *p) {
-    struct turn t = {.p = p, .line = p->line, .told = TURN_IS_LOST};
+int lock_run(const struct lock_run_params *p) {
+    struct lock_runner t = {.p = p, .lock = p->lock, .told = LOCK_IS_LOST};
     t.until_ms = p->wait_ms > UINT64_MAX / 2 ? UINT64_MAX : process_now_ms() + p->wait_ms;
-    int rc = events_open(&t.events), exit_code = TURN_FAILED;
+    int rc = events_open(&t.events), exit_code = LOCK_EXIT_FAILED;
     if (rc != 0 || (p->owner_fd > 0 && events_add(&t.events, p->owner_fd) != 0)) {
-        cli_error("%s: cannot wait for events: %s", p->line->command, strerror(errno));
+        cli_error("%s: cannot wait for events: %s", p->lock->command, strerror(errno));
         events_close(&t.events);
-        return TURN_FAILED;
+        return LOCK_EXIT_FAILED;
     }
 
-    t.line->interrupt_fd = t.events.all;
-    rc = p->line->token == 0 ? line_up(&t) : 0;
+    t.lock->interrupt_fd = t.events.all;
+    rc = p->lock->token == 0 ? acquire(&t) : 0;
     if (rc == 0 && !p->argv) {
-        exit_code = guard_names(&t) == 0 ? CLI_DONE : (int)TURN_FAILED;
+        exit_code = guard_names(&t) == 0 ? CLI_DONE : (int)LOCK_EXIT_FAILED;
         if (!p->stays || exit_code != CLI_DONE) {
             (void)leave(&t, true);
         }
     } else if (rc == 0) {
         exit_code = run(&t);
-    } else if (t.line->token != 0 && !t.line->gathers) {
+    } else if (t.lock->token != 0 && !t.lock->is_barrier) {
         (void)leave(&t, false);
-    } else if (t.line->token != 0 && rc != ERR_UNSURE) {
+    } else if (t.lock->token != 0 && rc != ERR_UNSURE) {
         int withdrawn = withdraw(&t);
         rc = withdrawn == ERR_EXPIRED ? rc : withdrawn;
         exit_code = rc == 0 ? CLI_DONE : exit_code;
@@ -378,22 +378,22 @@ int turn_run(const struct turn_params *p) {
         cli_error(p->argv    ? "%s %s: timeout: held by another client; '%s' was not run"
                   : p->stays ? "%s %s: timeout: held by another client"
                              : "%s %s: timeout: not all parties arrived",
-                  p->line->command, p->name, p->argv ? p->argv[0] : "");
-        exit_code = TURN_TOO_LATE;
-    } else if (rc == ERR_UNSURE && t.line->gathers) {
+                  p->lock->command, p->name, p->argv ? p->argv[0] : "");
+        exit_code = LOCK_EXIT_TIMEOUT;
+    } else if (rc == ERR_UNSURE && t.lock->is_barrier) {
         cli_error("barrier %s: no quorum is reachable, so it is unknown whether the other parties passed", p->name);
     } else if (rc != 0 && rc != ERR_ABORTED) {
         cli_error("%s", rc == ERR_TIMEOUT ? "timeout: the node did not respond; check 'shoal status' and its log"
-                                          : t.line->error);
+                                          : t.lock->error);
     }
-    line_close(t.line);
-    t.line->interrupt_fd = -1;
+    lock_close(t.lock);
+    t.lock->interrupt_fd = -1;
     events_close(&t.events);
     return exit_code;
 }
 
-void turn_keep(struct line *l, int until_fd) {
-    struct turn t = {.p = &(const struct turn_params){0}, .line = l};
+void lock_keep(struct lock *l, int until_fd) {
+    struct lock_runner t = {.p = &(const struct lock_run_params){0}, .lock = l};
     int rc = events_open(&t.events) == 0 && events_add(&t.events, until_fd) == 0 ? 0 : ERR_EXPIRED;
     l->interrupt_fd = t.events.all;
     /* The lease may outlast a long election, so only a node that is gone is a reason to give up. */
@@ -401,17 +401,17 @@ void turn_keep(struct line *l, int until_fd) {
     while (rc != ERR_EXPIRED && process_now_ms() < give_up_ms && !is_ready(until_fd) && !is_ready(t.events.signals)) {
         events_wait(&t.events, rc == 0 ? due_ms(l) : process_now_ms() + RETRY_MS);
         events_alarm(&t.events, process_now_ms() + l->lasts_ms);
-        rc = line_renew(l);
+        rc = lock_renew(l);
         give_up_ms = rc == ERR_UNREACHABLE ? give_up_ms : process_now_ms() + l->lasts_ms;
     }
     if (is_ready(until_fd)) { /* otherwise the owner may still count on the rest of the lease */
         (void)leave(&t, true);
     }
-    line_close(l);
+    lock_close(l);
     events_close(&t.events);
 }
 
-int turn_parse_background(struct cli_args *args, const char *text, enum supervisor_background *out) {
+int lock_run_parse_background(struct cli_args *args, const char *text, enum supervisor_background *out) {
     static const char *const names[] = {
         [SUPERVISOR_WAIT] = "wait", [SUPERVISOR_KILL] = "kill", [SUPERVISOR_KEEP] = "keep"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
