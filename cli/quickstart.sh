@@ -53,7 +53,7 @@ install_packages() {
 	if [ -z "$missing" ]; then
 		return 0
 	fi
-	say "Installing what is missing to build:$missing"
+	say "Installing missing build dependencies:$missing"
 	as_root env DEBIAN_FRONTEND=noninteractive apt-get update -qq
 	as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
 		-o Dpkg::Use-Pty=0 $missing >/dev/null
@@ -66,7 +66,7 @@ build_shoal() {
 	fi
 	cmake --build "$build" --target shoal >"$build/quickstart-build.log" 2>&1 || {
 		tail -n 40 "$build/quickstart-build.log" >&2
-		fail "the build failed; all of it is in $build/quickstart-build.log"
+		fail "the build failed; the full log is in $build/quickstart-build.log"
 	}
 }
 
@@ -117,7 +117,7 @@ stop_nodes() {
 	for n in 1 2 3; do
 		if ! wait_for 10 node_gone "$n" && pid=$(node_pid "$n"); then
 			kill -9 "$pid" 2>/dev/null || true
-			wait_for 5 node_gone "$n" || fail "node $n (process $pid) does not stop"
+			wait_for 5 node_gone "$n" || fail "node $n (process $pid) did not stop"
 		fi
 		rm -f "$dir/$n.pid"
 	done
@@ -139,7 +139,7 @@ choose_ports() {
 			return 0
 		fi
 	done
-	fail "found no three free ports for the nodes; write the first of three into $dir/port"
+	fail "no three consecutive ports are free; write the first of three free ports to $dir/port"
 }
 
 # Starts node $1, with a ticket when one is given. The ticket goes in by standard input: others cannot see it there.
@@ -163,7 +163,7 @@ node_ready_or_dead() {
 expect_ready() {
 	if ! wait_for 30 node_ready_or_dead "$1" || ! grep -q '^ready:' "$dir/$1.log"; then
 		tail -n 5 "$dir/$1.log" >&2
-		say "quickstart: what was started goes on; to stop it: $stop" >&2
+		say "quickstart: the other nodes are still running; to stop them: $stop" >&2
 		fail "node $1 did not start; its log is $dir/$1.log"
 	fi
 	: >"$dir/$1.joined"
@@ -176,7 +176,7 @@ found_swarm() {
 		say "Founding a swarm in $dir/1"
 		"$shoal" init -d "$dir/1" >"$dir/init.log" 2>&1 || {
 			cat "$dir/init.log" >&2
-			fail "no swarm could be founded in $dir/1"
+			fail "cannot found a swarm in $dir/1"
 		}
 	fi
 }
@@ -184,7 +184,7 @@ found_swarm() {
 # Whoever was drained or removed is not let in again, but may join as another node.
 expect_ready_or_left() {
 	if wait_for 30 node_ready_or_dead "$1" && grep -q 'no longer a member' "$dir/$1.log"; then
-		say "  node $1 has left the swarm: it joins as a new one"
+		say "  node $1 has left the swarm and will join as a new node"
 		rm -rf "${dir:?}/$1" "$dir/$1.joined"
 	else
 		expect_ready "$1"
@@ -208,7 +208,7 @@ start_swarm() {
 	for n in 1 2 3; do
 		if [ ! -f "$dir/$n.joined" ]; then
 			ticket=$("$shoal" invite -d "$dir/$member" --expires 10m) ||
-				fail "node $member gave no ticket; its log is $dir/$member.log"
+				fail "node $member did not issue a ticket; its log is $dir/$member.log"
 			start_node "$n" "$ticket"
 			expect_ready "$n"
 		fi
@@ -225,19 +225,19 @@ expect_healthy() {
 }
 
 try_swarm() {
-	say "Waiting until everything is kept on all three nodes"
+	say "Waiting until all three nodes hold a replica"
 	expect_healthy
 	size=$(wc -c <"$shoal")
 	say "Storing a file of $size bytes (the shoal program itself) through node 1"
 	"$shoal" put -d "$dir/1" "$shoal" quickstart/shoal
-	pid=$(node_pid 1) || fail "node 1 has ended; its log is $dir/1.log"
+	pid=$(node_pid 1) || fail "node 1 has exited; its log is $dir/1.log"
 	say "Killing node 1 (process $pid) with SIGKILL"
 	kill -9 "$pid"
 	wait "$pid" 2>/dev/null || true # some shells would report its end on their own
-	wait_for 5 node_gone 1 || fail "node 1 does not die"
+	wait_for 5 node_gone 1 || fail "node 1 did not exit after SIGKILL"
 	say "Fetching the file from node 2"
 	"$shoal" get -d "$dir/2" quickstart/shoal "$dir/fetched"
-	cmp "$shoal" "$dir/fetched" || fail "the file came back different"
+	cmp "$shoal" "$dir/fetched" || fail "the downloaded file differs from the original"
 	rm -f "$dir/fetched"
 	say "  it is the same, byte for byte"
 	say "Starting node 1 again"
@@ -269,7 +269,7 @@ case ${1:-} in
 '') ;;
 stop)
 	stop_nodes
-	say "No node of the quick start is running; what they stored stays in $dir"
+	say "The nodes are stopped; their data stays in $dir"
 	exit 0
 	;;
 -h | --help)

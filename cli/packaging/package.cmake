@@ -1,6 +1,6 @@
 # The target `package` runs CPack twice: for the Debian package and for the tarball. It does not use include(CPack),
 # whose target of the same name would build all tests first.
-set(SHOAL_MAINTAINER "The Shoal authors <root@localhost>" CACHE STRING "Maintainer field of the Debian package")
+set(SHOAL_MAINTAINER "The Shoal authors <maintainers@shoal.invalid>" CACHE STRING "Maintainer field of the Debian package")
 set(SHOAL_PACKAGE_REVISION "" CACHE STRING "Suffix for the version of the Debian package, such as +local1")
 
 install(FILES ${units} DESTINATION /lib/systemd/system COMPONENT debian EXCLUDE_FROM_ALL)

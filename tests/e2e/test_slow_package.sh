@@ -1,12 +1,12 @@
 #!/bin/sh
 # Installation on a bare Debian 12 under real systemd, in containers without a network: from a git clone, from the
-# tarball and from the Debian package. All three are built from the committed HEAD. The host is not changed.
+# tarball and from the Debian package. All three are built from the committed HEAD. Nothing is installed on the host.
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 
 top=$(cd "$e2e/../.." && pwd)
 [ "$(id -u)" -eq 0 ] || skip "debootstrap and containers need root"
-for tool in debootstrap systemd-nspawn nsenter git; do
+for tool in debootstrap systemd-nspawn nsenter pgrep ip git; do
     command -v "$tool" >/dev/null || skip "$tool is not installed"
 done
 git -C "$top" rev-parse HEAD >/dev/null 2>&1 || skip "the sources are not a git repository"
@@ -61,9 +61,14 @@ power_off() {
     container=
 }
 
-at_end() {
+# The container must be gone before at_exit waits for this shell's children.
+power_off_and_exit() {
+    result=$?
     power_off
+    (exit "$result")
+    at_exit
 }
+trap power_off_and_exit EXIT
 
 new_machine() {
     power_off
@@ -122,7 +127,11 @@ in_tree "$root" 'ldd /usr/local/bin/shoal' >"$work/ldd" || fail "ldd"
 expect 0 "without systemd, setup prepares the node" in_tree "$root" 'shoal setup --arcs 16'
 grep -q 'runuser -u shoal' "$work/stdout" || fail "setup does not print the command that starts the node"
 boot
+nsenter -t "$init" -n sh -ec 'ip link add a type veth peer name b; ip addr add 192.0.2.7/24 dev a; ip link set a up
+    ip link set b up' || fail "adding a network interface"
 expect 0 "tarball: setup starts the node" as_root 'shoal setup'
+unit_has shoal StatusText "$(sed -n 's/^Node 1 \(of swarm [0-9a-f]*\).*/node 1 \1/p' "$work/stdout") at 192.0.2.7:7440" ||
+    fail "the sandboxed node does not find the machine's address"
 put_and_get "tarball"
 
 # --- the package ----------------------------------------------------------------------------------------------------
@@ -132,6 +141,10 @@ quietly "downloading the dependencies" in_tree "$root" \
     'apt-get update; apt-get install -y --no-install-recommends --download-only /out/first.deb'
 boot
 quietly "installing the package" as_root 'apt-get install -y --no-install-recommends /out/first.deb'
+for file in man/man1/shoal.1.gz bash-completion/completions/shoal zsh/vendor-completions/_shoal \
+    fish/vendor_completions.d/shoal.fish doc/shoal/manual/install.md doc/shoal/copyright; do
+    [ -s "$root/usr/share/$file" ] || fail "the package lacks $file"
+done
 expect 0 "installing founds and starts nothing" as_root '[ ! -e /var/lib/shoal ]; ! systemctl is-active shoal'
 as_root 'systemctl start shoal' 2>/dev/null && fail "the service starts without a node"
 unit_has shoal ActiveState failed || fail "a service without a node is restarted"
@@ -154,16 +167,18 @@ as_user alice 'rm -r .local/share/shoal'
 refused 1 'already has a node' "a second directory for the same service" as_root 'shoal setup -d /srv/other'
 
 second="shoal setup --instance b --listen 127.0.0.1:7441 -d '/home/disk 2/shoal'"
-stale=$(as_root 'shoal invite --expires 1s')
-as_root 'systemctl stop shoal'
+ticket=$(as_root 'shoal invite')
+as_root 'systemctl kill --signal STOP shoal'
+expect 124 "a join is interrupted" as_root "timeout --foreground 3 $second --join $ticket"
+as_root 'systemctl kill --signal CONT shoal; systemctl stop shoal'
+wait_for 20 "the joining node ends with setup" as_root 'flock -n "/home/disk 2/shoal/lock" true'
 refused 5 'systemctl start shoal' "a stopped system node" as_user alice 'shoal ls'
-expect 124 "a join is interrupted" as_root "timeout 2 $second --join $stale"
+expect 1 "a join fails" as_root "$second --join $ticket"
 refused 1 'not finished joining' "setup does not found over an unfinished join" as_root "$second"
 as_root 'mv /var/lib/shoal /var/lib/away'
 refused 1 'mount its disk' "setup does not found where a node is missing" as_root 'shoal setup'
 as_root 'mv /var/lib/away /var/lib/shoal; systemctl start shoal'
-ticket=$(as_root 'shoal invite')
-expect 0 "an instance on another disk joins at the second try" as_root "echo $ticket | $second --join -"
+expect 0 "an instance on another disk joins at the third try" as_root "echo $ticket | $second --join -"
 ! grep -rqsF "$ticket" "$root/etc" "$root/var" "$root/home" || fail "the ticket is on disk"
 expect 0 "the instance serves the same file" as_user alice 'shoal get -d "/home/disk 2/shoal" kept - | cmp - file'
 expect 0 "a third node founds a swarm of its own" as_root 'shoal setup --instance c --listen 127.0.0.1:7442 --arcs 1'
