@@ -127,8 +127,8 @@ in_tree "$root" 'ldd /usr/local/bin/shoal' >"$work/ldd" || fail "ldd"
 expect 0 "without systemd, setup prepares the node" in_tree "$root" 'shoal setup --arcs 16'
 grep -q 'runuser -u shoal' "$work/stdout" || fail "setup does not print the command that starts the node"
 boot
-nsenter -t "$init" -n sh -ec 'ip link add a type veth peer name b; ip addr add 192.0.2.7/24 dev a; ip link set a up
-    ip link set b up' || fail "adding a network interface"
+nsenter -t "$init" -n sh -ec 'ip link add v0 type veth peer name v1; ip addr add 192.0.2.7/24 dev v0
+    ip link set v0 up; ip link set v1 up' || fail "adding a network interface"
 expect 0 "tarball: setup starts the node" as_root 'shoal setup'
 unit_has shoal StatusText "$(sed -n 's/^Node 1 \(of swarm [0-9a-f]*\).*/node 1 \1/p' "$work/stdout") at 192.0.2.7:7440" ||
     fail "the sandboxed node does not find the machine's address"
