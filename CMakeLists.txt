@@ -121,6 +121,7 @@ add_library(shoal_cli STATIC ${cli_sources})
 target_link_libraries(shoal_cli PUBLIC shoal_node shoal_uv shoal_import PRIVATE shoal_options PkgConfig::JANSSON)
 target_include_directories(shoal_cli SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})
 target_link_libraries(shoal_cli PRIVATE ${CMAKE_DL_LIBS})
+include(cli/source_commit.cmake)
 add_executable(shoal cli/main.c)
 target_link_libraries(shoal PRIVATE shoal_cli shoal_options)
 

@@ -367,6 +367,7 @@ static int host_start_node(struct host *h) {
     };
     node_tuning_default(&params.tuning);
     params.tuning.members.out_after_ms = h->options.out_after_ms;
+    params.tuning.members.hold_upgrade = h->options.hold_upgrade;
     if (h->options.lease_reads) {
         node_tuning_lease(&params.tuning);
     }
@@ -483,6 +484,8 @@ const struct cli_command command_node = {
              "  --reads quorum|lease   Confirm each read with a quorum (default), or let a leader answer alone\n"
              "                         for 0.12 s after a quorum replied. Leases are correct only if all clocks\n"
              "                         run at the same rate within 20% and no machine is suspended or migrated.\n"
+             "  --upgrade auto|hold    With hold, postpone the finalization of an upgrade that is pending at this\n"
+             "                         start, as 'shoal upgrade hold' does. Default: auto.\n"
              "  --log text|json        Log one event a line to standard error, as text (default) or as JSON\n"
              "                         with the fields time, level, kind and message.\n"
              "  --group GROUP          Let members of GROUP run every command through this node. They cannot\n"

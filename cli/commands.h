@@ -48,6 +48,7 @@
     COMMAND(drain) \
     COMMAND(remove) \
     COMMAND(scrub) \
+    COMMAND(upgrade) \
     COMMAND(rescue) \
     COMMAND(import) \
     TOPIC("About this program") \

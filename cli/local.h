@@ -47,6 +47,9 @@ int local_refused(struct local *l, const struct client_message *m);
 bool local_usable(const struct local *l);
 /* The answer was of an unexpected shape: sets error, gives ERR_PROTOCOL. */
 int local_broken(struct local *l);
+/* The version handshake: fails unless the node supports socket protocol `oldest` or later. ret_versions may be NULL.
+ * ERR_CLOSED is also the result with a node of release 361ed56; the connection is unusable then. */
+int local_hello(struct local *l, uint32_t oldest, struct node_versions *ret_versions);
 
 /* For commands of one request and one answer: opens, asks, and complains on failure. *ret_exit is the exit code.
  * 0 or an error; local_close() in any case. */

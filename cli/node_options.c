@@ -130,6 +130,11 @@ static const char *read_reads(struct node_options *o, char *value) {
     return o->lease_reads || strcmp(value, "quorum") == 0 ? NULL : "expected quorum or lease";
 }
 
+static const char *read_upgrade(struct node_options *o, char *value) {
+    o->hold_upgrade = strcmp(value, "hold") == 0;
+    return o->hold_upgrade || strcmp(value, "auto") == 0 ? NULL : "use auto or hold";
+}
+
 static const char *read_log(struct node_options *o, char *value) {
     o->json = strcmp(value, "json") == 0;
     return o->json || strcmp(value, "text") == 0 ? NULL : "expected text or json";
@@ -187,6 +192,7 @@ static const struct option_row {
     {"out-after", read_out_after, 0},
     {"reads", read_reads, 0},
     {"log", read_log, 0},
+    {"upgrade", read_upgrade, 0},
     {"group", read_group, 0},
     {"config", read_config, ROW_NOT_IN_FILE},
     {"service", read_service, ROW_NO_VALUE | ROW_NOT_IN_FILE},

@@ -20,7 +20,8 @@ struct node_options {
     char advertise[MEMBER_ADDR_SIZE]; /* "": use an address of the machine's interfaces */
     struct member_settings settings;  /* only those that were given */
     uint32_t arcs, replicas;          /* that the swarm must have; 0: any */
-    uint64_t out_after_ms;            /* 0: never */
+    bool hold_upgrade;
+    uint64_t out_after_ms; /* 0: never */
     bool lease_reads;
     bool json;    /* the format of the log */
     bool service; /* a service manager runs the node */

@@ -272,6 +272,7 @@ static int load_run(struct txn *t, struct disk_op *op) {
     int rc = part_row_get(t, &l->parts[l->env]);
     if (!rc && !l->found && (l->env == DISK_LOG || l->lost)) {
         rc = swarm_row_get(t, &l->row);
+        rc = rc == 0 && l->row.settings.protocol > l->node->params.tuning.members.protocol_newest ? ERR_VERSION : rc;
         l->found = rc == 0;
         l->lost = l->lost || rc == ERR_DAMAGED;
         rc = rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc;
@@ -290,7 +291,12 @@ static void load_done(struct disk_op *op, int status) {
     struct boot_load *l = (struct boot_load *)op;
     struct node *n = l->node;
     if (n->state == NODE_STOPPED || status) {
-        if (status) {
+        if (status == ERR_VERSION && l->row.settings.protocol != 0) {
+            report_failed(&n->report, status,
+                          "this directory is intact, but its swarm was upgraded to protocol version %" PRIu32
+                          " and this program supports only up to %" PRIu32 "; install the swarm's release",
+                          l->row.settings.protocol, n->params.tuning.members.protocol_newest);
+        } else if (status) {
             report_failed(&n->report, status, "cannot read %s/: %s", parts_env_name(l->env), err_text(status));
         }
         free(l);

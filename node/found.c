@@ -47,6 +47,7 @@ static int step_run(struct txn *t, struct disk_op *op) {
         return groups_create_state(t, f->row.settings.bits, f->row.self);
     }
     rc = swarm_row_put(t, &f->row);
+    rc = rc ? rc : upgrade_row_put(t, &(struct upgrade_row){.active = protocol_from_field(f->row.settings.protocol)});
     return rc ? rc : groups_create_logs(t, f->row.settings.bits, f->row.self);
 }
 
@@ -77,6 +78,7 @@ int founding_new(const struct founding_params *params, struct founding **ret_fou
     f->params = *params;
     f->row.settings.bits = params->bits;
     f->row.settings.replicas = params->replicas;
+    f->row.settings.protocol = protocol_to_field(params->protocol ? params->protocol : PROTOCOL_NEWEST);
     f->row.self = 1;
     f->part.generation = generation_draw(params->random);
     memcpy(f->part.id, params->identity->public_key, sizeof(f->part.id));

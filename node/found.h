@@ -16,6 +16,7 @@ struct founding_params {
     struct random *random; /* the swarm's id comes from it */
     const struct identity *identity;
     unsigned bits, replicas; /* 2^bits arcs */
+    uint32_t protocol;       /* the swarm's first active version; 0: PROTOCOL_NEWEST */
     /* Once, on the loop: all of it is durable, or ERR_EXISTS: the disk holds something; or the disk failed. */
     void (*done)(void *ctx, int status, const uint8_t swarm[FOUND_SWARM_SIZE]);
     void *ctx;

@@ -74,9 +74,6 @@ struct node {
 };
 
 /* local_rows.c */
-int swarm_row_put(struct txn *t, const struct swarm_row *row);
-/* ERR_NOT_FOUND, ERR_DAMAGED, ERR_CORRUPT, ERR_VERSION */
-int swarm_row_get(struct txn *t, struct swarm_row *out);
 int part_row_put(struct txn *t, const struct part_row *row);
 int rescue_row_put(struct txn *t, const struct rescue_row *row);
 /* Absence is a row that was not found. ERR_DAMAGED, ERR_CORRUPT, ERR_VERSION */

@@ -1,48 +1,14 @@
-/* Rows of LOCAL: which swarm this is, and in each environment whose it is. */
+/* Rows of LOCAL: the owner of each environment, and a pending rescue. */
 #include "node/internal.h"
 
-#define SWARM_ROW_MAX 256
+#define LOCAL_ROW_MAX 256
 
-static const struct slice SWARM_KEY = {.bytes = (const uint8_t *)"swarm", .size = 5};
 static const struct slice PART_KEY = {.bytes = (const uint8_t *)"part", .size = 4};
 static const struct slice RESCUE_KEY = {.bytes = (const uint8_t *)"rescue", .size = 6};
 
-int swarm_row_put(struct txn *t, const struct swarm_row *row) {
-    struct buf b;
-    buf_init(&b, SWARM_ROW_MAX);
-    cbor_put_array(&b, 5);
-    cbor_put_uint(&b, 1); /* format */
-    cbor_put_bytes(&b, row->settings.swarm, sizeof(row->settings.swarm));
-    cbor_put_uint(&b, row->settings.bits);
-    cbor_put_uint(&b, row->settings.replicas);
-    cbor_put_uint(&b, row->self);
-    int rc = b.error ? b.error : txn_put(t, TABLE_LOCAL, SWARM_KEY, (struct slice){b.bytes, b.size});
-    buf_release(&b);
-    return rc;
-}
-
-int swarm_row_get(struct txn *t, struct swarm_row *out) {
-    struct slice value;
-    struct cbor_reader r;
-    int rc = txn_get(t, TABLE_LOCAL, SWARM_KEY, &value);
-    if (rc) {
-        return rc;
-    }
-    cbor_reader_init(&r, value.bytes, value.size);
-    cbor_expect_array(&r, 5);
-    if (cbor_get_uint(&r, UINT64_MAX) != 1) {
-        return r.error ? ERR_CORRUPT : ERR_VERSION;
-    }
-    cbor_get_fixed(&r, out->settings.swarm, sizeof(out->settings.swarm));
-    out->settings.bits = (uint32_t)cbor_get_uint(&r, RING_BITS_MAX);
-    out->settings.replicas = (uint32_t)cbor_get_uint(&r, PLACEMENT_REPLICAS_MAX);
-    out->self = (uint32_t)cbor_get_uint(&r, UINT32_MAX);
-    return cbor_finish(&r) || out->self == 0 || out->settings.replicas == 0 ? ERR_CORRUPT : 0;
-}
-
 int part_row_put(struct txn *t, const struct part_row *row) {
     struct buf b;
-    buf_init(&b, SWARM_ROW_MAX);
+    buf_init(&b, LOCAL_ROW_MAX);
     cbor_put_array(&b, 4);
     cbor_put_uint(&b, 1); /* format */
     cbor_put_bytes(&b, row->id, sizeof(row->id));
@@ -82,7 +48,7 @@ int part_row_get(struct txn *t, struct part_row *out) {
 
 int rescue_row_put(struct txn *t, const struct rescue_row *row) {
     struct buf b;
-    buf_init(&b, SWARM_ROW_MAX);
+    buf_init(&b, LOCAL_ROW_MAX);
     cbor_put_array(&b, 5);
     cbor_put_uint(&b, 1); /* format */
     cbor_put_bytes(&b, row->swarm, sizeof(row->swarm));

@@ -5,6 +5,8 @@ _Static_assert(METRIC_LANES == (int)LANES && METRIC_STORES == (int)DISK_ENVS, "e
 
 void measure(void *node) {
     struct node *n = node;
+    n->metrics.protocol_active = roster_versions(n->roster)->active;
+    n->metrics.protocol_newest = roster_versions(n->roster)->newest;
     peers_measure(n->peers);
     groups_measure(n->groups);
     chunks_measure(n->chunks);

@@ -34,7 +34,11 @@ void node_tuning_default(struct node_tuning *out) {
                   .gets_chunks = 24,
                   .ref_dels = 64},
         .spaces = {.page_rows = 500},
-        .members = {.out_after_ms = 10 * 60 * 1000, .join_after_ms = 3600 * 1000, .look_every_ms = 1000},
+        .members = {.out_after_ms = 10 * 60 * 1000,
+                    .join_after_ms = 3600 * 1000,
+                    .look_every_ms = 1000,
+                    .protocol_newest = PROTOCOL_NEWEST,
+                    .finalize_after_ms = 10 * 1000},
         .service = {.intake_bytes = 8 * 1024 * 1024},
         .unused_ms = PEERS_UNUSED_MS};
 }
@@ -254,6 +258,11 @@ static void on_table(void *ctx) {
     look_at_members(ctx);
 }
 
+static void on_requires(void *ctx, uint32_t protocol) {
+    struct node *n = ctx;
+    n->swarm.settings.protocol = protocol_to_field(protocol);
+}
+
 static void on_settled(void *ctx, const struct member *own) {
     const struct node *n = ctx;
     if (n->params.settled) {
@@ -328,6 +337,7 @@ static int make_peers(struct node *n) {
                               .aesgcm = np->aesgcm,
                               .strangers_max = np->strangers_max,
                               .unused_ms = np->tuning.unused_ms,
+                              .protocol_newest = np->tuning.members.protocol_newest,
                               .events = {.ping = on_ping,
                                          .raft = on_raft,
                                          .routes = on_routes,
@@ -362,6 +372,7 @@ static int make_roster(struct node *n) {
                                .report = &n->report,
                                .tuning = np->tuning.members,
                                .admitted = boot_admitted,
+                               .requires = on_requires,
                                .begun = boot_start,
                                .changed = on_table,
                                .settled = on_settled,
@@ -502,6 +513,14 @@ const struct files *node_files(const struct node *n) {
 
 const struct members *node_members(const struct node *n) {
     return roster_members(n->roster);
+}
+
+const struct node_versions *node_versions(const struct node *n) {
+    return roster_versions(n->roster);
+}
+
+uint32_t node_protocol_required(const struct node *n) {
+    return protocol_from_field(n->swarm.settings.protocol);
 }
 
 struct peers *node_peers(struct node *n) {

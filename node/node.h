@@ -86,6 +86,8 @@ void node_free(struct node *n);
 /* For simulation and tests. */
 struct groups *node_groups(const struct node *n);
 const struct files *node_files(const struct node *n);
+const struct node_versions *node_versions(const struct node *n);
+uint32_t node_protocol_required(const struct node *n); /* including a write that is not durable yet */
 const struct members *node_members(const struct node *n);
 struct damage_count node_damage(const struct node *n); /* found and mended here, of all kinds */
 const struct metrics *node_metrics(struct node *n);    /* as it is now; valid as long as the node */

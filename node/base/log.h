@@ -39,7 +39,8 @@ enum log_level { LOG_ERROR, LOG_WARNING, LOG_INFO };
     X(SCRUB, INFO, LOG_LINES, "scrub")          /* everything was read again */                               \
     X(CLOCK, WARNING, LOG_LINES, "clock")       /* a clock is off */                                          \
     X(IDENTITY, WARNING, LOG_LINES, "identity") /* copies of the directory, promises that it has forgotten */ \
-    X(LIMIT, WARNING, LOG_LINES, "limit")       /* the system gives less than may be needed */
+    X(LIMIT, WARNING, LOG_LINES, "limit")       /* the system gives less than may be needed */                \
+    X(UPGRADE, WARNING, LOG_LINES, "upgrade")   /* protocol versions: held, raised, or too old */
 
 enum log_kind {
 #define LOG_KIND_ENUM(id, level, lines, name) LOG_##id,

@@ -27,6 +27,8 @@
     X(GAUGE, peer_calls_waiting, NONE, NONE, "Requests from other nodes that are in progress.")                      \
     X(GAUGE, members, NONE, NONE, "Members of the swarm that are not gone, including this node.")                    \
     X(GAUGE, members_heard, NONE, NONE, "Members reachable from this node, including itself.")                       \
+    X(GAUGE, protocol_active, NONE, NONE, "Active protocol version of the swarm.")                                   \
+    X(GAUGE, protocol_newest, NONE, NONE, "Newest protocol version that this node supports.")                        \
     X(GAUGE, arcs_led, NONE, NONE, "Arcs that this node leads.")                                                     \
     X(GAUGE, arcs_healthy, NONE, NONE, "Arcs led by this node that have all their replicas.")                        \
     X(GAUGE, arcs_under_replicated, NONE, NONE, "Arcs led by this node that are missing a replica.")                 \

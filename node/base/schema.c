@@ -163,8 +163,6 @@ static uint64_t get_numbers(const struct field *f, struct cbor_reader *r, uint32
     return count;
 }
 
-static void get_array(const struct schema *s, struct cbor_reader *r, void *out);
-
 static void get_field(const struct field *f, struct cbor_reader *r, void *value) {
     void *member = (uint8_t *)value + f->at, *count = (uint8_t *)value + f->count_at;
     size_t size = 0;
@@ -202,7 +200,7 @@ static void get_field(const struct field *f, struct cbor_reader *r, void *value)
         schema_get(f->schema, r, member);
         return;
     case FIELD_STRUCT:
-        get_array(f->schema, r, member);
+        schema_get_array(f->schema, r, member);
         return;
     case FIELD_OWN:
         f->codec->get(r, member);
@@ -224,7 +222,7 @@ void schema_get(const struct schema *s, struct cbor_reader *r, void *out) {
 }
 
 /* Equal structs are equal bytes, so nothing is there that would have been left out. */
-static void get_array(const struct schema *s, struct cbor_reader *r, void *out) {
+void schema_get_array(const struct schema *s, struct cbor_reader *r, void *out) {
     unsigned most = schema_items(s), items = (unsigned)cbor_get_array(r, most);
     cbor_require(r, items + s->later >= most);
     unsigned blank = r->error ? 0 : most - items;
@@ -236,7 +234,7 @@ int schema_decode(const struct schema *s, const uint8_t *bytes, size_t size, voi
     struct cbor_reader r;
     CHECK(!s->rows);
     cbor_reader_init(&r, bytes, size);
-    get_array(s, &r, out);
+    schema_get_array(s, &r, out);
     return cbor_finish(&r);
 }
 
@@ -254,7 +252,7 @@ int rows_next(struct rows_reader *rows, void *out) {
         return rows->offset == rows->size ? ERR_NOT_FOUND : ERR_PROTOCOL;
     }
     cbor_reader_init(&r, rows->bytes + rows->offset, rows->size - rows->offset);
-    get_array(rows->row, &r, row);
+    schema_get_array(rows->row, &r, row);
     if (r.error) {
         return r.error;
     }

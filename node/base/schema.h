@@ -101,6 +101,7 @@ void schema_get(const struct schema *s, struct cbor_reader *r, void *out);
 /* The whole array; a schema without rows. The output is not to be read after a failure. */
 void schema_encode(const struct schema *s, const void *value, struct buf *out);
 int schema_decode(const struct schema *s, const uint8_t *bytes, size_t size, void *out);
+void schema_get_array(const struct schema *s, struct cbor_reader *r, void *out); /* out must be zeroed */
 
 /* Structs one after the other in memory, as an array by itself. */
 void schema_encode_list(const struct schema *s, const void *list, uint32_t count, struct buf *out);

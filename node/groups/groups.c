@@ -379,3 +379,7 @@ void groups_invariant(const struct groups *g) {
     CHECK(log_bytes <= g->log_bytes); /* a dead one counts until it is gone */
     CHECK(log_bytes <= g->log_excess + usual);
 }
+
+bool groups_has_feature(const struct groups *g, enum feature feature) {
+    return peers_has_feature(g->params.peers, feature);
+}

@@ -168,6 +168,9 @@ bool groups_is_timed(const struct groups *g, uint32_t group);
  * UINT64_MAX: not since this node's start. */
 uint64_t groups_contact_age_ms(const struct groups *g, uint32_t group);
 
+/* Whether the swarm's active protocol version includes the feature. Once true, it stays true. */
+bool groups_has_feature(const struct groups *g, enum feature feature);
+
 uint32_t groups_of(const struct groups *g, uint64_t position); /* the group that serves a position */
 uint32_t groups_count(const struct groups *g);
 unsigned groups_bits(const struct groups *g);

@@ -12,6 +12,7 @@
 #include "node/machine/name.h"
 #include "node/wire/attributes.h"
 #include "node/wire/bucket.h"
+#include "node/wire/protocol.h"
 #include "node/wire/space.h"
 
 #define VERSION_SIZE 16         /* random; all zero: no version */
@@ -87,7 +88,8 @@ enum name_removal {
     X(TXN_RESOLVE, txn_resolve)         /* one that waited is carried out, or given up */                              \
     X(TXN_PUSH, txn_push)               /* whether it was decided: if not, it never will be */                         \
     X(TXN_FORGET, txn_forget)           /* nobody waits for the decision any more */                                   \
-    X(SPACE_ERA, space_era)             /* after a rescue, revisions go on above all that were given out */
+    X(SPACE_ERA, space_era)             /* after a rescue, revisions go on above all that were given out */            \
+    X(ROOT_UPGRADE, root_upgrade)       /* raises the active protocol version */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -102,6 +104,7 @@ struct swarm_settings {
     uint8_t swarm[32];
     uint32_t bits;     /* arcs = 2^bits */
     uint32_t replicas; /* wanted for every group */
+    uint32_t protocol; /* version; 0: PROTOCOL_BASE. fields_put_settings omits it */
 };
 
 /* A transaction over several groups (txns.c) is known by the client and the number of the command that decides it. */
@@ -214,8 +217,13 @@ struct command {
             uint8_t ticket[TICKET_ID_SIZE];
             uint8_t handshake[JOIN_HASH_SIZE];
             uint8_t proof[TICKET_PROOF_SIZE];
-            struct member row; /* node, state, changed are ignored */
+            struct member row;        /* node, state, changed are ignored */
+            uint32_t protocol_newest; /* that the guest supports; 0: PROTOCOL_BASE */
         } join;
+        struct {
+            uint32_t protocol;
+            uint64_t epoch; /* of the member table whose members all require that version */
+        } upgrade;
         struct member member;
         struct {
             uint32_t node;

@@ -166,15 +166,35 @@ void fields_get_settings(struct cbor_reader *r, struct swarm_settings *out) {
     cbor_get_fixed(r, out->swarm, sizeof(out->swarm));
     out->bits = (uint32_t)cbor_get_uint(r, RING_BITS_MAX);
     out->replicas = (uint32_t)cbor_get_uint(r, PLACEMENT_REPLICAS_MAX);
+    out->protocol = 0;
     cbor_require(r, out->replicas > 0);
 }
 
-void fields_get_last_member(struct cbor_reader *r, struct member *out) {
+void fields_get_member(struct cbor_reader *r, struct member *out) {
     CHECK(r->offset <= r->size);
     *out = (struct member){0};
-    int rc = r->error ? r->error : member_row_decode(r->bytes + r->offset, r->size - r->offset, out);
-    cbor_require(r, rc == 0);
-    if (rc == 0) {
-        r->offset = r->size;
+    schema_get_array(&member_row_schema, r, out);
+}
+
+void fields_put_versioned_array(struct buf *out, uint64_t fields, uint32_t protocol) {
+    cbor_put_array(out, fields + (protocol != 0));
+}
+
+bool fields_get_versioned_array(struct cbor_reader *r, uint64_t fields) {
+    uint64_t count = cbor_get_array(r, fields + 1);
+    cbor_require(r, count >= fields);
+    return count > fields;
+}
+
+void fields_put_protocol(struct buf *out, uint32_t protocol) {
+    CHECK(protocol == 0 || protocol > PROTOCOL_BASE);
+    if (protocol != 0) {
+        cbor_put_uint(out, protocol);
     }
+}
+
+uint32_t fields_get_protocol(struct cbor_reader *r) {
+    uint32_t protocol = (uint32_t)cbor_get_uint(r, UINT32_MAX);
+    cbor_require(r, protocol > PROTOCOL_BASE);
+    return protocol;
 }

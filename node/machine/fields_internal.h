@@ -54,7 +54,14 @@ void fields_get_bucket_settings(struct cbor_reader *r, struct bucket_settings *o
 void fields_put_settings(struct buf *b, const struct swarm_settings *s);
 void fields_get_settings(struct cbor_reader *r, struct swarm_settings *out);
 
-/* A member row as the last item: it takes the rest of the input. */
-void fields_get_last_member(struct cbor_reader *r, struct member *out);
+void fields_get_member(struct cbor_reader *r, struct member *out);
+
+/* Begins an array of `fields` items and, above the base version, a last one for the protocol version. The reader
+ * returns whether that item is there. */
+void fields_put_versioned_array(struct buf *out, uint64_t fields, uint32_t protocol);
+bool fields_get_versioned_array(struct cbor_reader *r, uint64_t fields);
+/* The base version is omitted. */
+void fields_put_protocol(struct buf *out, uint32_t protocol);
+uint32_t fields_get_protocol(struct cbor_reader *r);
 
 #endif

@@ -95,9 +95,11 @@ void page_put_outbox(struct page *p, uint64_t position, const struct version *v,
 
 void page_put_settings(struct page *p, const struct root_value *root) {
     CHECK(p->count == 0);
-    struct buf *b = begin_row(p, SETTINGS_FIELDS);
+    struct buf *b = begin_row(p, 0);
+    fields_put_versioned_array(b, SETTINGS_FIELDS, root->settings.protocol);
     fields_put_settings(b, &root->settings);
     cbor_put_uint(b, root->epoch);
+    fields_put_protocol(b, root->settings.protocol);
 }
 
 void page_put_member(struct page *p, struct slice value) {
@@ -244,9 +246,10 @@ int page_root_settings(struct page_reader *p, struct swarm_settings *out, uint64
     if (rc != 0) {
         return rc;
     }
-    cbor_expect_array(&r, SETTINGS_FIELDS);
+    bool versioned = fields_get_versioned_array(&r, SETTINGS_FIELDS);
     fields_get_settings(&r, &settings);
     uint64_t epoch = cbor_get_uint(&r, UINT64_MAX);
+    settings.protocol = versioned ? fields_get_protocol(&r) : 0;
     rc = row_end(p, &r);
     if (rc == 0) {
         *out = settings;

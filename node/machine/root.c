@@ -131,8 +131,22 @@ static void put_init(const struct command *c, struct buf *out) {
 static void get_init(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
     (void)space;
     fields_get_settings(r, &out->u.init.settings);
-    fields_get_last_member(r, &out->u.init.founder);
+    fields_get_member(r, &out->u.init.founder);
 }
 
+static bool has_protocol(const struct command *c) {
+    return c->u.init.settings.protocol != 0;
+}
+
+static void put_protocol(const struct command *c, struct buf *out) {
+    fields_put_protocol(out, c->u.init.settings.protocol);
+}
+
+static void get_protocol(struct cbor_reader *r, struct command *out) {
+    out->u.init.settings.protocol = fields_get_protocol(r);
+}
+
+static const struct command_later init_later[] = {{has_protocol, put_protocol, get_protocol}, {0}};
+
 const struct command_row command_root_init = {
-    .fields = FIELDS_SETTINGS + 1, .put = put_init, .get = get_init, .apply = root_init};
+    .fields = FIELDS_SETTINGS + 1, .later = init_later, .put = put_init, .get = get_init, .apply = root_init};

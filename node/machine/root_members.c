@@ -72,6 +72,10 @@ static int join_decide(struct applying *a, const struct command *c, struct root_
         r->status = ERR_AUTH;
         return 0;
     }
+    if (rc == 0 && c->u.join.protocol_newest < root->settings.protocol) {
+        r->status = ERR_VERSION;
+        return 0;
+    }
     if (rc == 0) {
         rc = machine_members_walk(a, is_unknown, &known);
     }
@@ -183,7 +187,7 @@ static void get_join(struct cbor_reader *r, struct chunk_ref *space, struct comm
     cbor_get_fixed(r, out->u.join.ticket, sizeof(out->u.join.ticket));
     cbor_get_fixed(r, out->u.join.handshake, sizeof(out->u.join.handshake));
     cbor_get_fixed(r, out->u.join.proof, sizeof(out->u.join.proof));
-    fields_get_last_member(r, &out->u.join.row);
+    fields_get_member(r, &out->u.join.row);
     const struct member *row = &out->u.join.row;
     cbor_require(r, row->node == 0 && row->state == MEMBER_JOINING && row->changed == 0 && row->away_for_ms == 0);
 }
@@ -194,8 +198,23 @@ static void put_member(const struct command *c, struct buf *out) {
 
 static void get_member(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
     (void)space;
-    fields_get_last_member(r, &out->u.member);
+    fields_get_member(r, &out->u.member);
 }
 
-const struct command_row command_member_join = {.fields = 4, .put = put_join, .get = get_join, .apply = member_join};
+static bool has_protocol(const struct command *c) {
+    return c->u.join.protocol_newest != 0;
+}
+
+static void put_protocol(const struct command *c, struct buf *out) {
+    fields_put_protocol(out, c->u.join.protocol_newest);
+}
+
+static void get_protocol(struct cbor_reader *r, struct command *out) {
+    out->u.join.protocol_newest = fields_get_protocol(r);
+}
+
+static const struct command_later join_later[] = {{has_protocol, put_protocol, get_protocol}, {0}};
+
+const struct command_row command_member_join = {
+    .fields = 4, .later = join_later, .put = put_join, .get = get_join, .apply = member_join};
 const struct command_row command_member_set = {.fields = 1, .put = put_member, .get = get_member, .apply = member_set};

@@ -58,7 +58,9 @@ static int root_rescue(struct applying *a, const struct command *c, struct comma
         r->status = ERR_INVALID;
         return 0;
     }
+    uint32_t protocol = root.settings.protocol; /* the command does not carry it */
     root.settings = c->u.rescue.settings;
+    root.settings.protocol = protocol;
     root.epoch = root.epoch > c->u.rescue.epoch ? root.epoch : c->u.rescue.epoch;
     root.next_node = root.next_node > c->u.rescue.next_node ? root.next_node : c->u.rescue.next_node;
     self.state = MEMBER_UP;
@@ -83,7 +85,7 @@ static void get_rescue(struct cbor_reader *r, struct chunk_ref *space, struct co
     fields_get_settings(r, &out->u.rescue.settings);
     out->u.rescue.epoch = cbor_get_uint(r, UINT64_MAX);
     out->u.rescue.next_node = field_get_u32(r);
-    fields_get_last_member(r, &out->u.rescue.self);
+    fields_get_member(r, &out->u.rescue.self);
 }
 
 const struct command_row command_root_rescue = {.fields = FIELDS_SETTINGS + 3,

@@ -250,19 +250,21 @@ int client_value_decode(struct slice value, struct client_value *out) {
 
 void root_value_encode(const struct root_value *v, struct buf *out) {
     CHECK(v->next_node > 0);
-    cbor_put_array(out, ROOT_FIELDS);
+    fields_put_versioned_array(out, ROOT_FIELDS, v->settings.protocol);
     fields_put_settings(out, &v->settings);
     cbor_put_uint(out, v->epoch);
     cbor_put_uint(out, v->next_node);
+    fields_put_protocol(out, v->settings.protocol);
 }
 
 int root_value_decode(struct slice value, struct root_value *out) {
     struct root_value v;
     struct cbor_reader r = reader_of(value);
-    cbor_expect_array(&r, ROOT_FIELDS);
+    bool versioned = fields_get_versioned_array(&r, ROOT_FIELDS);
     fields_get_settings(&r, &v.settings);
     v.epoch = cbor_get_uint(&r, UINT64_MAX);
     v.next_node = field_get_u32(&r);
+    v.settings.protocol = versioned ? fields_get_protocol(&r) : 0;
     cbor_require(&r, v.next_node > 0);
     int rc = cbor_finish(&r);
     if (rc == 0) {

@@ -152,8 +152,10 @@ struct peer {
     uint32_t late_ms;          /* the latest of its last pings was so much too late, by its own clock */
     struct timer silence;
     struct peer_ping ping;
-    int64_t clock_ms; /* as in struct clocks, when it was heard last */
-    bool noted;       /* it has confirmed this node's life */
+    int64_t clock_ms;     /* as in struct clocks, when it was heard last */
+    bool noted;           /* it has confirmed this node's life */
+    bool wants_versions;  /* it has refused a handshake without version fields */
+    uint64_t outdated_ms; /* when a refusal for a version is next logged; 0: there has been none */
     struct request_list requests;
     uint32_t call_count; /* its questions that wait for our answer, */
     size_t relayed;      /* and bytes of those that were passed on */
@@ -214,6 +216,7 @@ struct peers {
     bool known; /* swarm and self are set */
     uint8_t swarm[SWARM_ID_SIZE];
     uint32_t self;
+    uint32_t protocol_active;
     struct life_claim claim;
     uint64_t record;     /* newest durable one of this node */
     struct heard *heard; /* by node */
@@ -289,6 +292,12 @@ uint32_t reach_through(const struct peers *p, uint32_t node); /* whom to ask ins
 bool watch_ping(struct peers *p, struct peer_ping *out); /* the ping to send now */
 int64_t watch_own_ms(const struct peers *p);             /* the own clock, as in struct clocks */
 void watch_tick(struct peers *p);
+
+/* versions.c */
+void versions_fill_hello(const struct link *l, struct hello *hello);
+/* Checks the handshake of a member that dialled. False: one of the two programs does not support the active version. */
+bool versions_accept(struct peer *peer, const struct hello *hello);
+void versions_refused(struct peer *peer, uint32_t active); /* the peer has refused our handshake */
 
 /* link.c */
 int link_dial(struct peers *p, const char *addr, const struct link_events *events, struct link **ret_link);

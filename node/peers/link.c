@@ -196,6 +196,7 @@ static int new_session(struct link *l) {
     if (hello.role == HELLO_MEMBER) {
         hello.claim = p->claim;
     }
+    versions_fill_hello(l, &hello);
     buf_init(&b, SESSION_HELLO_MAX);
     hello_encode(&hello, &b);
     struct session_params sp = {.initiator = l->dialled,

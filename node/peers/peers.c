@@ -80,6 +80,8 @@ int peers_new(const struct peers_params *params, struct peers **ret_peers) {
         p->params.strangers_max = PEERS_STRANGERS_MAX;
     }
     p->params.unused_ms = params->unused_ms ? params->unused_ms : PEERS_UNUSED_MS;
+    p->params.protocol_newest = params->protocol_newest ? params->protocol_newest : PROTOCOL_NEWEST;
+    p->protocol_active = PROTOCOL_BASE;
     p->pause_ms = PEERS_PING_MS;
     TAILQ_INIT(&p->links);
     TAILQ_INIT(&p->dirty);

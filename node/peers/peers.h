@@ -89,9 +89,10 @@ struct peers_params {
     struct metrics *metrics;
     struct log *log;
     const struct identity *identity;
-    bool aesgcm;            /* this node's processor has what it needs; each session uses it if the peer's has, too */
-    uint32_t strangers_max; /* 0: PEERS_STRANGERS_MAX, and no more than that */
-    uint32_t unused_ms;     /* after which a connection that nobody needs is closed; 0: PEERS_UNUSED_MS */
+    bool aesgcm;              /* this node's processor has what it needs; each session uses it if the peer's has, too */
+    uint32_t strangers_max;   /* 0: PEERS_STRANGERS_MAX, and no more than that */
+    uint32_t unused_ms;       /* after which a connection that nobody needs is closed; 0: PEERS_UNUSED_MS */
+    uint32_t protocol_newest; /* 0: PROTOCOL_NEWEST */
     struct peers_events events;
 };
 
@@ -104,6 +105,9 @@ void peers_accepted(struct peers *p, struct net_conn *c);
 
 /* Who we are: known once the swarm is created or joined. Strangers are refused before that. */
 void peers_set_swarm(struct peers *p, const uint8_t swarm[32], uint32_t self);
+/* The swarm's active protocol version, as far as this node knows. It starts at PROTOCOL_BASE and only rises. */
+void peers_set_protocol(struct peers *p, uint32_t active);
+bool peers_has_feature(const struct peers *p, enum feature feature);
 /* The table changed: dials newcomers, cuts off whoever is GONE. m stays the caller's and must outlive p. */
 void peers_set_members(struct peers *p, const struct members *m);
 

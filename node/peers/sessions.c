@@ -68,6 +68,14 @@ static int accept_gone(struct link *l, const struct member *m) {
     return l->out.error;
 }
 
+/* As for a member that is gone, the link carries the refusal and nothing else. */
+static int accept_outdated(struct link *l) {
+    link_open_as(l, LINK_GONE, FRAME_MAX);
+    peer_outdated_frame(&(const struct peer_outdated){l->peers->protocol_active}, &l->out);
+    link_queue(l);
+    return l->out.error;
+}
+
 /* A newcomer calls all members, also those whose table does not hold it yet. Whoever goes on calling is none. */
 static int accept_unlisted(struct link *l) {
     struct peers *p = l->peers;
@@ -134,8 +142,12 @@ static int session_opened(struct link *l, const struct hello *hello, const uint8
     if (m && m->state == MEMBER_GONE) {
         return accept_gone(l, m);
     }
+    struct peer *peer = m ? peer_find(l->peers, m->node) : NULL;
+    if (peer && !versions_accept(peer, hello)) {
+        return accept_outdated(l);
+    }
     if (m && hello->role == HELLO_OFFER) {
-        return callback_take(l, peer_find(l->peers, m->node), hello->lane);
+        return callback_take(l, peer, hello->lane);
     }
     return m ? accept_member(l, m, hello) : accept_unlisted(l);
 }
@@ -207,6 +219,16 @@ static int farewell_frame(struct link *l, const uint8_t *frame, size_t size) {
     return ERR_CLOSED;
 }
 
+static int outdated_frame(struct link *l, const uint8_t *frame, size_t size) {
+    struct peer_outdated refusal;
+    if (peer_outdated_decode(frame, size, &refusal)) {
+        return ERR_PROTOCOL;
+    }
+    versions_refused(peer_find(l->peers, l->node), refusal.protocol_active);
+    link_close(l, NULL);
+    return ERR_CLOSED;
+}
+
 /* Who may say what; NULL: not he. */
 typedef int frame_handler(struct link *l, const uint8_t *frame, size_t size);
 static const struct {
@@ -227,6 +249,7 @@ static const struct {
     [PEER_LACKS] = {.member = lacks_frame},
     [PEER_ADDRESS] = {.member = address_frame, .refused = address_frame},
     [PEER_MET] = {.member = met_frame},
+    [PEER_OUTDATED] = {.called = outdated_frame},
 };
 
 static int session_frame(struct link *l, enum peer_kind kind, const uint8_t *frame, size_t size) {

@@ -32,7 +32,7 @@ struct family {
     const struct operation *operations;
     size_t count;
 };
-extern const struct family files_family, spaces_family, commit_family, swarm_family;
+extern const struct family files_family, spaces_family, commit_family, swarm_family, versions_family;
 
 struct requests {
     TAILQ_HEAD(, service_request) list;
@@ -67,6 +67,9 @@ void request_reply(struct service_request *r, const struct client_message *m);
 void request_reply_rows(struct service_request *r, const struct client_message *m, const void *rows, uint32_t count);
 void request_result(struct service_request *r, const struct files_result *result);
 void request_refuse(struct service_request *r, int status, const char *why);
+/* The gate of a feature that users request. If the feature is off, this refuses the request with the nodes to upgrade,
+ * and returns false. */
+bool request_needs(struct service_request *r, enum feature feature);
 /* Before there is a request; a may be NULL. */
 void asker_refuse(struct asker *a, const char *name, int status, const char *why);
 

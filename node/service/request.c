@@ -124,3 +124,13 @@ void request_refuse(struct service_request *r, int status, const char *why) {
     request_end(r);
     asker_refuse(a, name, status, why);
 }
+
+bool request_needs(struct service_request *r, enum feature feature) {
+    char why[CLIENT_MESSAGE_MAX];
+    if (roster_versions(r->node->roster)->active >= feature_version(feature)) {
+        return true;
+    }
+    roster_explain_feature(r->node->roster, feature, why, sizeof(why));
+    request_refuse(r, ERR_VERSION, why);
+    return false;
+}

@@ -7,7 +7,8 @@
 #include "crypto/errors.h"
 #include "node/service/operation_internal.h"
 
-static const struct family *const families[] = {&files_family, &spaces_family, &commit_family, &swarm_family};
+static const struct family *const families[] = {&files_family, &spaces_family, &commit_family, &swarm_family,
+                                                &versions_family};
 
 struct service {
     struct service_params params;
@@ -62,6 +63,16 @@ int asker_says(struct asker *a, const struct client_message *m) {
         if (a->request) {
             a->request->operation->input(a->request, m);
         }
+        return 0;
+    }
+    if (a->skips_stream && (m->kind == CLIENT_DATA || m->kind == CLIENT_END)) {
+        return 0;
+    }
+    a->skips_stream = m->kind == CLIENT_NOTHING && !a->request;
+    if (a->skips_stream) {
+        asker_refuse(a, "unknown request", ERR_VERSION,
+                     "this node runs release " SHOAL_VERSION
+                     ", which is older than the client; upgrade and restart the node");
         return 0;
     }
     const struct operation *op = a->request ? NULL : find(m->kind);

@@ -54,6 +54,7 @@ struct asker { /* in a struct of whoever reaches it */
     unsigned rights;
     struct service_request *request; /* NULL: it may ask */
     bool streams;                    /* more of its stream is to come */
+    bool skips_stream;               /* its last request was unknown, and may come with a stream */
     bool crowded;                    /* no place was left but those for whoever looks after the node */
     uint32_t watches_max;            /* it may not begin a watch while the node has so many */
     size_t most;                     /* may be read of it in one go */

@@ -23,10 +23,17 @@ struct admission {
     struct peers_call *call;
     struct command command;
     struct command_result result;
+    uint32_t guest_newest; /* protocol version */
 };
 
 /* Strangers do not decide how much is logged: one line within a window, and how many they were. */
 static void refused(const struct roster *r, int status) {
+    if (status == ERR_VERSION) {
+        log_event(r->params.log, LOG_GUEST, NULL,
+                  "refused a join request: that node's program is older than the swarm's protocol version; install "
+                  "release " SHOAL_VERSION " or later on it");
+        return;
+    }
     log_event(r->params.log, LOG_GUEST, NULL,
               "refused a join request: %s; 'shoal invite --list' shows the valid tickets",
               status == ERR_EXISTS ? "another node already has the requested name" : err_text(status));
@@ -54,13 +61,15 @@ static void admission_table(void *ctx, int status, const struct raft_config *con
     buf_init(&body, PEER_BODY_MAX);
     int rc = status ? status : table_take_root(result, size, &table);
     if (!rc) {
+        upgrade_read_root(r, result, size);
         members_delta_encode(table, r->swarm.settings.bits, r->swarm.settings.replicas, 0, &rows);
         struct join_reply reply = {.node = a->result.node,
                                    .bits = r->swarm.settings.bits,
                                    .replicas = r->swarm.settings.replicas,
                                    .epoch = members_epoch(table),
                                    .members = rows.bytes,
-                                   .members_size = rows.size};
+                                   .members_size = rows.size,
+                                   .protocol_active = protocol_to_field(r->upgrade.own.active)};
         join_reply_encode(&reply, &body);
         rc = rows.error ? rows.error : body.error;
         (void)words_of_root(r, table);
@@ -75,7 +84,12 @@ static void admission_answer(void *ctx, int status, const struct raft_config *co
     struct admission *a = ctx;
     (void)config;
     a->result = *result;
-    if (status) {
+    bool omitted_version = a->command.u.join.protocol_newest == 0 && a->guest_newest > PROTOCOL_BASE;
+    if (status == ERR_VERSION && omitted_version) {
+        /* The refusal proves that the swarm was upgraded meanwhile, so the command may carry the version. */
+        a->command.u.join.protocol_newest = a->guest_newest;
+        groups_command(a->roster->params.groups, GROUPS_ROOT, &a->command, ROSTER_ROOT_MS, admission_answer, a);
+    } else if (status) {
         refused(a->roster, status);
         admission_finish(a, status, NULL);
     } else {
@@ -141,11 +155,11 @@ static void admission_ticket(void *ctx, int status, const struct raft_config *co
     rc = rc ? rc : page_ticket_next(&page, &row);
     bool proved = rc == 0 && memcmp(row.id, a->command.u.join.ticket, sizeof(row.id)) == 0 &&
                   ticket_proves(row.value.key, a->command.u.join.handshake, a->command.u.join.proof);
-    if (proved) {
+    if (proved && a->guest_newest >= a->roster->upgrade.requiring) {
         admission_reach(a);
         return;
     }
-    rc = rc == 0 || rc == ERR_NOT_FOUND ? ERR_AUTH : rc;
+    rc = proved ? ERR_VERSION : rc == 0 || rc == ERR_NOT_FOUND ? ERR_AUTH : rc;
     refused(a->roster, rc);
     admission_finish(a, rc, NULL);
 }
@@ -154,6 +168,7 @@ void admit_serve(struct roster *r, struct peers_call *call, const uint8_t *body,
     struct join_request req;
     struct query q = {.kind = QUERY_TICKET};
     int rc = join_request_decode(body, size, &req);
+    rc = rc == 0 && req.protocol_newest != 0 && r->upgrade.own.newest == PROTOCOL_BASE ? ERR_PROTOCOL : rc;
     rc = rc ? rc : memcmp(req.row.id, call->guest_id, sizeof(req.row.id)) != 0 ? ERR_AUTH : 0;
     rc = rc ? rc : identity_dh_public(call->guest_id, req.row.dh);
     struct admission *a = rc ? NULL : calloc(1, sizeof(*a));
@@ -170,6 +185,10 @@ void admit_serve(struct roster *r, struct peers_call *call, const uint8_t *body,
     memcpy(a->command.u.join.handshake, call->handshake, sizeof(a->command.u.join.handshake));
     memcpy(a->command.u.join.proof, req.proof, sizeof(req.proof));
     a->command.u.join.row = req.row;
+    a->guest_newest = req.protocol_newest > PROTOCOL_BASE ? req.protocol_newest : PROTOCOL_BASE;
+    if (groups_has_feature(r->params.groups, FEATURE_VERSION_CHECKS)) {
+        a->command.u.join.protocol_newest = protocol_to_field(a->guest_newest);
+    }
     memcpy(q.ticket, req.ticket, sizeof(q.ticket));
     groups_query(r->params.groups, GROUPS_ROOT, &q, ROSTER_ROOT_MS, admission_ticket, a);
 }

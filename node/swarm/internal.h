@@ -62,6 +62,29 @@ struct table_words {
     uint64_t lone_ms; /* since when one tells of a newer table, and nobody else is there; 0: it is not so */
 };
 
+/* The responses of all members to one request for their versions. */
+struct version_poll {
+    uint64_t number; /* counts polls in the order of their beginning */
+    uint64_t epoch;  /* of the member table that was polled */
+    uint32_t count;
+    struct client_member_versions *members; /* all that are not gone, including this node */
+};
+
+struct upgrade {
+    struct node_versions own; /* `required` is the durable value */
+    uint32_t requiring;       /* the value of `required` once the pending writes are durable */
+    uint32_t saving;          /* pending writes */
+    bool polling, proposing, reading_root;
+    bool poll_again;    /* there was news during the current poll */
+    bool hold_at_start; /* members_tuning.hold_upgrade has yet to take effect */
+    uint64_t polls_begun;
+    uint64_t supported_ms; /* since when all members support a version above the active one; 0: they do not */
+    struct version_poll last;
+    struct timer timer;
+    void (*polled)(struct roster *r); /* `last` is new */
+    LIST_HEAD(, upgrade_request) requests;
+};
+
 struct roster {
     struct roster_params params;
     /* LOADING: also while the node joins */
@@ -88,14 +111,55 @@ struct roster {
         size_t host; /* which of the ticket's is being tried */
         size_t said; /* which of them said why not, and what; as long as none did, the first that is away */
         int status;
+        uint32_t active;  /* the protocol version in the response; 0: this start was no join */
+        bool base_format; /* that host runs 361ed56, which rejects a request with a version */
     } joining;
     struct place_row *places; /* where the others are, as loaded, until it is handed over */
     size_t place_count, place_capacity;
     struct timer save_places;
     bool saving_places;
+    struct upgrade upgrade;
     struct upkeep *upkeep;
     struct lives *lives;
 };
+
+static inline bool table_has_us(const struct roster *r) {
+    const struct member *row = members_find(r->members, r->swarm.self);
+    return row && row->state != MEMBER_JOINING && !r->gone;
+}
+
+/* local_rows.c. A missing or corrupt row reads as the base version without a hold. */
+int upgrade_row_get(struct txn *t, struct upgrade_row *out);
+
+/* version_poll.c: requests the versions of all members. `done` is called once, later, and takes over poll->members. */
+typedef void version_poll_cb(struct roster *r, const struct version_poll *poll);
+void version_poll_begin(struct roster *r, uint64_t number, version_poll_cb *done);
+struct version_summary {
+    bool complete; /* every member responded; the rest covers those that did */
+    uint32_t newest_min, newest_max;
+    uint32_t required_min, required_max;
+    uint32_t active_max;
+};
+struct version_summary version_poll_summarize(const struct version_poll *poll);
+/* Names the members that are unreachable or do not support `version`, with the remedy. False: there are none. */
+bool version_poll_blockers(const struct version_poll *poll, uint32_t version, char *out, size_t size);
+
+/* upgrade.c: this node's part in raising the active protocol version */
+void upgrade_init(struct roster *r);
+int upgrade_load(struct txn *t, struct roster *r);
+void upgrade_start(struct roster *r); /* r->swarm is known */
+void upgrade_poll_soon(struct roster *r);
+/* The root group has committed this version. */
+void upgrade_activate(struct roster *r, uint32_t version);
+void upgrade_read_root(struct roster *r, const uint8_t *answer, size_t size); /* the response to a QUERY_ROOT */
+void upgrade_set_hold(struct roster *r, bool held);
+void upgrade_require(struct roster *r, uint32_t version); /* ends this node's option to roll back */
+/* False: the query is for a group. */
+bool upgrade_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size);
+
+/* upgrade_request.c: the actions of `shoal upgrade` */
+void upgrade_requests_advance(struct roster *r); /* after each poll */
+void upgrade_requests_free(struct roster *r);
 
 /* table_disk.c: the copy on the disk */
 int table_load(struct txn *t, struct roster *r);

@@ -10,6 +10,7 @@ static void prove(void *ctx, const uint8_t handshake[32], struct join_request *o
     memcpy(out->ticket, r->joining.ticket->id, sizeof(out->ticket));
     ticket_prove(r->joining.ticket->secret, handshake, out->proof);
     out->row = r->own;
+    out->protocol_newest = r->joining.base_format ? 0 : protocol_to_field(r->upgrade.own.newest);
 }
 
 static const char *join_remedy(int status) {
@@ -25,6 +26,9 @@ static const char *join_remedy(int status) {
         return "another node of the swarm has this name; choose a different one with --name. The ticket is still valid";
     case ERR_REFUSED:
         return "this node's identity was permanently removed from the swarm; join with an empty directory";
+    case ERR_VERSION:
+        return "the swarm runs a newer protocol version than this program supports; install the swarm's release. The "
+               "ticket is still valid";
     case ERR_UNREACHABLE:
     case ERR_TIMEOUT:
     case ERR_CLOSED:
@@ -61,10 +65,29 @@ static bool may_differ(int status) {
 
 static void join_next(struct roster *r);
 
+static int take_reply(struct roster *r, const struct join_reply *reply) {
+    uint32_t active = protocol_from_field(reply->protocol_active);
+    if (active < PROTOCOL_BASE || active > r->upgrade.own.newest) {
+        return ERR_VERSION;
+    }
+    memcpy(r->swarm.settings.swarm, r->joining.ticket->swarm, sizeof(r->swarm.settings.swarm));
+    r->swarm.settings.bits = reply->bits;
+    r->swarm.settings.replicas = reply->replicas;
+    r->swarm.settings.protocol = protocol_to_field(active);
+    r->swarm.self = reply->node;
+    r->joining.active = active;
+    return words_take_delta(r, 0, reply->members, reply->members_size);
+}
+
 static void joined(void *ctx, int status, const uint8_t *body, size_t size) {
     struct roster *r = ctx;
     struct join_reply reply = {0};
     if (r->state == ROSTER_STOPPED) {
+        return;
+    }
+    r->joining.base_format = status == ERR_PROTOCOL && !r->joining.base_format;
+    if (r->joining.base_format) {
+        join_next(r); /* the same host again */
         return;
     }
     int rc = status ? status : join_reply_decode(body, size, &reply);
@@ -80,13 +103,7 @@ static void joined(void *ctx, int status, const uint8_t *body, size_t size) {
         }
         rc = r->joining.status;
     }
-    if (!rc) {
-        memcpy(r->swarm.settings.swarm, r->joining.ticket->swarm, sizeof(r->swarm.settings.swarm));
-        r->swarm.settings.bits = reply.bits;
-        r->swarm.settings.replicas = reply.replicas;
-        r->swarm.self = reply.node;
-        rc = words_take_delta(r, 0, reply.members, reply.members_size);
-    }
+    rc = rc ? rc : take_reply(r, &reply);
     if (rc == ERR_EXPIRED) {
         join_expired(r);
         return;

@@ -63,6 +63,7 @@ static void announce_fire(struct timer *t) {
     if (members_epoch(r->members) == 0 && r->swarm.self == 1) {
         c.kind = COMMAND_ROOT_INIT;
         c.u.init.settings = r->swarm.settings;
+        c.u.init.settings.protocol = protocol_to_field(r->upgrade.own.active);
         c.u.init.founder = r->own;
     }
     r->announcing = true;
@@ -84,6 +85,9 @@ static void adopted(struct roster *r) {
 bool roster_request(struct roster *r, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
     static void (*const served[PEER_OPS])(struct roster *, struct peers_call *, const uint8_t *, size_t) = {
         [OP_JOIN] = admit_serve, [OP_MEMBERS] = table_serve, [OP_CENSUS] = census_serve};
+    if (op == OP_QUERY) {
+        return upgrade_serve(r, call, body, size);
+    }
     if (served[op]) {
         served[op](r, call, body, size);
     }
@@ -98,6 +102,7 @@ void roster_trust_table(struct roster *r) {
 
 int roster_load(struct txn *t, struct roster *r) {
     int rc = lives_load(t, r->lives);
+    rc = rc ? rc : upgrade_load(t, r);
     rc = rc ? rc : whereabouts_load(t, r);
     return rc ? rc : table_load(t, r);
 }
@@ -127,6 +132,7 @@ int roster_start(struct roster *r, const struct swarm_row *swarm, const struct m
         return rc;
     }
     r->state = ROSTER_STARTING;
+    upgrade_start(r);
     peers_set_swarm(r->params.peers, swarm->settings.swarm, swarm->self);
     peers_set_addr(r->params.peers, r->own.addr);
     whereabouts_hand_over(r);
@@ -152,6 +158,9 @@ void roster_run(struct roster *r) {
     roster_root_changed(r); /* the copy on disk may be older than the root's own state */
     timer_start(r->params.timers, &r->announce, clock_now_ms(r->params.clock));
     upkeep_start(r->upkeep);
+    if (r->upgrade.own.active < r->upgrade.own.newest) {
+        upgrade_poll_soon(r);
+    }
 }
 
 int roster_new(const struct roster_params *params, struct roster **ret_roster) {
@@ -163,6 +172,8 @@ int roster_new(const struct roster_params *params, struct roster **ret_roster) {
     r->adopted = adopted;
     r->announce.fire = announce_fire;
     LIST_INIT(&r->waiters);
+    upgrade_init(r);
+    r->upgrade.polled = upgrade_requests_advance;
     int rc = members_new(&r->members);
     rc = rc ? rc : lives_new(r, &r->lives);
     rc = rc ? rc : upkeep_new(r, &r->upkeep);
@@ -185,6 +196,8 @@ void roster_free(struct roster *r) {
     while (!LIST_EMPTY(&r->waiters)) {
         LIST_FIRST(&r->waiters)->free(LIST_FIRST(&r->waiters));
     }
+    upgrade_requests_free(r);
+    free(r->upgrade.last.members);
     upkeep_free(r->upkeep);
     lives_free(r->lives);
     placement_free(r->placement);
@@ -198,6 +211,5 @@ const struct members *roster_members(const struct roster *r) {
 }
 
 bool roster_has_us(const struct roster *r) {
-    const struct member *row = members_find(r->members, r->swarm.self);
-    return row && row->state != MEMBER_JOINING && !r->gone;
+    return table_has_us(r);
 }

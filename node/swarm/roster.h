@@ -12,14 +12,28 @@ struct roster;
 
 /* Which swarm this is, and which of its nodes. */
 struct swarm_row {
-    struct swarm_settings settings;
+    struct swarm_settings settings; /* protocol: the version that this directory requires */
     uint32_t self;
 };
+int swarm_row_put(struct txn *t, const struct swarm_row *row);
+/* ERR_NOT_FOUND, ERR_DAMAGED, ERR_CORRUPT; ERR_VERSION, with the unsupported version in out->settings.protocol. */
+int swarm_row_get(struct txn *t, struct swarm_row *out);
+
+/* The durable part of struct node_versions, apart from `required`. Release 361ed56 ignores this row. */
+struct upgrade_row {
+    uint32_t active;
+    uint64_t hold_serial;
+    bool held;
+};
+int upgrade_row_put(struct txn *t, const struct upgrade_row *row);
 
 struct members_tuning {
     uint64_t join_after_ms; /* a member that was admitted so long ago and never came up is gone. 0: never */
     uint64_t out_after_ms;  /* a member this long unheard of is out: others take over its data. 0: never */
     uint64_t look_every_ms;
+    uint32_t protocol_newest;   /* the newest version that this node supports; PROTOCOL_BASE acts like 361ed56 */
+    uint64_t finalize_after_ms; /* from when all members support a version to its automatic finalization */
+    bool hold_upgrade;          /* holds a pending upgrade at the start */
 };
 
 struct roster_params {
@@ -36,6 +50,8 @@ struct roster_params {
     struct members_tuning tuning;
     /* A swarm has let this node in, and has told it of its members; the table is being written. */
     void (*admitted)(void *ctx, const struct swarm_row *swarm);
+    /* The directory requires this protocol version now: swarm rows that are written later must have it. */
+    void (*requires)(void *ctx, uint32_t protocol);
     void (*begun)(void *ctx);   /* see roster_begin */
     void (*changed)(void *ctx); /* there is a newer table */
     /* The table has this node's settings; again with every newer table. */
@@ -66,6 +82,9 @@ void roster_run(struct roster *r); /* the groups are loaded */
 void roster_readdress(struct roster *r, const char *addr);
 
 const struct members *roster_members(const struct roster *r);
+const struct node_versions *roster_versions(const struct roster *r); /* of this node */
+/* Explains in one line why a feature is off, and names the nodes to upgrade. */
+void roster_explain_feature(const struct roster *r, enum feature feature, char *out, size_t size);
 bool roster_has_us(const struct roster *r); /* we have joined, and are not gone */
 
 /* Events of the peers, and of the root group. */
@@ -100,6 +119,10 @@ void roster_invite(struct roster *r, uint64_t lasts_ms, uint32_t uses, roster_in
 /* Answers a CLIENT_TICKETS; revokes one. */
 void roster_tickets(struct roster *r, const struct client_message *m, roster_tickets_cb *done, void *ctx);
 void roster_revoke(struct roster *r, const uint8_t id[TICKET_ID_SIZE], roster_changed_cb *done, void *ctx);
+/* Carries out a CLIENT_UPGRADE. The rows are valid during the callback; message is as for roster_changed_cb. */
+typedef void roster_upgrade_cb(void *ctx, int status, const char *message, const struct client_member_versions *rows,
+                               uint32_t count);
+void roster_upgrade(struct roster *r, enum client_upgrade_action action, roster_upgrade_cb *done, void *ctx);
 /* Carries out a CLIENT_MEMBER. */
 void roster_change(struct roster *r, const struct client_message *m, roster_changed_cb *done, void *ctx);
 

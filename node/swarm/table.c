@@ -181,6 +181,7 @@ static void root_read(void *ctx, int status, const struct raft_config *config, c
         return;
     }
     if (!status && table_take_root(result, size, &table) == 0) {
+        upgrade_read_root(r, result, size);
         /* The state may be older than a damaged copy of it, which counts for nothing but knows members that joined
          * since. */
         if (r->table_damaged && table_add_missing(table, r->members, members_epoch(table))) {

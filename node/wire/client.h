@@ -15,6 +15,7 @@
 #include "node/wire/attributes.h"
 #include "node/wire/bucket.h"
 #include "node/wire/frame.h"
+#include "node/wire/protocol.h"
 #include "node/wire/scrubbed.h"
 #include "node/wire/space.h"
 
@@ -30,49 +31,53 @@
 
 /* By their numbers: new ones come at the end, and none is used again. X(id, answer, about): what is no question has the
  * answer NOTHING. */
-#define CLIENT_MESSAGES(X)                                                                                        \
-    X(PUT, RESULT, "then DATA, and END; a RESULT before END: it failed, and the rest is thrown away")             \
-    X(DATA, NOTHING, "at most 1 MiB")                                                                             \
-    X(END, NOTHING, "")                                                                                           \
-    X(GET, HEAD, "then DATA, and END; a RESULT at any point: it failed")                                          \
-    X(HEAD, NOTHING, "digest: of the whole content, for whoever reads all of it to compare")                      \
-    X(RM, RESULT, "")                                                                                             \
-    X(LS, LIST, "a page; ask again with its last name as `after`")                                                \
-    X(LIST, NOTHING, "more: there are others behind these")                                                       \
-    X(STAT, STAT_REPLY, "")                                                                                       \
-    X(STAT_REPLY, NOTHING, "")                                                                                    \
-    X(STATUS, STATUS_REPLY, "")                                                                                   \
-    X(STATUS_REPLY, NOTHING, "")                                                                                  \
-    X(INVITE, TEXT, "a ticket")                                                                                   \
-    X(TEXT, NOTHING, "")                                                                                          \
-    X(RESULT, NOTHING, "also the answer to whatever failed")                                                      \
-    X(MEMBER, RESULT, "once the swarm has decided; what follows from it shows in STATUS_REPLY")                   \
-    X(TICKETS, TICKETS_REPLY, "a page; ask again with its last id")                                               \
-    X(TICKETS_REPLY, NOTHING, "over: nobody can join with it any more, as far as can be told")                    \
-    X(REVOKE, RESULT, "")                                                                                         \
-    X(SCRUB, RESULT, "rate: 0 as the period needs, 2^64-1 as it was; how far it is shows in STATUS_REPLY")        \
-    X(METRICS, TEXT, "what the node counts and measures, in the text format of Prometheus")                       \
-    X(PEERS, PEERS_REPLY, "a page; ask again with its last node as `after`")                                      \
-    X(PEERS_REPLY, NOTHING, "where the answering node looks for the others, and what came of it")                 \
-    X(COPY, RESULT, "the same content under another name; moves: and no longer under the old one")                \
-    X(RESTORE, RESULT, "what was replaced or removed is under the name again; without a version: the last")       \
-    X(BUCKETS, BUCKETS_REPLY, "a page; ask again with its last name as `after`; or of one bucket alone")          \
-    X(BUCKETS_REPLY, NOTHING, "")                                                                                 \
-    X(BUCKET_SET, RESULT, "changed_ms: 0 when the bucket shall have no settings of its own any more")             \
-    X(COMPOSE, RESULT, "as PUT, but DATA are names, one a line: it consists of these files, in this order")       \
-    X(TRANSACT, SPACE_REPLY, "then DATA, the steps as space_steps_encode writes them, and END")                   \
-    X(SPACE_REPLY, NOTHING, "")                                                                                   \
-    X(KEYS, SPACE_REPLY, "a page; ask again with its last key as `after`, and its revision")                      \
-    X(WATCH, CHANGES,                                                                                             \
-      "one after the other, until the asker goes: held ones say what there is, the others what changed")          \
-    X(CHANGES, NOTHING, "without rows: up to this revision nothing else. UNAVAILABLE: the leader is not reached") \
-    X(RENEW, RESULT, "a lease; EXPIRED: it is gone, with its keys")                                               \
-    X(SPACES, SPACES_REPLY, "a page; ask again with its last id")                                                 \
-    X(SPACES_REPLY, NOTHING, "")                                                                                  \
-    X(GUARD, RESULT, "writers of this name with a lower token are refused from here on")                          \
-    X(SPACE_SET, RESULT, "removes: when nothing is in it")                                                        \
-    X(COMMIT, SPACE_REPLY,                                                                                        \
-      "then DATA, the parts as client_parts_encode writes them, and END. One answer for each space, and a RESULT")
+#define CLIENT_MESSAGES(X)                                                                                         \
+    X(PUT, RESULT, "then DATA, and END; a RESULT before END: it failed, and the rest is thrown away")              \
+    X(DATA, NOTHING, "at most 1 MiB")                                                                              \
+    X(END, NOTHING, "")                                                                                            \
+    X(GET, HEAD, "then DATA, and END; a RESULT at any point: it failed")                                           \
+    X(HEAD, NOTHING, "digest: of the whole content, for whoever reads all of it to compare")                       \
+    X(RM, RESULT, "")                                                                                              \
+    X(LS, LIST, "a page; ask again with its last name as `after`")                                                 \
+    X(LIST, NOTHING, "more: there are others behind these")                                                        \
+    X(STAT, STAT_REPLY, "")                                                                                        \
+    X(STAT_REPLY, NOTHING, "")                                                                                     \
+    X(STATUS, STATUS_REPLY, "")                                                                                    \
+    X(STATUS_REPLY, NOTHING, "")                                                                                   \
+    X(INVITE, TEXT, "a ticket")                                                                                    \
+    X(TEXT, NOTHING, "")                                                                                           \
+    X(RESULT, NOTHING, "also the answer to whatever failed")                                                       \
+    X(MEMBER, RESULT, "once the swarm has decided; what follows from it shows in STATUS_REPLY")                    \
+    X(TICKETS, TICKETS_REPLY, "a page; ask again with its last id")                                                \
+    X(TICKETS_REPLY, NOTHING, "over: nobody can join with it any more, as far as can be told")                     \
+    X(REVOKE, RESULT, "")                                                                                          \
+    X(SCRUB, RESULT, "rate: 0 as the period needs, 2^64-1 as it was; how far it is shows in STATUS_REPLY")         \
+    X(METRICS, TEXT, "what the node counts and measures, in the text format of Prometheus")                        \
+    X(PEERS, PEERS_REPLY, "a page; ask again with its last node as `after`")                                       \
+    X(PEERS_REPLY, NOTHING, "where the answering node looks for the others, and what came of it")                  \
+    X(COPY, RESULT, "the same content under another name; moves: and no longer under the old one")                 \
+    X(RESTORE, RESULT, "what was replaced or removed is under the name again; without a version: the last")        \
+    X(BUCKETS, BUCKETS_REPLY, "a page; ask again with its last name as `after`; or of one bucket alone")           \
+    X(BUCKETS_REPLY, NOTHING, "")                                                                                  \
+    X(BUCKET_SET, RESULT, "changed_ms: 0 when the bucket shall have no settings of its own any more")              \
+    X(COMPOSE, RESULT, "as PUT, but DATA are names, one a line: it consists of these files, in this order")        \
+    X(TRANSACT, SPACE_REPLY, "then DATA, the steps as space_steps_encode writes them, and END")                    \
+    X(SPACE_REPLY, NOTHING, "")                                                                                    \
+    X(KEYS, SPACE_REPLY, "a page; ask again with its last key as `after`, and its revision")                       \
+    X(WATCH, CHANGES,                                                                                              \
+      "one after the other, until the asker goes: held ones say what there is, the others what changed")           \
+    X(CHANGES, NOTHING, "without rows: up to this revision nothing else. UNAVAILABLE: the leader is not reached")  \
+    X(RENEW, RESULT, "a lease; EXPIRED: it is gone, with its keys")                                                \
+    X(SPACES, SPACES_REPLY, "a page; ask again with its last id")                                                  \
+    X(SPACES_REPLY, NOTHING, "")                                                                                   \
+    X(GUARD, RESULT, "writers of this name with a lower token are refused from here on")                           \
+    X(SPACE_SET, RESULT, "removes: when nothing is in it")                                                         \
+    X(COMMIT, SPACE_REPLY,                                                                                         \
+      "then DATA, the parts as client_parts_encode writes them, and END. One answer for each space, and a RESULT") \
+    X(HELLO, HELLO_REPLY, "optional: the socket protocol versions that the client supports")                       \
+    X(HELLO_REPLY, NOTHING, "the newest socket protocol version that both support, and the node's versions")       \
+    X(UPGRADE, UPGRADE_REPLY, "shows, holds, resumes or finalizes an upgrade")                                     \
+    X(UPGRADE_REPLY, NOTHING, "the versions of the responding node, and a row for each member")
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, answer, about) CLIENT_##id,
@@ -99,6 +104,21 @@ enum client_action {
     CLIENT_MAY_DRAIN,  /* likewise: may it drain? */
     CLIENT_SET,        /* settings of the member are others from here on */
     CLIENT_ACTIONS
+};
+
+enum client_upgrade_action {
+    CLIENT_UPGRADE_SHOW,
+    CLIENT_UPGRADE_HOLD,
+    CLIENT_UPGRADE_RESUME,
+    CLIENT_UPGRADE_FINALIZE,
+    CLIENT_UPGRADE_ACTIONS
+};
+
+struct client_member_versions {
+    uint32_t node;
+    char name[MEMBER_NAME_SIZE];
+    bool reachable;
+    struct node_versions versions; /* all 0 when it is unreachable */
 };
 
 struct client_text { /* not terminated */
@@ -261,6 +281,16 @@ struct client_message {
             bool from_start;
             struct digest id; /* strictly after it */
         } spaces;
+        struct {
+            uint32_t oldest, newest; /* socket protocol versions */
+        } hello;
+        struct {
+            uint32_t socket_protocol; /* HELLO_REPLY only */
+            struct node_versions node;
+        } versions; /* HELLO_REPLY, UPGRADE_REPLY */
+        struct {
+            uint8_t action; /* enum client_upgrade_action */
+        } upgrade;
         struct client_text text; /* at most CLIENT_TEXT_MAX */
         struct {
             int status;                 /* of errors.h */
@@ -324,11 +354,13 @@ struct client_ticket {
 
 /* A whole frame. Behind some kinds come rows: LIST has struct client_entry, TICKETS_REPLY struct client_ticket,
  * STATUS_REPLY struct client_member, PEERS_REPLY struct client_peer, BUCKETS_REPLY struct client_bucket, SPACE_REPLY
- * and CHANGES struct space_row, SPACES_REPLY struct client_space. */
+ * and CHANGES struct space_row, SPACES_REPLY struct client_space, UPGRADE_REPLY struct client_member_versions. */
 void client_encode(const struct client_message *m, struct buf *out);
 void client_encode_rows(const struct client_message *m, const void *rows, uint32_t count, struct buf *out);
 /* ERR_PROTOCOL; texts and bytes lie in the input; ret_rows (may be NULL) is set for kinds that have rows. */
 int client_decode(const uint8_t *frame, size_t size, struct client_message *out, struct rows_reader *ret_rows);
+/* Whether the frame begins like a request of a later release: its kind is unknown, or it has additional fields. */
+bool client_frame_is_newer(const uint8_t *frame, size_t size);
 struct client_text client_text_of(const char *text);
 
 const struct schema *client_schema(enum client_kind kind);

@@ -25,6 +25,9 @@ static int deliver_frame(void *ctx, const uint8_t *frame, size_t size) {
     const struct delivery *d = ctx;
     struct client_message m;
     int rc = client_decode(frame, size, &m, NULL);
+    if (rc && client_frame_is_newer(frame, size)) {
+        return d->sink(d->ctx, &(const struct client_message){.kind = CLIENT_NOTHING});
+    }
     return rc ? rc : d->sink(d->ctx, &m);
 }
 

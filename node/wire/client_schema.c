@@ -5,6 +5,7 @@
 #include "crypto/errors.h"
 #include "node/wire/client.h"
 #include "node/wire/fields.h"
+#include "node/wire/peer.h"
 #include "node/wire/settings.h"
 
 typedef struct client_message message;
@@ -237,6 +238,17 @@ static const struct field peer_fields[] = {F_NONZERO(struct client_peer, node),
                                            F_STRING(struct client_peer, known[3])};
 static const struct schema peer_schema = {SCHEMA(struct client_peer, peer_fields)};
 
+static const struct field hello_fields[] = {F_UINT(message, u.hello.oldest), F_UINT(message, u.hello.newest)};
+static const struct field hello_reply_fields[] = {F_UINT(message, u.versions.socket_protocol),
+                                                  F_STRUCT(message, u.versions.node, node_versions_schema)};
+static const struct field upgrade_fields[] = {F_RANGE(message, u.upgrade.action, 0, CLIENT_UPGRADE_ACTIONS - 1)};
+static const struct field upgrade_reply_fields[] = {F_STRUCT(message, u.versions.node, node_versions_schema)};
+static const struct field member_versions_fields[] = {
+    F_NONZERO(struct client_member_versions, node), F_STRING(struct client_member_versions, name),
+    F_BOOL(struct client_member_versions, reachable),
+    F_STRUCT(struct client_member_versions, versions, node_versions_schema)};
+static const struct schema member_versions_schema = {SCHEMA(struct client_member_versions, member_versions_fields)};
+
 /* ---- all of them ------------------------------------------------------------------------------------------------ */
 
 static const struct schema schemas[CLIENT_KINDS] = {
@@ -280,6 +292,11 @@ static const struct schema schemas[CLIENT_KINDS] = {
     [CLIENT_METRICS] = {0},
     [CLIENT_PEERS] = {SCHEMA(message, peers_fields)},
     [CLIENT_PEERS_REPLY] = {SCHEMA(message, list_fields), .rows = &peer_schema, .rows_max = CLIENT_LIST_MAX},
+    [CLIENT_HELLO] = {SCHEMA(message, hello_fields)},
+    [CLIENT_HELLO_REPLY] = {SCHEMA(message, hello_reply_fields)},
+    [CLIENT_UPGRADE] = {SCHEMA(message, upgrade_fields)},
+    [CLIENT_UPGRADE_REPLY] = {SCHEMA(message, upgrade_reply_fields), .rows = &member_versions_schema,
+                              .rows_max = MEMBERS_MAX},
 };
 
 const struct schema *client_schema(enum client_kind kind) {
@@ -348,6 +365,18 @@ int client_decode(const uint8_t *frame, size_t size, struct client_message *out,
         }
     }
     return rc;
+}
+
+bool client_frame_is_newer(const uint8_t *frame, size_t size) {
+    struct cbor_reader r;
+    cbor_reader_init(&r, frame, size);
+    uint64_t items = cbor_get_array(&r, UINT8_MAX);
+    uint64_t kind = cbor_get_uint(&r, UINT32_MAX);
+    if (r.error || items == 0) {
+        return false;
+    }
+    return kind >= CLIENT_KINDS ||
+           (client_answer((enum client_kind)kind) != CLIENT_NOTHING && items > 1 + schema_items(&schemas[kind]));
 }
 
 struct client_text client_text_of(const char *text) {

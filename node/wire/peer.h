@@ -14,9 +14,13 @@
 #include "node/base/schema.h"
 #include "node/raft/raft.h"
 #include "node/wire/frame.h"
+#include "node/wire/protocol.h"
 #include "node/wire/scrubbed.h"
 
-#define WIRE_PROTOCOL "shoal/6"
+#define WIRE_PROTOCOL "shoal/6" /* the handshake's prologue; later protocol versions keep it */
+/* A QUERY for this group exchanges struct node_versions. Release 361ed56 closes the session on an unknown request, but
+ * responds to an unknown group with ERR_INVALID. */
+#define PEER_GROUP_VERSIONS UINT32_MAX
 #define PEER_BODY_MAX (FRAME_MAX - 256)
 #define PEER_ROUTES_MAX 1024          /* in one message */
 #define PEER_RAFT_MAX 1024            /* messages in one batch */
@@ -56,6 +60,8 @@ struct hello {
     enum lane lane;
     uint8_t id[32];          /* Ed25519; must convert to the session's static key */
     struct life_claim claim; /* all 0 of a guest */
+    /* Sent only by the side that dials, and only when both sides support FEATURE_VERSION_CHECKS; else 0. */
+    uint32_t protocol_newest, protocol_active;
 };
 void hello_encode(const struct hello *m, struct buf *out);
 int hello_decode(const uint8_t *bytes, size_t size, struct hello *out);
@@ -73,7 +79,8 @@ int hello_decode(const uint8_t *bytes, size_t size, struct hello *out);
     X(RECORD, "the sender's newest durable record that promises something; before what it vouches for") \
     X(LACKS, "in which groups the sender's replica lacks chunks")                                       \
     X(ADDRESS, "where a member is: its own word, which others pass on")                                 \
-    X(MET, "where the sender has dialled the receiver, and met it")
+    X(MET, "where the sender has dialled the receiver, and met it")                                     \
+    X(OUTDATED, "refuses a handshake that does not show support for the swarm's protocol version")
 
 enum peer_kind {
 #define PEER_KIND_ENUM(id, about) PEER_##id,
@@ -125,6 +132,9 @@ struct peer_address {
 };
 struct peer_met {
     char addr[MEMBER_ADDR_SIZE];
+};
+struct peer_outdated {
+    uint32_t protocol_active;
 };
 struct peer_farewell {
     uint64_t epoch;
@@ -240,6 +250,7 @@ struct join_request {
     uint8_t ticket[TICKET_ID_SIZE];
     uint8_t proof[TICKET_PROOF_SIZE];
     struct member row; /* id, addr, capacity and settings; the rest is not sent: dh is the session's static key */
+    uint32_t protocol_newest; /* that the guest supports; 0: PROTOCOL_BASE */
 };
 struct join_reply {
     uint32_t node;
@@ -247,6 +258,7 @@ struct join_reply {
     uint64_t epoch;
     const uint8_t *members; /* members_delta since 0: whom to call */
     size_t members_size;
+    uint32_t protocol_active; /* 0: PROTOCOL_BASE */
 };
 struct members_delta {
     uint64_t epoch;
@@ -293,6 +305,7 @@ struct census_request {
     X(members_request, struct members_request) \
     X(census_request, struct census_request)   \
     X(census, struct census)                   \
+    X(node_versions, struct node_versions)     \
     X(member_row, struct member)
 /* The same for whole frames: X(id, function, type), function_frame. */
 #define PEER_SIMPLE_FRAMES(X)                        \
@@ -303,7 +316,8 @@ struct census_request {
     X(LIFE, peer_life, struct peer_life)             \
     X(RECORD, peer_record, struct peer_record)       \
     X(ADDRESS, peer_address, struct peer_address)    \
-    X(MET, peer_met, struct peer_met)
+    X(MET, peer_met, struct peer_met)                \
+    X(OUTDATED, peer_outdated, struct peer_outdated)
 
 #define PEER_BODY_DECLARE(name, type)                   \
     extern const struct schema name##_schema;           \

@@ -26,13 +26,18 @@ static const struct field hello_fields[] = {
     F_PART(struct hello, claim.life, life_schema),
     F_PART(struct hello, claim.from, mark_schema),
     F_RANGE(struct hello, claim.flags, 0, LIFE_FLAGS),
+    F_UINT(struct hello, protocol_newest),
+    F_UINT(struct hello, protocol_active),
 };
-const struct schema hello_schema = {SCHEMA(struct hello, hello_fields)};
+const struct schema hello_schema = {SCHEMA(struct hello, hello_fields), .later = 2};
 
 static const struct field peer_life_fields[] = {F_RANGE(struct peer_life, verdict, 0, LIFE_VERDICTS - 1),
                                                 F_PART(struct peer_life, life, life_schema),
                                                 F_PART(struct peer_life, heard, mark_schema)};
 const struct schema peer_life_schema = {SCHEMA(struct peer_life, peer_life_fields)};
+
+static const struct field outdated_fields[] = {F_UINT(struct peer_outdated, protocol_active)};
+const struct schema peer_outdated_schema = {SCHEMA(struct peer_outdated, outdated_fields)};
 
 static const struct field record_fields[] = {F_UINT(struct peer_record, record)};
 const struct schema peer_record_schema = {SCHEMA(struct peer_record, record_fields)};
@@ -203,11 +208,12 @@ static bool join_valid(const void *value) {
 }
 
 static const struct field join_fields[] = {
-    F_FIXED(struct join_request, ticket),    F_FIXED(struct join_request, proof),
-    F_FIXED(struct join_request, row.id),    F_UINT(struct join_request, row.capacity),
-    F_STRING(struct join_request, row.addr), F_STRING(struct join_request, row.zone),
-    F_STRING(struct join_request, row.name), F_RANGE(struct join_request, row.allowed, 0, INT64_MAX)};
-const struct schema join_request_schema = {SCHEMA(struct join_request, join_fields), .valid = join_valid};
+    F_FIXED(struct join_request, ticket),        F_FIXED(struct join_request, proof),
+    F_FIXED(struct join_request, row.id),        F_UINT(struct join_request, row.capacity),
+    F_STRING(struct join_request, row.addr),     F_STRING(struct join_request, row.zone),
+    F_STRING(struct join_request, row.name),     F_RANGE(struct join_request, row.allowed, 0, INT64_MAX),
+    F_UINT(struct join_request, protocol_newest)};
+const struct schema join_request_schema = {SCHEMA(struct join_request, join_fields), .later = 1, .valid = join_valid};
 
 static const struct field join_reply_fields[] = {
     F_NONZERO(struct join_reply, node),
@@ -215,8 +221,16 @@ static const struct field join_reply_fields[] = {
     F_RANGE(struct join_reply, replicas, 1, PLACEMENT_REPLICAS_MAX),
     F_UINT(struct join_reply, epoch),
     F_BYTES(struct join_reply, members, members_size, PEER_BODY_MAX),
+    F_UINT(struct join_reply, protocol_active),
 };
-const struct schema join_reply_schema = {SCHEMA(struct join_reply, join_reply_fields)};
+const struct schema join_reply_schema = {SCHEMA(struct join_reply, join_reply_fields), .later = 1};
+
+static const struct field versions_fields[] = {
+    F_UINT(struct node_versions, oldest),      F_UINT(struct node_versions, newest),
+    F_UINT(struct node_versions, required),    F_UINT(struct node_versions, active),
+    F_UINT(struct node_versions, hold_serial), F_BOOL(struct node_versions, held),
+    F_STRING(struct node_versions, release)};
+const struct schema node_versions_schema = {SCHEMA(struct node_versions, versions_fields)};
 
 static const struct field members_request_fields[] = {F_UINT(struct members_request, since_epoch)};
 const struct schema members_request_schema = {SCHEMA(struct members_request, members_request_fields)};

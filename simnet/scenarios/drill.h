@@ -19,6 +19,7 @@ struct drill_options {
     bool read_lease;                                           /* leaders may answer reads by their lease */
     uint32_t intake_bytes;                                     /* 0: as usual */
     uint32_t list_chunks;                                      /* in one list; 0: as usual */
+    uint32_t protocol_cap;                                     /* of all nodes at first; 0: no cap */
     bool unique;                                               /* no content repeats itself */
 };
 

@@ -252,6 +252,11 @@
     X(scrub_page, "scrub-page", "I8, a broken page in the tree of a store that is too large to check at a start")     \
     X(scrub_rows, "scrub-rows", "I8, rows that rot and that nobody reads")                                            \
     X(scrub_restarts, "scrub-restarts", "I8, chunks that rot on a node that restarts more often than a scrub takes")  \
+    X(rolling_upgrade, "rolling-upgrade", "I16, nodes upgraded in turn under load, a hold, and a rollback")           \
+    X(upgrade_race, "upgrade-race", "I16, a node that is rolled back while the others begin to finalize")             \
+    X(upgrade_guests, "upgrade-guests", "I16, old and new programs that join before, during and after an upgrade")    \
+    X(upgrade_restored, "upgrade-restored",                                                                           \
+      "I16, a directory from before the upgrade, with the old and the new program")                                   \
     X(crowd, "crowd", "I13, I14, programs that send half of a file and fall silent, beside one that works")           \
     X(idle_burst, "idle-burst", "I14, idle clients that take every connection slot just before a put")                \
     X(deaf, "deaf", "I13, programs that ask for a file and read nothing, beside one that does")                       \

@@ -11,6 +11,7 @@
 #include "crypto/noise.h"
 #include "node/base/container.h"
 #include "simnet/swarm/forger.h"
+#include "simnet/swarm/programs.h"
 #include "simnet/swarm/tuning.h"
 #include "simnet/swarm/witness.h"
 #include "simnet/world/sim.h"
@@ -171,6 +172,7 @@ static void start_node(struct swarm_node *n, enum node_begin begin, const struct
         .log = &n->log,
     };
     tune(w, number, &params.tuning);
+    params.tuning.members.protocol_newest = n->protocol_cap ? n->protocol_cap : PROTOCOL_NEWEST;
     int rc = node_new(&params, &n->node);
     CHECK(rc == 0);
 }
@@ -194,6 +196,7 @@ static void found(struct swarm_node *n) {
                                            .identity = &n->identity,
                                            .bits = n->swarm->bits,
                                            .replicas = n->swarm->replicas,
+                                           .protocol = n->protocol_cap,
                                            .done = on_founded,
                                            .ctx = n};
     n->key = PARTS_KEY_FOUNDING;
@@ -265,6 +268,7 @@ static void boot(void *ctx, struct sim_host *h, const struct sim_ports *ports) {
         n->forger = forger_new(ports, n, n->forges);
         return;
     }
+    programs_choose(n);
     n->ports = *ports;
     n->ready = false;
     n->belongs = true;
@@ -334,6 +338,7 @@ static void after(void *ctx, struct sim_host *h) {
     if (swarm_node(w, sim_host_number(h))->forger) {
         return;
     }
+    programs_check(swarm_node(w, sim_host_number(h)));
     charge_steps(swarm_node(w, sim_host_number(h)));
     witness_look(w->witness, sim_host_number(h));
 }
@@ -381,6 +386,7 @@ void swarm_init(struct swarm *w, const struct swarm_options *options) {
         draw_identity(n, &prng);
     }
     w->read_lease = options->read_lease;
+    programs_init(w, options);
     uint32_t hidden = options->odd ? tuning_hidden(options->seed, w->count) : options->hidden;
     if (options->odd ? tuning_near(options->seed) : options->near) {
         sim_set_near(w->sim);
@@ -431,6 +437,8 @@ void swarm_reborn(struct swarm *w, uint32_t number) {
     prng_init(&prng, w->seed, PRNG_SCENARIO, (uint64_t)n->lives << 32 | number);
     draw_identity(n, &prng);
     n->number = 0;
+    n->protocol_required = 0;
+    n->removed = false;
     n->key = PARTS_KEY_NONE;
     n->unfit = false;
     n->belongs = n->left = n->leaving = n->newcomer = false;
@@ -458,6 +466,7 @@ void swarm_twin(struct swarm *w, uint32_t number, uint32_t of, const struct sim_
     n->identity = swarm_node(w, of)->identity;
     n->key = PARTS_KEY_WHOLE;
     n->twin = of;
+    n->protocol_cap = swarm_node(w, of)->protocol_cap;
     n->number = swarm_node(w, of)->number;
     n->belongs = true;
 }

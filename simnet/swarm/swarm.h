@@ -7,6 +7,7 @@
 #include "node/node.h"
 #include "node/parts.h"
 #include "node/rescue.h"
+#include "simnet/world/prng.h"
 #include "simnet/world/sim.h"
 
 #define SWARM_MESSAGE_SIZE 256
@@ -38,13 +39,16 @@ struct swarm_node {
     bool cramped;                       /* others took so much of its disk that what was on its way need not fit */
     bool unfit;                         /* its directory is not whole, or not of one piece: it must not be started */
     uint32_t refused;                   /* so many starts came to nothing since it is unfit */
-    bool left;      /* it is a member no more: it ends whenever its host starts again, and nobody audits it */
-    bool belongs;   /* it has been started once: it may be started again */
-    bool leaving;   /* it was asked to drain, or may have been */
-    uint32_t lives; /* identities it had */
-    uint32_t twin;  /* the host whose identity it has, too; 0: it has its own */
-    bool ousted;    /* it ended because another runs with its identity */
-    bool newcomer;  /* it joins while things break: it may end when it does not get through */
+    bool left;             /* it is a member no more: it ends whenever its host starts again, and nobody audits it */
+    bool belongs;          /* it has been started once: it may be started again */
+    bool leaving;          /* it was asked to drain, or may have been */
+    uint32_t lives;        /* identities it had */
+    uint32_t twin;         /* the host whose identity it has, too; 0: it has its own */
+    bool ousted;           /* it ended because another runs with its identity */
+    uint32_t protocol_cap; /* the newest protocol version of its program, from its next start; 0: no cap */
+    uint32_t protocol_required; /* the highest version that its directory has begun to require */
+    bool removed;               /* some node has seen it gone in the member table */
+    bool newcomer;              /* it joins while things break: it may end when it does not get through */
 };
 
 struct swarm_damage {
@@ -62,6 +66,8 @@ struct swarm {
     uint32_t intake_bytes, list_chunks;
     bool odd, read_lease;
     bool founded;
+    bool mixed; /* restarts upgrade and roll back nodes, as the seed draws */
+    struct prng programs;
     struct witness *witness;
     struct metrics ended;         /* of all nodes that ended */
     struct swarm_damage *damages; /* copies of chunks that rotted */
@@ -88,6 +94,7 @@ struct swarm_options {
     bool near;              /* all hosts are on one local network */
     bool named;             /* a domain names them */
     bool read_lease;        /* leaders may answer reads by their lease */
+    uint32_t protocol_cap;  /* of all hosts at first; 0: no cap */
     bool odd;               /* the tuning is drawn from the seed: tuning.h */
     void (*trace)(void *ctx, uint64_t now_us, const char *line);
     void *trace_ctx;

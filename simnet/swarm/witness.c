@@ -10,6 +10,8 @@
 #include "node/machine/machine.h"
 #include "node/store/store.h"
 #include "node/store/store_report.h"
+#include "simnet/judges/base_format.h"
+#include "simnet/swarm/programs.h"
 #include "simnet/judges/quorum.h"
 #include "simnet/swarm/copies.h"
 #include "simnet/world/sim.h"
@@ -286,6 +288,16 @@ static uint64_t first_unseen(const struct witness_view *v, const struct raft *r,
     return (seen > base ? seen : base) + 1;
 }
 
+static const char *check_formats(const struct witness *w, const struct raft *r, uint64_t from, uint64_t last) {
+    for (uint64_t i = from; i <= last && programs_has_base(w->swarm); i++) {
+        const struct raft_entry *e = raft_entry_at(r, i);
+        if (e->kind != RAFT_ENTRY_CONFIG && !base_format_entry(e->data, e->size)) {
+            return "a command is logged that the swarm's protocol version does not include";
+        }
+    }
+    return NULL;
+}
+
 static const char *check_log(struct ledger *l, struct witness_view *v, const struct raft *r, uint64_t base,
                              uint64_t base_term, uint64_t last) {
     const char *wrong = NULL;
@@ -479,6 +491,7 @@ static const char *look(struct witness *w, uint32_t host, uint32_t group, const 
         wrong = wrong ? wrong : ledger_base(l, base, base_term, config);
         v->base = base;
     }
+    wrong = wrong ? wrong : check_formats(w, r, first_unseen(v, r, base), st.last);
     wrong = wrong ? wrong : check_log(l, v, r, base, base_term, st.last);
     size_t configs = l->config_count;
     wrong = wrong ? wrong : check_commits(l, v, r, base, st.commit, hard.term);

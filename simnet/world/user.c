@@ -96,6 +96,34 @@ static struct client_text bucket_of(const char *name) {
     return slash ? (struct client_text){.bytes = name, .size = (size_t)(slash - name)} : client_text_of("default");
 }
 
+static struct client_message swarm_request(const struct user_request *q) {
+    struct client_message m;
+    memset(&m, 0, sizeof(m));
+    switch (q->kind) {
+    case USER_STATUS:
+        m.kind = CLIENT_STATUS;
+        break;
+    case USER_INVITE:
+        m.kind = CLIENT_INVITE;
+        m.u.invite.expires_ms = q->lasts_ms > 0 ? q->lasts_ms : 3600 * 1000;
+        m.u.invite.uses = q->uses;
+        break;
+    case USER_UPGRADE:
+        m.kind = CLIENT_UPGRADE;
+        m.u.upgrade.action = (uint8_t)q->upgrade;
+        break;
+    default:
+        CHECK(q->kind == USER_MEMBER);
+        m.kind = CLIENT_MEMBER;
+        m.u.member.action = (uint8_t)q->action;
+        m.u.member.node = q->member;
+        m.u.member.force = q->force;
+        m.u.member.settings = q->settings;
+        break;
+    }
+    return m;
+}
+
 static void ask(struct client_side *side, const struct user_request *q, struct buf *out) {
     struct client_message m;
     memset(&m, 0, sizeof(m));
@@ -148,21 +176,8 @@ static void ask(struct client_side *side, const struct user_request *q, struct b
         m.kind = CLIENT_STAT;
         m.u.get.name = client_text_of(q->name);
         break;
-    case USER_STATUS:
-        m.kind = CLIENT_STATUS;
-        break;
-    case USER_INVITE:
-        m.kind = CLIENT_INVITE;
-        m.u.invite.expires_ms = q->lasts_ms > 0 ? q->lasts_ms : 3600 * 1000;
-        m.u.invite.uses = q->uses;
-        break;
-    case USER_MEMBER:
-        m.kind = CLIENT_MEMBER;
-        m.u.member.action = (uint8_t)q->action;
-        m.u.member.node = q->member;
-        m.u.member.force = q->force;
-        m.u.member.settings = q->settings;
-        break;
+    default:
+        m = swarm_request(q);
     }
     client_ask(side, &m, out);
 }
@@ -286,6 +301,12 @@ static void take_list(struct user_call *c, const struct client_message *m, struc
     call_finish(c, 0, true);
 }
 
+static void take_upgrade(struct user_call *c, const struct client_message *m, struct rows_reader *rows) {
+    (void)m;
+    (void)rows;
+    call_finish(c, 0, true);
+}
+
 static void take_status(struct user_call *c, const struct client_message *m, struct rows_reader *rows) {
     struct client_member row;
     c->result.arcs_total = m->u.status_reply.arcs_total;
@@ -351,9 +372,11 @@ static void take_ticket(struct user_call *c, const struct client_message *m, str
 }
 
 static void (*const takes[CLIENT_KINDS])(struct user_call *, const struct client_message *, struct rows_reader *) = {
-    [CLIENT_RESULT] = take_result, [CLIENT_HEAD] = take_head,          [CLIENT_DATA] = take_data,
-    [CLIENT_END] = take_end,       [CLIENT_LIST] = take_list,          [CLIENT_STAT_REPLY] = take_stat,
-    [CLIENT_TEXT] = take_ticket,   [CLIENT_STATUS_REPLY] = take_status};
+    [CLIENT_RESULT] = take_result,      [CLIENT_HEAD] = take_head,
+    [CLIENT_DATA] = take_data,          [CLIENT_END] = take_end,
+    [CLIENT_LIST] = take_list,          [CLIENT_STAT_REPLY] = take_stat,
+    [CLIENT_TEXT] = take_ticket,        [CLIENT_UPGRADE_REPLY] = take_upgrade,
+    [CLIENT_STATUS_REPLY] = take_status};
 
 static void on_received(void *ctx, const uint8_t *bytes, size_t size) {
     struct user_call *c = ctx;

@@ -24,7 +24,8 @@ enum user_kind {
     USER_COPY,
     USER_COMPOSE,
     USER_RESTORE, /* the version `match` */
-    USER_BUCKET   /* its settings: the name is that of any file in it */
+    USER_UPGRADE,
+    USER_BUCKET /* its settings: the name is that of any file in it */
 };
 
 struct user_request {
@@ -46,6 +47,7 @@ struct user_request {
     bool force;
     struct member_settings settings; /* MEMBER: SET */
     struct bucket_settings bucket;
+    enum client_upgrade_action upgrade;
     uint64_t timeout_us;
 };
 

@@ -10,7 +10,7 @@ unpack() {
     nodes=$(cd "$work" && echo [123])
 }
 
-# Starts the unpacked nodes on free ports. They remember other ports, so each is given the new ones.
+# Starts the unpacked nodes on free ports, with $unpacked_options. They remember other ports, so each is given the new ones.
 start_unpacked() {
     local node peers=
     for node in $nodes; do
@@ -20,7 +20,7 @@ start_unpacked() {
     done
     for node in $nodes; do
         # shellcheck disable=SC2086 # a list
-        launch "$node" $peers
+        launch "$node" $peers ${unpacked_options:-}
     done
     # shellcheck disable=SC2086 # a list
     await $nodes

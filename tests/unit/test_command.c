@@ -13,7 +13,7 @@ static void make_chunks(void) {
     two_chunks[1] = chunked(2);
 }
 
-#define SAMPLES 33
+#define SAMPLES 34
 
 /* Those of the root. */
 static struct command root_sample(unsigned i) {
@@ -111,6 +111,9 @@ static struct command space_sample(unsigned i) {
     if (i == 25) {
         return (struct command){.kind = COMMAND_SPACE_SET,
                                 .u.space_set = {.name = {"x/y", 3}, .bytes_max = UINT64_MAX, .removes = true}};
+    }
+    if (i == 33) {
+        return (struct command){.kind = COMMAND_ROOT_UPGRADE, .u.upgrade = {UINT32_MAX, UINT64_MAX}};
     }
     if (i == 32) {
         return (struct command){.kind = COMMAND_SPACE_ERA, .u.era = MEMBERS_MAX + 1};
@@ -337,7 +340,11 @@ static void check_txn(const struct command_txn *a, const struct command_txn *b) 
     assert_memory_equal(a->waiting.bytes, b->waiting.bytes, a->waiting.size);
 }
 
-static void check_space(const struct command *a, const struct command *b) {
+static void check_space_or_upgrade(const struct command *a, const struct command *b) {
+    if (a->kind == COMMAND_ROOT_UPGRADE) {
+        assert_true(a->u.upgrade.protocol == b->u.upgrade.protocol && a->u.upgrade.epoch == b->u.upgrade.epoch);
+        return;
+    }
     if (a->kind == COMMAND_SPACE_ERA) {
         assert_int_equal(a->u.era, b->u.era);
         return;
@@ -404,10 +411,11 @@ static void check_fields(const struct command *a, const struct command *b) {
         assert_int_equal(a->u.bucket.shard, b->u.bucket.shard);
         assert_memory_equal(&a->u.bucket.settings, &b->u.bucket.settings, sizeof(a->u.bucket.settings));
         break;
+    case COMMAND_ROOT_UPGRADE:
     case COMMAND_SPACE_TXN:
     case COMMAND_SPACE_SET:
     case COMMAND_SPACE_ERA:
-        check_space(a, b);
+        check_space_or_upgrade(a, b);
         break;
     case COMMAND_LEASES:
         assert_int_equal(a->u.leases.verdict, b->u.leases.verdict);

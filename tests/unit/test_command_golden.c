@@ -198,6 +198,10 @@ static void golden_root_commands(struct golden *g) {
     c.u.init.settings.replicas = 3;
     c.u.init.founder = member_of(1, MEMBER_UP);
     golden_command(g, "root-init", &c);
+    c.u.init.settings.protocol = 7;
+    golden_command(g, "root-init-versioned", &c);
+    c = (struct command){.kind = COMMAND_ROOT_UPGRADE, .u.upgrade = {.protocol = 7, .epoch = 300}};
+    golden_command(g, "root-upgrade", &c);
     c = (struct command){.kind = COMMAND_TICKET_ADD};
     c.u.ticket.lasts_ms = 1700000000000;
     c.u.ticket.uses = 1;
@@ -205,6 +209,8 @@ static void golden_root_commands(struct golden *g) {
     c = (struct command){.kind = COMMAND_MEMBER_JOIN};
     c.u.join.row = member_of(0, MEMBER_JOINING);
     golden_command(g, "member-join", &c);
+    c.u.join.protocol_newest = 7;
+    golden_command(g, "member-join-versioned", &c);
     c = (struct command){.kind = COMMAND_MEMBER_SET};
     c.u.member = member_of(2, MEMBER_DRAINING);
     golden_command(g, "member-set", &c);
@@ -445,7 +451,7 @@ static void test_encodings_are_as_checked_in(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 70);
+    assert_int_equal(g.count, 73);
     assert_int_equal(g.faults, 0);
 }
 
@@ -453,7 +459,7 @@ static void test_commands_withstand_damage(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, damage);
-    assert_int_equal(g.count, 70);
+    assert_int_equal(g.count, 73);
 }
 
 int main(void) {

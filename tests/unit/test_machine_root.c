@@ -622,6 +622,39 @@ static void test_exactly_once(void **state) {
     assert_int_equal(world_rows(w, TABLE_CLIENTS), 0);
 }
 
+static uint32_t active_protocol(struct world *w) {
+    struct page_reader p = world_page(w, &(const struct query){.kind = QUERY_ROOT});
+    struct swarm_settings settings;
+    uint64_t epoch;
+    assert_int_equal(page_root_settings(&p, &settings, &epoch), 0);
+    return protocol_from_field(settings.protocol);
+}
+
+static struct command upgrade(uint32_t protocol, uint64_t epoch) {
+    return (struct command){.kind = COMMAND_ROOT_UPGRADE, .u.upgrade = {.protocol = protocol, .epoch = epoch}};
+}
+
+static void test_an_upgrade_needs_the_member_table_that_was_polled(void **state) {
+    struct world *w = *state;
+    assert_int_equal(apply(w, ticket_add(1, 1, START_MS + 1000)).status, 0);
+    uint64_t epoch = apply(w, join(1, 2, 0)).epoch;
+    assert_int_equal(apply(w, upgrade(8, epoch - 1)).status, ERR_STALE);
+    assert_int_equal(active_protocol(w), PROTOCOL_BASE);
+    assert_int_equal(apply(w, upgrade(8, epoch)).status, 0);
+    assert_int_equal(apply(w, upgrade(7, epoch)).status, 0);
+    assert_int_equal(active_protocol(w), 8);
+}
+
+static void test_a_join_from_before_the_upgrade_is_refused_after_it(void **state) {
+    struct world *w = *state;
+    struct command c = join(1, 2, 0);
+    assert_int_equal(apply(w, ticket_add(1, 1, START_MS + 1000)).status, 0);
+    assert_int_equal(apply(w, upgrade(7, 1)).status, 0);
+    assert_int_equal(apply(w, c).status, ERR_VERSION);
+    c.u.join.protocol_newest = 7;
+    assert_int_equal(apply(w, c).status, 0);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 #define TEST_EMPTY(function) cmocka_unit_test_setup_teardown(function, setup_empty, teardown)
 
@@ -653,6 +686,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(alone_a_damaged_ticket_keeps_no_other_away),
         TEST_EMPTY(test_init_writes_settings_and_founder),
+        TEST(test_an_upgrade_needs_the_member_table_that_was_polled),
+        TEST(test_a_join_from_before_the_upgrade_is_refused_after_it),
         TEST(test_init_only_once),
         TEST_EMPTY(test_founder_must_be_first_and_well_formed),
         TEST_EMPTY(test_nothing_works_before_init),

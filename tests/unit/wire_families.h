@@ -279,6 +279,8 @@ static const struct wire_family peer_families[] = {
     {"met", peer_met_pass},
     {"relay", relay_pass},
     {"chunk-stored", chunk_stored_pass},
+    {"node-versions", node_versions_pass},
+    {"outdated", peer_outdated_pass},
 };
 static const struct wire_family raft_families[] = {{"batch", raft_batch_pass}, {"config", raft_config_pass}};
 static const struct wire_family client_families[] = {{"client", client_pass}};

@@ -281,7 +281,7 @@ static inline void sample_members(struct samples *s) {
     struct buf delta;
     buf_init(&delta, PEER_BODY_MAX);
     members_delta_encode(table, 10, 3, 0, &delta);
-    struct join_reply reply = {4, 10, 3, 5, delta.bytes, delta.size};
+    struct join_reply reply = {4, 10, 3, 5, delta.bytes, delta.size, 0};
     join_reply_encode(&reply, &s->buf);
     sample_done(s, "peer", "join-reply", "usual", 0);
     buf_release(&delta);
@@ -323,6 +323,23 @@ static inline void sample_lacks(struct samples *s) {
     CHECK(peer_led_add(&lacks, 18, 1));
     peer_led_end(&lacks, 1024);
     sample_done(s, "peer", "lacks", "two", FRAME_PREFIX);
+}
+
+static inline void sample_versions(struct samples *s) {
+    const struct node_versions versions = {6, 9, 8, 7, 300, true, "0.2.0"};
+    const struct hello hello = {.claim.life = {1, 2}, .protocol_newest = 8, .protocol_active = 7};
+    const struct join_request request = {.row = {.id = {1}, .addr = "a:1", .capacity = 1}, .protocol_newest = 7};
+    const struct join_reply reply = {.node = 2, .replicas = 3, .protocol_active = 7};
+    node_versions_encode(&versions, &s->buf);
+    sample_done(s, "peer", "node-versions", "usual", 0);
+    peer_outdated_frame(&(const struct peer_outdated){7}, &s->buf);
+    sample_done(s, "peer", "outdated", "usual", FRAME_PREFIX);
+    hello_encode(&hello, &s->buf);
+    sample_done(s, "peer", "hello", "versioned", 0);
+    join_request_encode(&request, &s->buf);
+    sample_done(s, "peer", "join-request", "versioned", 0);
+    join_reply_encode(&reply, &s->buf);
+    sample_done(s, "peer", "join-reply", "versioned", 0);
 }
 
 static inline void sample_census(struct samples *s) {
@@ -426,6 +443,7 @@ static inline void samples_each(sample_sink *sink, void *ctx) {
     sample_group_bodies(&s);
     sample_members(&s);
     sample_census(&s);
+    sample_versions(&s);
     sample_lacks(&s);
     sample_raft(&s);
     for (int kind = 0; kind < CLIENT_KINDS; kind++) {

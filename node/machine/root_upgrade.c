@@ -1,0 +1,43 @@
+/* The command that raises a swarm's active protocol version (node/swarm/UPGRADES.md). */
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/machine/command_row_internal.h"
+
+/* A member that joined after the proposer's poll may run an older program, so the member table must be unchanged. */
+static int root_upgrade(struct applying *a, const struct command *c, struct command_result *r) {
+    struct root_value root;
+    CHECK(c->kind == COMMAND_ROOT_UPGRADE);
+    int rc = machine_root_get(a, &root);
+    if (rc == ERR_NOT_FOUND) {
+        r->status = ERR_NOT_FOUND;
+        return 0;
+    }
+    if (rc != 0) {
+        return rc;
+    }
+    r->epoch = root.epoch;
+    if (root.settings.protocol >= c->u.upgrade.protocol) {
+        return 0;
+    }
+    if (root.epoch != c->u.upgrade.epoch) {
+        r->status = ERR_STALE;
+        return 0;
+    }
+    root.settings.protocol = c->u.upgrade.protocol;
+    rc = machine_root_put(a, &root);
+    return rc == 0 ? applying_effect(a, EFFECT_ROOT, NULL, NULL) : rc;
+}
+
+static void put_upgrade(const struct command *c, struct buf *out) {
+    cbor_put_uint(out, c->u.upgrade.protocol);
+    cbor_put_uint(out, c->u.upgrade.epoch);
+}
+
+static void get_upgrade(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
+    (void)space;
+    out->u.upgrade.protocol = fields_get_protocol(r);
+    out->u.upgrade.epoch = cbor_get_uint(r, UINT64_MAX);
+}
+
+const struct command_row command_root_upgrade = {
+    .fields = 2, .put = put_upgrade, .get = get_upgrade, .apply = root_upgrade};

@@ -1,0 +1,70 @@
+/* Keeps outdated programs out of an upgraded swarm, such as an old program on a directory restored from a backup.
+ *
+ * Release 361ed56 rejects a handshake with version fields, so a node sends them only after finalization, and only when
+ * it dials: an old guest must still be able to connect and learn why it cannot join. A current node that has missed the
+ * finalization sends no version fields either. It is refused once, and sends them to that peer from then on. */
+#include <inttypes.h>
+
+#include "node/peers/internal.h"
+
+#define OUTDATED_LOG_MS 5000 /* long enough for a current program to have learned the version */
+#define OUTDATED_LOG_AGAIN_MS 60000
+
+void peers_set_protocol(struct peers *p, uint32_t active) {
+    CHECK(active >= p->protocol_active && active <= p->params.protocol_newest);
+    p->protocol_active = active;
+}
+
+bool peers_has_feature(const struct peers *p, enum feature feature) {
+    return p->protocol_active >= feature_version(feature);
+}
+
+void versions_fill_hello(const struct link *l, struct hello *hello) {
+    const struct peers *p = l->peers;
+    const struct peer *peer = l->node ? peer_find(p, l->node) : NULL;
+    if (l->dialled && peer && (peers_has_feature(p, FEATURE_VERSION_CHECKS) || peer->wants_versions)) {
+        hello->protocol_newest = p->params.protocol_newest;
+        hello->protocol_active = p->protocol_active;
+    }
+}
+
+static void log_outdated(struct peer *peer, uint32_t node, uint32_t newest, uint32_t active) {
+    const struct peers *p = peer->peers;
+    uint64_t now_ms = clock_now_ms(p->params.clock);
+    if (peer->outdated_ms == 0) {
+        peer->outdated_ms = now_ms + OUTDATED_LOG_MS;
+    } else if (now_ms >= peer->outdated_ms) {
+        peer->outdated_ms = now_ms + OUTDATED_LOG_AGAIN_MS;
+        log_event(p->params.log, LOG_UPGRADE, LOG_FIELDS({"node", node}, {"protocol", active}),
+                  "node %" PRIu32 " is refused: its program supports protocol version %" PRIu32
+                  ", but the swarm runs version %" PRIu32 "; install a newer release on it",
+                  node, newest, active);
+    }
+}
+
+bool versions_accept(struct peer *peer, const struct hello *hello) {
+    const struct peers *p = peer->peers;
+    uint32_t newest = protocol_from_field(hello->protocol_newest);
+    if (hello->protocol_active > p->params.protocol_newest) {
+        log_outdated(peer, p->self, p->params.protocol_newest, hello->protocol_active);
+        return false;
+    }
+    /* An offer carries no messages, and is the only way to dial a node behind NAT. */
+    if (hello->role == HELLO_OFFER) {
+        return true;
+    }
+    if (newest < p->protocol_active) {
+        log_outdated(peer, peer->node, newest, p->protocol_active);
+        return false;
+    }
+    peer->outdated_ms = 0;
+    return true;
+}
+
+void versions_refused(struct peer *peer, uint32_t active) {
+    const struct peers *p = peer->peers;
+    peer->wants_versions = active > PROTOCOL_BASE && active <= p->params.protocol_newest;
+    if (active > p->params.protocol_newest) {
+        log_outdated(peer, p->self, p->params.protocol_newest, active);
+    }
+}

@@ -1,0 +1,44 @@
+/* Versions: the handshake of the local socket, and upgrades of the swarm. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "crypto/errors.h"
+#include "node/service/operation_internal.h"
+
+static void hello_begin(struct service_request *r, const struct client_message *m) {
+    uint32_t newest = m->u.hello.newest < SOCKET_PROTOCOL_NEWEST ? m->u.hello.newest : SOCKET_PROTOCOL_NEWEST;
+    if (newest < m->u.hello.oldest || newest < SOCKET_PROTOCOL_BASE) {
+        char why[CLIENT_MESSAGE_MAX];
+        (void)snprintf(why, sizeof(why),
+                       "the client supports socket protocol versions %" PRIu32 " to %" PRIu32
+                       ", but this node (release " SHOAL_VERSION ") supports %d to %d; upgrade the older of the two",
+                       m->u.hello.oldest, m->u.hello.newest, SOCKET_PROTOCOL_BASE, SOCKET_PROTOCOL_NEWEST);
+        request_refuse(r, ERR_VERSION, why);
+        return;
+    }
+    request_reply(r, &(struct client_message){
+                         .kind = CLIENT_HELLO_REPLY,
+                         .u.versions = {.socket_protocol = newest, .node = *roster_versions(r->node->roster)}});
+}
+
+static void upgrade_reply(void *ctx, int status, const char *message, const struct client_member_versions *rows,
+                          uint32_t count) {
+    struct service_request *r = ctx;
+    if (status) {
+        request_refuse(r, status, message);
+        return;
+    }
+    const struct client_message m = {.kind = CLIENT_UPGRADE_REPLY,
+                                     .u.versions.node = *roster_versions(r->node->roster)};
+    request_reply_rows(r, &m, rows, count < SERVICE_MEMBERS_MAX ? count : SERVICE_MEMBERS_MAX);
+}
+
+static void upgrade_begin(struct service_request *r, const struct client_message *m) {
+    roster_upgrade(r->node->roster, (enum client_upgrade_action)m->u.upgrade.action, upgrade_reply, r);
+}
+
+static const struct operation operations[] = {
+    {.asked = CLIENT_HELLO, .name = "hello", .right = RIGHT_WATCH, .begin = hello_begin},
+    {.asked = CLIENT_UPGRADE, .name = "upgrade", .right = RIGHT_MANAGE, .begin = upgrade_begin},
+};
+const struct family versions_family = {operations, sizeof(operations) / sizeof(operations[0])};

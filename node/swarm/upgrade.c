@@ -1,0 +1,301 @@
+/* This node's part in raising the swarm's active protocol version (UPGRADES.md).
+ *
+ *   supported ──every member supports it, no hold──▶ required ──every member requires it, ROOT_UPGRADE──▶ active
+ *
+ * Each node polls all members itself, so it takes no irreversible step on one peer's report (I10). */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "node/base/container.h"
+#include "node/swarm/internal.h"
+
+#define POLL_SOON_MS 100
+#define POLL_PERIOD_MS 2000    /* while an upgrade is pending, */
+#define POLL_PER_MEMBER_MS 100 /* plus this, which bounds the polls that a node receives each second */
+
+static void check_invariant(const struct upgrade *u) {
+    CHECK(PROTOCOL_BASE <= u->own.active && u->own.active <= u->requiring);
+    CHECK(u->own.required <= u->requiring && u->requiring <= u->own.newest);
+}
+
+static void poll_within(struct roster *r, uint64_t delay_ms) {
+    struct timer *t = &r->upgrade.timer;
+    uint64_t at_ms = clock_now_ms(r->params.clock) + delay_ms;
+    if (r->state == ROSTER_RUNNING && (t->slot == 0 || at_ms < t->at_ms)) {
+        timer_start(r->params.timers, t, at_ms);
+    }
+}
+
+void upgrade_poll_soon(struct roster *r) {
+    if (r->upgrade.polling) {
+        r->upgrade.poll_again = true;
+    } else {
+        poll_within(r, POLL_SOON_MS);
+    }
+}
+
+/* ---- durable state ---------------------------------------------------------------------------------------------- */
+
+struct upgrade_save {
+    struct disk_op op;
+    struct roster *roster;
+    struct swarm_row swarm;
+    struct upgrade_row row;
+};
+
+static int save_run(struct txn *t, struct disk_op *op) {
+    const struct upgrade_save *s = CONTAINER(op, struct upgrade_save, op);
+    int rc = swarm_row_put(t, &s->swarm);
+    return rc ? rc : upgrade_row_put(t, &s->row);
+}
+
+/* The next poll carries the change to the other members. */
+static void save_announce(struct disk_op *op, int status) {
+    struct upgrade_save *s = CONTAINER(op, struct upgrade_save, op);
+    struct roster *r = s->roster;
+    CHECK(status == 0 && r->upgrade.saving > 0);
+    r->upgrade.saving--;
+    r->upgrade.own.required = protocol_from_field(s->swarm.settings.protocol);
+    free(s);
+    upgrade_poll_soon(r);
+}
+
+static void save(struct roster *r) {
+    struct upgrade *u = &r->upgrade;
+    struct upgrade_save *s = calloc(1, sizeof(*s));
+    CHECK(s);
+    check_invariant(u);
+    r->swarm.settings.protocol = protocol_to_field(u->requiring);
+    r->params.requires(r->params.ctx, u->requiring);
+    *s =
+        (struct upgrade_save){.op = {.run = save_run, .done = save_announce},
+                              .roster = r,
+                              .swarm = r->swarm,
+                              .row = {.active = u->own.active, .hold_serial = u->own.hold_serial, .held = u->own.held}};
+    u->saving++;
+    disk_write(r->params.disk, DISK_LOG, &s->op);
+}
+
+void upgrade_require(struct roster *r, uint32_t version) {
+    if (version <= r->upgrade.requiring) {
+        return;
+    }
+    log_event_as(r->params.log, LOG_UPGRADE, LOG_INFO, LOG_FIELDS({"protocol", version}),
+                 "finalizing the upgrade to protocol version %" PRIu32 ": this node can no longer be rolled back",
+                 version);
+    r->upgrade.requiring = version;
+    save(r);
+}
+
+void upgrade_activate(struct roster *r, uint32_t version) {
+    struct upgrade *u = &r->upgrade;
+    if (version <= u->own.active || version > u->own.newest || r->state == ROSTER_STOPPED) {
+        return;
+    }
+    log_event_as(r->params.log, LOG_UPGRADE, LOG_INFO, LOG_FIELDS({"protocol", version}),
+                 "the swarm runs protocol version %" PRIu32, version);
+    u->own.active = version;
+    u->requiring = version > u->requiring ? version : u->requiring;
+    peers_set_protocol(r->params.peers, version);
+    save(r);
+}
+
+void upgrade_read_root(struct roster *r, const uint8_t *answer, size_t size) {
+    struct page_reader page;
+    struct swarm_settings settings;
+    uint64_t epoch;
+    if (page_open(answer, size, &page) == 0 && page_root_settings(&page, &settings, &epoch) == 0) {
+        upgrade_activate(r, protocol_from_field(settings.protocol));
+    }
+}
+
+/* ---- the hold --------------------------------------------------------------------------------------------------- */
+
+/* The root group cannot store the hold, because it may get no new rows before finalization. Instead the members
+ * exchange it with their versions. The higher serial wins, and a hold wins a tie. */
+static void merge_hold(struct roster *r, uint64_t serial, bool held) {
+    struct node_versions *own = &r->upgrade.own;
+    if (serial < own->hold_serial || (serial == own->hold_serial && (own->held || !held))) {
+        return;
+    }
+    if (held != own->held) {
+        log_event_as(r->params.log, LOG_UPGRADE, LOG_INFO, NULL, "%s",
+                     held ? "upgrades are on hold until 'shoal upgrade finalize' or 'shoal upgrade resume'"
+                          : "upgrades are no longer on hold");
+    }
+    own->hold_serial = serial;
+    own->held = held;
+    save(r);
+}
+
+void upgrade_set_hold(struct roster *r, bool held) {
+    merge_hold(r, r->upgrade.own.hold_serial + 1, held);
+}
+
+/* A serial that cannot be exceeded would make the hold permanent. */
+static void take_hold(struct roster *r, const struct node_versions *peer) {
+    if (peer->hold_serial <= r->upgrade.own.hold_serial + UINT32_MAX) {
+        merge_hold(r, peer->hold_serial, peer->held);
+    }
+}
+
+/* ---- polls ------------------------------------------------------------------------------------------------------ */
+
+static void root_read_activate(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                               size_t size) {
+    struct roster *r = ctx;
+    (void)config;
+    r->upgrade.reading_root = false;
+    if (status == 0) {
+        upgrade_read_root(r, result, size);
+    }
+}
+
+static void read_root(struct roster *r) {
+    const struct query query = {.kind = QUERY_ROOT};
+    if (!r->upgrade.reading_root && r->state == ROSTER_RUNNING) {
+        r->upgrade.reading_root = true;
+        groups_query(r->params.groups, GROUPS_ROOT, &query, ROSTER_ROOT_MS, root_read_activate, r);
+    }
+}
+
+/* After a failure, the next poll proposes again. */
+static void proposed_read_root(void *ctx, int status, const struct raft_config *config,
+                               const struct command_result *result) {
+    struct roster *r = ctx;
+    (void)config;
+    (void)result;
+    r->upgrade.proposing = false;
+    if (status == 0) {
+        read_root(r);
+    }
+}
+
+static void advance(struct roster *r, const struct version_summary *s) {
+    struct upgrade *u = &r->upgrade;
+    uint64_t now_ms = clock_now_ms(r->params.clock);
+    if (!s->complete || s->newest_min <= u->own.active) {
+        u->supported_ms = 0;
+        return;
+    }
+    u->supported_ms = u->supported_ms ? u->supported_ms : now_ms;
+    bool begun = s->required_max >= s->newest_min;
+    if (!u->own.held && (begun || now_ms >= u->supported_ms + r->params.tuning.finalize_after_ms)) {
+        upgrade_require(r, s->newest_min);
+    }
+    if (s->required_min > u->own.active && !u->proposing) {
+        const struct command c = {.kind = COMMAND_ROOT_UPGRADE,
+                                  .u.upgrade = {.protocol = s->required_min, .epoch = u->last.epoch}};
+        u->proposing = true;
+        groups_command(r->params.groups, GROUPS_ROOT, &c, ROSTER_ROOT_MS, proposed_read_root, r);
+    }
+}
+
+static void poll_again_later(struct roster *r) {
+    if (r->upgrade.own.active < r->upgrade.own.newest || !LIST_EMPTY(&r->upgrade.requests)) {
+        poll_within(r, POLL_PERIOD_MS + POLL_PER_MEMBER_MS * members_count(r->members));
+    }
+}
+
+static void poll_advance(struct roster *r, const struct version_poll *poll) {
+    struct upgrade *u = &r->upgrade;
+    const struct version_summary s = version_poll_summarize(poll);
+    free(u->last.members);
+    u->last = *poll;
+    u->polling = false;
+    for (uint32_t i = 0; i < poll->count; i++) {
+        take_hold(r, &poll->members[i].versions);
+    }
+    if (u->hold_at_start && !u->own.held && s.required_max <= u->own.active) {
+        upgrade_set_hold(r, true);
+    }
+    u->hold_at_start = u->hold_at_start && !s.complete; /* a missing response may have a higher serial */
+    if (s.active_max > u->own.active) {
+        read_root(r);
+    } else {
+        advance(r, &s);
+    }
+    check_invariant(u);
+    u->polled(r);
+    if (u->poll_again) {
+        upgrade_poll_soon(r);
+    }
+    poll_again_later(r);
+}
+
+static void poll_fire(struct timer *t) {
+    struct roster *r = CONTAINER(t, struct roster, upgrade.timer);
+    struct upgrade *u = &r->upgrade;
+    if (r->state != ROSTER_RUNNING || u->polling) {
+        return;
+    }
+    if (!table_has_us(r)) {
+        poll_again_later(r);
+        return;
+    }
+    u->polling = true;
+    u->poll_again = false;
+    version_poll_begin(r, ++u->polls_begun, poll_advance);
+}
+
+bool upgrade_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size) {
+    const struct node_versions *own = &r->upgrade.own;
+    struct group_request request;
+    struct node_versions peer;
+    struct buf out;
+    if (own->newest == PROTOCOL_BASE || group_request_decode(body, size, &request) != 0 ||
+        request.group != PEER_GROUP_VERSIONS) {
+        return false;
+    }
+    if (node_versions_decode(request.bytes, request.size, &peer) == 0) {
+        take_hold(r, &peer);
+        if (own->active < own->newest && (peer.required > own->required || peer.active > own->active)) {
+            upgrade_poll_soon(r);
+        }
+    }
+    buf_init(&out, PEER_BODY_MAX);
+    node_versions_encode(own, &out);
+    peers_reply(call, out.error, out.bytes, out.error ? 0 : out.size);
+    buf_release(&out);
+    return true;
+}
+
+/* ---- start ------------------------------------------------------------------------------------------------------ */
+
+void upgrade_init(struct roster *r) {
+    const struct members_tuning *t = &r->params.tuning;
+    CHECK(t->protocol_newest >= PROTOCOL_BASE && t->protocol_newest <= PROTOCOL_NEWEST);
+    r->upgrade = (struct upgrade){.own = {.oldest = PROTOCOL_BASE,
+                                          .newest = t->protocol_newest,
+                                          .required = PROTOCOL_BASE,
+                                          .active = PROTOCOL_BASE,
+                                          .release = SHOAL_VERSION},
+                                  .requiring = PROTOCOL_BASE,
+                                  .timer.fire = poll_fire};
+    LIST_INIT(&r->upgrade.requests);
+}
+
+int upgrade_load(struct txn *t, struct roster *r) {
+    struct upgrade_row row;
+    int rc = upgrade_row_get(t, &row);
+    if (rc == 0) {
+        r->upgrade.own.active = row.active;
+        r->upgrade.own.hold_serial = row.hold_serial;
+        r->upgrade.own.held = row.held;
+    }
+    return rc;
+}
+
+void upgrade_start(struct roster *r) {
+    struct upgrade *u = &r->upgrade;
+    u->own.required = u->requiring = protocol_from_field(r->swarm.settings.protocol);
+    u->own.active = u->own.active < u->requiring ? u->own.active : u->requiring; /* the journal may have lost a row */
+    peers_set_protocol(r->params.peers, u->own.active);
+    upgrade_activate(r, r->joining.active);
+    u->hold_at_start = r->params.tuning.hold_upgrade && u->own.active < u->own.newest;
+    check_invariant(u);
+}
+
+const struct node_versions *roster_versions(const struct roster *r) {
+    return &r->upgrade.own;
+}

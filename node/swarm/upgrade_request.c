@@ -1,0 +1,137 @@
+/* What operators request and read about upgrades. Every request takes the same steps:
+ *
+ *   poll ──▶ act ──▶ poll until the action has taken effect ──▶ respond */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "node/swarm/internal.h"
+
+#define REQUEST_TIMEOUT_MS 30000
+#define REMEDY_SIZE 320
+
+struct upgrade_request {
+    LIST_ENTRY(upgrade_request) link;
+    enum client_upgrade_action action;
+    bool acted;
+    uint64_t after_poll; /* only a later poll counts */
+    uint32_t awaited;    /* the version that must become active; 0: none */
+    uint64_t deadline_ms;
+    roster_upgrade_cb *done;
+    void *ctx;
+};
+
+static void respond(struct roster *r, struct upgrade_request *q, int status, const char *message) {
+    LIST_REMOVE(q, link);
+    q->done(q->ctx, status, message, r->upgrade.last.members, r->upgrade.last.count);
+    free(q);
+}
+
+static int finalize(struct roster *r, struct upgrade_request *q, char why[CLIENT_MESSAGE_MAX]) {
+    struct upgrade *u = &r->upgrade;
+    const struct version_summary s = version_poll_summarize(&u->last);
+    uint32_t target = s.newest_max > u->own.newest ? s.newest_max : u->own.newest;
+    char remedy[REMEDY_SIZE];
+    if (target > u->own.active && version_poll_blockers(&u->last, target, remedy, sizeof(remedy))) {
+        (void)snprintf(why, CLIENT_MESSAGE_MAX,
+                       "cannot finalize protocol version %" PRIu32 " until every member supports it: %s", target,
+                       remedy);
+        return ERR_PRECONDITION;
+    }
+    u->hold_at_start = false;
+    upgrade_set_hold(r, false);
+    upgrade_require(r, target);
+    q->awaited = target;
+    return 0;
+}
+
+static int act(struct roster *r, struct upgrade_request *q, char why[CLIENT_MESSAGE_MAX]) {
+    struct upgrade *u = &r->upgrade;
+    if (q->action == CLIENT_UPGRADE_FINALIZE) {
+        return finalize(r, q, why);
+    }
+    if (q->action == CLIENT_UPGRADE_HOLD && u->requiring > u->own.active) {
+        (void)snprintf(why, CLIENT_MESSAGE_MAX,
+                       "cannot hold the upgrade: finalization of protocol version %" PRIu32 " has already begun",
+                       u->requiring);
+        return ERR_PRECONDITION;
+    }
+    u->hold_at_start = false;
+    upgrade_set_hold(r, q->action == CLIENT_UPGRADE_HOLD);
+    return 0;
+}
+
+/* A finalization is complete when no reachable member still has the features off. */
+static bool has_taken_effect(const struct upgrade *u, const struct upgrade_request *q) {
+    for (uint32_t i = 0; i < u->last.count; i++) {
+        if (u->last.members[i].reachable && u->last.members[i].versions.active < q->awaited) {
+            return false;
+        }
+    }
+    return u->saving == 0 && u->own.active >= q->awaited;
+}
+
+static void request_advance(struct roster *r, struct upgrade_request *q) {
+    const struct upgrade *u = &r->upgrade;
+    char why[CLIENT_MESSAGE_MAX];
+    if (q->action == CLIENT_UPGRADE_SHOW || (q->acted && has_taken_effect(u, q))) {
+        respond(r, q, 0, "");
+    } else if (!q->acted) {
+        int rc = act(r, q, why);
+        q->acted = true;
+        q->after_poll = u->polls_begun;
+        if (rc) {
+            respond(r, q, rc, why);
+        }
+    } else if (clock_now_ms(r->params.clock) >= q->deadline_ms) {
+        respond(r, q, ERR_UNSURE,
+                "the change has not taken effect yet and continues in the background; check 'shoal upgrade' and "
+                "'shoal status'");
+    }
+}
+
+void upgrade_requests_advance(struct roster *r) {
+    struct upgrade_request *next;
+    for (struct upgrade_request *q = LIST_FIRST(&r->upgrade.requests); q; q = next) {
+        next = LIST_NEXT(q, link);
+        if (r->upgrade.last.number > q->after_poll) {
+            request_advance(r, q);
+        }
+    }
+    if (!LIST_EMPTY(&r->upgrade.requests)) {
+        upgrade_poll_soon(r);
+    }
+}
+
+void upgrade_requests_free(struct roster *r) {
+    struct upgrade_request *next;
+    for (struct upgrade_request *q = LIST_FIRST(&r->upgrade.requests); q; q = next) {
+        next = LIST_NEXT(q, link);
+        free(q);
+    }
+    LIST_INIT(&r->upgrade.requests);
+}
+
+void roster_upgrade(struct roster *r, enum client_upgrade_action action, roster_upgrade_cb *done, void *ctx) {
+    struct upgrade_request *q = calloc(1, sizeof(*q));
+    CHECK(q && action < CLIENT_UPGRADE_ACTIONS);
+    *q = (struct upgrade_request){.action = action,
+                                  .after_poll = r->upgrade.polls_begun,
+                                  .deadline_ms = clock_now_ms(r->params.clock) + REQUEST_TIMEOUT_MS,
+                                  .done = done,
+                                  .ctx = ctx};
+    LIST_INSERT_HEAD(&r->upgrade.requests, q, link);
+    upgrade_poll_soon(r);
+}
+
+void roster_explain_feature(const struct roster *r, enum feature feature, char *out, size_t size) {
+    const struct upgrade *u = &r->upgrade;
+    char remedy[REMEDY_SIZE];
+    if (!version_poll_blockers(&u->last, feature_version(feature), remedy, sizeof(remedy))) {
+        (void)snprintf(remedy, sizeof(remedy), "%s",
+                       u->own.held ? "the upgrade is on hold; run 'shoal upgrade finalize'"
+                                   : "retry when 'shoal upgrade' shows that the upgrade is complete");
+    }
+    (void)snprintf(out, size, "%s needs protocol version %" PRIu32 ", but the swarm runs version %" PRIu32 ": %s",
+                   feature_name(feature), feature_version(feature), u->own.active, remedy);
+}

@@ -1,0 +1,49 @@
+/* Protocol versions, and the features that each one enables. node/swarm/UPGRADES.md describes how a swarm raises its
+ * active version, and how to add a feature. */
+#ifndef SHOAL_PROTOCOL_H
+#define SHOAL_PROTOCOL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define PROTOCOL_BASE 6 /* release 361ed56, which has no version fields */
+#define PROTOCOL_NEWEST 7
+#define PROTOCOL_RELEASE_SIZE 32 /* of a release name such as "0.2.0", with its terminator */
+
+/* Versions of the local socket's protocol. A client that sends no HELLO gets the base version. */
+#define SOCKET_PROTOCOL_BASE 1
+#define SOCKET_PROTOCOL_NEWEST 2
+
+/* X(id, first protocol version, name in error messages). A feature stays off until the swarm's active version reaches
+ * its row (I16). */
+#define FEATURES(X) X(VERSION_CHECKS, 7, "checking the versions of peers")
+
+enum feature {
+#define FEATURE_ENUM(id, version, name) FEATURE_##id,
+    FEATURES(FEATURE_ENUM)
+#undef FEATURE_ENUM
+        FEATURE_COUNT
+};
+
+uint32_t feature_version(enum feature feature);
+const char *feature_name(enum feature feature);
+
+/* Encodings that release 361ed56 also reads omit the base version, and an omitted field is 0 in memory. */
+static inline uint32_t protocol_from_field(uint32_t field) {
+    return field == 0 ? PROTOCOL_BASE : field;
+}
+static inline uint32_t protocol_to_field(uint32_t version) {
+    return version == PROTOCOL_BASE ? 0 : version;
+}
+
+/* One node's part in an upgrade. */
+struct node_versions {
+    uint32_t oldest, newest; /* the range that its program supports */
+    uint32_t required;       /* its directory durably refuses programs that do not support this version */
+    uint32_t active;         /* the swarm's version, as far as the node knows */
+    uint64_t hold_serial;    /* the highest serial decides `held` */
+    bool held;               /* an operator has postponed finalization */
+    char release[PROTOCOL_RELEASE_SIZE];
+};
+
+#endif

@@ -1,0 +1,20 @@
+#include "simnet/judges/base_format.h"
+
+#define STAMP_BYTES 16
+#define CBOR_ARRAY 0x80
+#define CBOR_SHORT_MAX 23 /* the largest number that fits the first byte (RFC 8949 §3) */
+#define CBOR_UINT8 0x18
+
+/* By command kind: the most items that its array has. */
+static const uint8_t items_max[] = {16, 10, 8, 6, 6, 7, 7, 8, 9, 8, 5,  8,  5,  6,  7,  10,
+                                    8,  8,  7, 9, 7, 6, 7, 7, 7, 8, 13, 13, 13, 13, 13, 5};
+
+bool base_format_entry(const uint8_t *bytes, size_t size) {
+    const uint8_t *command = bytes + STAMP_BYTES;
+    if (size < STAMP_BYTES + 3 || command[0] < CBOR_ARRAY || command[0] > CBOR_ARRAY + CBOR_SHORT_MAX ||
+        command[1] > CBOR_UINT8) {
+        return true; /* no release takes it for a command */
+    }
+    size_t kind = command[1] == CBOR_UINT8 ? command[2] : command[1];
+    return kind < sizeof(items_max) && command[0] - CBOR_ARRAY <= items_max[kind];
+}

@@ -1,0 +1,12 @@
+/* Which log entries release 361ed56 can decode. The table is frozen, and shares no code with the node's codecs. */
+#ifndef SHOAL_BASE_FORMAT_H
+#define SHOAL_BASE_FORMAT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* False if the entry is a command of a kind, or with more items, than that release has. */
+bool base_format_entry(const uint8_t *bytes, size_t size);
+
+#endif

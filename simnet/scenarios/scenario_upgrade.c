@@ -1,0 +1,169 @@
+/* Scenarios about rolling upgrades. Throughout, programs.c checks that no version is active too early, and the witness
+ * checks that no log holds a command that an old member could not apply. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/scenarios.h"
+
+#define READY_MS 30000
+#define FINALIZED_MS 40000 /* several times the delay of an automatic finalization */
+#define UNCAPPED 0
+
+static struct swarm_node *node_of(struct drill *d, uint32_t host) {
+    return swarm_node(&d->stage.swarm, host);
+}
+
+static struct drill *old_swarm(struct script *s, uint32_t hosts) {
+    return drill_new(s,
+                     &(struct drill_options){.nodes = hosts, .founders = 3, .bits = 2, .protocol_cap = PROTOCOL_BASE});
+}
+
+static void start_program(struct drill *d, uint32_t host, uint32_t cap) {
+    script_tell(d->script, "node %" PRIu32 " starts with the %s program", host, cap == UNCAPPED ? "new" : "old");
+    node_of(d, host)->protocol_cap = cap;
+    drill_start(d, host);
+}
+
+static void install(struct drill *d, uint32_t host, uint32_t cap) {
+    drill_crash(d, host, SIM_CRASH_PROCESS);
+    start_program(d, host, cap);
+    script_expect(d->script, drill_ready(d, host, READY_MS), "node %" PRIu32 " does not start", host);
+}
+
+static void expect_request(struct drill *d, uint32_t host, enum client_upgrade_action action, int status,
+                           const char *message) {
+    struct drill_aside *a = drill_alloc(d, sizeof(*a));
+    drill_aside(d, host, &(struct user_request){.kind = USER_UPGRADE, .upgrade = action}, a);
+    drill_await(d, a);
+    script_expect(d->script, a->result.status == status && strstr(a->result.message, message) != NULL,
+                  "upgrade action %d returns %d: %s", (int)action, a->result.status, a->result.message);
+}
+
+static uint32_t count_upgraded(const struct swarm *w, uint32_t *ret_running) {
+    uint32_t upgraded = 0;
+    *ret_running = 0;
+    for (uint32_t i = 0; i < w->count; i++) {
+        *ret_running += w->nodes[i].ready;
+        upgraded += w->nodes[i].ready && node_versions(w->nodes[i].node)->active == PROTOCOL_NEWEST;
+    }
+    return upgraded;
+}
+
+static bool all_upgraded(const void *swarm) {
+    uint32_t running, upgraded = count_upgraded(swarm, &running);
+    return upgraded > 0 && upgraded == running;
+}
+
+static bool any_upgraded(const void *swarm) {
+    uint32_t running;
+    return count_upgraded(swarm, &running) > 0;
+}
+
+static bool any_finalizing(const void *swarm) {
+    const struct swarm *w = swarm;
+    for (uint32_t i = 0; i < w->count; i++) {
+        if (w->nodes[i].protocol_required > PROTOCOL_BASE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void expect_upgraded(struct drill *d) {
+    script_expect(d->script, drill_until(d, FINALIZED_MS, all_upgraded, &d->stage.swarm), "the swarm is not upgraded");
+}
+
+static void expect_refused(struct drill *d, uint32_t host, const char *complaint) {
+    node_of(d, host)->excused = true;
+    script_expect(d->script, !drill_ready(d, host, READY_MS) && !sim_host_up(drill_host(d, host)), "%s", complaint);
+}
+
+void scenario_rolling_upgrade(struct script *s) {
+    struct drill *d = old_swarm(s, 3);
+    drill_work(d);
+    install(d, 1, UNCAPPED);
+    drill_pass(d, 2000);
+    expect_request(d, 1, CLIENT_UPGRADE_FINALIZE, ERR_PRECONDITION, "upgrade nodes 2, 3");
+    script_expect(s, !drill_until(d, FINALIZED_MS, any_finalizing, &d->stage.swarm), "a mixed swarm finalizes");
+    expect_request(d, 1, CLIENT_UPGRADE_HOLD, 0, "");
+    install(d, 1, UNCAPPED);
+    install(d, 2, UNCAPPED);
+    install(d, 3, UNCAPPED);
+    script_expect(s, !drill_until(d, FINALIZED_MS, any_finalizing, &d->stage.swarm), "a held upgrade is finalized");
+    install(d, 2, PROTOCOL_BASE);
+    drill_pass(d, 5000);
+    install(d, 2, UNCAPPED);
+    drill_pass(d, 5000);
+    expect_request(d, 3, CLIENT_UPGRADE_FINALIZE, 0, "");
+    script_expect(s, s->failed || all_upgraded(&d->stage.swarm), "finalize returns before the swarm is upgraded");
+    drill_crash(d, 2, SIM_CRASH_POWER);
+    start_program(d, 2, PROTOCOL_BASE);
+    expect_refused(d, 2, "the old program starts on an upgraded directory");
+    start_program(d, 2, UNCAPPED);
+    drill_end(d);
+}
+
+void scenario_upgrade_race(struct script *s) {
+    struct drill *d = old_swarm(s, 3);
+    drill_work(d);
+    for (uint32_t host = 1; host <= 3; host++) {
+        install(d, host, UNCAPPED);
+    }
+    script_expect(s, drill_until(d, FINALIZED_MS, any_finalizing, &d->stage.swarm), "finalization does not begin");
+    uint32_t late = node_of(d, 1)->protocol_required == PROTOCOL_BASE ? 1 : 2;
+    install(d, late, PROTOCOL_BASE);
+    script_expect(s, !drill_until(d, FINALIZED_MS, any_upgraded, &d->stage.swarm), "an old member is ignored");
+    install(d, late, UNCAPPED);
+    expect_upgraded(d);
+    drill_end(d);
+}
+
+void scenario_upgrade_guests(struct script *s) {
+    struct drill *d = old_swarm(s, 6);
+    drill_invite(d, 4, 1, 0);
+    start_program(d, 4, UNCAPPED);
+    script_expect(s, drill_ready(d, 4, READY_MS), "a new program cannot join an old swarm");
+    drill_invite(d, 5, 4, 0);
+    start_program(d, 5, PROTOCOL_BASE);
+    script_expect(s, drill_ready(d, 5, READY_MS), "an old program cannot join before finalization");
+    for (uint32_t host = 1; host <= 5; host++) {
+        install(d, host, UNCAPPED);
+    }
+    expect_upgraded(d);
+    drill_invite(d, 6, 2, 0);
+    start_program(d, 6, PROTOCOL_BASE);
+    expect_refused(d, 6, "an old program joins an upgraded swarm");
+    start_program(d, 6, UNCAPPED);
+    script_expect(s, drill_ready(d, 6, READY_MS), "the refusal has used up the ticket");
+    script_expect(s, s->failed || all_upgraded(&d->stage.swarm), "a new member starts at an old version");
+    drill_end(d);
+}
+
+static bool third_is_reachable(const void *swarm) {
+    const struct swarm *w = swarm;
+    return peers_alive(node_peers(w->nodes[0].node), w->nodes[2].number) ||
+           peers_behind(node_peers(w->nodes[0].node), w->nodes[2].number);
+}
+
+/* The restored node also has a new address, so the others cannot dial it first. */
+void scenario_upgrade_restored(struct script *s) {
+    struct drill *d = old_swarm(s, 3);
+    drill_crash(d, 3, SIM_CRASH_POWER);
+    struct sim_copy *backup = drill_copy(d, 3);
+    for (uint32_t host = 3; host >= 1; host--) {
+        install(d, host, UNCAPPED);
+    }
+    expect_upgraded(d);
+    drill_crash(d, 3, SIM_CRASH_POWER);
+    drill_put_back(d, 3, backup, SIM_ENVS_ALL);
+    drill_readdress(d, 3, 9);
+    drill_pass(d, 5000);
+    start_program(d, 3, PROTOCOL_BASE);
+    script_expect(s, !drill_until(d, FINALIZED_MS, third_is_reachable, &d->stage.swarm),
+                  "an upgraded swarm accepts the handshake of an old program");
+    install(d, 3, UNCAPPED);
+    expect_upgraded(d);
+    sim_copy_free(backup);
+    drill_end(d);
+}

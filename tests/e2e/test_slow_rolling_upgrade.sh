@@ -1,0 +1,96 @@
+#!/bin/sh
+# Three real nodes of release 361ed56 are upgraded one at a time under load, with one rollback.
+# OLD_SHOAL is that release's program; by default it is built from git history and kept beside the new one.
+# shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
+. "$(dirname "$0")/lib.sh"
+
+new=$SHOAL
+old=${OLD_SHOAL:-$TOOLS/shoal-361ed56}
+if [ ! -x "$old" ]; then
+    git -C "$e2e/../.." archive -o "$work/old.tar" 361ed56 2>/dev/null || skip 'commit 361ed56 is not in this checkout'
+    mkdir "$work/old"
+    tar -xf "$work/old.tar" -C "$work/old"
+    (cd "$work/old" && cmake --preset release && cmake --build build/release --target shoal) >"$work/build.log" 2>&1 ||
+        fail 'release 361ed56 does not build'
+    cp "$work/old/build/release/shoal" "$old"
+fi
+
+shows() { # N FILTER
+    [ "$("$new" upgrade -d "$work/$1" --json | jq -r "$2")" = true ]
+}
+
+operations_beyond() { # COUNT
+    [ "$(wc -l <"$work/history")" -gt "$1" ]
+}
+
+under_load() {
+    running "$bench" || fail "bench has ended: $(cat "$work/bench.err")"
+    wait_for 60 'more operations' operations_beyond $(($(wc -l <"$work/history") + 300))
+}
+
+restart() { # N PROGRAM
+    wait_for 60 "node $1 may stop" "$new" ok-to-stop -d "$work/$1" "$1" >/dev/null 2>&1
+    stop_node "$1"
+    SHOAL=$2
+    start "$1"
+    await_healthy "$1" 3
+    under_load
+}
+
+SHOAL=$old
+swarm 3 --arcs 16
+await_healthy 1 3
+random_file "$work/large" 3000000
+put 1 "$work/large" before >/dev/null || fail 'put with the old program'
+: >"$work/history"
+# A shell starts background commands with SIGINT ignored.
+env --default-signal=INT "$old" bench -d "$work/1" --node "$work/2" --node "$work/3" --clients 9 --keys 200 --seconds 900 --every 10ms \
+    --timeout 30s --history "$work/history" --json mixed >"$work/figures" 2>"$work/bench.err" &
+bench=$!
+pids="$pids $bench"
+under_load
+refused 5 'restart the node' 'upgrade explains that its node is old' "$new" upgrade -d "$work/1"
+
+restart 1 "$new"
+shows 1 '.active == 6 and .state == "waiting" and [.nodes[].newest > 6] == [true, false, false]' ||
+    fail 'upgrade does not show the mixed versions'
+refused 4 'upgrade nodes 2, 3' 'finalize names the old nodes' shoal 1 upgrade finalize
+expect 0 'hold' shoal 1 upgrade hold
+restart 2 "$new"
+restart 3 "$new"
+shows 3 '.active == 6 and .state == "held"' || fail 'the hold has not reached the last node'
+put 3 "$work/large" during >/dev/null || fail 'put before finalization'
+
+restart 2 "$old"
+must_be_same 2 during "$work/large"
+ok 'node 2 is rolled back, and serves a file that the new program stored'
+join 4 1
+expect 0 'an old program joins through a new node' "$old" drain -d "$work/4"
+wait_for 60 'node 4 leaves' gone "$(pid_of 4)"
+SHOAL=$new
+join 5 2
+expect 0 'a new program joins through an old node' shoal 5 drain
+wait_for 60 'node 5 leaves' gone "$(pid_of 5)"
+restart 2 "$new"
+
+expect 0 'resume' shoal 2 upgrade resume
+for n in 1 2 3; do
+    wait_for 60 "automatic finalization on node $n" shows "$n" '.active > 6 and .state == "current"'
+done
+under_load
+ok 'the swarm finalizes by itself'
+
+stop_node 3
+refused 1 'incompatible version' 'the old program is refused on an upgraded directory' \
+    "$old" node -d "$work/3" --listen 127.0.0.1:0
+refused 1 'incompatible version' 'the old program cannot join' \
+    "$old" node -d "$work/6" --listen 127.0.0.1:0 --join "$(shoal 1 invite 2>/dev/null)"
+start 3
+await_healthy 3 3
+under_load
+must_be_same 3 before "$work/large"
+
+signal INT "$bench"
+wait_for 60 'bench ends' gone "$bench"
+[ "$(jq .errors "$work/figures")" = 0 ] || fail "operations failed: $(cat "$work/figures")"
+expect 0 "the history of $(wc -l <"$work/history") operations is linearizable" "$TOOLS/check_history" "$work/history"
