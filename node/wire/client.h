@@ -31,52 +31,51 @@
 
 /* By their numbers: new ones come at the end, and none is used again. X(id, answer, about): what is no question has the
  * answer NOTHING. */
-#define CLIENT_MESSAGES(X)                                                                                         \
-    X(PUT, RESULT, "then DATA, and END; a RESULT before END: it failed, and the rest is thrown away")              \
-    X(DATA, NOTHING, "at most 1 MiB")                                                                              \
-    X(END, NOTHING, "")                                                                                            \
-    X(GET, HEAD, "then DATA, and END; a RESULT at any point: it failed")                                           \
-    X(HEAD, NOTHING, "digest: of the whole content, for whoever reads all of it to compare")                       \
-    X(RM, RESULT, "")                                                                                              \
-    X(LS, LIST, "a page; ask again with its last name as `after`")                                                 \
-    X(LIST, NOTHING, "more: there are others behind these")                                                        \
-    X(STAT, STAT_REPLY, "")                                                                                        \
-    X(STAT_REPLY, NOTHING, "")                                                                                     \
-    X(STATUS, STATUS_REPLY, "")                                                                                    \
-    X(STATUS_REPLY, NOTHING, "")                                                                                   \
-    X(INVITE, TEXT, "a ticket")                                                                                    \
-    X(TEXT, NOTHING, "")                                                                                           \
-    X(RESULT, NOTHING, "also the answer to whatever failed")                                                       \
-    X(MEMBER, RESULT, "once the swarm has decided; what follows from it shows in STATUS_REPLY")                    \
-    X(TICKETS, TICKETS_REPLY, "a page; ask again with its last id")                                                \
-    X(TICKETS_REPLY, NOTHING, "over: nobody can join with it any more, as far as can be told")                     \
-    X(REVOKE, RESULT, "")                                                                                          \
-    X(SCRUB, RESULT, "rate: 0 as the period needs, 2^64-1 as it was; how far it is shows in STATUS_REPLY")         \
-    X(METRICS, TEXT, "what the node counts and measures, in the text format of Prometheus")                        \
-    X(PEERS, PEERS_REPLY, "a page; ask again with its last node as `after`")                                       \
-    X(PEERS_REPLY, NOTHING, "where the answering node looks for the others, and what came of it")                  \
-    X(COPY, RESULT, "the same content under another name; moves: and no longer under the old one")                 \
-    X(RESTORE, RESULT, "what was replaced or removed is under the name again; without a version: the last")        \
-    X(BUCKETS, BUCKETS_REPLY, "a page; ask again with its last name as `after`; or of one bucket alone")           \
-    X(BUCKETS_REPLY, NOTHING, "")                                                                                  \
-    X(BUCKET_SET, RESULT, "changed_ms: 0 when the bucket shall have no settings of its own any more")              \
-    X(COMPOSE, RESULT, "as PUT, but DATA are names, one a line: it consists of these files, in this order")        \
-    X(TRANSACT, SPACE_REPLY, "then DATA, the steps as space_steps_encode writes them, and END")                    \
-    X(SPACE_REPLY, NOTHING, "")                                                                                    \
-    X(KEYS, SPACE_REPLY, "a page; ask again with its last key as `after`, and its revision")                       \
-    X(WATCH, CHANGES,                                                                                              \
-      "one after the other, until the asker goes: held ones say what there is, the others what changed")           \
-    X(CHANGES, NOTHING, "without rows: up to this revision nothing else. UNAVAILABLE: the leader is not reached")  \
-    X(RENEW, RESULT, "a lease; EXPIRED: it is gone, with its keys")                                                \
-    X(SPACES, SPACES_REPLY, "a page; ask again with its last id")                                                  \
-    X(SPACES_REPLY, NOTHING, "")                                                                                   \
-    X(GUARD, RESULT, "writers of this name with a lower token are refused from here on")                           \
-    X(SPACE_SET, RESULT, "removes: when nothing is in it")                                                         \
-    X(COMMIT, SPACE_REPLY,                                                                                         \
-      "then DATA, the parts as client_parts_encode writes them, and END. One answer for each space, and a RESULT") \
-    X(HELLO, HELLO_REPLY, "optional: the socket protocol versions that the client supports")                       \
-    X(HELLO_REPLY, NOTHING, "the newest socket protocol version that both support, and the node's versions")       \
-    X(UPGRADE, UPGRADE_REPLY, "shows, holds, resumes or finalizes an upgrade")                                     \
+#define CLIENT_MESSAGES(X)                                                                                            \
+    X(PUT, RESULT, "followed by DATA and END; a RESULT before END is a failure, and the rest is discarded")           \
+    X(DATA, NOTHING, "at most 1 MiB")                                                                                 \
+    X(END, NOTHING, "")                                                                                               \
+    X(GET, HEAD, "followed by DATA and END; a RESULT at any point is a failure")                                      \
+    X(HEAD, NOTHING, "digest: of the whole content, for the client to verify")                                        \
+    X(RM, RESULT, "")                                                                                                 \
+    X(LS, LIST, "one page; continue with its last name as `after`")                                                   \
+    X(LIST, NOTHING, "more: further names follow")                                                                    \
+    X(STAT, STAT_REPLY, "")                                                                                           \
+    X(STAT_REPLY, NOTHING, "")                                                                                        \
+    X(STATUS, STATUS_REPLY, "")                                                                                       \
+    X(STATUS_REPLY, NOTHING, "")                                                                                      \
+    X(INVITE, TEXT, "a ticket")                                                                                       \
+    X(TEXT, NOTHING, "")                                                                                              \
+    X(RESULT, NOTHING, "also the response to any failed request")                                                     \
+    X(MEMBER, RESULT, "sent when the change is committed; STATUS_REPLY shows its progress")                           \
+    X(TICKETS, TICKETS_REPLY, "one page; continue with its last id")                                                  \
+    X(TICKETS_REPLY, NOTHING, "over: the ticket can no longer be used")                                               \
+    X(REVOKE, RESULT, "")                                                                                             \
+    X(SCRUB, RESULT, "rate: 0 is automatic, 2^64-1 is unchanged; STATUS_REPLY shows the progress")                    \
+    X(METRICS, TEXT, "the node's metrics in the Prometheus text format")                                              \
+    X(PEERS, PEERS_REPLY, "one page; continue with its last node as `after`")                                         \
+    X(PEERS_REPLY, NOTHING, "the node's addresses for the other members, and the state of each connection")           \
+    X(COPY, RESULT, "copies a file to another name; moves: also removes the old name")                                \
+    X(RESTORE, RESULT, "restores an old version; without a version, the latest")                                      \
+    X(BUCKETS, BUCKETS_REPLY, "one page, or one bucket; continue with its last name as `after`")                      \
+    X(BUCKETS_REPLY, NOTHING, "")                                                                                     \
+    X(BUCKET_SET, RESULT, "changed_ms: 0 resets the bucket to the default settings")                                  \
+    X(COMPOSE, RESULT, "like PUT, but DATA lists the files to concatenate, one name per line")                        \
+    X(TRANSACT, SPACE_REPLY, "followed by DATA with the steps (space_steps_encode), and END")                         \
+    X(SPACE_REPLY, NOTHING, "")                                                                                       \
+    X(KEYS, SPACE_REPLY, "one page; continue with its last key as `after`, and its revision")                         \
+    X(WATCH, CHANGES, "a stream until the client disconnects: held responses list the keys, the others list changes") \
+    X(CHANGES, NOTHING, "without rows: no change up to this revision. UNAVAILABLE: the leader is unreachable")        \
+    X(RENEW, RESULT, "renews a lease; EXPIRED: the lease and its keys are gone")                                      \
+    X(SPACES, SPACES_REPLY, "one page; continue with its last id")                                                    \
+    X(SPACES_REPLY, NOTHING, "")                                                                                      \
+    X(GUARD, RESULT, "refuses later writes to this name that have a lower token")                                     \
+    X(SPACE_SET, RESULT, "removes: deletes the space if it is empty")                                                 \
+    X(COMMIT, SPACE_REPLY,                                                                                            \
+      "followed by DATA with the parts (client_parts_encode), and END; one response per space, then a RESULT")        \
+    X(HELLO, HELLO_REPLY, "optional: the socket protocol versions that the client supports")                          \
+    X(HELLO_REPLY, NOTHING, "the newest socket protocol version that both support, and the node's versions")          \
+    X(UPGRADE, UPGRADE_REPLY, "shows, holds, resumes or finalizes an upgrade")                                        \
     X(UPGRADE_REPLY, NOTHING, "the versions of the responding node, and a row for each member")
 
 enum client_kind {

@@ -67,19 +67,19 @@ void hello_encode(const struct hello *m, struct buf *out);
 int hello_decode(const uint8_t *bytes, size_t size, struct hello *out);
 
 /* Frames, by their numbers: new ones come at the end, and none is used again. X(id, about) */
-#define PEER_FRAMES(X)                                                                                  \
-    X(PING, "liveness and load")                                                                        \
-    X(RAFT, "what replicas of groups say to each other, in batches")                                    \
-    X(ROUTES, "who serves which groups")                                                                \
-    X(REQUEST, "a question, see below")                                                                 \
-    X(REPLY, "its answer")                                                                              \
-    X(FAREWELL, "to a member that is gone, and the last it hears: its row")                             \
-    X(LED, "which groups the sender leads")                                                             \
-    X(LIFE, "to the other end of a control session that it dialled: what is made of its life")          \
-    X(RECORD, "the sender's newest durable record that promises something; before what it vouches for") \
-    X(LACKS, "in which groups the sender's replica lacks chunks")                                       \
-    X(ADDRESS, "where a member is: its own word, which others pass on")                                 \
-    X(MET, "where the sender has dialled the receiver, and met it")                                     \
+#define PEER_FRAMES(X)                                                                             \
+    X(PING, "liveness and load")                                                                   \
+    X(RAFT, "a batch of Raft messages")                                                            \
+    X(ROUTES, "the replicas of groups")                                                            \
+    X(REQUEST, "a request; see below")                                                             \
+    X(REPLY, "the response to a request")                                                          \
+    X(FAREWELL, "the last message to a removed member: its row")                                   \
+    X(LED, "the groups that the sender leads")                                                     \
+    X(LIFE, "to the dialler of a control session: the verdict on its incarnation")                 \
+    X(RECORD, "the sender's newest durable record; precedes the votes and acknowledgements in it") \
+    X(LACKS, "the groups whose replica on the sender is missing chunks")                           \
+    X(ADDRESS, "a member's signed address, which peers forward")                                   \
+    X(MET, "the address at which the sender reached the receiver")                                 \
     X(OUTDATED, "refuses a handshake that does not show support for the swarm's protocol version")
 
 enum peer_kind {
@@ -143,28 +143,29 @@ struct peer_farewell {
 
 /* Questions, by their numbers: new ones come at the end, and none is used again. X(id, asks, answers, about): both are
  * bodies, or `nothing`, or `bytes` of whatever is asked for. */
-#define PEER_QUESTIONS(X)                                                                                            \
-    X(JOIN, join_request, join_reply, "a guest asks to be admitted")                                                 \
-    X(MEMBERS, members_request, members_delta, "the member table, as far as it is newer")                            \
-    X(PROPOSE, group_request, propose_reply,                                                                         \
-      "a command for a group; TIMEOUT: it may yet be committed; any other error: this attempt never will")           \
-    X(QUERY, group_request, bytes, "reads a group's state")                                                          \
-    X(REPLICA_CREATE, replica_request, nothing, "a replica is to begin")                                             \
-    X(REPLICA_REMOVE, replica_request, nothing, "a replica was removed")                                             \
-    X(REPLICA_CHUNKS, replica_request, nothing, "lacks it nothing that is referenced up to index? BUSY: it does")    \
-    X(SNAPSHOT, snapshot_piece, nothing, "a piece of a group's state; bulk lane")                                    \
-    X(CHUNK_PUT, chunk_put, chunk_stored,                                                                            \
-      "bulk lane; without bytes: does the receiver have them? NOT_FOUND: it needs them")                             \
-    X(CHUNK_GET, chunk_get, bytes, "the stored bytes; bulk lane")                                                    \
-    X(REPLICA_ASK, replica_request, replica_answer, "what the replica here knows of its group")                      \
-    X(CENSUS, census_request, census, "what is led here, and what of it names a certain member")                     \
-    X(REPLICA_DEAD, replica_request, nothing,                                                                        \
-      "who was written to is not here; index: its tombstone; STALE: it votes, so promises of it are forgotten, and " \
-      "its id must be buried; MOVED: nothing of the group is here")                                                  \
-    X(REPLICA_DIGEST, replica_request, bytes,                                                                        \
-      "of its state at that index, where it was to be compared; BUSY: not yet")                                      \
-    X(REPLICA_DIFFERS, replica_request, nothing, "by its leader: its state is not the others'")                      \
-    X(RELAY, relay, bytes, "a question for a member that the asker does not reach: the answer is that one's")
+#define PEER_QUESTIONS(X)                                                                                             \
+    X(JOIN, join_request, join_reply, "a new node requests admission")                                                \
+    X(MEMBERS, members_request, members_delta, "the newer rows of the member table")                                  \
+    X(PROPOSE, group_request, propose_reply,                                                                          \
+      "a command for a group; TIMEOUT: it may still commit; any other error: this attempt never will")                \
+    X(QUERY, group_request, bytes, "reads a group's state")                                                           \
+    X(REPLICA_CREATE, replica_request, nothing, "creates a replica")                                                  \
+    X(REPLICA_REMOVE, replica_request, nothing, "reports that a replica was removed")                                 \
+    X(REPLICA_CHUNKS, replica_request, nothing,                                                                       \
+      "checks that the replica has all chunks referenced up to index; BUSY: it does not")                             \
+    X(SNAPSHOT, snapshot_piece, nothing, "a piece of a group's state; bulk lane")                                     \
+    X(CHUNK_PUT, chunk_put, chunk_stored,                                                                             \
+      "bulk lane; without bytes, checks whether the receiver has the chunk; NOT_FOUND: it does not")                  \
+    X(CHUNK_GET, chunk_get, bytes, "the stored bytes; bulk lane")                                                     \
+    X(REPLICA_ASK, replica_request, replica_answer, "the replica's view of its group")                                \
+    X(CENSUS, census_request, census, "the groups that the receiver leads, and those that include a given member")    \
+    X(REPLICA_DEAD, replica_request, nothing,                                                                         \
+      "the addressed replica does not exist; index: its tombstone; STALE: it is a voter that lost its state, so its " \
+      "id must be tombstoned; MOVED: the node has no replica of the group")                                           \
+    X(REPLICA_DIGEST, replica_request, bytes,                                                                         \
+      "the digest of the replica's state at that index; BUSY: not computed yet")                                      \
+    X(REPLICA_DIFFERS, replica_request, nothing, "from the leader: the replica's state differs from the others")      \
+    X(RELAY, relay, bytes, "forwards a request to a member that the sender cannot reach, and returns its response")
 
 enum peer_op {
 #define PEER_OP_ENUM(id, asks, answers, about) OP_##id,
