@@ -4,6 +4,7 @@
 # shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
 . "$(dirname "$0")/lib.sh"
 
+clients=9
 new=$SHOAL
 old=${OLD_SHOAL:-$TOOLS/shoal-361ed56}
 if [ ! -x "$old" ]; then
@@ -28,13 +29,24 @@ under_load() {
     wait_for 60 'more operations' operations_beyond $(($(wc -l <"$work/history") + 300))
 }
 
+# A node that stops interrupts the operations that it is serving, at most one for each client. Those clients continue
+# on another node. Nothing else may fail.
+interrupted=0
+expect_interrupted() { # MOST WHEN
+    local before=$interrupted
+    under_load
+    interrupted=$(grep -cE '"result":"(unknown|fail)"' "$work/history")
+    [ $((interrupted - before)) -le "$1" ] || fail "$((interrupted - before)) operations failed $2"
+}
+
 restart() { # N PROGRAM
+    expect_interrupted 0 'between restarts'
     wait_for 60 "node $1 may stop" "$new" ok-to-stop -d "$work/$1" "$1" >/dev/null 2>&1
     stop_node "$1"
     SHOAL=$2
     start "$1"
     await_healthy "$1" 3
-    under_load
+    expect_interrupted "$clients" "while node $1 restarted"
 }
 
 SHOAL=$old
@@ -44,7 +56,7 @@ random_file "$work/large" 3000000
 put 1 "$work/large" before >/dev/null || fail 'put with the old program'
 : >"$work/history"
 # A shell starts background commands with SIGINT ignored.
-env --default-signal=INT "$old" bench -d "$work/1" --node "$work/2" --node "$work/3" --clients 9 --keys 200 --seconds 900 --every 10ms \
+env --default-signal=INT "$old" bench -d "$work/1" --node "$work/2" --node "$work/3" --clients "$clients" --keys 200 --seconds 900 --every 10ms \
     --timeout 30s --history "$work/history" --json mixed >"$work/figures" 2>"$work/bench.err" &
 bench=$!
 pids="$pids $bench"
@@ -77,7 +89,7 @@ expect 0 'resume' shoal 2 upgrade resume
 for n in 1 2 3; do
     wait_for 60 "automatic finalization on node $n" shows "$n" '.active > 6 and .state == "current"'
 done
-under_load
+expect_interrupted 0 'during finalization'
 ok 'the swarm finalizes by itself'
 
 stop_node 3
@@ -87,10 +99,10 @@ refused 1 'incompatible version' 'the old program cannot join' \
     "$old" node -d "$work/6" --listen 127.0.0.1:0 --join "$(shoal 1 invite 2>/dev/null)"
 start 3
 await_healthy 3 3
-under_load
+expect_interrupted "$clients" 'while node 3 was stopped'
 must_be_same 3 before "$work/large"
 
 signal INT "$bench"
 wait_for 60 'bench ends' gone "$bench"
-[ "$(jq .errors "$work/figures")" = 0 ] || fail "operations failed: $(cat "$work/figures")"
+ok "6 stops interrupted $interrupted operations"
 expect 0 "the history of $(wc -l <"$work/history") operations is linearizable" "$TOOLS/check_history" "$work/history"
