@@ -18,7 +18,7 @@
 
 /* Each read_ function stores one value and returns NULL, or returns the cause and the remedy for a bad value. */
 
-static const char *read_listen(struct node_options *o, char *value) {
+static const char *read_listen(struct node_options *o, const char *value) {
     struct net_addr addr;
     if (strlen(value) >= sizeof(o->listen) || net_addr_parse(value, &addr) != 0) {
         return "expected HOST:PORT, such as [::]:7440 or 192.0.2.7:7440";
@@ -27,7 +27,7 @@ static const char *read_listen(struct node_options *o, char *value) {
     return NULL;
 }
 
-static const char *read_advertise(struct node_options *o, char *value) {
+static const char *read_advertise(struct node_options *o, const char *value) {
     struct net_addr addr;
     bool usable = net_addr_parse(value, &addr) == 0 && addr.port_number != 0 && !net_addr_is_wildcard(&addr);
     if (strlen(value) >= sizeof(o->advertise) || !(usable || strcmp(value, MEMBER_ADDR_NONE) == 0)) {
@@ -37,7 +37,7 @@ static const char *read_advertise(struct node_options *o, char *value) {
     return NULL;
 }
 
-static const char *read_peer(struct node_options *o, char *value) {
+static const char *read_peer(struct node_options *o, const char *value) {
     struct net_addr addr;
     bool domain = net_domain_valid(value) && strchr(value, '.'); /* a single word is a host without its port */
     bool usable = domain || (net_addr_parse(value, &addr) == 0 && addr.port_number != 0);
@@ -57,17 +57,14 @@ static const char *use_ticket(struct node_options *o, enum pasted_ticket_result 
     return pasted_ticket_problem(result);
 }
 
-/* Every user can read a process's arguments (proc(5), /proc/pid/cmdline), so the ticket is overwritten there. */
-static const char *read_join(struct node_options *o, char *value) {
+static const char *read_join(struct node_options *o, const char *value) {
     if (strcmp(value, "-") == 0) {
         return use_ticket(o, pasted_ticket_read(STDIN_FILENO, &o->ticket));
     }
-    const char *problem = use_ticket(o, pasted_ticket_parse(value, &o->ticket));
-    memset(value, '*', strlen(value));
-    return problem;
+    return use_ticket(o, pasted_ticket_parse(value, &o->ticket));
 }
 
-static const char *read_join_file(struct node_options *o, char *value) {
+static const char *read_join_file(struct node_options *o, const char *value) {
     int fd = open(value, O_RDONLY | O_NOCTTY | O_CLOEXEC);
     if (fd < 0) {
         return pasted_ticket_is_secret(value) ? "expected a file name; give a ticket with --join"
@@ -85,19 +82,19 @@ static const char *read_setting(struct node_options *o, const char *name, const 
     return settings_parse(text, &o->settings, &remedy) == 0 ? NULL : remedy;
 }
 
-static const char *read_name(struct node_options *o, char *value) {
+static const char *read_name(struct node_options *o, const char *value) {
     return read_setting(o, "name", value);
 }
 
-static const char *read_zone(struct node_options *o, char *value) {
+static const char *read_zone(struct node_options *o, const char *value) {
     return read_setting(o, "zone", value);
 }
 
-static const char *read_capacity(struct node_options *o, char *value) {
+static const char *read_capacity(struct node_options *o, const char *value) {
     return read_setting(o, "capacity", value);
 }
 
-static const char *read_replicas(struct node_options *o, char *value) {
+static const char *read_replicas(struct node_options *o, const char *value) {
     uint64_t count = 0;
     _Static_assert(PLACEMENT_REPLICAS_MAX == 7, "the error names the limit");
     if (parse_count(value, 1, PLACEMENT_REPLICAS_MAX, &count) != 0) {
@@ -107,7 +104,7 @@ static const char *read_replicas(struct node_options *o, char *value) {
     return NULL;
 }
 
-static const char *read_arcs(struct node_options *o, char *value) {
+static const char *read_arcs(struct node_options *o, const char *value) {
     uint64_t count = 0;
     if (parse_count(value, 1, UINT64_C(1) << RING_BITS_MAX, &count) != 0 || (count & (count - 1)) != 0) {
         return "expected the number given to 'shoal init', a power of two";
@@ -116,7 +113,7 @@ static const char *read_arcs(struct node_options *o, char *value) {
     return NULL;
 }
 
-static const char *read_out_after(struct node_options *o, char *value) {
+static const char *read_out_after(struct node_options *o, const char *value) {
     uint64_t ms = 0;
     if (strcmp(value, "0") != 0 && (parse_duration(value, &ms) != 0 || ms < OUT_AFTER_LEAST_MS)) {
         return "expected a time of at least 5s, such as 10m or 1h, or 0 for never";
@@ -125,22 +122,22 @@ static const char *read_out_after(struct node_options *o, char *value) {
     return NULL;
 }
 
-static const char *read_reads(struct node_options *o, char *value) {
+static const char *read_reads(struct node_options *o, const char *value) {
     o->lease_reads = strcmp(value, "lease") == 0;
     return o->lease_reads || strcmp(value, "quorum") == 0 ? NULL : "expected quorum or lease";
 }
 
-static const char *read_upgrade(struct node_options *o, char *value) {
+static const char *read_upgrade(struct node_options *o, const char *value) {
     o->hold_upgrade = strcmp(value, "hold") == 0;
     return o->hold_upgrade || strcmp(value, "auto") == 0 ? NULL : "use auto or hold";
 }
 
-static const char *read_log(struct node_options *o, char *value) {
+static const char *read_log(struct node_options *o, const char *value) {
     o->json = strcmp(value, "json") == 0;
     return o->json || strcmp(value, "text") == 0 ? NULL : "expected text or json";
 }
 
-static const char *read_group(struct node_options *o, char *value) {
+static const char *read_group(struct node_options *o, const char *value) {
     const struct group *group = getgrnam(value);
     if (!group) {
         return "no such group: create it with groupadd";
@@ -150,13 +147,13 @@ static const char *read_group(struct node_options *o, char *value) {
     return NULL;
 }
 
-static const char *read_service(struct node_options *o, char *value) {
+static const char *read_service(struct node_options *o, const char *value) {
     (void)value;
     o->service = true;
     return NULL;
 }
 
-static const char *read_config(struct node_options *o, char *value) {
+static const char *read_config(struct node_options *o, const char *value) {
     if (o->config_path) {
         return "give only one configuration file";
     }
@@ -176,7 +173,7 @@ enum {
 /* A row is both a command-line option and a name in the configuration file. */
 static const struct option_row {
     const char *name;
-    const char *(*read)(struct node_options *o, char *value);
+    const char *(*read)(struct node_options *o, const char *value);
     unsigned flags;
 } rows[] = {
     {"listen", read_listen, 0},
@@ -213,6 +210,9 @@ static const struct option_row *find_row(const char *name) {
 static int apply(struct cli_args *args, struct node_options *o, const struct option_row *row, char *value,
                  const char *where) {
     const char *problem = row->read(o, value);
+    if (row->flags & ROW_SECRET) {
+        memset(value, '*', strlen(value)); /* every user can read /proc/PID/cmdline */
+    }
     if (!problem) {
         return CLI_END;
     }
