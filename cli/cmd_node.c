@@ -427,6 +427,15 @@ static void host_close(struct host *h) {
     datadir_close(&h->dir);
 }
 
+/* Scripts for the first release gave these options to `node` to found a swarm. */
+static int refuse_founding(struct cli_args *args, const struct node_options *o) {
+    if ((o->arcs == 0 && o->replicas == 0) || o->joining || datadir_is_node(args->dir)) {
+        return CLI_END;
+    }
+    return cli_refuse(args, "%s holds no node: to found a swarm, give --arcs and --replicas to 'shoal init'",
+                      args->dir);
+}
+
 static int node_run(int argc, char **argv) {
     struct cli_args args = {.command = &command_node, .argc = argc, .argv = argv};
     struct host *h = calloc(1, sizeof(*h));
@@ -435,7 +444,7 @@ static int node_run(int argc, char **argv) {
     h->dir.fd = -1;
     h->dir.lock_fd = -1;
     int exit_code = CLI_FAILED;
-    if (node_options_read(&args, &h->options) == CLI_STOP) {
+    if (node_options_read(&args, &h->options) == CLI_STOP || refuse_founding(&args, &h->options) == CLI_STOP) {
         exit_code = args.exit;
         goto done;
     }
