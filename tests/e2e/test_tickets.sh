@@ -165,5 +165,8 @@ expect 0 "another is removed, and its tickets stay" "$SHOAL" remove -d "$work/1"
 start 9 --join "$kept"
 ok "they are good still"
 
-[ "$(status_json 1 '[.members[] | select(.state != "gone")] | length')" -eq 6 ] || fail "there should be six members"
+six_members() {
+    [ "$(status_json 1 '[.members[] | select(.state != "gone")] | length')" = 6 ]
+}
+wait_for 20 "node 1 lists six members" six_members
 ok "the swarm has exactly the members that were let in"
