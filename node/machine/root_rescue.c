@@ -58,9 +58,9 @@ static int root_rescue(struct applying *a, const struct command *c, struct comma
         r->status = ERR_INVALID;
         return 0;
     }
-    uint32_t protocol = root.settings.protocol; /* the command does not carry it */
+    uint32_t protocol = root.settings.protocol;
     root.settings = c->u.rescue.settings;
-    root.settings.protocol = protocol;
+    root.settings.protocol = protocol > root.settings.protocol ? protocol : root.settings.protocol;
     root.epoch = root.epoch > c->u.rescue.epoch ? root.epoch : c->u.rescue.epoch;
     root.next_node = root.next_node > c->u.rescue.next_node ? root.next_node : c->u.rescue.next_node;
     self.state = MEMBER_UP;
@@ -88,7 +88,23 @@ static void get_rescue(struct cbor_reader *r, struct chunk_ref *space, struct co
     fields_get_member(r, &out->u.rescue.self);
 }
 
+/* The version that the rescued directory requires. It is the only member, so that version is the swarm's. */
+static bool has_protocol(const struct command *c) {
+    return c->u.rescue.settings.protocol != 0;
+}
+
+static void put_protocol(const struct command *c, struct buf *out) {
+    fields_put_protocol(out, c->u.rescue.settings.protocol);
+}
+
+static void get_protocol(struct cbor_reader *r, struct command *out) {
+    out->u.rescue.settings.protocol = fields_get_protocol(r);
+}
+
+static const struct command_later rescue_later[] = {{has_protocol, put_protocol, get_protocol}, {0}};
+
 const struct command_row command_root_rescue = {.fields = FIELDS_SETTINGS + 3,
+                                                .later = rescue_later,
                                                 .put = put_rescue,
                                                 .get = get_rescue,
                                                 .apply = root_rescue,

@@ -78,10 +78,11 @@ struct upgrade {
     bool poll_again;    /* there was news during the current poll */
     bool hold_at_start; /* members_tuning.hold_upgrade has yet to take effect */
     uint64_t polls_begun;
+    uint64_t backoff_ms;   /* added to the period while the upgrade is held or blocked */
     uint64_t supported_ms; /* since when all members support a version above the active one; 0: they do not */
     struct version_poll last;
     struct timer timer;
-    void (*polled)(struct roster *r); /* `last` is new */
+    void (*polled)(struct roster *r); /* after each attempt to poll */
     LIST_HEAD(, upgrade_request) requests;
 };
 

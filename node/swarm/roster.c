@@ -72,8 +72,15 @@ static void announce_fire(struct timer *t) {
 
 /* ---- events ----------------------------------------------------------------------------------------------------- */
 
+static void poll_if_upgrading(struct roster *r) {
+    if (r->upgrade.own.active < r->upgrade.own.newest) {
+        upgrade_poll_soon(r);
+    }
+}
+
 static void adopted(struct roster *r) {
     if (r->state == ROSTER_RUNNING) {
+        poll_if_upgrading(r);
         settings_take(r);
         lives_table(r->lives);
         upkeep_table(r->upkeep);
@@ -158,9 +165,7 @@ void roster_run(struct roster *r) {
     roster_root_changed(r); /* the copy on disk may be older than the root's own state */
     timer_start(r->params.timers, &r->announce, clock_now_ms(r->params.clock));
     upkeep_start(r->upkeep);
-    if (r->upgrade.own.active < r->upgrade.own.newest) {
-        upgrade_poll_soon(r);
-    }
+    poll_if_upgrading(r);
 }
 
 int roster_new(const struct roster_params *params, struct roster **ret_roster) {

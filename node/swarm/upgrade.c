@@ -10,8 +10,9 @@
 #include "node/swarm/internal.h"
 
 #define POLL_SOON_MS 100
-#define POLL_PERIOD_MS 2000    /* while an upgrade is pending, */
-#define POLL_PER_MEMBER_MS 100 /* plus this, which bounds the polls that a node receives each second */
+#define POLL_PERIOD_MS 2000        /* while an upgrade is pending, */
+#define POLL_PER_MEMBER_MS 100     /* plus this, which bounds the polls that a node receives each second */
+#define POLL_BLOCKED_MAX_MS 300000 /* while it is held or blocked, so that idle connections can close */
 
 static void check_invariant(const struct upgrade *u) {
     CHECK(PROTOCOL_BASE <= u->own.active && u->own.active <= u->requiring);
@@ -27,6 +28,7 @@ static void poll_within(struct roster *r, uint64_t delay_ms) {
 }
 
 void upgrade_poll_soon(struct roster *r) {
+    r->upgrade.backoff_ms = 0;
     if (r->upgrade.polling) {
         r->upgrade.poll_again = true;
     } else {
@@ -53,11 +55,29 @@ static int save_run(struct txn *t, struct disk_op *op) {
 static void save_announce(struct disk_op *op, int status) {
     struct upgrade_save *s = CONTAINER(op, struct upgrade_save, op);
     struct roster *r = s->roster;
+    uint32_t required = protocol_from_field(s->swarm.settings.protocol);
     CHECK(status == 0 && r->upgrade.saving > 0);
     r->upgrade.saving--;
-    r->upgrade.own.required = protocol_from_field(s->swarm.settings.protocol);
+    r->upgrade.own.required = required > r->upgrade.own.required ? required : r->upgrade.own.required;
     free(s);
     upgrade_poll_soon(r);
+}
+
+static int save_copy_run(struct txn *t, struct disk_op *op) {
+    return swarm_row_put(t, &CONTAINER(op, struct upgrade_save, op)->swarm);
+}
+
+/* A program that finds the journal corrupt reads the swarm row from the state, so that copy must refuse it too. */
+static void save_copy(struct disk_op *op, int status) {
+    struct upgrade_save *s = CONTAINER(op, struct upgrade_save, op);
+    const struct roster *r = s->roster;
+    CHECK(status == 0);
+    if (r->state == ROSTER_STOPPED || protocol_from_field(s->swarm.settings.protocol) <= r->upgrade.own.required) {
+        save_announce(op, 0);
+        return;
+    }
+    s->op = (struct disk_op){.run = save_copy_run, .done = save_announce};
+    disk_write(r->params.disk, DISK_META, &s->op);
 }
 
 static void save(struct roster *r) {
@@ -68,7 +88,7 @@ static void save(struct roster *r) {
     r->swarm.settings.protocol = protocol_to_field(u->requiring);
     r->params.requires(r->params.ctx, u->requiring);
     *s =
-        (struct upgrade_save){.op = {.run = save_run, .done = save_announce},
+        (struct upgrade_save){.op = {.run = save_run, .done = save_copy},
                               .roster = r,
                               .swarm = r->swarm,
                               .row = {.active = u->own.active, .hold_serial = u->own.hold_serial, .held = u->own.held}};
@@ -128,13 +148,16 @@ static void merge_hold(struct roster *r, uint64_t serial, bool held) {
     save(r);
 }
 
+/* A stopped or rolled-back node may have a serial that no running node has seen. The time exceeds that one too. */
 void upgrade_set_hold(struct roster *r, bool held) {
-    merge_hold(r, r->upgrade.own.hold_serial + 1, held);
+    bool sure;
+    uint64_t next = r->upgrade.own.hold_serial + 1, wall_ms = peers_wall_ms(r->params.peers, &sure);
+    merge_hold(r, wall_ms > next ? wall_ms : next, held);
 }
 
 /* A serial that cannot be exceeded would make the hold permanent. */
 static void take_hold(struct roster *r, const struct node_versions *peer) {
-    if (peer->hold_serial <= r->upgrade.own.hold_serial + UINT32_MAX) {
+    if (peer->hold_serial <= PEER_WALL_MAX || peer->hold_serial <= r->upgrade.own.hold_serial + UINT32_MAX) {
         merge_hold(r, peer->hold_serial, peer->held);
     }
 }
@@ -192,8 +215,13 @@ static void advance(struct roster *r, const struct version_summary *s) {
 }
 
 static void poll_again_later(struct roster *r) {
-    if (r->upgrade.own.active < r->upgrade.own.newest || !LIST_EMPTY(&r->upgrade.requests)) {
-        poll_within(r, POLL_PERIOD_MS + POLL_PER_MEMBER_MS * members_count(r->members));
+    struct upgrade *u = &r->upgrade;
+    uint64_t period_ms = POLL_PERIOD_MS + POLL_PER_MEMBER_MS * members_count(r->members);
+    bool blocked = u->own.held || u->supported_ms == 0;
+    if (u->own.active < u->own.newest) {
+        poll_within(r, period_ms + (blocked ? u->backoff_ms : 0));
+        u->backoff_ms = 2 * u->backoff_ms + POLL_PERIOD_MS;
+        u->backoff_ms = u->backoff_ms < POLL_BLOCKED_MAX_MS ? u->backoff_ms : POLL_BLOCKED_MAX_MS;
     }
 }
 
@@ -212,9 +240,8 @@ static void poll_advance(struct roster *r, const struct version_poll *poll) {
     u->hold_at_start = u->hold_at_start && !s.complete; /* a missing response may have a higher serial */
     if (s.active_max > u->own.active) {
         read_root(r);
-    } else {
-        advance(r, &s);
     }
+    advance(r, &s);
     check_invariant(u);
     u->polled(r);
     if (u->poll_again) {
@@ -230,12 +257,23 @@ static void poll_fire(struct timer *t) {
         return;
     }
     if (!table_has_us(r)) {
+        u->polled(r);
         poll_again_later(r);
         return;
     }
     u->polling = true;
     u->poll_again = false;
     version_poll_begin(r, ++u->polls_begun, poll_advance);
+}
+
+/* Whether the peer has come further than this node, or than the last poll showed. */
+static bool is_news(const struct upgrade *u, uint32_t node, const struct node_versions *peer) {
+    for (uint32_t i = 0; i < u->last.count; i++) {
+        if (u->last.members[i].node == node && u->last.members[i].versions.newest != peer->newest) {
+            return true;
+        }
+    }
+    return peer->required > u->own.required || peer->active > u->own.active;
 }
 
 bool upgrade_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size) {
@@ -249,7 +287,7 @@ bool upgrade_serve(struct roster *r, struct peers_call *call, const uint8_t *bod
     }
     if (node_versions_decode(request.bytes, request.size, &peer) == 0) {
         take_hold(r, &peer);
-        if (own->active < own->newest && (peer.required > own->required || peer.active > own->active)) {
+        if (own->active < own->newest && is_news(&r->upgrade, call->from, &peer)) {
             upgrade_poll_soon(r);
         }
     }

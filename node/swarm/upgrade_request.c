@@ -9,6 +9,9 @@
 
 #define REQUEST_TIMEOUT_MS 30000
 #define REMEDY_SIZE 320
+#define LATE_HOLD                                                                                                     \
+    "too late to hold: finalization has begun, and some nodes can no longer be rolled back; complete it with 'shoal " \
+    "upgrade finalize'"
 
 struct upgrade_request {
     LIST_ENTRY(upgrade_request) link;
@@ -45,15 +48,18 @@ static int finalize(struct roster *r, struct upgrade_request *q, char why[CLIENT
     return 0;
 }
 
+static bool is_late_hold(const struct upgrade *u, const struct upgrade_request *q) {
+    return q->action == CLIENT_UPGRADE_HOLD &&
+           (u->requiring > u->own.active || version_poll_summarize(&u->last).required_max > u->own.active);
+}
+
 static int act(struct roster *r, struct upgrade_request *q, char why[CLIENT_MESSAGE_MAX]) {
     struct upgrade *u = &r->upgrade;
     if (q->action == CLIENT_UPGRADE_FINALIZE) {
         return finalize(r, q, why);
     }
-    if (q->action == CLIENT_UPGRADE_HOLD && u->requiring > u->own.active) {
-        (void)snprintf(why, CLIENT_MESSAGE_MAX,
-                       "cannot hold the upgrade: finalization of protocol version %" PRIu32 " has already begun",
-                       u->requiring);
+    if (is_late_hold(u, q)) {
+        (void)snprintf(why, CLIENT_MESSAGE_MAX, "%s", LATE_HOLD);
         return ERR_PRECONDITION;
     }
     u->hold_at_start = false;
@@ -74,7 +80,9 @@ static bool has_taken_effect(const struct upgrade *u, const struct upgrade_reque
 static void request_advance(struct roster *r, struct upgrade_request *q) {
     const struct upgrade *u = &r->upgrade;
     char why[CLIENT_MESSAGE_MAX];
-    if (q->action == CLIENT_UPGRADE_SHOW || (q->acted && has_taken_effect(u, q))) {
+    if (q->acted && is_late_hold(u, q)) {
+        respond(r, q, ERR_PRECONDITION, LATE_HOLD);
+    } else if (q->action == CLIENT_UPGRADE_SHOW || (q->acted && has_taken_effect(u, q))) {
         respond(r, q, 0, "");
     } else if (!q->acted) {
         int rc = act(r, q, why);
@@ -96,6 +104,8 @@ void upgrade_requests_advance(struct roster *r) {
         next = LIST_NEXT(q, link);
         if (r->upgrade.last.number > q->after_poll) {
             request_advance(r, q);
+        } else if (!q->acted && clock_now_ms(r->params.clock) >= q->deadline_ms) {
+            respond(r, q, ERR_UNAVAILABLE, "this node is not a member of its swarm yet; retry when it is ready");
         }
     }
     if (!LIST_EMPTY(&r->upgrade.requests)) {

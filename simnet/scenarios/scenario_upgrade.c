@@ -114,7 +114,24 @@ void scenario_upgrade_race(struct script *s) {
     uint32_t late = node_of(d, 1)->protocol_required == PROTOCOL_BASE ? 1 : 2;
     install(d, late, PROTOCOL_BASE);
     script_expect(s, !drill_until(d, FINALIZED_MS, any_upgraded, &d->stage.swarm), "an old member is ignored");
+    expect_request(d, 3, CLIENT_UPGRADE_HOLD, ERR_PRECONDITION, "too late");
     install(d, late, UNCAPPED);
+    expect_upgraded(d);
+    drill_end(d);
+}
+
+void scenario_upgrade_stale_resume(struct script *s) {
+    struct drill *d = old_swarm(s, 3);
+    install(d, 1, UNCAPPED);
+    expect_request(d, 1, CLIENT_UPGRADE_HOLD, 0, "");
+    expect_request(d, 1, CLIENT_UPGRADE_RESUME, 0, "");
+    install(d, 1, PROTOCOL_BASE);
+    install(d, 2, UNCAPPED);
+    expect_request(d, 2, CLIENT_UPGRADE_HOLD, 0, "");
+    install(d, 3, UNCAPPED);
+    install(d, 1, UNCAPPED);
+    script_expect(s, !drill_until(d, FINALIZED_MS, any_finalizing, &d->stage.swarm), "an old resume ends a new hold");
+    expect_request(d, 3, CLIENT_UPGRADE_RESUME, 0, "");
     expect_upgraded(d);
     drill_end(d);
 }

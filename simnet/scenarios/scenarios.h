@@ -254,6 +254,7 @@
     X(scrub_restarts, "scrub-restarts", "I8, chunks that rot on a node that restarts more often than a scrub takes")  \
     X(rolling_upgrade, "rolling-upgrade", "I16, nodes upgraded in turn under load, a hold, and a rollback")           \
     X(upgrade_race, "upgrade-race", "I16, a node that is rolled back while the others begin to finalize")             \
+    X(upgrade_stale_resume, "upgrade-stale-resume", "a hold, and an earlier resume on a node that was rolled back")   \
     X(upgrade_guests, "upgrade-guests", "I16, old and new programs that join before, during and after an upgrade")    \
     X(upgrade_restored, "upgrade-restored",                                                                           \
       "I16, a directory from before the upgrade, with the old and the new program")                                   \

@@ -95,6 +95,12 @@ ok 'the swarm finalizes by itself'
 stop_node 3
 refused 1 'incompatible version' 'the old program is refused on an upgraded directory' \
     "$old" node -d "$work/3" --listen 127.0.0.1:0
+cp -a --sparse=always "$work/3" "$work/7"
+for file in "$work"/7/log/*; do
+    [ ! -s "$file" ] || tr '\0' x </dev/zero | dd of="$file" bs=4096 count=16 iflag=fullblock conv=notrunc status=none
+done
+refused 1 'incompatible version' 'also when the journal is corrupt' \
+    timeout 20 "$old" node -d "$work/7" --listen 127.0.0.1:0
 refused 1 'incompatible version' 'the old program cannot join' \
     "$old" node -d "$work/6" --listen 127.0.0.1:0 --join "$(shoal 1 invite 2>/dev/null)"
 start 3

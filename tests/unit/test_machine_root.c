@@ -655,6 +655,15 @@ static void test_a_join_from_before_the_upgrade_is_refused_after_it(void **state
     assert_int_equal(apply(w, c).status, 0);
 }
 
+static void test_a_rescue_without_root_state_keeps_the_version(void **state) {
+    struct command c = {.kind = COMMAND_ROOT_RESCUE,
+                        .u.rescue = {.settings = root_init().u.init.settings, .next_node = 5}};
+    c.u.rescue.settings.protocol = 7;
+    c.u.rescue.self = member_numbered(4, MEMBER_UP);
+    assert_int_equal(apply(*state, c).status, 0);
+    assert_int_equal(active_protocol(*state), 7);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 #define TEST_EMPTY(function) cmocka_unit_test_setup_teardown(function, setup_empty, teardown)
 
@@ -686,6 +695,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(alone_a_damaged_ticket_keeps_no_other_away),
         TEST_EMPTY(test_init_writes_settings_and_founder),
+        TEST_EMPTY(test_a_rescue_without_root_state_keeps_the_version),
         TEST(test_an_upgrade_needs_the_member_table_that_was_polled),
         TEST(test_a_join_from_before_the_upgrade_is_refused_after_it),
         TEST(test_init_only_once),
