@@ -42,7 +42,7 @@ void listing_begin(struct name_listing *l, struct local *local, const char *pref
 static int next_page(struct name_listing *l) {
     struct client_message answer;
     int rc = local_send(l->local, &l->request);
-    rc = rc < 0 ? rc : local_expect(l->local, CLIENT_LIST, &answer, &l->page);
+    rc = rc < 0 ? rc : local_expect(l->local, client_answer(l->request.kind), &answer, &l->page);
     if (rc == 0) {
         l->asked = true;
         l->more = answer.u.list.more;

@@ -100,13 +100,11 @@ struct snapshot {
     uint64_t at_ms;
     struct snapshot_version *versions; /* those that may have been current at that time */
     size_t count, capacity;
-    uint64_t undated; /* kept versions among them whose end the node did not report */
 };
 
 static bool collect(void *ctx, const struct client_entry *e, bool kept) {
     struct snapshot *s = ctx;
-    uint64_t ended_ms = kept ? versions_ended_ms(e) : UINT64_MAX;
-    if (e->modified_ms > s->at_ms || ended_ms <= s->at_ms) {
+    if (e->modified_ms > s->at_ms || (kept && e->ended_ms <= s->at_ms)) {
         return true;
     }
     if (s->count == s->capacity) {
@@ -119,7 +117,6 @@ static bool collect(void *ctx, const struct client_entry *e, bool kept) {
     CHECK(copy->name);
     copy->entry.name.bytes = copy->name;
     copy->entry.attributes = (struct attributes){.mode = e->attributes.mode, .changed_ns = e->attributes.changed_ns};
-    s->undated += kept && ended_ms == UINT64_MAX;
     return true;
 }
 
@@ -167,14 +164,10 @@ static void warn_of_retention(struct local *l, const char *prefix, uint64_t at_m
 
 static int list_past(const char *command, const char *dir, const struct listing_params *params, uint64_t at_ms) {
     struct snapshot s = {.at_ms = at_ms};
-    int exit_code = versions_run(command, dir, params->prefix, collect, &s);
+    int exit_code = versions_run_timed(command, dir, params->prefix, collect, &s);
     if (exit_code == CLI_DONE && s.count > 0) {
         qsort(s.versions, s.count, sizeof(*s.versions), compare_versions);
         deliver(&s, params);
-    }
-    if (exit_code == CLI_DONE && s.undated > 0) {
-        cli_error("warning: files that were removed before that time may be included: the swarm reports when a file "
-                  "was removed only after all nodes are upgraded");
     }
     for (size_t i = 0; i < s.count; i++) {
         free(s.versions[i].name);

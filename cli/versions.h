@@ -10,7 +10,7 @@ typedef bool versions_each(void *ctx, const struct client_entry *e, bool kept);
 /* An exit code of cli.h. Complains. */
 int versions_run(const char *command, const char *dir, const char *prefix, versions_each *each, void *ctx);
 
-/* Returns when a kept version was replaced or removed, in ms since 1970, or UINT64_MAX if the node does not say. */
-uint64_t versions_ended_ms(const struct client_entry *e);
+/* The same, and kept versions have their ended_ms. This fails until the whole swarm is upgraded. */
+int versions_run_timed(const char *command, const char *dir, const char *prefix, versions_each *each, void *ctx);
 
 #endif

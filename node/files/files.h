@@ -194,6 +194,7 @@ struct files_entry {
     uint64_t size, modified_ms;
     struct digest digest;
     struct attributes attributes; /* but for the users' */
+    uint64_t ended_ms;            /* with_times: when it was replaced or removed, since 1970 */
 };
 typedef void files_list_cb(void *ctx, const struct files_result *result, const struct files_entry *entries,
                            uint32_t count, bool more);
@@ -201,6 +202,7 @@ struct files_list_params {
     const char *prefix, *after; /* prefix "" or without a slash: bucket default; "bucket/": everything in bucket */
     size_t prefix_size, after_size;
     bool past;
+    bool with_times;              /* past: also when each version ended; needs FEATURE_PAST_TIMES */
     struct version after_version; /* past: with `after` */
     uint32_t limit;               /* at most 500 */
     files_list_cb *done;

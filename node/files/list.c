@@ -24,6 +24,7 @@ struct list {
     struct timer timer;
     struct name bucket; /* key: the prefix */
     bool past;          /* kept versions, instead of what lies under the names */
+    bool with_times;
     uint32_t limit, open;
     struct list_stream streams[NAME_SHARDS];
     struct files_entry *entries; /* of the page, so far */
@@ -79,6 +80,7 @@ static void to_entry(const struct list *l, const struct list_entry *from, struct
     out->size = from->size;
     out->modified_ms = from->modified_ms;
     out->digest = from->digest;
+    out->ended_ms = from->ended_ms;
     out->attributes = (struct attributes){.mode = from->attributes.mode, .changed_ns = from->attributes.changed_ns};
 }
 
@@ -103,7 +105,11 @@ static void listed(void *ctx, int status, const struct raft_config *config, cons
 static void ask_stream(struct list *l, struct list_stream *s, const char *after, size_t after_size,
                        const struct version *version) {
     struct groups *g = l->files->params.groups;
-    struct query q = {.kind = l->past ? QUERY_PAST : QUERY_LIST, .name = l->bucket, .version = *version};
+    struct query q = {.kind = l->with_times ? QUERY_PAST_TIMES
+                              : l->past     ? QUERY_PAST
+                                            : QUERY_LIST,
+                      .name = l->bucket,
+                      .version = *version};
     q.shard = (unsigned)(s - l->streams);
     q.limit = (l->limit - l->count) * 3 / 2 / NAME_SHARDS + SPREAD;
     memcpy(q.after, after, after_size);
@@ -207,6 +213,7 @@ void files_list(struct files *f, const struct files_list_params *params) {
     l->timer.fire = list_fire;
     l->limit = params->limit == 0 || params->limit > LIST_LIMIT_MAX ? LIST_LIMIT_MAX : params->limit;
     l->past = params->past;
+    l->with_times = params->past && params->with_times;
     l->done = params->done;
     l->ctx = params->ctx;
     l->entries = calloc(l->limit, sizeof(*l->entries));

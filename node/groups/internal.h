@@ -93,6 +93,7 @@ struct read {
     uint64_t replica; /* that is to be read; 0: a local query, of whatever is here */
     uint64_t index;   /* 0: not yet known */
     struct machine_arc arc;
+    struct machine_time applied; /* of the replica when the read began; zeros if there is none */
     struct buf query, answer;
     struct peers_call *call; /* of a peer, or */
     groups_cb *cb;           /* a local query */

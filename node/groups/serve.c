@@ -130,7 +130,7 @@ done:
 static int query_run(struct txn *t, struct disk_op *op) {
     struct read *rd = (struct read *)op;
     int rc = rd->call ? machine_query_waits(t, &rd->arc, rd->query.bytes, rd->query.size) : 0;
-    rc = rc ? rc : machine_query(t, &rd->arc, rd->query.bytes, rd->query.size, &rd->answer);
+    rc = rc ? rc : machine_query_at(t, &rd->arc, rd->applied, rd->query.bytes, rd->query.size, &rd->answer);
     return rc ? rc : rd->answer.error;
 }
 
@@ -179,6 +179,7 @@ static struct read *read_new(struct groups *g, uint32_t group) {
         rd->groups = g;
         rd->group = group;
         groups_arc(g, group, &rd->arc);
+        rd->applied = g->replicas[group] ? g->replicas[group]->applied_time : (struct machine_time){0};
         buf_init(&rd->query, PEER_BODY_MAX);
         buf_init(&rd->answer, QUERY_ANSWER_MAX);
     }

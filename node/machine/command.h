@@ -311,6 +311,7 @@ enum query_kind {
     QUERY_LEASES,  /* -> page_lease_next: all leases of the arc */
     QUERY_RENEW,   /* -> leases_decode: which of these leases are there. Whoever leads takes it for their renewal */
     QUERY_TXNS,    /* -> page_txn_next: what waits for decisions, and decisions that are waited for */
+    QUERY_PAST_TIMES, /* as PAST, and each row has its ended_ms (FEATURE_PAST_TIMES) */
     QUERY_KINDS
 };
 
@@ -370,6 +371,7 @@ struct list_entry {
     uint64_t size, modified_ms;
     struct digest digest;
     struct attributes attributes; /* but for the users' */
+    uint64_t ended_ms;            /* QUERY_PAST_TIMES: when it was replaced or removed, since 1970; otherwise 0 */
 };
 /* Pages are written row by row: a page is CBOR [status, more, count, rows...]; readers walk it with a cursor so that
  * nobody needs the whole page as structs. */

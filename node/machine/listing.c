@@ -46,6 +46,7 @@ void list_entry_set(struct list_entry *e, const struct name_head *h) {
     e->size = h->size;
     e->modified_ms = h->modified_ms;
     e->digest = h->digest;
+    e->ended_ms = 0;
     e->attributes = (struct attributes){.mode = h->attributes.mode, .changed_ns = h->attributes.changed_ns};
 }
 

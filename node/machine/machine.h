@@ -86,6 +86,10 @@ bool machine_known_answer(const struct machine_arc *arc, struct machine_time at,
 /* Answers a query into out; ERR_INVALID for one that cannot be decoded or is outside the arc; storage errors. Absence
  * and the like are inside the answer: every answer begins with a status (QUERY_NAME, QUERY_REF: [status, row?]). */
 int machine_query(struct txn *t, const struct machine_arc *arc, const uint8_t *query, size_t size, struct buf *out);
+/* The same for a replica whose last applied entry has the time `applied`. Only QUERY_PAST_TIMES needs that, to convert
+ * the group's time to the wall clock. */
+int machine_query_at(struct txn *t, const struct machine_arc *arc, struct machine_time applied, const uint8_t *query,
+                     size_t size, struct buf *out);
 /* Whether something in the arc refuses commands, or makes them wait, that nothing else would: a transaction over
  * several groups, or a lock that guards a name. Then no answer is known before it is applied. Errors of the storage. */
 int machine_has_holds(struct txn *t, const struct machine_arc *arc, bool *ret_has);

@@ -66,13 +66,16 @@ static struct buf *begin_row(struct page *p, uint64_t fields) {
 }
 
 void page_put_list(struct page *p, const struct list_entry *e) {
-    struct buf *b = begin_row(p, LIST_FIELDS);
+    struct buf *b = begin_row(p, LIST_FIELDS + (e->ended_ms > 0));
     cbor_put_text(b, e->key, e->key_size);
     fields_put_version(b, &e->version);
     cbor_put_uint(b, e->size);
     cbor_put_uint(b, e->modified_ms);
     fields_put_digest(b, &e->digest);
     fields_put_attributes(b, &e->attributes);
+    if (e->ended_ms > 0) {
+        cbor_put_uint(b, e->ended_ms);
+    }
 }
 
 void page_put_ref(struct page *p, const struct digest *d, const struct version *v, const struct ref_value *value) {
@@ -185,7 +188,8 @@ int page_list_next(struct page_reader *p, struct list_entry *out) {
     if (rc != 0) {
         return rc;
     }
-    cbor_expect_array(&r, LIST_FIELDS);
+    uint64_t fields = cbor_get_array(&r, LIST_FIELDS + 1);
+    cbor_require(&r, fields >= LIST_FIELDS);
     fields_get_key(&r, e.key, &e.key_size);
     cbor_require(&r, e.key_size > 0);
     fields_get_version(&r, &e.version);
@@ -193,6 +197,8 @@ int page_list_next(struct page_reader *p, struct list_entry *out) {
     e.modified_ms = cbor_get_uint(&r, UINT64_MAX);
     fields_get_digest(&r, &e.digest);
     fields_get_attributes(&r, &e.attributes);
+    e.ended_ms = fields > LIST_FIELDS ? cbor_get_uint(&r, UINT64_MAX) : 0;
+    cbor_require(&r, fields == LIST_FIELDS || e.ended_ms > 0);
     rc = row_end(p, &r);
     if (rc == 0) {
         *out = e;

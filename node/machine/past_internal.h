@@ -41,7 +41,7 @@ int past_walk_behind(struct past_walk *w, const struct name *n); /* behind all o
 int past_walk_next(struct past_walk *w);
 
 /* QUERY_PAST, QUERY_OVER */
-int machine_past_list(struct txn *t, const struct query *q, struct page *page);
+int machine_past_list(struct txn *t, struct machine_time applied, const struct query *q, struct page *page);
 int machine_past_over(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page);
 /* QUERY_VERSION: ERR_NOT_FOUND; the value of a row of NAMES or PAST. */
 int machine_version_find(struct txn *t, const struct name *n, const struct version *v, struct slice *ret_value);

@@ -39,6 +39,8 @@ int machine_version_find(struct txn *t, const struct name *n, const struct versi
 
 struct past_listing {
     struct txn *t;
+    struct machine_time applied;
+    bool with_times;
     struct page *page;
     struct row_key shard; /* what every row begins with, */
     struct row_key range; /* and those that are asked for: as much of the prefix as keys have */
@@ -68,6 +70,13 @@ static int first_listed(const struct past_listing *l, const struct query *q, str
     return begins ? txn_seek(l->t, TABLE_PAST, row_key_slice(&l->range), ret_key, NULL) : behind(l, q, ret_key);
 }
 
+/* The key holds the group's time, which keeps pace with the wall clock, also across restarts. */
+static uint64_t ended_wall_ms(const struct past_listing *l, struct slice key, uint64_t modified_ms) {
+    uint64_t sum_ms = l->applied.wall_ms + past_key_ended(key);
+    uint64_t ended_ms = sum_ms > l->applied.stamp_ms ? sum_ms - l->applied.stamp_ms : 0;
+    return ended_ms > modified_ms ? ended_ms : modified_ms;
+}
+
 static int list_row(const struct past_listing *l, struct slice key) {
     struct name_head head;
     struct list_entry e;
@@ -78,13 +87,18 @@ static int list_row(const struct past_listing *l, struct slice key) {
     }
     if (rc == 0 && slice_starts((struct slice){(const uint8_t *)head.key, head.key_size}, l->prefix)) {
         list_entry_set(&e, &head);
+        e.ended_ms = l->with_times ? ended_wall_ms(l, key, head.modified_ms) : 0;
         page_put_list(l->page, &e);
     }
     return rc;
 }
 
-int machine_past_list(struct txn *t, const struct query *q, struct page *page) {
-    struct past_listing l = {.t = t, .page = page, .prefix = {(const uint8_t *)q->name.key, q->name.key_size}};
+int machine_past_list(struct txn *t, struct machine_time applied, const struct query *q, struct page *page) {
+    struct past_listing l = {.t = t,
+                             .applied = applied,
+                             .with_times = q->kind == QUERY_PAST_TIMES,
+                             .page = page,
+                             .prefix = {(const uint8_t *)q->name.key, q->name.key_size}};
     struct slice key = {0};
     size_t indexed = l.prefix.size < NAME_PAST_KEY ? l.prefix.size : NAME_PAST_KEY;
     row_key_bucket(q->name.bucket, q->name.bucket_size, q->shard, &l.shard);

@@ -14,6 +14,7 @@
 struct asking {
     struct txn *t;
     const struct machine_arc *arc;
+    struct machine_time applied;
     const struct query *q;
     struct buf *out;
 };
@@ -240,7 +241,7 @@ static int fill_tickets(const struct asking *a, struct page *page) {
 }
 
 static int fill_past(const struct asking *a, struct page *page) {
-    return machine_past_list(a->t, a->q, page);
+    return machine_past_list(a->t, a->applied, a->q, page);
 }
 
 static int fill_over(const struct asking *a, struct page *page) {
@@ -650,6 +651,7 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_LEASES] = {4, put_leases, get_leases, leases_belong, page_of_leases},
     [QUERY_RENEW] = {1, put_renew, get_renew, renew_belongs, leases_left},
     [QUERY_TXNS] = {9, put_txns, get_txns, txns_belong, page_of_txns},
+    [QUERY_PAST_TIMES] = {FIELDS_NAME + 4, put_past, get_past, shard_belongs, page_of_past},
 };
 
 /* ---- all of them ---- */
@@ -700,7 +702,8 @@ bool query_renews(const uint8_t *bytes, size_t size, struct space_bytes *ret_lea
     return renews;
 }
 
-int machine_query(struct txn *t, const struct machine_arc *arc, const uint8_t *query, size_t size, struct buf *out) {
+int machine_query_at(struct txn *t, const struct machine_arc *arc, struct machine_time applied, const uint8_t *query,
+                     size_t size, struct buf *out) {
     struct query q;
     CHECK(arc->root || arc->first <= arc->last);
     if (query_decode(query, size, &q) != 0) {
@@ -710,10 +713,14 @@ int machine_query(struct txn *t, const struct machine_arc *arc, const uint8_t *q
     if (row->belongs ? !row->belongs(arc, &q) : !arc->root) {
         return ERR_INVALID;
     }
-    const struct asking a = {.t = t, .arc = arc, .q = &q, .out = out};
+    const struct asking a = {.t = t, .arc = arc, .applied = applied, .q = &q, .out = out};
     int rc = row->answer(&a);
     CHECK(rc != ERR_NOT_FOUND);
     return rc;
+}
+
+int machine_query(struct txn *t, const struct machine_arc *arc, const uint8_t *query, size_t size, struct buf *out) {
+    return machine_query_at(t, arc, (struct machine_time){0}, query, size, out);
 }
 
 /* ---- what has to be waited for ---- */

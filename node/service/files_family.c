@@ -223,17 +223,25 @@ static void listed(void *ctx, const struct files_result *result, const struct fi
         memcpy(rows[i].version, entries[i].version.bytes, sizeof(rows[i].version));
         memcpy(rows[i].digest, entries[i].digest.bytes, sizeof(rows[i].digest));
         rows[i].attributes = entries[i].attributes;
+        rows[i].ended_ms = entries[i].ended_ms;
     }
-    request_reply_rows(ctx, &(struct client_message){.kind = CLIENT_LIST, .u.list.more = more}, rows, count);
+    const struct service_request *r = ctx;
+    request_reply_rows(ctx, &(struct client_message){.kind = client_answer(r->operation->asked), .u.list.more = more},
+                       rows, count);
     free(rows);
 }
 
 static void ls_begin(struct service_request *r, const struct client_message *m) {
+    bool with_times = m->kind == CLIENT_LS_TIMES;
+    if (with_times && !request_needs(r, FEATURE_PAST_TIMES)) {
+        return;
+    }
     files_list(r->node->files, &(const struct files_list_params){.prefix = m->u.ls.prefix.bytes,
                                                                  .prefix_size = m->u.ls.prefix.size,
                                                                  .after = m->u.ls.after.bytes,
                                                                  .after_size = m->u.ls.after.size,
                                                                  .past = m->u.ls.past,
+                                                                 .with_times = with_times,
                                                                  .after_version = version_of(m->u.ls.after_version),
                                                                  .limit = m->u.ls.limit,
                                                                  .done = listed,
@@ -332,6 +340,7 @@ static const struct operation operations[] = {
      .held = compose_held,
      .abandon = compose_abandon},
     {.asked = CLIENT_LS, .name = "ls", .right = RIGHT_READ, .begin = ls_begin},
+    {.asked = CLIENT_LS_TIMES, .name = "ls", .right = RIGHT_READ, .begin = ls_begin},
     {.asked = CLIENT_STAT, .name = "stat", .right = RIGHT_READ, .begin = stat_begin},
     {.asked = CLIENT_RESTORE, .name = "undo", .right = RIGHT_WRITE, .begin = restore_begin},
     {.asked = CLIENT_BUCKETS, .name = "bucket ls", .right = RIGHT_READ, .begin = buckets_begin},

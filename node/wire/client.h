@@ -76,7 +76,9 @@
     X(HELLO, HELLO_REPLY, "optional: the socket protocol versions that the client supports")                          \
     X(HELLO_REPLY, NOTHING, "the newest socket protocol version that both support, and the node's versions")          \
     X(UPGRADE, UPGRADE_REPLY, "shows, holds, resumes or finalizes an upgrade")                                        \
-    X(UPGRADE_REPLY, NOTHING, "the versions of the responding node, and a row for each member")
+    X(UPGRADE_REPLY, NOTHING, "the versions of the responding node, and a row for each member")                       \
+    X(LS_TIMES, TIMES_LIST, "as LS, and kept versions have the time at which they ended")                             \
+    X(TIMES_LIST, NOTHING, "as LIST; ended_ms is 0 for a current version")
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, answer, about) CLIENT_##id,
@@ -307,6 +309,7 @@ struct client_entry {
     uint8_t version[16];
     uint8_t digest[32];
     struct attributes attributes; /* but for the users' */
+    uint64_t ended_ms;            /* TIMES_LIST only: when a kept version was replaced or removed, since 1970 */
 };
 
 struct client_bucket {

@@ -62,6 +62,14 @@ static const struct field entry_fields[] = {F_TEXT(struct client_entry, name, CL
                                             F_FIXED(struct client_entry, digest),
                                             F_PART(struct client_entry, attributes, attributes_schema)};
 static const struct schema entry_schema = {SCHEMA(struct client_entry, entry_fields)};
+static const struct field timed_entry_fields[] = {F_TEXT(struct client_entry, name, CLIENT_NAME_MAX),
+                                                  F_UINT(struct client_entry, size),
+                                                  F_UINT(struct client_entry, modified_ms),
+                                                  F_FIXED(struct client_entry, version),
+                                                  F_FIXED(struct client_entry, digest),
+                                                  F_PART(struct client_entry, attributes, attributes_schema),
+                                                  F_UINT(struct client_entry, ended_ms)};
+static const struct schema timed_entry_schema = {SCHEMA(struct client_entry, timed_entry_fields)};
 
 static const struct field version_fields[] = {F_TEXT(message, u.get.name, CLIENT_NAME_MAX),
                                               F_FIXED(message, u.get.version)};
@@ -262,6 +270,8 @@ static const struct schema schemas[CLIENT_KINDS] = {
     [CLIENT_RM] = {SCHEMA(message, rm_fields), .valid = rm_valid},
     [CLIENT_LS] = {SCHEMA(message, ls_fields)},
     [CLIENT_LIST] = {SCHEMA(message, list_fields), .rows = &entry_schema, .rows_max = CLIENT_LIST_MAX},
+    [CLIENT_LS_TIMES] = {SCHEMA(message, ls_fields)},
+    [CLIENT_TIMES_LIST] = {SCHEMA(message, list_fields), .rows = &timed_entry_schema, .rows_max = CLIENT_LIST_MAX},
     [CLIENT_STAT] = {SCHEMA(message, version_fields)},
     [CLIENT_RESTORE] = {SCHEMA(message, restore_fields)},
     [CLIENT_BUCKETS] = {SCHEMA(message, buckets_fields)},

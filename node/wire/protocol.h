@@ -16,7 +16,9 @@
 
 /* X(id, first protocol version, name in error messages). A feature stays off until the swarm's active version reaches
  * its row (I16). */
-#define FEATURES(X) X(VERSION_CHECKS, 7, "checking the versions of peers")
+#define FEATURES(X)                                        \
+    X(VERSION_CHECKS, 7, "checking the versions of peers") \
+    X(PAST_TIMES, 7, "reading files as of a past time")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

@@ -161,12 +161,18 @@ fails 2 "0.5" bucket set b size=0.5
 ok "growing files and files without a size are read correctly"
 
 s bucket create history versions=5
-create h/changed h/removed
+create h/changed h/removed h/early
 s sync h history/
+rm h/early
+s sync --delete h history/
 sleep 0.3 && then=@$(date +%s.%N) && sleep 0.3 # the three steps need distinct times
 cp -a h h.then
 echo later >h/changed && rm h/removed && create h/added
 s sync --delete h history/
+stop_node 1
+start 1
+echo again >h/changed
+s sync h history/
 is "$("$SHOAL" ls --at "$then" history/ | xargs)" "history/changed history/removed"
 s get -r --at "$then" history/ h.back
 diff -r h.then h.back || fail "get -r --at does not give the tree of that time"

@@ -630,6 +630,7 @@ static bool is_of_name(enum query_kind kind) {
 
 static struct query query_sample(enum query_kind kind) {
     struct query q = {.kind = kind};
+    kind = kind == QUERY_PAST_TIMES ? QUERY_PAST : kind; /* it has the same fields */
     if (is_of_name(kind)) {
         q.name = named("photos/2024");
     }

@@ -231,9 +231,10 @@ static void golden_root_commands(struct golden *g) {
 }
 
 static void golden_queries(struct golden *g) {
-    static const char *const names[QUERY_KINDS] = {
-        "name", "list", "pending", "refs",    "ref",   "used",    "outbox", "root",   "ticket", "tickets", "version",
-        "past", "over", "bucket",  "buckets", "space", "changes", "spaces", "leases", "renew",  "txns"};
+    static const char *const names[QUERY_KINDS] = {"name",   "list",   "pending", "refs",      "ref",     "used",
+                                                   "outbox", "root",   "ticket",  "tickets",   "version", "past",
+                                                   "over",   "bucket", "buckets", "space",     "changes", "spaces",
+                                                   "leases", "renew",  "txns",    "past-times"};
     const struct lease_name lease = {.space = {{5}}, .lease = 70000};
     struct buf leases;
     buf_init(&leases, GOLDEN_MAX);
@@ -451,7 +452,7 @@ static void test_encodings_are_as_checked_in(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 73);
+    assert_int_equal(g.count, 74);
     assert_int_equal(g.faults, 0);
 }
 
@@ -459,7 +460,7 @@ static void test_commands_withstand_damage(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, damage);
-    assert_int_equal(g.count, 73);
+    assert_int_equal(g.count, 74);
 }
 
 int main(void) {
