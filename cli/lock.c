@@ -81,27 +81,14 @@ int lock_transact(struct lock *l, const struct space_step *steps, uint32_t count
     return rc ? fail(l, rc) : 0;
 }
 
-static int set_fence(struct lock *l, const char *name, uint64_t token) {
+int lock_guard(struct lock *l, const char *name) {
     struct client_message answer;
-    struct client_message m = {.kind = CLIENT_GUARD, .u.put = {.name = client_text_of(name), .fence.token = token}};
+    struct client_message m = {.kind = CLIENT_GUARD, .u.put = {.name = client_text_of(name), .fence.token = l->token}};
     space_id_of(space_text_of(l->space), &m.u.put.fence.lock);
     int rc = reach(l);
     rc = rc ? rc : local_send(&l->local, &m);
     rc = rc < 0 ? rc : local_expect(&l->local, CLIENT_RESULT, &answer, NULL);
     return rc ? fail(l, rc) : 0;
-}
-
-/* If an exclusive holder's token is stale while it still holds the lock, no holder was ever given the higher token. */
-int lock_guard(struct lock *l, const char *name, bool *ret_reset) {
-    int rc = set_fence(l, name, l->token);
-    if (rc != ERR_STALE || l->shared) {
-        return rc;
-    }
-    rc = lock_renew(l);
-    rc = rc ? rc : set_fence(l, name, FENCE_NONE);
-    rc = rc ? rc : set_fence(l, name, l->token);
-    *ret_reset = rc == 0;
-    return rc ? rc : lock_renew(l);
 }
 
 static const char *key_of(uint64_t token, char key[LOCK_KEY_SIZE]) {

@@ -57,8 +57,8 @@ int lock_withdraw(struct lock *l, bool *ret_passed);
 /* Runs any other transaction in the same space. */
 int lock_transact(struct lock *l, const struct space_step *steps, uint32_t count, struct space_answer *a,
                   struct rows_reader *rows);
-/* Makes the file refuse lower tokens. Sets *ret_reset if it had to replace a token that the lock never issued. */
-int lock_guard(struct lock *l, const char *name, bool *ret_reset);
+/* Makes the file refuse lower tokens. Returns ERR_STALE if it has seen a higher one, which is never lowered. */
+int lock_guard(struct lock *l, const char *name);
 /* Whether a request that ended with `status` should be retried on the next node. *tries starts at 0. */
 bool lock_tries_next(const struct lock *l, int status, uint32_t *tries);
 void lock_close(struct lock *l);

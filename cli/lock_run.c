@@ -95,8 +95,7 @@ static void events_wait(const struct lock_run_events *e, uint64_t until_ms) {
     (void)poll(&(struct pollfd){.fd = e->all, .events = POLLIN}, 1, -1);
 }
 
-/* ---- the wait queue ------- ---------------------------------------------------------------------------------------
- */
+/* ---- the wait queue ---------------------------------------------------------------------------------------------- */
 
 static bool is_called_off(const struct lock_runner *t) {
     return is_ready(t->events.signals) || (t->p->owner_fd > 0 && is_ready(t->p->owner_fd));
@@ -296,25 +295,50 @@ static int guard_name(struct lock_runner *t, const char *name) {
     int rc;
     do {
         events_alarm(&t->events, deadline_of(t).term_ms);
-        bool reset = false;
-        rc = lock_guard(t->lock, name, &reset);
-        if (reset) {
-            cli_error("lock %s: warning: %s had a fencing token that this lock never issued; it was reset", t->p->name,
-                      name);
-        }
+        rc = lock_guard(t->lock, name);
         rc = rc == 0 && process_now_ms() >= due_ms(t->lock) ? lock_renew(t->lock) : rc;
     } while (lock_tries_next(t->lock, rc, &tries));
     return rc;
 }
 
-static int guard_names(struct lock_runner *t) {
+static int guard_names(struct lock_runner *t, const char **ret_name) {
     int rc = 0;
     for (uint32_t i = 0; i < t->p->guarded_count && rc == 0; i++) {
-        rc = guard_name(t, t->p->guarded[i]);
+        *ret_name = t->p->guarded[i];
+        rc = guard_name(t, *ret_name);
     }
-    if (rc != 0 && !is_ready(t->events.signals)) {
-        cli_error("%s", t->lock->error);
+    return rc;
+}
+
+/* Joins the wait queue again, for a token above every earlier revision of the lock. */
+static int acquire_again(struct lock_runner *t) {
+    struct lock *l = t->lock;
+    (void)leave(t, false); /* after a failure, the old slot expires with its lease */
+    lock_close(l);
+    l->interrupt_fd = t->events.all;
+    l->token = l->nonce = 0;
+    return acquire(t);
+}
+
+/* A file may have a token that the lock never issued. Lowering it is unsafe, because the request could be delayed until
+ * a later holder has guarded the file. An exclusive holder therefore takes a higher token instead. */
+static int acquire_and_guard(struct lock_runner *t, bool *ret_guarded) {
+    struct lock *l = t->lock;
+    const char *name = NULL;
+    int rc = l->token == 0 ? acquire(t) : 0;
+    int guard_rc = rc ? 0 : guard_names(t, &name);
+    if (guard_rc == ERR_STALE && !l->shared) {
+        rc = acquire_again(t);
+        guard_rc = rc ? 0 : guard_names(t, &name);
     }
+    if (guard_rc == ERR_STALE && !l->shared && lock_renew(l) == 0) {
+        cli_error("lock %s: %s has a fencing token that this lock never issued; stop the writer that uses it, then "
+                  "remove the guard by writing the file with 'shoal put --fence none'",
+                  t->p->name, name);
+    } else if (guard_rc != 0 && !is_ready(t->events.signals)) {
+        cli_error("%s", l->error);
+    }
+    *ret_guarded = guard_rc == 0;
     return rc;
 }
 
@@ -323,8 +347,7 @@ static int run(struct lock_runner *t) {
     char token[24];
     bool lost = false;
     (void)snprintf(token, sizeof(token), "%" PRIu64, t->lock->token);
-    if (setenv("SHOAL_LOCK", p->name, 1) != 0 || setenv("SHOAL_FENCE", token, 1) != 0 || guard_names(t) != 0 ||
-        is_called_off(t)) {
+    if (setenv("SHOAL_LOCK", p->name, 1) != 0 || setenv("SHOAL_FENCE", token, 1) != 0 || is_called_off(t)) {
         (void)leave(t, false);
         return LOCK_EXIT_FAILED;
     }
@@ -359,10 +382,13 @@ int lock_run(const struct lock_run_params *p) {
     }
 
     t.lock->interrupt_fd = t.events.all;
-    rc = p->lock->token == 0 ? acquire(&t) : 0;
-    if (rc == 0 && !p->argv) {
-        exit_code = guard_names(&t) == 0 ? CLI_DONE : (int)LOCK_EXIT_FAILED;
-        if (!p->stays || exit_code != CLI_DONE) {
+    bool guarded = false;
+    rc = acquire_and_guard(&t, &guarded);
+    if (rc == 0 && !guarded) {
+        (void)leave(&t, false);
+    } else if (rc == 0 && !p->argv) {
+        exit_code = CLI_DONE;
+        if (!p->stays) {
             (void)leave(&t, true);
         }
     } else if (rc == 0) {

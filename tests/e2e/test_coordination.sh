@@ -73,13 +73,14 @@ done
 expect 3 "verifying a token leaves no space" "$SHOAL" space stat lock/once
 # A revision of the lock's space passes that check, although it is no token and is above the waiter's.
 token=$("$SHOAL" lock acquire once --ttl 10m)
-"$SHOAL" lock --guard f/guarded once -- sh -c '"$0" put --fence "once:$SHOAL_FENCE" both f/guarded' "$SHOAL" 2>said &
+"$SHOAL" lock --guard f/guarded once -- sh -c '"$0" put --fence "once:$SHOAL_FENCE" both f/guarded && echo $SHOAL_FENCE' "$SHOAL" >issued &
 waiter=$!
 wait_for 20 "the waiter joins" sh -c '"$0" lock once | grep -q waits' "$SHOAL"
-"$SHOAL" put --fence "once:$("$SHOAL" kv put --json lock/once other x | jq .revision)" both f/guarded
+stored=$("$SHOAL" kv put --json lock/once other x | jq .revision)
+"$SHOAL" put --fence "once:$stored" both f/guarded
 "$SHOAL" lock release once "$token"
 expect 0 "a stored token that was never issued" wait $waiter
-grep -q "was reset" said || fail "the reset is not reported"
+[ "$(tail -n 1 issued)" -gt "$stored" ] || fail "the file's token was lowered"
 "$SHOAL" lock acquire crashed --ttl 2s >/dev/null
 wait_for 20 "an abandoned lock space is removed" sh -c '"$0" lock ls && ! "$0" space ls | grep -q lock/crashed' "$SHOAL" >/dev/null
 expect 1 "an old token is still refused" "$SHOAL" rm --fence "once:$before" f/guarded
