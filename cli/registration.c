@@ -353,6 +353,7 @@ static _Noreturn void restore(const char *dir, pid_t node) {
     struct pollfd node_exit = {.fd = process_watch(node), .events = POLLIN};
     int rc = ERR_UNREACHABLE;
     (void)prctl(PR_SET_NAME, "shoal-service"); /* ps(1) would otherwise show a second node */
+    (void)unsetenv("NOTIFY_SOCKET");           /* checks must not report to the node's service manager */
     while (node_exit.fd >= 0 && cli_exit_of(rc) == CLI_UNAVAILABLE && poll(&node_exit, 1, PAUSE_MS) == 0) {
         struct local l;
         rc = local_open(&l, command_service.name, dir, -1);

@@ -47,26 +47,40 @@ static bool sync_directory(const char *path) {
     return synced;
 }
 
-static bool save_check(const struct registration_params *p, const char *token) {
+static bool save_check(const struct registration_params *p, const char *token, const char *record) {
     char path[PATH_SIZE], directory[CLI_DIR_MAX];
     struct stat st;
     if (stat(p->dir, &st) != 0 || st.st_uid != geteuid() || !getcwd(directory, sizeof(directory)) ||
         (mkdir(check_path(p->dir, "", path), 0700) != 0 && errno != EEXIST)) {
         return false;
     }
-    json_t *saved = json_pack("{s:s,s:s,s:s?}", "check", p->check, "directory", directory, "path", getenv("PATH"));
+    json_t *saved = json_pack("{s:s,s:s,s:s?,s:s}", "check", p->check, "directory", directory, "path", getenv("PATH"),
+                              "record", record);
     int fd = saved ? open(check_path(p->dir, token, path), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
     bool written = fd >= 0 && json_dumpfd(saved, fd, 0) == 0 && fsync(fd) == 0;
     json_decref(saved);
     return close(fd) == 0 && written && sync_directory(check_path(p->dir, "", path)) && sync_directory(p->dir);
 }
 
-/* Enters the check's working directory and sets its PATH. The result lasts as long as the process. */
-static const char *load_check(const char *dir, const char *token) {
-    char path[PATH_SIZE];
+/* Returns NULL unless only this user can have written the file. */
+static json_t *load_private(const char *path) {
     struct stat st;
-    json_t *saved =
-        stat(check_path(dir, token, path), &st) == 0 && st.st_uid == geteuid() ? json_load_file(path, 0, NULL) : NULL;
+    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    bool trusted = fd >= 0 && fstat(fd, &st) == 0 && st.st_uid == geteuid() && !(st.st_mode & (S_IWGRP | S_IWOTH));
+    json_t *json = trusted ? json_loadfd(fd, 0, NULL) : NULL;
+    close(fd);
+    return json;
+}
+
+/* Enters the check's working directory and sets its PATH. The result lasts as long as the process. Any client can write
+ * a record, so the check runs only for the exact record that was saved with it. */
+static const char *load_check(const char *dir, const char *token, struct space_bytes record) {
+    char path[PATH_SIZE];
+    json_t *saved = load_private(check_path(dir, token, path));
+    const char *original = json_string_value(json_object_get(saved, "record"));
+    if (!original || strlen(original) != record.size || memcmp(original, record.bytes, record.size) != 0) {
+        return NULL;
+    }
     const char *directory = json_string_value(json_object_get(saved, "directory"));
     const char *search = json_string_value(json_object_get(saved, "path"));
     if (!directory || (chdir(directory) != 0 && chdir("/") != 0) || (search && setenv("PATH", search, 1) != 0)) {
@@ -95,7 +109,6 @@ int service_record_save(struct local *l, const struct registration_params *p, st
     }
     arc4random_buf(random_bytes, sizeof(random_bytes));
     hex_encode(random_bytes, sizeof(random_bytes), out->token);
-    *ret_restorable = !is_private || save_check(p, out->token);
     json_t *record =
         json_pack(RECORD_FORMAT, "node", node, "token", out->token, "name", p->name, "address", p->address, "check",
                   p->check && !is_private ? p->check : "", "private", is_private, "insecure", p->insecure, "tags",
@@ -107,6 +120,7 @@ int service_record_save(struct local *l, const struct registration_params *p, st
         (void)snprintf(l->error, sizeof(l->error), "service %s: the address or check is not valid UTF-8", p->name);
         return ERR_INVALID;
     }
+    *ret_restorable = !is_private || save_check(p, out->token, text);
     const struct space_step step = {
         .when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = key_of(p, key), .value = space_bytes_of(text)};
     rc = spaces_ask(l, SERVICE_RECORD_SPACE, &step, 1, &a, &rows);
@@ -198,7 +212,7 @@ static _Noreturn void resume(const struct record_restorer *r, const struct space
     struct local l;
     char *absolute = realpath(r->dir, NULL);
     p->dir = absolute ? absolute : r->dir;
-    if (!service_record_claim(record) || (is_private && !(p->check = load_check(p->dir, record->token)))) {
+    if ((is_private && !(p->check = load_check(p->dir, record->token, row->value))) || !service_record_claim(record)) {
         _exit(0);
     }
     int rc = local_open(&l, command_service.name, p->dir, -1);
