@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
@@ -25,6 +26,7 @@ struct command_monitor {
     const struct supervisor_params *params;
     char cgroup[CGROUP_PATH_SIZE];
     int socket_fd, signal_fd, timer_fd;
+    int start_fd;     /* an eventfd that lets the command start */
     int *start_error; /* shared with the command until it execs */
     pid_t command, group;
     pid_t own_group; /* `group` if it is not the caller's, otherwise 0 */
@@ -52,11 +54,12 @@ static _Noreturn void fail_to_start(int socket_fd) {
 static _Noreturn void run_command(const struct command_monitor *m, bool shares_group, pid_t parent) {
     const struct supervisor_params *p = m->params;
     sigset_t none;
+    eventfd_t go;
     bool ready = (shares_group || setpgid(0, 0) == 0) && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0;
     for (int fd = 0; fd <= STDERR_FILENO; fd++) {
         ready = ready && (p->stdio[fd] == 0 || dup2(p->stdio[fd], fd) == fd);
     }
-    if (getppid() != parent || process_now_ms() >= m->deadline.term_ms) {
+    if (getppid() != parent || eventfd_read(m->start_fd, &go) != 0 || process_now_ms() >= m->deadline.term_ms) {
         _exit(EXIT_CANNOT_EXECUTE);
     }
     ready = ready && sigemptyset(&none) == 0 && sigprocmask(SIG_SETMASK, &none, NULL) == 0;
@@ -86,8 +89,10 @@ static bool start_command(struct command_monitor *m) {
     CHECK(sigemptyset(&exits) == 0 && sigaddset(&exits, SIGCHLD) == 0);
     m->signal_fd = signalfd(-1, &exits, SFD_CLOEXEC | SFD_NONBLOCK);
     m->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC);
+    m->start_fd = eventfd(0, EFD_CLOEXEC);
     m->start_error = mmap(NULL, sizeof(int), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    if (m->signal_fd < 0 || m->timer_fd < 0 || m->start_error == MAP_FAILED || prctl(PR_SET_CHILD_SUBREAPER, 1) != 0) {
+    if (m->signal_fd < 0 || m->timer_fd < 0 || m->start_fd < 0 || m->start_error == MAP_FAILED ||
+        prctl(PR_SET_CHILD_SUBREAPER, 1) != 0) {
         return false;
     }
     m->command = cgroup_fork(m->cgroup);
@@ -102,8 +107,9 @@ static bool start_command(struct command_monitor *m) {
     if (!shares_group) {
         (void)setpgid(m->command, m->command); /* fails only if the command has done it already */
     }
-    /* A signal to the caller's process group or session must not reach the monitor. */
-    CHECK(setsid() > 0);
+    /* A signal to the caller's process group or session must not reach the monitor. Until that is so,
+     * one SIGKILL could end the monitor and the backstop, and the command's children would outlive them. */
+    CHECK(setsid() > 0 && eventfd_write(m->start_fd, 1) == 0);
     /* The monitor must not hold pipes or sockets open that others wait on. */
     CHECK(dup2(m->socket_fd, STDIN_FILENO) >= 0);
     m->socket_fd = STDIN_FILENO;

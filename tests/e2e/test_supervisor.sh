@@ -49,6 +49,14 @@ kill -KILL "$(cat monitor)"
 expect 76 "the monitor is killed" wait "$holder"
 flock -n busy true || fail "a worker outlives the monitor"
 
+# Where strace works, it widens the time in which a signal to the caller's process group would reach the monitor.
+slowly='strace -f -o /dev/null -e trace=setsid -e inject=setsid:delay_enter=300000'
+# shellcheck disable=SC2086 # a list
+[ -z "${SANITIZE:-}" ] && $slowly true 2>/dev/null || slowly=
+# shellcheck disable=SC2086
+expect 0 "a command starts after its monitor has left the caller's session" \
+    $slowly "$SHOAL" lock m -- sh -c 'read -r _ _ _ _ _ session _ </proc/$PPID/stat; [ "$session" = $PPID ]'
+
 "$SHOAL" lock m -- bash -c 'seq 1000 > >(sleep 0.3; cat >out)'
 [ "$(wc -l <out)" -eq 1000 ] || fail "the lock does not wait for descendants"
 rm started
