@@ -15,7 +15,6 @@
 #include "node/base/container.h"
 
 #define LASTS_MS 15000
-#define LOCKS "lock/"
 #define NAMES_BYTES_MAX (64u << 20) /* of all locks that are listed */
 #define GUARDED_MAX 64
 
@@ -100,7 +99,7 @@ static int list_lock(struct lock_command *t, struct local *l, const char *space)
 }
 
 static void note_lock(void *ctx, const struct client_space *e) {
-    if (e->name.size > strlen(LOCKS) && memcmp(e->name.bytes, LOCKS, strlen(LOCKS)) == 0 &&
+    if (e->name.size > strlen(LOCK_SPACES) && memcmp(e->name.bytes, LOCK_SPACES, strlen(LOCK_SPACES)) == 0 &&
         (e->state.leases > 0 || e->state.keys == 0)) {
         buf_append(ctx, e->name.bytes, e->name.size);
         buf_append(ctx, "", 1);

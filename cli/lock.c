@@ -181,7 +181,8 @@ int lock_leave(struct lock *l) {
     struct space_answer a;
     struct rows_reader rows;
     struct space_row row;
-    int rc = lock_transact(l, steps, l->slots == 1 ? 2 : 1, &a, &rows);
+    const bool removes = strncmp(l->space, LOCK_SPACES, strlen(LOCK_SPACES)) == 0;
+    int rc = lock_transact(l, steps, removes ? 2 : 1, &a, &rows);
     if (rc != 0) {
         return rc;
     }
@@ -189,8 +190,9 @@ int lock_leave(struct lock *l) {
     if (rows_next(&rows, &row) != 0 || row.step != 0 || (l->slots > 0 && a.changes < SLOT_KEYS)) {
         return ERR_EXPIRED;
     }
-    if (l->slots == 1 && !a.more) {
-        spaces_remove_unused(&l->local, l->space);
+    if (removes && !a.more) { /* waiting would add a third commit to every uncontended lock */
+        (void)spaces_send_removal(&l->local, l->space);
+        lock_close(l);
     }
     return 0;
 }

@@ -12,6 +12,7 @@
 #define LOCK_WHO_MAX 200
 #define LOCK_SLOTS_MAX 1000
 #define LOCK_OTHERS_MAX 16
+#define LOCK_SPACES "lock/" /* the prefix of the spaces of locks */
 /* The keys of the space, in their order. Clients of every release share them, so they cannot change. */
 #define LOCK_LIMIT "limit"        /* the size of a semaphore or barrier */
 #define LOCK_PASSED "line-passed" /* the last token that has passed a barrier */
@@ -50,7 +51,8 @@ void lock_set_holder(struct lock *l, const char *as, pid_t process);
 int lock_join(struct lock *l);
 /* Also returns ERR_EXPIRED if another client has removed the slot's key. */
 int lock_renew(struct lock *l);
-/* The last client to leave a lock or an election also removes its space. */
+/* The last client to leave a lock also removes its space. An election keeps its space, because a removal would reset
+ * the watches that follow its leader. */
 int lock_leave(struct lock *l);
 /* Leaves a barrier, and reports whether this party was counted in a group that passed. It may be retried. */
 int lock_withdraw(struct lock *l, bool *ret_passed);

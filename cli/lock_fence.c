@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/lock.h"
 #include "cli/parse.h"
 #include "cli/spaces.h"
 
@@ -38,7 +39,7 @@ int lock_fence_verify(struct cli_args *args, const char *text) {
     if (!colon || parse_count(colon + 1, 1, INT64_MAX, &token) != 0) {
         return CLI_END;
     }
-    (void)snprintf(space, sizeof(space), "lock/%.*s", (int)(colon - text), text);
+    (void)snprintf(space, sizeof(space), LOCK_SPACES "%.*s", (int)(colon - text), text);
     int rc = local_open(&l, args->command->name, args->dir, -1);
     l.patience_ms = TIMEOUT_MS;
     rc = rc ? rc : read_revision(&l, space, &revision);

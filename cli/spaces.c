@@ -148,11 +148,15 @@ int spaces_ask_once(struct local *l, const char *space, const char *id, const st
     return rc;
 }
 
-void spaces_remove_unused(struct local *l, const char *space) {
+int spaces_send_removal(struct local *l, const char *space) {
     const struct client_message m = {.kind = CLIENT_SPACE_SET,
                                      .u.space = {.name = space_text_of(space), .removes = true}};
+    return local_send(l, &m);
+}
+
+void spaces_remove_unused(struct local *l, const char *space) {
     struct client_message answer;
-    if (local_send(l, &m) >= 0) {
+    if (spaces_send_removal(l, space) >= 0) {
         (void)local_expect(l, CLIENT_RESULT, &answer, NULL);
     }
 }

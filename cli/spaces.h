@@ -56,6 +56,8 @@ int spaces_read_all(struct local *l, const struct spaces_read *r, struct space_a
 /* Removes the space if it has no keys or leases; the node checks that atomically. Revisions, and so fencing tokens,
  * come from the group's log and keep rising afterwards. A failure only leaves an empty space behind. */
 void spaces_remove_unused(struct local *l, const char *space);
+/* The same without waiting for the response. The caller must close the connection next. */
+int spaces_send_removal(struct local *l, const char *space);
 
 /* All that there are. */
 int spaces_each(struct local *l, void (*each)(void *ctx, const struct client_space *space), void *ctx);

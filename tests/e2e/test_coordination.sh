@@ -63,7 +63,8 @@ done
 ok "both parties pass a barrier, or neither"
 
 before=$("$SHOAL" lock once -- sh -c 'echo $SHOAL_FENCE')
-expect 3 "an unused lock space is removed" "$SHOAL" space stat lock/once
+wait_for 20 "an unused lock space is removed" sh -c '"$0" space stat lock/once; [ $? -eq 3 ]' "$SHOAL" >/dev/null 2>&1
+expect 0 "an election keeps its space, and with it the history for watchers" "$SHOAL" space stat elect/e
 [ "$("$SHOAL" lock once -- sh -c 'echo $SHOAL_FENCE')" -gt "$before" ] || fail "a token did not rise"
 echo x | "$SHOAL" put - f/guarded
 for line in 'put both f/guarded' 'rm f/guarded' 'mv f/guarded f/moved' 'cp f/guarded f/copy'; do
