@@ -120,7 +120,7 @@ const struct cli_command command_rm = {
              "                        '--fence none' removes the name's guard.\n"
              "  -d, --data DIR        Use the node whose data directory is DIR.\n"
              "\n"
-             "A removed file is kept for one hour, unless 'shoal bucket set' says otherwise or a disk is nearly\n"
+             "A removed file is kept for one hour, unless its bucket has another setting or a disk is nearly\n"
              "full. Until then, 'shoal undo' restores it. If one name fails, rm continues with the next.\n",
     .run = rm_run,
 };

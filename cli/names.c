@@ -32,7 +32,8 @@ static const char *names_broken_rule(const char *text) {
         return "a bucket name begins with a-z or 0-9";
     }
     const char *key = slash ? slash + 1 : text;
-    return key[0] == '\0' ? "there is no key" : "a key must be UTF-8 without control characters";
+    return key[0] == '\0' ? "there is no key; for everything in a bucket, use the command with -r"
+                          : "a key must be UTF-8 without control characters";
 }
 
 static const char *without_scheme(const char *text) {
