@@ -127,15 +127,37 @@ static int drain_tell(struct drain *d) {
     return cli_finish_output();
 }
 
+/* If fewer nodes than replicas remain, no node is left to take over the replicas: they are dropped. */
 static int drain_forecast(struct drain *d) {
-    struct client_member row;
-    char bytes[FORMAT_SIZE_MAX];
-    int rc = drain_look(d, &row);
+    const struct client_message request = {.kind = CLIENT_STATUS};
+    struct client_message m;
+    struct rows_reader rows;
+    struct client_member row, leaving = {0};
+    uint32_t remaining = 0;
+    int rc = local_send(&d->local, &request);
+    rc = rc < 0 ? rc : local_expect(&d->local, CLIENT_STATUS_REPLY, &m, &rows);
     if (rc != 0) {
         return local_complain(&d->local, rc);
     }
-    format_size(row.used, bytes);
-    printf("node %u may drain: %u groups would move to other nodes, about %s\n", d->node, row.replicas, bytes);
+    uint32_t node = d->node > 0 ? d->node : m.u.status_reply.self, replicas = m.u.status_reply.replicas;
+    while ((rc = rows_next(&rows, &row)) == 0) {
+        if (row.node == node) {
+            leaving = row;
+        } else if (row.state == MEMBER_UP) {
+            remaining++;
+        }
+    }
+    if (rc != ERR_NOT_FOUND || leaving.node == 0) {
+        return local_complain(&d->local, local_broken(&d->local));
+    }
+    if (remaining < replicas) {
+        printf("node %u may drain, but every arc would be left with %u of %u replicas; add a node first\n", node,
+               remaining, replicas);
+    } else {
+        char bytes[FORMAT_SIZE_MAX];
+        format_size(leaving.used, bytes);
+        printf("node %u may drain: %u groups would move to other nodes, about %s\n", node, leaving.replicas, bytes);
+    }
     return cli_finish_output();
 }
 

@@ -104,6 +104,31 @@ static void a_dry_run_drains_nothing(void **state) {
     assert_string_equal(f->out, "node 2 may drain: 7 groups would move to other nodes, about 0 B\n");
 }
 
+static void a_dry_run_reports_when_replicas_would_be_dropped(void **state) {
+    struct fixture *f = *state;
+    const struct client_message m = {.kind = CLIENT_STATUS_REPLY, .u.status_reply = {.self = 2, .replicas = 3}};
+    const struct client_member members[] = {{.node = 1, .state = MEMBER_UP},
+                                            {.node = 2, .state = MEMBER_UP, .replicas = 7},
+                                            {.node = 3, .state = MEMBER_GONE},
+                                            {.node = 4, .state = MEMBER_UP},
+                                            {.node = 5, .state = MEMBER_UP}};
+    const char *const expected[] = {
+        "node 2 may drain, but every arc would be left with 2 of 3 replicas; add a node first\n",
+        "node 2 may drain: 7 groups would move to other nodes, about 0 B\n"};
+    for (uint32_t spare = 0; spare < 2; spare++) {
+        struct buf b;
+        START(f, &command_drain, "--dry-run");
+        expect_change(f, CLIENT_MAY_DRAIN, 0, false);
+        answer_result(f, 0, "");
+        receive(f, CLIENT_STATUS);
+        buf_init(&b, PREFIX_SIZE + FRAME_MAX);
+        client_encode_rows(&m, members, 4 + spare, &b);
+        send_buf(f, &b);
+        assert_int_equal(finish(f), CLI_DONE);
+        assert_string_equal(f->out, expected[spare]);
+    }
+}
+
 static void whether_a_node_may_stop_is_its_exit_status(void **state) {
     struct fixture *f = *state;
     START(f, &command_ok_to_stop, "2");
@@ -166,6 +191,7 @@ int main(void) {
         TEST(drain_need_not_wait),
         TEST(drain_is_cancelled),
         TEST(a_dry_run_drains_nothing),
+        TEST(a_dry_run_reports_when_replicas_would_be_dropped),
         TEST(whether_a_node_may_stop_is_its_exit_status),
         TEST(an_interrupted_drain_goes_on),
         TEST(a_refused_drain_says_why),
