@@ -48,7 +48,7 @@ static int maintain_do(struct local *l, const struct cli_member *member, struct 
     if (lasts_ms == 0) {
         printf("node %u is not in maintenance\n", request->u.member.node);
     } else if (led == 0) {
-        printf("node %u is in maintenance for %s, and leads nothing\n", request->u.member.node, span);
+        printf("node %u is in maintenance for %s, and leads no groups\n", request->u.member.node, span);
     } else {
         printf("node %u is in maintenance for %s, and still leads %u arcs that no other node can lead yet\n",
                request->u.member.node, span, led);

@@ -490,7 +490,7 @@ const struct cli_command command_node = {
              "  --replicas N           Refuse to start unless the swarm keeps N replicas.\n"
              "  --out-after TIME       Copy an unreachable node's data to other nodes after this timeout\n"
              "                         (default: 10m; 0 for never). Use the same value on all nodes.\n"
-             "  --reads quorum|lease   Confirm each read with a quorum (default), or let a leader answer alone\n"
+             "  --reads quorum|lease   Confirm each read with a quorum (default), or let a leader serve reads\n"
              "                         for 0.12 s after a quorum replied. Leases are correct only if all clocks\n"
              "                         run at the same rate within 20% and no machine is suspended or migrated.\n"
              "  --upgrade auto|hold    With hold, postpone the finalization of an upgrade that is pending at this\n"

@@ -27,7 +27,7 @@ refused 2 '--for TIME or --end' "one without a time" "$SHOAL" maintain -d "$work
 expect 0 "a node may be stopped" "$SHOAL" ok-to-stop -d "$work/1" barn
 grep -q "shoal maintain 3 --for 1h" "$work/stdout" || fail "ok-to-stop does not say how to tell the others"
 expect 0 "it is in maintenance" "$SHOAL" maintain -d "$work/1" barn --for 1h
-[ "$(cat "$work/stdout")" = "node 3 is in maintenance for 60 min, and leads nothing" ] || fail "it says: $(cat "$work/stdout")"
+[ "$(cat "$work/stdout")" = "node 3 is in maintenance for 60 min, and leads no groups" ] || fail "it says: $(cat "$work/stdout")"
 
 kill_nodes 3
 wait_for 40 "it is away for longer than others wait" silent_for 1 3 $((GRACE_MS * 8 / 5))
