@@ -159,7 +159,7 @@ static void finish(struct health_check *h) {
     if (h->output_fd >= 0) {
         close(h->output_fd);
     }
-    const int code = supervisor_exit_code(&h->supervisor.result);
+    const int code = process_exit_code(h->supervisor.result.status);
     h->running = false;
     h->passed = code == 0;
     int size = h->passed && h->is_command ? 0 : (int)h->output_size;

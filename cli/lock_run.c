@@ -286,7 +286,7 @@ static int supervise(struct lock_runner *t, bool *ret_lost) {
         (void)raise(SIGINT); /* stays pending until the lock is released, and then stops a calling script */
     }
     *ret_lost = s.result.cut_short;
-    return supervisor_exit_code(&s.result);
+    return process_exit_code(s.result.status);
 }
 
 /* Fences out earlier holders that have not noticed the loss of their lease. */

@@ -300,7 +300,7 @@ static void registration_init(struct registration *r, struct local *l, const str
 static void undo_record(const struct registration *r) {
     struct local l;
     bool removed;
-    if (local_open(&l, command_service.name, r->p->dir, -1) == 0) {
+    if (local_open(&l, REGISTRATION_COMMAND, r->p->dir, -1) == 0) {
         l.patience_ms = KNOWN_SILENCE_MS;
         (void)service_record_remove(&l, r->p, &r->record, &removed);
     }
@@ -356,7 +356,7 @@ static _Noreturn void restore(const char *dir, pid_t node) {
     (void)unsetenv("NOTIFY_SOCKET");           /* checks must not report to the node's service manager */
     while (node_exit.fd >= 0 && cli_exit_of(rc) == CLI_UNAVAILABLE && poll(&node_exit, 1, PAUSE_MS) == 0) {
         struct local l;
-        rc = local_open(&l, command_service.name, dir, -1);
+        rc = local_open(&l, REGISTRATION_COMMAND, dir, -1);
         rc = rc ? rc : service_record_restore(&l, dir, keep_restored);
         local_close(&l);
     }

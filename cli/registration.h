@@ -9,6 +9,7 @@
 #include "cli/health_check.h"
 #include "cli/spaces.h"
 
+#define REGISTRATION_COMMAND "service" /* the prefix of error messages */
 #define REGISTRATION_LISTED "service"
 #define REGISTRATION_KNOWN "known-service"
 

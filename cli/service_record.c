@@ -215,7 +215,7 @@ static _Noreturn void resume(const struct record_restorer *r, const struct space
     if ((is_private && !(p->check = load_check(p->dir, record->token, row->value))) || !service_record_claim(record)) {
         _exit(0);
     }
-    int rc = local_open(&l, command_service.name, p->dir, -1);
+    int rc = local_open(&l, REGISTRATION_COMMAND, p->dir, -1);
     while (rc == 0 && ((rc = take_over(&l, row, record)) == ERR_UNSURE || cli_exit_of(rc) == CLI_UNAVAILABLE) &&
            local_usable(&l)) {
         rc = (int)sleep(1);

@@ -185,7 +185,7 @@ static bool reap(struct command_monitor *m) {
         if (pid == m->command && !m->exited) {
             m->exited = true;
             m->result.status = status;
-            int signal = supervisor_exit_code(&m->result) - 128;
+            int signal = process_exit_code(status) - 128;
             if (is_interrupt(signal)) {
                 terminate_uninterrupted(m, signal);
             }

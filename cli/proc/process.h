@@ -14,6 +14,8 @@ struct process_info {
 
 /* Milliseconds of a monotonic clock that also runs while the machine is suspended. */
 uint64_t process_now_ms(void);
+/* Converts a status of wait(2) to the exit status that a shell would report. */
+int process_exit_code(int status);
 /* Whether /proc is mounted and shows this PID namespace. */
 bool process_has_proc(void);
 /* Reads /proc/PID/stat. Returns false if the process is not visible there. */

@@ -66,7 +66,3 @@ void supervisor_wait(struct supervisor *s) {
     s->fd = -1;
     s->backstop = 0;
 }
-
-int supervisor_exit_code(const struct supervisor_result *result) {
-    return WIFSIGNALED(result->status) ? 128 + WTERMSIG(result->status) : WEXITSTATUS(result->status);
-}

@@ -58,7 +58,5 @@ void supervisor_set_deadline(const struct supervisor *s, struct supervisor_deadl
 void supervisor_signal(const struct supervisor *s, int signal, bool from_terminal);
 /* Waits until the command and its descendants have exited, sets `result`, and releases everything. */
 void supervisor_wait(struct supervisor *s);
-/* The exit status that a shell would report. */
-int supervisor_exit_code(const struct supervisor_result *result);
 
 #endif
