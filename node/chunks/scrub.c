@@ -75,17 +75,17 @@ static void fire_after(struct scrub *s, uint64_t ms) {
 
 /* ---- the row ---------------------------------------------------------------------------------------------------- */
 
-static void encode(const struct scrub *s, struct buf *b) {
-    const struct chunks_scrub *i = &s->info;
+void scrub_row_encode(const struct scrub_row *row, struct buf *b) {
+    const struct chunks_scrub *i = &row->info;
     cbor_put_array(b, 13);
     cbor_put_uint(b, SCRUB_FORMAT);
     cbor_put_uint(b, i->rate);
     cbor_put_uint(b, i->ended_ms);
-    cbor_put_uint(b, s->last_began_ms);
+    cbor_put_uint(b, row->last_began_ms);
     cbor_put_bool(b, i->running);
-    cbor_put_bool(b, s->asked);
-    cbor_put_uint(b, s->place.stage);
-    cbor_put_bytes(b, s->place.key, s->place.key_size);
+    cbor_put_bool(b, row->asked);
+    cbor_put_uint(b, row->place.stage);
+    cbor_put_bytes(b, row->place.key, row->place.key_size);
     cbor_put_uint(b, i->rows);
     cbor_put_uint(b, i->chunks);
     cbor_put_uint(b, i->found);
@@ -93,7 +93,7 @@ static void encode(const struct scrub *s, struct buf *b) {
     cbor_put_uint(b, i->last_chunks);
 }
 
-static int decode(struct scrub *s, struct slice value) {
+int scrub_row_decode(struct slice value, struct scrub_row *out) {
     struct chunks_scrub i = {0};
     struct scrub_place place = {0};
     struct cbor_reader r;
@@ -118,11 +118,26 @@ static int decode(struct scrub *s, struct slice value) {
     if (place.key_size > 0) {
         memcpy(place.key, key, place.key_size);
     }
-    s->info = i;
-    s->asked = asked;
-    s->place = place;
-    s->last_began_ms = began_ms;
+    *out = (struct scrub_row){.info = i, .last_began_ms = began_ms, .asked = asked, .place = place};
     return 0;
+}
+
+static void encode(const struct scrub *s, struct buf *b) {
+    const struct scrub_row row = {
+        .info = s->info, .last_began_ms = s->last_began_ms, .asked = s->asked, .place = s->place};
+    scrub_row_encode(&row, b);
+}
+
+static int decode(struct scrub *s, struct slice value) {
+    struct scrub_row row;
+    int rc = scrub_row_decode(value, &row);
+    if (rc == 0) {
+        s->info = row.info;
+        s->asked = row.asked;
+        s->place = row.place;
+        s->last_began_ms = row.last_began_ms;
+    }
+    return rc;
 }
 
 static struct scrub *of_io(struct disk_op *op) {

@@ -31,6 +31,16 @@ struct scrub_place {
     size_t key_size; /* 0: before the first */
 };
 
+/* The LOCAL row "scrub". */
+struct scrub_row {
+    struct chunks_scrub info;
+    uint64_t last_began_ms;
+    bool asked;
+    struct scrub_place place;
+};
+void scrub_row_encode(const struct scrub_row *row, struct buf *b);
+int scrub_row_decode(struct slice value, struct scrub_row *out); /* ERR_CORRUPT */
+
 struct scrub_find {
     uint8_t key[TXN_KEY_MAX];
     size_t key_size;

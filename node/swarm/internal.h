@@ -164,6 +164,7 @@ void upgrade_requests_free(struct roster *r);
 
 /* table_disk.c: the copy on the disk */
 int table_load(struct txn *t, struct roster *r);
+int table_put_rows(struct txn *t, uint64_t epoch, const struct member *rows, size_t count);
 void table_save(struct roster *r, const struct members *table, uint64_t since);
 /* In place of this table stands another, with one row. */
 int table_replace(struct txn *t, const struct members *table, const struct member *only, uint64_t epoch);
@@ -217,6 +218,16 @@ struct command upkeep_step(const struct member *row, enum member_state to);
 void admit_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size);
 
 /* lives.c: what this node and the others remember of its promises */
+struct heard_row {
+    uint32_t node;
+    struct life_mark mark;
+};
+int life_put(struct txn *t, const struct life *life);
+int life_get(struct txn *t, struct life *out); /* zero if the row is missing or corrupt */
+int home_put(struct txn *t, const uint8_t home[DISK_BIRTHMARK_SIZE]);
+int home_get(struct txn *t, uint8_t out[DISK_BIRTHMARK_SIZE], bool *ret_found);
+int heard_put(struct txn *t, const struct heard_row *row);
+int heard_decode(struct slice key, struct slice value, struct heard_row *out);
 int lives_new(struct roster *r, struct lives **ret_lives);
 void lives_free(struct lives *l);
 int lives_load(struct txn *t, struct lives *l); /* on the log's reader */

@@ -38,11 +38,6 @@
 #define HEARD_KEY_SIZE 5
 #define WAITS_SIZE 200
 
-struct heard_row {
-    uint32_t node;
-    struct life_mark mark;
-};
-
 struct lives {
     struct roster *roster;
     struct life_claim claim;
@@ -66,7 +61,7 @@ static const struct slice LIFE_KEY = {.bytes = (const uint8_t *)"life", .size = 
 
 /* ---- rows ------------------------------------------------------------------------------------------------------- */
 
-static int life_put(struct txn *t, const struct life *life) {
+int life_put(struct txn *t, const struct life *life) {
     uint8_t value[LIFE_ROW_SIZE];
     put_u64(value, life->number);
     put_u64(value + 8, life->nonce);
@@ -95,18 +90,43 @@ static int get_fixed(struct txn *t, struct slice key, uint8_t *out, size_t size,
     return 0;
 }
 
+int life_get(struct txn *t, struct life *out) {
+    uint8_t value[LIFE_ROW_SIZE] = {0};
+    int rc = get_fixed(t, LIFE_KEY, value, sizeof(value), NULL);
+    *out = (struct life){.number = get_u64(value), .nonce = get_u64(value + 8)};
+    return rc;
+}
+
+int home_put(struct txn *t, const uint8_t home[DISK_BIRTHMARK_SIZE]) {
+    return txn_put(t, TABLE_LOCAL, HOME_KEY, (struct slice){home, DISK_BIRTHMARK_SIZE});
+}
+
+int home_get(struct txn *t, uint8_t out[DISK_BIRTHMARK_SIZE], bool *ret_found) {
+    return get_fixed(t, HOME_KEY, out, DISK_BIRTHMARK_SIZE, ret_found);
+}
+
 static void heard_key(uint8_t key[HEARD_KEY_SIZE], uint32_t node) {
     key[0] = 'l';
     put_u32(key + 1, node);
 }
 
-static int heard_put(struct txn *t, const struct heard_row *row) {
+int heard_put(struct txn *t, const struct heard_row *row) {
     uint8_t key[HEARD_KEY_SIZE], value[HEARD_ROW_SIZE];
     heard_key(key, row->node);
     put_u64(value, row->mark.life.number);
     put_u64(value + 8, row->mark.life.nonce);
     put_u64(value + 16, row->mark.record);
     return txn_put(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, (struct slice){value, sizeof(value)});
+}
+
+int heard_decode(struct slice key, struct slice value, struct heard_row *out) {
+    if (key.size != HEARD_KEY_SIZE || value.size != HEARD_ROW_SIZE) {
+        return ERR_CORRUPT;
+    }
+    out->node = get_u32(key.bytes + 1);
+    out->mark.life = (struct life){.number = get_u64(value.bytes), .nonce = get_u64(value.bytes + 8)};
+    out->mark.record = get_u64(value.bytes + 16);
+    return 0;
 }
 
 static void add_row(struct lives *l, const struct heard_row *row) {
@@ -121,11 +141,9 @@ static void add_row(struct lives *l, const struct heard_row *row) {
 int lives_load(struct txn *t, struct lives *l) {
     uint8_t key[HEARD_KEY_SIZE];
     struct slice k = {0}, v;
-    uint8_t life[LIFE_ROW_SIZE] = {0};
-    int rc = get_fixed(t, LIFE_KEY, life, sizeof(life), NULL);
-    l->claim.from.life = (struct life){.number = get_u64(life), .nonce = get_u64(life + 8)};
+    int rc = life_get(t, &l->claim.from.life);
     rc = rc ? rc : groups_promises(t, &l->claim.from.record);
-    rc = rc ? rc : get_fixed(t, HOME_KEY, l->home, sizeof(l->home), &l->has_home);
+    rc = rc ? rc : home_get(t, l->home, &l->has_home);
     if (rc) {
         return rc;
     }
@@ -136,12 +154,10 @@ int lives_load(struct txn *t, struct lives *l) {
         size_t size = k.size;
         memcpy(at, k.bytes, size);
         if (size == HEARD_KEY_SIZE && !rc) {
-            struct heard_row row = {.node = get_u32(k.bytes + 1)};
-            if (v.size != HEARD_ROW_SIZE || l->row_count == MEMBERS_MAX) {
+            struct heard_row row;
+            if (heard_decode(k, v, &row) || l->row_count == MEMBERS_MAX) {
                 return ERR_CORRUPT;
             }
-            row.mark.life = (struct life){.number = get_u64(v.bytes), .nonce = get_u64(v.bytes + 8)};
-            row.mark.record = get_u64(v.bytes + 16);
             add_row(l, &row);
         }
         rc = txn_next(t, TABLE_LOCAL, (struct slice){at, size}, &k, &v);
@@ -163,7 +179,7 @@ struct begin_op {
 
 static int begin_run(struct txn *t, struct disk_op *op) {
     const struct begin_op *b = (struct begin_op *)op;
-    int rc = b->homes ? txn_put(t, TABLE_LOCAL, HOME_KEY, (struct slice){b->home, sizeof(b->home)}) : 0;
+    int rc = b->homes ? home_put(t, b->home) : 0;
     rc = rc ? rc : groups_promises_put(t, b->record);
     return rc ? rc : life_put(t, &b->life);
 }
@@ -300,7 +316,7 @@ void roster_reborn(struct roster *r) {
 
 static int home_run(struct txn *t, struct disk_op *op) {
     const struct begin_op *b = (struct begin_op *)op;
-    return txn_put(t, TABLE_LOCAL, HOME_KEY, (struct slice){b->home, sizeof(b->home)});
+    return home_put(t, b->home);
 }
 
 static void home_done(struct disk_op *op, int status) {

@@ -48,7 +48,7 @@ int table_load(struct txn *t, struct roster *r) {
     struct members *again;
     struct slice v;
     uint32_t damaged = 0;
-    bool lost = disk_report(r->params.disk, DISK_LOG)->last_record > 0 && !r->table_trusted;
+    bool lost = !r->table_trusted && disk_report(r->params.disk, DISK_LOG)->last_record > 0;
     int rc = txn_get(t, TABLE_LOCAL, EPOCH_KEY, &v);
     if (!rc && v.size != 8) {
         return ERR_CORRUPT;
@@ -74,7 +74,7 @@ int table_load(struct txn *t, struct roster *r) {
     return load_rows(t, again, 0, &damaged, &r->table_epoch);
 }
 
-static int put_rows(struct txn *t, uint64_t epoch, const struct member *rows, size_t count) {
+int table_put_rows(struct txn *t, uint64_t epoch, const struct member *rows, size_t count) {
     uint8_t value[8], key[TABLE_KEY_SIZE];
     struct buf b;
     put_u64(value, epoch);
@@ -99,7 +99,7 @@ int table_replace(struct txn *t, const struct members *table, const struct membe
         rc = txn_del(t, TABLE_LOCAL, (struct slice){key, sizeof(key)});
         rc = rc == ERR_NOT_FOUND ? 0 : rc;
     }
-    return rc ? rc : put_rows(t, epoch, only, 1);
+    return rc ? rc : table_put_rows(t, epoch, only, 1);
 }
 
 struct table_save {
@@ -111,7 +111,7 @@ struct table_save {
 
 static int save_run(struct txn *t, struct disk_op *op) {
     const struct table_save *s = (struct table_save *)op;
-    return put_rows(t, s->epoch, s->rows, s->count);
+    return table_put_rows(t, s->epoch, s->rows, s->count);
 }
 
 static void save_done(struct disk_op *op, int status) {
