@@ -88,6 +88,8 @@ if(TARGET shoal)
   endforeach()
   target_link_libraries(check_history PRIVATE shoal_judges)
   target_link_libraries(liar PRIVATE shoal_station)
+  # Its row codecs need the ports, which precede them on the link line. 'shoal node' links all of them.
+  target_link_options(read_rows PRIVATE LINKER:--undefined=command_node)
   # Loaded before the C library, so it is compiled without what the programs are.
   foreach(name fail_malloc hang_disk lmdb_one restricted_system)
     add_library(${name} MODULE ${tests}/e2e/preload/${name}.c)

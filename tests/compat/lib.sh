@@ -42,13 +42,12 @@ contents() {
     for bucket in files kept other; do
         shoal "$n" ls -r --json "$bucket/"
     done | jq -r '.[].name' | while read -r name; do
-        shoal "$n" stat --json "$name" |
-            jq -c '{name, size, modified, version, digest, composed, chunks, inline, type, mode, changed, meta}'
+        shoal "$n" stat --json "$name"
         case $name in
         */) ;;
-        *) shoal "$n" get "$name" - | sha256sum ;;
+        *) echo "\"$(shoal "$n" get "$name" - | sha256sum)\"" ;;
         esac
-    done
+    done | jq -rc 'strings // {name, size, modified, version, digest, composed, chunks, inline, type, mode, changed, meta}'
     shoal "$n" ls -r --versions --json kept/ | jq -r '.[] | "\(.version) \(.name)"' | while read -r version name; do
         echo "$name $version $(shoal "$n" get --version "$version" "$name" - | sha256sum)"
     done
@@ -72,3 +71,30 @@ rows() {
         "$TOOLS/read_rows" "$work/$node" "$work/founded" || return 1
     done
 }
+
+# Prints the LOCAL and CHUNKS rows of the unpacked nodes in the same way.
+local_rows() {
+    local node
+    for node in $nodes; do
+        echo "node $node"
+        "$TOOLS/read_rows" "$work/$node" || return 1
+    done
+}
+
+# pack ARCHIVE NODE...
+pack() {
+    local archive=$1
+    shift
+    tar -C "$work" --sparse --owner=0 --group=0 --numeric-owner --exclude='*.sock' -cf - "$@" | xz -9 >"$archive"
+}
+
+# tree_listing DIRECTORY: prints what a restore must reproduce. Owners are in the lines that begin with "owner".
+tree_listing() (
+    cd "$1" || exit 1
+    {
+        find . -mindepth 1 -printf 'entry %P: %y %m %Ts %l\nowner %P: %U:%G\n'
+        find . -type f -printf 'links %P: %n\n' -exec sha256sum {} \;
+        find . -type f -size +1024k -printf '%b %P\n' | awk '$1 <= 256 { print "sparse", $2 }'
+        find . -mindepth 1 -exec getfattr -h -d -e hex {} + | awk '/^# file/ { f = $3 } /=/ { print "xattr", f, $0 }'
+    } | sort | cat -v
+)

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Makes the fixtures of one release, with the program of that release. See README.md.
 #
-#   SHOAL=OLD_PROGRAM TOOLS=build/dev sh tests/compat/make_fixtures.sh tests/compat/RELEASE
+#   SHOAL=PROGRAM sh tests/compat/make_fixtures.sh tests/compat/RELEASE [rescue]
 # shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
 . "$(dirname "$0")/../e2e/lib.sh"
 . "$(dirname "$0")/lib.sh"
@@ -59,12 +59,25 @@ store_spaces() {
     must invite --expires 7d --uses 2
     must set 2 name=second zone=cellar capacity=2GB
     must scrub --now
+    must upgrade hold
+    must upgrade resume
 }
 
-pack() { # NAME NODE...
-    local name=$1
-    shift
-    tar -C "$work" --sparse --owner=0 --group=0 --numeric-owner --exclude='*.sock' -cf - "$@" | xz -9 >"$out/$name.tar.xz"
+# Owners, extended attributes, hard links, holes and a name that is not UTF-8.
+store_metadata() {
+    local tree=$work/metadata
+    mkdir -p "$tree/directory"
+    echo escaped >"$tree/$(printf 'K\366ln 100%%')"
+    echo linked >"$tree/owned"
+    ln "$tree/owned" "$tree/directory/linked"
+    ln -s owned "$tree/symlink"
+    truncate -s 3M "$tree/sparse"
+    echo data | dd of="$tree/sparse" bs=4096 seek=300 conv=notrunc status=none
+    chown -h 1234:5678 "$tree/owned" "$tree/directory" "$tree/symlink" || fail 'run this script as root'
+    chmod 640 "$tree/owned"
+    setfattr -n user.note -v 0x00ff0a "$tree/owned" "$tree/directory" || fail 'cannot set an extended attribute'
+    must put -r "$tree" metadata/tree/
+    tree_listing "$tree" >"$out/stopped.tree"
 }
 
 # Fixed ports below the ephemeral range: no test listens where a fixture first looks for its peers.
@@ -73,12 +86,13 @@ for n in 1 2 3; do
 done
 must init --arcs 4
 cp -a "$work/1" "$work/founded"
-pack founded founded
+pack "$out/founded.tar.xz" founded
 start 1 --capacity 1GB --name first
 join 2 1 --capacity 1GB --name two
 join 3 1 --capacity 1GB --name third
 await_healthy 1 3
 store_files
+store_metadata
 store_spaces
 # An upload that never ends leaves pending references.
 mkfifo "$work/upload"
@@ -93,11 +107,12 @@ exec 3>&-
 sleep 2 # Lets the node record that the chunks are kept for a retry.
 nodes='1 2 3'
 stop_unpacked
-pack stopped 1 2 3
+pack "$out/stopped.tar.xz" 1 2 3
 
 for n in 1 2 3; do launch "$n"; done
 await 1 2 3
 await_healthy 1 3
+shoal 1 metrics | sed -n 's/^# TYPE //p' | sort >"$out/metrics.txt"
 contents 1 >"$out/stopped.contents" # After a restart, because a raised capacity counts in full only then.
 
 # Work in flight leaves rows that otherwise exist only for a moment: TXNS and OUTBOX.
@@ -106,7 +121,7 @@ text churn 40000 >"$work/churn"
 load=$!
 while put 3 "$work/churn" churn/a && shoal 3 mv churn/a churn/b && shoal 3 rm --now churn/b; do
     sleep 0.05
-done 2>/dev/null &
+done >/dev/null 2>&1 &
 load="$load $!"
 pids="$pids $load"
 sleep 1.5
@@ -119,28 +134,32 @@ text last 10 | must put - files/last
 kill_nodes 1 2 3
 # shellcheck disable=SC2086 # a list
 signal KILL $load
-pack killed 1 2 3
+pack "$out/killed.tar.xz" 1 2 3
 for n in 1 2 3; do launch "$n"; done
 await 1 2 3
 await_healthy 1 3
 contents 1 >"$out/killed.contents"
 stop_unpacked
 
-# A node that goes on alone has rows of its own.
-unpack "$out/stopped.tar.xz"
-rm -rf "${work:?}/2" "${work:?}/3"
-nodes=1
-must rescue --alone --yes
-pack rescuing 1
-start_unpacked
-contents 1 >"$out/rescued.contents"
-cp "$out/rescued.contents" "$out/rescuing.contents"
-stop_unpacked
-pack rescued 1
+names='stopped killed'
+if [ "${2:-}" = rescue ]; then
+    unpack "$out/stopped.tar.xz"
+    rm -rf "${work:?}/2" "${work:?}/3"
+    nodes=1
+    must rescue --alone --yes
+    pack "$out/rescuing.tar.xz" 1
+    start_unpacked
+    contents 1 >"$out/rescued.contents"
+    cp "$out/rescued.contents" "$out/rescuing.contents"
+    stop_unpacked
+    pack "$out/rescued.tar.xz" 1
+    names="$names rescuing rescued"
+fi
 
-for name in stopped killed rescuing rescued; do
+for name in $names; do
     unpack "$out/$name.tar.xz"
     rows "$out" >"$out/$name.rows" || fail "cannot read the rows of $name"
+    local_rows >"$out/$name.local" || fail "cannot read the LOCAL rows of $name"
 done
 grep -q 'unapplied [1-9]' "$out/killed.rows" || fail "the killed nodes had applied every entry: run this again"
 ok "the fixtures are in $out"

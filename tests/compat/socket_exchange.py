@@ -52,6 +52,10 @@ COMMANDS = [
     ("shape", "counter add visits", ""),
     ("shape", "space set new size=1MiB", ""),
     ("shape", "space stat config", ""),
+    ("shape", "upgrade", ""),
+    ("shape", "upgrade hold", ""),
+    ("shape", "upgrade resume", ""),
+    ("shape", "upgrade finalize", ""),
     ("shape", "txn", '{"space": "new", "then": [{"put": "a", "value": "b"}, {"file": "new/txn", "text": "c"}]}'),
 ]
 

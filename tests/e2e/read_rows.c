@@ -4,7 +4,10 @@
  * It pins the layouts in both directions. The key file, the journal and the HARD and APPLIED rows are decoded and
  * encoded again, and must give the stored bytes. The journal is applied to the state that `shoal init` left in
  * FOUNDED, which must give the stored rows of every table of the state machine. A digest over the states after every
- * entry covers the rows that exist only for a moment. */
+ * entry covers the rows that exist only for a moment.
+ *
+ * read_rows DIR: does the same for the LOCAL and CHUNKS rows, which no journal entry writes. It prints the decoded
+ * fields, because a round trip alone misses two fields that are swapped in both directions. */
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
@@ -15,11 +18,15 @@
 #include "crypto/errors.h"
 #include "crypto/identity.h"
 #include "dht/ring.h"
+#include "node/chunks/scrub_internal.h"
 #include "node/groups/groups.h"
 #include "node/groups/journal.h"
 #include "node/groups/rows.h"
+#include "node/internal.h"
 #include "node/machine/machine.h"
+#include "node/store/chunks.h"
 #include "node/store/store.h"
+#include "node/swarm/internal.h"
 
 #define ARC_BITS 2 /* Every fixture has four arcs. */
 #define ARCS (1u << ARC_BITS)
@@ -93,7 +100,7 @@ static bool same_table(struct txn *a, struct txn *b, enum txn_table table) {
 }
 
 /* Names the kind of a row as the table in node/machine/README.md tells them apart. */
-static void kind_of(enum txn_table table, struct slice key, char out[KIND_SIZE]) {
+static void kind_of(enum txn_table table, struct slice key, struct slice value, char out[KIND_SIZE]) {
     out[0] = '\0';
     if (table == TABLE_LOCAL) {
         snprintf(out, KIND_SIZE, " %.*s", key.size == 5 && key.bytes[1] == 0 ? 1 : (int)key.size, key.bytes);
@@ -103,6 +110,8 @@ static void kind_of(enum txn_table table, struct slice key, char out[KIND_SIZE])
         snprintf(out, KIND_SIZE, " %c", key.bytes[DIGEST_SIZE] ? key.bytes[DIGEST_SIZE] : '0');
     } else if (table == TABLE_SPACES) {
         snprintf(out, KIND_SIZE, " era");
+    } else if (table == TABLE_ABORTED) {
+        snprintf(out, KIND_SIZE, " (value of %zu)", value.size);
     } else if (table == TABLE_TXNS) {
         snprintf(out, KIND_SIZE, " %c", key.bytes[8]);
     } else if (table == TABLE_CLIENTS) {
@@ -117,7 +126,7 @@ static void count_kinds(struct txn *t, enum txn_table table, struct row_kinds *k
     int rc = txn_seek(t, table, key, &key, &value);
     for (; rc == 0; rc = txn_next(t, table, key, &key, &value)) {
         require(k->known < KINDS_MAX, "too many kinds of rows");
-        kind_of(table, key, k->names[k->known]);
+        kind_of(table, key, value, k->names[k->known]);
         size_t i = 0;
         while (strcmp(k->names[i], k->names[k->known]) != 0) {
             i++;
@@ -223,9 +232,13 @@ static void replay(struct stopped_node *n, uint32_t group, uint64_t first, uint6
 static bool check_group(struct stopped_node *n, uint32_t group) {
     struct hard_row hard;
     struct applied_row applied;
-    require(hard_row_get(n->log, group, &hard) == 0 && hard_row_put(n->copy, group, &hard) == 0, "a HARD row fails");
-    require(applied_row_get(n->meta, group, &applied) == 0 && applied_row_put(n->copy, group, &applied) == 0,
-            "an APPLIED row fails");
+    int rc = hard_row_get(n->log, group, &hard);
+    require(rc == ERR_NOT_FOUND || (rc == 0 && hard_row_put(n->copy, group, &hard) == 0), "a HARD row fails");
+    if (rc == ERR_NOT_FOUND || (rc = applied_row_get(n->meta, group, &applied)) == ERR_NOT_FOUND) {
+        printf("group %" PRIu32 ": no state\n", group);
+        return false;
+    }
+    require(rc == 0 && applied_row_put(n->copy, group, &applied) == 0, "an APPLIED row fails");
     uint64_t last = n->groups[group].last > applied.index ? n->groups[group].last : applied.index;
     printf("group %" PRIu32 ": replica %" PRIu64 " term %" PRIu64 " vote %" PRIu64 " base %" PRIu64 " applied %" PRIu64
            " stamp %" PRIu64 " wall %" PRIu64 " replicas %" PRIu32 " unapplied %" PRIu64 "\n",
@@ -238,31 +251,182 @@ static bool check_group(struct stopped_node *n, uint32_t group) {
     return true;
 }
 
+static void check_replicated(struct stopped_node *n, const char *founded) {
+    copy_founding_rows(open_store(founded, "meta"), n->copy);
+    journal_init(&n->journal);
+    const struct journal_visitor visitor = {.run = load_run, .entry = load_entry, .ctx = n};
+    require(journal_load(n->log, &n->journal, &visitor) == 0, "the journal cannot be read");
+    require(!n->writer.txn || journal_write_end(&n->writer) == 0, "the journal cannot be written");
+    bool replayed = true;
+    for (uint32_t group = 0; group < GROUP_COUNT; group++) {
+        replayed = check_group(n, group) && replayed;
+    }
+    for (enum txn_table table = 0; table <= TABLE_TXNS; table++) {
+        struct txn *stored = table <= TABLE_LOG ? n->log : table == TABLE_CHUNKS ? n->chunks : n->meta;
+        print_kinds(stored, table, &n->replayed[table]);
+        if (table != TABLE_LOCAL && table != TABLE_CHUNKS && (replayed || table <= TABLE_APPLIED)) {
+            printf("table %s: %s\n", table_names[table], same_table(stored, n->copy, table) ? "reproduced" : "DIFFERS");
+        }
+    }
+    printf("history %016" PRIx64 "\n", get_u64(n->history[0].bytes));
+}
+
+static struct txn *open_memory(void) {
+    struct store *store = NULL;
+    struct txn *t = NULL;
+    require(store_open_mem(&store) == 0 && store_begin(store, true, &t) == 0, "no memory");
+    return t;
+}
+
+static bool has_local(struct txn *t, const char *key) {
+    return txn_get(t, TABLE_LOCAL, (struct slice){(const uint8_t *)key, strlen(key)}, NULL) == 0;
+}
+
+static void copy_identity_rows(struct txn *t, struct txn *copy) {
+    struct part_row part;
+    struct swarm_row swarm;
+    struct upgrade_row upgrade;
+    struct rescue_row rescue;
+    require(part_row_get(t, &part) == 0 && part.found && part_row_put(copy, &part) == 0, "the part row fails");
+    printf("part: id %016" PRIx64 " generation %" PRIu64 " turn %" PRIu64 "\n", get_u64(part.id), part.generation,
+           part.turn);
+    if (has_local(t, "swarm")) {
+        require(swarm_row_get(t, &swarm) == 0 && swarm_row_put(copy, &swarm) == 0, "the swarm row fails");
+        printf("swarm: id %016" PRIx64 " protocol %" PRIu32 " bits %" PRIu32 " replicas %" PRIu32 " self %" PRIu32 "\n",
+               get_u64(swarm.settings.swarm), swarm.settings.protocol, swarm.settings.bits, swarm.settings.replicas,
+               swarm.self);
+    }
+    if (has_local(t, "upgrade")) {
+        require(upgrade_row_get(t, &upgrade) == 0 && upgrade_row_put(copy, &upgrade) == 0, "the upgrade row fails");
+        printf("upgrade: active %" PRIu32 " serial %" PRIu64 " held %d\n", upgrade.active, upgrade.hold_serial,
+               upgrade.held);
+    }
+    if (has_local(t, "rescue")) {
+        require(rescue_row_get(t, &rescue) == 0 && rescue_row_put(copy, &rescue) == 0, "the rescue row fails");
+        printf("rescue: swarm %016" PRIx64 " others %" PRIu32 " arcs %" PRIu32 " next %" PRIu32 "\n",
+               get_u64(rescue.swarm), rescue.others, rescue.arcs, rescue.next_node);
+    }
+}
+
+static void copy_life_rows(struct txn *t, struct txn *copy) {
+    struct life life;
+    uint8_t home[DISK_BIRTHMARK_SIZE];
+    uint64_t promises = 0;
+    if (has_local(t, "life")) {
+        require(life_get(t, &life) == 0 && life_put(copy, &life) == 0, "the life row fails");
+        printf("life: number %" PRIu64 " nonce %" PRIu64 "\n", life.number, life.nonce);
+    }
+    if (has_local(t, "home")) {
+        require(home_get(t, home, NULL) == 0 && home_put(copy, home) == 0, "the home row fails");
+        printf("home: %016" PRIx64 "\n", get_u64(home));
+    }
+    if (has_local(t, "promises")) {
+        require(promises_get(t, &promises) == 0 && promises_put(copy, promises) == 0, "the promises row fails");
+        printf("promises: %" PRIu64 "\n", promises);
+    }
+    struct slice key = {0}, value;
+    for (int rc = txn_seek(t, TABLE_LOCAL, key, &key, &value); rc == 0;
+         rc = txn_next(t, TABLE_LOCAL, key, &key, &value)) {
+        struct heard_row row;
+        if (key.size > 1 && key.bytes[0] == 'l' && key.bytes[1] == 0) {
+            require(heard_decode(key, value, &row) == 0 && heard_put(copy, &row) == 0, "an l row fails");
+            printf("l %" PRIu32 ": number %" PRIu64 " nonce %" PRIu64 " record %" PRIu64 "\n", row.node,
+                   row.mark.life.number, row.mark.life.nonce, row.mark.record);
+        }
+    }
+}
+
+static void copy_member_rows(struct txn *t, struct txn *copy) {
+    static struct roster r;
+    r = (struct roster){.table_trusted = true};
+    require(members_new(&r.members) == 0 && table_load(t, &r) == 0, "the m rows cannot be read");
+    require(whereabouts_load(t, &r) == 0 && whereabouts_put(copy, &r) == 0, "the a rows fail");
+    for (size_t i = 0; i < members_count(r.members); i++) {
+        const struct member *m = members_at(r.members, i);
+        const struct whereabouts *w = whereabouts_loaded(&r, m->node);
+        require(table_put_rows(copy, r.table_epoch, m, 1) == 0, "an m row cannot be written");
+        printf("m %" PRIu32 ": id %016" PRIx64 " state %d capacity %" PRIu64 " allowed %" PRIu64 " changed %" PRIu64
+               " of %" PRIu64 " addr %s zone %s name '%s'\n",
+               m->node, get_u64(m->id), (int)m->state, m->capacity, m->allowed, m->changed, r.table_epoch, m->addr,
+               m->zone, m->name);
+        if (w) {
+            printf("a %" PRIu32 ": life %" PRIu64 " count %" PRIu64 " signed '%s' first '%s'\n", m->node, w->told.life,
+                   w->told.count, w->told.addr, w->addrs[0]);
+        }
+    }
+    members_free(r.members);
+    free(r.places);
+}
+
+static void copy_scrub_row(struct txn *t, struct txn *copy) {
+    const struct slice key = {(const uint8_t *)"scrub", 5};
+    struct slice value;
+    struct scrub_row row;
+    struct buf b;
+    if (txn_get(t, TABLE_LOCAL, key, &value) != 0) {
+        return;
+    }
+    require(scrub_row_decode(value, &row) == 0, "the scrub row cannot be decoded");
+    buf_init(&b, 1024);
+    scrub_row_encode(&row, &b);
+    require(txn_put(copy, TABLE_LOCAL, key, (struct slice){b.bytes, b.size}) == 0, "the scrub row cannot be written");
+    buf_release(&b);
+    printf("scrub: began %" PRIu64 " ended %" PRIu64 " rate %" PRIu64 " running %d asked %d stage %s rows %" PRIu64
+           " chunks %" PRIu64 " found %" PRIu64 " last rows %" PRIu64 " last chunks %" PRIu64 "\n",
+           row.last_began_ms, row.info.ended_ms, row.info.rate, row.info.running, row.asked,
+           row.place.stage < SCRUB_STAGES ? scrub_table_name(row.place.stage) : "end", row.info.rows, row.info.chunks,
+           row.info.found, row.info.last_rows, row.info.last_chunks);
+}
+
+static void check_local(struct txn *t, const char *store) {
+    struct txn *copy = open_memory();
+    copy_identity_rows(t, copy);
+    copy_life_rows(t, copy);
+    if (has_local(t, "epoch")) {
+        copy_member_rows(t, copy);
+    }
+    copy_scrub_row(t, copy);
+    printf("table local of %s: %s\n", store, same_table(t, copy, TABLE_LOCAL) ? "reproduced" : "DIFFERS");
+}
+
+static void check_chunks(struct txn *t) {
+    static uint8_t stored[CHUNK_STORED_MAX];
+    struct txn *copy = open_memory();
+    struct digest name, computed;
+    size_t count = 0, size = 0;
+    int rc = chunk_next(t, NULL, &name);
+    for (; rc == 0; rc = chunk_next(t, &computed, &name)) {
+        uint32_t flags = 0;
+        uint64_t plain_size = 0;
+        require(chunk_get(t, &name, stored, sizeof(stored), &size) == 0, "a chunk cannot be read");
+        require(chunk_header_decode(stored, size, &flags, &plain_size) == 0, "a chunk header cannot be decoded");
+        chunk_header_encode(stored, flags, plain_size);
+        digest_of(stored, size, &computed);
+        require(memcmp(&computed, &name, sizeof(name)) == 0, "a chunk does not match its digest");
+        require(chunk_put(copy, &name, stored, size) == 0, "a chunk cannot be written");
+        count++;
+    }
+    require(rc == ERR_NOT_FOUND, "the chunks cannot be listed");
+    printf("table chunks (%zu): %s\n", count, same_table(t, copy, TABLE_CHUNKS) ? "reproduced" : "DIFFERS");
+}
+
 int main(int argc, char **argv) {
     static struct stopped_node n;
-    struct store *memory = NULL;
-    require(argc == 3, "usage: read_rows DIR FOUNDED");
-    require(crypto_init() == 0 && store_open_mem(&memory) == 0 && store_begin(memory, true, &n.copy) == 0, "no memory");
+    require(argc == 2 || argc == 3, "usage: read_rows DIR [FOUNDED]");
+    require(crypto_init() == 0, "libsodium cannot be initialized");
     check_key_file(argv[1]);
+    n.copy = open_memory();
     n.log = open_store(argv[1], "log");
     n.meta = open_store(argv[1], "meta");
     n.chunks = open_store(argv[1], "chunks");
-    copy_founding_rows(open_store(argv[2], "meta"), n.copy);
-    journal_init(&n.journal);
-    const struct journal_visitor visitor = {.run = load_run, .entry = load_entry, .ctx = &n};
-    require(journal_load(n.log, &n.journal, &visitor) == 0 && journal_write_end(&n.writer) == 0, "the journal fails");
-    bool replayed = true;
-    for (uint32_t group = 0; group < GROUP_COUNT; group++) {
-        replayed = check_group(&n, group) && replayed;
+    if (argc == 3) {
+        check_replicated(&n, argv[2]);
+    } else {
+        check_local(n.log, "log");
+        check_local(n.meta, "meta");
+        check_local(n.chunks, "chunks");
+        check_chunks(n.chunks);
     }
-    for (enum txn_table table = 0; table <= TABLE_TXNS; table++) {
-        struct txn *stored = table <= TABLE_LOG ? n.log : table == TABLE_CHUNKS ? n.chunks : n.meta;
-        print_kinds(stored, table, &n.replayed[table]);
-        if (table != TABLE_LOCAL && table != TABLE_CHUNKS && (replayed || table <= TABLE_APPLIED)) {
-            printf("table %s: %s\n", table_names[table], same_table(stored, n.copy, table) ? "reproduced" : "DIFFERS");
-        }
-    }
-    printf("history %016" PRIx64 "\n", get_u64(n.history[0].bytes));
     /* Nothing is closed, as in a crash: the directory is a scratch copy. */
     _Exit(fflush(stdout) == 0 ? 0 : 1);
 }

@@ -9,9 +9,15 @@ for expected in "$compat"/*/*.contents; do
     what=${fixture#"$compat"/}
     unpack "$fixture.tar.xz"
     start_unpacked
+    readers=
     for n in $nodes; do
-        contents "$n" >"$work/contents"
-        diff -u "$expected" "$work/contents" || fail "$what: node $n serves other data than was stored"
+        contents "$n" >"$work/contents.$n" &
+        readers="$readers $!"
+    done
+    # shellcheck disable=SC2086 # a list
+    wait $readers
+    for n in $nodes; do
+        diff -u "$expected" "$work/contents.$n" || fail "$what: node $n serves other data than was stored"
         [ "$(status_json "$n" '[.damage[].found] | add')" = 0 ] || fail "$what: node $n reports corruption"
     done
     echo stale >"$work/stale"

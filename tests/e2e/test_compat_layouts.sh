@@ -12,10 +12,17 @@ for sums in "$compat"/*/encodings.sha256; do
     ok "${sums#"$compat"/}: $(wc -l <"$sums") golden encodings are unchanged"
 done
 
+unchanged() { # EXPECTED COMMAND...
+    local expected=$1
+    shift
+    if ! "$@" >"$work/rows" || ! diff -u "$expected" "$work/rows" || grep DIFFERS "$work/rows"; then
+        fail "${expected#"$compat"/}: $remedy"
+    fi
+}
+
 for expected in "$compat"/*/*.rows; do
     unpack "${expected%.rows}.tar.xz"
-    rows "${expected%/*}" >"$work/rows" || fail "${expected#"$compat"/}: $remedy"
-    diff -u "$expected" "$work/rows" || fail "${expected#"$compat"/}: $remedy"
-    ! grep DIFFERS "$work/rows" || fail "${expected#"$compat"/}: $remedy"
+    unchanged "$expected" rows "${expected%/*}"
+    unchanged "${expected%.rows}.local" local_rows
     ok "${expected#"$compat"/}: the layouts are unchanged"
 done
