@@ -121,6 +121,18 @@ static void apply_xattrs(struct metadata_file file, const struct file_metadata *
     }
 }
 
+/* Even the owner needs write permission to change attributes. If it cannot be granted, the change reports the error. */
+static void replace_xattrs(int fd, const struct file_metadata *m, struct metadata_failure *f) {
+    struct stat st;
+    bool is_unlocked =
+        fstat(fd, &st) == 0 && !(st.st_mode & S_IWUSR) && fchmod(fd, (st.st_mode & ALLPERMS) | S_IWUSR) == 0;
+    remove_other_xattrs(fd, m, f);
+    apply_xattrs((struct metadata_file){.fd = fd}, m, f);
+    if (is_unlocked) {
+        note(f, fchmod(fd, st.st_mode & ALLPERMS), "mode", "--no-xattrs");
+    }
+}
+
 /* The order matters: chown clears set-ID bits and capabilities, and the mode may forbid writing attributes. */
 struct metadata_failure metadata_apply(int fd, const struct file_metadata *m) {
     const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, metadata_timespec(m->mtime_ns)};
@@ -128,8 +140,7 @@ struct metadata_failure metadata_apply(int fd, const struct file_metadata *m) {
     apply_owner(fd, m, &f);
     mode_t permissions = m->mode & (f.error ? ACCESSPERMS | S_ISVTX : ALLPERMS);
     if (metadata_knows_xattrs(m)) {
-        remove_other_xattrs(fd, m, &f);
-        apply_xattrs((struct metadata_file){.fd = fd}, m, &f);
+        replace_xattrs(fd, m, &f);
     }
     if (m->mode != 0) {
         note(&f, fchmod(fd, permissions), "mode", "--no-metadata");

@@ -86,15 +86,16 @@ static int take_over(struct output *o, const struct stat *replaced) {
     return fchmod(o->fd, replaced->st_mode & ACCESSPERMS) == 0 ? 0 : output_fail_errno(o);
 }
 
+static int set_permissions(struct output *o, const struct stat *replaced) {
+    return replaced ? take_over(o, replaced) : fchmod(o->fd, less_umask(0666)) == 0 ? 0 : output_fail_errno(o);
+}
+
 static int open_temp(struct output *o, const struct stat *replaced, const struct node_guard *guard) {
     int rc = open_directory(o, guard);
     if (rc == 0) {
         errno = temp_file_open(&o->temp, o->directory, 0600);
         o->fd = o->temp.fd;
-        rc = o->fd < 0                              ? output_fail_errno(o)
-             : replaced                             ? take_over(o, replaced)
-             : fchmod(o->fd, less_umask(0666)) == 0 ? 0
-                                                    : output_fail_errno(o);
+        rc = o->fd < 0 ? output_fail_errno(o) : set_permissions(o, replaced);
     }
     if (rc != 0) {
         output_abandon(o);
@@ -183,7 +184,7 @@ static void name_part(struct output *o, const char *tag) {
 
 int output_resume(struct output *o, const char *path, const char *base, const struct node_guard *guard, const char *tag,
                   uint64_t *ret_size) {
-    struct stat replaced, st;
+    struct stat replaced;
     output_clear(o);
     int rc = output_set_path(o, path, base);
     if (rc != 0) {
@@ -197,8 +198,8 @@ int output_resume(struct output *o, const char *path, const char *base, const st
     if (rc == 0) {
         name_part(o, tag);
         o->kept = true;
-        o->fd = openat(o->directory, o->part, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0666);
-        rc = o->fd < 0 || fstat(o->fd, &st) != 0 ? output_fail_errno(o) : replaces ? take_over(o, &replaced) : 0;
+        o->fd = openat(o->directory, o->part, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+        rc = o->fd < 0 ? output_fail_errno(o) : 0;
     }
     if (rc != 0) {
         output_abandon(o);
@@ -231,6 +232,11 @@ int output_write(struct output *o, const uint8_t *bytes, size_t size) {
 }
 
 struct metadata_failure output_restore(struct output *o, struct file_metadata *stored) {
+    struct stat replaced;
+    /* A part stays private and writable until it is complete. */
+    if (o->part[0] != '\0' && set_permissions(o, stat(o->path, &replaced) == 0 ? &replaced : NULL) != 0) {
+        return (struct metadata_failure){.error = errno, .what = "mode", .remedy = "a plain get"};
+    }
     if (o->directory < 0 || !S_ISREG(stored->mode)) {
         return (struct metadata_failure){0};
     }

@@ -103,7 +103,8 @@ static int write_link(struct file_restoring *f, uint64_t size, const struct dige
 /* A file that replaces another is on the disk first. New files share one syncfs at the end. */
 static int write_file(struct file_restoring *f, uint64_t size, const struct digest *digest) {
     const struct tree_entry *replaced = f->entry->counterpart;
-    int error = temp_file_open(&f->temp, f->parent, f->metadata.mode != 0 ? 0600 : 0666);
+    bool keeps_mode = f->metadata.mode == 0 && replaced && S_ISREG(replaced->metadata.mode);
+    int error = temp_file_open(&f->temp, f->parent, f->metadata.mode != 0 || keeps_mode ? 0600 : 0666);
     int exit_code = error ? fail(f, strerror(error)) : receive(f, size, digest);
     if (exit_code != CLI_DONE) {
         return exit_code;
@@ -116,6 +117,9 @@ static int write_file(struct file_restoring *f, uint64_t size, const struct dige
         metadata_inherit_owner(&f->metadata, &st);
     }
     f->failure = metadata_apply(f->temp.fd, &f->metadata);
+    if (keeps_mode && fchmod(f->temp.fd, replaced->metadata.mode & ACCESSPERMS) != 0) {
+        return fail(f, strerror(errno));
+    }
     error = replaced && fsync(f->temp.fd) != 0 ? errno : temp_file_commit(&f->temp, f->base);
     return error ? fail(f, strerror(error)) : CLI_DONE;
 }

@@ -89,6 +89,29 @@ for attempt in first second; do
 done
 s sync --no-xattrs risky b/large/
 
+# Without its capabilities, root is bound by modes like any other owner.
+unprivileged() {
+    setpriv --bounding-set=-all --inh-caps=-all "$SHOAL" "$@" >said 2>&1 || fail "shoal $*: $(cat said)"
+}
+mkdir -p locked/dir && echo 1 >locked/dir/file && setfattr -n user.note -v x locked/dir locked/dir/file
+chmod 444 locked/dir/file && chmod 555 locked/dir
+s put -r locked b/locked/
+for attempt in first second; do
+    unprivileged get -r b/locked/ locked.back
+    unprivileged get b/locked/dir/file locked.file
+    unprivileged get --resume b/locked/dir/file locked.file
+done
+[ "$(stat -c %a locked.back/dir locked.file | xargs)" = "555 444" ] || fail "a read-only mode is lost"
+ok "read-only files and directories with extended attributes can be restored again"
+
+head -c 100000 /dev/urandom >secret && chmod 400 secret
+s put secret b/secret
+! (trap '' XFSZ && ulimit -f 8 && unprivileged get --resume b/secret locked.file) >/dev/null || fail "no write failed"
+[ "$(stat -c %a locked.file.*.shoal-part)" = 600 ] || fail "a partial download is not private and writable"
+unprivileged get --resume b/secret locked.file
+cmp -s secret locked.file || fail "a resumed download differs"
+ok "a download that replaces a read-only file can be resumed"
+
 at_end() {
     umount "$work/src/mounted" 2>/dev/null
 }
