@@ -103,7 +103,7 @@ static int ls_list(struct ls *ls, const char *dir) {
     if (ls->versions) {
         exit_code = versions_run(command_ls.name, dir, prefix, ls_each_version, ls);
     } else if (strcmp(prefix, "/") != 0) {
-        exit_code = snapshot_list(command_ls.name, dir, &ls->listing, ls->at_ms);
+        exit_code = snapshot_list(command_ls.name, dir, &ls->listing, ls->at_ms, NULL);
     } else {
         int rc = local_open(&ls->local, command_ls.name, dir, -1);
         rc = rc ? rc : buckets_run(&ls->local, ls_each_bucket, ls);

@@ -11,6 +11,7 @@
 #include "cli/parse.h"
 #include "cli/versions.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 #include "node/machine/name.h"
 
 #define TIME_TEXT_MAX 64
@@ -100,10 +101,34 @@ struct snapshot {
     uint64_t at_ms;
     struct snapshot_version *versions; /* those that may have been current at that time */
     size_t count, capacity;
+    uint32_t version_limit; /* of the bucket */
+    bool is_incomplete;
+    /* The name whose versions are being listed: */
+    char name[CLIENT_NAME_MAX + 1];
+    uint32_t kept_count;
+    bool reaches_back; /* it is a directory, or one of its versions was stored by that time */
 };
+
+/* A name with only later versions is new, unless it has so many that the bucket may have dropped an earlier one. */
+static void finish_name(struct snapshot *s) {
+    if (s->name[0] != '\0' && !s->reaches_back && s->kept_count >= s->version_limit && !s->is_incomplete) {
+        cli_error("warning: %s, and possibly other files, may be missing: the bucket keeps no version of it from that "
+                  "time; see 'shoal help bucket'",
+                  s->name);
+        s->is_incomplete = true;
+    }
+    s->kept_count = 0;
+    s->reaches_back = false;
+}
 
 static bool collect(void *ctx, const struct client_entry *e, bool kept) {
     struct snapshot *s = ctx;
+    if (listing_compare(e->name, client_text_of(s->name)) != 0) {
+        finish_name(s);
+        (void)snprintf(s->name, sizeof(s->name), "%.*s", (int)e->name.size, e->name.bytes);
+    }
+    s->kept_count += kept;
+    s->reaches_back |= e->modified_ms <= s->at_ms || e->name.bytes[e->name.size - 1] == '/';
     if (e->modified_ms > s->at_ms || (kept && e->ended_ms <= s->at_ms)) {
         return true;
     }
@@ -143,51 +168,59 @@ static void deliver(const struct snapshot *s, const struct listing_params *param
     }
 }
 
-/* The listing has succeeded, so a bucket that cannot be read only costs this warning. */
-static void warn_of_retention(struct local *l, const char *prefix, uint64_t at_ms) {
+/* Returns 0 or an error. A bucket that does not exist has no versions to miss. */
+static int read_retention(struct local *l, const char *prefix, struct snapshot *s) {
     char name[NAME_BUCKET_MAX + 1], lasts[FORMAT_DURATION_MAX];
     struct client_bucket bucket;
     const char *slash = strchr(prefix, '/');
     (void)snprintf(name, sizeof(name), "%.*s", slash ? (int)(slash - prefix) : NAME_BUCKET_MAX,
                    slash ? prefix : "default");
-    if (buckets_find(l, name, &bucket) != 0) {
-        return;
+    int rc = buckets_find(l, name, &bucket);
+    if (rc != 0) {
+        return rc == ERR_NOT_FOUND || rc == ERR_INVALID ? 0 : rc;
     }
-    const struct bucket_settings *s = &bucket.settings;
-    format_duration(s->lasts_ms, lasts);
-    if (s->versions <= 1 || (s->lasts_ms > 0 && at_ms + s->lasts_ms < wall_ms())) {
+    const struct bucket_settings *b = &bucket.settings;
+    s->version_limit = b->versions;
+    s->is_incomplete = b->versions == 0 || (b->lasts_ms > 0 && s->at_ms + b->lasts_ms < wall_ms());
+    if (s->is_incomplete) {
+        format_duration(b->lasts_ms, lasts);
         cli_error("warning: bucket %s keeps %u old version%s of a file%s%s, so files that have changed since that time "
                   "may be missing; see 'shoal help bucket'",
-                  name, s->versions, s->versions == 1 ? "" : "s", s->lasts_ms ? " for " : "", s->lasts_ms ? lasts : "");
+                  name, b->versions, b->versions == 1 ? "" : "s", b->lasts_ms ? " for " : "", b->lasts_ms ? lasts : "");
     }
+    return 0;
 }
 
-static int list_past(const char *command, const char *dir, const struct listing_params *params, uint64_t at_ms) {
-    struct snapshot s = {.at_ms = at_ms};
-    int exit_code = versions_run_timed(command, dir, params->prefix, collect, &s);
-    if (exit_code == CLI_DONE && s.count > 0) {
-        qsort(s.versions, s.count, sizeof(*s.versions), compare_versions);
-        deliver(&s, params);
+static int list_past(const char *command, const char *dir, const struct listing_params *params, struct snapshot *s) {
+    int exit_code = versions_run_timed(command, dir, params->prefix, collect, s);
+    if (exit_code == CLI_DONE) {
+        finish_name(s);
     }
-    for (size_t i = 0; i < s.count; i++) {
-        free(s.versions[i].name);
+    if (exit_code == CLI_DONE && s->count > 0) {
+        qsort(s->versions, s->count, sizeof(*s->versions), compare_versions);
+        deliver(s, params);
     }
-    free(s.versions);
+    for (size_t i = 0; i < s->count; i++) {
+        free(s->versions[i].name);
+    }
+    free(s->versions);
     return exit_code;
 }
 
-int snapshot_list(const char *command, const char *dir, const struct listing_params *params, uint64_t at_ms) {
+int snapshot_list(const char *command, const char *dir, const struct listing_params *params, uint64_t at_ms,
+                  bool *ret_is_incomplete) {
+    struct snapshot s = {.at_ms = at_ms, .version_limit = 1};
     struct local l;
     int rc = local_open(&l, command, dir, -1);
-    if (rc == 0 && at_ms == SNAPSHOT_NOW) {
-        rc = listing_run(&l, params);
+    if (rc == 0) {
+        rc = at_ms == SNAPSHOT_NOW ? listing_run(&l, params) : read_retention(&l, params->prefix, &s);
     }
     int exit_code = rc                      ? local_complain(&l, rc)
                     : at_ms == SNAPSHOT_NOW ? CLI_DONE
-                                            : list_past(command, dir, params, at_ms);
-    if (exit_code == CLI_DONE && at_ms != SNAPSHOT_NOW) {
-        warn_of_retention(&l, params->prefix, at_ms);
-    }
+                                            : list_past(command, dir, params, &s);
     local_close(&l);
+    if (ret_is_incomplete) {
+        *ret_is_incomplete = s.is_incomplete;
+    }
     return exit_code;
 }

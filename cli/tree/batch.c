@@ -71,7 +71,7 @@ static bool each_name(void *ctx, const struct client_entry *e) {
 static int list(struct batch *b, const char *command, const char *dir) {
     const struct listing_params names = {.prefix = b->prefix, .each = each_name, .ctx = b};
     return b->params->versions ? versions_run(command, dir, b->prefix, each, b)
-                               : snapshot_list(command, dir, &names, SNAPSHOT_NOW);
+                               : snapshot_list(command, dir, &names, SNAPSHOT_NOW, NULL);
 }
 
 static int summarize(const struct batch *b, const char *command, int exit_code) {

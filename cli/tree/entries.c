@@ -66,7 +66,7 @@ static struct tree_entry *add_implied(struct tree_entries *l, const char *path, 
 }
 
 void entries_finish(struct tree_entries *l) {
-    struct tree_entries sorted = {0};
+    struct tree_entries sorted = {.is_incomplete = l->is_incomplete};
     struct tree_entry *directory = NULL;
     if (l->count > 0) {
         qsort((void *)l->all, l->count, sizeof(struct tree_entry *), compare_entries);

@@ -54,6 +54,7 @@ struct tree_entry {
 struct tree_entries {
     struct tree_entry **all;
     size_t count, capacity;
+    bool is_incomplete; /* a listing of a past time that may lack files */
 };
 
 /* Appends a zeroed entry to a listing that started as all zeros. */

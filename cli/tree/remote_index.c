@@ -96,7 +96,7 @@ int remote_index_read(const struct tree_options *o, const char *prefix, struct t
     bool for_local_paths = o->plan.direction == PLAN_STORE || o->plan.direction == PLAN_RESTORE;
     struct index_reader r = {.prefix = prefix, .for_local_paths = for_local_paths, .entries = out};
     const struct listing_params params = {.prefix = prefix, .each = add_entry, .ctx = &r};
-    int exit_code = snapshot_list(o->command, o->data_directory, &params, o->at_ms);
+    int exit_code = snapshot_list(o->command, o->data_directory, &params, o->at_ms, &out->is_incomplete);
     entries_finish(out);
     return exit_code;
 }
@@ -140,7 +140,7 @@ static void substitute_path(const struct tree_entry *e, bool collides, char out[
 }
 
 void remote_index_make_restorable(struct tree_entries *l) {
-    struct tree_entries result = {0};
+    struct tree_entries result = {.is_incomplete = l->is_incomplete};
     for (size_t i = 0; i < l->count; i++) {
         struct tree_entry *e = l->all[i];
         char path[PATH_MAX];

@@ -205,6 +205,11 @@ bool transfer_plan(struct transfer *t) {
             report_problem(t, &t->plan.actions[i]);
         }
     }
+    if (t->source.is_incomplete && t->plan.deletions > 0) {
+        cli_error("%s: --delete could remove files that existed at that time: give a later time, or omit --delete",
+                  o->command);
+        t->failed++;
+    }
     bool shows_deletions = o->dry_run && transfer_may_delete(t);
     for (size_t i = 0; o->dry_run && i < t->plan.count; i++) {
         if (t->plan.actions[i].kind != ACTION_DELETE || shows_deletions) {

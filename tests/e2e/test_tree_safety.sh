@@ -179,6 +179,22 @@ diff -r h.then h.back || fail "get -r --at does not give the tree of that time"
 fails 2 "not a time" ls --at 2026-02-30 history/
 ok "--at gives the tree as it was"
 
+s sync --back --delete --at "$then" h history/
+diff -r h.then h || fail "sync --back --delete --at keeps a later file"
+for i in 1 2 3 4 5; do
+    echo "$i" | "$SHOAL" put - history/changed
+done
+fails 1 "history/changed, and possibly other files, may be missing" sync --back --delete --at "$then" h history/
+diff -r h.then h || fail "a file was deleted because its version was dropped"
+ok "--at deletes nothing if a version of that time may have been dropped"
+
+create private/key
+chmod 600 private/key
+echo piped | "$SHOAL" put - b/private/key
+s get -r b/private/ private
+is "$(stat -c %a private/key) $(cat private/key)" "600 piped"
+ok "a replaced file keeps its mode if none is stored"
+
 # --- names ----------------------------------------------------------------------------------------------------------
 
 s sync d photos
