@@ -12,6 +12,12 @@ for sums in "$compat"/*/encodings.sha256; do
     ok "${sums#"$compat"/}: $(wc -l <"$sums") golden encodings are unchanged"
 done
 
+for fields in "$compat"/*/fields.txt; do
+    /usr/bin/python3 "$compat/field_order.py" "$e2e/../../node/wire/MESSAGES.md" "$fields" ||
+        fail "${fields#"$compat"/}: $remedy"
+    ok "${fields#"$compat"/}: the fields of $(wc -l <"$fields") messages keep their order"
+done
+
 unchanged() { # EXPECTED COMMAND...
     local expected=$1
     shift
