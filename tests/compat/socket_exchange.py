@@ -28,6 +28,7 @@ COMMANDS = [
     ("exact", "get --range 1048570-1048590 files/tree/chunks -", ""),
     ("exact", "ls -r --json files/tree/", ""),
     ("exact", "ls --versions kept/", ""),
+    ("shape", "ls -r --at 1s kept/", ""),
     ("shape", "get files/missing -", ""),
     ("shape", "stat files/copy", ""),
     ("shape", "status", ""),
