@@ -1,9 +1,11 @@
 /* shoal put: stores files, directories or the output of a command. */
+#include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/cli.h"
 #include "cli/format.h"
@@ -11,6 +13,7 @@
 #include "cli/name_escape.h"
 #include "cli/lock_fence.h"
 #include "cli/names.h"
+#include "cli/tree/metadata_io.h"
 #include "cli/tree/transfer.h"
 #include "cli/tree/upload.h"
 #include "crypto/check.h"
@@ -91,7 +94,7 @@ static int put_set_name(struct cli_args *args, struct put *p, const char *path, 
 
 static bool put_is_tree(const struct put *p, const char *path) {
     struct stat st;
-    return p->recursive && (p->source_count == 1 || (stat(path, &st) == 0 && S_ISDIR(st.st_mode)));
+    return p->recursive && (p->source_count == 1 || (lstat(path, &st) == 0 && S_ISDIR(st.st_mode)));
 }
 
 static int compare_texts(const void *a, const void *b) {
@@ -189,14 +192,30 @@ static int print_stored(const struct put *p) {
     return cli_finish_output();
 }
 
-static int put_file(struct put *p, const char *path, char **command) {
+/* The content of a symbolic link is its target. */
+static int put_link(struct upload *u) {
+    ssize_t size = readlink(u->path, (char *)u->block, PATH_MAX);
+    if (size < 0) {
+        cli_error("%s: %s", u->path, strerror(errno));
+        return CLI_FAILED;
+    }
+    return upload_block(u, (size_t)size);
+}
+
+/* `link` is the status of a symbolic link that is stored as such, or NULL. */
+static int put_file(struct put *p, const char *path, char **command, const struct stat *link) {
     struct file_metadata metadata = {0};
     struct progress progress;
     struct upload *u = &p->upload;
     *u = (struct upload){
         .progress = &progress, .path = path, .command.argv = command, .metadata = &metadata, .request = p->request};
     u->request.u.put.name = client_text_of(p->name);
-    int exit_code = upload_open(u, &p->options.policy);
+    int exit_code = link ? CLI_DONE : upload_open(u, &p->options.policy);
+    if (link) {
+        u->fd = -1;
+        u->xattr_error =
+            metadata_read((struct metadata_file){.fd = -1, .path = path}, link, &p->options.policy, &metadata);
+    }
     metadata.flags |= p->is_escaped ? METADATA_ESCAPED : 0;
     progress_init(&progress, p->name, u->request.u.put.size);
     if (exit_code == CLI_DONE && S_ISDIR(u->opened.st_mode)) {
@@ -209,7 +228,7 @@ static int put_file(struct put *p, const char *path, char **command) {
         u->block = malloc(LOCAL_BLOCK);
         CHECK(u->block);
         u->local = &local;
-        exit_code = rc ? local_complain(&local, rc) : upload_run(u);
+        exit_code = rc ? local_complain(&local, rc) : link ? put_link(u) : upload_run(u);
         progress_clear(&progress);
         local_close(&local);
         free(u->block);
@@ -217,6 +236,28 @@ static int put_file(struct put *p, const char *path, char **command) {
     upload_close(u);
     metadata_release(&metadata);
     return exit_code == CLI_DONE ? print_stored(p) : exit_code;
+}
+
+/* With -r, a source that is not a directory is treated as it would be inside one, as in "put -r * FOLDER/". */
+static int put_beside_trees(struct put *p, const char *path) {
+    struct stat st;
+    if (lstat(path, &st) != 0) {
+        cli_error("%s: %s", path, strerror(errno));
+        return CLI_FAILED;
+    }
+    if (filter_judge(&p->options.filter, basename(path), false) != FILTER_TAKEN) {
+        return CLI_DONE;
+    }
+    if (!S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) {
+        cli_error("%s: not a regular file, directory or symbolic link: left out", path);
+        return CLI_DONE;
+    }
+    int exit_code = p->options.dry_run ? CLI_DONE : put_file(p, path, NULL, S_ISLNK(st.st_mode) ? &st : NULL);
+    if (exit_code == CLI_DONE && (p->options.dry_run || (p->options.verbose && !p->options.json))) {
+        format_planned("store", p->name);
+        exit_code = cli_finish_output();
+    }
+    return exit_code;
 }
 
 /* As cp(1), it continues after a source that fails, and exits with the status of the first failure. */
@@ -229,17 +270,9 @@ static int put_sources(struct cli_args *args, struct put *p) {
             return args->exit;
         }
         names_warn_of_dots(p->name);
-        int status = CLI_DONE;
-        if (is_tree) {
-            status = tree_store(&p->options, path, p->name, &p->request.u.put.attributes);
-        } else if (filter_judge(&p->options.filter, basename(path), false) != FILTER_TAKEN) {
-            continue;
-        } else if (p->options.dry_run) {
-            format_planned("store", p->name);
-            status = cli_finish_output();
-        } else {
-            status = put_file(p, path, p->from_command ? args->operands + 1 : NULL);
-        }
+        int status = is_tree        ? tree_store(&p->options, path, p->name, &p->request.u.put.attributes)
+                     : p->recursive ? put_beside_trees(p, path)
+                                    : put_file(p, path, p->from_command ? args->operands + 1 : NULL, NULL);
         exit_code = exit_code ? exit_code : status;
     }
     return exit_code;
