@@ -227,7 +227,8 @@ static int bucket_set(struct bucket_command *c) {
     struct client_bucket b;
     int rc = buckets_find(&c->local, c->bucket, &b);
     if (rc != 0) {
-        return rc;
+        return rc == ERR_NOT_FOUND ? refuse(c, rc, "no such bucket: use 'shoal bucket create' with the same settings")
+                                   : rc;
     }
     take_settings(c, &b.settings);
     b.settings.changed_ms++; /* the node says when, but not before this */

@@ -22,7 +22,9 @@ static int compose_read(struct cli_args *args, struct metadata *meta, struct cli
         return CLI_STOP;
     }
     for (int i = 1; i < args->operand_count; i++) {
-        if (names_check_file(args, args->operands[i], "name each part", &part) == CLI_STOP) {
+        char stored[NAMES_TEXT_SIZE];
+        if (names_read(args, args->operands[i], stored) == CLI_STOP ||
+            names_check_file(args, stored, "name each part", &part) == CLI_STOP) {
             return CLI_STOP;
         }
     }
@@ -34,9 +36,9 @@ static int compose_ask(struct local *l, struct cli_args *args, const struct clie
     struct client_message answer;
     int rc = local_send(l, m);
     for (int i = 1; i < args->operand_count && rc == 0; i++) {
-        char line[CLIENT_NAME_MAX + 2];
+        char stored[NAMES_TEXT_SIZE], line[CLIENT_NAME_MAX + 2];
         struct client_text part;
-        CHECK(names_check(args, args->operands[i], &part) == CLI_END);
+        CHECK(names_read_stored(args, args->operands[i], stored, &part) == CLI_END);
         int size = snprintf(line, sizeof(line), "%.*s\n", (int)part.size, part.bytes);
         rc = local_send(
             l, &(const struct client_message){.kind = CLIENT_DATA, .u.data = {(const uint8_t *)line, (size_t)size}});

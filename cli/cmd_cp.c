@@ -37,12 +37,12 @@ static int copy_tree(struct cli_args *args, struct tree_options *o, const struct
 
 static int copy_file(struct cli_args *args, struct client_message copy) {
     struct client_message answer;
-    char to[2 * NAMES_TEXT_SIZE], folder[NAMES_TEXT_SIZE];
+    char from[NAMES_TEXT_SIZE], to[2 * NAMES_TEXT_SIZE], folder[NAMES_TEXT_SIZE];
     const char *given = args->operands[1], *base = "", *command = args->command->name;
     struct local l;
     int exit_code = CLI_DONE;
-    if (names_check_file(args, args->operands[0], "give -r to include everything in it", &copy.u.copy.from) ==
-        CLI_STOP) {
+    if (names_read(args, args->operands[0], from) == CLI_STOP ||
+        names_check_file(args, from, "give -r to include everything in it", &copy.u.copy.from) == CLI_STOP) {
         return args->exit;
     }
     if (names_is_folder(given)) {
@@ -50,7 +50,7 @@ static int copy_file(struct cli_args *args, struct client_message copy) {
             return args->exit;
         }
         given = folder;
-        (void)parse_base_name(args->operands[0], &base); /* without one, the next check refuses the folder */
+        (void)parse_base_name(from, &base); /* without one, the next check refuses the folder */
     }
     (void)snprintf(to, sizeof(to), "%s%s", given, base);
     if (names_check_file(args, to, "give the whole new name", &copy.u.copy.to) == CLI_STOP) {

@@ -15,7 +15,8 @@ static int rm_names(struct cli_args *args, struct local *l, const struct client_
     int exit_code = CLI_DONE;
     for (int i = 0; i < args->operand_count; i++) {
         struct client_message request = *how, answer;
-        CHECK(names_check(args, args->operands[i], &request.u.put.name) == CLI_END);
+        char stored[NAMES_TEXT_SIZE];
+        CHECK(names_read_stored(args, args->operands[i], stored, &request.u.put.name) == CLI_END);
         int rc = local_send(l, &request);
         if (rc >= 0) {
             rc = local_expect(l, CLIENT_RESULT, &answer, NULL);
@@ -30,6 +31,17 @@ static int rm_names(struct cli_args *args, struct local *l, const struct client_
         }
     }
     return exit_code;
+}
+
+/* The entry of a folder may be removed by name, as in "ls -r | xargs rm", but users often expect more of that. */
+static void rm_warn_of_folders(struct cli_args *args) {
+    for (int i = 0; i < args->operand_count; i++) {
+        char folder[NAMES_TEXT_SIZE];
+        if (names_is_folder(args->operands[i]) && names_read(args, args->operands[i], folder) == CLI_END &&
+            names_exist(args, folder)) {
+            cli_error("warning: rm %s: the files in this folder were not removed: use 'shoal rm -r'", folder);
+        }
+    }
 }
 
 /* What was stored under a name since it was listed is not what is to go. With --now, kept versions go with their name,
@@ -94,7 +106,8 @@ static int rm_run(int argc, char **argv) {
     how.u.put.removal = versioned ? CLIENT_RM_VERSION : now ? CLIENT_RM_NOW : CLIENT_RM_KEPT;
     for (int i = 0; i < args.operand_count; i++) {
         struct client_text name;
-        if (names_check(&args, args.operands[i], &name) == CLI_STOP) {
+        char stored[NAMES_TEXT_SIZE];
+        if (names_read_stored(&args, args.operands[i], stored, &name) == CLI_STOP) {
             return args.exit;
         }
     }
@@ -102,6 +115,9 @@ static int rm_run(int argc, char **argv) {
     int rc = local_open(&l, command_rm.name, args.dir, -1);
     int exit_code = rc != 0 ? local_complain(&l, rc) : rm_names(&args, &l, &how);
     local_close(&l);
+    if (!versioned && (exit_code == CLI_DONE || exit_code == CLI_NOT_FOUND)) {
+        rm_warn_of_folders(&args);
+    }
     return exit_code;
 }
 

@@ -141,6 +141,7 @@ static int stat_run(int argc, char **argv) {
                             .short_options = CLI_SHORT_OPTIONS,
                             .long_options = options};
     struct client_message request = {.kind = CLIENT_STAT}, m;
+    char stored[NAMES_TEXT_SIZE];
     bool json = false;
     for (int option; (option = cli_next(&args)) != CLI_END;) {
         if (option == CLI_STOP ||
@@ -150,7 +151,7 @@ static int stat_run(int argc, char **argv) {
         json |= option == OPTION_JSON;
     }
     if (cli_expect_operands(&args, 1, 1) == CLI_STOP ||
-        names_check(&args, args.operands[0], &request.u.get.name) == CLI_STOP) {
+        names_read_stored(&args, args.operands[0], stored, &request.u.get.name) == CLI_STOP) {
         return args.exit;
     }
     struct local l;

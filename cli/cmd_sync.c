@@ -1,4 +1,6 @@
 /* shoal sync: makes a stored folder match a local directory, or the reverse, and transfers only what differs. */
+#include <string.h>
+
 #include "cli/cli.h"
 #include "cli/names.h"
 #include "cli/tree/transfer.h"
@@ -25,7 +27,14 @@ static int sync_read_options(struct cli_args *args, struct tree_options *o) {
     if (!plan->delete_extra && (plan->allow_empty || plan->max_delete != PLAN_NO_LIMIT)) {
         return cli_refuse(args, "sync: --allow-empty and --max-delete require --delete");
     }
-    return tree_options_finish(args, o, true) == CLI_STOP ? CLI_STOP : cli_expect_operands(args, 2, 2);
+    if (tree_options_finish(args, o, true) == CLI_STOP || cli_expect_operands(args, 2, 2) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (strncmp(args->operands[0], "s3://", strlen("s3://")) == 0) {
+        return cli_refuse(args, "sync: the local directory comes first; to restore, use 'sync --back DIRECTORY %s'",
+                          args->operands[0]);
+    }
+    return CLI_END;
 }
 
 static int sync_run(int argc, char **argv) {

@@ -17,7 +17,8 @@ static int undo_names(struct cli_args *args, const struct client_message *how) {
     int exit_code = CLI_DONE, rc = local_open(&l, command_undo.name, args->dir, -1);
     for (int i = 0; i < args->operand_count; i++) {
         struct client_message request = *how;
-        CHECK(names_check(args, args->operands[i], &request.u.get.name) == CLI_END);
+        char stored[NAMES_TEXT_SIZE];
+        CHECK(names_read_stored(args, args->operands[i], stored, &request.u.get.name) == CLI_END);
         rc = rc ? rc : ask(&l, &request);
         int failed = rc ? local_complain(&l, rc) : CLI_DONE;
         exit_code = exit_code ? exit_code : failed;
@@ -71,7 +72,8 @@ static int undo_run(int argc, char **argv) {
     }
     for (int i = 0; i < args.operand_count; i++) {
         struct client_text name;
-        if (names_check(&args, args.operands[i], &name) == CLI_STOP) {
+        char stored[NAMES_TEXT_SIZE];
+        if (names_read_stored(&args, args.operands[i], stored, &name) == CLI_STOP) {
             return args.exit;
         }
     }

@@ -98,6 +98,11 @@ int names_read(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE
     return CLI_END;
 }
 
+int names_read_stored(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE],
+                      struct client_text *ret_name) {
+    return names_read(args, text, out) == CLI_STOP ? CLI_STOP : names_check(args, out, ret_name);
+}
+
 int names_read_folder(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]) {
     char below[NAMES_TEXT_SIZE + 1];
     struct client_text checked;
@@ -137,8 +142,12 @@ static bool is_bucket_name(const char *word, size_t size) {
            name_parse(text, (size_t)snprintf(text, sizeof(text), "%.*s/x", (int)size, word), &name) == 0;
 }
 
+bool names_exist(const struct cli_args *args, const char *prefix) {
+    return has_names(args, prefix, false) == 1;
+}
+
 static bool is_in_use(const struct cli_args *args, const char *prefix) {
-    return has_names(args, prefix, false) == 1 || has_names(args, prefix, true) == 1;
+    return names_exist(args, prefix) || has_names(args, prefix, true) == 1;
 }
 
 int names_find_folder(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]) {

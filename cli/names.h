@@ -18,13 +18,17 @@ int names_check(struct cli_args *args, const char *text, struct client_text *ret
 int names_check_file(struct cli_args *args, const char *text, const char *remedy, struct client_text *ret_name);
 /* Writes a name or prefix in its stored form: without "s3://", and with raw bytes escaped (name_escape.h). */
 int names_read(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]);
-/* The same for a folder, which gets its final slash. */
+/* The same for the whole name of something stored, which it also checks. *ret_name points into `out`. */
+int names_read_stored(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE], struct client_text *ret_name);
+/* As names_read for a folder, which gets its final slash. */
 int names_read_folder(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]);
 /* The same for a folder that is only read. A single word that is no bucket with names in it may be a folder in bucket
  * default, where "put -r DIRECTORY" stores. Asks the node. */
 int names_find_folder(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]);
 /* The same for the prefix of a listing. A single word that starts no name in bucket default may be a bucket. */
 int names_find_prefix(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]);
+/* Returns true if a current name starts with the prefix. Asks the node. */
+bool names_exist(const struct cli_args *args, const char *prefix);
 /* Returns true for a destination that ends in a slash or is "s3://BUCKET". */
 bool names_is_folder(const char *text);
 /* Warns of a new name that get -r refuses because it leads out of its folder. */

@@ -232,3 +232,29 @@ s sync --back --delete clash b/clash/
 says "0 fetched, 0 B; 6 unchanged"
 s get --resume "b/clash/$long"
 ok "all commands share one rule for names, and every stored name can be fetched"
+
+s put "odd/$latin/f" "b/$latin/"
+s stat "b/$latin/f"
+s cp "b/$latin/f" b/raw/
+s compose b/raw/twice "b/$latin/f" "b/$latin/f"
+s rm "b/$latin/f"
+s undo "b/$latin/f"
+s mv "b/$latin/f" b/raw/moved
+is "$(files b/raw/) $(files "b/$latin/")" "b/raw/f b/raw/moved b/raw/twice "
+s rm photos/sub/
+says "were not removed"
+is "$(files photos/sub/)" photos/sub/c
+fails 2 "sync --back DIRECTORY s3://photos" sync s3://photos d
+fails 3 "bucket create" bucket set missing versions=2
+ok "stored names may be typed as local ones, and likely mistakes are explained"
+
+create glob/file glob/dir/file
+ln -s dir glob/to-dir && ln -s file glob/to-file && ln -s missing glob/dangling && mkfifo glob/pipe
+s put -rv glob/* b/glob/
+says "glob/pipe: not a regular file"
+says "store b/glob/file"
+rm glob/pipe
+s get -r b/glob/ glob.back
+diff -r --no-dereference glob glob.back || fail "put -r with several sources follows symbolic links"
+fails 1 "No such file" put -rn glob/file glob/missing b/glob/
+ok "put -r treats several sources like the entries of a directory"

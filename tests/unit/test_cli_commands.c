@@ -626,7 +626,7 @@ static void a_name_that_cannot_be_is_told_the_rule(void **state) {
         {"B/\xff", "no capitals"},     {"b/\xff", "UTF-8"},
     };
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        START(f, &command_stat, names[i][0]);
+        START(f, strcmp(names[i][0], "b/") == 0 ? &command_rm : &command_compose, names[i][0], "b/part");
         assert_int_equal(finish(f), CLI_USAGE);
         assert_non_null(strstr(f->err, "cannot be a name"));
         assert_non_null(strstr(f->err, names[i][1]));
