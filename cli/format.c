@@ -39,8 +39,8 @@ void format_time(uint64_t ms_since_1970, char out[FORMAT_TIME_MAX]) {
 
 /* Ranges of controls, the soft hyphen, zero-width spaces, direction marks and tags (Unicode Standard Annex 9 and
  * Technical Report 36), and the private-use characters that stand for raw bytes in names (name_escape.h). */
-static const uint32_t hidden[][2] = {{0, 0x1f},        {0x7f, 0x9f},      {0xad, 0xad},     {0x61c, 0x61c},
-                                     {0x180e, 0x180e}, {0x200b, 0x200f},  {0x2028, 0x202e}, {0x2060, 0x206f},
+static const uint32_t hidden[][2] = {{0, 0x1f},        {0x7f, 0x9f},     {0xad, 0xad},      {0x61c, 0x61c},
+                                     {0x180e, 0x180e}, {0x200b, 0x200f}, {0x2028, 0x202e},  {0x2060, 0x206f},
                                      {0xef00, 0xefff}, {0xfeff, 0xfeff}, {0xe0000, 0xe007f}};
 
 /* The first character and how many bytes it has; what is not UTF-8 counts byte by byte. */

@@ -421,7 +421,7 @@ static void retire(struct lives *l) {
         log_event(r->params.log, LOG_IDENTITY, NULL,
                   "this node has lost journal records, including its votes and acknowledgements");
     } else if (state_lost(r)) {
-        log_event(r->params.log, LOG_IDENTITY, NULL, "this node has lost rows of its state and cannot tell which");
+        log_event(r->params.log, LOG_IDENTITY, NULL, "this node has lost an unknown set of rows from its state");
     } else {
         log_forgotten(l);
     }

@@ -39,7 +39,7 @@ done
 # --- usage ----------------------------------------------------------------------------------------------------------
 
 refused 3 'no node is named abc' "nobody has that name" "$SHOAL" drain -d "$work/1" abc
-refused 2 'name of a node' "numbers begin at 1" "$SHOAL" remove -d "$work/1" 0
+refused 2 'not a node number or name' "numbers begin at 1" "$SHOAL" remove -d "$work/1" 0
 refused 3 'no node 9' "a node that was never there cannot be drained" "$SHOAL" drain -d "$work/1" 9
 refused 3 'no node 9' "or removed" "$SHOAL" remove -d "$work/1" 9
 refused 1 'is still running.*drain 2.*--force' "a node that is alive is not removed just so" "$SHOAL" remove -d "$work/1" 2

@@ -64,5 +64,5 @@ done
 ! "$SHOAL" peers -d "$work/1" --json | jq -r '.[].tried' | grep -q swarm.test || fail "a domain is taken for an address"
 ok "and know each other's addresses then"
 
-refused 2 'a domain that names some' "a domain that can be none" \
+refused 2 'a domain with SRV records' "a domain that can be none" \
     "$SHOAL" node -d "$work/1" --peer 'no domain'
