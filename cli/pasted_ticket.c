@@ -11,8 +11,8 @@
 
 #define NAME "shoal"
 #define NAME_SIZE (sizeof(NAME) - 1)
-#define LIKELY_SIZE_MIN 64 /* shorter text such as "shoal1" is more likely a name, and ends before a ticket's secret \
-                            */
+/* Shorter text such as "shoal1" is more likely a name, and ends before a ticket's secret. */
+#define LIKELY_SIZE_MIN 64
 
 /* The input without the bytes that no ticket contains. */
 struct cleaned {

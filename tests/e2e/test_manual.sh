@@ -8,6 +8,7 @@
 #
 #   <!-- test: skip REASON -->  The next block cannot run here. Its commands and options are still checked.
 #   <!-- test: exits N -->      The next block must exit with status N.
+#   <!-- test: eventually -->   The next block only reads, and is repeated until it succeeds.
 #   <!-- test: interrupt -->    The last command of the next block runs until it has printed something.
 #   <!-- test: serves -->       The last command of the next block is 'shoal node'; it stays running, on loopback.
 #   <!-- test: on N -->         The following blocks use the data directory of node N, which need not exist yet.
@@ -74,6 +75,10 @@ check_links() {
 
 exits() {
     wanted_status=$1
+}
+
+eventually() {
+    mode=eventually
 }
 
 interrupt() {
@@ -169,6 +174,7 @@ block() { # LINE
     need_swarm
     case $mode in
     interrupt) run_until_output "$1" ;;
+    eventually) wait_for 60 "$title:$1" bash -e -o pipefail "$parsed/block.$1" </dev/null ;;
     serves) run_node "$1" ;;
     plain) run_to_end "$1" ;;
     esac
