@@ -119,7 +119,7 @@ static void say(struct peers *p, const struct clocks *c, enum clock_word word) {
         clocks_span(c->spread_ms, span);
         log_event(p->params.log, LOG_CLOCK, LOG_FIELDS({"differ_ms", (uint64_t)c->spread_ms}),
                   "the clocks of %" PRIu32 " members differ by %s, and no majority agrees; the swarm counts on from "
-                                           "the last agreed time. Set the time on all nodes (timedatectl set-ntp true)",
+                  "the last agreed time. Set the time on all nodes (timedatectl set-ntp true)",
                   c->count, span);
         break;
     case CLOCK_FINE:

@@ -230,7 +230,7 @@ static void note_lone(struct roster *r, uint32_t from) {
         w->lone_ms = now;
         log_event(r->params.log, LOG_TABLE, LOG_FIELDS({"node", from}),
                   "node %" PRIu32 " reports a newer member table, but no other known member is reachable to confirm "
-                                  "it; if they have all left, run 'shoal remove %" PRIu32
+                  "it; if they have all left, run 'shoal remove %" PRIu32
                   "' there, and join again here with an empty directory and a new ticket",
                   from, r->swarm.self);
     }
