@@ -484,12 +484,13 @@ void put_describe(struct files_put *p, const struct attributes *attributes) {
 
 /* The old name keeps the moved version, so that undo restores that one and not an older one. */
 void put_moves(struct files_put *p, const struct name *from, const struct version *version) {
+    bool scarce = groups_room_scarce(p->files->params.groups);
     p->moves = true;
     p->from = (struct command){.kind = COMMAND_NAME_RM,
                                .u.rm = {.name = *from,
                                         .condition = CONDITION_MATCH,
                                         .match = *version,
-                                        .removal = REMOVAL_KEEPS,
+                                        .removal = scarce ? REMOVAL_NO_ROOM : REMOVAL_KEEPS,
                                         .fence = p->params.fence}};
 }
 

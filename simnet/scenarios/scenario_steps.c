@@ -129,6 +129,7 @@ static enum step_content fetch(struct death *x, const char *name) {
 static void prepare(struct death *x) {
     const struct bucket_settings keeps_nothing = {.changed_ms = 1};
     script_expect(x->script, drill_bucket(x->drill, 1, NAME, &keeps_nothing) == 0, "a bucket takes no settings");
+    script_expect(x->script, drill_bucket(x->drill, 1, SOURCE, &keeps_nothing) == 0, "a bucket takes no settings");
     if (operations[x->operation].before == CONTENT_OLD) {
         store(x, NAME, CONTENT_OLD, 0, SIZE);
     } else if (x->operation == DOES_COMPOSE) {

@@ -487,6 +487,9 @@ void swarm_untwin(struct swarm *w, uint32_t number) {
     if (sim_host_up(n->host)) {
         sim_host_crash(n->host, SIM_CRASH_POWER);
     }
+    if (n->protocol_required > original->protocol_required) {
+        original->protocol_required = n->protocol_required; /* the twin has responded for both */
+    }
     if (original->ousted) {
         if (sim_host_up(original->host)) { /* started again with all the others */
             sim_host_crash(original->host, SIM_CRASH_POWER);
