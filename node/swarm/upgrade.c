@@ -148,11 +148,12 @@ static void merge_hold(struct roster *r, uint64_t serial, bool held) {
     save(r);
 }
 
-/* A stopped or rolled-back node may have a serial that no running node has seen. The time exceeds that one too. */
+/* A stopped or rolled-back node may have a serial that no running node has seen. A hold uses the time to exceed that
+ * one too. A resume does not, so it never ends a hold that is newer than the one it has seen. */
 void upgrade_set_hold(struct roster *r, bool held) {
     bool sure;
     uint64_t next = r->upgrade.own.hold_serial + 1, wall_ms = peers_wall_ms(r->params.peers, &sure);
-    merge_hold(r, wall_ms > next ? wall_ms : next, held);
+    merge_hold(r, held && wall_ms > next ? wall_ms : next, held);
 }
 
 /* A serial that cannot be exceeded would make the hold permanent. */

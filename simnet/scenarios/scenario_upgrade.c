@@ -7,7 +7,8 @@
 #include "simnet/scenarios/scenarios.h"
 
 #define READY_MS 30000
-#define FINALIZED_MS 40000 /* several times the delay of an automatic finalization */
+#define FINALIZED_MS 40000  /* several times the delay of an automatic finalization */
+#define CLOCK_SKEW_MS 60000 /* more than the clocks of two healthy nodes differ */
 #define UNCAPPED 0
 
 static struct swarm_node *node_of(struct drill *d, uint32_t host) {
@@ -127,6 +128,7 @@ void scenario_upgrade_stale_resume(struct script *s) {
     expect_request(d, 1, CLIENT_UPGRADE_RESUME, 0, "");
     install(d, 1, PROTOCOL_BASE);
     install(d, 2, UNCAPPED);
+    drill_pass(d, CLOCK_SKEW_MS);
     expect_request(d, 2, CLIENT_UPGRADE_HOLD, 0, "");
     install(d, 3, UNCAPPED);
     install(d, 1, UNCAPPED);
