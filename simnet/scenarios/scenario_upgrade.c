@@ -139,22 +139,25 @@ void scenario_upgrade_stale_resume(struct script *s) {
 }
 
 void scenario_upgrade_guests(struct script *s) {
-    struct drill *d = old_swarm(s, 6);
+    struct drill *d = old_swarm(s, 7);
     drill_invite(d, 4, 1, 0);
     start_program(d, 4, UNCAPPED);
     script_expect(s, drill_ready(d, 4, READY_MS), "a new program cannot join an old swarm");
     drill_invite(d, 5, 4, 0);
     start_program(d, 5, PROTOCOL_BASE);
     script_expect(s, drill_ready(d, 5, READY_MS), "an old program cannot join before finalization");
+    drill_invite(d, 6, 4, 0);
+    start_program(d, 6, UNCAPPED);
+    script_expect(s, drill_ready(d, 6, READY_MS), "a new program cannot join a mixed swarm through a new node");
     for (uint32_t host = 1; host <= 5; host++) {
         install(d, host, UNCAPPED);
     }
     expect_upgraded(d);
-    drill_invite(d, 6, 2, 0);
-    start_program(d, 6, PROTOCOL_BASE);
-    expect_refused(d, 6, "an old program joins an upgraded swarm");
-    start_program(d, 6, UNCAPPED);
-    script_expect(s, drill_ready(d, 6, READY_MS), "the refusal has used up the ticket");
+    drill_invite(d, 7, 2, 0);
+    start_program(d, 7, PROTOCOL_BASE);
+    expect_refused(d, 7, "an old program joins an upgraded swarm");
+    start_program(d, 7, UNCAPPED);
+    script_expect(s, drill_ready(d, 7, READY_MS), "the refusal has used up the ticket");
     script_expect(s, s->failed || all_upgraded(&d->stage.swarm), "a new member starts at an old version");
     drill_end(d);
 }
