@@ -128,6 +128,10 @@ skip() {
 # own_network NAME: there is a network namespace of that name, for at_end to take away; or the test is skipped.
 own_network() {
     [ "$(id -u)" -eq 0 ] && ip netns add "$1" 2>/dev/null || skip 'network namespaces need root'
+    ip -n "$1" link set lo up 2>/dev/null || {
+        ip netns del "$1"
+        skip 'network namespaces need CAP_NET_ADMIN'
+    }
 }
 
 # --- waiting --------------------------------------------------------------------------------------------------------
