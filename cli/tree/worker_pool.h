@@ -6,7 +6,7 @@
 
 #include "cli/local.h"
 
-#define POOL_WORKERS 128 /* at most: the more files are in flight, the more of them share one sync */
+#define POOL_WORKERS 192 /* at most: the more files are in flight, the more of them share one sync */
 #define POOL_QUEUE 1024
 
 struct pool_worker {
