@@ -90,8 +90,16 @@ start 1
 kill -0 "$keeper" || fail "the keeper gives up on its node"
 wait_for 30 "the instance is listed" listed kept passing
 
-kill -KILL "$keeper"
-wait_for 30 "the instance is lost" listed kept lost
+# The restarted node may have started a keeper of its own before the first one reconnected.
+lost_without_keeper() {
+    if has_keeper "$keeper"; then
+        keeper=$(cat keeper)
+        kill -KILL "$keeper"
+    fi
+    listed kept lost
+}
+kill -KILL "$keeper" 2>/dev/null
+wait_for 30 "the instance is lost" lost_without_keeper
 kill_nodes 1 2 3
 launch 1 && launch 2 && launch 3
 await 1 2 3
