@@ -90,7 +90,7 @@ start 1
 kill -0 "$keeper" || fail "the keeper gives up on its node"
 wait_for 30 "the instance is listed" listed kept passing
 
-# The restarted node may have started a keeper of its own before the first one reconnected.
+# The restarted node replaces a dead keeper if it restores its registrations only after this kill.
 lost_without_keeper() {
     if has_keeper "$keeper"; then
         keeper=$(cat keeper)
