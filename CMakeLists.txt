@@ -31,7 +31,7 @@ pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
 pkg_check_modules(CBOR REQUIRED IMPORTED_TARGET libcbor)
 pkg_check_modules(BSD REQUIRED IMPORTED_TARGET libbsd)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
-pkg_check_modules(CURL REQUIRED libcurl) # headers only: cli/http_check.c loads the library when it is needed
+pkg_check_modules(CURL REQUIRED libcurl) # headers only: cli/coord/http_check.c loads the library when it is needed
 
 add_library(shoal_options INTERFACE)
 target_include_directories(shoal_options INTERFACE ${CMAKE_CURRENT_SOURCE_DIR})
@@ -101,9 +101,9 @@ shoal_library(shoal_files node/files shoal_chunks shoal_txns)
 shoal_library(shoal_members node/swarm shoal_chunks)
 shoal_library(shoal_spaces node/spaces shoal_txns)
 shoal_library(shoal_service node/service shoal_files shoal_spaces shoal_members)
-shoal_library(shoal_node node shoal_service shoal_client)
+shoal_library(shoal_node node/runtime shoal_service shoal_client)
 shoal_library(shoal_uv node/uv shoal_port shoal_store shoal_node PkgConfig::UV Threads::Threads resolv)
-shoal_library(shoal_import cli/import shoal_store shoal_dht)
+shoal_library(shoal_import cli/daemon/import shoal_store shoal_dht)
 # Runs on the real or the simulated ports, whichever the program links.
 shoal_library(shoal_station simnet/station shoal_peers)
 shoal_library(shoal_world simnet/world shoal_node)
@@ -114,9 +114,8 @@ shoal_library(shoal_runner simnet/runner shoal_faults)
 shoal_library(shoal_scenarios simnet/scenarios shoal_runner)
 
 # The program. Everything except main.c is also a library, so that tests can link it.
-file(GLOB cli_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/cli/*.c
-  ${CMAKE_CURRENT_SOURCE_DIR}/cli/tree/*.c ${CMAKE_CURRENT_SOURCE_DIR}/cli/proc/*.c)
-list(FILTER cli_sources EXCLUDE REGEX "/cli/main\\.c$")
+file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c)
+list(FILTER cli_sources EXCLUDE REGEX "/cli/(main\\.c$|lib/|python/)")
 add_library(shoal_cli STATIC ${cli_sources})
 target_link_libraries(shoal_cli PUBLIC shoal_node shoal_uv shoal_import PRIVATE shoal_options PkgConfig::JANSSON)
 target_include_directories(shoal_cli SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})

@@ -9,8 +9,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "cli/advice.h"
-#include "cli/system_node.h"
+#include "cli/daemon/datadir_advice.h"
+#include "cli/daemon/system_node.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 

@@ -5,7 +5,7 @@
 #ifndef SHOAL_LOCAL_H
 #define SHOAL_LOCAL_H
 
-#include "cli/cli.h"
+#include "cli/term/command.h"
 #include "node/client/client_side.h"
 
 #define LOCAL_SOCKET "shoal.sock" /* in the data directory */

@@ -3,9 +3,9 @@
 #include <string.h>
 #include <sys/prctl.h>
 
-#include "cli/cli.h"
-#include "cli/cmd_help.h"
-#include "cli/descriptors.h"
+#include "cli/term/command.h"
+#include "cli/cmd/help.h"
+#include "cli/daemon/descriptors.h"
 #include "crypto/identity.h"
 
 static const struct cli_command *command_for(const char *word) {

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/format.h"
-#include "cli/parse.h"
+#include "cli/term/format.h"
+#include "cli/term/parse.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/name.h"

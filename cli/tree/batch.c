@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "cli/tree/worker_pool.h"
-#include "cli/format.h"
-#include "cli/names.h"
-#include "cli/snapshot.h"
+#include "cli/term/format.h"
+#include "cli/term/name_args.h"
+#include "cli/tree/past_listing.h"
 #include "cli/tree/transfer.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"

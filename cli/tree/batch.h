@@ -2,7 +2,7 @@
 #ifndef SHOAL_BATCH_H
 #define SHOAL_BATCH_H
 
-#include "cli/cli.h"
+#include "cli/term/command.h"
 #include "cli/versions.h"
 
 struct batch_params {

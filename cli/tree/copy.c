@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/names.h"
+#include "cli/term/name_args.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/transfer.h"
 #include "crypto/check.h"

@@ -2,7 +2,7 @@
 #ifndef SHOAL_ENTRIES_H
 #define SHOAL_ENTRIES_H
 
-#include "cli/parse.h"
+#include "cli/term/parse.h"
 #include "cli/tree/metadata.h"
 #include "crypto/digest.h"
 

@@ -9,7 +9,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "cli/cli.h"
+#include "cli/term/command.h"
 #include "crypto/check.h"
 
 #define NAMES_SIZE 4096 /* more than can be stored */

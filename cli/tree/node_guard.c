@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "node/parts.h"
+#include "node/runtime/parts.h"
 
 #define STORES_MIN 2 /* a key alone proves nothing: ssh also has a file called "identity" */
 #define DEPTH_MAX (PATH_MAX / 2)

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "cli/tree/metadata_io.h"
-#include "cli/snapshot.h"
+#include "cli/tree/past_listing.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_TREE_OPTIONS_H
 #define SHOAL_TREE_OPTIONS_H
 
-#include "cli/cli.h"
+#include "cli/term/command.h"
 #include "cli/tree/plan.h"
 #include "node/wire/client.h"
 

@@ -6,9 +6,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/name_escape.h"
+#include "cli/term/name_escape.h"
 #include "cli/tree/worker_pool.h"
-#include "cli/snapshot.h"
+#include "cli/tree/past_listing.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/name.h"

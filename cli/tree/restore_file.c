@@ -6,7 +6,7 @@
 
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/restore_internal.h"
-#include "cli/snapshot.h"
+#include "cli/tree/past_listing.h"
 #include "crypto/errors.h"
 #include "node/machine/file_digest.h"
 

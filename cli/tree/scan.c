@@ -8,9 +8,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/digest_file.h"
-#include "cli/digest_threads.h"
-#include "cli/interrupt.h"
+#include "cli/tree/digest_file.h"
+#include "cli/tree/digest_threads.h"
+#include "cli/term/interrupt.h"
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/safe_path.h"

@@ -7,8 +7,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/format.h"
-#include "cli/name_escape.h"
+#include "cli/term/format.h"
+#include "cli/term/name_escape.h"
 #include "cli/tree/remote_index.h"
 #include "crypto/check.h"
 

@@ -5,7 +5,7 @@
 
 #include <stdatomic.h>
 
-#include "cli/progress.h"
+#include "cli/term/progress.h"
 #include "cli/tree/options.h"
 #include "cli/tree/worker_pool.h"
 

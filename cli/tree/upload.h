@@ -6,9 +6,9 @@
 #include <sys/stat.h>
 
 #include "cli/local.h"
-#include "cli/parse.h"
-#include "cli/piped.h"
-#include "cli/progress.h"
+#include "cli/term/parse.h"
+#include "cli/tree/piped_input.h"
+#include "cli/term/progress.h"
 #include "cli/tree/metadata.h"
 
 struct upload {

@@ -4,7 +4,7 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 
-#include "cli/interrupt.h"
+#include "cli/term/interrupt.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 

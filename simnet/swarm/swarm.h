@@ -3,10 +3,10 @@
 #ifndef SHOAL_SWARM_H
 #define SHOAL_SWARM_H
 
-#include "node/found.h"
-#include "node/node.h"
-#include "node/parts.h"
-#include "node/rescue.h"
+#include "node/runtime/found.h"
+#include "node/runtime/node.h"
+#include "node/runtime/parts.h"
+#include "node/runtime/rescue.h"
 #include "simnet/world/prng.h"
 #include "simnet/world/sim.h"
 

@@ -4,7 +4,7 @@
 #ifndef SHOAL_TUNING_H
 #define SHOAL_TUNING_H
 
-#include "node/node.h"
+#include "node/runtime/node.h"
 
 /* What a run needs at least: background work that waits for minutes or hours on real nodes comes often enough to be
  * seen. */

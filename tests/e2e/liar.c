@@ -16,7 +16,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/datadir.h"
+#include "cli/daemon/datadir.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
 #include "dht/members.h"

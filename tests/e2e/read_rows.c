@@ -22,7 +22,7 @@
 #include "node/groups/groups.h"
 #include "node/groups/journal.h"
 #include "node/groups/rows.h"
-#include "node/internal.h"
+#include "node/runtime/internal.h"
 #include "node/machine/machine.h"
 #include "node/store/chunks.h"
 #include "node/store/store.h"

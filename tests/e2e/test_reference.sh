@@ -33,7 +33,7 @@ candidates_in() { # FILE...
 }
 
 cli=$e2e/../../cli
-shared=$(candidates_in "$cli/cli.h" "$cli/tree/options.h")
+shared=$(candidates_in "$cli/term/command.h" "$cli/tree/options.h")
 problems=
 for command in $commands; do
     case $command in help | version) continue ;; esac
@@ -46,7 +46,7 @@ for command in $commands; do
     done
     source=$(grep -l "^const struct cli_command command_$(echo "$command" | tr - _) = " "$cli"/*.c) ||
         fail "no file defines the command $command"
-    [ "$command" != node ] || source=$cli/node_options.c
+    [ "$command" != node ] || source=$cli/daemon/node_options.c
     for option in -d $shared $(candidates_in "$source"); do
         # An abbreviation of a listed option counts as listed.
         if ! contains " -h --help $listed" " $option" && accepts "$command" "$option"; then

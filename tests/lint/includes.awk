@@ -38,37 +38,38 @@ BEGIN {
     allow("node/swarm", "node/chunks")
     allow("node/spaces", "node/txns")
     allow("node/service", "node/files node/spaces node/swarm")
-    allow("node", "node/service node/client")
-    allow("node/uv", "node node/store node/port")
-    allow("cli/import", "node/store dht")
+    allow("node/runtime", "node/service node/client")
+    allow("node/uv", "node/runtime node/store node/port")
+    allow("cli/daemon/import", "node/store dht")
     allow("cli/proc", "crypto")
-    allow("cli", "node/uv cli/import cli/proc")
-    allow("cli/tree", "cli")
+    commands = "cli cli/term cli/tree cli/coord cli/status cli/bench cli/daemon cli/cmd"
+    count = split(commands, folders)
+    for (i = 1; i <= count; i++) allow(folders[i], "node/uv cli/daemon/import cli/proc " commands)
     allow("simnet/station", "node/peers")
-    allow("simnet/world", "node")
+    allow("simnet/world", "node/runtime")
     allow("simnet/judges", "simnet/world")
     allow("simnet/swarm", "simnet/judges simnet/station")
     allow("simnet/faults", "simnet/swarm")
     allow("simnet/runner", "simnet/faults")
     allow("simnet/scenarios", "simnet/runner")
     allow("simnet", "simnet/scenarios")
-    allow("tests/unit", "node node/uv simnet cli cli/tree")
+    allow("tests/unit", "node/uv simnet cli")
     allow("tests/sim", "simnet tests/unit")
     allow("tests/port", "node/uv simnet/world tests/unit")
-    allow("tests/fuzz", "node tests/unit")
+    allow("tests/fuzz", "node/runtime tests/unit")
     allow("tests/e2e", "cli node/uv simnet")
     allow("tests/e2e/powercut", "")
     allow("tests/e2e/preload", "")
     allow("tests/bench", "node/uv simnet")
 
     foreign("^uv\\.h$", "node/uv tests/unit tests/port tests/e2e tests/bench")
-    foreign("^jansson\\.h$", "cli")
+    foreign("^jansson\\.h$", commands)
     foreign("^lmdb\\.h$", "node/store tests/unit")
     foreign("^sodium(\\.h|/)", "crypto node/uv tests/unit tests/fuzz")
     foreign("^cbor(\\.h|/)", "node/base")
     # The world outside: only through a port. (bsd/sys/queue.h is a set of macros.)
-    world = "cli/import cli/proc " \
-        "node/uv node/store cli cli/tree simnet simnet/world simnet/judges simnet/swarm simnet/runner simnet/scenarios " \
+    world = commands " cli/daemon/import cli/proc " \
+        "node/uv node/store simnet simnet/world simnet/judges simnet/swarm simnet/runner simnet/scenarios " \
         "tests/unit tests/port tests/sim tests/fuzz tests/e2e tests/e2e/powercut tests/e2e/preload tests/bench"
     foreign("^(unistd|fcntl|signal|poll|pthread|threads|dirent|netdb|time|dlfcn|syslog)\\.h$", world)
     foreign("^(sys|net|netinet|arpa|linux)/", world)
@@ -98,8 +99,6 @@ $1 == "file" {
         print path ":" line ": \"" name "\" is no file of this project, named from the top of the tree"
     else if (below == folder || (tests && below ~ ("^" folder "/")))
         ; # a neighbour, or test data beside its test
-    else if (path ~ /^cli\/cmd_/ && below == "cli/tree" && name !~ /internal\.h$/)
-        ; # commands stand above cli/tree, and the rest of cli below it
     else if (!((folder, below) in may))
         print path ":" line ": " folder " may not include \"" name "\""
     else if (name ~ /internal\.h$/ && folder != "tests/unit" && path != "tests/e2e/read_rows.c")

@@ -7,7 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/cli.h"
+#include "cli/term/command.h"
 #include "tests/unit/scratch.h"
 
 #define OUTPUT_MAX 4096

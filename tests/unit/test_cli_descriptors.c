@@ -1,4 +1,4 @@
-#include "cli/descriptors.h"
+#include "cli/daemon/descriptors.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "cli/digest_threads.h"
+#include "cli/tree/digest_threads.h"
 #include "node/store/chunks.h"
 
 static void assert_same_digest(uint64_t size) {

@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "cli/eta.h"
+#include "cli/term/eta.h"
 
 static void it_is_told_once_something_went(void **state) {
     struct eta e = {0};

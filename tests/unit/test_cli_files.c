@@ -15,10 +15,10 @@
 
 #include <cmocka.h>
 
-#include "cli/datadir.h"
-#include "cli/notify.h"
+#include "cli/daemon/datadir.h"
+#include "cli/daemon/notify.h"
 #include "cli/tree/output.h"
-#include "cli/running.h"
+#include "cli/daemon/running_nodes.h"
 #include "crypto/errors.h"
 #include "tests/unit/scratch.h"
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "cli/histogram.h"
+#include "cli/bench/histogram.h"
 
 static struct histogram *fresh(void) {
     struct histogram *h = malloc(sizeof(*h));

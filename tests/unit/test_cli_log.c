@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "cli/log_line.h"
+#include "cli/daemon/log_line.h"
 
 static const struct timespec AT = {.tv_sec = 1700000000, .tv_nsec = 45000000};
 

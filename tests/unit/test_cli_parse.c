@@ -8,9 +8,9 @@
 
 #include <cmocka.h>
 
-#include "cli/cli.h"
-#include "cli/format.h"
-#include "cli/parse.h"
+#include "cli/term/command.h"
+#include "cli/term/format.h"
+#include "cli/term/parse.h"
 #include "crypto/errors.h"
 
 static void sizes_are_read_in_powers_of_1000_and_1024(void **state) {

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "cli/pasted_ticket.h"
+#include "cli/term/pasted_ticket.h"
 
 #define TEXT_MAX 8192
 

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <cmocka.h>
 
-#include "cli/settings.h"
+#include "cli/daemon/member_settings.h"
 #include "crypto/errors.h"
 #include "tests/unit/scratch.h"
 

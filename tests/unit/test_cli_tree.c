@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "cli/meta.h"
-#include "cli/name_escape.h"
+#include "cli/term/meta_args.h"
+#include "cli/term/name_escape.h"
 #include "cli/tree/filter.h"
 #include "cli/tree/hard_links.h"
 #include "node/machine/name.h"

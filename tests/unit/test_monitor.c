@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "crypto/errors.h"
-#include "node/monitor_internal.h"
+#include "node/runtime/monitor_internal.h"
 
 #define SECOND 1000
 

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "node/parts.h"
+#include "node/runtime/parts.h"
 
 #define LOG (1u << DISK_LOG)
 #define META (1u << DISK_META)

@@ -1,0 +1,234 @@
+#include "cli/bench/bench.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/random.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "cli/bench/internal.h"
+#include "cli/local.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+
+#define EVENTS_MAX 64
+#define TICK_NS 5000000
+#define TICK_MS 5
+#define SHOW_NS 200000000
+#define FILL_PATIENCE_NS 60000000000ull   /* without a single key filled */
+#define EXPIRY_PATIENCE_NS 60000000000ull /* until all leases are gone */
+
+const char *bench_mode_name(enum bench_mode mode) {
+    static const char *const names[BENCH_MODES] = {"write", "read",  "mixed", "counter",  "txn",
+                                                   "lock",  "lease", "watch", "handover", "expiry"};
+    CHECK(mode < BENCH_MODES);
+    return names[mode];
+}
+
+/* ---- the loop ---------------------------------------------------------------------------------------------------- */
+
+static void show_progress(struct bench *b) {
+    CHECK(b->phase != BENCH_MEASURING || b->now_ns > b->began_ns);
+    if (b->phase == BENCH_FILLING) {
+        fprintf(stderr, "\r\033[Kfilling  %u of %u keys", b->filled, b->to_fill);
+    } else {
+        fprintf(stderr, "\r\033[K%s  %.0f of %.0f s  %.0f operations/s  %llu errors", bench_mode_name(b->params->mode),
+                (double)(b->now_ns - b->began_ns) / 1e9, (double)b->params->duration_ns / 1e9,
+                (double)b->result->operations / ((double)(b->now_ns - b->began_ns) / 1e9),
+                (unsigned long long)b->result->errors);
+    }
+    fflush(stderr);
+    b->shown = true;
+    b->shown_ns = b->now_ns;
+}
+
+static void tick(struct bench *b) {
+    b->tick_ns = b->now_ns + TICK_NS;
+    for (uint32_t i = 0; i < b->params->clients; i++) {
+        bench_client_tick(&b->clients[i]);
+    }
+    if (b->terminal && b->phase != BENCH_DRAINING && b->now_ns - b->shown_ns >= SHOW_NS) {
+        show_progress(b);
+    }
+}
+
+/* The first signal is taken, so that the result can be told; while keys are filled it is left to take its effect. */
+static void interrupted(struct bench *b) {
+    struct signalfd_siginfo info;
+    bool again = b->result->interrupted;
+    b->result->interrupted = true;
+    if (b->phase == BENCH_FILLING) {
+        return;
+    }
+    if (read(b->params->interrupt_fd, &info, sizeof(info)) == (ssize_t)sizeof(info) && again) {
+        b->fatal = ERR_ABORTED;
+    }
+}
+
+static void turn(struct bench *b) {
+    struct epoll_event events[EVENTS_MAX];
+    int count = epoll_wait(b->epoll, events, EVENTS_MAX, TICK_MS);
+    b->now_ns = bench_clock_ns();
+    for (int i = 0; i < count && b->fatal == 0; i++) {
+        if (!events[i].data.ptr) {
+            interrupted(b);
+        } else {
+            bench_client_ready(events[i].data.ptr, events[i].events);
+        }
+    }
+    if (b->now_ns >= b->tick_ns && b->fatal == 0) {
+        tick(b);
+    }
+}
+
+static void start_clients(struct bench *b) {
+    b->now_ns = bench_clock_ns();
+    for (uint32_t i = 0; i < b->params->clients; i++) {
+        if (b->clients[i].state == BENCH_PARKED) {
+            bench_client_start(&b->clients[i]);
+        }
+    }
+}
+
+/* ---- phases ------------------------------------------------------------------------------------------------------ */
+
+static int fill(struct bench *b) {
+    b->phase = BENCH_FILLING;
+    start_clients(b);
+    b->progress_ns = b->now_ns;
+    while ((b->filled < b->to_fill || b->now_ns < b->expiry_ns) && b->fatal == 0 && !b->result->interrupted) {
+        turn(b);
+        if (b->filled < b->to_fill && b->now_ns - b->progress_ns >= FILL_PATIENCE_NS) {
+            return b->result->status != 0 ? b->result->status : ERR_TIMEOUT;
+        }
+    }
+    return b->result->interrupted ? ERR_ABORTED : b->fatal;
+}
+
+static void measure(struct bench *b) {
+    b->phase = BENCH_MEASURING;
+    b->began_ns = bench_clock_ns();
+    b->deadline_ns = b->began_ns + (b->expiry_ns ? EXPIRY_PATIENCE_NS : b->params->duration_ns);
+    for (uint32_t i = 0; i < b->params->clients; i++) { /* clients that pause do not all come at once */
+        b->clients[i].due_ns = b->params->every_ns ? b->began_ns + b->params->every_ns / b->params->clients * i : 0;
+    }
+    start_clients(b);
+    while (b->now_ns < b->deadline_ns && !b->expired && b->fatal == 0 && !b->result->interrupted) {
+        turn(b);
+    }
+    if (b->now_ns < b->deadline_ns) {
+        b->deadline_ns = b->now_ns;
+    }
+    b->result->elapsed_ns = b->deadline_ns - b->began_ns;
+}
+
+/* Every operation comes to an end here, if only because it has taken too long. What is slow at the end of a run is part
+ * of its latency. */
+static void drain(struct bench *b) {
+    b->phase = BENCH_DRAINING;
+    for (uint32_t i = 0; i < b->params->clients; i++) {
+        if (b->clients[i].watches) {
+            bench_client_stop(&b->clients[i]);
+        }
+    }
+    while (b->busy > 0 && b->fatal == 0) {
+        turn(b);
+    }
+    for (uint32_t i = 0; i < b->params->clients; i++) {
+        bench_client_stop(&b->clients[i]);
+    }
+    CHECK(b->busy == 0);
+}
+
+/* ---- life -------------------------------------------------------------------------------------------------------- */
+
+static int watch_interrupt(const struct bench *b) {
+    struct epoll_event event = {.events = EPOLLIN, .data.ptr = NULL};
+    return b->params->interrupt_fd < 0 ? 0 : epoll_ctl(b->epoll, EPOLL_CTL_ADD, b->params->interrupt_fd, &event);
+}
+
+static void init_content(struct bench *b) {
+    struct buf end;
+    for (size_t i = 0; i < b->params->size; i++) {
+        b->content[i] = (uint8_t)(bench_random(b) >> 56);
+    }
+    buf_init(&end, BENCH_TAIL_MAX);
+    client_encode(&(struct client_message){.kind = CLIENT_END}, &end);
+    CHECK(end.error == 0);
+    memcpy(b->tail, end.bytes, end.size);
+    b->tail_size = end.size;
+    buf_release(&end);
+}
+
+static int bench_init(struct bench *b, const struct bench_params *params, struct bench_result *out) {
+    *b = (struct bench){.params = params, .result = out, .epoll = epoll_create1(EPOLL_CLOEXEC)};
+    b->clients = calloc(params->clients, sizeof(*b->clients));
+    b->content = malloc(params->size);
+    b->leases = params->mode == BENCH_LEASE ? calloc(params->keys, sizeof(*b->leases)) : NULL;
+    b->released_ns = calloc(params->clients, sizeof(*b->released_ns));
+    if (!b->clients || !b->released_ns || !b->content || (params->mode == BENCH_LEASE && !b->leases)) {
+        return ERR_NOMEM;
+    }
+    if (b->epoll < 0 || watch_interrupt(b) != 0 || getrandom(&b->random, sizeof(b->random), 0) != sizeof(b->random)) {
+        return ERR_IO;
+    }
+    snprintf(out->prefix, sizeof(out->prefix), "bench/%08x/", (unsigned)(bench_random(b) >> 32));
+    init_content(b);
+    for (uint32_t i = 0; i < params->dir_count; i++) {
+        b->nodes[i].sun_family = AF_UNIX;
+        int size = snprintf(b->nodes[i].sun_path, sizeof(b->nodes[i].sun_path), "%s/" LOCAL_SOCKET, params->dirs[i]);
+        CHECK(size > 0 && (size_t)size < sizeof(b->nodes[i].sun_path));
+    }
+    for (uint32_t i = 0; i < params->clients; i++) {
+        bench_client_init(&b->clients[i], b, i);
+    }
+    b->terminal = isatty(STDERR_FILENO) == 1;
+    b->shown_ns = bench_clock_ns();
+    b->expiry_ns = params->mode == BENCH_EXPIRY ? b->shown_ns + params->duration_ns : 0;
+    bool fills = params->mode == BENCH_READ || params->mode == BENCH_MIXED || b->leases || b->expiry_ns;
+    b->to_fill = params->mode == BENCH_WATCH ? params->clients - 1 : fills ? params->keys : 0;
+    return 0;
+}
+
+static void bench_release(struct bench *b) {
+    for (uint32_t i = 0; i < b->params->clients && b->clients; i++) {
+        if (b->clients[i].magic != 0) {
+            bench_client_release(&b->clients[i]);
+        }
+    }
+    if (b->epoll >= 0) {
+        close(b->epoll);
+    }
+    free(b->clients);
+    free(b->content);
+    free(b->leases);
+    free(b->released_ns);
+    if (b->shown) {
+        fputs("\r\033[K", stderr);
+    }
+}
+
+int bench_run(const struct bench_params *params, struct bench_result *out) {
+    struct bench b;
+    CHECK(params->dir_count > 0 && params->dir_count <= BENCH_NODES_MAX);
+    CHECK(params->clients > 0 && params->clients <= BENCH_CLIENTS_MAX);
+    CHECK(params->keys > 0 && params->keys <= BENCH_KEYS_MAX);
+    CHECK(params->size >= BENCH_SIZE_MIN && params->size <= BENCH_SIZE_MAX);
+    memset(out, 0, sizeof(*out));
+    int rc = bench_init(&b, params, out);
+    if (rc == 0 && b.to_fill > 0) {
+        rc = fill(&b);
+    }
+    if (rc == 0) {
+        measure(&b);
+        drain(&b);
+        rc = b.fatal == ERR_ABORTED ? 0 : b.fatal;
+    }
+    bench_release(&b);
+    if (rc != 0 && out->error[0] == '\0') {
+        snprintf(out->error, sizeof(out->error), "%s", err_text(rc));
+    }
+    return rc;
+}

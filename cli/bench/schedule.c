@@ -1,0 +1,82 @@
+/* What the clients of the benchmark do next, and what is counted of it. */
+#include <string.h>
+#include <time.h>
+
+#include "cli/bench/internal.h"
+#include "cli/spaces.h"
+#include "crypto/check.h"
+
+#define NS_PER_SECOND 1000000000ull
+#define NS_PER_MS 1000000
+#define EXPIRY_LOOK_NS 100000000 /* between two looks whether all leases are gone */
+
+uint64_t bench_clock_ns(void) {
+    struct timespec t;
+    CHECK(clock_gettime(CLOCK_MONOTONIC, &t) == 0);
+    return (uint64_t)t.tv_sec * NS_PER_SECOND + (uint64_t)t.tv_nsec;
+}
+
+/* SplitMix64: Steele, Lea, Flood, "Fast splittable pseudorandom number generators" (2014). */
+uint64_t bench_random(struct bench *b) {
+    uint64_t z = b->random += 0x9e3779b97f4a7c15ull;
+    z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9ull;
+    z = (z ^ z >> 27) * 0x94d049bb133111ebull;
+    return z ^ z >> 31;
+}
+
+static bool pick_fill(struct bench *b, struct bench_client *c) {
+    c->writes = true;
+    if (b->params->mode == BENCH_WATCH) {
+        return c != b->clients; /* all watch before the first one writes */
+    }
+    if (c->refill) {
+        return true;
+    }
+    if (b->next_fill == b->params->keys) {
+        return false;
+    }
+    c->key = b->next_fill++;
+    return true;
+}
+
+bool bench_pick(struct bench *b, struct bench_client *c) {
+    if (b->phase == BENCH_FILLING) {
+        return pick_fill(b, c);
+    }
+    if (b->phase == BENCH_DRAINING || b->now_ns >= b->deadline_ns) {
+        return false;
+    }
+    uint64_t r = bench_random(b);
+    c->key = (uint32_t)((r >> 32) * b->params->keys >> 32);
+    c->writes = b->params->mode == BENCH_WRITE || b->params->mode >= BENCH_COUNTER ||
+                (b->params->mode == BENCH_MIXED && (r & 1) != 0);
+    return true;
+}
+
+void bench_ended(struct bench *b, struct bench_client *c, const char *result) {
+    struct bench_result *r = b->result;
+    bool done = strcmp(result, "ok") == 0;
+    if (b->params->history) {
+        bench_history_write(b, c, result);
+    }
+    if (b->phase == BENCH_FILLING) {
+        c->refill = !done;
+        b->filled += done;
+        b->progress_ns = done ? b->now_ns : b->progress_ns;
+        return;
+    }
+    bool looks = b->params->mode == BENCH_EXPIRY && c == b->clients;
+    c->due_ns = c->call_ns + (looks ? EXPIRY_LOOK_NS : b->params->every_ns);
+    if (b->params->mode == BENCH_LEASE && b->params->every_ns) { /* as holders of locks do it */
+        c->due_ns = spaces_renewal_due_ms(c->call_ns / NS_PER_MS, SPACES_RENEWALS * b->params->every_ns / NS_PER_MS) *
+                    NS_PER_MS;
+    }
+    if (!done) {
+        r->errors++;
+        return;
+    }
+    if (b->params->mode != BENCH_WATCH && b->params->mode != BENCH_HANDOVER && !looks) { /* those count by themselves */
+        histogram_add(&r->latency, b->now_ns - c->call_ns);
+        r->operations += b->now_ns <= b->deadline_ns;
+    }
+}

@@ -1,0 +1,434 @@
+/* shoal bench: how many operations a second, and how long each takes. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/bench/bench.h"
+#include "cli/term/command.h"
+#include "cli/term/format.h"
+#include "cli/term/interrupt.h"
+#include "cli/local.h"
+#include "cli/term/parse.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+
+enum {
+    OPTION_NODE = 256,
+    OPTION_SIZE,
+    OPTION_CLIENTS,
+    OPTION_SECONDS,
+    OPTION_KEYS,
+    OPTION_TIMEOUT,
+    OPTION_HISTORY,
+    OPTION_SPACES,
+    OPTION_CONFLICTS,
+    OPTION_EVERY,
+    OPTION_JSON
+};
+
+#define SECONDS_MAX 86400
+#define LEASE_KEYS 100000
+#define NS_PER_SECOND 1000000000ull
+#define NS_PER_MS 1000000ull
+#define HISTORY_BUFFER (64 * 1024)
+
+struct bench_options {
+    struct bench_params params;
+    const char *nodes[BENCH_NODES_MAX]; /* --node */
+    uint32_t node_count;
+    const char *history;
+    char *history_buffer; /* HISTORY_BUFFER */
+    bool json;
+};
+
+static int bench_refuse(struct cli_args *args, const char *option, const char *remedy) {
+    return cli_refuse(args, "bench: --%s %s: %s", option, optarg, remedy);
+}
+
+static int bench_read_number(struct cli_args *args, struct bench_params *p, int option) {
+    uint64_t v = 0;
+    switch (option) {
+    case OPTION_SIZE:
+        if (parse_size(optarg, &v) != 0 || v < BENCH_SIZE_MIN || v > BENCH_SIZE_MAX) {
+            return bench_refuse(args, "size", "expected a size from 16B to 1MiB");
+        }
+        p->size = (uint32_t)v;
+        return CLI_END;
+    case OPTION_CLIENTS:
+        if (parse_count(optarg, 1, BENCH_CLIENTS_MAX, &v) != 0) {
+            return bench_refuse(args, "clients", "expected a number from 1 to 12000");
+        }
+        p->clients = (uint32_t)v;
+        return CLI_END;
+    case OPTION_SECONDS:
+        if (parse_count(optarg, 1, SECONDS_MAX, &v) != 0) {
+            return bench_refuse(args, "seconds", "expected a number from 1 to 86400");
+        }
+        p->duration_ns = v * NS_PER_SECOND;
+        return CLI_END;
+    case OPTION_KEYS:
+        if (parse_count(optarg, 1, BENCH_KEYS_MAX, &v) != 0) {
+            return bench_refuse(args, "keys", "expected a number from 1 to 100000000");
+        }
+        p->keys = (uint32_t)v;
+        return CLI_END;
+    case OPTION_SPACES:
+        if (parse_count(optarg, 1, BENCH_KEYS_MAX, &v) != 0) {
+            return bench_refuse(args, "spaces", "expected a number from 1 to 100000000");
+        }
+        p->spaces = (uint32_t)v;
+        return CLI_END;
+    case OPTION_CONFLICTS:
+        if (parse_count(optarg, 0, 100, &v) != 0) {
+            return bench_refuse(args, "conflicts", "expected a number from 0 to 100");
+        }
+        p->own_keys = true;
+        p->conflict_percent = (uint32_t)v;
+        return CLI_END;
+    default:
+        CHECK(option == OPTION_TIMEOUT || option == OPTION_EVERY);
+        if (parse_duration(optarg, &v) != 0 || v == 0 || v > SECONDS_MAX * 1000ull) {
+            return bench_refuse(args, option == OPTION_EVERY ? "every" : "timeout",
+                                "expected a duration such as 500ms or 10s");
+        }
+        *(option == OPTION_EVERY ? &p->every_ns : &p->timeout_ns) = v * NS_PER_MS;
+        return CLI_END;
+    }
+}
+
+static int bench_read_option(struct cli_args *args, struct bench_options *o, int option) {
+    switch (option) {
+    case OPTION_NODE:
+        if (optarg[0] == '\0' || o->node_count == BENCH_NODES_MAX - 1) {
+            return bench_refuse(args, "node", "expected a data directory; the option may be given at most 63 times");
+        }
+        o->nodes[o->node_count++] = optarg;
+        return CLI_END;
+    case OPTION_HISTORY:
+        o->history = optarg;
+        return CLI_END;
+    case OPTION_JSON:
+        o->json = true;
+        return CLI_END;
+    default:
+        return bench_read_number(args, &o->params, option);
+    }
+}
+
+static int bench_read_mode(struct cli_args *args, struct bench_params *p) {
+    if (cli_expect_operands(args, 1, 1) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    for (size_t i = 0; i < BENCH_MODES; i++) {
+        p->mode = (enum bench_mode)i;
+        if (strcmp(args->operands[0], bench_mode_name(p->mode)) == 0) {
+            return CLI_END;
+        }
+    }
+    return cli_refuse(
+        args,
+        "bench: unknown workload '%s'; choose write, read, mixed, counter, txn, lock, handover, lease, expiry or watch",
+        args->operands[0]);
+}
+
+/* Why the options do not go together; NULL: they do. */
+static const char *bench_refusal(const struct bench_options *o) {
+    const struct bench_params *p = &o->params;
+    if (p->mode == BENCH_TXN && p->keys < 2) {
+        return "txn needs --keys 2 or more";
+    }
+    if (p->mode > BENCH_COUNTER && o->history) {
+        return "--history applies only to write, read, mixed and counter";
+    }
+    if (p->mode != BENCH_TXN && p->own_keys) {
+        return "--conflicts applies only to txn";
+    }
+    if (p->spaces && p->mode != BENCH_TXN && p->mode != BENCH_LEASE && p->mode != BENCH_WATCH) {
+        return "--spaces applies only to txn, lease and watch";
+    }
+    if (p->mode == BENCH_HANDOVER && p->clients <= p->keys) {
+        return "handover needs more --clients than --keys, so that clients wait";
+    }
+    if (p->mode == BENCH_LEASE && p->keys > LEASE_KEYS) {
+        return "lease takes at most 100000 --keys, because each lease lasts a minute";
+    }
+    if (p->mode == BENCH_EXPIRY && p->keys > SPACE_LEASES_MAX) {
+        return "expiry takes at most 10000 --keys, the limit of leases in a space";
+    }
+    if ((p->mode == BENCH_WATCH || p->mode == BENCH_EXPIRY) && p->clients < 2) {
+        return "this workload needs at least two --clients: one writes, and one watches";
+    }
+    return NULL;
+}
+
+static int bench_read_options(struct cli_args *args, struct bench_options *o) {
+    struct bench_params *p = &o->params;
+    for (int option; (option = cli_next(args)) != CLI_END;) {
+        if (option == CLI_STOP || bench_read_option(args, o, option) == CLI_STOP) {
+            return CLI_STOP;
+        }
+    }
+    if (bench_read_mode(args, p) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    const char *refusal = bench_refusal(o);
+    if (refusal) {
+        return cli_refuse(args, "bench: %s", refusal);
+    }
+    p->spaces = p->mode == BENCH_EXPIRY ? 1 : p->spaces;
+    /* The default directory is for those who name no node at all. */
+    if (args->dir_given || o->node_count == 0) {
+        p->dirs[p->dir_count++] = args->dir;
+    }
+    for (uint32_t i = 0; i < o->node_count; i++) {
+        p->dirs[p->dir_count++] = o->nodes[i];
+    }
+    return CLI_END;
+}
+
+/* ---- the result -------------------------------------------------------------------------------------------------- */
+
+struct bench_figures {
+    double operations, mib;          /* a second */
+    double p50, p95, p99, p999, max; /* ms */
+    double seconds;
+};
+
+static double ms_of(uint64_t ns) {
+    return (double)ns / 1e6;
+}
+
+static struct bench_figures bench_figures_of(const struct bench_params *p, const struct bench_result *r) {
+    struct bench_figures f = {.seconds = (double)r->elapsed_ns / 1e9};
+    if (r->elapsed_ns > 0) {
+        f.operations = (double)r->operations / f.seconds;
+    }
+    f.mib = f.operations * p->size / (1 << 20);
+    f.p50 = ms_of(histogram_quantile(&r->latency, 500));
+    f.p95 = ms_of(histogram_quantile(&r->latency, 950));
+    f.p99 = ms_of(histogram_quantile(&r->latency, 990));
+    f.p999 = ms_of(histogram_quantile(&r->latency, 999));
+    f.max = ms_of(r->latency.max);
+    return f;
+}
+
+static void bench_print_prefix(FILE *out, const struct bench_result *r) {
+    fprintf(out, "names     %s, which stay\n", r->prefix);
+}
+
+static void bench_print_json(const struct bench_figures *f, uint64_t errors) {
+    printf("{\"ops_per_second\":%.1f,\"mib_per_second\":%.3f,", f->operations, f->mib);
+    printf("\"latency_ms\":{\"p50\":%.3f,\"p95\":%.3f,\"p99\":%.3f,\"p999\":%.3f,\"max\":%.3f},", f->p50, f->p95,
+           f->p99, f->p999, f->max);
+    printf("\"errors\":%llu,\"seconds\":%.3f}\n", (unsigned long long)errors, f->seconds);
+}
+
+static void bench_print_text(const struct bench_params *p, const struct bench_result *r,
+                             const struct bench_figures *f) {
+    static const char *const what[BENCH_MODES] = {"writes",
+                                                  "reads",
+                                                  "reads and writes, half and half,",
+                                                  "counter increments",
+                                                  "transfers between counters",
+                                                  "locks acquired and released",
+                                                  "leases renewed",
+                                                  "changes delivered to watchers",
+                                                  "locks handed over",
+                                                  "writes while the leases expired"};
+    bool of_files = p->mode < BENCH_COUNTER;
+    char size[FORMAT_SIZE_MAX], mib[32] = "";
+    format_size(p->size, size);
+    (void)snprintf(mib, sizeof(mib), ", %.1f MiB/s", f->mib);
+    printf("%llu %s%s%s in %.1f s, %u client%s at %u node%s\n", (unsigned long long)r->operations, what[p->mode],
+           of_files ? " of " : "", of_files ? size : "", f->seconds, p->clients, p->clients == 1 ? "" : "s",
+           p->dir_count, p->dir_count == 1 ? "" : "s");
+    printf("rate      %.0f operations/s%s\n", f->operations, of_files ? mib : "");
+    printf("latency   p50 %.2f ms, p95 %.2f ms, p99 %.2f ms, p99.9 %.2f ms, max %.2f ms\n", f->p50, f->p95, f->p99,
+           f->p999, f->max);
+    printf("errors    %llu", (unsigned long long)r->errors);
+    if (r->errors > 0) {
+        char error[sizeof(r->error)];
+        memcpy(error, r->error, sizeof(error));
+        cli_sanitise(error);
+        printf(", the last: %s", error);
+    }
+    putchar('\n');
+    bench_print_prefix(stdout, r);
+}
+
+static int bench_report(const struct bench_options *o, const struct bench_result *r) {
+    struct bench_figures f = bench_figures_of(&o->params, r);
+    if (o->json) {
+        bench_print_json(&f, r->errors);
+    } else {
+        bench_print_text(&o->params, r, &f);
+    }
+    int exit_code = cli_finish_output();
+    if (o->json) {
+        bench_print_prefix(stderr, r);
+    }
+    if (exit_code != CLI_DONE || r->latency.total > 0 || r->errors == 0) {
+        return exit_code;
+    }
+    cli_error("bench: no operation succeeded; the last error: %s", r->error);
+    return cli_exit_of(r->status);
+}
+
+/* ---- running ----------------------------------------------------------------------------------------------------- */
+
+static int bench_find_nodes(const struct bench_params *p) {
+    int exit_code = CLI_DONE;
+    for (uint32_t i = 0; i < p->dir_count && exit_code == CLI_DONE; i++) {
+        struct local l;
+        int rc = local_open(&l, command_bench.name, p->dirs[i], -1);
+        if (rc != 0) {
+            exit_code = local_complain(&l, rc);
+        }
+        local_close(&l);
+    }
+    return exit_code;
+}
+
+static int bench_open_history(struct bench_options *o) {
+    if (!o->history) {
+        return CLI_DONE;
+    }
+    o->params.history = fopen(o->history, "we");
+    if (!o->params.history) {
+        cli_error("%s: %s", o->history, strerror(errno));
+        return CLI_FAILED;
+    }
+    o->history_buffer = malloc(HISTORY_BUFFER);
+    CHECK(o->history_buffer);
+    CHECK(setvbuf(o->params.history, o->history_buffer, _IOFBF, HISTORY_BUFFER) == 0);
+    return CLI_DONE;
+}
+
+static int bench_close_history(struct bench_options *o) {
+    FILE *f = o->params.history;
+    if (!f) {
+        return CLI_DONE;
+    }
+    bool failed = ferror(f) != 0;
+    failed = fclose(f) != 0 || failed;
+    free(o->history_buffer);
+    if (!failed) {
+        return CLI_DONE;
+    }
+    cli_error("%s: cannot write the complete history: %s", o->history, strerror(errno));
+    return CLI_FAILED;
+}
+
+/* Clients go on at another node, so a run has failed only when none is left. */
+static int bench_check_nodes_left(const struct bench_params *p) {
+    int rc = ERR_UNREACHABLE;
+    for (uint32_t i = 0; i < p->dir_count && rc != 0; i++) {
+        struct local l;
+        rc = local_open(&l, command_bench.name, p->dirs[i], -1);
+        local_close(&l);
+    }
+    if (rc != 0) {
+        cli_error("bench: all nodes became unreachable during the run, so the figures are too low; check their logs");
+    }
+    return cli_exit_of(rc);
+}
+
+static int bench_measure(struct bench_options *o, struct bench_result *r) {
+    struct interrupt in;
+    interrupt_open(&in);
+    o->params.interrupt_fd = in.fd;
+    int rc = bench_run(&o->params, r);
+    int exit_code = cli_exit_of(rc);
+    if (rc == 0) {
+        exit_code = bench_report(o, r);
+        exit_code = exit_code == CLI_DONE && r->errors > 0 ? bench_check_nodes_left(&o->params) : exit_code;
+    } else if (rc != ERR_ABORTED) {
+        cli_error("bench: %s", r->error);
+    }
+    int closed = bench_close_history(o);
+    interrupt_close(&in);
+    return exit_code == CLI_DONE ? closed : exit_code;
+}
+
+static int bench_command_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS,
+                                            {"node", required_argument, NULL, OPTION_NODE},
+                                            {"size", required_argument, NULL, OPTION_SIZE},
+                                            {"clients", required_argument, NULL, OPTION_CLIENTS},
+                                            {"seconds", required_argument, NULL, OPTION_SECONDS},
+                                            {"keys", required_argument, NULL, OPTION_KEYS},
+                                            {"timeout", required_argument, NULL, OPTION_TIMEOUT},
+                                            {"history", required_argument, NULL, OPTION_HISTORY},
+                                            {"spaces", required_argument, NULL, OPTION_SPACES},
+                                            {"conflicts", required_argument, NULL, OPTION_CONFLICTS},
+                                            {"every", required_argument, NULL, OPTION_EVERY},
+                                            {"json", no_argument, NULL, OPTION_JSON},
+                                            {0}};
+    struct cli_args args = {.command = &command_bench,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS,
+                            .long_options = options};
+    struct bench_options o = {.params = {.clients = 64,
+                                         .keys = 10000,
+                                         .size = 4096,
+                                         .duration_ns = 10 * NS_PER_SECOND,
+                                         .timeout_ns = 10 * NS_PER_SECOND}};
+    if (bench_read_options(&args, &o) == CLI_STOP) {
+        return args.exit;
+    }
+    int exit_code = bench_find_nodes(&o.params);
+    if (exit_code == CLI_DONE) {
+        exit_code = bench_open_history(&o);
+    }
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    struct bench_result *r = calloc(1, sizeof(*r));
+    CHECK(r);
+    exit_code = bench_measure(&o, r);
+    free(r);
+    return exit_code;
+}
+
+const struct cli_command command_bench = {
+    .name = "bench",
+    .summary = "measure the throughput and latency of a running swarm",
+    .usage = "  shoal bench [-d DIR] [--node DIR]... [--size SIZE] [--clients N] [--seconds N]\n"
+             "              [--keys N] [--spaces N] [--conflicts PERCENT] [--every TIME]\n"
+             "              [--timeout TIME] [--history FILE] [--json] WORKLOAD\n\n"
+             "  --node DIR      Also use this node on the same machine; clients are spread over all nodes.\n"
+             "  --size SIZE     Set the size of each file, from 16B to 1MiB (default 4KiB).\n"
+             "  --clients N     Run N connections, each with one operation in progress (default 64).\n"
+             "  --seconds N     Run for N seconds (default 10).\n"
+             "  --keys N        Use N names (default 10000).\n"
+             "  --spaces N      Spread the keys (txn, lease) or the watchers (watch) over N spaces.\n"
+             "  --conflicts PERCENT  Make this share of transactions use one shared counter, and the rest each\n"
+             "                  client's own (txn).\n"
+             "  --every TIME    Start at most one operation per client in TIME. With lease, each client renews\n"
+             "                  its own lease, which lasts three times TIME.\n"
+             "  --timeout TIME  Count an operation as an error after TIME (default 10s).\n"
+             "  --history FILE  Record each operation as a JSON line, for a linearizability checker:\n"
+             "                  {client, op, key, value, call, return, result}. value is a file's digest or a\n"
+             "                  counter's sum. Times are monotonic nanoseconds. result is ok, absent, fail or\n"
+             "                  unknown (then return is null, and the client continues under a new number).\n"
+             "  --json          Print {ops_per_second, mib_per_second,\n"
+             "                  latency_ms: {p50, p95, p99, p999, max}, errors, seconds}.\n"
+             "  -d, --data DIR  Use the node with this data directory.\n\n"
+             "The workloads are:\n"
+             "  write           Store files durably.\n"
+             "  read            Read files that were stored before the measurement.\n"
+             "  mixed           Read or write with equal probability.\n"
+             "  counter         Increment counters, each in its own space.\n"
+             "  txn             Transfer between two counters in a transaction over both spaces.\n"
+             "  lock            Acquire and release locks, as 'shoal lock' does.\n"
+             "  handover        Like lock, but measure from a release to the next holder's acquisition.\n"
+             "  lease           Renew one-minute leases that were granted before the measurement.\n"
+             "  expiry          Write to a space while --keys leases in it expire within one second, --seconds\n"
+             "                  after the start. Measure until the last one is gone, for at most a minute.\n"
+             "  watch           Change a key from one client, and measure delivery to all the others.\n\n"
+             "A client whose node does not respond moves to the next node. Ctrl-C ends the run and prints the\n"
+             "result so far. The files are not removed: the command prints their prefix under bench/ at the end\n"
+             "(on standard error with --json).\n",
+    .run = bench_command_run,
+};

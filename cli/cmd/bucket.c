@@ -1,0 +1,344 @@
+/* shoal bucket: what names begin with, up to their first slash, as a thing of its own. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/buckets.h"
+#include "cli/term/command.h"
+#include "cli/term/format.h"
+#include "cli/term/parse.h"
+#include "crypto/errors.h"
+#include "node/machine/name.h"
+
+enum { OPTION_JSON = 256 };
+
+struct bucket_command {
+    struct cli_args args;
+    struct local local;
+    const char *bucket;
+    bool json, any;
+};
+
+/* ---- settings ---------------------------------------------------------------------------------------------------- */
+
+struct bucket_setting {
+    const char *key, *remedy;
+    int (*take)(const char *text, struct bucket_settings *s);
+};
+
+static int take_versions(const char *text, struct bucket_settings *s) {
+    uint64_t v;
+    int rc = parse_count(text, 0, BUCKET_VERSIONS_MAX, &v);
+    s->versions = rc == 0 ? (uint32_t)v : s->versions;
+    return rc;
+}
+
+static int take_keep(const char *text, struct bucket_settings *s) {
+    if (strcmp(text, "forever") == 0) {
+        s->lasts_ms = 0;
+        return 0;
+    }
+    uint64_t ms = 0;
+    int rc = parse_duration(text, &ms);
+    s->lasts_ms = rc == 0 ? ms : s->lasts_ms;
+    return rc == 0 && ms == 0 ? ERR_INVALID : rc;
+}
+
+static int take_files(const char *text, struct bucket_settings *s) {
+    return parse_count(text, 0, INT64_MAX, &s->names_max);
+}
+
+static int take_size(const char *text, struct bucket_settings *s) {
+    return parse_size(text, &s->bytes_max);
+}
+
+static const struct bucket_setting settings[] = {
+    {"versions", "give the number of old versions to keep, from 0 to 100", take_versions},
+    {"keep", "give the time to keep old versions, such as 12h, 30d or forever", take_keep},
+    {"files", "give the maximum number of files, or 0 for no limit", take_files},
+    {"size", "give a quota in whole bytes, such as 500GB, or 0 for no limit", take_size},
+};
+
+static const struct bucket_setting *setting_of(const char *text, const char **ret_value) {
+    const char *equals = strchr(text, '=');
+    for (size_t i = 0; equals && i < sizeof(settings) / sizeof(settings[0]); i++) {
+        size_t size = strlen(settings[i].key);
+        if (size == (size_t)(equals - text) && memcmp(text, settings[i].key, size) == 0) {
+            *ret_value = equals + 1;
+            return &settings[i];
+        }
+    }
+    return NULL;
+}
+
+/* Of a bucket that had neither setting: versions alone are kept for ever, a time alone is for as many as there may be.
+ */
+static void complete(const struct bucket_command *c, struct bucket_settings *s) {
+    bool versions = false, keep = false;
+    for (int i = 2; i < c->args.operand_count; i++) {
+        versions |= strncmp(c->args.operands[i], "versions=", 9) == 0;
+        keep |= strncmp(c->args.operands[i], "keep=", 5) == 0;
+    }
+    if (keep && !versions) {
+        s->versions = BUCKET_VERSIONS_MAX;
+    }
+    if (versions && !keep) {
+        s->lasts_ms = 0;
+    }
+}
+
+static int check_settings(struct bucket_command *c) {
+    struct bucket_settings s = BUCKET_SETTINGS_DEFAULT;
+    for (int i = 2; i < c->args.operand_count; i++) {
+        const char *value = NULL, *text = c->args.operands[i];
+        const struct bucket_setting *setting = setting_of(text, &value);
+        if (!setting) {
+            return cli_refuse(&c->args, "bucket: unknown setting '%s': use versions=, keep=, files= or size=", text);
+        }
+        for (int k = 2; k < i; k++) {
+            const char *other = c->args.operands[k];
+            if (strncmp(other, text, (size_t)(value - text)) == 0 && strcmp(other, text) != 0) {
+                return cli_refuse(&c->args, "bucket: '%s' contradicts '%s': give each setting once", text, other);
+            }
+        }
+        if (setting->take(value, &s) != 0) {
+            return cli_refuse(&c->args, "bucket: '%s': %s", text, setting->remedy);
+        }
+    }
+    return CLI_END;
+}
+
+static void take_settings(const struct bucket_command *c, struct bucket_settings *s) {
+    const struct bucket_settings usual = BUCKET_SETTINGS_DEFAULT;
+    bool unsaid = s->versions == usual.versions && s->lasts_ms == usual.lasts_ms;
+    for (int i = 2; i < c->args.operand_count; i++) {
+        const char *value = NULL;
+        (void)setting_of(c->args.operands[i], &value)->take(value, s);
+    }
+    if (unsaid) {
+        complete(c, s);
+    }
+}
+
+/* ---- what there is ----------------------------------------------------------------------------------------------- */
+
+static void print_json(const struct client_bucket *b) {
+    const struct bucket_settings *s = &b->settings;
+    putchar('{');
+    format_json_pair(stdout, "name", b->name.bytes, b->name.size);
+    printf(",\"files\":%" PRIu64 ",\"size\":%" PRIu64 ",\"kept_versions\":%" PRIu64 ",\"kept_size\":%" PRIu64, b->names,
+           b->bytes, b->past, b->past_bytes);
+    printf(",\"versions\":%" PRIu32 ",\"keep_seconds\":%" PRIu64 ",\"files_max\":%" PRIu64 ",\"size_max\":%" PRIu64 "}",
+           s->versions, s->lasts_ms / 1000, s->names_max, s->bytes_max);
+}
+
+static void print_line(void *ctx, const struct client_bucket *b) {
+    struct bucket_command *c = ctx;
+    if (c->json) {
+        fputs(c->any ? ",\n " : "[", stdout);
+        print_json(b);
+    } else {
+        char size[FORMAT_SIZE_MAX];
+        format_size(b->bytes, size);
+        printf("%12" PRIu64 "  %10s  %.*s\n", b->names, size, (int)b->name.size, b->name.bytes);
+    }
+    c->any = true;
+}
+
+static int bucket_ls(struct bucket_command *c) {
+    int rc = buckets_run(&c->local, print_line, c);
+    if (rc == 0 && c->json) {
+        puts(c->any ? "]" : "[]");
+    }
+    return rc;
+}
+
+static void print_kept(const struct bucket_settings *s) {
+    char lasts[FORMAT_DURATION_MAX];
+    format_duration(s->lasts_ms, lasts);
+    if (s->versions == 0) {
+        puts("keeps     no old versions");
+    } else {
+        printf("keeps     the last %" PRIu32 " old version%s of a file, %s%s\n", s->versions,
+               s->versions == 1 ? "" : "s", s->lasts_ms ? "each for " : "forever", s->lasts_ms ? lasts : "");
+    }
+}
+
+static int bucket_stat(struct bucket_command *c) {
+    struct client_bucket b;
+    char size[FORMAT_SIZE_MAX], kept[FORMAT_SIZE_MAX], most[FORMAT_SIZE_MAX];
+    int rc = buckets_find(&c->local, c->bucket, &b);
+    if (rc != 0) {
+        return rc;
+    }
+    if (c->json) {
+        print_json(&b);
+        puts("");
+        return 0;
+    }
+    format_size(b.bytes, size);
+    format_size(b.past_bytes, kept);
+    format_size(b.settings.bytes_max, most);
+    printf("name      %.*s\nholds     %" PRIu64 " file%s, %s\nkept      %" PRIu64
+           " version%s that %s replaced or removed, %s\n",
+           (int)b.name.size, b.name.bytes, b.names, b.names == 1 ? "" : "s", size, b.past, b.past == 1 ? "" : "s",
+           b.past == 1 ? "was" : "were", kept);
+    print_kept(&b.settings);
+    if (b.settings.names_max > 0) {
+        printf("at most   %" PRIu64 " files\n", b.settings.names_max);
+    }
+    if (b.settings.bytes_max > 0) {
+        printf("at most   %s\n", most);
+    }
+    return 0;
+}
+
+/* ---- what is changed --------------------------------------------------------------------------------------------- */
+
+static int send_settings(struct bucket_command *c, const struct bucket_settings *s) {
+    const struct client_message request = {.kind = CLIENT_BUCKET_SET,
+                                           .u.bucket = {.bucket = client_text_of(c->bucket), .settings = *s}};
+    struct client_message answer;
+    int rc = local_send(&c->local, &request);
+    return rc < 0 ? rc : local_expect(&c->local, CLIENT_RESULT, &answer, NULL);
+}
+
+static int refuse(struct bucket_command *c, int status, const char *why) {
+    (void)snprintf(c->local.error, sizeof(c->local.error), "bucket %s %s: %s", c->args.operands[0], c->bucket, why);
+    return status;
+}
+
+static int bucket_create(struct bucket_command *c) {
+    struct client_bucket b;
+    int rc = buckets_find(&c->local, c->bucket, &b);
+    if (rc == 0) {
+        return refuse(c, ERR_EXISTS, "the bucket already exists: change it with 'shoal bucket set'");
+    }
+    if (rc != ERR_NOT_FOUND) {
+        return rc;
+    }
+    struct bucket_settings s = BUCKET_SETTINGS_DEFAULT;
+    take_settings(c, &s);
+    s.changed_ms = 1; /* the node says when */
+    return send_settings(c, &s);
+}
+
+static int bucket_set(struct bucket_command *c) {
+    struct client_bucket b;
+    int rc = buckets_find(&c->local, c->bucket, &b);
+    if (rc != 0) {
+        return rc == ERR_NOT_FOUND ? refuse(c, rc, "no such bucket: use 'shoal bucket create' with the same settings")
+                                   : rc;
+    }
+    take_settings(c, &b.settings);
+    b.settings.changed_ms++; /* the node says when, but not before this */
+    return send_settings(c, &b.settings);
+}
+
+static int bucket_rm(struct bucket_command *c) {
+    struct client_bucket b;
+    int rc = buckets_find(&c->local, c->bucket, &b);
+    if (rc != 0) {
+        return rc;
+    }
+    if (b.names > 0) {
+        return refuse(c, ERR_PRECONDITION, "there are files in it: remove them permanently with 'shoal rm -r --now'");
+    }
+    return b.past > 0 ? refuse(c, ERR_PRECONDITION, "it holds kept versions: remove them with 'shoal rm -r --now'")
+                      : send_settings(c, &(const struct bucket_settings){0});
+}
+
+static const struct bucket_verb {
+    const char *name;
+    int least, most; /* operands, with the verb */
+    int (*run)(struct bucket_command *c);
+} verbs[] = {{"ls", 1, 1, bucket_ls},
+             {"stat", 2, 2, bucket_stat},
+             {"create", 2, 6, bucket_create},
+             {"set", 3, 6, bucket_set},
+             {"rm", 2, 2, bucket_rm}};
+
+static const struct bucket_verb *verb_of(const char *name) {
+    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
+        if (strcmp(verbs[i].name, name) == 0) {
+            return &verbs[i];
+        }
+    }
+    return NULL;
+}
+
+/* With or without its slash. */
+static int check_name(struct bucket_command *c, char name[NAME_BUCKET_MAX + 3]) {
+    struct name parsed;
+    c->args.operands[1] += strncmp(c->args.operands[1], "s3://", strlen("s3://")) == 0 ? strlen("s3://") : 0;
+    size_t size = strlen(c->args.operands[1]);
+    size -= size > 0 && c->args.operands[1][size - 1] == '/';
+    int length = snprintf(name, NAME_BUCKET_MAX + 3, "%.*s/x", (int)size, c->args.operands[1]);
+    if (length > NAME_BUCKET_MAX + 2 || name_parse(name, (size_t)length, &parsed) != 0 || parsed.bucket_size != size) {
+        return cli_refuse(&c->args, "bucket: '%.70s' is not a bucket name: use at most 63 of a-z, 0-9, '.' and '-'",
+                          c->args.operands[1]);
+    }
+    name[size] = '\0';
+    c->bucket = name;
+    return CLI_END;
+}
+
+static int bucket_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS, {"json", no_argument, NULL, OPTION_JSON}, {0}};
+    struct bucket_command c = {.args = {.command = &command_bucket,
+                                        .argc = argc,
+                                        .argv = argv,
+                                        .short_options = CLI_SHORT_OPTIONS,
+                                        .long_options = options}};
+    char name[NAME_BUCKET_MAX + 3];
+    for (int option; (option = cli_next(&c.args)) != CLI_END; c.json = true) {
+        if (option == CLI_STOP) {
+            return c.args.exit;
+        }
+    }
+    if (cli_expect_operands(&c.args, 1, 6) == CLI_STOP) {
+        return c.args.exit;
+    }
+    const struct bucket_verb *verb = verb_of(c.args.operands[0]);
+    if (!verb) {
+        (void)cli_refuse(&c.args, "bucket: unknown action '%s': use ls, stat, create, set or rm", c.args.operands[0]);
+        return c.args.exit;
+    }
+    if (cli_expect_operands(&c.args, verb->least, verb->most) == CLI_STOP ||
+        (verb->most > 1 && check_name(&c, name) == CLI_STOP) || check_settings(&c) == CLI_STOP) {
+        return c.args.exit;
+    }
+    int rc = local_open(&c.local, command_bucket.name, c.args.dir, -1);
+    rc = rc ? rc : verb->run(&c);
+    int exit_code = rc ? local_complain(&c.local, rc) : cli_finish_output();
+    local_close(&c.local);
+    return exit_code;
+}
+
+const struct cli_command command_bucket = {
+    .name = "bucket",
+    .summary = "list buckets, and set their quotas and version retention",
+    .usage = "  shoal bucket [-d DIR] [--json] ls\n"
+             "  shoal bucket [-d DIR] [--json] stat BUCKET\n"
+             "  shoal bucket [-d DIR] create BUCKET [SETTING=VALUE...]\n"
+             "  shoal bucket [-d DIR] set BUCKET SETTING=VALUE...\n"
+             "  shoal bucket [-d DIR] rm BUCKET\n"
+             "\n"
+             "  --json                Print {name, files, size, kept_versions, kept_size, versions, keep_seconds,\n"
+             "                        files_max, size_max} for each bucket.\n"
+             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+             "\n"
+             "A bucket is the part of a name before the first slash. Names without a slash are in bucket default.\n"
+             "A bucket exists as soon as it has a file; use 'create' to choose its settings first. 'rm' removes\n"
+             "an empty bucket.\n"
+             "\n"
+             "versions=N keeps N old versions of each replaced or removed file: 0 to 100, default 1.\n"
+             "\n"
+             "keep=TIME keeps each old version for TIME, such as 12h, 30d or forever. The default is 1h, or less\n"
+             "when a disk is nearly full. In a bucket with neither setting, versions= alone implies keep=forever,\n"
+             "and keep= alone implies versions=100.\n"
+             "\n"
+             "files=N and size=SIZE set quotas, such as size=500GB; 0 means no limit. Usage is counted every few\n"
+             "seconds, so a bucket can exceed its quota briefly.\n",
+    .run = bucket_run,
+};

@@ -1,0 +1,156 @@
+/* shoal cp, shoal mv: another name for a file, or for all in a folder. The node does it all; no byte moves. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/local.h"
+#include "cli/coord/lock_fence.h"
+#include "cli/term/name_args.h"
+#include "cli/term/parse.h"
+#include "cli/tree/transfer.h"
+
+enum { OPTION_IF_ABSENT = 256, OPTION_FENCE };
+
+static bool begins_with(const char *text, const char *start) {
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
+static int copy_tree(struct cli_args *args, struct tree_options *o, const struct client_message *copy) {
+    char from[NAMES_TEXT_SIZE], to[NAMES_TEXT_SIZE];
+    if (copy->u.copy.fence.token > 0) {
+        (void)cli_refuse(args, "%s: --fence cannot be used with -r", o->command);
+        return args->exit;
+    }
+    if ((copy->u.copy.moves ? names_read_folder : names_find_folder)(args, args->operands[0], from) == CLI_STOP ||
+        names_read_folder(args, args->operands[1], to) == CLI_STOP) {
+        return args->exit;
+    }
+    /* Otherwise a new name could replace a file that has not been copied yet. */
+    if (begins_with(from, to) || begins_with(to, from)) {
+        (void)cli_refuse(args,
+                         "%s: one of '%s' and '%s' is inside the other: use a third folder as an intermediate step",
+                         o->command, from, to);
+        return args->exit;
+    }
+    names_warn_of_dots(to);
+    return tree_copy(o, from, to, copy->u.copy.condition == CLIENT_ABSENT);
+}
+
+static int copy_file(struct cli_args *args, struct client_message copy) {
+    struct client_message answer;
+    char from[NAMES_TEXT_SIZE], to[2 * NAMES_TEXT_SIZE], folder[NAMES_TEXT_SIZE];
+    const char *given = args->operands[1], *base = "", *command = args->command->name;
+    struct local l;
+    int exit_code = CLI_DONE;
+    if (names_read(args, args->operands[0], from) == CLI_STOP ||
+        names_check_file(args, from, "give -r to include everything in it", &copy.u.copy.from) == CLI_STOP) {
+        return args->exit;
+    }
+    if (names_is_folder(given)) {
+        if (names_read_folder(args, given, folder) == CLI_STOP) {
+            return args->exit;
+        }
+        given = folder;
+        (void)parse_base_name(from, &base); /* without one, the next check refuses the folder */
+    }
+    (void)snprintf(to, sizeof(to), "%s%s", given, base);
+    if (names_check_file(args, to, "give the whole new name", &copy.u.copy.to) == CLI_STOP) {
+        return args->exit;
+    }
+    names_warn_of_dots(to);
+    /* A writer who is too late with one of the names is not to have changed the other. */
+    const struct client_message guard = {.kind = CLIENT_GUARD,
+                                         .u.put = {.name = copy.u.copy.from, .fence = copy.u.copy.fence}};
+    if (copy.u.copy.moves && guard.u.put.fence.token > 0) {
+        (void)local_call(&l, command, args->dir, &guard, CLIENT_RESULT, &answer, NULL, &exit_code);
+        local_close(&l);
+    }
+    if (exit_code == CLI_DONE) {
+        (void)local_call(&l, command, args->dir, &copy, CLIENT_RESULT, &answer, NULL, &exit_code);
+        local_close(&l);
+    }
+    return exit_code;
+}
+
+static int run(const struct cli_command *command, bool moves, int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS,
+                                            {"recursive", no_argument, NULL, 'r'},
+                                            {"if-absent", no_argument, NULL, OPTION_IF_ABSENT},
+                                            {"fence", required_argument, NULL, OPTION_FENCE},
+                                            TREE_OPTIONS,
+                                            {0}};
+    struct cli_args args = {.command = command,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS TREE_SHORT_OPTIONS "r",
+                            .long_options = options};
+    struct client_message copy = {.kind = CLIENT_COPY, .u.copy.moves = moves};
+    struct tree_options tree;
+    const char *fence = NULL;
+    bool recursive = false;
+    int rc = CLI_END;
+    tree_options_init(&tree, &args, moves ? PLAN_MOVE : PLAN_COPY);
+    for (int option; rc == CLI_END && (option = cli_next(&args)) != CLI_END;) {
+        rc = option == OPTION_FENCE ? names_check_fence(&args, optarg, &copy.u.copy.fence)
+                                    : tree_options_read(&args, &tree, option);
+        copy.u.copy.condition = option == OPTION_IF_ABSENT ? CLIENT_ABSENT : copy.u.copy.condition;
+        fence = option == OPTION_FENCE ? optarg : fence;
+        recursive |= option == 'r';
+    }
+    tree.tree_option = tree.json ? "--json" : tree.tree_option;
+    bool refused = rc == CLI_STOP || tree_options_finish(&args, &tree, recursive) == CLI_STOP ||
+                   cli_expect_operands(&args, 2, 2) == CLI_STOP ||
+                   (!recursive && lock_fence_verify(&args, fence) == CLI_STOP);
+    int exit_code = refused ? args.exit : recursive ? copy_tree(&args, &tree, &copy) : copy_file(&args, copy);
+    tree_options_release(&tree);
+    return exit_code;
+}
+
+static int cp_run(int argc, char **argv) {
+    return run(&command_cp, false, argc, argv);
+}
+
+static int mv_run(int argc, char **argv) {
+    return run(&command_mv, true, argc, argv);
+}
+
+const struct cli_command command_cp = {
+    .name = "cp",
+    .summary = "copy stored files without copying their data",
+    .usage = "  shoal cp [-d DIR] [--if-absent] [--fence LOCK:TOKEN] NAME NEW\n"
+             "  shoal cp [-d DIR] [--if-absent] [OPTION...] -r FOLDER NEW_FOLDER\n"
+             "\n"
+             "  -r, --recursive       Copy everything in FOLDER. Neither folder may be inside the other.\n"
+             "  --if-absent           Do not replace an existing file; fail instead.\n"
+             "  --fence LOCK:TOKEN    Fail if LOCK has since been given a newer fencing token (see 'shoal lock').\n"
+             "                        '--fence none' removes the name's guard.\n" TREE_USAGE
+             "  --json                With -r, print the summary as {copied, failed, size}.\n"
+             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+             "\n"
+             "If NEW ends in a slash, the last part of NAME is appended to it.\n"
+             "\n"
+             "A copy shares its data with the original, so it takes no extra space. Later changes to one do not\n"
+             "affect the other.\n"
+             "\n" TREE_PATTERN_USAGE,
+    .run = cp_run,
+};
+
+const struct cli_command command_mv = {
+    .name = "mv",
+    .summary = "rename stored files",
+    .usage = "  shoal mv [-d DIR] [--if-absent] [--fence LOCK:TOKEN] NAME NEW\n"
+             "  shoal mv [-d DIR] [--if-absent] [OPTION...] -r FOLDER NEW_FOLDER\n"
+             "\n"
+             "  -r, --recursive       Move everything in FOLDER. Neither folder may be inside the other.\n"
+             "  --if-absent           Do not replace an existing file; fail instead.\n"
+             "  --fence LOCK:TOKEN    Fail if LOCK has since been given a newer fencing token (see 'shoal lock').\n"
+             "                        '--fence none' removes the name's guard.\n" TREE_USAGE
+             "  --json                With -r, print the summary as {moved, failed, size}.\n"
+             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+             "\n"
+             "If NEW ends in a slash, the last part of NAME is appended to it.\n"
+             "\n"
+             "Each file moves in one transaction, so after any failure it has exactly one of its two names. Retry\n"
+             "an interrupted mv -r to move the rest. 'shoal undo' on the old name restores the moved file there.\n"
+             "\n" TREE_PATTERN_USAGE,
+    .run = mv_run,
+};

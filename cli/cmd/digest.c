@@ -1,0 +1,73 @@
+/* shoal digest: what 'shoal stat' would show as the digest of a file, computed here, without any node. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/term/command.h"
+#include "cli/tree/digest_file.h"
+#include "cli/term/format.h"
+
+/* Files in /proc and /sys occupy no blocks, and their content does not have the size that they report. */
+static int print_digest(const char *path) {
+    struct stat st;
+    struct digest digest;
+    char text[HEX_SIZE(DIGEST_SIZE)];
+    int fd = strcmp(path, "-") == 0 ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    int rc = fd < 0 || fstat(fd, &st) != 0 ? errno : 0;
+    if (fd >= 0 && rc == 0 && S_ISCHR(st.st_mode) && fd != STDIN_FILENO) {
+        cli_error("%s: a character device may never end: pipe it into 'shoal digest -'", path);
+        close(fd);
+        return CLI_FAILED;
+    }
+    if (fd >= 0 && rc == 0) {
+        bool has_size = fd != STDIN_FILENO && S_ISREG(st.st_mode) && st.st_blocks > 0;
+        rc = digest_file(fd, has_size ? (uint64_t)st.st_size : DIGEST_TO_END, &digest);
+    }
+    if (fd > STDIN_FILENO) {
+        close(fd);
+    }
+    if (rc != 0) {
+        cli_error("%s: %s", path, strerror(rc));
+        return CLI_FAILED;
+    }
+    hex_encode(digest.bytes, sizeof(digest.bytes), text);
+    printf("%s  ", text);
+    format_name(stdout, path, strlen(path));
+    putchar('\n');
+    return CLI_DONE;
+}
+
+static int digest_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS, {0}};
+    struct cli_args args = {.command = &command_digest,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS,
+                            .dir = ".", /* none is needed */
+                            .long_options = options};
+    int exit_code = CLI_DONE;
+    if (cli_next(&args) == CLI_STOP || cli_expect_operands(&args, 1, argc) == CLI_STOP) {
+        return args.exit;
+    }
+    for (int i = 0; i < args.operand_count; i++) {
+        int failed = print_digest(args.operands[i]);
+        exit_code = exit_code ? exit_code : failed;
+    }
+    int finished = cli_finish_output();
+    return exit_code ? exit_code : finished;
+}
+
+const struct cli_command command_digest = {
+    .name = "digest",
+    .summary = "print the digest of a local file",
+    .usage = "  shoal digest FILE...\n"
+             "\n"
+             "  -d, --data DIR  Do nothing. Scripts may pass this option to every command.\n"
+             "\n"
+             "The digest equals the one that 'shoal stat' and 'shoal ls --digest' show for a stored file with the\n"
+             "same content. FILE may be - for standard input. No node is needed.\n",
+    .run = digest_run,
+};

@@ -1,0 +1,114 @@
+/* shoal du: how much lies below each folder. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/term/command.h"
+#include "cli/term/format.h"
+#include "cli/listing.h"
+#include "cli/term/name_args.h"
+#include "crypto/check.h"
+
+enum { OPTION_JSON = 256 };
+
+struct sum {
+    uint64_t files, bytes;
+};
+
+struct du {
+    const char *prefix;
+    bool json, any;
+    char folder[CLIENT_NAME_MAX]; /* which is being added up */
+    size_t folder_size;           /* 0: none is */
+    struct sum now, all;
+};
+
+static void print(struct du *du, const char *name, size_t size, const struct sum *s) {
+    char bytes[FORMAT_SIZE_MAX];
+    if (du->json) {
+        fputs(du->any ? ",\n {" : "[{", stdout);
+        format_json_pair(stdout, "name", name, size);
+        printf(",\"files\":%llu,\"size\":%llu}", (unsigned long long)s->files, (unsigned long long)s->bytes);
+    } else {
+        format_size(s->bytes, bytes);
+        printf("%10s  %10llu  ", bytes, (unsigned long long)s->files);
+        format_name(stdout, name, size);
+        putchar('\n');
+    }
+    du->any = true;
+}
+
+static void end_folder(struct du *du) {
+    if (du->folder_size > 0) {
+        print(du, du->folder, du->folder_size, &du->now);
+    }
+    du->folder_size = 0;
+    du->now = (struct sum){0};
+}
+
+static bool add(void *ctx, const struct client_entry *e) {
+    struct du *du = ctx;
+    size_t size = listing_folder(du->prefix, e->name);
+    bool is_directory = e->name.bytes[e->name.size - 1] == '/';
+    if (size != du->folder_size || memcmp(du->folder, e->name.bytes, size) != 0) {
+        end_folder(du);
+        memcpy(du->folder, e->name.bytes, size);
+        du->folder_size = size;
+    }
+    du->now.files += !is_directory;
+    du->now.bytes += e->size;
+    du->all.files += !is_directory;
+    du->all.bytes += e->size;
+    return true;
+}
+
+static int du_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS, {"json", no_argument, NULL, OPTION_JSON}, {0}};
+    struct cli_args args = {.command = &command_du,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS,
+                            .long_options = options};
+    struct du du = {.prefix = ""};
+    for (int option; (option = cli_next(&args)) != CLI_END; du.json = true) {
+        if (option == CLI_STOP) {
+            return args.exit;
+        }
+    }
+    if (cli_expect_operands(&args, 0, 1) == CLI_STOP) {
+        return args.exit;
+    }
+    char prefix[NAMES_TEXT_SIZE];
+    if (names_find_prefix(&args, args.operand_count == 1 ? args.operands[0] : "", prefix) == CLI_STOP) {
+        return args.exit;
+    }
+    du.prefix = prefix;
+    if (strcmp(du.prefix, "/") == 0) {
+        (void)cli_refuse(&args, "du: use 'shoal bucket ls' for the sizes of all buckets");
+        return args.exit;
+    }
+    struct local l;
+    int rc = local_open(&l, command_du.name, args.dir, -1);
+    rc = rc ? rc : listing_run(&l, &(const struct listing_params){.prefix = du.prefix, .each = add, .ctx = &du});
+    int exit_code = rc ? local_complain(&l, rc) : CLI_DONE;
+    local_close(&l);
+    if (exit_code == CLI_DONE) {
+        end_folder(&du);
+        print(&du, du.prefix, strlen(du.prefix), &du.all);
+        fputs(du.json ? "]\n" : "", stdout);
+        exit_code = cli_finish_output();
+    }
+    return exit_code;
+}
+
+const struct cli_command command_du = {
+    .name = "du",
+    .summary = "show the size of stored folders",
+    .usage = "  shoal du [-d DIR] [--json] [PREFIX]\n"
+             "\n"
+             "  --json                Print an array of {name, files, size}, with sizes in bytes.\n"
+             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+             "\n"
+             "Prints the total size and the number of files of each folder that starts with PREFIX, and then of\n"
+             "all names that start with PREFIX (see 'shoal ls'). Replicas and kept versions are not counted.\n",
+    .run = du_run,
+};

@@ -1,0 +1,432 @@
+/* shoal get: takes a file from the node, and lets it appear under its name only when it is whole. */
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/term/command.h"
+#include "cli/tree/digest_threads.h"
+#include "cli/term/interrupt.h"
+#include "cli/local.h"
+#include "cli/term/name_escape.h"
+#include "cli/term/name_args.h"
+#include "cli/tree/output.h"
+#include "cli/term/parse.h"
+#include "cli/term/progress.h"
+#include "cli/tree/transfer.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+
+#define PART_SIZE 4 /* bytes of a version that tell its part from that of another */
+
+enum { OPTION_RANGE = 256, OPTION_RESUME, OPTION_VERSION };
+
+struct get {
+    const char *name;
+    const char *base; /* the last part of the name */
+    const char *path;
+    bool recursive, partial, resumes;
+    uint64_t had; /* bytes of it that came before */
+    struct tree_options options;
+    char stored[NAMES_TEXT_SIZE]; /* the name or folder in its stored form */
+    char into[NAMES_TEXT_SIZE];   /* its last part, as a local name */
+    struct client_message request;
+    struct local local;
+    bool compares; /* the digest; of a range or a composed file only the node can do that */
+    struct digest_threads digest;
+    struct output output;
+    struct progress progress;
+};
+
+/* "100-199", "100-": bytes from the first on, the last included. */
+static int get_read_range(struct cli_args *args, struct get *g) {
+    if (g->partial) {
+        return cli_refuse(args, "get: give --range only once");
+    }
+    const char *minus = strchr(optarg, '-');
+    char first[32];
+    uint64_t from = 0, to = UINT64_MAX - 1;
+    bool good = minus && minus > optarg && (size_t)(minus - optarg) < sizeof(first);
+    if (good) {
+        (void)snprintf(first, sizeof(first), "%.*s", (int)(minus - optarg), optarg);
+        good = parse_count(first, 0, INT64_MAX, &from) == 0 &&
+               (minus[1] == '\0' || parse_count(minus + 1, from, INT64_MAX, &to) == 0);
+    }
+    if (!good) {
+        return cli_refuse(args, "get: --range %s: give the first and last byte, such as 0-99, or 100- for the rest",
+                          optarg);
+    }
+    g->partial = true;
+    g->request.u.get.offset = from;
+    g->request.u.get.length = to == UINT64_MAX - 1 ? CLIENT_SIZE_UNKNOWN : to - from + 1;
+    return CLI_END;
+}
+
+/* The default directory is the last part of the folder. */
+static int get_read_tree(struct cli_args *args, struct get *g) {
+    if (names_find_folder(args, args->operands[0], g->stored) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    size_t size = strlen(g->stored);
+    while (size > 1 && g->stored[size - 2] == '/') {
+        g->stored[--size] = '\0';
+    }
+    (void)snprintf(g->into, sizeof(g->into), "%.*s", (int)size - 1, g->stored);
+    if (!name_has_escapes(args->operands[0])) {
+        name_unescape(g->into); /* back to the bytes that were typed */
+    }
+    g->path = args->operand_count == 2 ? args->operands[1] : NULL;
+    if (!g->path && parse_base_name(g->into, &g->path) != 0) {
+        return cli_refuse(args, "get: cannot name a directory after '%s': give DIRECTORY", g->stored);
+    }
+    return CLI_END;
+}
+
+static int get_read_name(struct cli_args *args, struct get *g, const char *text, const char *remedy) {
+    g->name = g->stored;
+    return names_read(args, text, g->stored) == CLI_STOP
+               ? CLI_STOP
+               : names_check_file(args, g->stored, remedy, &g->request.u.get.name);
+}
+
+static int get_read_options(struct cli_args *args, struct get *g) {
+    bool versioned = false;
+    for (int option; (option = cli_next(args)) != CLI_END;) {
+        if (tree_options_read(args, &g->options, option) == CLI_STOP) {
+            return CLI_STOP;
+        }
+        g->resumes |= option == OPTION_RESUME;
+        if (option == OPTION_RANGE && get_read_range(args, g) == CLI_STOP) {
+            return CLI_STOP;
+        }
+        if (option == OPTION_VERSION && names_check_version(args, optarg, g->request.u.get.version) == CLI_STOP) {
+            return CLI_STOP;
+        }
+        versioned |= option == OPTION_VERSION;
+        g->recursive = g->recursive || option == 'r';
+    }
+    if (g->recursive + g->partial + g->resumes > 1) {
+        return cli_refuse(args, "get: -r, --range and --resume cannot be combined");
+    }
+    if (g->recursive && versioned) {
+        return cli_refuse(args, "get: --version cannot be used with -r; use --at");
+    }
+    g->options.tree_option = g->options.json ? "--json" : g->options.tree_option;
+    if (tree_options_finish(args, &g->options, g->recursive) == CLI_STOP ||
+        cli_expect_operands(args, 1, 2) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (args->operand_count == 2 && args->operands[1][0] == '\0') {
+        return cli_refuse(args, "get: the destination is empty: give a path, or omit it");
+    }
+    if (g->recursive) {
+        return get_read_tree(args, g);
+    }
+    if (get_read_name(args, g, args->operands[0], "give -r to fetch everything in it") == CLI_STOP) {
+        return CLI_STOP;
+    }
+    bool has_base = parse_base_name(g->name, &g->base) == 0;
+    if (!has_base && args->operand_count == 1) {
+        return cli_refuse(args, "get: cannot name a local file after '%s': give FILE", g->name);
+    }
+    g->base = has_base ? g->base : "";
+    g->path = args->operand_count == 2 ? args->operands[1] : g->base;
+    return CLI_END;
+}
+
+/* Everything came: is it what was stored? */
+static int get_judge(struct get *g, bool matches) {
+    if (matches) {
+        return CLI_DONE;
+    }
+    progress_clear(&g->progress);
+    if (g->had > 0) {
+        cli_error("get %s: the digest differs, probably because %s was changed; that file is removed, so retry",
+                  g->name, g->output.part);
+        return CLI_FAILED;
+    }
+    cli_error("get %s: the received data is corrupt (its digest differs) and was discarded; retry, if necessary "
+              "through another node",
+              g->name);
+    return CLI_FAILED;
+}
+
+/* Takes data until the end; 0 when all of it came and was written. */
+static int get_take(struct get *g, uint64_t size, int *ret_exit) {
+    uint64_t taken = 0;
+    for (;;) {
+        struct client_message m;
+        int rc = local_receive(&g->local, &m, NULL);
+        if (rc != 0) {
+            return rc;
+        }
+        if (m.kind == CLIENT_END) {
+            return taken == size ? 0 : local_broken(&g->local);
+        }
+        if (m.kind != CLIENT_DATA) {
+            return local_refused(&g->local, &m);
+        }
+        if (m.u.data.size > size - taken) {
+            return local_broken(&g->local);
+        }
+        if (output_write(&g->output, m.u.data.bytes, m.u.data.size) != 0) {
+            progress_clear(&g->progress);
+            cli_error("%s", g->output.error);
+            *ret_exit = CLI_FAILED;
+            return 0;
+        }
+        taken += m.u.data.size;
+        progress_add(&g->progress, m.u.data.size);
+        if (g->compares) {
+            digest_threads_add(&g->digest, m.u.data.bytes, m.u.data.size);
+        }
+    }
+}
+
+/* What came before is a part of what its digest is of. */
+static int get_add_part(struct get *g) {
+    uint8_t *bytes = malloc(CLIENT_DATA_MAX);
+    CHECK(bytes);
+    ssize_t got = 1;
+    for (uint64_t left = g->had; left > 0 && got > 0; left -= got > 0 ? (uint64_t)got : 0) {
+        if (interrupt_came(g->local.interrupt_fd)) {
+            free(bytes);
+            return CLI_FAILED;
+        }
+        got = read(g->output.fd, bytes, left < CLIENT_DATA_MAX ? (size_t)left : CLIENT_DATA_MAX);
+        if (got > 0) {
+            digest_threads_add(&g->digest, bytes, (size_t)got);
+        }
+    }
+    free(bytes);
+    if (got > 0) {
+        return CLI_DONE;
+    }
+    cli_error("%s: %s", g->output.part, got < 0 ? strerror(errno) : "the file was truncated; retry");
+    return CLI_FAILED;
+}
+
+static int get_give_up(struct get *g) {
+    if (g->output.kept) {
+        cli_error("get %s: the partial file is kept: continue with 'shoal get --resume'", g->name);
+    }
+    output_abandon(&g->output);
+    return CLI_FAILED;
+}
+
+/* size: of what is to come. */
+static int get_into_output(struct get *g, uint64_t size, const struct client_message *head,
+                           struct file_metadata *metadata) {
+    struct digest announced, actual;
+    memcpy(announced.bytes, head->u.head.digest, sizeof(announced.bytes));
+    g->compares = !g->partial && !head->u.head.composed;
+    g->output.sparse = head->u.head.attributes.mode & METADATA_SPARSE;
+    int exit_code = get_add_part(g);
+    progress_init(&g->progress, g->name, g->had + size);
+    g->progress.moved = g->progress.before = g->had;
+    int rc = exit_code ? 0 : get_take(g, size, &exit_code);
+    digest_threads_end(&g->digest, &actual);
+    if (rc == 0 && exit_code == CLI_DONE) {
+        exit_code = get_judge(g, !g->compares || digest_equal(&actual, &announced));
+        g->output.kept = g->output.kept && exit_code == CLI_DONE;
+    }
+    progress_clear(&g->progress);
+    if (rc != 0 && rc != ERR_ABORTED) {
+        exit_code = local_complain(&g->local, rc);
+    }
+    if (rc != 0 || exit_code != CLI_DONE) {
+        int failed = get_give_up(g);
+        return exit_code ? exit_code : failed;
+    }
+    struct metadata_failure failure = g->partial ? (struct metadata_failure){0} : output_restore(&g->output, metadata);
+    if (output_commit(&g->output) != 0) {
+        cli_error("%s", g->output.error);
+        return CLI_FAILED;
+    }
+    return metadata_complain(g->output.path, failure);
+}
+
+/* A file that is named after an escaped name gets its original name back. */
+static const char *get_local_path(struct get *g, const struct attributes *stored) {
+    bool is_default = g->path == g->base;
+    if (stored->mode & METADATA_ESCAPED) {
+        (void)snprintf(g->into, sizeof(g->into), "%s", g->base);
+        name_unescape(g->into);
+        g->base = g->into;
+    }
+    return is_default ? g->base : g->path;
+}
+
+/* Of which version there may be a part, and how much of it: the rest is asked for. */
+static int get_find_part(struct get *g, const struct node_guard *guard, uint8_t ret_version[VERSION_SIZE]) {
+    struct client_message m = {.kind = CLIENT_STAT, .u.get = g->request.u.get}, answer;
+    char part[HEX_SIZE(PART_SIZE)];
+    int rc = local_send(&g->local, &m);
+    rc = rc < 0 ? rc : local_expect(&g->local, CLIENT_STAT_REPLY, &answer, NULL);
+    if (rc != 0) {
+        return rc == ERR_ABORTED ? CLI_FAILED : local_complain(&g->local, rc);
+    }
+    memcpy(ret_version, answer.u.stat_reply.version, VERSION_SIZE);
+    hex_encode(ret_version, PART_SIZE, part);
+    uint64_t size = answer.u.stat_reply.size;
+    const char *path = get_local_path(g, &answer.u.stat_reply.attributes);
+    if (output_resume(&g->output, path, g->base, guard, part, &g->had) != 0) {
+        cli_error("%s", g->output.error);
+        return CLI_FAILED;
+    }
+    bool unsure = answer.u.stat_reply.composed; /* nothing would tell whether the part is what came */
+    if (g->had > size || unsure) {
+        if (ftruncate(g->output.fd, 0) != 0) {
+            cli_error("%s: %s", g->output.part, strerror(errno));
+            return CLI_FAILED;
+        }
+        g->had = 0;
+        g->output.kept = !unsure;
+    }
+    g->request.u.get.offset = g->had;
+    return CLI_DONE;
+}
+
+static int get_open(struct get *g, const struct node_guard *guard, struct client_message *ret_head) {
+    uint8_t version[VERSION_SIZE];
+    int exit_code = g->resumes ? get_find_part(g, guard, version) : CLI_DONE;
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    int rc = local_send(&g->local, &g->request);
+    rc = rc < 0 ? rc : local_expect(&g->local, CLIENT_HEAD, ret_head, NULL);
+    if (rc != 0) {
+        return rc == ERR_ABORTED ? CLI_FAILED : local_complain(&g->local, rc);
+    }
+    if (g->resumes && memcmp(version, ret_head->u.head.version, sizeof(version)) != 0) {
+        cli_error("get %s: the file was replaced just now; retry", g->name);
+        g->output.kept = false;
+        return CLI_FAILED;
+    }
+    const char *path = g->resumes ? NULL : get_local_path(g, &ret_head->u.head.attributes);
+    if (path && output_open(&g->output, path, g->base, guard) != 0) {
+        cli_error("%s", g->output.error);
+        return CLI_FAILED;
+    }
+    return CLI_DONE;
+}
+
+static int get_transfer(struct get *g, const char *dir, int interrupt_fd) {
+    struct client_message head = {.kind = CLIENT_HEAD};
+    int rc = local_open(&g->local, command_get.name, dir, interrupt_fd);
+    if (rc != 0) {
+        return rc == ERR_ABORTED ? CLI_FAILED : local_complain(&g->local, rc);
+    }
+    struct node_guard guard;
+    node_guard_init(&guard, dir);
+    g->output.fd = g->output.directory = -1;
+    int exit_code = get_open(g, &guard, &head);
+    if (exit_code != CLI_DONE) {
+        output_abandon(&g->output);
+        return exit_code;
+    }
+    uint64_t size = head.u.head.size - g->request.u.get.offset;
+    struct file_metadata metadata; /* copied now: the next message overwrites the head's attributes */
+    metadata_decode(&head.u.head.attributes, &metadata);
+    (void)metadata_restrict(&metadata, false, &g->options.policy);
+    size = size < g->request.u.get.length ? size : g->request.u.get.length;
+    exit_code = get_into_output(g, size, &head, &metadata);
+    metadata_release(&metadata);
+    return exit_code;
+}
+
+static int get_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS,
+                                            {"recursive", no_argument, NULL, 'r'},
+                                            {"range", required_argument, NULL, OPTION_RANGE},
+                                            {"resume", no_argument, NULL, OPTION_RESUME},
+                                            {"version", required_argument, NULL, OPTION_VERSION},
+                                            TREE_OPTIONS,
+                                            TREE_LOCAL_OPTIONS,
+                                            TREE_RESTORE_OPTIONS,
+                                            {0}};
+    struct cli_args args = {.command = &command_get,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS TREE_SHORT_OPTIONS "rx",
+                            .long_options = options};
+    struct get g = {.request = {.kind = CLIENT_GET, .u.get.length = CLIENT_SIZE_UNKNOWN}, .local = {.fd = -1}};
+    int exit_code;
+    tree_options_init(&g.options, &args, PLAN_RESTORE);
+    if (get_read_options(&args, &g) == CLI_STOP) {
+        exit_code = args.exit;
+    } else if (g.recursive) {
+        exit_code = tree_restore(&g.options, g.stored, g.path);
+    } else {
+        struct interrupt interrupt;
+        interrupt_open(&interrupt);
+        exit_code = get_transfer(&g, args.dir, interrupt.fd);
+        local_close(&g.local);
+        interrupt_close(&interrupt);
+    }
+    tree_options_release(&g.options);
+    return exit_code;
+}
+
+/* As cat(1): it goes on after a file that failed. */
+static int cat_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS, {0}};
+    struct cli_args args = {.command = &command_cat,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS,
+                            .long_options = options};
+    int exit_code = CLI_DONE;
+    if (cli_next(&args) == CLI_STOP || cli_expect_operands(&args, 1, argc) == CLI_STOP) {
+        return args.exit;
+    }
+    for (int i = 0; i < args.operand_count; i++) {
+        struct get g = {.base = "", .path = "-", .request = {.kind = CLIENT_GET, .u.get.length = CLIENT_SIZE_UNKNOWN}};
+        if (get_read_name(&args, &g, args.operands[i], "'shoal ls' lists its files") == CLI_STOP) {
+            return args.exit;
+        }
+        int failed = get_transfer(&g, args.dir, -1);
+        local_close(&g.local);
+        exit_code = exit_code ? exit_code : failed;
+    }
+    return exit_code;
+}
+
+const struct cli_command command_cat = {
+    .name = "cat",
+    .summary = "print stored files",
+    .usage = "  shoal cat [-d DIR] NAME...\n"
+             "\n"
+             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+             "\n"
+             "Writes the files to standard output, in order, and continues after one that fails. The exit status\n"
+             "is 0 only if all of them were complete.\n",
+    .run = cat_run,
+};
+
+const struct cli_command command_get = {
+    .name = "get",
+    .summary = "fetch a file or folder from the swarm",
+    .usage =
+        "  shoal get [-d DIR] [--version V] [--range A-B | --resume] [OPTION...] NAME [FILE|-]\n"
+        "  shoal get [-d DIR] [OPTION...] -r FOLDER [DIRECTORY]\n"
+        "\n"
+        "  --version V           Fetch the kept version V (see 'shoal ls --versions').\n"
+        "  --range A-B           Fetch only bytes A to B, counted from 0. 'A-' means to the end.\n"
+        "  --resume              Keep a partial download in a .shoal-part file, and continue from one.\n"
+        "  -r, --recursive       Restore everything in FOLDER into DIRECTORY, and never outside of it.\n" TREE_USAGE
+            TREE_LOCAL_USAGE TREE_RESTORE_USAGE
+        "  --json                With -r, print the summary as {fetched, skipped, failed, size}.\n"
+        "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+        "\n"
+        "FILE and DIRECTORY default to the last part of NAME or FOLDER. If FILE is a directory, the file is\n"
+        "written into it; - is standard output.\n"
+        "\n"
+        "A file appears under its name only when it is complete and its digest is verified. Without -r, a\n"
+        "new file gets the stored mode less the umask, a replaced file keeps its mode and owner, and a\n"
+        "symbolic link is fetched as a file that contains its target.\n"
+        "\n" TREE_PATTERN_USAGE,
+    .run = get_run,
+};

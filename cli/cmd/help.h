@@ -1,0 +1,14 @@
+/* The command table at run time: lookup by name, and the overview that `shoal help` prints. */
+#ifndef SHOAL_CLI_CMD_HELP_H
+#define SHOAL_CLI_CMD_HELP_H
+
+#include <stdio.h>
+
+#include "cli/term/command.h"
+
+/* Returns the command with this name. Prints an error and returns NULL if there is none. */
+const struct cli_command *help_find_command(const char *name);
+/* Prints every command with its summary, under the heading of its topic. */
+void help_print_overview(FILE *out);
+
+#endif

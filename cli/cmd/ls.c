@@ -1,0 +1,210 @@
+/* shoal ls: page after page of names, in order. */
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/buckets.h"
+#include "cli/term/command.h"
+#include "cli/term/format.h"
+#include "cli/listing.h"
+#include "cli/local.h"
+#include "cli/term/name_args.h"
+#include "cli/term/parse.h"
+#include "cli/tree/past_listing.h"
+#include "cli/versions.h"
+#include "crypto/check.h"
+#include "crypto/digest.h"
+#include "crypto/errors.h"
+#include "node/machine/name.h"
+
+enum { OPTION_JSON = 256, OPTION_DIGEST, OPTION_VERSIONS, OPTION_AT };
+
+#define CLUSTER_MAX 8 /* bytes of short options in one argument */
+
+struct ls {
+    bool details, digest, json, versions, human;
+    uint64_t at_ms;
+    bool any; /* an entry was printed */
+    struct local local;
+    struct listing_params listing;
+};
+
+/* Of a folder only the name is known. */
+static bool is_folder(const struct ls *ls, const struct client_entry *e) {
+    return ls->listing.folders && e->name.bytes[e->name.size - 1] == '/';
+}
+
+static void ls_print_json(struct ls *ls, const struct client_entry *e, bool kept) {
+    char version[HEX_SIZE(VERSION_SIZE)], digest[HEX_SIZE(DIGEST_SIZE)], modified[FORMAT_TIME_MAX];
+    fputs(ls->any ? ",\n {" : "[{", stdout);
+    format_json_pair(stdout, "name", e->name.bytes, e->name.size);
+    if (!is_folder(ls, e)) {
+        hex_encode(e->version, sizeof(e->version), version);
+        hex_encode(e->digest, sizeof(e->digest), digest);
+        format_time(e->modified_ms, modified);
+        printf(",\"size\":%llu,\"modified\":\"%s\",\"version\":\"%s\",\"digest\":\"%s\"", (unsigned long long)e->size,
+               modified, version, digest);
+    }
+    if (ls->versions) {
+        printf(",\"kept\":%s", kept ? "true" : "false");
+    }
+    putchar('}');
+}
+
+static void ls_print_text(const struct ls *ls, const struct client_entry *e, bool kept) {
+    char version[HEX_SIZE(VERSION_SIZE)], digest[HEX_SIZE(DIGEST_SIZE)], modified[FORMAT_TIME_MAX] = "", size[24] = "";
+    if (!is_folder(ls, e)) {
+        format_time(e->modified_ms, modified);
+        (void)snprintf(size, sizeof(size), "%llu", (unsigned long long)e->size);
+    }
+    if (!is_folder(ls, e) && ls->human) {
+        format_size(e->size, size);
+    }
+    hex_encode(e->digest, sizeof(e->digest), digest);
+    if (ls->details) {
+        printf("%14s  %-20s  ", size, modified);
+    }
+    if (ls->digest) {
+        printf("%*s  ", (int)sizeof(digest) - 1, is_folder(ls, e) ? "" : digest);
+    }
+    if (ls->versions) {
+        hex_encode(e->version, sizeof(e->version), version);
+        printf("%s  %s  ", version, kept ? "kept" : "    ");
+    }
+    format_name(stdout, e->name.bytes, e->name.size);
+    putchar('\n');
+}
+
+static bool ls_each_version(void *ctx, const struct client_entry *e, bool kept) {
+    struct ls *ls = ctx;
+    CHECK(e->name.size > 0);
+    if (ls->json) {
+        ls_print_json(ls, e, kept);
+    } else {
+        ls_print_text(ls, e, kept);
+    }
+    ls->any = true;
+    return true;
+}
+
+static bool ls_each(void *ctx, const struct client_entry *e) {
+    return ls_each_version(ctx, e, false);
+}
+
+static void ls_each_bucket(void *ctx, const struct client_bucket *b) {
+    char name[NAME_BUCKET_MAX + 2];
+    (void)snprintf(name, sizeof(name), "%.*s/", (int)b->name.size, b->name.bytes);
+    (void)ls_each(ctx, &(const struct client_entry){.name = client_text_of(name)});
+}
+
+static int ls_list(struct ls *ls, const char *dir) {
+    const char *prefix = ls->listing.prefix;
+    int exit_code = CLI_DONE;
+    if (ls->versions) {
+        exit_code = versions_run(command_ls.name, dir, prefix, ls_each_version, ls);
+    } else if (strcmp(prefix, "/") != 0) {
+        exit_code = snapshot_list(command_ls.name, dir, &ls->listing, ls->at_ms, NULL);
+    } else {
+        int rc = local_open(&ls->local, command_ls.name, dir, -1);
+        rc = rc ? rc : buckets_run(&ls->local, ls_each_bucket, ls);
+        exit_code = rc ? local_complain(&ls->local, rc) : CLI_DONE;
+    }
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    if (ls->json) {
+        puts(ls->any ? "]" : "[]");
+    }
+    return cli_finish_output();
+}
+
+static bool is_cluster(const char *argument, char letter) {
+    size_t size = strlen(argument);
+    return argument[0] == '-' && size < CLUSTER_MAX && strspn(argument + 1, "lrh") == size - 1 &&
+           strchr(argument, letter);
+}
+
+/* -h alone prints help, as in every command. Beside -l it means what it means to ls(1), and is passed on as -H. */
+static void ls_rename_h(int argc, char **argv, char cluster[CLUSTER_MAX]) {
+    int with_h = 0;
+    bool has_l = false;
+    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
+        has_l |= is_cluster(argv[i], 'l');
+        with_h = is_cluster(argv[i], 'h') ? i : with_h;
+    }
+    if (has_l && with_h > 0) {
+        (void)snprintf(cluster, CLUSTER_MAX, "%s", argv[with_h]);
+        *strchr(cluster, 'h') = 'H';
+        argv[with_h] = cluster;
+    }
+}
+
+static int ls_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS,
+                                            {"long", no_argument, NULL, 'l'},
+                                            {"recursive", no_argument, NULL, 'r'},
+                                            {"digest", no_argument, NULL, OPTION_DIGEST},
+                                            {"versions", no_argument, NULL, OPTION_VERSIONS},
+                                            {"human-readable", no_argument, NULL, 'H'},
+                                            {"at", required_argument, NULL, OPTION_AT},
+                                            {"json", no_argument, NULL, OPTION_JSON},
+                                            {0}};
+    struct cli_args args = {.command = &command_ls,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS "lrH",
+                            .long_options = options};
+    char cluster[CLUSTER_MAX], prefix[NAMES_TEXT_SIZE];
+    struct ls ls = {.at_ms = SNAPSHOT_NOW,
+                    .local = {.fd = -1},
+                    .listing = {.prefix = "", .folders = true, .each = ls_each, .ctx = &ls}};
+    ls_rename_h(argc, argv, cluster);
+    for (int option; (option = cli_next(&args)) != CLI_END;) {
+        if (option == CLI_STOP || (option == OPTION_AT && snapshot_read_time(&args, optarg, &ls.at_ms) == CLI_STOP)) {
+            return args.exit;
+        }
+        ls.details |= option == 'l' || option == 'H';
+        ls.human |= option == 'H';
+        ls.digest |= option == OPTION_DIGEST;
+        ls.json |= option == OPTION_JSON;
+        ls.listing.folders &= option != 'r' && option != OPTION_VERSIONS;
+        ls.versions |= option == OPTION_VERSIONS;
+    }
+    if (cli_expect_operands(&args, 0, 1) == CLI_STOP ||
+        names_find_prefix(&args, args.operand_count == 1 ? args.operands[0] : "", prefix) == CLI_STOP) {
+        return args.exit;
+    }
+    ls.listing.prefix = prefix;
+    bool buckets = strcmp(prefix, "/") == 0, past = ls.at_ms != SNAPSHOT_NOW;
+    ls.listing.folders |= buckets;
+    if (buckets + ls.versions + past > 1) {
+        (void)cli_refuse(&args, buckets ? "ls: --versions and --at need a bucket: give BUCKET/"
+                                        : "ls: --at cannot be used with --versions");
+        return args.exit;
+    }
+    int exit_code = ls_list(&ls, args.dir);
+    local_close(&ls.local);
+    return exit_code;
+}
+
+const struct cli_command command_ls = {
+    .name = "ls",
+    .summary = "list stored files",
+    .usage = "  shoal ls [-d DIR] [-r] [-l | -lh] [--digest] [--versions | --at TIME] [--json] [PREFIX]\n"
+             "\n"
+             "  -r, --recursive       List all names. By default, each folder is one line.\n"
+             "  -l, --long            Print the size in bytes and the time of storing.\n"
+             "  -H, --human-readable  Like -l, with sizes such as 1.5 GiB. -lh is the same.\n"
+             "  --digest              Print the digest of the content, as 'shoal digest' does.\n"
+             "  --versions            Print versions, and also list the kept ones of replaced or removed files.\n"
+             "  --at TIME             List the files as they were at TIME, from kept versions: 2026-01-31,\n"
+             "                        '2026-01-31 14:00' (local time), 2026-01-31T13:00:00Z or '2h ago'.\n"
+             "  --json                Print an array of {name, size, modified, version, digest}. A folder has only\n"
+             "                        {name}. --versions adds {kept}.\n"
+             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+             "\n"
+             "Lists the names that start with PREFIX, in order. BUCKET/ lists a bucket, and / lists the buckets.\n"
+             "A PREFIX without a slash lists matching names in bucket default or, if there are none, the bucket\n"
+             "of that name. On a terminal and in JSON, invisible characters are printed as \\uXXXX.\n",
+    .run = ls_run,
+};

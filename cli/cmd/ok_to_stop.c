@@ -1,0 +1,39 @@
+/* shoal ok-to-stop: before a machine is looked after. */
+#include <stdio.h>
+
+#include "cli/term/command.h"
+#include "cli/local.h"
+
+static int ok_to_stop_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS, {0}};
+    struct cli_args args = {.command = &command_ok_to_stop,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS,
+                            .long_options = options};
+    struct client_message request = {.kind = CLIENT_MEMBER, .u.member.action = CLIENT_MAY_STOP};
+    struct cli_member member;
+    if (cli_next(&args) == CLI_STOP || cli_expect_member(&args, 1, 1, &member) == CLI_STOP) {
+        return args.exit;
+    }
+    int exit_code;
+    if (local_change(command_ok_to_stop.name, args.dir, &member, &request, &exit_code) == 0) {
+        printf("node %u may be stopped: every arc keeps a quorum\n"
+               "if it will be down for more than a few minutes, first run 'shoal maintain %u --for 1h'\n",
+               request.u.member.node, request.u.member.node);
+        exit_code = cli_finish_output();
+    }
+    return exit_code;
+}
+
+const struct cli_command command_ok_to_stop = {
+    .name = "ok-to-stop",
+    .summary = "check whether a node can be stopped without losing quorum",
+    .usage = "  shoal ok-to-stop [-d DIR] NODE\n\n"
+             "  -d, --data DIR  Use the node with this data directory.\n\n"
+             "NODE is a number or name from 'shoal status'.\n\n"
+             "Exits with status 0 if all data stays readable and writable while NODE is stopped. Otherwise prints\n"
+             "the reason and exits with status 1. The result holds for this moment and for one node: check again\n"
+             "before you stop the next one.\n",
+    .run = ok_to_stop_run,
+};

@@ -1,0 +1,335 @@
+/* shoal put: stores files, directories or the output of a command. */
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/term/command.h"
+#include "cli/term/format.h"
+#include "cli/term/meta_args.h"
+#include "cli/term/name_escape.h"
+#include "cli/coord/lock_fence.h"
+#include "cli/term/name_args.h"
+#include "cli/tree/metadata_io.h"
+#include "cli/tree/transfer.h"
+#include "cli/tree/upload.h"
+#include "crypto/check.h"
+#include "crypto/digest.h"
+
+enum { OPTION_IF_ABSENT = 256, OPTION_IF_VERSION, OPTION_META, OPTION_STDIN_FROM, OPTION_FENCE };
+
+struct put {
+    struct client_message request; /* what all files have in common */
+    struct tree_options options;
+    struct metadata meta;
+    bool recursive, from_command;
+    int source_count;
+    const char *destination; /* as typed; NULL if none was given */
+    /* The current source: */
+    struct upload upload;
+    char name[2 * NAMES_TEXT_SIZE];
+    bool is_escaped;
+};
+
+static int put_set_condition(struct cli_args *args, struct put *p, int option) {
+    if (option != OPTION_IF_ABSENT && option != OPTION_IF_VERSION) {
+        return CLI_END;
+    }
+    if (p->request.u.put.condition != CLIENT_ANY) {
+        return cli_refuse(args, "put: give only one of --if-absent and --if-version");
+    }
+    p->request.u.put.condition = option == OPTION_IF_ABSENT ? CLIENT_ABSENT : CLIENT_MATCH;
+    return option == OPTION_IF_ABSENT ? CLI_END : names_check_version(args, optarg, p->request.u.put.match);
+}
+
+/* Appends the last part of the path to the folder in p->name. */
+static int put_append_base(struct cli_args *args, struct put *p, const char *path) {
+    char trimmed[PATH_MAX];
+    const char *base;
+    size_t size = strlen(path), used = strlen(p->name);
+    while (size > 1 && path[size - 1] == '/') {
+        size--;
+    }
+    (void)snprintf(trimmed, sizeof(trimmed), "%.*s", (int)size, path);
+    if (p->from_command || strcmp(path, "-") == 0) {
+        return cli_refuse(args, "put: standard input and --stdin-from need a whole NAME");
+    }
+    if (parse_base_name(trimmed, &base) != 0 || !name_escape(base, p->name + used, sizeof(p->name) - used)) {
+        return cli_refuse(args, "put: cannot derive a name from '%s': give a NAME", path);
+    }
+    p->is_escaped = name_has_escapes(p->name + used) ||
+                    (p->destination && !name_has_escapes(p->destination) && name_has_escapes(p->name));
+    return CLI_END;
+}
+
+/* Sets p->name. A single directory is stored as the destination folder, and several are stored inside it. */
+static int put_set_name(struct cli_args *args, struct put *p, const char *path, bool is_tree) {
+    const char *given = p->destination;
+    struct client_text checked;
+    p->is_escaped = false;
+    if (given && !p->recursive && !names_is_folder(given)) {
+        int rc = names_check(args, given, &checked);
+        (void)snprintf(p->name, sizeof(p->name), "%s", rc == CLI_END ? checked.bytes : "");
+        return rc;
+    }
+    (void)snprintf(p->name, sizeof(p->name), "%s", is_tree ? "default/" : "");
+    if (given && names_read_folder(args, given, p->name) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (given && is_tree && p->source_count == 1) {
+        return CLI_END;
+    }
+    if (put_append_base(args, p, path) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (is_tree) {
+        size_t used = strlen(p->name);
+        (void)snprintf(p->name + used, sizeof(p->name) - used, "/");
+    }
+    return names_check(args, p->name, &checked);
+}
+
+static bool put_is_tree(const struct put *p, const char *path) {
+    struct stat st;
+    return p->recursive && (p->source_count == 1 || (lstat(path, &st) == 0 && S_ISDIR(st.st_mode)));
+}
+
+static int compare_texts(const void *a, const void *b) {
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+/* Checks all names before anything is stored: a later source must not overwrite an earlier one. */
+static int put_check_sources(struct cli_args *args, struct put *p) {
+    char **names = (char **)calloc((size_t)p->source_count, sizeof(char *));
+    int rc = CLI_END, count = 0;
+    CHECK(names);
+    while (count < p->source_count && (rc = put_set_name(args, p, args->operands[count], false)) == CLI_END) {
+        names[count] = strdup(p->name);
+        CHECK(names[count++]);
+    }
+    qsort((void *)names, (size_t)count, sizeof(char *), compare_texts);
+    for (int i = 0; i < count; i++) {
+        if (rc == CLI_END && i + 1 < count && strcmp(names[i], names[i + 1]) == 0) {
+            rc = cli_refuse(args, "put: two files would be stored as %s: store them separately", names[i]);
+        }
+        free(names[i]);
+    }
+    free((void *)names);
+    return rc;
+}
+
+static int put_read_operands(struct cli_args *args, struct put *p) {
+    int count = args->operand_count;
+    p->source_count = p->from_command || count < 2 ? 1 : count - 1;
+    if (p->from_command) {
+        p->destination = count > 0 ? args->operands[0] : NULL;
+        return count >= 2 ? CLI_END : cli_refuse(args, "put: use --stdin-from NAME -- COMMAND [ARGUMENT...]");
+    }
+    if (cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    p->destination = count > 1 ? args->operands[count - 1] : NULL;
+    if (p->destination && p->destination[0] == '\0') {
+        return cli_refuse(args, "put: NAME is empty: give a name, or omit it");
+    }
+    if (count > 2 && !names_is_folder(args->operands[count - 1])) {
+        return cli_refuse(args, "put: to store several files, end with a folder such as BUCKET/, not '%s'",
+                          p->destination);
+    }
+    if (count > 2 && p->request.u.put.condition == CLIENT_MATCH) {
+        return cli_refuse(args, "put: --if-version applies to a single file");
+    }
+    return count > 2 ? put_check_sources(args, p) : CLI_END;
+}
+
+static int put_read_options(struct cli_args *args, struct put *p) {
+    const char *fence = NULL;
+    for (int option; (option = cli_next(args)) != CLI_END;) {
+        if (tree_options_read(args, &p->options, option) == CLI_STOP ||
+            put_set_condition(args, p, option) == CLI_STOP ||
+            (option == OPTION_FENCE && names_check_fence(args, optarg, &p->request.u.put.fence) == CLI_STOP) ||
+            (option == OPTION_META && meta_add(args, &p->meta, optarg) == CLI_STOP)) {
+            return CLI_STOP;
+        }
+        fence = option == OPTION_FENCE ? optarg : fence;
+        p->recursive |= option == 'r';
+        p->from_command |= option == OPTION_STDIN_FROM;
+    }
+    if (p->recursive &&
+        (p->request.u.put.condition != CLIENT_ANY || p->from_command || p->request.u.put.fence.token > 0)) {
+        return cli_refuse(args, "put: -r cannot be used with --if-absent, --if-version, --fence or --stdin-from");
+    }
+    if (tree_options_finish(args, &p->options, p->recursive) == CLI_STOP || put_read_operands(args, p) == CLI_STOP ||
+        lock_fence_verify(args, fence) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    return meta_attach(args, &p->meta, &p->request.u.put.attributes);
+}
+
+static void print_json(const struct put *p) {
+    char version[HEX_SIZE(VERSION_SIZE)];
+    hex_encode(p->upload.version, sizeof(p->upload.version), version);
+    putchar('{');
+    format_json_pair(stdout, "name", p->name, strlen(p->name));
+    printf(",\"version\":\"%s\",\"size\":%" PRIu64 ",\"already_stored\":%" PRIu64 "}\n", version, p->upload.size,
+           p->upload.before);
+}
+
+static int print_stored(const struct put *p) {
+    char size[FORMAT_SIZE_MAX], before[FORMAT_SIZE_MAX];
+    if (p->options.json) {
+        print_json(p);
+    } else if (p->upload.before > 0) {
+        format_size(p->upload.size, size);
+        format_size(p->upload.before, before);
+        fputs("stored ", stdout);
+        format_name(stdout, p->name, strlen(p->name));
+        printf(": %s, %s of it was there already\n", size, before);
+    }
+    return cli_finish_output();
+}
+
+/* The content of a symbolic link is its target. */
+static int put_link(struct upload *u) {
+    ssize_t size = readlink(u->path, (char *)u->block, PATH_MAX);
+    if (size < 0) {
+        cli_error("%s: %s", u->path, strerror(errno));
+        return CLI_FAILED;
+    }
+    return upload_block(u, (size_t)size);
+}
+
+/* `link` is the status of a symbolic link that is stored as such, or NULL. */
+static int put_file(struct put *p, const char *path, char **command, const struct stat *link) {
+    struct file_metadata metadata = {0};
+    struct progress progress;
+    struct upload *u = &p->upload;
+    *u = (struct upload){
+        .progress = &progress, .path = path, .command.argv = command, .metadata = &metadata, .request = p->request};
+    u->request.u.put.name = client_text_of(p->name);
+    int exit_code = link ? CLI_DONE : upload_open(u, &p->options.policy);
+    if (link) {
+        u->fd = -1;
+        u->xattr_error =
+            metadata_read((struct metadata_file){.fd = -1, .path = path}, link, &p->options.policy, &metadata);
+    }
+    metadata.flags |= p->is_escaped ? METADATA_ESCAPED : 0;
+    progress_init(&progress, p->name, u->request.u.put.size);
+    if (exit_code == CLI_DONE && S_ISDIR(u->opened.st_mode)) {
+        cli_error("%s is a directory: store it with 'shoal put -r'", path);
+        exit_code = CLI_FAILED;
+    }
+    if (exit_code == CLI_DONE) {
+        struct local local;
+        int rc = local_open(&local, command_put.name, p->options.data_directory, -1);
+        u->block = malloc(LOCAL_BLOCK);
+        CHECK(u->block);
+        u->local = &local;
+        exit_code = rc ? local_complain(&local, rc) : link ? put_link(u) : upload_run(u);
+        progress_clear(&progress);
+        local_close(&local);
+        free(u->block);
+    }
+    upload_close(u);
+    metadata_release(&metadata);
+    return exit_code == CLI_DONE ? print_stored(p) : exit_code;
+}
+
+/* With -r, a source that is not a directory is treated as it would be inside one, as in "put -r * FOLDER/". */
+static int put_beside_trees(struct put *p, const char *path) {
+    struct stat st;
+    if (lstat(path, &st) != 0) {
+        cli_error("%s: %s", path, strerror(errno));
+        return CLI_FAILED;
+    }
+    if (filter_judge(&p->options.filter, basename(path), false) != FILTER_TAKEN) {
+        return CLI_DONE;
+    }
+    if (!S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) {
+        cli_error("%s: not a regular file, directory or symbolic link: left out", path);
+        return CLI_DONE;
+    }
+    int exit_code = p->options.dry_run ? CLI_DONE : put_file(p, path, NULL, S_ISLNK(st.st_mode) ? &st : NULL);
+    if (exit_code == CLI_DONE && (p->options.dry_run || (p->options.verbose && !p->options.json))) {
+        format_planned("store", p->name);
+        exit_code = cli_finish_output();
+    }
+    return exit_code;
+}
+
+/* As cp(1), it continues after a source that fails, and exits with the status of the first failure. */
+static int put_sources(struct cli_args *args, struct put *p) {
+    int exit_code = CLI_DONE;
+    for (int i = 0; i < p->source_count; i++) {
+        const char *path = args->operands[p->from_command ? 1 : i];
+        bool is_tree = put_is_tree(p, path);
+        if (put_set_name(args, p, path, is_tree) == CLI_STOP) {
+            return args->exit;
+        }
+        names_warn_of_dots(p->name);
+        int status = is_tree        ? tree_store(&p->options, path, p->name, &p->request.u.put.attributes)
+                     : p->recursive ? put_beside_trees(p, path)
+                                    : put_file(p, path, p->from_command ? args->operands + 1 : NULL, NULL);
+        exit_code = exit_code ? exit_code : status;
+    }
+    return exit_code;
+}
+
+static int put_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS,
+                                            {"recursive", no_argument, NULL, 'r'},
+                                            {"if-absent", no_argument, NULL, OPTION_IF_ABSENT},
+                                            {"if-version", required_argument, NULL, OPTION_IF_VERSION},
+                                            {"meta", required_argument, NULL, OPTION_META},
+                                            {"stdin-from", no_argument, NULL, OPTION_STDIN_FROM},
+                                            {"fence", required_argument, NULL, OPTION_FENCE},
+                                            TREE_OPTIONS,
+                                            TREE_LOCAL_OPTIONS,
+                                            {0}};
+    struct cli_args args = {.command = &command_put,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS TREE_SHORT_OPTIONS "rx",
+                            .long_options = options};
+    struct put p = {.request = {.kind = CLIENT_PUT}};
+    tree_options_init(&p.options, &args, PLAN_STORE);
+    int exit_code = put_read_options(&args, &p) == CLI_STOP ? args.exit : put_sources(&args, &p);
+    tree_options_release(&p.options);
+    meta_release(&p.meta);
+    return exit_code;
+}
+
+const struct cli_command command_put = {
+    .name = "put",
+    .summary = "store files or directories in the swarm",
+    .usage =
+        "  shoal put [-d DIR] [OPTION...] FILE|- [NAME]\n"
+        "  shoal put [-d DIR] [OPTION...] FILE... FOLDER/\n"
+        "  shoal put [-d DIR] [OPTION...] --stdin-from NAME -- COMMAND...\n"
+        "  shoal put [-d DIR] [OPTION...] -r DIRECTORY [FOLDER]\n"
+        "\n"
+        "  --stdin-from          Store the output of COMMAND, but only if it exits with status 0.\n"
+        "  --if-absent           Fail with status 4 if NAME exists.\n"
+        "  --if-version V        Fail with status 4 unless the current version is V (see 'shoal stat').\n"
+        "  --fence LOCK:TOKEN    Fail if LOCK has since been given a newer fencing token (see 'shoal lock').\n"
+        "                        '--fence none' removes the name's guard.\n"
+        "  --meta KEY=VALUE      Attach metadata, such as content-type=text/html. May be repeated, up to 2048\n"
+        "                        bytes in total.\n"
+        "  -r, --recursive       Store every file, directory and symbolic link in DIRECTORY under FOLDER.\n" TREE_USAGE
+            TREE_LOCAL_USAGE
+        "  --json                Print {name, version, size, already_stored} for each file, or with -r\n"
+        "                        {stored, skipped, failed, size, already_stored}. Sizes are in bytes.\n"
+        "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+        "\n"
+        "NAME is BUCKET/KEY, or KEY in bucket default. It defaults to the last part of FILE, which is also\n"
+        "appended to a NAME that ends in a slash. FOLDER defaults to default/ and the last part of DIRECTORY.\n"
+        "\n"
+        "Exit status 0 means that the data is on the disks of a majority of its replicas. Retry an\n"
+        "interrupted put within an hour, and the data that had arrived is not replicated again. A file that\n"
+        "grows while it is read is stored as it was when opened; one that is rewritten is not stored.\n"
+        "\n" TREE_PATTERN_USAGE,
+    .run = put_run,
+};

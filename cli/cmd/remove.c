@@ -1,0 +1,52 @@
+/* shoal remove: a member that will not come back is a member no more. */
+#include <stdio.h>
+
+#include "cli/term/command.h"
+#include "cli/local.h"
+
+enum { OPTION_FORCE = 256, OPTION_KEEP_TICKETS };
+
+static int remove_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS,
+                                            {"force", no_argument, NULL, OPTION_FORCE},
+                                            {"keep-tickets", no_argument, NULL, OPTION_KEEP_TICKETS},
+                                            {0}};
+    struct cli_args args = {.command = &command_remove,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS,
+                            .long_options = options};
+    struct client_message request = {.kind = CLIENT_MEMBER, .u.member.action = CLIENT_DISMISS};
+    for (int option; (option = cli_next(&args)) != CLI_END;) {
+        if (option == CLI_STOP) {
+            return args.exit;
+        }
+        request.u.member.force = request.u.member.force || option == OPTION_FORCE;
+        request.u.member.keep_tickets = request.u.member.keep_tickets || option == OPTION_KEEP_TICKETS;
+    }
+    struct cli_member member;
+    if (cli_expect_member(&args, 1, 1, &member) == CLI_STOP) {
+        return args.exit;
+    }
+    int exit_code;
+    if (local_change(command_remove.name, args.dir, &member, &request, &exit_code) == 0) {
+        printf("node %u is no longer a member\n", request.u.member.node);
+        exit_code = cli_finish_output();
+    }
+    return exit_code;
+}
+
+const struct cli_command command_remove = {
+    .name = "remove",
+    .summary = "remove a node that will not come back",
+    .usage = "  shoal remove [-d DIR] [--force] [--keep-tickets] NODE\n\n"
+             "  --force         Remove the node even if it is running, or if an arc would be left without a\n"
+             "                  quorum. The root group, which holds the member table, still needs a quorum.\n"
+             "  --keep-tickets  Keep the tickets that the node created; by default they are revoked.\n"
+             "  -d, --data DIR  Use the node with this data directory.\n\n"
+             "NODE is a number or name from 'shoal status'.\n\n"
+             "Removes the node at once and permanently. Data that only this node holds is lost; other nodes\n"
+             "rebuild the replicas of the rest. Its identity is never admitted again: to reuse the machine, join\n"
+             "with an empty directory and a new ticket. For a running node, prefer 'shoal drain'.\n",
+    .run = remove_run,
+};

@@ -1,0 +1,142 @@
+/* shoal rm: removes files, one after another. */
+#include <string.h>
+
+#include "cli/tree/batch.h"
+#include "cli/coord/lock_fence.h"
+#include "cli/term/name_args.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+
+enum { OPTION_NOW = 256, OPTION_VERSION, OPTION_FENCE };
+
+/* Goes on after a name that failed, as rm(1) does; the exit code is that of the first failure. `how` says all but the
+ * name. */
+static int rm_names(struct cli_args *args, struct local *l, const struct client_message *how) {
+    int exit_code = CLI_DONE;
+    for (int i = 0; i < args->operand_count; i++) {
+        struct client_message request = *how, answer;
+        char stored[NAMES_TEXT_SIZE];
+        CHECK(names_read_stored(args, args->operands[i], stored, &request.u.put.name) == CLI_END);
+        int rc = local_send(l, &request);
+        if (rc >= 0) {
+            rc = local_expect(l, CLIENT_RESULT, &answer, NULL);
+        }
+        if (rc == 0) {
+            continue;
+        }
+        int failed = local_complain(l, rc);
+        exit_code = exit_code == CLI_DONE ? failed : exit_code;
+        if (!local_usable(l)) {
+            break;
+        }
+    }
+    return exit_code;
+}
+
+/* The entry of a folder may be removed by name, as in "ls -r | xargs rm", but users often expect more of that. */
+static void rm_warn_of_folders(struct cli_args *args) {
+    for (int i = 0; i < args->operand_count; i++) {
+        char folder[NAMES_TEXT_SIZE];
+        if (names_is_folder(args->operands[i]) && names_read(args, args->operands[i], folder) == CLI_END &&
+            names_exist(args, folder)) {
+            cli_error("warning: rm %s: the files in this folder were not removed: use 'shoal rm -r'", folder);
+        }
+    }
+}
+
+/* What was stored under a name since it was listed is not what is to go. With --now, kept versions go with their name,
+ * or, of one that is gone, one by one. */
+static bool rm_below(const void *ctx, const struct client_entry *e, bool first, bool gone, struct client_message *out) {
+    const bool *now = ctx;
+    *out = (struct client_message){.kind = CLIENT_RM, .u.put.condition = CLIENT_MATCH};
+    memcpy(out->u.put.match, e->version, sizeof(out->u.put.match));
+    out->u.put.removal = gone ? CLIENT_RM_VERSION : *now ? CLIENT_RM_NOW : CLIENT_RM_KEPT;
+    return first || gone;
+}
+
+static int rm_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS,
+                                            {"recursive", no_argument, NULL, 'r'},
+                                            {"dry-run", no_argument, NULL, 'n'},
+                                            {"now", no_argument, NULL, OPTION_NOW},
+                                            {"version", required_argument, NULL, OPTION_VERSION},
+                                            {"fence", required_argument, NULL, OPTION_FENCE},
+                                            {0}};
+    struct cli_args args = {.command = &command_rm,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS "rn",
+                            .long_options = options};
+    struct client_message how = {.kind = CLIENT_RM, .u.put.condition = CLIENT_ANY};
+    const char *fence = NULL;
+    bool recursive = false, now = false, versioned = false, dry_run = false;
+    for (int option; (option = cli_next(&args)) != CLI_END;) {
+        if (option == CLI_STOP ||
+            (option == OPTION_VERSION && names_check_version(&args, optarg, how.u.put.match) == CLI_STOP) ||
+            (option == OPTION_FENCE && names_check_fence(&args, optarg, &how.u.put.fence) == CLI_STOP)) {
+            return args.exit;
+        }
+        fence = option == OPTION_FENCE ? optarg : fence;
+        recursive |= option == 'r';
+        dry_run |= option == 'n';
+        now |= option == OPTION_NOW;
+        versioned |= option == OPTION_VERSION;
+    }
+    const char *conflict = how.u.put.fence.token > 0 && (recursive || versioned)
+                               ? "--fence cannot be used with -r or --version"
+                           : versioned && (recursive || now) ? "--version cannot be used with -r or --now"
+                           : dry_run && !recursive           ? "--dry-run requires -r"
+                                                             : NULL;
+    if (conflict) {
+        (void)cli_refuse(&args, "rm: %s", conflict);
+        return args.exit;
+    }
+    if (cli_expect_operands(&args, 1, recursive || versioned ? 1 : argc) == CLI_STOP ||
+        lock_fence_verify(&args, fence) == CLI_STOP) {
+        return args.exit;
+    }
+    if (recursive) {
+        return batch_run(&args, &(const struct batch_params){.verb = "remove",
+                                                             .done = "removed",
+                                                             .dry_run = dry_run,
+                                                             .versions = now,
+                                                             .request = rm_below,
+                                                             .ctx = &now});
+    }
+    how.u.put.removal = versioned ? CLIENT_RM_VERSION : now ? CLIENT_RM_NOW : CLIENT_RM_KEPT;
+    for (int i = 0; i < args.operand_count; i++) {
+        struct client_text name;
+        char stored[NAMES_TEXT_SIZE];
+        if (names_read_stored(&args, args.operands[i], stored, &name) == CLI_STOP) {
+            return args.exit;
+        }
+    }
+    struct local l;
+    int rc = local_open(&l, command_rm.name, args.dir, -1);
+    int exit_code = rc != 0 ? local_complain(&l, rc) : rm_names(&args, &l, &how);
+    local_close(&l);
+    if (!versioned && (exit_code == CLI_DONE || exit_code == CLI_NOT_FOUND)) {
+        rm_warn_of_folders(&args);
+    }
+    return exit_code;
+}
+
+const struct cli_command command_rm = {
+    .name = "rm",
+    .summary = "remove stored files",
+    .usage = "  shoal rm [-d DIR] [--now] [--fence LOCK:TOKEN] NAME...\n"
+             "  shoal rm [-d DIR] [--now] [-n] -r FOLDER\n"
+             "  shoal rm [-d DIR] --version V NAME\n"
+             "\n"
+             "  -r, --recursive       Remove everything in FOLDER. Exit with status 3 if it is empty.\n"
+             "  -n, --dry-run         With -r, print what would be removed, and change nothing.\n"
+             "  --now                 Also remove all kept versions, and free their space. This cannot be undone.\n"
+             "  --version V           Remove only the kept version V, and leave the current file.\n"
+             "  --fence LOCK:TOKEN    Fail if LOCK has since been given a newer fencing token (see 'shoal lock').\n"
+             "                        '--fence none' removes the name's guard.\n"
+             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+             "\n"
+             "A removed file is kept for one hour, unless its bucket has another setting or a disk is nearly\n"
+             "full. Until then, 'shoal undo' restores it. If one name fails, rm continues with the next.\n",
+    .run = rm_run,
+};

@@ -1,0 +1,100 @@
+/* shoal undo: what was replaced or removed comes back. */
+#include "cli/tree/batch.h"
+#include "cli/term/name_args.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+
+enum { OPTION_VERSION = 256 };
+
+static int ask(struct local *l, const struct client_message *request) {
+    struct client_message answer;
+    int rc = local_send(l, request);
+    return rc < 0 ? rc : local_expect(l, CLIENT_RESULT, &answer, NULL);
+}
+
+static int undo_names(struct cli_args *args, const struct client_message *how) {
+    struct local l;
+    int exit_code = CLI_DONE, rc = local_open(&l, command_undo.name, args->dir, -1);
+    for (int i = 0; i < args->operand_count; i++) {
+        struct client_message request = *how;
+        char stored[NAMES_TEXT_SIZE];
+        CHECK(names_read_stored(args, args->operands[i], stored, &request.u.get.name) == CLI_END);
+        rc = rc ? rc : ask(&l, &request);
+        int failed = rc ? local_complain(&l, rc) : CLI_DONE;
+        exit_code = exit_code ? exit_code : failed;
+        if (rc != 0 && !local_usable(&l)) {
+            break;
+        }
+        rc = 0;
+    }
+    local_close(&l);
+    return exit_code;
+}
+
+/* The last version of each name that is gone, if nobody stores another one meanwhile. */
+static bool restore(const void *ctx, const struct client_entry *e, bool first, bool gone, struct client_message *out) {
+    (void)ctx;
+    (void)e;
+    *out = (struct client_message){.kind = CLIENT_RESTORE, .u.get.if_gone = true};
+    return first && gone;
+}
+
+static int undo_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS,
+                                            {"recursive", no_argument, NULL, 'r'},
+                                            {"version", required_argument, NULL, OPTION_VERSION},
+                                            {0}};
+    struct cli_args args = {.command = &command_undo,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS "r",
+                            .long_options = options};
+    struct client_message how = {.kind = CLIENT_RESTORE};
+    bool recursive = false, versioned = false;
+    for (int option; (option = cli_next(&args)) != CLI_END;) {
+        if (option == CLI_STOP ||
+            (option == OPTION_VERSION && names_check_version(&args, optarg, how.u.get.version) == CLI_STOP)) {
+            return args.exit;
+        }
+        recursive |= option == 'r';
+        versioned |= option == OPTION_VERSION;
+    }
+    if (recursive && versioned) {
+        (void)cli_refuse(&args, "undo: --version cannot be used with -r");
+        return args.exit;
+    }
+    if (cli_expect_operands(&args, 1, recursive || versioned ? 1 : argc) == CLI_STOP) {
+        return args.exit;
+    }
+    if (recursive) {
+        return batch_run(&args, &(const struct batch_params){
+                                    .verb = "restore", .done = "restored", .versions = true, .request = restore});
+    }
+    for (int i = 0; i < args.operand_count; i++) {
+        struct client_text name;
+        char stored[NAMES_TEXT_SIZE];
+        if (names_read_stored(&args, args.operands[i], stored, &name) == CLI_STOP) {
+            return args.exit;
+        }
+    }
+    return undo_names(&args, &how);
+}
+
+const struct cli_command command_undo = {
+    .name = "undo",
+    .summary = "restore a file that was replaced, moved or removed",
+    .usage = "  shoal undo [-d DIR] NAME...\n"
+             "  shoal undo [-d DIR] --version V NAME\n"
+             "  shoal undo [-d DIR] -r FOLDER\n"
+             "\n"
+             "  --version V           Restore version V, not the most recent one (see 'shoal ls --versions').\n"
+             "  -r, --recursive       Restore every removed file in FOLDER. Existing files stay as they are.\n"
+             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+             "\n"
+             "If the name has a current file, that file becomes a kept version, so a second undo restores it.\n"
+             "\n"
+             "By default a bucket keeps one old version for one hour, or less when a disk is nearly full; see\n"
+             "'shoal bucket stat'. With that default, a version that is replaced within five seconds is not kept\n"
+             "if an older one is.\n",
+    .run = undo_run,
+};

@@ -1,0 +1,201 @@
+#include "cli/coord/health_check.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <netdb.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "cli/proc/process.h"
+
+#define TCP_SCHEME "tcp://"
+#define HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+-._[]:"
+#define READ_SIZE 65536
+
+bool health_split_address(const char *address, char host[HEALTH_ADDRESS_MAX], char port[HEALTH_ADDRESS_MAX]) {
+    const char *colon = strrchr(address, ':');
+    size_t size = colon ? (size_t)(colon - address) : 0;
+    bool bracketed = size > 2 && address[0] == '[' && address[size - 1] == ']';
+    bool plain = size > 0 && !bracketed && !memchr(address, ':', size);
+    char *end = NULL;
+    unsigned long number = colon ? strtoul(colon + 1, &end, 10) : 0;
+    if ((!bracketed && !plain) || strlen(address) >= HEALTH_ADDRESS_MAX || number == 0 || number > 65535 || *end ||
+        strpbrk(address, " \t\r\n")) {
+        return false;
+    }
+    (void)snprintf(host, HEALTH_ADDRESS_MAX, "%.*s", (int)(bracketed ? size - 2 : size), address + bracketed);
+    (void)snprintf(port, HEALTH_ADDRESS_MAX, "%lu", number);
+    return true;
+}
+
+static int connect_once(const struct addrinfo *a, uint64_t until_ms) {
+    const uint64_t now_ms = process_now_ms();
+    int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (fd < 0) {
+        return errno;
+    }
+    int error = connect(fd, a->ai_addr, a->ai_addrlen) == 0 ? 0 : errno;
+    socklen_t size = sizeof(error);
+    if (error == EINPROGRESS &&
+        (now_ms >= until_ms || poll(&(struct pollfd){.fd = fd, .events = POLLOUT}, 1, (int)(until_ms - now_ms)) != 1 ||
+         getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0)) {
+        error = ETIMEDOUT;
+    }
+    close(fd);
+    return error;
+}
+
+int health_connect(const char *address, uint64_t timeout_ms, uint64_t *ret_ms) {
+    const uint64_t began_ms = process_now_ms();
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    char host[HEALTH_ADDRESS_MAX], port[HEALTH_ADDRESS_MAX];
+    struct addrinfo *all = NULL;
+    int error = ENXIO;
+    if (health_split_address(address, host, port) && getaddrinfo(host, port, &hints, &all) == 0) {
+        for (const struct addrinfo *a = all; a && error != 0; a = a->ai_next) {
+            error = connect_once(a, began_ms + timeout_ms);
+        }
+        freeaddrinfo(all);
+    }
+    *ret_ms = process_now_ms() - began_ms;
+    return error;
+}
+
+static bool starts_with(const char *text, const char *prefix) {
+    return strncasecmp(text, prefix, strlen(prefix)) == 0;
+}
+
+static bool is_http(const char *check) {
+    return starts_with(check, "http://") || starts_with(check, "https://");
+}
+
+bool health_check_is_command(const char *check) {
+    return strcasecmp(check, "tcp") != 0 && !starts_with(check, TCP_SCHEME) && !is_http(check);
+}
+
+bool health_check_validate(const char *check, char reason[HEALTH_REASON_SIZE]) {
+    char host[HEALTH_ADDRESS_MAX], port[HEALTH_ADDRESS_MAX];
+    if (is_http(check)) {
+        return http_check_prepare(check, reason);
+    }
+    (void)snprintf(reason, HEALTH_REASON_SIZE,
+                   "expected tcp, tcp://HOST:PORT, an http:// or https:// URL, or a shell command");
+    if (starts_with(check, TCP_SCHEME)) {
+        return health_split_address(check + strlen(TCP_SCHEME), host, port);
+    }
+    /* No command starts with SCHEME: or HOST:PORT, and the shell would report success for one that contains '&'. */
+    const size_t size = strspn(check, HOST_CHARACTERS);
+    const bool has_query = strcspn(check, "?") < strcspn(check, "&") && strcspn(check, "&") < strcspn(check, " \t");
+    return check[0] != '\0' && !has_query && (size < 2 || !memchr(check, ':', size));
+}
+
+/* Runs in the child process, because resolving a name has no timeout. It prints the reason. */
+static int check_network(void *ctx) {
+    const struct health_check_params *p = ctx;
+    char reason[HEALTH_REASON_SIZE];
+    uint64_t took_ms;
+    bool passed;
+    if (is_http(p->check)) {
+        passed = http_check_run(p->check, p->insecure, p->timeout_ms, reason);
+    } else {
+        int error = health_connect(starts_with(p->check, TCP_SCHEME) ? p->check + strlen(TCP_SCHEME) : p->address,
+                                   p->timeout_ms, &took_ms);
+        (void)snprintf(reason, sizeof(reason), "%s", error ? strerror(error) : "connected");
+        passed = error == 0;
+    }
+    return dprintf(STDOUT_FILENO, "%s", reason) > 0 && passed ? 0 : 1;
+}
+
+void health_check_start(struct health_check *h, const struct health_check_params *params) {
+    struct health_check_params copy = *params;
+    const uint64_t until_ms = process_now_ms() + params->timeout_ms;
+    char shell[] = "/bin/sh", option[] = "-c", *argv[] = {shell, option, strdup(params->check), NULL};
+    int ends[2] = {-1, -1}, null = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    const bool ready = argv[2] && null >= 0 && pipe2(ends, O_CLOEXEC) == 0 && fcntl(ends[0], F_SETFL, O_NONBLOCK) == 0;
+    h->is_command = health_check_is_command(params->check);
+    const struct supervisor_params run = {.argv = h->is_command ? argv : NULL,
+                                          .function = check_network,
+                                          .ctx = &copy,
+                                          .stdio = {null, ends[1], ends[1]},
+                                          .deadline = {until_ms, until_ms},
+                                          .background = SUPERVISOR_KILL};
+    h->running = ready && supervisor_start(&h->supervisor, &run) == 0;
+    h->output_fd = ends[0];
+    h->output_size = 0;
+    if (!h->running) {
+        h->passed = false;
+        (void)snprintf(h->reason, sizeof(h->reason), "cannot start the check: %s", strerror(errno));
+        close(ends[0]);
+    }
+    close(ends[1]);
+    close(null);
+    free(argv[2]);
+}
+
+/* Keeps the start of the output, as printable ASCII on one line, and discards the rest. */
+static void read_output(struct health_check *h) {
+    unsigned char bytes[READ_SIZE];
+    ssize_t size = h->output_fd >= 0 ? read(h->output_fd, bytes, sizeof(bytes)) : -1;
+    for (ssize_t i = 0; i < size && h->output_size < sizeof(h->output); i++) {
+        h->output[h->output_size++] = isspace(bytes[i])                        ? ' '
+                                      : isascii(bytes[i]) && isprint(bytes[i]) ? (char)bytes[i]
+                                                                               : '?';
+    }
+    if (size == 0) {
+        close(h->output_fd);
+        h->output_fd = -1;
+    }
+}
+
+static void finish(struct health_check *h) {
+    supervisor_wait(&h->supervisor);
+    read_output(h);
+    if (h->output_fd >= 0) {
+        close(h->output_fd);
+    }
+    const int code = process_exit_code(h->supervisor.result.status);
+    h->running = false;
+    h->passed = code == 0;
+    int size = h->passed && h->is_command ? 0 : (int)h->output_size;
+    while (size > 0 && h->output[size - 1] == ' ') {
+        size--;
+    }
+    if (!h->passed && h->supervisor.result.cut_short) {
+        (void)snprintf(h->reason, sizeof(h->reason), "timeout");
+    } else if (h->is_command || size == 0) {
+        (void)snprintf(h->reason, sizeof(h->reason), "exit status %d%s%.*s", code, size ? ": " : "", size, h->output);
+    } else {
+        (void)snprintf(h->reason, sizeof(h->reason), "%.*s", size, h->output);
+    }
+}
+
+bool health_check_poll(struct health_check *h, int interrupt_fd, int wait_ms) {
+    const uint64_t until_ms = process_now_ms() + (uint64_t)wait_ms;
+    for (uint64_t now_ms; (now_ms = process_now_ms()) < until_ms;) {
+        struct pollfd fds[] = {{.fd = interrupt_fd, .events = POLLIN},
+                               {.fd = h->running ? h->supervisor.fd : -1, .events = POLLIN},
+                               {.fd = h->running ? h->output_fd : -1, .events = POLLIN}};
+        if (poll(fds, 3, (int)(until_ms - now_ms)) <= 0 || fds[0].revents) {
+            break;
+        }
+        if (fds[1].revents) {
+            finish(h);
+            return true;
+        }
+        read_output(h);
+    }
+    return false;
+}
+
+void health_check_cancel(struct health_check *h) {
+    if (h->running) {
+        supervisor_set_deadline(&h->supervisor, (struct supervisor_deadline){0});
+        finish(h);
+    }
+}

@@ -1,0 +1,357 @@
+#include "cli/daemon/datadir.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/daemon/format_check.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/store/store.h"
+
+#define IDENTITY_TEMP "identity.new"
+#define LOCK_NAME "lock"
+#define PID_TEXT_MAX 16
+#define ENTRY_MAX 64 /* "chunks/data.mdb", and the like */
+
+static int __attribute__((format(printf, 3, 4))) datadir_fail(struct datadir *d, int status, const char *format, ...) {
+    va_list list;
+    va_start(list, format);
+    vsnprintf(d->error, sizeof(d->error), format, list);
+    va_end(list);
+    return status;
+}
+
+/* One level after another, as `mkdir -p` does; only the last becomes private. */
+static int make_path(const char *path) {
+    char part[PATH_MAX];
+    size_t size = strlen(path);
+    CHECK(size > 0 && size < sizeof(part));
+    memcpy(part, path, size + 1);
+    for (size_t i = 1; i < size; i++) {
+        if (part[i] != '/') {
+            continue;
+        }
+        part[i] = '\0';
+        if (mkdir(part, 0755) != 0 && errno != EEXIST) {
+            return -1;
+        }
+        part[i] = '/';
+    }
+    return mkdir(path, 0700) == 0 || errno == EEXIST ? 0 : -1;
+}
+
+static bool is_own_lock(const struct datadir *d) {
+    struct stat st;
+    return fstatat(d->fd, LOCK_NAME, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode) && st.st_size < PID_TEXT_MAX;
+}
+
+static bool datadir_has(const struct datadir *d, const char *name) {
+    CHECK(d->fd >= 0);
+    return faccessat(d->fd, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+void datadir_look(const struct datadir *d, struct parts *out) {
+    *out = (struct parts){.key = PARTS_KEY_NONE};
+    for (int key = PARTS_KEY_NONE + 1; key < PARTS_KEYS; key++) {
+        if (datadir_has(d, parts_key_name((enum parts_key)key))) {
+            out->key = (enum parts_key)key;
+        }
+    }
+    for (int env = 0; env < DISK_ENVS; env++) {
+        char file[ENTRY_MAX];
+        snprintf(file, sizeof(file), "%s/" STORE_DATA_NAME, parts_env_name((enum disk_env)env));
+        out->env[env] = datadir_has(d, file);
+    }
+}
+
+bool datadir_is_node(const char *path) {
+    char file[PATH_MAX];
+    int size = snprintf(file, sizeof(file), "%s/%s", path, parts_key_name(PARTS_KEY_WHOLE));
+    return size > 0 && (size_t)size < sizeof(file) && access(file, F_OK) == 0;
+}
+
+/* The lock is made before anything else, so a beginning that was interrupted left it behind at least. */
+static bool is_of_a_node(const struct datadir *d) {
+    struct parts seen;
+    datadir_look(d, &seen);
+    bool env = seen.env[DISK_LOG] || seen.env[DISK_META] || seen.env[DISK_CHUNKS];
+    return env || seen.key != PARTS_KEY_NONE || datadir_has(d, IDENTITY_TEMP) || is_own_lock(d);
+}
+
+/* Hidden files and lost+found are in many a directory that is as good as empty: a mounted file system, a new home. */
+static bool counts_as_content(const char *name) {
+    return name[0] != '.' && strcmp(name, "lost+found") != 0;
+}
+
+/* Somebody's sources, say, where a node should not make itself at home by mistake. */
+static int datadir_refuse_foreign(struct datadir *d) {
+    if (is_of_a_node(d)) {
+        return 0;
+    }
+    int fd = openat(d->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *list = fd >= 0 ? fdopendir(fd) : NULL;
+    if (!list) {
+        int rc = datadir_fail(d, ERR_IO, "%s: %s", d->path, strerror(errno));
+        if (fd >= 0) {
+            close(fd);
+        }
+        return rc;
+    }
+    const struct dirent *entry = readdir(list);
+    while (entry && !counts_as_content(entry->d_name)) {
+        entry = readdir(list);
+    }
+    int rc = 0;
+    if (entry) {
+        rc = datadir_fail(
+            d, ERR_REFUSED,
+            "%s holds other files ('%s') and is not a data directory: choose an empty or new directory with -d",
+            d->path, entry->d_name);
+    }
+    closedir(list);
+    return rc;
+}
+
+static int datadir_check(struct datadir *d) {
+    struct stat st;
+    if (fstat(d->fd, &st) != 0) {
+        return datadir_fail(d, ERR_IO, "%s: %s", d->path, strerror(errno));
+    }
+    if (st.st_uid != geteuid()) {
+        return datadir_fail(d, ERR_REFUSED,
+                            "%s belongs to another user: run shoal as its owner, or choose another directory with -d",
+                            d->path);
+    }
+    int rc = datadir_refuse_foreign(d);
+    if (rc != 0) {
+        return rc;
+    }
+    if (st.st_mode & (S_IWGRP | S_IWOTH)) {
+        return datadir_fail(d, ERR_REFUSED, "%s is writable by other users: run 'chmod 700 %s'", d->path, d->path);
+    }
+    return 0;
+}
+
+static int datadir_lock(struct datadir *d) {
+    char text[PID_TEXT_MAX] = "";
+    d->lock_fd = openat(d->fd, LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (d->lock_fd < 0) {
+        return datadir_fail(d, ERR_IO, "%s/" LOCK_NAME ": %s", d->path, strerror(errno));
+    }
+    if (flock(d->lock_fd, LOCK_EX | LOCK_NB) != 0) {
+        ssize_t got = pread(d->lock_fd, text, sizeof(text) - 1, 0);
+        text[got > 0 ? strspn(text, "0123456789") : 0] = '\0';
+        return datadir_fail(d, ERR_IN_USE,
+                            "a node is already running in %s (process %s): stop it first, or use "
+                            "another directory with -d",
+                            d->path, text[0] != '\0' ? text : "unknown");
+    }
+    int size = snprintf(text, sizeof(text), "%ld\n", (long)getpid());
+    if (ftruncate(d->lock_fd, 0) != 0 || pwrite(d->lock_fd, text, (size_t)size, 0) != size) {
+        return datadir_fail(d, ERR_IO, "%s/" LOCK_NAME ": %s", d->path, strerror(errno));
+    }
+    return 0;
+}
+
+int datadir_open(struct datadir *d, const char *path, bool make) {
+    memset(d, 0, sizeof(*d));
+    d->fd = -1;
+    d->lock_fd = -1;
+    size_t size = strlen(path);
+    if (size == 0 || size >= sizeof(d->path)) {
+        return datadir_fail(d, ERR_INVALID,
+                            "the path of the data directory is empty or too long: give another one with -d");
+    }
+    memcpy(d->path, path, size + 1);
+    if (compatibility_check_library(d->error, sizeof(d->error)) != 0 ||
+        compatibility_of_directory(path, d->error, sizeof(d->error)) != COMPATIBILITY_CURRENT) {
+        return ERR_VERSION;
+    }
+    if (make && make_path(path) != 0) {
+        return datadir_fail(d, ERR_IO, "%s: %s", path, strerror(errno));
+    }
+    d->fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (d->fd < 0) {
+        return datadir_fail(d, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s: %s", path, strerror(errno));
+    }
+    int rc = datadir_check(d);
+    if (rc != 0) {
+        return rc;
+    }
+    return make || is_of_a_node(d) ? datadir_lock(d) : 0;
+}
+
+void datadir_close(struct datadir *d) {
+    if (d->lock_fd >= 0) {
+        close(d->lock_fd);
+    }
+    if (d->fd >= 0) {
+        close(d->fd);
+    }
+    d->lock_fd = -1;
+    d->fd = -1;
+}
+
+static int identity_file_check(struct datadir *d, const char *name, int fd) {
+    struct stat st;
+    if (fstat(fd, &st) != 0) {
+        return datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
+    }
+    if (st.st_mode & (S_IRWXG | S_IRWXO)) {
+        return datadir_fail(d, ERR_REFUSED,
+                            "%s/%s can be read by other users, and a copy of this key can impersonate the node: run "
+                            "'chmod 600 %s/%s', or replace the node if the key may have been copied",
+                            d->path, name, d->path, name);
+    }
+    return 0;
+}
+
+static int identity_read(struct datadir *d, const char *name, const char *text, size_t size, struct identity *out) {
+    int rc = identity_decode(text, size, out);
+    if (rc == ERR_CORRUPT) {
+        datadir_fail(d, rc, "%s/%s is corrupt (the key does not match the node id): restore it from a backup", d->path,
+                     name);
+    } else if (rc != 0) {
+        datadir_fail(d, rc, "%s/%s is not a key file: restore it from a backup", d->path, name);
+    }
+    return rc;
+}
+
+int datadir_load_identity(struct datadir *d, enum parts_key key, struct identity *out) {
+    char text[IDENTITY_FILE_MAX];
+    const char *name = parts_key_name(key);
+    CHECK(d->fd >= 0 && name);
+    int fd = openat(d->fd, name, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return datadir_fail(d, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
+    }
+    int rc = identity_file_check(d, name, fd);
+    ssize_t got = rc == 0 ? read(fd, text, sizeof(text)) : 0;
+    if (got < 0) {
+        rc = datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
+    }
+    if (rc == 0) {
+        rc = identity_read(d, name, text, (size_t)got, out);
+    }
+    explicit_bzero(text, sizeof(text));
+    close(fd);
+    return rc;
+}
+
+/* Renaming a synced file, then syncing the directory: after a crash the key is there whole or not at all. */
+static int file_write(const struct datadir *d, const char *name, const char *text, size_t size) {
+    unlinkat(d->fd, IDENTITY_TEMP, 0);
+    int fd = openat(d->fd, IDENTITY_TEMP, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (fd < 0) {
+        return -1;
+    }
+    bool written = fchmod(fd, 0600) == 0 && write(fd, text, size) == (ssize_t)size && fsync(fd) == 0;
+    written = close(fd) == 0 && written;
+    if (written && renameat(d->fd, IDENTITY_TEMP, d->fd, name) == 0) {
+        return fsync(d->fd);
+    }
+    return -1;
+}
+
+int datadir_write(struct datadir *d, const char *name, const char *text, size_t size) {
+    CHECK(d->fd >= 0);
+    return file_write(d, name, text, size) == 0 ? 0
+                                                : datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
+}
+
+int datadir_read(struct datadir *d, const char *name, char *out, size_t size) {
+    CHECK(d->fd >= 0 && size > 0);
+    int fd = openat(d->fd, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    if (fd < 0) {
+        return datadir_fail(d, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
+    }
+    ssize_t got = read(fd, out, size);
+    int rc = got < 0 ? datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(errno))
+             : (size_t)got == size
+                 ? datadir_fail(d, ERR_TOO_LARGE, "%s/%s is too large to be valid: remove it", d->path, name)
+                 : 0;
+    out[rc == 0 ? got : 0] = '\0';
+    close(fd);
+    return rc;
+}
+
+int datadir_create_identity(struct datadir *d, enum parts_key key, uint8_t seed[IDENTITY_SEED_SIZE],
+                            struct identity *out) {
+    char text[IDENTITY_FILE_MAX];
+    const char *name = parts_key_name(key);
+    CHECK(d->fd >= 0 && name && !datadir_has(d, name));
+    int rc = identity_from_seed(seed, out);
+    explicit_bzero(seed, IDENTITY_SEED_SIZE);
+    if (rc != 0) {
+        return datadir_fail(d, rc, "cannot generate a node key: retry the command");
+    }
+    size_t size = identity_encode(out, text);
+    if (file_write(d, name, text, size) != 0) {
+        rc = datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
+        identity_release(out);
+    }
+    explicit_bzero(text, sizeof(text));
+    return rc;
+}
+
+int datadir_finish(struct datadir *d, enum parts_key key) {
+    const char *name = parts_key_name(key), *final = parts_key_name(PARTS_KEY_WHOLE);
+    CHECK(d->fd >= 0 && name && key != PARTS_KEY_WHOLE);
+    if (renameat(d->fd, name, d->fd, final) != 0 || fsync(d->fd) != 0) {
+        return datadir_fail(d, ERR_IO, "cannot rename %s/%s to %s: %s", d->path, name, final, strerror(errno));
+    }
+    return 0;
+}
+
+/* A directory of files, and of directories as deep as `depth`: a store that was being made lies in one of its own. What
+ * cannot be removed because a disk is mounted there is empty at least. */
+static int remove_directory(int parent, const char *name, int depth) {
+    int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
+    DIR *list = fd >= 0 ? fdopendir(fd) : NULL;
+    if (!list) {
+        int rc = errno;
+        if (fd >= 0) {
+            close(fd);
+        }
+        errno = rc;
+        return rc == ENOENT ? 0 : -1;
+    }
+    int failed = 0;
+    for (const struct dirent *entry = readdir(list); entry; entry = readdir(list)) {
+        bool self = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0;
+        if (self || unlinkat(dirfd(list), entry->d_name, 0) == 0) {
+            continue;
+        }
+        if (errno != EISDIR || depth == 0 || remove_directory(dirfd(list), entry->d_name, depth - 1) != 0) {
+            failed = -1;
+        }
+    }
+    closedir(list);
+    if (failed == 0 && unlinkat(parent, name, AT_REMOVEDIR) != 0 && errno != EBUSY) {
+        failed = -1;
+    }
+    return failed;
+}
+
+int datadir_clear(struct datadir *d) {
+    const char *key = parts_key_name(PARTS_KEY_FOUNDING);
+    CHECK(d->fd >= 0 && d->lock_fd >= 0 && !datadir_has(d, parts_key_name(PARTS_KEY_WHOLE)));
+    for (int env = 0; env < DISK_ENVS; env++) {
+        const char *name = parts_env_name((enum disk_env)env);
+        if (remove_directory(d->fd, name, 1) != 0) {
+            return datadir_fail(d, ERR_IO, "cannot remove %s/%s: %s", d->path, name, strerror(errno));
+        }
+    }
+    /* The key goes last: as long as it is there, what is left is known for what it is. */
+    if (fsync(d->fd) != 0 || (unlinkat(d->fd, key, 0) != 0 && errno != ENOENT) || fsync(d->fd) != 0) {
+        return datadir_fail(d, ERR_IO, "cannot remove %s/%s: %s", d->path, key, strerror(errno));
+    }
+    return 0;
+}

@@ -1,0 +1,118 @@
+#include "cli/daemon/datadir_advice.h"
+
+#include <stdio.h>
+
+#include "cli/daemon/format_check.h"
+#include "cli/daemon/datadir.h"
+#include "cli/daemon/running_nodes.h"
+#include "crypto/check.h"
+
+#define TOLD_MAX 512
+#define PARTS_TEXT 64
+
+/* Whoever runs a node here already has hardly meant to found another swarm, so joining comes first then. */
+static void no_node(const char *dir, char *out, size_t size) {
+    struct running r;
+    char told[TOLD_MAX];
+    running_look(&r);
+    running_tell(&r, told, sizeof(told));
+    if (r.count == 0) {
+        snprintf(out, size,
+                 "%s holds no node: check that its disk is mounted. To join a swarm, run 'shoal node -d %s --join "
+                 "TICKET'; to create one, run 'shoal init -d %s'",
+                 dir, dir, dir);
+    } else {
+        snprintf(
+            out, size,
+            "%s holds no node: check that its disk is mounted; %s. To join that swarm, get a ticket from 'shoal invite "
+            "-d %s' and run 'shoal node -d %s --join TICKET'; to create another swarm, run 'shoal init -d %s'",
+            dir, told, r.dirs[0], dir, dir);
+    }
+}
+
+static void lacking(const struct parts *seen, const char *dir, char *out, size_t size) {
+    const char *what = seen->env[DISK_LOG] ? "meta/ is" : seen->env[DISK_META] ? "log/ is" : "log/ and meta/ are";
+    snprintf(out, size,
+             "%s missing in %s: check that all disks are mounted, or restore %s. Otherwise join again with an empty "
+             "directory and a new ticket, and remove the old node with 'shoal remove'",
+             what, dir, seen->env[DISK_LOG] || seen->env[DISK_META] ? "it" : "them");
+}
+
+static void no_key(const struct parts *seen, const char *dir, char *out, size_t size) {
+    char parts[PARTS_TEXT] = "";
+    size_t used = 0;
+    for (int env = 0; env < DISK_ENVS; env++) {
+        if (seen->env[env]) {
+            used += (size_t)snprintf(parts + used, sizeof(parts) - used, "%s%s/", used > 0 ? ", " : "",
+                                     parts_env_name((enum disk_env)env));
+        }
+    }
+    snprintf(out, size,
+             "%s holds %s but the key file 'identity' is missing, and the node cannot start without it: restore it, or "
+             "join again with an empty directory and a new ticket",
+             dir, parts);
+}
+
+static void taken(const struct parts *seen, const char *dir, char *out, size_t size) {
+    if (seen->key == PARTS_KEY_JOINING) {
+        snprintf(out, size,
+                 "the node in %s has begun to join a swarm: run 'shoal node -d %s --join TICKET' to finish, or choose "
+                 "another directory for a new swarm. Nothing was changed",
+                 dir, dir);
+    } else {
+        snprintf(out, size,
+                 "%s holds a node already: start it with 'shoal node -d %s', or choose another directory for a new "
+                 "swarm. Nothing was changed",
+                 dir, dir);
+    }
+}
+
+void advice_refused(const struct parts *seen, enum parts_verdict verdict, const char *dir, char *out, size_t size) {
+    switch (verdict) {
+    case PARTS_NOTHING:
+        no_node(dir, out, size);
+        break;
+    case PARTS_NO_KEY:
+        no_key(seen, dir, out, size);
+        break;
+    case PARTS_LACKING:
+        lacking(seen, dir, out, size);
+        break;
+    case PARTS_UNFOUNDED:
+        snprintf(out, size, "the creation of a swarm in %s was interrupted: run 'shoal init -d %s' again", dir, dir);
+        break;
+    case PARTS_UNJOINED:
+        snprintf(out, size,
+                 "the node in %s has not joined its swarm yet: retry with 'shoal node -d %s --join TICKET'; 'shoal "
+                 "invite' on a member prints a ticket",
+                 dir, dir);
+        break;
+    default:
+        CHECK(verdict == PARTS_TAKEN);
+        taken(seen, dir, out, size);
+    }
+}
+
+void advice_not_running(const char *dir, char *out, size_t size) {
+    struct running r;
+    char told[TOLD_MAX];
+    if (compatibility_of_directory(dir, out, size) != COMPATIBILITY_CURRENT) {
+        return;
+    }
+    if (datadir_is_node(dir)) {
+        snprintf(out, size, "no node is running in %s: start it with 'shoal node -d %s' and its previous options", dir,
+                 dir);
+        return;
+    }
+    running_look(&r);
+    running_tell(&r, told, sizeof(told));
+    if (r.count > 0) {
+        snprintf(out, size, "no node is running in %s, which is not a data directory; %s: select a node with -d", dir,
+                 told);
+    } else {
+        snprintf(out, size,
+                 "no node is running in %s, which is not a data directory: create a swarm with 'shoal init -d %s', or "
+                 "join one with 'shoal node -d %s --join TICKET'",
+                 dir, dir, dir);
+    }
+}

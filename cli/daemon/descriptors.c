@@ -1,0 +1,114 @@
+#include "cli/daemon/descriptors.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/service/local.h"
+#include "node/peers/peers.h"
+#include "node/port/net.h"
+
+#define WANTED 65536 /* the hard limit when that is lower */
+/* What a node opens besides connections. */
+#define OF_LOOP 10     /* epoll, wake-ups, signals, libuv's own */
+#define OF_DIRECTORY 2 /* the directory and its lock */
+#define OF_STORES 12   /* three LMDB environments: data, metadata, readers, lock of each */
+#define OF_JOURNAL 4   /* the file in use, the next one, one that is read, the directory */
+#define OF_LISTENERS 5 /* with the probe of what an earlier life left behind, and the local network */
+#define OF_RESOLVER 8  /* names are looked up on four threads */
+#define OF_OTHERS 4    /* systemd's socket, a certificate of the library's, ... */
+#define OWN (OF_LOOP + OF_DIRECTORY + OF_STORES + OF_JOURNAL + OF_LISTENERS + OF_RESOLVER + OF_OTHERS)
+/* Two lanes to each of three others, twice while sessions are replaced. */
+#define MEMBERS_LEAST 12
+#define CLIENTS_LEAST 8
+#define CLIENTS_SHARE 2 /* of what is left when all have the least */
+#define STRANGERS_LEAST 4
+#define STRANGERS_SHARE 16
+#define CONNS_LEAST (MEMBERS_LEAST + CLIENTS_LEAST + 2 * STRANGERS_LEAST)
+
+static uint32_t between(uint32_t value, uint32_t least, uint32_t most) {
+    CHECK(least <= most);
+    return value < least ? least : value > most ? most : value;
+}
+
+static uint32_t needed(const struct descriptors *d) {
+    return d->inherited + OWN + CONNS_LEAST;
+}
+
+int descriptors_share(uint64_t limit, uint32_t inherited, struct descriptors *out) {
+    *out = (struct descriptors){.limit = limit, .inherited = inherited};
+    if (limit < needed(out)) {
+        return ERR_NO_FILES;
+    }
+    uint64_t left = limit - inherited - OWN;
+    out->conns = left < NET_CONNS_MAX ? (uint32_t)left : NET_CONNS_MAX;
+    out->clients = between(CLIENTS_LEAST + (out->conns - CONNS_LEAST) / CLIENTS_SHARE, CLIENTS_LEAST, LOCAL_CONNS_MAX);
+    out->strangers = between(out->conns / STRANGERS_SHARE, STRANGERS_LEAST, PEERS_STRANGERS_MAX);
+    CHECK(out->clients + 2 * out->strangers + MEMBERS_LEAST <= out->conns);
+    return 0;
+}
+
+/* What this process has open; what cannot be counted is taken to be 0, 1 and 2. */
+static uint32_t count_open(void) {
+    uint32_t count = 0;
+    DIR *dir = opendir("/proc/self/fd");
+    if (!dir) {
+        return 3;
+    }
+    for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
+        count += e->d_name[0] != '.';
+    }
+    (void)closedir(dir);
+    return count > 0 ? count - 1 : 0; /* less the directory */
+}
+
+int descriptors_take(struct descriptors *out) {
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
+        return descriptors_share(0, 0, out);
+    }
+    if (limit.rlim_cur < WANTED) {
+        limit.rlim_cur = limit.rlim_max < WANTED ? limit.rlim_max : WANTED;
+        (void)setrlimit(RLIMIT_NOFILE, &limit);
+        (void)getrlimit(RLIMIT_NOFILE, &limit);
+    }
+    return descriptors_share(limit.rlim_cur, count_open(), out);
+}
+
+void descriptors_text(const struct descriptors *d, char out[DESCRIPTORS_TEXT_MAX]) {
+    if (d->conns == 0) {
+        (void)snprintf(out, DESCRIPTORS_TEXT_MAX,
+                       "the limit of %" PRIu64 " open files is too low: a node needs %" PRIu32 " (%" PRIu32
+                       " already open, %d for its files, %d for connections); raise ulimit -n, or LimitNOFILE= in "
+                       "its systemd unit",
+                       d->limit, needed(d), d->inherited, OWN, CONNS_LEAST);
+    } else {
+        (void)snprintf(out, DESCRIPTORS_TEXT_MAX,
+                       "the limit of %" PRIu64 " open files allows %" PRIu32 " connections, at most %" PRIu32
+                       " from local clients and %" PRIu32 " from unauthenticated peers; raise ulimit -n for more",
+                       d->limit, d->conns, d->clients, d->strangers);
+    }
+}
+
+bool descriptors_scarce(const struct descriptors *d) {
+    return d->conns < NET_CONNS_MAX;
+}
+
+bool descriptors_standard(void) {
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
+        if (fcntl(fd, F_GETFD) != -1 || errno != EBADF) {
+            continue;
+        }
+        /* The lowest one that is free is this one; opened the wrong way round, so that using it is an error. */
+        if (open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY) != fd) {
+            return false;
+        }
+    }
+    return true;
+}

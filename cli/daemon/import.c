@@ -1,0 +1,227 @@
+/* shoal import: copies the files of a stopped 8c580d7 swarm into the swarm of the local node. */
+#include <errno.h>
+#include <semaphore.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/daemon/format_check.h"
+#include "cli/tree/worker_pool.h"
+#include "cli/daemon/datadir.h"
+#include "cli/daemon/import_report.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+
+#define LARGE_TRANSFERS_MAX 8 /* at a time; each holds one chunk in memory */
+
+enum { OPTION_OVERWRITE = 256, OPTION_JSON };
+
+struct import_command {
+    struct cli_args args;
+    struct import_options options;
+    struct old_swarm *swarm;
+    bool has_node;
+    struct worker_pool workers;
+    struct progress progress;
+    sem_t large_transfers;
+    pthread_mutex_t lock; /* guards the following */
+    struct import_report report;
+    int stopped; /* the exit status of an error that every further file would meet too */
+};
+
+struct import_job {
+    struct old_file file;
+    uint8_t content[];
+};
+
+static int read_options(struct import_command *c) {
+    static const struct option options[] = {CLI_LONG_OPTIONS,
+                                            {"dry-run", no_argument, NULL, 'n'},
+                                            {"verbose", no_argument, NULL, 'v'},
+                                            {"overwrite", no_argument, NULL, OPTION_OVERWRITE},
+                                            {"json", no_argument, NULL, OPTION_JSON},
+                                            {0}};
+    c->args.short_options = CLI_SHORT_OPTIONS "nv";
+    c->args.long_options = options;
+    for (int option; (option = cli_next(&c->args)) != CLI_END;) {
+        if (option == CLI_STOP) {
+            return CLI_STOP;
+        }
+        c->options.dry_run |= option == 'n';
+        c->options.overwrite |= option == OPTION_OVERWRITE;
+        c->report.verbose |= option == 'v';
+        c->report.json |= option == OPTION_JSON;
+    }
+    c->options.dir = c->args.dir;
+    c->report.dry_run = c->options.dry_run;
+    if (c->args.operand_count == 0) {
+        return cli_refuse(&c->args, "import: give the data directories of the old nodes");
+    }
+    return CLI_END;
+}
+
+/* ---- before the first file --------------------------------------------------------------------------------------- */
+
+static bool is_importable(const char *dir) {
+    char message[DATADIR_ERROR_MAX];
+    if (access(dir, R_OK | X_OK) != 0) {
+        int error = errno;
+        cli_error("%s: %s%s", dir, strerror(error), error == EACCES ? ": run the import as its owner or as root" : "");
+        return false;
+    }
+    enum compatibility found = compatibility_of_directory(dir, message, sizeof(message));
+    if (found == COMPATIBILITY_UNSUPPORTED) {
+        cli_error("%s", message);
+    } else if (found == COMPATIBILITY_CURRENT && datadir_is_node(dir)) {
+        cli_error("%s is not in the format of shoal " IMPORT_RELEASE
+                  " and needs no import: start it with 'shoal node -d %s'",
+                  dir, dir);
+    } else if (found == COMPATIBILITY_CURRENT) {
+        cli_error("%s is not a data directory: give the directory that contains identity, log/, meta/ and chunks/",
+                  dir);
+    }
+    return found == COMPATIBILITY_IMPORTABLE;
+}
+
+/* Reading the old directories can take long, so a missing node is reported first. */
+static int find_node(struct import_command *c) {
+    struct local local;
+    int rc = local_open(&local, command_import.name, c->args.dir, -1);
+    int exit_code = CLI_DONE;
+    c->has_node = rc == 0;
+    if (rc == ERR_UNREACHABLE && c->options.dry_run) {
+        cli_error("import: no node is running in %s, so this dry run cannot check for existing names", c->args.dir);
+    } else if (rc != 0) {
+        exit_code = local_complain(&local, rc);
+    }
+    local_close(&local);
+    return exit_code;
+}
+
+static void corruption_found(void *ctx, const char *message) {
+    struct import_command *c = ctx;
+    progress_clear(&c->progress);
+    cli_error("warning: %s", message);
+}
+
+static int open_swarm(struct import_command *c) {
+    const struct old_swarm_params params = {c->args.operands, (size_t)c->args.operand_count, corruption_found, c};
+    char error[OLD_MESSAGE_MAX];
+    for (size_t i = 0; i < params.dir_count; i++) {
+        if (!is_importable(params.dirs[i])) {
+            return CLI_FAILED;
+        }
+    }
+    int exit_code = find_node(c);
+    if (exit_code == CLI_DONE && old_swarm_open(&params, error, &c->swarm) != 0) {
+        cli_error("%s", error);
+        exit_code = CLI_FAILED;
+    }
+    return exit_code;
+}
+
+/* ---- files ------------------------------------------------------------------------------------------------------- */
+
+static bool has_stopped(struct import_command *c) {
+    pthread_mutex_lock(&c->lock);
+    bool stopped = c->stopped != CLI_DONE;
+    pthread_mutex_unlock(&c->lock);
+    return stopped;
+}
+
+static void import_file(struct import_command *c, const struct old_file *file, struct local *local) {
+    struct import_transfer t = {
+        .options = &c->options, .swarm = c->swarm, .file = file, .local = local, .progress = &c->progress};
+    if (has_stopped(c)) {
+        return;
+    }
+    enum import_result result = import_transfer_run(&t);
+    pthread_mutex_lock(&c->lock);
+    import_report_file(&c->report, &t, result);
+    if (t.status == ERR_NO_SPACE || cli_exit_of(t.status) == CLI_UNAVAILABLE) {
+        c->stopped = cli_exit_of(t.status);
+    }
+    pthread_mutex_unlock(&c->lock);
+}
+
+static int run_job(void *ctx, struct pool_worker *worker, void *data) {
+    struct import_command *c = ctx;
+    struct import_job *job = data;
+    while (!job->file.is_inline && sem_wait(&c->large_transfers) != 0) {
+        CHECK(errno == EINTR);
+    }
+    import_file(c, &job->file, &worker->local);
+    CHECK(job->file.is_inline || sem_post(&c->large_transfers) == 0);
+    free(job);
+    return CLI_DONE; /* the report counts failures */
+}
+
+static bool submit_file(void *ctx, const struct old_file *file) {
+    struct import_command *c = ctx;
+    if (!c->has_node) {
+        import_file(c, file, NULL);
+        return true;
+    }
+    struct import_job *job = malloc(sizeof(*job) + file->content.size);
+    CHECK(job);
+    job->file = *file;
+    job->file.content.bytes = memcpy(job->content, file->content.bytes, file->content.size);
+    return pool_submit(&c->workers, job) && !has_stopped(c);
+}
+
+static int import_files(struct import_command *c) {
+    const struct pool_params params = {.command = command_import.name,
+                                       .dir = c->args.dir,
+                                       .interrupt_fd = -1,
+                                       .work = run_job,
+                                       .drop = free,
+                                       .ctx = c};
+    CHECK(sem_init(&c->large_transfers, 0, LARGE_TRANSFERS_MAX) == 0 && pthread_mutex_init(&c->lock, NULL) == 0);
+    import_report_begin(&c->report);
+    pool_start(&c->workers, &params);
+    old_swarm_each_file(c->swarm, submit_file, c);
+    int stopped = pool_finish(&c->workers);
+    progress_clear(&c->progress);
+    pthread_mutex_destroy(&c->lock);
+    sem_destroy(&c->large_transfers);
+    return import_report_end(&c->report, c->swarm, stopped ? stopped : c->stopped);
+}
+
+static int import_run(int argc, char **argv) {
+    struct import_command *c = calloc(1, sizeof(*c));
+    CHECK(c);
+    c->args = (struct cli_args){.command = &command_import, .argc = argc, .argv = argv};
+    progress_init(&c->progress, command_import.name, PROGRESS_SIZE_UNKNOWN);
+    int exit_code = read_options(c) == CLI_STOP ? c->args.exit : open_swarm(c);
+    if (c->swarm) {
+        exit_code = import_files(c);
+        old_swarm_close(c->swarm);
+    }
+    free(c);
+    return exit_code;
+}
+
+const struct cli_command command_import = {
+    .name = "import",
+    .summary = "copy the files of a stopped swarm of commit 8c580d7 into this swarm",
+    .usage = "  shoal import [-d DIR] [-n] [-v] [--overwrite] [--json] OLD_DIR...\n\n"
+             "  -d, --data DIR  Store the files through the running node in DIR.\n"
+             "  -n, --dry-run   Read and verify every old file, but store nothing. Works without a node.\n"
+             "  -v, --verbose   Print the name of every file.\n"
+             "  --overwrite     Replace existing files that have the same name and different content.\n"
+             "  --json          Print {files: [{name, old_name, size, result, unconfirmed, error}], swarm,\n"
+             "                  complete, dry_run, stored, replaced, unchanged, conflict, failed, renamed, size,\n"
+             "                  arcs: {total, unconfirmed, corrupt, missing}, incomplete_buckets, absent_nodes}.\n\n"
+             "Stop all nodes of the old swarm, and give the data directory of each as an OLD_DIR. Copies and\n"
+             "read-only mounts work, and the directories are never changed. Writes that are only in the journal\n"
+             "after a crash are included. Each file is read back from the new swarm and compared.\n\n"
+             "A file that exists with the same content is skipped, so running the command again resumes an\n"
+             "interrupted import. The old time of storing becomes the file's modification time. In a name that\n"
+             "ends in a slash, that slash becomes %2F; the command prints each such name, and keeps the old name\n"
+             "in the metadata key imported-from.\n\n"
+             "The exit status is 0 only if every file of the old swarm is now stored. It is 1 if a file failed,\n"
+             "or if the directories hold no quorum of some arc; the readable files are still stored, and the\n"
+             "output names the arcs and the nodes to add. It is 4 if the only problem is existing names with\n"
+             "different content, and 5 if the new swarm is unavailable.\n",
+    .run = import_run,
+};

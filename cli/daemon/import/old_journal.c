@@ -1,0 +1,313 @@
+/* The journal has three layers. Segment files hold checksummed records. A record holds puts and deletes of rows. The
+ * rows of table "log" are the parts of batches, and a batch holds runs of Raft entries. The first pass reads the
+ * records and notes where the parts are; the second pass loads one batch at a time. */
+#include "cli/daemon/import/old_journal_internal.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <isa-l/crc64.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <uthash.h>
+
+#include "crypto/check.h"
+#include "node/base/buf.h"
+
+#define FILE_PREFIX "wal-"
+#define FILE_NAME_SIZE 16
+#define SEGMENTS_MAX 65536
+#define MAGIC "shoal wal 1\0\0\0\0"
+#define BLOCK 4096
+#define SEGMENT_HEADER 48
+#define RECORD_HEADER 40
+#define CHECKSUM_SIZE 8
+#define OPERATION_HEADER 8
+#define OPERATION_PUT 1
+#define OPERATION_DELETE 2
+#define PART_KEY_SIZE 10
+#define RUN_HEADER 32
+#define ENTRY_HEADER 13
+#define LOAD_MAX ((size_t)256 << 20) /* of a record or a batch */
+
+struct old_segment {
+    char file[FILE_NAME_SIZE];
+    uint64_t number, first_record, salt, size;
+};
+
+/* Where the current value of a row of table "log" is. */
+struct old_batch_part {
+    uint8_t key[PART_KEY_SIZE]; /* batch (8), part (2) */
+    const struct old_segment *segment;
+    uint64_t offset;
+    uint32_t size;
+    UT_hash_handle hh;
+};
+
+struct old_journal {
+    const struct old_checkpoint *checkpoint;
+    const struct old_journal_visitor *visitor;
+    int dir_fd;
+    struct old_segment *segments;
+    size_t segment_count;
+    struct old_batch_part *parts;
+    struct buf buffer;
+    uint64_t next_record;
+    bool at_file_end; /* no unused block follows the last record of the segment being read */
+    bool corrupt;
+};
+
+static bool read_at(int fd, void *out, size_t size, uint64_t offset) {
+    return pread(fd, out, size, (off_t)offset) == (ssize_t)size;
+}
+
+static int open_segment(const struct old_journal *j, const struct old_segment *s) {
+    return openat(j->dir_fd, s->file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+}
+
+/* Appends `size` bytes of the file to the buffer. */
+static bool load(struct old_journal *j, int fd, size_t size, uint64_t offset) {
+    uint8_t *bytes = size > 0 ? buf_extend(&j->buffer, size) : NULL;
+    return size == 0 || (bytes && read_at(fd, bytes, size, offset));
+}
+
+/* ---- segments ---------------------------------------------------------------------------------------------------- */
+
+/* A file without a valid header is a segment that was never started. If it was needed, its number is missing. */
+static bool read_segment_header(const struct old_journal *j, struct old_segment *s) {
+    uint8_t header[SEGMENT_HEADER];
+    struct stat st;
+    int fd = open_segment(j, s);
+    if (fd < 0) {
+        return false;
+    }
+    bool got = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && read_at(fd, header, sizeof(header), 0);
+    close(fd);
+    if (!got || memcmp(header, MAGIC, sizeof(MAGIC)) != 0 ||
+        get_u64(header + 40) != crc64_ecma_refl(0, header, SEGMENT_HEADER - CHECKSUM_SIZE)) {
+        return false;
+    }
+    s->number = get_u64(header + 16);
+    s->first_record = get_u64(header + 24);
+    s->salt = get_u64(header + 32);
+    s->size = (uint64_t)st.st_size;
+    return true;
+}
+
+static int compare_segments(const void *a, const void *b) {
+    const struct old_segment *left = a, *right = b;
+    return (left->number > right->number) - (left->number < right->number);
+}
+
+static void find_segments(struct old_journal *j, DIR *dir) {
+    for (const struct dirent *entry = readdir(dir); entry; entry = readdir(dir)) {
+        struct old_segment s = {0};
+        size_t length = strlen(entry->d_name);
+        if (strncmp(entry->d_name, FILE_PREFIX, strlen(FILE_PREFIX)) != 0 || length >= sizeof(s.file) ||
+            strspn(entry->d_name + strlen(FILE_PREFIX), "0123456789") != length - strlen(FILE_PREFIX)) {
+            continue;
+        }
+        memcpy(s.file, entry->d_name, length);
+        if (j->segment_count < SEGMENTS_MAX && read_segment_header(j, &s) && s.number >= j->checkpoint->oldest) {
+            j->segments = reallocarray(j->segments, j->segment_count + 1, sizeof(s));
+            CHECK(j->segments);
+            j->segments[j->segment_count++] = s;
+        }
+    }
+    if (j->segment_count > 0) {
+        qsort(j->segments, j->segment_count, sizeof(j->segments[0]), compare_segments);
+    }
+}
+
+/* ---- records ----------------------------------------------------------------------------------------------------- */
+
+/* `place` is NULL for a delete. The deleted part may be in a segment that no longer exists. */
+static void update_part(struct old_journal *j, const uint8_t *key, const struct old_batch_part *place) {
+    struct old_batch_part *part;
+    HASH_FIND(hh, j->parts, key, PART_KEY_SIZE, part);
+    if (part) {
+        HASH_DEL(j->parts, part);
+        free(part);
+    }
+    if (place) {
+        part = malloc(sizeof(*part));
+        CHECK(part);
+        *part = *place;
+        memcpy(part->key, key, PART_KEY_SIZE);
+        HASH_ADD(hh, j->parts, key, PART_KEY_SIZE, part);
+    }
+}
+
+/* The record's body is in the buffer, and at `offset` of the segment. */
+static bool read_operations(struct old_journal *j, const struct old_segment *s, uint64_t number, uint64_t offset) {
+    for (size_t at = 0; at < j->buffer.size;) {
+        const uint8_t *p = j->buffer.bytes + at;
+        size_t left = j->buffer.size - at;
+        if (left < OPERATION_HEADER) {
+            return false;
+        }
+        size_t key_size = get_u16(p + 2), value_size = get_u32(p + 4);
+        bool put = p[0] == OPERATION_PUT;
+        if (key_size + value_size > left - OPERATION_HEADER || (!put && p[0] != OPERATION_DELETE) ||
+            p[1] > OLD_TABLE_LOG || (p[1] == OLD_TABLE_LOG && key_size != PART_KEY_SIZE)) {
+            return false;
+        }
+        const struct slice key = {p + OPERATION_HEADER, key_size}, value = {key.bytes + key_size, value_size};
+        at += OPERATION_HEADER + key_size;
+        if (p[1] == OLD_TABLE_LOG) {
+            const struct old_batch_part place = {.segment = s, .offset = offset + at, .size = (uint32_t)value_size};
+            update_part(j, key.bytes, put ? &place : NULL);
+        } else if (put && number > j->checkpoint->record) {
+            j->visitor->row(j->visitor->ctx, (enum old_log_table)p[1], key, value);
+        }
+        at += value_size;
+    }
+    return true;
+}
+
+/* Loads the body of the record at `offset` and returns its number, or 0 if there is no valid record. */
+static uint64_t load_record(struct old_journal *j, int fd, const struct old_segment *s, uint64_t offset) {
+    uint8_t header[RECORD_HEADER];
+    buf_clear(&j->buffer);
+    if (!read_at(fd, header, sizeof(header), offset)) {
+        j->corrupt = true;
+        return 0;
+    }
+    size_t size = get_u32(header + 24);
+    if (get_u64(header) != s->salt || get_u64(header + 8) != s->number) {
+        return 0;
+    }
+    j->at_file_end |= offset + RECORD_HEADER + size + BLOCK > s->size;
+    if (size > s->size - offset - RECORD_HEADER) {
+        return 0;
+    }
+    if (!load(j, fd, size, offset + RECORD_HEADER)) {
+        j->corrupt = true;
+        return 0;
+    }
+    uint64_t sum = crc64_ecma_refl(0, header, RECORD_HEADER - CHECKSUM_SIZE);
+    sum = size > 0 ? crc64_ecma_refl(sum, j->buffer.bytes, size) : sum;
+    return sum == get_u64(header + RECORD_HEADER - CHECKSUM_SIZE) ? get_u64(header + 16) : 0;
+}
+
+/* Every block is examined: a valid record after an invalid one shows that the invalid one had been durable. */
+static void read_records(struct old_journal *j, const struct old_segment *s) {
+    int fd = open_segment(j, s);
+    j->corrupt |= fd < 0 || s->size % BLOCK != 0;
+    j->at_file_end = s->size <= BLOCK;
+    for (uint64_t offset = BLOCK; fd >= 0 && offset + RECORD_HEADER <= s->size; offset += BLOCK) {
+        uint64_t number = load_record(j, fd, s, offset);
+        if (number == 0 || number < j->next_record) {
+            continue;
+        }
+        j->corrupt |= number != j->next_record;
+        j->corrupt |= !read_operations(j, s, number, offset + RECORD_HEADER);
+        j->next_record = number + 1;
+        offset += (RECORD_HEADER + j->buffer.size - 1) / BLOCK * BLOCK;
+    }
+    if (fd >= 0) {
+        close(fd);
+    }
+}
+
+static void read_segments(struct old_journal *j) {
+    uint64_t expected = j->checkpoint->oldest > 0 ? j->checkpoint->oldest : 1;
+    for (size_t i = 0; i < j->segment_count; i++) {
+        const struct old_segment *s = &j->segments[i];
+        j->corrupt |= s->number != expected || (i > 0 && s->first_record != j->next_record);
+        j->next_record = s->first_record > j->next_record ? s->first_record : j->next_record;
+        read_records(j, s);
+        expected = s->number + 1;
+    }
+    j->corrupt |=
+        j->segment_count == 0 || expected <= j->checkpoint->segment || j->next_record <= j->checkpoint->record;
+}
+
+/* ---- batches ----------------------------------------------------------------------------------------------------- */
+
+/* Reads the run at *at of the batch in the buffer, and advances *at. */
+static bool read_run(const struct old_journal *j, size_t *at) {
+    const struct old_journal_visitor *v = j->visitor;
+    const uint8_t *p = j->buffer.bytes + *at;
+    if (j->buffer.size - *at < RUN_HEADER) {
+        return false;
+    }
+    uint32_t group = get_u32(p), count = get_u32(p + 28);
+    uint64_t replica = get_u64(p + 4), cut = get_u64(p + 12), first = get_u64(p + 20);
+    *at += RUN_HEADER;
+    if (cut > 0) {
+        v->truncate(v->ctx, group, replica, cut);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        size_t left = j->buffer.size - *at;
+        p = j->buffer.bytes + *at;
+        if (left < ENTRY_HEADER || p[8] > OLD_ENTRY_CONFIG || get_u32(p + 9) > left - ENTRY_HEADER) {
+            return false;
+        }
+        const struct old_entry entry = {
+            first + i, get_u64(p), (enum old_entry_kind)p[8], {p + ENTRY_HEADER, get_u32(p + 9)}};
+        v->entry(v->ctx, group, replica, &entry);
+        *at += ENTRY_HEADER + entry.data.size;
+    }
+    return true;
+}
+
+static bool load_part(struct old_journal *j, const struct old_batch_part *part) {
+    int fd = open_segment(j, part->segment);
+    if (fd < 0) {
+        return false;
+    }
+    bool loaded = load(j, fd, part->size, part->offset);
+    close(fd);
+    return loaded;
+}
+
+static int compare_parts(const struct old_batch_part *a, const struct old_batch_part *b) {
+    return memcmp(a->key, b->key, PART_KEY_SIZE);
+}
+
+/* Old parts are rewritten at the end of the log to free segments, so only the keys give the order. */
+static void read_batches(struct old_journal *j) {
+    HASH_SORT(j->parts, compare_parts);
+    for (const struct old_batch_part *part = j->parts; part;) {
+        uint64_t batch = get_u64(part->key);
+        bool valid = true;
+        buf_clear(&j->buffer);
+        for (uint32_t number = 0; part && get_u64(part->key) == batch; part = part->hh.next, number++) {
+            valid = valid && get_u16(part->key + sizeof(batch)) == number && load_part(j, part);
+        }
+        for (size_t at = 0; valid && at < j->buffer.size;) {
+            valid = read_run(j, &at);
+        }
+        j->corrupt |= !valid;
+    }
+}
+
+bool old_journal_read(const char *dir, const struct old_checkpoint *checkpoint,
+                      const struct old_journal_visitor *visitor, uint64_t *ret_filled_bytes) {
+    DIR *list = opendir(dir);
+    *ret_filled_bytes = 0;
+    if (!list) {
+        return false;
+    }
+    struct old_journal j = {.checkpoint = checkpoint, .visitor = visitor, .dir_fd = dirfd(list)};
+    buf_init(&j.buffer, LOAD_MAX);
+    find_segments(&j, list);
+    read_segments(&j);
+    read_batches(&j);
+    if (j.at_file_end) {
+        *ret_filled_bytes = j.segments[j.segment_count - 1].size;
+    }
+    struct old_batch_part *part = j.parts;
+    HASH_CLEAR(hh, j.parts);
+    while (part) {
+        struct old_batch_part *next = part->hh.next;
+        free(part);
+        part = next;
+    }
+    buf_release(&j.buffer);
+    free(j.segments);
+    closedir(list);
+    return !j.corrupt;
+}

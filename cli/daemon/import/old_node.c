@@ -1,0 +1,328 @@
+#include "cli/daemon/import/old_node_internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/store/pages.h"
+
+#define GROUP_KEY_SIZE 4
+#define MEMBER_KEY_SIZE 5 /* 'm' and the node number */
+#define MEMBER_FIELDS 8
+#define MEMBER_KEY_BYTES 32
+#define MEMBER_STATE_GONE 4
+#define MEMBER_COUNT_MAX 65536
+#define CONFIG_BYTES_MAX 4096
+#define BITS_MAX 20
+#define CHECKPOINT_SIZE 24
+#define SEGMENT_SHARE 64 /* a journal segment is this fraction of the node's capacity, within the following limits */
+#define SEGMENT_BYTES_MIN ((uint64_t)256 << 10)
+#define SEGMENT_BYTES_MAX ((uint64_t)8 << 20)
+
+static struct old_replica *find_replica(const struct old_node *node, uint32_t group) {
+    struct old_replica *replica;
+    HASH_FIND(hh, node->replicas, &group, sizeof(group), replica);
+    return replica;
+}
+
+static struct old_replica *replica_of_key(struct old_node *node, struct slice key) {
+    if (key.size != GROUP_KEY_SIZE) {
+        return NULL;
+    }
+    struct old_replica *replica = find_replica(node, get_u32(key.bytes));
+    if (!replica) {
+        replica = calloc(1, sizeof(*replica));
+        CHECK(replica);
+        replica->group = get_u32(key.bytes);
+        replica->node = node;
+        HASH_ADD(hh, node->replicas, group, sizeof(replica->group), replica);
+    }
+    return replica;
+}
+
+static bool key_is(struct slice key, const char *text) {
+    return old_slices_equal(key, (struct slice){(const uint8_t *)text, strlen(text)});
+}
+
+/* ---- rows -------------------------------------------------------------------------------------------------------- */
+
+/* The last two fields of a row: the configuration's index, and the configuration, which may be empty. */
+static void get_config(struct cbor_reader *r, struct old_config *out) {
+    struct slice bytes = {0};
+    (void)cbor_get_uint(r, UINT64_MAX);
+    bytes.bytes = cbor_get_bytes(r, CONFIG_BYTES_MAX, &bytes.size);
+    out->count = 0;
+    cbor_require(r, r->error || bytes.size == 0 || old_config_decode(bytes, out) == 0);
+}
+
+static int applied_row_found(void *ctx, const struct pages_row *row) {
+    struct old_node *node = ctx;
+    struct old_replica *replica = replica_of_key(node, row->key);
+    struct cbor_reader r;
+    if (!replica) {
+        node->state_corrupt = true;
+        return 0;
+    }
+    cbor_reader_init(&r, row->stored.bytes, row->stored.size);
+    cbor_expect_array(&r, 6);
+    replica->state_id = cbor_get_uint(&r, UINT64_MAX);
+    replica->applied_index = cbor_get_uint(&r, INT64_MAX);
+    replica->applied_term = cbor_get_uint(&r, UINT64_MAX);
+    replica->stamp_ms = cbor_get_uint(&r, UINT64_MAX);
+    get_config(&r, &replica->config);
+    if (cbor_finish(&r) != 0) {
+        replica->state_id = replica->applied_index = replica->applied_term = 0;
+        node->state_corrupt = true;
+    }
+    return 0;
+}
+
+static bool read_hard_row(struct old_replica *replica, struct cbor_reader *r) {
+    struct old_config config;
+    cbor_expect_array(r, 8);
+    replica->id = cbor_get_uint(r, UINT64_MAX);
+    for (int skipped = 0; skipped < 3; skipped++) {
+        (void)cbor_get_uint(r, UINT64_MAX); /* tombstone, term and vote */
+    }
+    replica->base_index = cbor_get_uint(r, UINT64_MAX);
+    replica->base_term = cbor_get_uint(r, UINT64_MAX);
+    get_config(r, &config);
+    return cbor_finish(r) == 0;
+}
+
+static bool read_swarm_row(struct old_node *node, struct cbor_reader *r) {
+    cbor_expect_array(r, 5);
+    cbor_require(r, cbor_get_uint(r, UINT64_MAX) == 1); /* the format of this row */
+    cbor_get_fixed(r, node->swarm, sizeof(node->swarm));
+    node->bits = (unsigned)cbor_get_uint(r, BITS_MAX);
+    (void)cbor_get_uint(r, UINT64_MAX); /* the number of replicas */
+    uint32_t number = (uint32_t)cbor_get_uint(r, UINT32_MAX);
+    node->number = cbor_finish(r) == 0 ? number : 0;
+    return node->number != 0;
+}
+
+/* No file depends on a member, so an invalid row is ignored. A later row of a member follows its earlier ones. */
+static void read_member_row(struct old_node *node, struct cbor_reader *r) {
+    struct old_member member = {0};
+    uint8_t key[MEMBER_KEY_BYTES];
+    size_t size = 0;
+    cbor_expect_array(r, MEMBER_FIELDS);
+    member.node = (uint32_t)cbor_get_uint(r, UINT32_MAX);
+    cbor_get_fixed(r, key, sizeof(key)); /* the signing key */
+    cbor_get_fixed(r, key, sizeof(key)); /* the encryption key */
+    member.removed = cbor_get_uint(r, UINT64_MAX) == MEMBER_STATE_GONE;
+    member.capacity = cbor_get_uint(r, UINT64_MAX);
+    member.epoch = cbor_get_uint(r, UINT64_MAX);
+    const char *address = cbor_get_text(r, sizeof(member.address) - 1, &size);
+    if (r->error || node->member_count == MEMBER_COUNT_MAX) {
+        return;
+    }
+    snprintf(member.address, sizeof(member.address), "%.*s", (int)size, address);
+    node->members = reallocarray(node->members, node->member_count + 1, sizeof(member));
+    CHECK(node->members);
+    node->members[node->member_count++] = member;
+}
+
+static void log_row_found(void *ctx, enum old_log_table table, struct slice key, struct slice value) {
+    struct old_node *node = ctx;
+    struct cbor_reader r;
+    cbor_reader_init(&r, value.bytes, value.size);
+    if (table == OLD_TABLE_HARD) {
+        struct old_replica *replica = replica_of_key(node, key);
+        node->log_corrupt |= !replica || !read_hard_row(replica, &r);
+    } else if (key_is(key, "swarm")) {
+        node->log_corrupt |= !read_swarm_row(node, &r);
+    } else if (key.size == MEMBER_KEY_SIZE && key.bytes[0] == 'm') {
+        read_member_row(node, &r);
+    }
+}
+
+static int stored_log_row_found(void *ctx, const struct pages_row *row) {
+    log_row_found(ctx, key_is(row->table, "hard") ? OLD_TABLE_HARD : OLD_TABLE_LOCAL, row->key, row->stored);
+    return 0;
+}
+
+static int checkpoint_found(void *ctx, const struct pages_row *row) {
+    const uint8_t *p = row->stored.bytes;
+    if (!key_is(row->key, "wal") || row->stored.size != CHECKPOINT_SIZE) {
+        return ERR_CORRUPT;
+    }
+    *(struct old_checkpoint *)ctx = (struct old_checkpoint){get_u64(p), get_u64(p + 8), get_u64(p + 16)};
+    return 0;
+}
+
+/* ---- entries ----------------------------------------------------------------------------------------------------- */
+
+static struct old_log_entry *find_entry(const struct old_replica *replica, uint64_t index) {
+    struct old_log_entry *found;
+    HASH_FIND(hh, replica->entries, &index, sizeof(index), found);
+    return found;
+}
+
+const struct old_entry *old_replica_entry(const struct old_replica *replica, uint64_t index) {
+    const struct old_log_entry *found = find_entry(replica, index);
+    return found ? &found->entry : NULL;
+}
+
+static void drop_entries(struct old_replica *replica, uint64_t from_index) {
+    struct old_log_entry *e = replica->entries;
+    HASH_CLEAR(hh, replica->entries);
+    while (e) {
+        struct old_log_entry *next = e->hh.next;
+        if (e->entry.index < from_index) {
+            HASH_ADD(hh, replica->entries, entry.index, sizeof(e->entry.index), e);
+        } else {
+            free(e);
+        }
+        e = next;
+    }
+}
+
+static void log_truncated(void *ctx, uint32_t group, uint64_t id, uint64_t index) {
+    struct old_replica *replica = find_replica(ctx, group);
+    if (replica && replica->id == id) {
+        drop_entries(replica, index);
+    }
+}
+
+/* The journal rewrites old entries at its end, so they arrive in any order and may arrive twice. */
+static void entry_found(void *ctx, uint32_t group, uint64_t id, const struct old_entry *entry) {
+    struct old_replica *replica = find_replica(ctx, group);
+    if (!replica || replica->id != id || entry->index <= replica->base_index || entry->index < replica->applied_index) {
+        return;
+    }
+    struct old_log_entry *e = malloc(sizeof(*e) + entry->data.size), *replaced;
+    CHECK(e);
+    e->entry = *entry;
+    e->entry.data.bytes = memcpy(e->bytes, entry->data.bytes, entry->data.size);
+    HASH_REPLACE(hh, replica->entries, entry.index, sizeof(e->entry.index), e, replaced);
+    free(replaced);
+}
+
+/* ---- replicas ---------------------------------------------------------------------------------------------------- */
+
+/* False after a crash between installing a snapshot and restarting the log: the entries are from before it. */
+static bool log_leads_to_state(const struct old_replica *replica) {
+    const struct old_entry *applied = old_replica_entry(replica, replica->applied_index);
+    if (replica->applied_index == replica->base_index) {
+        return replica->applied_term == replica->base_term;
+    }
+    return applied && applied->term == replica->applied_term;
+}
+
+static void find_log_end(struct old_replica *replica) {
+    const struct old_entry *entry;
+    while ((entry = old_replica_entry(replica, replica->last_index + 1))) {
+        if (entry->kind == OLD_ENTRY_CONFIG && old_config_decode(entry->data, &replica->config) != 0) {
+            break;
+        }
+        replica->last_index = entry->index;
+        replica->last_term = entry->term;
+    }
+    for (const struct old_log_entry *e = replica->entries; e; e = e->hh.next) {
+        replica->log_intact &= e->entry.index <= replica->last_index;
+    }
+}
+
+/* The log and the state become durable at different times. A state whose replica id differs from the log's is left
+ * from a removed replica, unless corruption explains the difference. */
+static void resolve_replica(const struct old_node *node, struct old_replica *replica) {
+    bool has_state = replica->applied_index > 0;
+    bool consistent = has_state && replica->id == replica->state_id;
+    bool lost_hard_row = has_state && replica->id == 0 && node->log_corrupt;
+    bool lost_applied_row = replica->state_id == 0 && replica->id != 0 && replica->base_index > 0;
+    replica->usable = consistent || lost_hard_row || lost_applied_row;
+    replica->log_intact = consistent && !node->log_corrupt && replica->applied_index >= replica->base_index;
+    replica->last_index = replica->applied_index;
+    replica->last_term = replica->applied_term;
+    if (consistent && log_leads_to_state(replica)) {
+        find_log_end(replica);
+    }
+}
+
+const struct old_replica *old_node_replica(const struct old_node *node, uint32_t group) {
+    const struct old_replica *replica = node->number != 0 ? find_replica(node, group) : NULL;
+    return replica && replica->usable ? replica : NULL;
+}
+
+/* ---- the directory ----------------------------------------------------------------------------------------------- */
+
+static bool join_path(const char *dir, const char *name, char out[PATH_MAX]) {
+    return (size_t)snprintf(out, PATH_MAX, "%s/%s", dir, name) < PATH_MAX;
+}
+
+static bool scan_table(const char *file, const char *table, pages_row_cb *row, void *ctx) {
+    return pages_scan(file, &(const struct pages_range){.table = table}, row, ctx) == 0;
+}
+
+/* The size at which the node allocated its segment files. */
+static uint64_t segment_bytes(const struct old_node *node) {
+    uint64_t bytes = SEGMENT_BYTES_MAX;
+    for (size_t i = 0; i < node->member_count; i++) {
+        if (node->members[i].node == node->number) {
+            bytes = node->members[i].capacity / SEGMENT_SHARE;
+        }
+    }
+    return bytes < SEGMENT_BYTES_MIN ? SEGMENT_BYTES_MIN : bytes > SEGMENT_BYTES_MAX ? SEGMENT_BYTES_MAX : bytes;
+}
+
+static void read_log(struct old_node *node, const char *dir, const char *file) {
+    const struct old_journal_visitor visitor = {log_row_found, log_truncated, entry_found, node};
+    struct old_checkpoint checkpoint = {0};
+    bool intact = scan_table(file, "log", checkpoint_found, &checkpoint);
+    intact &= scan_table(file, "local", stored_log_row_found, node);
+    intact &= scan_table(file, "hard", stored_log_row_found, node);
+    uint64_t filled_bytes;
+    intact &= old_journal_read(dir, &checkpoint, &visitor, &filled_bytes);
+    /* A file that is full but smaller than it was allocated has been truncated, and may have lost records. */
+    intact &= filled_bytes == 0 || filled_bytes >= segment_bytes(node);
+    node->log_corrupt |= !intact;
+}
+
+/* A shared lock needs no write access, and works on a read-only mount. A copy may lack the lock file. */
+static int lock_directory(struct old_node *node, const char *file) {
+    node->lock_fd = open(file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    return node->lock_fd >= 0 && flock(node->lock_fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK ? ERR_IN_USE : 0;
+}
+
+int old_node_open(struct old_node *node, const char *path) {
+    char lock_file[PATH_MAX], log_dir[PATH_MAX], log_file[PATH_MAX];
+    *node = (struct old_node){.path = path, .lock_fd = -1};
+    if (!join_path(path, "chunks/data.mdb", node->chunks_file) || !join_path(path, "meta/data.mdb", node->meta_file) ||
+        !join_path(path, "log/data.mdb", log_file) || !join_path(path, "log", log_dir) ||
+        !join_path(path, "lock", lock_file)) {
+        return ERR_TOO_LARGE;
+    }
+    int rc = lock_directory(node, lock_file);
+    if (rc != 0) {
+        return rc;
+    }
+    bool intact = scan_table(node->meta_file, "applied", applied_row_found, node);
+    node->state_corrupt |= !intact;
+    read_log(node, log_dir, log_file);
+    for (struct old_replica *replica = node->replicas; replica; replica = replica->hh.next) {
+        resolve_replica(node, replica);
+    }
+    return 0;
+}
+
+void old_node_close(struct old_node *node) {
+    struct old_replica *replica = node->replicas;
+    HASH_CLEAR(hh, node->replicas);
+    while (replica) {
+        struct old_replica *next = replica->hh.next;
+        drop_entries(replica, 0);
+        free(replica);
+        replica = next;
+    }
+    free(node->members);
+    if (node->lock_fd >= 0) {
+        close(node->lock_fd);
+    }
+}

@@ -1,0 +1,261 @@
+/* shoal init: founds a swarm in a directory. It writes the first rows and ends; 'shoal node' starts the node then.
+ *
+ * The key is called identity.founding until all the rest is there and durable, so at any moment the directory either
+ * holds a whole node or the leftovers of a founding, which is done again from its beginning. */
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/daemon/datadir_advice.h"
+#include "cli/term/command.h"
+#include "cli/daemon/datadir.h"
+#include "cli/term/format.h"
+#include "cli/term/parse.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "dht/placement.h"
+#include "dht/ring.h"
+#include "node/runtime/found.h"
+#include "node/port/random.h"
+#include "node/uv/uv_disk.h"
+#include "node/uv/uv_world.h"
+
+#define INIT_REPLICAS 3
+/* What the stores are made with; a node that starts has the capacity that it is given. */
+#define INIT_CAPACITY ((uint64_t)1 << 30)
+#define INIT_WHY_MAX (CLI_DIR_MAX + 512)
+
+enum { OPTION_REPLICAS = 256, OPTION_ARCS, OPTION_JSON };
+
+struct init {
+    struct cli_args args;
+    unsigned replicas, bits;
+    bool json;
+    struct datadir dir;
+    struct identity identity;
+    struct uv_world world;
+    struct disk *disk;
+    struct founding *founding;
+    bool has_identity, has_world;
+    bool over;
+    int status;
+    uint8_t swarm[FOUND_SWARM_SIZE];
+};
+
+/* --- options ---------------------------------------------------------------------------------------------------- */
+
+static int read_replicas(struct init *i) {
+    uint64_t v;
+    if (parse_count(optarg, 1, PLACEMENT_REPLICAS_MAX, &v) == 0) {
+        i->replicas = (unsigned)v;
+        return CLI_END;
+    }
+    return cli_refuse(&i->args, "--replicas %s: expected a number from 1 to %d", optarg, PLACEMENT_REPLICAS_MAX);
+}
+
+static int read_arcs(struct init *i) {
+    uint64_t v;
+    if (parse_count(optarg, 1, 1ull << RING_BITS_MAX, &v) == 0 && (v & (v - 1)) == 0) {
+        i->bits = (unsigned)__builtin_ctzll(v);
+        return CLI_END;
+    }
+    return cli_refuse(&i->args, "--arcs %s: expected a power of two up to %d", optarg, 1 << RING_BITS_MAX);
+}
+
+static int read_options(struct init *i) {
+    static const struct option options[] = {CLI_LONG_OPTIONS,
+                                            {"replicas", required_argument, NULL, OPTION_REPLICAS},
+                                            {"arcs", required_argument, NULL, OPTION_ARCS},
+                                            {"json", no_argument, NULL, OPTION_JSON},
+                                            {0}};
+    i->args.short_options = CLI_SHORT_OPTIONS;
+    i->args.long_options = options;
+    for (int option; (option = cli_next(&i->args)) != CLI_END;) {
+        int rc = option;
+        if (option == OPTION_REPLICAS) {
+            rc = read_replicas(i);
+        } else if (option == OPTION_ARCS) {
+            rc = read_arcs(i);
+        } else if (option == OPTION_JSON) {
+            i->json = true;
+        }
+        if (rc == CLI_STOP) {
+            return CLI_STOP;
+        }
+    }
+    return cli_expect_operands(&i->args, 0, 0);
+}
+
+/* --- the directory ---------------------------------------------------------------------------------------------- */
+
+static int dir_failed(const struct init *i, int error) {
+    cli_error("%s", i->dir.error);
+    return error;
+}
+
+/* Nothing is made before it is known that something may be: a directory that holds a node is looked at only. */
+static int open_dir(struct init *i) {
+    struct parts seen;
+    char why[INIT_WHY_MAX];
+    int rc = datadir_open(&i->dir, i->args.dir, true);
+    if (rc != 0) {
+        return dir_failed(i, rc);
+    }
+    datadir_look(&i->dir, &seen);
+    enum parts_verdict verdict = parts_judge(&seen, PARTS_FOUND);
+    if (verdict == PARTS_REMAKE) {
+        rc = datadir_clear(&i->dir);
+        return rc != 0 ? dir_failed(i, rc) : 0;
+    }
+    if (verdict == PARTS_MAKE) {
+        return 0;
+    }
+    advice_refused(&seen, verdict, i->dir.path, why, sizeof(why));
+    cli_error("%s", why);
+    return ERR_REFUSED;
+}
+
+static int open_world(struct init *i) {
+    int rc = uv_world_init(&i->world);
+    i->has_world = rc == 0;
+    if (rc != 0) {
+        cli_error("cannot start the event loop: %s", err_text(rc));
+    }
+    return rc;
+}
+
+static int make_identity(struct init *i) {
+    uint8_t seed[IDENTITY_SEED_SIZE];
+    random_fill(i->world.random, seed, sizeof(seed));
+    int rc = datadir_create_identity(&i->dir, PARTS_KEY_FOUNDING, seed, &i->identity);
+    i->has_identity = rc == 0;
+    return rc != 0 ? dir_failed(i, rc) : 0;
+}
+
+/* --- founding --------------------------------------------------------------------------------------------------- */
+
+static void on_founded(void *ctx, int status, const uint8_t swarm[FOUND_SWARM_SIZE]) {
+    struct init *i = ctx;
+    CHECK(!i->over);
+    i->over = true;
+    i->status = status;
+    memcpy(i->swarm, swarm, sizeof(i->swarm));
+    uv_world_stop(&i->world);
+}
+
+static void on_disk_closed(void *ctx) {
+    struct init *i = ctx;
+    i->disk = NULL;
+    uv_world_stop(&i->world);
+}
+
+static int write_rows(struct init *i) {
+    const struct uv_disk_options options = {.dir = i->dir.path, .capacity = INIT_CAPACITY};
+    int rc = uv_disk_open(i->world.loop, &options, &i->disk);
+    if (rc != 0) {
+        cli_error("%s: cannot create the stores: %s", i->dir.path, err_text(rc));
+        return rc;
+    }
+    const struct founding_params params = {.disk = i->disk,
+                                           .random = i->world.random,
+                                           .identity = &i->identity,
+                                           .bits = i->bits,
+                                           .replicas = i->replicas,
+                                           .done = on_founded,
+                                           .ctx = i};
+    rc = founding_new(&params, &i->founding);
+    while (rc == 0 && !i->over) {
+        uv_world_run(&i->world);
+    }
+    rc = rc != 0 ? rc : i->status;
+    if (rc != 0) {
+        cli_error("%s: cannot found the swarm: %s; fix the cause and retry 'shoal init'", i->dir.path, err_text(rc));
+    }
+    return rc;
+}
+
+static void close_disk(struct init *i) {
+    if (i->disk) {
+        uv_disk_close(i->disk, on_disk_closed, i);
+    }
+    while (i->disk) {
+        uv_world_run(&i->world);
+    }
+}
+
+/* The stores are closed, and with that all of it is on the disk, before the key gets its name. */
+static int found(struct init *i) {
+    int rc = open_dir(i);
+    rc = rc != 0 ? rc : open_world(i);
+    rc = rc != 0 ? rc : make_identity(i);
+    rc = rc != 0 ? rc : write_rows(i);
+    close_disk(i);
+    if (rc == 0 && (rc = datadir_finish(&i->dir, PARTS_KEY_FOUNDING)) != 0) {
+        cli_error("%s", i->dir.error);
+    }
+    return rc;
+}
+
+static int tell(const struct init *i) {
+    char id[HEX_SIZE(IDENTITY_PUBLIC_SIZE)], swarm[HEX_SIZE(FOUND_SWARM_SIZE)];
+    hex_encode(i->identity.public_key, IDENTITY_PUBLIC_SIZE, id);
+    hex_encode(i->swarm, FOUND_SWARM_SIZE, swarm);
+    if (i->json) {
+        printf("{\"swarm\":\"%s\",\"node\":1,\"id\":\"%s\",\"arcs\":%u,\"replicas\":%u}\n", swarm, id, 1u << i->bits,
+               i->replicas);
+    } else {
+        printf("founded: swarm %.12s in %s, %u arcs, %u replicas; 'shoal node -d %s' starts its first node\n", swarm,
+               i->dir.path, 1u << i->bits, i->replicas, i->dir.path);
+    }
+    return cli_finish_output();
+}
+
+static int init_run(int argc, char **argv) {
+    struct init *i = calloc(1, sizeof(*i));
+    CHECK(i);
+    i->args = (struct cli_args){.command = &command_init, .argc = argc, .argv = argv};
+    i->dir.fd = i->dir.lock_fd = -1;
+    i->replicas = INIT_REPLICAS;
+    i->bits = RING_BITS_DEFAULT;
+    int exit_code = CLI_FAILED;
+    if (read_options(i) == CLI_STOP) {
+        exit_code = i->args.exit;
+        goto done;
+    }
+    umask(077);
+    if (found(i) == 0) {
+        exit_code = tell(i);
+    }
+    if (i->has_world) {
+        uv_world_release(&i->world);
+    }
+    founding_free(i->founding);
+    if (i->has_identity) {
+        identity_release(&i->identity);
+    }
+    datadir_close(&i->dir);
+done:
+    free(i);
+    return exit_code;
+}
+
+const struct cli_command command_init = {
+    .name = "init",
+    .summary = "found a new swarm in a directory",
+    .usage = "  shoal init [-d DIR] [--replicas N] [--arcs N] [--json]\n"
+             "\n"
+             "  -d, --data DIR  Create the swarm's first node in DIR, which must be empty or missing.\n"
+             "  --replicas N    Keep N copies of all data, from 1 to 7 (default: 3).\n"
+             "  --arcs N        Divide the data into N arcs, a power of two (default: 1024).\n"
+             "  --json          Print one object with the fields swarm, node, id, arcs and replicas.\n"
+             "\n"
+             "The command writes the node's key and stores, then exits. Start the node with 'shoal node -d DIR'.\n"
+             "For a system service, use 'shoal setup' instead. Replicas and arcs cannot be changed later.\n"
+             "\n"
+             "A directory that holds a node or other files is refused and left unchanged; hidden files and\n"
+             "lost+found do not count. It is safe to retry an interrupted 'shoal init'.\n",
+    .opens_dir = true,
+    .run = init_run,
+};

@@ -1,0 +1,250 @@
+#include "cli/daemon/member_settings.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/term/parse.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+
+#define SETTINGS_FILE "settings"
+#define SETTINGS_FILE_MAX 256
+#define LINE_CAPACITY "capacity "
+#define LINE_ZONE "zone " /* written by early builds, and ignored */
+
+/* Release 361ed56 does not update the file `options`. It accepts an empty last line in `settings`, and removes that
+ * line when it runs. The line therefore shows that `options` describes the last start, also after a rollback. */
+#define OPTIONS_CURRENT "\n\n"
+
+#define OPTIONS_FILE "options"
+#define LINE_GIVEN "given "
+#define LINE_PENDING "pending "
+#define OPTIONS_TRACKED (SETTING_ZONE | SETTING_ALLOWED)
+
+/* ---- text ------------------------------------------------------------------------------------------------------- */
+
+/* Returns the text after the prefix, or NULL if the text does not start with it. */
+static const char *value_of(const char *text, const char *prefix) {
+    size_t size = strlen(prefix);
+    return strncmp(text, prefix, size) == 0 ? text + size : NULL;
+}
+
+static void __attribute__((format(printf, 2, 3))) add(char out[SETTINGS_TEXT_MAX], const char *format, ...) {
+    size_t at = strlen(out);
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(out + at, SETTINGS_TEXT_MAX - at, format, args);
+    va_end(args);
+}
+
+int settings_parse(const char *text, struct member_settings *s, const char **ret_remedy) {
+    const char *name = value_of(text, "name="), *zone = value_of(text, "zone="),
+               *capacity = value_of(text, "capacity=");
+    if (name) {
+        *ret_remedy = "expected 1 to 63 ASCII characters without spaces or '=', and not only digits";
+        s->which |= SETTING_NAME;
+        memset(s->name, 0, sizeof(s->name));
+        memcpy(s->name, name, strnlen(name, sizeof(s->name)));
+        return member_name_valid(s->name) ? 0 : ERR_INVALID;
+    }
+    if (zone) {
+        bool valid = strlen(zone) < sizeof(s->zone);
+        *ret_remedy = "expected at most 63 ASCII characters without spaces";
+        for (size_t i = 0; valid && zone[i] != '\0'; i++) {
+            valid = zone[i] > ' ' && zone[i] < 0x7f;
+        }
+        s->which |= SETTING_ZONE;
+        memset(s->zone, 0, sizeof(s->zone));
+        memcpy(s->zone, zone, valid ? strlen(zone) : 0);
+        return valid ? 0 : ERR_INVALID;
+    }
+    if (capacity) {
+        *ret_remedy = "expected a size of at least 16MiB, such as 500GB or 10TiB, or all";
+        s->which |= SETTING_ALLOWED;
+        s->allowed = 0;
+        bool all = strcmp(capacity, "all") == 0;
+        bool valid =
+            parse_size(capacity, &s->allowed) == 0 && s->allowed >= MEMBER_ALLOWED_MIN && s->allowed <= INT64_MAX;
+        return all || valid ? 0 : ERR_INVALID;
+    }
+    *ret_remedy = "expected name=NAME, zone=ZONE or capacity=SIZE";
+    return ERR_INVALID;
+}
+
+void settings_format(const struct member_settings *s, char out[SETTINGS_TEXT_MAX]) {
+    char text[SETTINGS_TEXT_MAX] = "";
+    if (s->which & SETTING_NAME) {
+        add(text, " name=%s", s->name);
+    }
+    if (s->which & SETTING_ZONE) {
+        add(text, " zone=%s", s->zone);
+    }
+    if (s->which & SETTING_ALLOWED) {
+        add(text, s->allowed > 0 ? " capacity=%" PRIu64 : " capacity=all", s->allowed);
+    }
+    (void)snprintf(out, SETTINGS_TEXT_MAX, "%s", text[0] != '\0' ? text + 1 : "");
+}
+
+/* ---- the file `settings` ---------------------------------------------------------------------------------------- */
+
+struct settings_file {
+    bool found;
+    bool options_stale; /* release 361ed56 ran last */
+    uint64_t allowed;
+};
+
+static bool stored_parse_line(const char *line, uint64_t *allowed) {
+    const char *capacity = value_of(line, LINE_CAPACITY);
+    if (line[0] == '\0' || value_of(line, LINE_ZONE)) {
+        return true;
+    }
+    return capacity &&
+           (strcmp(capacity, "all") == 0 || parse_count(capacity, MEMBER_ALLOWED_MIN, INT64_MAX, allowed) == 0);
+}
+
+static int stored_read(struct datadir *dir, struct settings_file *out) {
+    char text[SETTINGS_FILE_MAX] = "", *rest = text;
+    int rc = datadir_read(dir, SETTINGS_FILE, text, sizeof(text));
+    *out = (struct settings_file){.found = rc == 0, .options_stale = rc == 0 && !strstr(text, OPTIONS_CURRENT)};
+    for (char *line = strsep(&rest, "\n"); rc == 0 && line; line = strsep(&rest, "\n")) {
+        if (!stored_parse_line(line, &out->allowed)) {
+            snprintf(dir->error, sizeof(dir->error),
+                     "%s/" SETTINGS_FILE " is corrupt: remove it, and start the node with its --capacity", dir->path);
+            rc = ERR_INVALID;
+        }
+    }
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+/* Most starts change nothing, and must work on a full disk. */
+static int write_if_changed(struct datadir *dir, const char *name, const char *text) {
+    char before[SETTINGS_TEXT_MAX] = "";
+    int rc = datadir_read(dir, name, before, sizeof(before));
+    return rc == 0 && strcmp(text, before) == 0 ? 0 : datadir_write(dir, name, text, strlen(text));
+}
+
+static int stored_write(struct datadir *dir, uint64_t allowed) {
+    char text[SETTINGS_FILE_MAX] = LINE_CAPACITY "all" OPTIONS_CURRENT;
+    if (allowed > 0) {
+        snprintf(text, sizeof(text), LINE_CAPACITY "%" PRIu64 OPTIONS_CURRENT, allowed);
+    }
+    return write_if_changed(dir, SETTINGS_FILE, text);
+}
+
+int settings_keep(struct datadir *dir, const struct member *own) {
+    return stored_write(dir, own->allowed);
+}
+
+/* ---- the file `options` ----------------------------------------------------------------------------------------- */
+
+static bool history_parse_line(char *line, struct settings_history *h) {
+    bool given = value_of(line, LINE_GIVEN), valid = given || value_of(line, LINE_PENDING);
+    struct member_settings *s = given ? &h->given : &h->pending;
+    const char *remedy = NULL;
+    (void)strsep(&line, " ");
+    for (char *word; valid && (word = strsep(&line, " "));) {
+        valid = word[0] == '\0' || settings_parse(word, s, &remedy) == 0;
+    }
+    return valid && (s->which & ~OPTIONS_TRACKED) == 0;
+}
+
+static int history_read(struct datadir *dir, struct settings_history *out) {
+    char text[SETTINGS_TEXT_MAX] = "", *rest = text;
+    int rc = datadir_read(dir, OPTIONS_FILE, text, sizeof(text));
+    *out = (struct settings_history){0};
+    if (rc != 0) {
+        return rc;
+    }
+    bool valid = value_of(text, LINE_GIVEN);
+    for (char *line; valid && (line = strsep(&rest, "\n"));) {
+        valid = line[0] == '\0' || history_parse_line(line, out);
+    }
+    if (!valid) {
+        snprintf(dir->error, sizeof(dir->error),
+                 "%s/" OPTIONS_FILE " is corrupt: remove it, start the node, and check its zone and capacity with "
+                 "'shoal status'",
+                 dir->path);
+    }
+    return valid ? 0 : ERR_INVALID;
+}
+
+static int history_write(struct datadir *dir, const struct settings_history *h) {
+    char given[SETTINGS_TEXT_MAX], pending[SETTINGS_TEXT_MAX], text[SETTINGS_TEXT_MAX] = "";
+    settings_format(&h->given, given);
+    settings_format(&h->pending, pending);
+    add(text, LINE_GIVEN "%s\n" LINE_PENDING "%s\n", given, pending);
+    return write_if_changed(dir, OPTIONS_FILE, text);
+}
+
+static void history_add_changes(struct settings_history *h, const struct member_settings *now) {
+    const struct member_settings *last = &h->given;
+    if ((now->which & SETTING_ZONE) && (!(last->which & SETTING_ZONE) || strcmp(now->zone, last->zone) != 0)) {
+        h->pending.which |= SETTING_ZONE;
+        memcpy(h->pending.zone, now->zone, sizeof(h->pending.zone));
+    }
+    if ((now->which & SETTING_ALLOWED) && (!(last->which & SETTING_ALLOWED) || now->allowed != last->allowed)) {
+        h->pending.which |= SETTING_ALLOWED;
+        h->pending.allowed = now->allowed;
+    }
+}
+
+int settings_committed(struct datadir *dir, struct settings_history *history) {
+    CHECK(history->pending.which != 0);
+    history->pending = (struct member_settings){0};
+    return history_write(dir, history);
+}
+
+/* ---- starting a node -------------------------------------------------------------------------------------------- */
+
+int settings_load(struct datadir *dir, const struct node_options *o, struct settings_history *ret_history,
+                  uint64_t *ret_allowed) {
+    struct settings_file stored;
+    struct settings_history h;
+    int rc = stored_read(dir, &stored);
+    if (rc != 0) {
+        return rc;
+    }
+    rc = history_read(dir, &h);
+    if (rc != 0 && rc != ERR_NOT_FOUND) {
+        return rc;
+    }
+    if (rc == 0 && !stored.options_stale) { /* otherwise the options of the last start are unknown */
+        history_add_changes(&h, &o->settings);
+    }
+    h.given = o->settings;
+    h.given.which &= OPTIONS_TRACKED;
+    rc = history_write(dir, &h);
+    if (rc == 0 && stored.options_stale) {
+        rc = stored_write(dir, stored.allowed);
+    }
+    if (rc != 0 && h.pending.which != 0) {
+        return rc; /* a failed write stops the node only if a change could be lost */
+    }
+    /* The stores are sized when they are opened, so a pending capacity applies already. */
+    *ret_allowed = (h.pending.which & SETTING_ALLOWED) ? h.pending.allowed
+                   : stored.found                      ? stored.allowed
+                                                       : o->settings.allowed;
+    *ret_history = h;
+    return 0;
+}
+
+void settings_compare(const struct node_options *o, const struct settings_history *history, const struct member *own,
+                      char out[SETTINGS_TEXT_MAX]) {
+    struct member_settings ignored = o->settings;
+    char text[SETTINGS_TEXT_MAX];
+    unsigned differ = (strcmp(ignored.name, own->name) != 0 ? SETTING_NAME : 0) |
+                      (strcmp(ignored.zone, own->zone) != 0 ? SETTING_ZONE : 0) |
+                      (ignored.allowed != own->allowed ? SETTING_ALLOWED : 0);
+    ignored.which &= (uint8_t)(differ & ~(unsigned)history->pending.which);
+    settings_format(&ignored, text);
+    out[0] = '\0';
+    if (ignored.which != 0) {
+        add(out,
+            "ignoring options that differ from the node's current settings: --name applies only at the first start, "
+            "and --zone and --capacity when they change between two starts; to apply them, run 'shoal set %" PRIu32
+            " %s'",
+            own->node, text);
+    }
+}

@@ -1,0 +1,515 @@
+/* shoal node: one node in the foreground. Opens the data directory, gives the node its ports, runs the loop, and takes
+ * all of it down again in order. */
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sysexits.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "cli/daemon/datadir_advice.h"
+#include "cli/term/command.h"
+#include "cli/daemon/datadir.h"
+#include "cli/daemon/descriptors.h"
+#include "cli/term/format.h"
+#include "cli/local.h"
+#include "cli/daemon/log_line.h"
+#include "cli/daemon/node_options.h"
+#include "cli/daemon/notify.h"
+#include "cli/coord/registration.h"
+#include "cli/daemon/member_settings.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "crypto/noise.h"
+#include "node/runtime/node.h"
+#include "node/port/net.h"
+#include "node/port/random.h"
+#include "node/store/room.h"
+#include "node/store/store_report.h"
+#include "node/uv/uv_disk.h"
+#include "node/uv/uv_world.h"
+
+#define READY_ID 6 /* bytes of an id that are enough for a person to tell nodes apart */
+#define NODE_LINE_MAX 512
+#define HOST_NAME_LEFT (MEMBER_NAME_SIZE - 7) /* of a name, beside a number that tells nodes of one host apart */
+
+struct host {
+    struct log log;
+    struct datadir dir;
+    enum parts_key key; /* what is in it, and under which name the key */
+    struct node_options options;
+    uint64_t allowed, capacity; /* bytes: as settings.h says, and what the disk has of that */
+    struct settings_history history;
+    char name[MEMBER_NAME_SIZE];
+    struct identity identity;
+    struct uv_world world;
+    struct disk *disk;
+    struct node *node;
+    struct descriptors files;
+    bool has_identity, has_world;
+    bool served;  /* it was ready once */
+    bool settled; /* the member table has its settings */
+    bool failed;
+    bool needs_operator;  /* a restart would fail in the same way */
+    char local[PATH_MAX]; /* path of the Unix socket */
+};
+
+/* --- what the node tells us ------------------------------------------------------------------------------------- */
+
+static void host_on_event(void *ctx, const struct log_event *e) {
+    const struct host *h = ctx;
+    char line[LOG_LINE_SIZE];
+    struct timespec now;
+    CHECK(clock_gettime(CLOCK_REALTIME, &now) == 0);
+    log_line(e, &now, h->options.json, line);
+    fprintf(stderr, "%s\n", line);
+}
+
+static uint64_t host_now_ms(void *ctx) {
+    struct timespec now;
+    (void)ctx;
+    CHECK(clock_gettime(CLOCK_MONOTONIC, &now) == 0);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+static int host_on_joined(void *ctx) {
+    struct host *h = ctx;
+    int rc = datadir_finish(&h->dir, h->key);
+    if (rc == 0) {
+        h->key = PARTS_KEY_WHOLE;
+    } else {
+        log_event_as(&h->log, LOG_DISK, LOG_ERROR, NULL, "%s", h->dir.error);
+    }
+    return rc;
+}
+
+/* What was given at this start is looked at once, and the copy in the directory when there is news. */
+static void host_on_settled(void *ctx, const struct member *own) {
+    struct host *h = ctx;
+    char text[SETTINGS_TEXT_MAX];
+    if (!h->settled) {
+        settings_compare(&h->options, &h->history, own, text);
+        if (text[0] != '\0') {
+            log_event(&h->log, LOG_NODE, NULL, "%s", text);
+        }
+    }
+    if ((!h->settled || own->allowed != h->allowed) && settings_keep(&h->dir, own) != 0) {
+        log_event_as(&h->log, LOG_DISK, LOG_ERROR, NULL, "%s", h->dir.error);
+    }
+    h->settled = true;
+    h->allowed = own->allowed;
+}
+
+static void host_on_change_committed(void *ctx) {
+    struct host *h = ctx;
+    char text[SETTINGS_TEXT_MAX];
+    settings_format(&h->history.pending, text);
+    if (settings_committed(&h->dir, &h->history) != 0) {
+        log_event_as(&h->log, LOG_DISK, LOG_ERROR, NULL, "%s", h->dir.error);
+    }
+    log_event(&h->log, LOG_NODE, NULL, "applied the changed options: %s", text);
+}
+
+static void host_on_ready(void *ctx, const struct node_ready *ready) {
+    struct host *h = ctx;
+    h->served = true;
+    char id[HEX_SIZE(READY_ID)], swarm[HEX_SIZE(READY_ID)], state[NODE_LINE_MAX];
+    hex_encode(h->identity.public_key, READY_ID, id);
+    hex_encode(ready->swarm, READY_ID, swarm);
+    printf("ready: node %u (%s) of swarm %s at %s, %u arcs, %u replicas\n", ready->node, id, swarm, ready->addr,
+           ready->arcs, ready->replicas);
+    fflush(stdout);
+    snprintf(state, sizeof(state), "READY=1\nSTATUS=node %u of swarm %s at %s", ready->node, swarm, ready->addr);
+    notify(state);
+}
+
+/* Called from deep inside the node: only noted here, and acted on when the loop has ended its turn. */
+static void host_on_failed(void *ctx, int status, const char *message) {
+    struct host *h = ctx;
+    CHECK(status < 0);
+    cli_error("%s: %s", h->dir.path, message && message[0] != '\0' ? message : err_text(status));
+    h->failed = true;
+    h->needs_operator = !h->served && (status == ERR_REFUSED || status == ERR_NOT_FOUND || status == ERR_VERSION);
+    uv_world_stop(&h->world);
+}
+
+/* Not a failure of a node that served until then: whoever supervises the process has nothing to start again. One that
+ * never served had left before it was started. */
+static void host_on_left(void *ctx, const char *message) {
+    struct host *h = ctx;
+    if (h->served) {
+        log_event(&h->log, LOG_REMOVED, NULL, "%s", message);
+    } else {
+        cli_error("%s", message);
+    }
+    h->failed = h->needs_operator = !h->served;
+    notify("STOPPING=1");
+    uv_world_stop(&h->world);
+}
+
+static void host_on_handed_over(void *ctx) {
+    struct host *h = ctx;
+    uv_world_stop(&h->world);
+}
+
+static void host_on_signal(void *ctx) {
+    struct host *h = ctx;
+    log_event(&h->log, LOG_NODE, NULL, "received a signal: shutting down");
+    notify("STOPPING=1");
+    if (h->node) {
+        node_hand_over(h->node, host_on_handed_over, h);
+    } else {
+        uv_world_stop(&h->world);
+    }
+}
+
+static void host_on_disk_closed(void *ctx) {
+    struct host *h = ctx;
+    h->disk = NULL;
+    uv_world_stop(&h->world);
+}
+
+/* --- opening ---------------------------------------------------------------------------------------------------- */
+
+/* Refuses, or leaves in h->key what is to be done with the directory: a key that is there goes on, NONE is made. */
+static int host_judge_dir(struct host *h, enum parts_aim aim) {
+    struct parts seen;
+    char why[CLI_DIR_MAX + NODE_LINE_MAX];
+    datadir_look(&h->dir, &seen);
+    enum parts_verdict verdict = parts_judge(&seen, aim);
+    h->key = seen.key == PARTS_KEY_FOUNDING ? PARTS_KEY_NONE : seen.key;
+    if (verdict == PARTS_OPEN || verdict == PARTS_MAKE) {
+        return 0;
+    }
+    if (verdict == PARTS_REMAKE) {
+        int rc = datadir_clear(&h->dir);
+        if (rc != 0) {
+            cli_error("%s", h->dir.error);
+        }
+        return rc;
+    }
+    advice_refused(&seen, verdict, h->dir.path, why, sizeof(why));
+    cli_error("%s", why);
+    return ERR_REFUSED;
+}
+
+/* The group may search the directory, which lets it reach the socket. The umask keeps every other file private. */
+static int host_share_dir(struct host *h) {
+    struct stat st;
+    int fd = h->dir.fd;
+    if (fstat(fd, &st) != 0 || (st.st_gid != h->options.group && fchown(fd, (uid_t)-1, h->options.group) != 0) ||
+        (!(st.st_mode & S_IXGRP) && fchmod(fd, (st.st_mode & ALLPERMS) | S_IXGRP) != 0)) {
+        cli_error("cannot share %s with the group: %s; the node's user must be a member of it", h->dir.path,
+                  strerror(errno));
+        return ERR_REFUSED;
+    }
+    return 0;
+}
+
+static int host_open_dir(struct host *h, const char *path) {
+    enum parts_aim aim = h->options.joining ? PARTS_JOIN : PARTS_START;
+    int size = snprintf(h->local, sizeof(h->local), "%s/" LOCAL_SOCKET, path);
+    if (size < 0 || (size_t)size >= LOCAL_PATH_SIZE) {
+        cli_error("%s: the path is too long for a Unix socket: choose a shorter directory with -d", path);
+        return ERR_INVALID;
+    }
+    int rc = datadir_open(&h->dir, path, aim == PARTS_JOIN);
+    if (rc == 0) {
+        rc = host_judge_dir(h, aim);
+        return rc == 0 && h->options.shared ? host_share_dir(h) : rc;
+    }
+    if (rc == ERR_NOT_FOUND) {
+        advice_refused(&(struct parts){0}, PARTS_NOTHING, path, h->dir.error, sizeof(h->dir.error));
+    }
+    cli_error("%s", h->dir.error);
+    return rc;
+}
+
+static int host_open_identity(struct host *h) {
+    uint8_t seed[IDENTITY_SEED_SIZE];
+    int rc;
+    if (h->key == PARTS_KEY_NONE) {
+        h->key = PARTS_KEY_JOINING;
+        random_fill(h->world.random, seed, sizeof(seed));
+        rc = datadir_create_identity(&h->dir, h->key, seed, &h->identity);
+    } else {
+        rc = datadir_load_identity(&h->dir, h->key, &h->identity);
+    }
+    if (rc != 0) {
+        cli_error("%s", h->dir.error);
+    }
+    h->has_identity = rc == 0;
+    return rc;
+}
+
+static int host_load_settings(struct host *h) {
+    int rc = settings_load(&h->dir, &h->options, &h->history, &h->allowed);
+    const struct member_settings *given = &h->options.settings;
+    if (rc != 0) {
+        cli_error("%s", h->dir.error);
+    }
+    if (given->which & SETTING_NAME) {
+        memcpy(h->name, given->name, sizeof(h->name));
+    } else if (gethostname(h->name, HOST_NAME_LEFT) != 0 || !member_name_valid(h->name)) {
+        h->name[0] = '\0';
+    }
+    return rc;
+}
+
+static int host_count_files(struct host *h) {
+    char text[DESCRIPTORS_TEXT_MAX];
+    int rc = descriptors_take(&h->files);
+    descriptors_text(&h->files, text);
+    if (rc != 0) {
+        cli_error("%s", text);
+    } else if (descriptors_scarce(&h->files)) {
+        log_event(&h->log, LOG_LIMIT, NULL, "%s", text);
+    }
+    return rc;
+}
+
+static int host_open_world(struct host *h) {
+    int rc = uv_world_init(&h->world);
+    h->has_world = rc == 0;
+    if (rc == 0) {
+        uv_world_limit(&h->world, h->files.conns, h->files.clients);
+    }
+    if (rc == 0 && h->options.shared) {
+        uv_world_share_local(&h->world, h->options.group);
+    }
+    if (rc == 0) {
+        rc = uv_world_on_signal(&h->world, host_on_signal, h);
+    }
+    if (rc != 0) {
+        cli_error("cannot start the event loop: %s", err_text(rc));
+    }
+    return rc;
+}
+
+static void host_tell_cut(struct host *h) {
+    uint64_t names, chunks;
+    char of_names[FORMAT_SIZE_MAX], of_chunks[FORMAT_SIZE_MAX];
+    if (!uv_disk_cut(h->disk, &names, &chunks)) {
+        return;
+    }
+    format_size(names, of_names);
+    format_size(chunks, of_chunks);
+    log_event(&h->log, LOG_LIMIT, LOG_FIELDS({"names_bytes", names}, {"chunks_bytes", chunks}),
+              "address space limits this node to %s of names and %s of chunks: raise ulimit -v, or use a kernel with "
+              "more address bits",
+              of_names, of_chunks);
+}
+
+static void host_tell_damage(struct host *h, const struct store_report *r) {
+    if (r->text[0] != '\0') {
+        log_event(&h->log, LOG_DAMAGE, NULL, "%s; %s", r->text, store_report_outcome(r));
+    }
+}
+
+static int host_open_disk(struct host *h) {
+    struct statvfs fs;
+    if (statvfs(h->dir.path, &fs) == 0) {
+        h->capacity = room_capacity(h->allowed, (uint64_t)fs.f_blocks * fs.f_frsize);
+    }
+    char reason[STORE_REPORT_TEXT] = "";
+    const struct uv_disk_options options = {
+        .dir = h->dir.path, .capacity = h->capacity, .reason = reason, .reason_size = sizeof(reason)};
+    int rc = uv_disk_open(h->world.loop, &options, &h->disk);
+    if (rc != 0) {
+        cli_error("%s: cannot open the store: %s%s%s%s", h->dir.path, err_text(rc),
+                  rc == ERR_NOMEM ? " or address space (see ulimit -v)" : "", reason[0] != '\0' ? ": " : "", reason);
+        return rc;
+    }
+    host_tell_cut(h);
+    for (int env = 0; env < DISK_ENVS; env++) {
+        host_tell_damage(h, disk_report(h->disk, env));
+    }
+    return 0;
+}
+
+static int host_start_node(struct host *h) {
+    struct node_params params = {
+        .net = h->world.net,
+        .clock = h->world.clock,
+        .random = h->world.random,
+        .disk = h->disk,
+        .identity = &h->identity,
+        .aesgcm = noise_aesgcm_available(),
+        .listen = h->options.listen,
+        .advertise = h->options.advertise[0] != '\0' ? h->options.advertise : NULL,
+        .seeds = h->options.peers,
+        .seed_count = h->options.peer_count,
+        .local = h->local,
+        .name = h->name,
+        .name_chosen = h->options.settings.which & SETTING_NAME,
+        .zone = h->options.settings.zone,
+        .capacity = h->capacity,
+        .allowed = h->allowed,
+        .change = h->history.pending,
+        .arcs = h->options.arcs,
+        .replicas = h->options.replicas,
+        .clients_max = h->files.clients,
+        .strangers_max = h->files.strangers,
+        .begin = h->key == PARTS_KEY_WHOLE ? NODE_START : NODE_JOIN,
+        .join = h->options.joining ? &h->options.ticket : NULL,
+        .joined = host_on_joined,
+        .settled = host_on_settled,
+        .change_committed = host_on_change_committed,
+        .ready = host_on_ready,
+        .failed = host_on_failed,
+        .left = host_on_left,
+        .ctx = h,
+        .log = &h->log,
+    };
+    node_tuning_default(&params.tuning);
+    params.tuning.members.out_after_ms = h->options.out_after_ms;
+    params.tuning.members.hold_upgrade = h->options.hold_upgrade;
+    if (h->options.lease_reads) {
+        node_tuning_lease(&params.tuning);
+    }
+    int rc = node_new(&params, &h->node);
+    node_options_release(&h->options); /* the node has the ticket, until it has joined */
+    if (rc == 0) {
+        return 0;
+    }
+    if (!h->failed) {
+        cli_error("cannot start the node: %s", err_text(rc));
+    }
+    return rc;
+}
+
+static int host_open(struct host *h, const char *path) {
+    int rc = host_count_files(h);
+    if (rc == 0) {
+        rc = host_open_dir(h, path);
+    }
+    if (rc == 0) {
+        rc = host_open_world(h);
+    }
+    if (rc == 0) {
+        rc = host_open_identity(h);
+    }
+    if (rc == 0) {
+        rc = host_load_settings(h);
+    }
+    if (rc == 0) {
+        rc = host_open_disk(h);
+    }
+    h->needs_operator =
+        rc == ERR_REFUSED || rc == ERR_NOT_FOUND || rc == ERR_VERSION || rc == ERR_INVALID || rc == ERR_CORRUPT;
+    return rc == 0 ? host_start_node(h) : rc;
+}
+
+/* The node's last disk operations still report to it, so it goes last. */
+static void host_close(struct host *h) {
+    if (h->node) {
+        node_stop(h->node);
+    }
+    if (h->disk) {
+        uv_disk_close(h->disk, host_on_disk_closed, h);
+        while (h->disk) {
+            uv_world_run(&h->world);
+        }
+    }
+    if (h->has_world) {
+        uv_world_release(&h->world);
+    }
+    if (h->node) {
+        node_free(h->node);
+    }
+    if (h->has_identity) {
+        identity_release(&h->identity);
+    }
+    datadir_close(&h->dir);
+}
+
+/* Scripts for the first release gave these options to `node` to found a swarm. */
+static int refuse_founding(struct cli_args *args, const struct node_options *o) {
+    if ((o->arcs == 0 && o->replicas == 0) || o->joining || datadir_is_node(args->dir)) {
+        return CLI_END;
+    }
+    return cli_refuse(args, "%s holds no node: to found a swarm, give --arcs and --replicas to 'shoal init'",
+                      args->dir);
+}
+
+static int node_run(int argc, char **argv) {
+    struct cli_args args = {.command = &command_node, .argc = argc, .argv = argv};
+    struct host *h = calloc(1, sizeof(*h));
+    CHECK(h);
+    log_init(&h->log, host_on_event, host_now_ms, h);
+    h->dir.fd = -1;
+    h->dir.lock_fd = -1;
+    int exit_code = CLI_FAILED;
+    if (node_options_read(&args, &h->options) == CLI_STOP || refuse_founding(&args, &h->options) == CLI_STOP) {
+        exit_code = args.exit;
+        goto done;
+    }
+    registration_restore_later(args.dir);
+    umask(077);
+    if (host_open(h, args.dir) == 0) {
+        uv_world_run(&h->world);
+    } else {
+        h->failed = true;
+    }
+    host_close(h);
+    exit_code = !h->failed ? CLI_DONE : h->options.service && h->needs_operator ? EX_CONFIG : CLI_FAILED;
+done:
+    node_options_release(&h->options);
+    free(h);
+    return exit_code;
+}
+
+const struct cli_command command_node = {
+    .name = "node",
+    .summary = "run a node in the foreground",
+    .usage = "  shoal node [-d DIR] [--config FILE] [--join TICKET] [OPTION...]\n"
+             "\n"
+             "  -d, --data DIR         Run the node in DIR. With --join, create DIR if it is missing.\n"
+             "  --config FILE          Read options from FILE, one 'name = value' a line, such as 'zone = attic'.\n"
+             "                         The command line overrides the file.\n"
+             "  --listen HOST:PORT     Accept connections from other nodes here (default: [::]:7440).\n"
+             "  --advertise HOST:PORT  Publish this address to other nodes, such as a forwarded port. Default:\n"
+             "                         the --listen address or, for a wildcard, the machine's first address\n"
+             "                         that is not loopback. Use 'none' behind NAT without port forwarding;\n"
+             "                         only one node of a swarm may do so.\n"
+             "  --peer HOST:PORT       Look for the swarm at this address too (up to 4 times; remembered). Needed\n"
+             "                         only if all nodes changed address while down and share no LAN. A domain\n"
+             "                         without a port is looked up as _shoal._tcp SRV records.\n"
+             "  --join TICKET          Join the swarm in which 'shoal invite' printed TICKET; '-' reads standard\n"
+             "                         input. Repeat it to retry a failed join. A member ignores it.\n"
+             "  --join-file FILE       Read the ticket from FILE.\n"
+             "  --name NAME            Name the node at its first start (default: the host name).\n"
+             "  --zone ZONE            Place the node in a failure zone, such as a room or a site. Replicas go\n"
+             "                         to different zones while there are enough.\n"
+             "  --capacity SIZE        Use at most SIZE of the disk: 500GB, 10TiB or all (default).\n"
+             "  --arcs N               Refuse to start unless the swarm has N arcs. 'shoal init' sets the number.\n"
+             "  --replicas N           Refuse to start unless the swarm keeps N replicas.\n"
+             "  --out-after TIME       Copy an unreachable node's data to other nodes after this timeout\n"
+             "                         (default: 10m; 0 for never). Use the same value on all nodes.\n"
+             "  --reads quorum|lease   Confirm each read with a quorum (default), or let a leader serve reads\n"
+             "                         for 0.12 s after a quorum replied. Leases are correct only if all clocks\n"
+             "                         run at the same rate within 20% and no machine is suspended or migrated.\n"
+             "  --upgrade auto|hold    With hold, postpone the finalization of an upgrade that is pending at this\n"
+             "                         start, as 'shoal upgrade hold' does. Default: auto.\n"
+             "  --log text|json        Log one event a line to standard error, as text (default) or as JSON\n"
+             "                         with the fields time, level, kind and message.\n"
+             "  --group GROUP          Let members of GROUP run every command through this node. They cannot\n"
+             "                         read its key or files.\n"
+             "  --service              Exit with status 78 instead of 1 if a restart cannot help: DIR holds no\n"
+             "                         usable node, or the node has left its swarm.\n"
+             "\n"
+             "DIR must hold a node, made by 'shoal init' or by --join. 'shoal setup' runs a node as a system\n"
+             "service instead. 'shoal set' changes the name, zone and capacity of a running node.\n"
+             "At a restart, --zone and --capacity take effect only if they differ from the previous start, so an\n"
+             "unchanged option does not undo 'shoal set'. Omitting an option keeps the current setting.\n"
+             "\n"
+             "The node prints a line that starts with 'ready:' when it serves requests, and notifies systemd\n"
+             "(Type=notify). SIGTERM or Ctrl-C stops it; a second signal stops it at once. It exits with status 0\n"
+             "when it leaves its swarm, and with status 1 if it is started in the same DIR after that.\n",
+    .opens_dir = true,
+    .run = node_run,
+};

@@ -1,0 +1,184 @@
+#include "cli/daemon/node_config.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdarg.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define BLANKS " \t\r"
+
+static int __attribute__((format(printf, 3, 4))) fail(struct node_config *c, int status, const char *format, ...) {
+    va_list list;
+    va_start(list, format);
+    (void)vsnprintf(c->error, sizeof(c->error), format, list);
+    va_end(list);
+    return status;
+}
+
+static char *skip_blanks(char *text) {
+    return text + strspn(text, BLANKS);
+}
+
+static bool ends_line(const char *text) {
+    return *text == '\0' || *text == '#' || *text == ';';
+}
+
+/* Returns the text after the name and its separator, or NULL if the line does not start with a name. */
+static char *parse_name(char *line, char out[NODE_CONFIG_NAME_SIZE]) {
+    size_t size = 0;
+    line += strspn(line, "-");
+    for (; isalpha((unsigned char)line[size]) || line[size] == '-' || line[size] == '_'; size++) {
+        if (size + 1 == NODE_CONFIG_NAME_SIZE) {
+            return NULL;
+        }
+        out[size] = (char)(line[size] == '_' ? '-' : tolower((unsigned char)line[size]));
+    }
+    out[size] = '\0';
+    if (size == 0 || !strchr("=:" BLANKS, line[size])) {
+        return NULL;
+    }
+    char *rest = skip_blanks(line + size);
+    return skip_blanks(rest + (*rest == '=' || line[size] == ':'));
+}
+
+/* Removes quotes, a trailing comment and trailing blanks in place. Returns NULL if the quotes do not match. */
+static char *parse_value(char *text) {
+    if (*text == '"' || *text == '\'') {
+        char *end = strchr(text + 1, *text);
+        if (!end || !ends_line(skip_blanks(end + 1))) {
+            return NULL;
+        }
+        *end = '\0';
+        return text + 1;
+    }
+    char *end = text;
+    for (char *word = text; !ends_line(word); word = skip_blanks(end)) {
+        end = word + strcspn(word, BLANKS);
+    }
+    *end = '\0';
+    return text;
+}
+
+static int parse_line(struct node_config *c, const char *path, char *line, unsigned number) {
+    struct node_config_entry entry = {.line = number};
+    line = skip_blanks(line);
+    if (ends_line(line)) {
+        return 0;
+    }
+    char *rest = parse_name(line, entry.name);
+    if (!rest) {
+        return fail(c, ERR_INVALID, "%s:%u: syntax error: write NAME = VALUE, or start a comment with #", path, number);
+    }
+    entry.value = parse_value(rest);
+    if (!entry.value) {
+        return fail(c, ERR_INVALID, "%s:%u: %s: unmatched quote: quote the whole value", path, number, entry.name);
+    }
+    if (c->count == NODE_CONFIG_ENTRIES_MAX) {
+        return fail(c, ERR_TOO_LARGE, "%s:%u: more than %d settings", path, number, NODE_CONFIG_ENTRIES_MAX);
+    }
+    c->entries[c->count++] = entry;
+    return 0;
+}
+
+static size_t mark_size(const char *text) {
+    return strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0 ? strlen(BYTE_ORDER_MARK) : 0;
+}
+
+int node_config_parse(struct node_config *c, const char *path, const char *text, size_t size) {
+    CHECK(path && text != c->text);
+    c->count = 0;
+    c->text[0] = '\0';
+    if (size > NODE_CONFIG_SIZE_MAX) {
+        return fail(c, ERR_TOO_LARGE, "%s: a configuration file may have at most %d bytes", path, NODE_CONFIG_SIZE_MAX);
+    }
+    if (memchr(text, '\0', size)) {
+        return fail(c, ERR_INVALID, "%s: the file contains NUL bytes: save it as UTF-8 text", path);
+    }
+    memcpy(c->text, text, size);
+    c->text[size] = '\0';
+    memcpy(c->values, c->text, size + 1);
+    char *rest = c->values + mark_size(c->values);
+    int rc = 0;
+    for (unsigned number = 1; rc == 0 && rest; number++) {
+        rc = parse_line(c, path, strsep(&rest, "\n"), number);
+    }
+    return rc;
+}
+
+int node_config_load(struct node_config *c, const char *path) {
+    char text[NODE_CONFIG_SIZE_MAX + 1];
+    c->count = 0;
+    c->text[0] = '\0';
+    FILE *f = fopen(path, "re");
+    if (!f) {
+        return fail(c, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "cannot open the configuration file %s: %s", path,
+                    strerror(errno));
+    }
+    size_t size = fread(text, 1, sizeof(text), f);
+    int rc = ferror(f) ? fail(c, ERR_IO, "cannot read the configuration file %s: %s", path, strerror(errno))
+                       : node_config_parse(c, path, text, size);
+    (void)fclose(f);
+    return rc;
+}
+
+const struct node_config_entry *node_config_find(const struct node_config *c, const char *name) {
+    for (unsigned i = 0; i < c->count; i++) {
+        if (strcmp(c->entries[i].name, name) == 0) {
+            return &c->entries[i];
+        }
+    }
+    return NULL;
+}
+
+/* ---- editing ---------------------------------------------------------------------------------------------------- */
+
+static bool line_sets(const struct node_config *c, unsigned line, const char *name) {
+    for (unsigned i = 0; i < c->count; i++) {
+        if (c->entries[i].line == line) {
+            return strcmp(c->entries[i].name, name) == 0;
+        }
+    }
+    return false;
+}
+
+static void write_values(FILE *f, const char *name, const char *const *values, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        const char *value = values[i];
+        const char *quote = strchr(value, '"') ? "'" : value[0] == '\0' || strpbrk(value, BLANKS "#;'") ? "\"" : "";
+        fprintf(f, "%s = %s%s%s\n", name, quote, value, quote);
+    }
+}
+
+int node_config_set(struct node_config *c, const char *path, const char *name, const char *const *values,
+                    size_t count) {
+    char text[NODE_CONFIG_SIZE_MAX + 2] = ""; /* one byte above the limit, so that the parser refuses an overflow */
+    for (size_t i = 0; i < count; i++) {
+        if (strpbrk(values[i], "\r\n") || (strchr(values[i], '"') && strchr(values[i], '\''))) {
+            return fail(c, ERR_INVALID, "%s: %s cannot contain a line break or both kinds of quote", path, name);
+        }
+    }
+    FILE *f = fmemopen(text, sizeof(text), "w");
+    CHECK(f);
+    const struct node_config_entry *first = node_config_find(c, name);
+    const char *line = c->text + mark_size(c->text);
+    for (unsigned number = 1; *line != '\0'; number++) {
+        size_t size = strcspn(line, "\n");
+        if (!line_sets(c, number, name)) {
+            fprintf(f, "%.*s\n", (int)size, line);
+        } else if (number == first->line) {
+            write_values(f, name, values, count);
+        }
+        line += size + (line[size] == '\n');
+    }
+    if (!first) {
+        write_values(f, name, values, count);
+    }
+    (void)fclose(f);
+    return node_config_parse(c, path, text, strnlen(text, sizeof(text)));
+}

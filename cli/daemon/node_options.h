@@ -1,0 +1,50 @@
+/* The options of `shoal node`, from its command line and its configuration file. */
+#ifndef SHOAL_NODE_OPTIONS_H
+#define SHOAL_NODE_OPTIONS_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "cli/term/command.h"
+#include "cli/daemon/node_config.h"
+#include "crypto/ticket.h"
+#include "node/runtime/node.h"
+#include "dht/members.h"
+
+#define NODE_LISTEN_DEFAULT "[::]:7440"
+
+struct node_options {
+    char listen[MEMBER_ADDR_SIZE];
+    const char *peers[PEERS_ADDRS]; /* point into argv or into `config` */
+    uint32_t peer_count;
+    char advertise[MEMBER_ADDR_SIZE]; /* "": use an address of the machine's interfaces */
+    struct member_settings settings;  /* only those that were given */
+    uint32_t arcs, replicas;          /* that the swarm must have; 0: any */
+    bool hold_upgrade;
+    uint64_t out_after_ms; /* 0: never */
+    bool lease_reads;
+    bool json;    /* the format of the log */
+    bool service; /* a service manager runs the node */
+    bool shared;  /* members of `group` may connect to the local socket */
+    gid_t group;
+    bool joining;
+    struct ticket ticket;
+    const char *config_path; /* NULL: there is no configuration file */
+    struct node_config config;
+};
+
+/* Reads the command line and the file that --config names; the command line wins. Returns CLI_END, or prints an error
+ * and returns CLI_STOP. Call node_options_release() in either case. */
+int node_options_read(struct cli_args *args, struct node_options *out);
+void node_options_release(struct node_options *o); /* wipes the ticket */
+
+/* The steps of node_options_read(), for a command that passes options on to a node. Results are the same. */
+void node_options_init(struct node_options *o);
+/* Applies the known option --`name`. A ticket in `value` is overwritten. */
+int node_options_set(struct cli_args *args, struct node_options *o, const char *name, char *value);
+/* Applies o->config. Its `data` goes to args->dir unless -d was given. */
+int node_options_apply_config(struct cli_args *args, struct node_options *o);
+/* Refuses any operand, without repeating a ticket in the error. */
+int node_options_expect_end(struct cli_args *args);
+
+#endif

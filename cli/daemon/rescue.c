@@ -1,0 +1,405 @@
+/* shoal rescue: inspects a stopped node, gives it addresses of other members, or lets it continue without them. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/daemon/datadir_advice.h"
+#include "cli/term/command.h"
+#include "cli/daemon/datadir.h"
+#include "cli/term/format.h"
+#include "cli/term/parse.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/runtime/rescue.h"
+#include "node/store/store_report.h"
+#include "node/uv/net_addr.h"
+#include "node/uv/uv_disk.h"
+#include "node/uv/uv_world.h"
+
+#define RESCUE_PEERS_MAX 64 /* to be given at once */
+#define RESCUE_WHY_MAX (CLI_DIR_MAX + 512)
+#define RESCUE_SWARM_SHOWN 6 /* bytes of its id that are enough for a person */
+
+enum { OPTION_PEER = 256, OPTION_ALONE, OPTION_EMPTY_ARCS, OPTION_YES };
+
+struct rescue_peer {
+    uint32_t node;
+    const char *addr; /* of the command line */
+};
+
+struct rescue_run {
+    struct cli_args args;
+    struct rescue_peer peers[RESCUE_PEERS_MAX];
+    size_t peer_count;
+    bool alone, empty_arcs, yes;
+    struct datadir dir;
+    struct uv_world world;
+    struct disk *disk;
+    struct rescue *rescue;
+    bool has_world;
+    bool over; /* what was begun last */
+    int status;
+};
+
+/* --- options ---------------------------------------------------------------------------------------------------- */
+
+static int read_peer(struct rescue_run *r) {
+    char number[16] = "";
+    const char *equals = strchr(optarg, '=');
+    size_t size = equals ? (size_t)(equals - optarg) : 0;
+    struct net_addr addr;
+    uint64_t node = 0;
+    if (size > 0 && size < sizeof(number)) {
+        memcpy(number, optarg, size);
+    }
+    if (!equals || parse_count(number, 1, MEMBERS_MAX, &node) != 0 || strlen(equals + 1) >= MEMBER_ADDR_SIZE ||
+        net_addr_parse(equals + 1, &addr) != 0 || addr.port_number == 0 || net_addr_is_wildcard(&addr)) {
+        return cli_refuse(&r->args, "--peer %s: expected a node's number and address, such as 3=192.0.2.7:7440",
+                          optarg);
+    }
+    if (r->peer_count == RESCUE_PEERS_MAX) {
+        return cli_refuse(&r->args, "--peer %s: too many peers: give at most %d", optarg, RESCUE_PEERS_MAX);
+    }
+    r->peers[r->peer_count++] = (struct rescue_peer){.node = (uint32_t)node, .addr = equals + 1};
+    return CLI_END;
+}
+
+static int read_option(struct rescue_run *r, int option) {
+    switch (option) {
+    case OPTION_ALONE:
+        r->alone = true;
+        return CLI_END;
+    case OPTION_EMPTY_ARCS:
+        r->empty_arcs = true;
+        return CLI_END;
+    case OPTION_YES:
+        r->yes = true;
+        return CLI_END;
+    default:
+        CHECK(option == OPTION_PEER);
+        return read_peer(r);
+    }
+}
+
+static int read_options(struct rescue_run *r) {
+    static const struct option options[] = {CLI_LONG_OPTIONS,
+                                            {"peer", required_argument, NULL, OPTION_PEER},
+                                            {"alone", no_argument, NULL, OPTION_ALONE},
+                                            {"empty-arcs", no_argument, NULL, OPTION_EMPTY_ARCS},
+                                            {"yes", no_argument, NULL, OPTION_YES},
+                                            {0}};
+    r->args.short_options = CLI_SHORT_OPTIONS;
+    r->args.long_options = options;
+    for (int option; (option = cli_next(&r->args)) != CLI_END;) {
+        if (option == CLI_STOP || read_option(r, option) == CLI_STOP) {
+            return CLI_STOP;
+        }
+    }
+    if (r->alone && r->peer_count > 0) {
+        return cli_refuse(&r->args, "--alone and --peer cannot be combined: --alone abandons all other nodes");
+    }
+    if ((r->yes || r->empty_arcs) && !r->alone) {
+        return cli_refuse(&r->args, "--yes and --empty-arcs require --alone");
+    }
+    return cli_expect_operands(&r->args, 0, 0);
+}
+
+/* --- the directory ---------------------------------------------------------------------------------------------- */
+
+static int open_dir(struct rescue_run *r) {
+    struct parts seen = {0};
+    char why[RESCUE_WHY_MAX];
+    int rc = datadir_open(&r->dir, r->args.dir, false);
+    if (rc != 0 && rc != ERR_NOT_FOUND) {
+        cli_error("%s", r->dir.error);
+        return rc;
+    }
+    if (rc == 0) {
+        datadir_look(&r->dir, &seen);
+    }
+    enum parts_verdict verdict = parts_judge(&seen, PARTS_START);
+    if (verdict == PARTS_OPEN) {
+        return 0;
+    }
+    advice_refused(&seen, verdict, r->args.dir, why, sizeof(why));
+    cli_error("%s", why);
+    return ERR_REFUSED;
+}
+
+static int open_disk(struct rescue_run *r) {
+    char reason[STORE_REPORT_TEXT] = "";
+    const struct uv_disk_options options = {.dir = r->dir.path, .reason = reason, .reason_size = sizeof(reason)};
+    int rc = uv_world_init(&r->world);
+    r->has_world = rc == 0;
+    if (rc != 0) {
+        cli_error("cannot start the event loop: %s", err_text(rc));
+        return rc;
+    }
+    rc = uv_disk_open(r->world.loop, &options, &r->disk);
+    if (rc != 0) {
+        cli_error("%s: cannot open the store: %s%s%s", r->dir.path, err_text(rc), reason[0] != '\0' ? ": " : "",
+                  reason);
+    }
+    return rc;
+}
+
+/* The node logs the same at its start. It can repair corruption only from other replicas. */
+static void print_corruption(const struct rescue_run *r) {
+    for (int env = 0; env < DISK_ENVS; env++) {
+        const struct store_report *report = disk_report(r->disk, (enum disk_env)env);
+        if (report->text[0] != '\0') {
+            printf("damage: %s\n", report->text);
+        }
+    }
+}
+
+static void on_step_done(void *ctx, int status) {
+    struct rescue_run *r = ctx;
+    CHECK(!r->over);
+    r->over = true;
+    r->status = status;
+    uv_world_stop(&r->world);
+}
+
+static int wait_for_step(struct rescue_run *r) {
+    while (!r->over) {
+        uv_world_run(&r->world);
+    }
+    r->over = false;
+    return r->status;
+}
+
+static int read_disk(struct rescue_run *r) {
+    const struct rescue_params params = {.disk = r->disk, .random = r->world.random, .done = on_step_done, .ctx = r};
+    int rc = rescue_new(&params, &r->rescue);
+    rc = rc != 0 ? rc : wait_for_step(r);
+    if (rc != 0) {
+        cli_error("%s: cannot read the node's member table: %s; check the disk, or use the directory of another node",
+                  r->dir.path, err_text(rc));
+    }
+    return rc;
+}
+
+static void on_disk_closed(void *ctx) {
+    struct rescue_run *r = ctx;
+    r->disk = NULL;
+    uv_world_stop(&r->world);
+}
+
+static void close_all(struct rescue_run *r) {
+    if (r->disk) {
+        uv_disk_close(r->disk, on_disk_closed, r);
+    }
+    while (r->disk) {
+        uv_world_run(&r->world);
+    }
+    if (r->has_world) {
+        uv_world_release(&r->world);
+    }
+    rescue_free(r->rescue);
+    datadir_close(&r->dir);
+}
+
+/* --- where members are ------------------------------------------------------------------------------------------ */
+
+static int seek_peers(struct rescue_run *r) {
+    for (size_t i = 0; i < r->peer_count; i++) {
+        const struct rescue_peer *p = &r->peers[i];
+        if (rescue_seek(r->rescue, p->node, p->addr) != 0) {
+            cli_error(
+                "--peer %" PRIu32 "=%s: node %" PRIu32
+                " is not another member of this swarm, so nothing was changed; 'shoal rescue -d %s' lists the members",
+                p->node, p->addr, p->node, r->dir.path);
+            return ERR_NOT_FOUND;
+        }
+    }
+    rescue_write(r->rescue);
+    int rc = wait_for_step(r);
+    if (rc != 0) {
+        cli_error("%s: cannot store the addresses: %s; fix the cause and retry", r->dir.path, err_text(rc));
+        return rc;
+    }
+    for (size_t i = 0; i < r->peer_count; i++) {
+        printf("from its next start, this node tries node %" PRIu32 " at %s first\n", r->peers[i].node,
+               r->peers[i].addr);
+    }
+    return 0;
+}
+
+/* --- without them ----------------------------------------------------------------------------------------------- */
+
+/* "3, 7-9" */
+static void print_lost_arcs(const struct rescue_run *r, uint32_t arcs) {
+    const char *before = "";
+    for (uint32_t first = 0; first < arcs; first++) {
+        uint32_t last = first;
+        if (rescue_has_arc(r->rescue, first)) {
+            continue;
+        }
+        while (last + 1 < arcs && !rescue_has_arc(r->rescue, last + 1)) {
+            last++;
+        }
+        printf("%s%" PRIu32, before, first);
+        if (last > first) {
+            printf("-%" PRIu32, last);
+        }
+        before = ", ";
+        first = last;
+    }
+    printf("\n");
+}
+
+static void print_loss(const struct rescue_run *r, const struct rescue_swarm *swarm, const struct rescue_loss *loss) {
+    const struct members *members = rescue_members(r->rescue);
+    char newest[FORMAT_TIME_MAX] = "never";
+    if (loss->newest_ms > 0) {
+        format_time(loss->newest_ms, newest);
+    }
+    printf("node %" PRIu32 " would permanently abandon these members:\n", swarm->self);
+    for (size_t i = 0; i < members_count(members); i++) {
+        const struct member *row = members_at(members, i);
+        if (row->state != MEMBER_GONE && row->node != swarm->self) {
+            printf("  node %" PRIu32 " (%s)\n", row->node, row->addr);
+        }
+    }
+    printf("arcs on this disk:     %" PRIu32 " of %" PRIu32 "\n", swarm->arcs - loss->arcs, swarm->arcs);
+    if (loss->arcs > 0) {
+        printf("arcs that are lost:    ");
+        print_lost_arcs(r, swarm->arcs);
+    }
+    printf("newest change:         %s\n", newest);
+    printf("last log entry:        %" PRIu64 " (root group), %" PRIu64 " to %" PRIu64 " (arcs)\n", loss->root_last,
+           loss->arc_lasts[0], loss->arc_lasts[1]);
+    printf("Changes that reached only the other nodes are lost: all changes made while this node was down,\n"
+           "and possibly the last ones before it stopped.\n");
+}
+
+static int go_alone(struct rescue_run *r) {
+    struct rescue_swarm swarm;
+    struct rescue_loss loss;
+    rescue_swarm(r->rescue, &swarm);
+    rescue_loss(r->rescue, &loss);
+    if (loss.others == 0) {
+        cli_error("%s: this node is the only member of its swarm and needs no rescue: start it with 'shoal node'",
+                  r->dir.path);
+        return ERR_REFUSED;
+    }
+    print_loss(r, &swarm, &loss);
+    if (loss.stateless > 0) {
+        cli_error("%s: the state of %" PRIu32
+                  " groups on this disk is missing or corrupt, so nothing was changed; rescue another node instead",
+                  r->dir.path, loss.stateless);
+        return ERR_DAMAGED;
+    }
+    if (!r->yes || (loss.arcs > 0 && !r->empty_arcs)) {
+        cli_error("nothing was changed; if the other nodes are permanently lost and none is running, repeat the "
+                  "command with %s",
+                  loss.arcs > 0 ? "--empty-arcs --yes, which recreates the lost arcs empty" : "--yes");
+        return ERR_REFUSED;
+    }
+    int rc = rescue_alone(r->rescue);
+    rc = rc != 0 ? rc : wait_for_step(r);
+    if (rc != 0) {
+        cli_error("%s: cannot rescue the node: %s; fix the cause and retry", r->dir.path, err_text(rc));
+        return rc;
+    }
+    printf("done: start the node as a new swarm with 'shoal node -d %s'.\n"
+           "Add other machines with empty directories and new tickets. Never start their old directories again.\n",
+           r->dir.path);
+    return 0;
+}
+
+/* --- what the node knows ---------------------------------------------------------------------------------------- */
+
+static void show_member(const struct rescue_run *r, const struct member *row, bool self) {
+    const struct whereabouts *w = self ? NULL : rescue_place(r->rescue, row->node);
+    const char *first = w && w->addrs[0][0] != '\0' ? w->addrs[0] : row->addr, *before = "; also ";
+    bool listed = strcmp(first, row->addr) == 0;
+    printf("%s%4" PRIu32 "  %-8s  %-4s  %s", self ? "*" : " ", row->node, member_state_name(row->state),
+           rescue_votes(r->rescue, row->node) ? "yes" : "-", first);
+    for (size_t i = 1; w && i < PEERS_ADDRS && w->addrs[i][0] != '\0'; i++) {
+        listed = listed || strcmp(w->addrs[i], row->addr) == 0;
+        printf("%s%s", before, w->addrs[i]);
+        before = ", ";
+    }
+    printf("%s%s\n", listed ? "" : before, listed ? "" : row->addr);
+}
+
+static void show(const struct rescue_run *r) {
+    const struct members *members = rescue_members(r->rescue);
+    struct rescue_swarm swarm;
+    char id[HEX_SIZE(RESCUE_SWARM_SHOWN)];
+    rescue_swarm(r->rescue, &swarm);
+    hex_encode(swarm.id, RESCUE_SWARM_SHOWN, id);
+    printf("node %" PRIu32 " of swarm %s, %" PRIu32 " arcs, %" PRIu32 " replicas, as of epoch %" PRIu64 "\n",
+           swarm.self, id, swarm.arcs, swarm.replicas, members_epoch(members));
+    printf(" node  state     root  address\n");
+    for (size_t i = 0; i < members_count(members); i++) {
+        const struct member *row = members_at(members, i);
+        if (row->state != MEMBER_GONE) {
+            show_member(r, row, row->node == swarm.self);
+        }
+    }
+}
+
+static int rescue_main(int argc, char **argv) {
+    struct rescue_run *r = calloc(1, sizeof(*r));
+    CHECK(r);
+    r->args = (struct cli_args){.command = &command_rescue, .argc = argc, .argv = argv};
+    r->dir.fd = r->dir.lock_fd = -1;
+    int exit_code = CLI_FAILED;
+    if (read_options(r) == CLI_STOP) {
+        exit_code = r->args.exit;
+        goto done;
+    }
+    umask(077);
+    int rc = open_dir(r);
+    rc = rc != 0 ? rc : open_disk(r);
+    rc = rc != 0 ? rc : read_disk(r);
+    if (rc == 0) {
+        print_corruption(r);
+    }
+    if (rc == 0 && r->alone) {
+        rc = go_alone(r);
+    } else if (rc == 0 && r->peer_count > 0) {
+        rc = seek_peers(r);
+    } else if (rc == 0) {
+        show(r);
+    }
+    exit_code = rc != 0 ? CLI_FAILED : cli_finish_output();
+    close_all(r);
+done:
+    free(r);
+    return exit_code;
+}
+
+const struct cli_command command_rescue = {
+    .name = "rescue",
+    .summary = "inspect a stopped node, or recover from changed addresses or a lost quorum",
+    .usage = "  shoal rescue [-d DIR]\n"
+             "  shoal rescue [-d DIR] --peer NODE=HOST:PORT...\n"
+             "  shoal rescue [-d DIR] --alone [--empty-arcs] [--yes]\n\n"
+             "  -d, --data DIR         Use the stopped node with this data directory.\n"
+             "  --peer NODE=HOST:PORT  Try this address first for node number NODE, from the next start on.\n"
+             "                         Repeat the option for each node.\n"
+             "  --alone                Abandon all other nodes and continue as a new swarm with this node's data.\n"
+             "                         Without --yes, only print what would be lost, and exit with status 1.\n"
+             "  --empty-arcs           With --alone, recreate arcs that have no replica on this node as empty.\n"
+             "  --yes                  Confirm --alone. This cannot be undone.\n"
+             "\n"
+             "Without options, print the node's swarm and member table, and change nothing. Each row shows a\n"
+             "member's state, whether it votes in the root group (which stores the member table), and its known\n"
+             "addresses, the most likely first. An asterisk marks this node.\n"
+             "\n"
+             "Use --peer if all nodes changed address while they were down. It is enough to give the addresses to\n"
+             "one node, which passes them on.\n"
+             "\n"
+             "Use --alone only if a majority of the nodes is permanently lost, never during a network outage.\n"
+             "Changes that reached only the other nodes are lost. Rescue only one node: the one with the most arcs\n"
+             "and the newest change. Afterwards, add machines with empty directories, and never start the old\n"
+             "directories again. See 'When a majority is lost' in the manual page operations.md.\n",
+    .opens_dir = true,
+    .run = rescue_main,
+};

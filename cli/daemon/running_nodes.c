@@ -1,0 +1,85 @@
+#include "cli/daemon/running_nodes.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "crypto/check.h"
+
+#define UNIX_LIST "/proc/net/unix"
+#define LINE_SIZE 512
+#define SOCKET_END "/" LOCAL_SOCKET
+#define ACCEPTING 0x10000ul /* __SO_ACCEPTCON */
+#define FLAGS_FIELD 3
+#define PATH_FIELD 7
+
+/* The start of the field with that number, counted from 0; the end of the line where there are fewer. */
+static const char *field_at(const char *line, unsigned number) {
+    line += strspn(line, " ");
+    while (number-- > 0) {
+        line += strcspn(line, " \n");
+        line += strspn(line, " ");
+    }
+    return line;
+}
+
+/* One line: number, references, protocol, flags, type, state, inode, path. A node's path ends with the socket's name,
+ * and can be reached from here: it is of our file system, and not of another one's of the same name. */
+static bool read_line(const char *line, char out[LOCAL_PATH_SIZE]) {
+    const char *name = field_at(line, PATH_FIELD);
+    struct stat st;
+    char path[LOCAL_PATH_SIZE];
+    if ((strtoul(field_at(line, FLAGS_FIELD), NULL, 16) & ACCEPTING) == 0) {
+        return false;
+    }
+    size_t size = strcspn(name, "\n"), end = strlen(SOCKET_END);
+    if (size <= end || size >= sizeof(path) || strncmp(name + size - end, SOCKET_END, end) != 0) {
+        return false;
+    }
+    memcpy(path, name, size);
+    path[size] = '\0';
+    if (stat(path, &st) != 0 || !S_ISSOCK(st.st_mode)) {
+        return false;
+    }
+    path[size - end] = '\0';
+    memcpy(out, path, sizeof(path));
+    return true;
+}
+
+void running_read(const char *list_path, struct running *out) {
+    char line[LINE_SIZE], dir[LOCAL_PATH_SIZE];
+    *out = (struct running){0};
+    FILE *list = fopen(list_path, "re");
+    if (!list) {
+        return; /* without it nobody is known to run: it is only advice */
+    }
+    while (fgets(line, sizeof(line), list)) {
+        if (!read_line(line, dir)) {
+            continue;
+        }
+        if (out->count < RUNNING_MAX) {
+            memcpy(out->dirs[out->count], dir, sizeof(dir));
+        }
+        out->count++;
+    }
+    fclose(list);
+}
+
+void running_look(struct running *out) {
+    running_read(UNIX_LIST, out);
+}
+
+void running_tell(const struct running *r, char *out, size_t size) {
+    CHECK(size > 0);
+    out[0] = '\0';
+    for (unsigned i = 0; i < r->count && i < RUNNING_MAX; i++) {
+        size_t used = strlen(out);
+        const char *before = i > 0 ? ", " : r->count > 1 ? "nodes are running in " : "a node is running in ";
+        snprintf(out + used, size - used, "%s%s", before, r->dirs[i]);
+    }
+    if (r->count > RUNNING_MAX) {
+        size_t used = strlen(out);
+        snprintf(out + used, size - used, " and %u more", r->count - RUNNING_MAX);
+    }
+}

@@ -1,0 +1,131 @@
+#include "cli/daemon/setup_run.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cli/term/command.h"
+#include "cli/daemon/system_node.h"
+#include "crypto/check.h"
+
+#define TOOL_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" /* `su` leaves out sbin */
+#define ARGUMENTS_MAX 16
+#define EXIT_NOT_RUN 127
+#define DISCARD (-1)
+
+static bool become(const struct setup_user *user) {
+    return initgroups(SYSTEM_NODE_USER, user->gid) == 0 && setgid(user->gid) == 0 && setuid(user->uid) == 0;
+}
+
+static _Noreturn void run_child(const char *const *argv, const struct setup_user *user, const int fds[3],
+                                pid_t parent) {
+    char *arguments[ARGUMENTS_MAX] = {NULL};
+    int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    bool ok = null >= 0 && chdir("/") == 0 && setenv("PATH", TOOL_PATH, 1) == 0 && unsetenv("NOTIFY_SOCKET") == 0;
+    for (int fd = 0; ok && fd < 3; fd++) {
+        ok = dup2(fds[fd] == DISCARD ? null : fds[fd], fd) == fd;
+    }
+    for (size_t i = 0; argv[i]; i++) {
+        CHECK(i + 1 < ARGUMENTS_MAX);
+        memcpy(&arguments[i], &argv[i], sizeof(arguments[i])); /* execvp() changes no argument, but lacks const */
+    }
+    /* Changing the user clears the parent-death signal, so it is set afterwards (prctl(2)). */
+    if (ok && (!user || (become(user) && prctl(PR_SET_PDEATHSIG, SIGTERM) == 0 && getppid() == parent))) {
+        execvp(argv[0], arguments);
+    }
+    cli_error("cannot run %s%s: %s", argv[0], user ? " as user " SYSTEM_NODE_USER : "", strerror(errno));
+    _exit(EXIT_NOT_RUN);
+}
+
+/* `fds` become the child's standard input, output and error. Returns its pid, or -1 after printing an error. */
+static pid_t spawn(const char *const *argv, const struct setup_user *user, const int fds[3]) {
+    CHECK(argv[0]);
+    pid_t parent = getpid();
+    (void)signal(SIGCHLD, SIG_DFL); /* an inherited SIG_IGN would discard the exit status */
+    (void)fflush(stdout);
+    pid_t pid = fork();
+    if (pid == 0) {
+        run_child(argv, user, fds, parent);
+    }
+    if (pid < 0) {
+        cli_error("cannot run %s: %s", argv[0], strerror(errno));
+    }
+    return pid;
+}
+
+static bool succeeds(pid_t pid) {
+    int status = 0;
+    pid_t ended = -1;
+    while (pid > 0 && (ended = waitpid(pid, &status, 0)) < 0 && errno == EINTR) {
+    }
+    return ended > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 0;
+}
+
+bool setup_run(const char *const *argv, const struct setup_user *user, bool quiet) {
+    return succeeds(spawn(argv, user, (const int[]){DISCARD, DISCARD, quiet ? DISCARD : STDERR_FILENO}));
+}
+
+void setup_run_show(const char *const *argv) {
+    (void)succeeds(spawn(argv, NULL, (const int[]){DISCARD, STDERR_FILENO, DISCARD}));
+}
+
+/* Returns the read end of a pipe that holds `text`, or -1. */
+static int pipe_holding(const char *text) {
+    int ends[2];
+    size_t size = strlen(text);
+    CHECK(size <= PIPE_BUF); /* so the write cannot block */
+    if (pipe2(ends, O_CLOEXEC) != 0) {
+        return -1;
+    }
+    bool written = write(ends[1], text, size) == (ssize_t)size;
+    close(ends[1]);
+    if (!written) {
+        close(ends[0]);
+    }
+    return written ? ends[0] : -1;
+}
+
+static bool starts_with(const char *text, const char *prefix) {
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+static bool follow_output(FILE *output, pid_t pid) {
+    char line[2 * PATH_MAX];
+    bool ready = false;
+    while (fgets(line, sizeof(line), output)) {
+        if (starts_with(line, "ready:") && !ready) {
+            ready = true;
+            (void)kill(pid, SIGTERM);
+        } else if (starts_with(line, "shoal: ")) {
+            fputs(line, stderr);
+        }
+    }
+    return ready;
+}
+
+bool setup_run_until_ready(const char *const *argv, const struct setup_user *user, const char *input) {
+    int out[2], in = pipe_holding(input);
+    if (in < 0 || pipe2(out, O_CLOEXEC) != 0) {
+        cli_error("cannot create a pipe: %s", strerror(errno));
+        if (in >= 0) {
+            close(in);
+        }
+        return false;
+    }
+    pid_t pid = spawn(argv, user, (const int[]){in, out[1], out[1]});
+    close(in);
+    close(out[1]);
+    FILE *output = fdopen(out[0], "r");
+    CHECK(output);
+    bool ready = pid > 0 && follow_output(output, pid);
+    (void)fclose(output);
+    return succeeds(pid) && ready;
+}

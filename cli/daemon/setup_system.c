@@ -1,0 +1,296 @@
+#include "cli/daemon/setup_system.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <libgen.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/term/command.h"
+#include "cli/local.h"
+#include "cli/daemon/system_node.h"
+#include "crypto/check.h"
+
+#define SYSTEMD_RUNNING "/run/systemd/system" /* sd_booted(3) */
+#define LOCAL_UNITS "/etc/systemd/system"
+#define PACKAGE_UNITS "/lib/systemd/system"
+#define PACKAGE_PROGRAM "/usr/bin/shoal"
+#define GENERATED "# Written by 'shoal setup', which may replace this file. Make changes with 'systemctl edit'.\n"
+#define UNIT_SIZE_MAX 8192
+#define PATH_AND_NAME (PATH_MAX + SETUP_NAME_SIZE)
+
+/* ---- paths ------------------------------------------------------------------------------------------------------ */
+
+static bool is_below(const char *path, const char *top) {
+    size_t size = strlen(top);
+    return strncmp(path, top, size) == 0 && (path[size] == '/' || path[size] == '\0');
+}
+
+/* ProtectHome= hides these from the service. */
+static bool is_in_home(const char *path) {
+    return is_below(path, "/home") || is_below(path, "/root") || is_below(path, "/run/user");
+}
+
+/* PrivateTmp= and PrivateDevices= hide these. */
+static bool is_temporary(const char *path) {
+    return is_below(path, "/tmp") || is_below(path, "/var/tmp") || is_below(path, "/dev");
+}
+
+/* These characters have a meaning inside the double quotes of a unit file or of a shell. */
+static bool is_quotable(const char *path) {
+    for (const char *c = path; *c != '\0'; c++) {
+        if ((unsigned char)*c < ' ' || strchr("\"\\%$`", *c)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Creates the missing directories above `path`. */
+static bool make_parents(const char *path) {
+    char part[PATH_MAX];
+    for (const char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
+        (void)snprintf(part, sizeof(part), "%.*s", (int)(slash - path), path);
+        if (mkdir(part, 0755) != 0 && errno != EEXIST) {
+            cli_error("cannot create %s: %s", part, strerror(errno));
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool sync_parent(const char *path) {
+    char copy[PATH_MAX];
+    (void)snprintf(copy, sizeof(copy), "%s", path);
+    int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool synced = fd >= 0 && fsync(fd) == 0;
+    return fd >= 0 && close(fd) == 0 && synced;
+}
+
+bool setup_system_write(const char *path, const char *text) {
+    char temporary[PATH_AND_NAME];
+    (void)snprintf(temporary, sizeof(temporary), "%s.new", path);
+    if (!make_parents(path)) {
+        return false;
+    }
+    FILE *f = fopen(temporary, "we");
+    bool ok = f && fputs(text, f) >= 0 && fflush(f) == 0 && fsync(fileno(f)) == 0;
+    ok = f && fclose(f) == 0 && ok;
+    if (ok && rename(temporary, path) == 0 && sync_parent(path)) {
+        return true;
+    }
+    cli_error("cannot write %s: %s", path, strerror(errno));
+    (void)unlink(temporary);
+    return false;
+}
+
+/* ---- the installation ------------------------------------------------------------------------------------------- */
+
+static bool find_program(struct setup_system *s) {
+    char copy[PATH_MAX];
+    if (!realpath("/proc/self/exe", s->program)) {
+        cli_error("cannot find this program through /proc/self/exe: %s; mount /proc", strerror(errno));
+        return false;
+    }
+    memcpy(copy, s->program, sizeof(copy));
+    (void)snprintf(s->templates, sizeof(s->templates), "%s/share/shoal", dirname(dirname(copy)));
+    if (access(s->templates, F_OK) != 0) {
+        cli_error("%s is not installed (%s is missing): install the package, unpack the tarball in /usr/local or run "
+                  "'cmake --install', then run the installed program",
+                  s->program, s->templates);
+        return false;
+    }
+    if (is_in_home(s->program) || is_temporary(s->program) || !is_quotable(s->program)) {
+        cli_error("the service cannot run a program at %s: install shoal in /usr/local or /opt", s->program);
+        return false;
+    }
+    return true;
+}
+
+static bool take_lock(struct setup_system *s) {
+    if (!make_parents(s->config)) {
+        return false;
+    }
+    s->lock_fd = open(SYSTEM_NODE_CONFIG_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (s->lock_fd >= 0 && flock(s->lock_fd, LOCK_EX | LOCK_NB) == 0) {
+        return true;
+    }
+    cli_error("cannot lock " SYSTEM_NODE_CONFIG_DIR ": %s",
+              errno == EWOULDBLOCK ? "another 'shoal setup' is running; wait for it to finish" : strerror(errno));
+    return false;
+}
+
+bool setup_system_open(struct setup_system *s, const char *instance) {
+    const char *name = instance ? instance : "", *at = instance ? "@" : "", *dash = instance ? "-" : "";
+    CHECK(strlen(name) <= SETUP_INSTANCE_MAX);
+    *s = (struct setup_system){.instance = instance, .lock_fd = -1, .has_systemd = access(SYSTEMD_RUNNING, F_OK) == 0};
+    (void)snprintf(s->unit, sizeof(s->unit), "shoal%s%s", at, name);
+    (void)snprintf(s->config, sizeof(s->config), SYSTEM_NODE_CONFIG_DIR "/node%s%s.conf", dash, name);
+    (void)snprintf(s->data, sizeof(s->data), SYSTEM_NODE_DATA "%s%s", dash, name);
+    (void)snprintf(s->drop_in, sizeof(s->drop_in), LOCAL_UNITS "/shoal%s%s.service.d/setup.conf", at, name);
+    umask(022);
+    return find_program(s) && take_lock(s);
+}
+
+void setup_system_close(struct setup_system *s) {
+    if (s->lock_fd >= 0) {
+        close(s->lock_fd);
+    }
+    s->lock_fd = -1;
+}
+
+bool setup_system_add_user(struct setup_system *s) {
+    bool ok =
+        getgrnam(SYSTEM_NODE_USER) || setup_run(SETUP_ARGV("groupadd", "--system", SYSTEM_NODE_USER), NULL, false);
+    if (ok && !getpwnam(SYSTEM_NODE_USER)) {
+        ok = setup_run(SETUP_ARGV("useradd", "--system", "--gid", SYSTEM_NODE_USER, "--home-dir", "/nonexistent",
+                                  "--no-create-home", "--shell", "/usr/sbin/nologin", SYSTEM_NODE_USER),
+                       NULL, false);
+    }
+    const struct group *group = ok ? getgrnam(SYSTEM_NODE_USER) : NULL;
+    const struct passwd *user = group ? getpwnam(SYSTEM_NODE_USER) : NULL;
+    if (!user) {
+        cli_error("cannot create the system user and group '" SYSTEM_NODE_USER "': create them, then retry");
+        return false;
+    }
+    s->user = (struct setup_user){.uid = user->pw_uid, .gid = group->gr_gid};
+    return true;
+}
+
+/* ---- the data directory ----------------------------------------------------------------------------------------- */
+
+bool setup_system_check_dir(const char *dir) {
+    CHECK(dir[0] == '/');
+    const char *problem = NULL;
+    if (strlen(dir) + sizeof("/" LOCAL_SOCKET) > LOCAL_PATH_SIZE) {
+        problem = "the path is too long for a Unix socket";
+    } else if (!is_quotable(dir)) {
+        problem = "the path contains a control character or one of \" \\ % $ `";
+    } else if (is_temporary(dir)) {
+        problem = "the system deletes files there";
+    }
+    if (problem) {
+        cli_error("cannot use %s as the data directory: %s; choose another with -d", dir, problem);
+    }
+    return !problem;
+}
+
+/* A new file system has lost+found and is still empty. */
+static bool is_empty(DIR *list) {
+    for (const struct dirent *e; (e = readdir(list)) != NULL;) {
+        if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 && strcmp(e->d_name, "lost+found") != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool take_over(const struct setup_system *s, const char *dir, DIR *list) {
+    struct stat st;
+    int fd = dirfd(list);
+    if (fstat(fd, &st) == 0 && st.st_uid == s->user.uid) {
+        return true;
+    }
+    if (system_node_dir_used(dir)) {
+        cli_error("%s holds a node of another user: stop that node, run 'chown -R " SYSTEM_NODE_USER ": \"%s\"', "
+                  "then retry",
+                  dir, dir);
+        return false;
+    }
+    if (!is_empty(list)) {
+        cli_error("%s holds other files: choose a new or empty directory with -d, such as %s/shoal", dir, dir);
+        return false;
+    }
+    if (fchmod(fd, S_IRWXU | S_IXGRP) != 0 || fchown(fd, s->user.uid, s->user.gid) != 0 || !sync_parent(dir)) {
+        cli_error("cannot give %s to user " SYSTEM_NODE_USER ": %s", dir, strerror(errno));
+        return false;
+    }
+    return true;
+}
+
+bool setup_system_prepare_dir(const struct setup_system *s, const char *dir) {
+    if (!make_parents(dir)) {
+        return false;
+    }
+    DIR *list = mkdir(dir, S_IRWXU) == 0 || errno == EEXIST ? opendir(dir) : NULL;
+    if (!list) {
+        cli_error("cannot create the data directory %s: %s", dir, strerror(errno));
+        return false;
+    }
+    bool ok = take_over(s, dir, list);
+    (void)closedir(list);
+    if (ok && !setup_run(SETUP_ARGV("test", "-w", dir), &s->user, false)) {
+        cli_error("user " SYSTEM_NODE_USER " cannot write to %s: make the directories above it searchable (chmod o+x), "
+                  "or choose another with -d",
+                  dir);
+        return false;
+    }
+    return ok;
+}
+
+/* ---- systemd ---------------------------------------------------------------------------------------------------- */
+
+static bool read_unit(const char *path, char out[UNIT_SIZE_MAX]) {
+    FILE *f = fopen(path, "re");
+    size_t size = f ? fread(out, 1, UNIT_SIZE_MAX - 1, f) : 0;
+    out[size] = '\0';
+    return f && fclose(f) == 0;
+}
+
+/* Copies the template with this program in ExecStart=. A unit that an administrator wrote or masked is left alone. */
+static bool install_unit_file(const struct setup_system *s, const char *name) {
+    char path[SETUP_NAME_SIZE], source[PATH_AND_NAME], unit[UNIT_SIZE_MAX], text[UNIT_SIZE_MAX + PATH_AND_NAME];
+    (void)snprintf(path, sizeof(path), LOCAL_UNITS "/%s", name);
+    if (read_unit(path, unit) && strncmp(unit, GENERATED, strlen(GENERATED)) != 0) {
+        return true;
+    }
+    (void)snprintf(source, sizeof(source), PACKAGE_UNITS "/%s", name);
+    if (strcmp(s->program, PACKAGE_PROGRAM) == 0 && access(source, F_OK) == 0) {
+        (void)unlink(path); /* the copy from an earlier tarball would hide the package's unit */
+        return true;
+    }
+    (void)snprintf(source, sizeof(source), "%s/%s", s->templates, name);
+    const char *program = read_unit(source, unit) ? strstr(unit, PACKAGE_PROGRAM) : NULL;
+    if (!program) {
+        cli_error("%s is missing or was changed: install shoal again", source);
+        return false;
+    }
+    (void)snprintf(text, sizeof(text), GENERATED "%.*s\"%s\"%s", (int)(program - unit), unit, s->program,
+                   program + strlen(PACKAGE_PROGRAM));
+    return setup_system_write(path, text);
+}
+
+bool setup_system_install_unit(const struct setup_system *s, const char *dir) {
+    char text[UNIT_SIZE_MAX];
+    (void)snprintf(text, sizeof(text),
+                   GENERATED "[Unit]\nRequiresMountsFor=\"%s\"\n\n[Service]\nReadWritePaths=\"-%s\"\n%s", dir, dir,
+                   is_in_home(dir) ? "ProtectHome=read-only\n" : "");
+    return install_unit_file(s, s->instance ? "shoal@.service" : "shoal.service") &&
+           setup_system_write(s->drop_in, text);
+}
+
+bool setup_system_is_active(const struct setup_system *s) {
+    return s->has_systemd && setup_run(SETUP_ARGV("systemctl", "is-active", s->unit), NULL, true);
+}
+
+bool setup_system_start(const struct setup_system *s) {
+    CHECK(s->has_systemd);
+    if (!setup_run(SETUP_ARGV("systemctl", "daemon-reload"), NULL, false)) {
+        return false;
+    }
+    (void)setup_run(SETUP_ARGV("systemctl", "reset-failed", s->unit), NULL, true); /* fails if the unit is not loaded */
+    if (!setup_run(SETUP_ARGV("systemctl", "start", s->unit), NULL, false)) {
+        (void)setup_run(SETUP_ARGV("systemctl", "stop", s->unit), NULL, true); /* cancels the automatic restart */
+        setup_run_show(SETUP_ARGV("journalctl", "--no-pager", "--output=cat", "--lines=8", "--unit", s->unit));
+        cli_error("service %s did not start: fix the cause in its log above, then run 'shoal setup' again", s->unit);
+        return false;
+    }
+    return setup_run(SETUP_ARGV("systemctl", "--quiet", "enable", s->unit), NULL, false);
+}

@@ -1,0 +1,418 @@
+/* Each reason is a row: what holds for some members, or a function that looks at the whole. */
+#include "cli/status/verdict.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "node/peers/clocks.h"
+
+#define NAMED_MAX 4 /* nodes in a list; of more, the last place tells how many others there are */
+
+struct swarm_seen {
+    const struct client_message *status;
+    const struct client_member *members;
+    size_t count;
+};
+typedef bool member_is(const struct client_member *m);
+
+/* ---- members ---------------------------------------------------------------------------------------------------- */
+
+static bool serves(const struct client_member *m) {
+    return m->state == MEMBER_UP;
+}
+static bool serves_now(const struct client_member *m) {
+    return m->state == MEMBER_UP && m->alive;
+}
+static bool is_silent(const struct client_member *m) {
+    return (m->state == MEMBER_UP || m->state == MEMBER_DRAINING) && !m->alive;
+}
+static bool is_away(const struct client_member *m) {
+    return m->state == MEMBER_UP && m->away_ms > 0;
+}
+static bool is_missed(const struct client_member *m) {
+    return is_silent(m) && !is_away(m);
+}
+static bool is_out(const struct client_member *m) {
+    return m->state == MEMBER_OUT;
+}
+static bool drains(const struct client_member *m) {
+    return m->state == MEMBER_DRAINING;
+}
+static bool disk_is_lost(const struct client_member *m) {
+    return m->alive && m->disk == DISK_LOST;
+}
+static bool disk_hangs(const struct client_member *m) {
+    return m->alive && m->disk == DISK_HUNG;
+}
+static bool disk_is_full(const struct client_member *m) {
+    return m->alive && m->disk == DISK_FULL;
+}
+static bool disk_is_unfit(const struct client_member *m) {
+    return m->alive && m->disk != DISK_WORKS;
+}
+static bool clock_is_off(const struct client_member *m) {
+    return m->clock_off;
+}
+static bool is_damaged(const struct client_member *m) {
+    return m->damage.found > m->damage.mended;
+}
+static bool was_damaged(const struct client_member *m) {
+    return !is_damaged(m) && (m->damage.found > 0 || m->scrub.found > 0);
+}
+
+static uint32_t count_members(const struct swarm_seen *s, member_is *is) {
+    uint32_t count = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        count += is(&s->members[i]);
+    }
+    return count;
+}
+
+/* ---- texts ------------------------------------------------------------------------------------------------------ */
+
+static void __attribute__((format(printf, 2, 3))) add(char text[VERDICT_TEXT_MAX], const char *format, ...) {
+    size_t at = strlen(text);
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(text + at, VERDICT_TEXT_MAX - at, format, args);
+    va_end(args);
+}
+
+/* "node 5", "nodes 4 and 5", "nodes 1, 2, 3 and 17 others": returns how many there are. */
+static uint32_t add_nodes(char text[VERDICT_TEXT_MAX], const struct swarm_seen *s, member_is *is) {
+    uint32_t count = count_members(s, is), named = count <= NAMED_MAX ? count : NAMED_MAX - 1, told = 0;
+    add(text, count == 1 ? "node" : "nodes");
+    for (size_t i = 0; i < s->count && told < named; i++) {
+        if (is(&s->members[i])) {
+            const char *before = told == 0 ? " " : told + 1 == count ? " and " : ", ";
+            add(text, "%s%" PRIu32, before, s->members[i].node);
+            told++;
+        }
+    }
+    if (told < count) {
+        add(text, " and %" PRIu32 " others", count - told);
+    }
+    return count;
+}
+
+static void add_span(char text[VERDICT_TEXT_MAX], uint64_t ms) {
+    char span[CLOCKS_SPAN_MAX];
+    ms = ms > 1000 ? ms : 1000;
+    clocks_span(ms < INT64_MAX ? (int64_t)ms : INT64_MAX, span);
+    add(text, "%s", span);
+}
+
+/* "all 64 arcs have", "1 of 64 arcs has" */
+static void add_arcs(const struct swarm_seen *s, uint32_t count, const char *one, const char *many,
+                     struct verdict_reason *out) {
+    uint32_t total = s->status->u.status_reply.arcs_total;
+    if (count == total && total > 1) {
+        add(out->what, "all %" PRIu32 " arcs %s", total, many);
+    } else {
+        add(out->what, "%" PRIu32 " of %" PRIu32 " arcs %s", count, total, count == 1 ? one : many);
+    }
+}
+
+/* ---- the whole -------------------------------------------------------------------------------------------------- */
+
+/* How many copies an arc can have: each is on another node. */
+static uint32_t copies_expected(const struct swarm_seen *s) {
+    uint32_t nodes = count_members(s, serves), replicas = s->status->u.status_reply.replicas;
+    return nodes < replicas ? nodes : replicas;
+}
+
+/* How many arcs have fewer copies. */
+static uint32_t count_below(const struct swarm_seen *s, uint32_t copies) {
+    uint32_t count = 0;
+    for (uint32_t k = 0; k < copies && k < s->status->u.status_reply.copies_count; k++) {
+        count += s->status->u.status_reply.copies[k];
+    }
+    return count;
+}
+
+static uint32_t count_short(const struct swarm_seen *s) {
+    return count_below(s, copies_expected(s));
+}
+
+/* Arcs have no leader, and it is no election of a few: that would be over, or there is no majority to win it. */
+static bool is_unavailable(const struct swarm_seen *s) {
+    uint32_t leaderless = s->status->u.status_reply.arcs_leaderless;
+    bool lost = count_members(s, is_silent) > 0 && count_below(s, copies_expected(s) / 2 + 1) > 0;
+    bool most = leaderless > s->status->u.status_reply.arcs_total / 2;
+    return leaderless > 0 && (lost || most || s->status->u.status_reply.leaderless_ms >= VERDICT_ELECTION_MS);
+}
+
+static void add_silent(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint64_t least_ms = UINT64_MAX;
+    for (size_t i = 0; i < s->count; i++) {
+        const struct client_member *m = &s->members[i];
+        least_ms = is_silent(m) && m->silent_ms < least_ms ? m->silent_ms : least_ms;
+    }
+    add(out->what, ", because ");
+    uint32_t count = add_nodes(out->what, s, is_silent);
+    add(out->what, count == 1 ? " has been unreachable for " : " have been unreachable for ");
+    add_span(out->what, least_ms);
+    add(out->what, count == 1 ? "" : " or longer");
+}
+
+/* One of two may be the one that is down. */
+static bool is_alone(const struct swarm_seen *s) {
+    uint32_t heard = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        heard += s->members[i].alive && s->members[i].node != s->status->u.status_reply.self;
+    }
+    return heard == 0 && count_members(s, is_silent) > 1;
+}
+
+static bool tell_leaderless(const struct swarm_seen *s, struct verdict_reason *out) {
+    if (!is_unavailable(s)) {
+        return false;
+    }
+    add_arcs(s, s->status->u.status_reply.arcs_leaderless, "has", "have", out);
+    add(out->what, " had no leader for ");
+    add_span(out->what, s->status->u.status_reply.leaderless_ms);
+    if (is_alone(s)) {
+        add(out->what, ", because all %" PRIu32 " other nodes are unreachable", count_members(s, is_silent));
+        add(out->remedy,
+            "check that they are running and that this machine's network works; they may continue without this node");
+    } else if (count_members(s, is_silent) > 0) {
+        add_silent(s, out);
+        add(out->remedy, "check that ");
+        uint32_t silent = add_nodes(out->remedy, s, is_silent);
+        add(out->remedy, silent == 1 ? " is running and reachable" : " are running and reachable");
+        add(out->remedy, "; until then these arcs have no quorum, and their files cannot be read or written");
+    } else {
+        add(out->remedy, "if this persists, check the logs of the nodes");
+    }
+    return true;
+}
+
+/* Others take over from whoever is out, if those that are left are enough for all copies. */
+static void add_way_back(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint64_t out_ms = CLIENT_NEVER;
+    bool single = count_members(s, is_silent) == 1;
+    for (size_t i = 0; i < s->count; i++) {
+        const struct client_member *m = &s->members[i];
+        out_ms = is_silent(m) && m->out_ms < out_ms ? m->out_ms : out_ms;
+    }
+    add(out->remedy, single ? "check that it is running and reachable" : "check that they are running and reachable");
+    if (out_ms != CLIENT_NEVER && count_members(s, serves_now) >= s->status->u.status_reply.replicas) {
+        add(out->remedy, single ? "; otherwise it is marked out in " : "; otherwise the first is marked out in ");
+        add_span(out->remedy, out_ms);
+        add(out->remedy, ", and other nodes rebuild the replicas");
+    } else {
+        add(out->remedy, "; if %s permanently lost, add %s with 'shoal invite', then 'shoal remove' %s",
+            single ? "it is" : "they are", single ? "a new node" : "new nodes",
+            single ? "the lost one" : "the lost ones");
+    }
+}
+
+/* All that is missing is missing because somebody said that it would be. */
+static bool is_excused(const struct swarm_seen *s) {
+    uint32_t expected = copies_expected(s), away = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        away += is_away(&s->members[i]) && !s->members[i].alive;
+    }
+    return away > 0 && away < expected && count_members(s, is_missed) == 0 && count_below(s, expected - away) == 0 &&
+           !is_unavailable(s);
+}
+
+static bool tell_copies(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint32_t expected = copies_expected(s);
+    if (count_short(s) == 0 || is_excused(s)) {
+        return false;
+    }
+    for (uint32_t k = 0, told = 0; k < expected && k < s->status->u.status_reply.copies_count; k++) {
+        uint32_t count = s->status->u.status_reply.copies[k];
+        if (count > 0 && told++ == 0) {
+            add_arcs(s, count, "has", "have", out);
+            add(out->what, " %" PRIu32 " of %" PRIu32 " replicas", k, s->status->u.status_reply.replicas);
+        } else if (count > 0) {
+            add(out->what, ", %" PRIu32 " %s %" PRIu32, count, count == 1 ? "has" : "have", k);
+        }
+    }
+    if (is_unavailable(s)) {
+        return true; /* the reason was told */
+    }
+    if (count_members(s, is_silent) > 0) {
+        add_silent(s, out);
+        add_way_back(s, out);
+    } else if (count_members(s, disk_is_unfit) == 0) {
+        add(out->remedy, "wait: the missing replicas are being rebuilt");
+    }
+    return true;
+}
+
+static bool tell_few(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint32_t nodes = count_members(s, serves), replicas = s->status->u.status_reply.replicas;
+    if (nodes >= replicas) {
+        return false;
+    }
+    add(out->what, "the swarm has only %" PRIu32 " %s, but is set to keep %" PRIu32 " replicas", nodes,
+        nodes == 1 ? "node" : "nodes", replicas);
+    add(out->remedy, "add %" PRIu32 " more; 'shoal invite' creates a ticket", replicas - nodes);
+    return true;
+}
+
+static bool tell_clocks(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint64_t differ_ms = s->status->u.status_reply.clocks_differ_ms;
+    if (differ_ms == 0) {
+        return false;
+    }
+    add(out->what, "the clocks of the nodes differ by ");
+    add_span(out->what, differ_ms);
+    add(out->what, ", and no majority agrees");
+    return true;
+}
+
+/* What is short of copies, or on a disk that does not work, was told before. */
+static bool tell_moving(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint32_t under = s->status->u.status_reply.arcs_under;
+    if (under <= count_short(s) || count_members(s, disk_is_unfit) > 0) {
+        return false;
+    }
+    under -= count_short(s);
+    add_arcs(s, under, "is", "are", out);
+    add(out->what, " still moving to %s assigned nodes", under == 1 ? "its" : "their");
+    return true;
+}
+
+static bool tell_maintenance(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint64_t least_ms = UINT64_MAX;
+    for (size_t i = 0; i < s->count; i++) {
+        least_ms = is_away(&s->members[i]) && s->members[i].away_ms < least_ms ? s->members[i].away_ms : least_ms;
+    }
+    if (least_ms == UINT64_MAX) {
+        return false;
+    }
+    uint32_t count = add_nodes(out->what, s, is_away);
+    add(out->what, count == 1 ? " is in maintenance, " : " are in maintenance, the first with ");
+    add_span(out->what, least_ms);
+    add(out->what, " left");
+    return true;
+}
+
+static bool tell_electing(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint32_t leaderless = s->status->u.status_reply.arcs_leaderless;
+    if (leaderless == 0 || is_unavailable(s)) {
+        return false;
+    }
+    add_arcs(s, leaderless, "is", "are", out);
+    add(out->what, " electing %s leader", leaderless == 1 ? "its" : "their");
+    return true;
+}
+
+/* ---- all reasons ------------------------------------------------------------------------------------------------ */
+
+/* The worst first. A row has either `tell`, which says whether it is so, and what; or `is`, for what is so of some
+ * members, with the words that follow their numbers. */
+static const struct verdict_row {
+    const char *name;
+    enum swarm_health state;
+    bool (*tell)(const struct swarm_seen *s, struct verdict_reason *out);
+    member_is *is;
+    const char *one, *many;
+    const char *remedy; /* NULL: it depends, and `tell` adds it */
+} rows[] = {
+    {.name = "leaderless", .state = VERDICT_UNAVAILABLE, .tell = tell_leaderless},
+    {.name = "copies", .state = VERDICT_DEGRADED, .tell = tell_copies},
+    {.name = "lost",
+     .state = VERDICT_DEGRADED,
+     .is = disk_is_lost,
+     .one = " runs on files that were deleted or replaced",
+     .many = " run on files that were deleted or replaced",
+     .remedy = "read the node's log before you stop it"},
+    {.name = "hung",
+     .state = VERDICT_DEGRADED,
+     .is = disk_hangs,
+     .one = " has a disk that does not respond",
+     .many = " have disks that do not respond",
+     .remedy = "check the disk, and restart the node when the disk works"},
+    {.name = "full",
+     .state = VERDICT_DEGRADED,
+     .is = disk_is_full,
+     .one = " has a full disk",
+     .many = " have full disks",
+     .remedy = "free some space, raise the limit with 'shoal set NODE capacity=SIZE', or add a node"},
+    {.name = "damage",
+     .state = VERDICT_DEGRADED,
+     .is = is_damaged,
+     .one = " has corrupt data that is not repaired yet",
+     .many = " have corrupt data that is not repaired yet",
+     .remedy = "if this persists, check the node's log"},
+    {.name = "few", .state = VERDICT_DEGRADED, .tell = tell_few},
+    {.name = "clock",
+     .state = VERDICT_DEGRADED,
+     .is = clock_is_off,
+     .one = " has a wrong clock",
+     .many = " have wrong clocks",
+     .remedy = "set the time there: timedatectl set-ntp true"},
+    {.name = "clocks",
+     .state = VERDICT_DEGRADED,
+     .tell = tell_clocks,
+     .remedy = "set the time on all nodes: timedatectl set-ntp true"},
+    {.name = "moving", .state = VERDICT_DEGRADED, .tell = tell_moving, .remedy = "wait: rebalancing is automatic"},
+    {.name = "electing",
+     .state = VERDICT_OK,
+     .tell = tell_electing,
+     .remedy = "wait: an election takes a few seconds at most"},
+    {.name = "maintenance",
+     .state = VERDICT_OK,
+     .tell = tell_maintenance,
+     .remedy = "end it with 'shoal maintain NODE --end' when the node is back"},
+    {.name = "drain",
+     .state = VERDICT_OK,
+     .is = drains,
+     .one = " is draining",
+     .many = " are draining",
+     .remedy = "wait: a node leaves when other nodes have taken over all its data"},
+    {.name = "out",
+     .state = VERDICT_OK,
+     .is = is_out,
+     .one = " is out: it was unreachable for too long, and its replicas no longer count",
+     .many = " are out: they were unreachable for too long, and their replicas no longer count",
+     .remedy = "start it again, or remove it with 'shoal remove'"},
+    {.name = "mended",
+     .state = VERDICT_OK,
+     .is = was_damaged,
+     .one = " found corrupt data earlier, and none is known to remain",
+     .many = " found corrupt data earlier, and none is known to remain",
+     .remedy = "if it happens again, replace the disk"},
+};
+_Static_assert(sizeof(rows) / sizeof(rows[0]) <= VERDICT_REASONS_MAX, "every reason has its place");
+
+static bool row_holds(const struct verdict_row *row, const struct swarm_seen *s, struct verdict_reason *out) {
+    *out = (struct verdict_reason){.name = row->name, .state = row->state};
+    if (row->tell ? !row->tell(s, out) : count_members(s, row->is) == 0) {
+        return false;
+    }
+    if (row->is) {
+        uint32_t count = add_nodes(out->what, s, row->is);
+        add(out->what, "%s", count == 1 ? row->one : row->many);
+    }
+    if (row->remedy) {
+        add(out->remedy, "%s", row->remedy);
+    }
+    return true;
+}
+
+void verdict_reach(const struct client_message *status, const struct client_member *members, size_t count,
+                   struct swarm_verdict *out) {
+    const struct swarm_seen seen = {.status = status, .members = members, .count = count};
+    CHECK(status->kind == CLIENT_STATUS_REPLY);
+    out->count = 0;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        CHECK(i == 0 || rows[i].state <= rows[i - 1].state);
+        out->count += row_holds(&rows[i], &seen, &out->reasons[out->count]);
+    }
+    out->state = out->count > 0 ? out->reasons[0].state : VERDICT_OK;
+}
+
+const char *verdict_name(enum swarm_health state) {
+    static const char *const names[] = {
+        [VERDICT_OK] = "ok", [VERDICT_DEGRADED] = "degraded", [VERDICT_UNAVAILABLE] = "unavailable"};
+    return names[state];
+}

@@ -1,0 +1,21 @@
+#include "cli/term/eta.h"
+
+#include <time.h>
+
+#include "crypto/check.h"
+
+uint64_t eta_now_ms(void) {
+    struct timespec now;
+    CHECK(clock_gettime(CLOCK_MONOTONIC, &now) == 0);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+/* While nothing goes, what will go has not begun. */
+uint64_t eta_look(struct eta *e, uint64_t now_ms, uint32_t left) {
+    if (left == 0 || left >= e->most) {
+        *e = (struct eta){.most = left, .since_ms = now_ms};
+        return 0;
+    }
+    CHECK(now_ms >= e->since_ms);
+    return (now_ms - e->since_ms) * left / (e->most - left);
+}

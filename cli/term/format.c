@@ -1,0 +1,158 @@
+#include "cli/term/format.h"
+
+#include <inttypes.h>
+#include <stdbool.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "crypto/check.h"
+
+void format_size(uint64_t bytes, char out[FORMAT_SIZE_MAX]) {
+    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
+    double v = (double)bytes;
+    size_t unit = 0;
+    /* 1023.95 would be shown as 1024.0. */
+    while (v >= 1023.95 && unit + 1 < sizeof(units) / sizeof(units[0])) {
+        v /= 1024;
+        unit++;
+    }
+    int size = snprintf(out, FORMAT_SIZE_MAX, unit == 0 ? "%.0f %s" : "%.1f %s", v, units[unit]);
+    CHECK(size > 0 && size < FORMAT_SIZE_MAX);
+}
+
+void format_date(int64_t seconds_since_1970, char out[FORMAT_TIME_MAX]) {
+    struct tm tm;
+    time_t seconds = (time_t)seconds_since_1970;
+    snprintf(out, FORMAT_TIME_MAX, "-");
+    if (!gmtime_r(&seconds, &tm) || tm.tm_year > 9999 - 1900 || tm.tm_year < -1900) {
+        return;
+    }
+    CHECK(strftime(out, FORMAT_TIME_MAX, "%Y-%m-%dT%H:%M:%SZ", &tm) > 0);
+}
+
+void format_time(uint64_t ms_since_1970, char out[FORMAT_TIME_MAX]) {
+    format_date((int64_t)(ms_since_1970 / 1000), out);
+}
+
+/* ---- characters that cannot be seen ------------------------------------------------------------------------------ */
+
+/* Ranges of controls, the soft hyphen, zero-width spaces, direction marks and tags (Unicode Standard Annex 9 and
+ * Technical Report 36), and the private-use characters that stand for raw bytes in names (name_escape.h). */
+static const uint32_t hidden[][2] = {{0, 0x1f},        {0x7f, 0x9f},     {0xad, 0xad},      {0x61c, 0x61c},
+                                     {0x180e, 0x180e}, {0x200b, 0x200f}, {0x2028, 0x202e},  {0x2060, 0x206f},
+                                     {0xef00, 0xefff}, {0xfeff, 0xfeff}, {0xe0000, 0xe007f}};
+
+/* The first character and how many bytes it has; what is not UTF-8 counts byte by byte. */
+static uint32_t first_character(const char *text, size_t size, size_t *ret_size) {
+    const uint8_t *b = (const uint8_t *)text;
+    size_t more = b[0] >= 0xf0 ? 3 : b[0] >= 0xe0 ? 2 : b[0] >= 0xc0 ? 1 : 0;
+    uint32_t c = more == 0 ? b[0] : b[0] & (0x3fu >> more);
+    if (more >= size || (more == 0 && b[0] >= 0x80)) {
+        *ret_size = 1;
+        return '?';
+    }
+    for (size_t i = 1; i <= more; i++) {
+        if ((b[i] & 0xc0) != 0x80) {
+            *ret_size = 1;
+            return '?';
+        }
+        c = c << 6 | (b[i] & 0x3f);
+    }
+    *ret_size = more + 1;
+    return c;
+}
+
+void format_duration(uint64_t ms, char out[FORMAT_DURATION_MAX]) {
+    static const struct {
+        uint64_t ms;
+        char unit;
+    } units[] = {{86400000, 'd'}, {3600000, 'h'}, {60000, 'm'}, {1000, 's'}};
+    int at = 0;
+    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
+        uint64_t count = ms / units[i].ms;
+        ms %= units[i].ms;
+        if (count > 0 || (at == 0 && units[i].unit == 's')) {
+            at += snprintf(out + at, FORMAT_DURATION_MAX - (size_t)at, "%" PRIu64 "%c", count, units[i].unit);
+        }
+    }
+}
+
+size_t format_hidden(const char *text, size_t size) {
+    size_t length = 0;
+    uint32_t c = size > 0 ? first_character(text, size, &length) : '?';
+    for (size_t i = 0; i < sizeof(hidden) / sizeof(hidden[0]); i++) {
+        if (c >= hidden[i][0] && c <= hidden[i][1]) {
+            return length;
+        }
+    }
+    return 0;
+}
+
+/* As JSON has it: beyond 16 bits in two halves, RFC 8259 §7. */
+static void put_number(FILE *out, const char *text, size_t size) {
+    size_t length;
+    uint32_t c = first_character(text, size, &length);
+    if (c > 0xffff) {
+        fprintf(out, "\\u%04x\\u%04x", 0xd800 + ((c - 0x10000) >> 10), 0xdc00 + ((c - 0x10000) & 0x3ff));
+    } else {
+        fprintf(out, "\\u%04x", c);
+    }
+}
+
+void format_name(FILE *out, const char *text, size_t size) {
+    for (size_t i = 0; i < size; i++) {
+        size_t length = format_hidden(text + i, size - i);
+        bool is_control = (unsigned char)text[i] < ' ' && text[i] != '\t';
+        if (length > 0 && (is_control || isatty(fileno(out)) == 1)) {
+            put_number(out, text + i, length);
+            i += length - 1;
+        } else {
+            putc(text[i], out);
+        }
+    }
+}
+
+void format_planned(const char *verb, const char *name) {
+    printf("%s ", verb);
+    format_name(stdout, name, strlen(name));
+    putchar('\n');
+}
+
+void format_json(FILE *out, const char *text, size_t size) {
+    CHECK(text || size == 0);
+    putc('"', out);
+    for (size_t i = 0; i < size; i++) {
+        unsigned char c = (unsigned char)text[i];
+        size_t length = format_hidden(text + i, size - i);
+        if (length > 0) {
+            put_number(out, text + i, length);
+            i += length - 1;
+        } else if (c == '"' || c == '\\') {
+            fprintf(out, "\\%c", c);
+        } else {
+            putc(c, out);
+        }
+    }
+    putc('"', out);
+}
+
+void format_json_pair(FILE *out, const char *name, const char *text, size_t size) {
+    fprintf(out, "\"%s\":", name);
+    format_json(out, text, size);
+}
+
+static struct format_number json_number(const char *sign, uint64_t magnitude) {
+    struct format_number n;
+    const char *quote = magnitude > (uint64_t)1 << 53 ? "\"" : "";
+    (void)snprintf(n.text, sizeof(n.text), "%s%s%" PRIu64 "%s", quote, sign, magnitude, quote);
+    return n;
+}
+
+struct format_number format_json_uint(uint64_t number) {
+    return json_number("", number);
+}
+
+struct format_number format_json_int(int64_t number) {
+    return number < 0 ? json_number("-", 0 - (uint64_t)number) : json_number("", (uint64_t)number);
+}

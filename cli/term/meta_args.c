@@ -1,0 +1,109 @@
+#include "cli/term/meta_args.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#define KEY_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
+#define PAIRS_MAX (ATTRIBUTES_USER_MAX / 2)
+
+static bool meta_has(const struct metadata *m, const char *key, size_t key_size) {
+    struct meta_reader r = {.left = m->count};
+    struct client_text given, value;
+    cbor_reader_init(&r.r, m->pairs.bytes, m->pairs.size);
+    while (meta_next(&r, &given, &value)) {
+        if (given.size == key_size && memcmp(given.bytes, key, key_size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the value that follows a key, or NULL. In "KEY=VALUE" every byte after the sign belongs to the value; in
+ * "KEY = VALUE" and in an HTTP header, "KEY: VALUE", the leading spaces do not. */
+static const char *value_after(const char *key_end) {
+    if (key_end[0] == '=') {
+        return key_end + 1;
+    }
+    const char *sign = key_end + strspn(key_end, " ");
+    return sign[0] == '=' || strncmp(sign, ": ", 2) == 0 ? sign + 1 + strspn(sign + 1, " ") : NULL;
+}
+
+static int refuse_too_large(struct cli_args *args) {
+    return cli_refuse(args, "%s: --meta: the keys and values take more than %d bytes in total; shorten them",
+                      args->command->name, ATTRIBUTES_USER_MAX);
+}
+
+int meta_add(struct cli_args *args, struct metadata *m, const char *pair) {
+    char key[ATTRIBUTES_USER_MAX];
+    size_t key_size = strspn(pair, KEY_CHARACTERS);
+    const char *value = value_after(pair + key_size);
+    if (key_size == 0 || !value) {
+        return cli_refuse(args,
+                          "%s: --meta %s: expected KEY=VALUE, with a KEY of ASCII letters, digits, '-', '_' and '.'",
+                          args->command->name, pair);
+    }
+    if (key_size > sizeof(key)) {
+        return refuse_too_large(args);
+    }
+    for (size_t i = 0; i < key_size; i++) {
+        key[i] = (char)tolower((unsigned char)pair[i]);
+    }
+    if (m->count == 0) {
+        buf_init(&m->pairs, ATTRIBUTES_USER_MAX);
+        buf_init(&m->whole, ATTRIBUTES_USER_MAX);
+    }
+    if (meta_has(m, key, key_size)) {
+        return cli_refuse(args, "%s: --meta sets the key '%.*s' twice; give each key once (case is ignored)",
+                          args->command->name, (int)key_size, key);
+    }
+    cbor_put_text(&m->pairs, key, key_size);
+    cbor_put_text(&m->pairs, value, strlen(value));
+    m->count++;
+    return CLI_END;
+}
+
+int meta_attach(struct cli_args *args, struct metadata *m, struct attributes *out) {
+    if (m->count == 0) {
+        return CLI_END;
+    }
+    cbor_put_array(&m->whole, 2 * (uint64_t)m->count);
+    buf_append(&m->whole, m->pairs.bytes, m->pairs.size);
+    if (m->pairs.error || m->whole.error) {
+        return refuse_too_large(args);
+    }
+    out->user = m->whole.bytes;
+    out->user_size = m->whole.size;
+    struct meta_reader r;
+    struct client_text key, value;
+    meta_read(&r, out);
+    while (meta_next(&r, &key, &value)) {
+    }
+    if (r.left > 0) {
+        return cli_refuse(args, "%s: --meta: a value is not valid UTF-8; convert it, for example with iconv",
+                          args->command->name);
+    }
+    return CLI_END;
+}
+
+void meta_release(struct metadata *m) {
+    if (m->count > 0) {
+        buf_release(&m->pairs);
+        buf_release(&m->whole);
+    }
+    m->count = 0;
+}
+
+void meta_read(struct meta_reader *r, const struct attributes *a) {
+    cbor_reader_init(&r->r, a->user, a->user_size);
+    r->left = a->user_size > 0 ? cbor_get_array(&r->r, 2 * PAIRS_MAX) / 2 : 0;
+}
+
+bool meta_next(struct meta_reader *r, struct client_text *ret_key, struct client_text *ret_value) {
+    if (r->left == 0 || r->r.error) {
+        return false;
+    }
+    ret_key->bytes = cbor_get_text(&r->r, ATTRIBUTES_USER_MAX, &ret_key->size);
+    ret_value->bytes = cbor_get_text(&r->r, ATTRIBUTES_USER_MAX, &ret_value->size);
+    r->left -= !r->r.error;
+    return !r->r.error;
+}

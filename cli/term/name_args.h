@@ -1,0 +1,43 @@
+/* Stored names on the command line. They are checked before the node is asked, so that a mistake is a usage error.
+ *
+ * One rule holds for all commands. A name is BUCKET/KEY, or KEY alone in bucket default, and may start with "s3://".
+ * Where a command expects a folder, the final slash is optional, so a single word is a bucket.
+ *
+ * Unless stated otherwise, the functions return CLI_END, or refuse with CLI_STOP. */
+#ifndef SHOAL_NAMES_H
+#define SHOAL_NAMES_H
+
+#include "cli/term/command.h"
+#include "node/wire/client.h"
+
+#define NAMES_TEXT_SIZE (CLIENT_NAME_MAX + 2)
+
+/* *ret_name points into `text`. */
+int names_check(struct cli_args *args, const char *text, struct client_text *ret_name);
+/* The same, but refuses a folder. `remedy` ends that error message. */
+int names_check_file(struct cli_args *args, const char *text, const char *remedy, struct client_text *ret_name);
+/* Writes a name or prefix in its stored form: without "s3://", and with raw bytes escaped (name_escape.h). */
+int names_read(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]);
+/* The same for the whole name of something stored, which it also checks. *ret_name points into `out`. */
+int names_read_stored(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE], struct client_text *ret_name);
+/* As names_read for a folder, which gets its final slash. */
+int names_read_folder(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]);
+/* The same for a folder that is only read. A single word that is no bucket with names in it may be a folder in bucket
+ * default, where "put -r DIRECTORY" stores. Asks the node. */
+int names_find_folder(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]);
+/* The same for the prefix of a listing. A single word that starts no name in bucket default may be a bucket. */
+int names_find_prefix(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]);
+/* Returns true if a current name starts with the prefix. Asks the node. */
+bool names_exist(const struct cli_args *args, const char *prefix);
+/* Returns true for a destination that ends in a slash or is "s3://BUCKET". */
+bool names_is_folder(const char *text);
+/* Warns of a new name that get -r refuses because it leads out of its folder. */
+void names_warn_of_dots(const char *name);
+/* Prints the error and returns CLI_NOT_FOUND. */
+int names_complain_of_empty_folder(const char *command, const char *folder);
+/* Reads a version into an output that starts as zeros, and refuses a second one. */
+int names_check_version(struct cli_args *args, const char *text, uint8_t ret_version[16]);
+/* The same for --fence LOCK:TOKEN. */
+int names_check_fence(struct cli_args *args, const char *text, struct fence *ret_fence);
+
+#endif

@@ -1,0 +1,68 @@
+#include "cli/term/name_escape.h"
+
+#include <stdint.h>
+#include <string.h>
+
+#include "node/base/codec.h"
+
+#define ESCAPE_SIZE 3 /* bytes of UTF-8 for U+EF00 to U+EFFF */
+
+/* Returns the byte for which the first character stands, or 0 if it is not an escape. */
+static uint8_t escaped_byte(const uint8_t *text) {
+    if (text[0] != 0xee || (text[1] & 0xfc) != 0xbc || (text[2] & 0xc0) != 0x80) {
+        return 0;
+    }
+    uint8_t byte = (uint8_t)((text[1] & 0x03) << 6 | (text[2] & 0x3f));
+    return byte < ' ' || byte >= 0x7f ? byte : 0;
+}
+
+/* Returns the size of the first character if it can be stored as it is, or else 0. */
+static size_t plain_size(const uint8_t *text) {
+    if (text[0] < 0x80) {
+        return text[0] >= ' ' && text[0] != 0x7f;
+    }
+    size_t size = text[0] >= 0xf0 ? 4 : text[0] >= 0xe0 ? 3 : 2;
+    if (strnlen((const char *)text, size) < size || !cbor_is_text(text, size)) {
+        return 0;
+    }
+    bool is_c1_control = text[0] == 0xc2 && text[1] < 0xa0;
+    return is_c1_control || escaped_byte(text) != 0 ? 0 : size;
+}
+
+bool name_escape(const char *path, char *out, size_t out_size) {
+    size_t used = 0;
+    for (const uint8_t *at = (const uint8_t *)path; *at != '\0';) {
+        const uint8_t escape[ESCAPE_SIZE] = {0xee, (uint8_t)(0xbc | *at >> 6), (uint8_t)(0x80 | (*at & 0x3f))};
+        size_t plain = plain_size(at), size = plain > 0 ? plain : ESCAPE_SIZE;
+        if (used + size >= out_size) {
+            return false;
+        }
+        memcpy(out + used, plain > 0 ? at : escape, size);
+        used += size;
+        at += plain > 0 ? plain : 1;
+    }
+    if (used >= out_size) {
+        return false;
+    }
+    out[used] = '\0';
+    return true;
+}
+
+void name_unescape(char *name) {
+    uint8_t *out = (uint8_t *)name;
+    for (const uint8_t *at = out; *at != '\0';) {
+        uint8_t byte = escaped_byte(at);
+        *out++ = byte != 0 ? byte : *at;
+        at += byte != 0 ? ESCAPE_SIZE : 1;
+    }
+    *out = '\0';
+}
+
+bool name_has_escapes(const char *name) {
+    for (; *name != '\0'; name++) {
+        if (escaped_byte((const uint8_t *)name) != 0) {
+            return true;
+        }
+    }
+    return false;
+}

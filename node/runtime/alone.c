@@ -1,0 +1,54 @@
+/* The first start after a rescue that gave up all others (rescue.h). Until its groups have begun alone, and that is
+ * durable, every start does it again. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "node/runtime/internal.h"
+
+#define SWARM_SHOWN 6 /* bytes of an id that are enough for a person */
+
+void alone_begin(struct node *n) {
+    const struct members *table = roster_members(n->roster);
+    const struct member *self = members_find(table, n->swarm.self);
+    struct command c = {.kind = COMMAND_ROOT_RESCUE};
+    if (!n->rescued.found) {
+        return;
+    }
+    CHECK(self); /* a damaged table got the own row as the roster started */
+    c.u.rescue.settings = n->swarm.settings;
+    c.u.rescue.epoch = members_epoch(table);
+    c.u.rescue.next_node = n->rescued.next_node;
+    c.u.rescue.self = *self;
+    groups_begin_alone(n->groups, &c);
+}
+
+static int forget_run(struct txn *t, struct disk_op *op) {
+    (void)op;
+    int rc = rescue_row_del(t);
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+static void forget_done(struct disk_op *op, int status) {
+    CHECK(status == 0);
+    free(op);
+}
+
+/* Operations at the disk are in order: this one is durable after what the groups wrote, and before anybody else can be
+ * in them. */
+void alone_started(struct node *n) {
+    char was[HEX_SIZE(SWARM_SHOWN)], is[HEX_SIZE(SWARM_SHOWN)];
+    if (!n->rescued.found) {
+        return;
+    }
+    struct disk_op *op = calloc(1, sizeof(*op));
+    CHECK(op);
+    *op = (struct disk_op){.run = forget_run, .done = forget_done};
+    disk_write(n->params.disk, DISK_LOG, op);
+    hex_encode(n->rescued.swarm, SWARM_SHOWN, was);
+    hex_encode(n->swarm.settings.swarm, SWARM_SHOWN, is);
+    log_event_as(n->params.log, LOG_MEMBER, LOG_WARNING,
+                 LOG_FIELDS({"others", n->rescued.others}, {"empty_arcs", n->rescued.arcs}),
+                 "this node continues alone after 'shoal rescue': %" PRIu32
+                 " other members of swarm %s are abandoned, %" PRIu32 " arcs start empty, and the new swarm id is %s",
+                 n->rescued.others, was, n->rescued.arcs, is);
+}

@@ -1,0 +1,86 @@
+/* The own disk, looked at now and then: full, hung in one of its parts, or without the files that this node has open.
+ * The others hear of it in pings, `status` shows it, and the log says once what can be done. */
+#include <inttypes.h>
+
+#include "node/runtime/internal.h"
+
+#define DISKS_HUNG_LOOKS 2 /* after a process was stopped, the first look comes before anything could be given back */
+
+static void note_full(struct node *n) {
+    bool full = disk_full(n->params.disk);
+    if (full && !n->disks.full) {
+        log_event(n->params.log, LOG_DISK, NULL,
+                  "disk full, or capacity limit reached, at %" PRIu64
+                  " MiB used: this node accepts no more chunks, and its replicas may become incomplete; free some "
+                  "space, raise the capacity with 'shoal set', or add a node",
+                  disk_used_bytes(n->params.disk) >> 20);
+    } else if (n->disks.full && !full) {
+        log_event_as(n->params.log, LOG_DISK, LOG_INFO, NULL, "the disk has free space again");
+    }
+    n->disks.full = full;
+}
+
+static void note_hung(struct node *n, enum disk_env env) {
+    uint64_t waits_ms = disk_waits_ms(n->params.disk, env);
+    uint32_t *looks = &n->disks.hung[env];
+    if (waits_ms < DISK_HUNG_MS) {
+        if (*looks >= DISKS_HUNG_LOOKS) {
+            log_event_as(n->params.log, LOG_DISK, LOG_INFO, NULL, "the disk under %s/ works again",
+                         parts_env_name(env));
+        }
+        *looks = 0;
+    } else if (++*looks == DISKS_HUNG_LOOKS) {
+        log_event(n->params.log, LOG_DISK, NULL,
+                  "the disk under %s/ hangs: no I/O has completed for %" PRIu64
+                  " s; until it recovers, %s. Check the system log, and replace the disk if it is failing",
+                  parts_env_name(env), waits_ms / 1000,
+                  env == DISK_CHUNKS ? "this node reads chunks from other nodes and accepts none"
+                                     : "this node acknowledges nothing, and the other nodes continue without it");
+    }
+}
+
+/* The process is not ended: what it has open may be all that is left. */
+static void note_lost(struct node *n, enum disk_env env) {
+    if (!disk_lost(n->params.disk, env) || n->disks.lost[env]) {
+        return;
+    }
+    n->disks.lost[env] = true;
+    if (env == DISK_CHUNKS) {
+        log_event(n->params.log, LOG_DISK, NULL,
+                  "chunks/ was deleted or replaced while the node was running: it accepts no more chunks, and loses "
+                  "the open ones when it stops. Copy out any file that has no other replica, then restart the node; it "
+                  "fetches the rest from other nodes");
+    } else {
+        log_event(n->params.log, LOG_DISK, NULL,
+                  "%s/ was deleted or replaced while the node was running: it acknowledges nothing more, and loses the "
+                  "open files when it stops. Copy out any file that has no other replica, then join again with an "
+                  "empty directory and a new ticket, and run 'shoal remove %" PRIu32 "'",
+                  parts_env_name(env), n->swarm.self);
+    }
+}
+
+/* Others wait for what this node has promised to write. */
+static void note_slow(struct node *n) {
+    uint32_t *looks = &n->disks.slow;
+    bool lost = n->disks.lost[DISK_LOG] || n->disks.lost[DISK_META];
+    if (lost || !groups_disk_stuck(n->groups)) {
+        if (*looks >= DISKS_HUNG_LOOKS && !lost) {
+            log_event_as(n->params.log, LOG_SLOW, LOG_INFO, NULL,
+                         "the disk is completing writes again, and this node has resumed replication");
+        }
+        *looks = 0;
+    } else if (++*looks == DISKS_HUNG_LOOKS) {
+        log_event(n->params.log, LOG_SLOW, NULL,
+                  "the disk is slow: a write has been pending for over a second; this node stays passive until it "
+                  "completes, and other nodes take over leadership");
+    }
+}
+
+void disks_look(struct node *n) {
+    note_full(n);
+    for (enum disk_env env = 0; env < DISK_ENVS; env++) {
+        note_hung(n, env);
+        note_lost(n, env);
+    }
+    note_slow(n);
+}

@@ -1,0 +1,151 @@
+/* Every start gives the environments a new generation, so that parts of different copies do not pass for one directory:
+ *
+ *   log: a       meta: a      chunks: a
+ *   log: a -> b                             durable before anything else is written
+ *                meta: b      chunks: b     while the node starts already
+ *   log: b                                  when both are durable
+ *
+ * A start that finds the turn before it interrupted ends that first: so no part is more than one behind the log. The
+ * others say what they were before: the log may lose the record that told what they are.
+ *
+ * Chunks that were missing at the start get theirs when they are complete again. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/runtime/internal.h"
+
+struct part_op {
+    struct disk_op op;
+    struct parts_turn *turn;
+    struct part_row row;
+    struct swarm_row swarm; /* in each of them, so that it outlives damage to one */
+};
+
+struct parts_turn {
+    struct node *node;
+    void (*then)(struct node *n);
+    uint64_t from, to; /* generations */
+    bool interrupted;  /* it is the turn of the start before */
+    unsigned under_way;
+    struct part_op ops[DISK_ENVS];
+};
+
+uint64_t generation_draw(struct random *r) {
+    uint64_t drawn = random_u64(r);
+    return drawn ? drawn : 1;
+}
+
+static int part_run(struct txn *t, struct disk_op *op) {
+    const struct part_op *p = (struct part_op *)op;
+    int rc = part_row_put(t, &p->row);
+    return rc ? rc : swarm_row_put(t, &p->swarm);
+}
+
+static void part_write(struct parts_turn *turn, enum disk_env env, uint64_t generation, uint64_t other,
+                       void (*done)(struct disk_op *op, int status)) {
+    struct part_op *p = &turn->ops[env];
+    struct node *n = turn->node;
+    *p = (struct part_op){
+        .op = {.run = part_run, .done = done}, .turn = turn, .row = {.generation = generation, .turn = other}};
+    memcpy(p->row.id, n->identity.public_key, sizeof(p->row.id));
+    p->swarm = n->swarm;
+    disk_write(n->params.disk, env, &p->op);
+}
+
+static struct parts_turn *turn_of(struct disk_op *op) {
+    return ((struct part_op *)op)->turn;
+}
+
+static void turn_begin(struct parts_turn *turn, uint64_t from);
+
+static void turned(struct disk_op *op, int status) {
+    struct parts_turn *turn = turn_of(op);
+    struct node *n = turn->node;
+    void (*then)(struct node * n) = turn->then;
+    CHECK(status == 0);
+    if (n->state != NODE_STOPPED && turn->interrupted) {
+        turn_begin(turn, turn->to);
+        return;
+    }
+    free(turn);
+    if (n->state != NODE_STOPPED && then) {
+        then(n);
+    }
+}
+
+static void part_stamped(struct disk_op *op, int status) {
+    struct parts_turn *turn = turn_of(op);
+    CHECK(status == 0 && turn->under_way > 0);
+    if (--turn->under_way > 0) {
+        return;
+    }
+    if (turn->node->state == NODE_STOPPED) {
+        free(turn);
+    } else {
+        part_write(turn, DISK_LOG, turn->to, 0, turned);
+    }
+}
+
+static void stamp_others(struct parts_turn *turn) {
+    turn->under_way = turn->node->unvouched ? 1 : 2;
+    part_write(turn, DISK_META, turn->to, turn->from, part_stamped);
+    if (!turn->node->unvouched) {
+        part_write(turn, DISK_CHUNKS, turn->to, turn->from, part_stamped);
+    }
+}
+
+static struct parts_turn *turn_new(struct node *n, void (*then)(struct node *n)) {
+    struct parts_turn *turn = calloc(1, sizeof(*turn));
+    CHECK(turn);
+    turn->node = n;
+    turn->then = then;
+    return turn;
+}
+
+void generation_first(struct node *n, void (*then)(struct node *n)) {
+    struct parts_turn *turn = turn_new(n, then);
+    turn->to = n->generation = generation_draw(n->params.random);
+    stamp_others(turn);
+}
+
+static void log_warned(struct disk_op *op, int status) {
+    struct parts_turn *turn = turn_of(op);
+    struct node *n = turn->node;
+    void (*then)(struct node * n) = turn->then;
+    CHECK(status == 0);
+    if (n->state == NODE_STOPPED) {
+        free(turn);
+        return;
+    }
+    turn->then = NULL;
+    stamp_others(turn);
+    then(n);
+}
+
+static void turn_begin(struct parts_turn *turn, uint64_t from) {
+    struct node *n = turn->node;
+    turn->interrupted = false;
+    turn->from = from;
+    turn->to = n->generation = generation_draw(n->params.random);
+    part_write(turn, DISK_LOG, turn->from, turn->to, log_warned);
+}
+
+void generation_turn(struct node *n, const struct part_row *log, void (*then)(struct node *n)) {
+    struct parts_turn *turn = turn_new(n, then);
+    if (log->turn == 0) {
+        turn_begin(turn, log->generation);
+        return;
+    }
+    turn->interrupted = true;
+    turn->from = log->generation;
+    turn->to = log->turn;
+    stamp_others(turn);
+}
+
+void generation_vouch(struct node *n) {
+    CHECK(n->unvouched && n->generation != 0);
+    n->unvouched = false;
+    part_write(turn_new(n, NULL), DISK_CHUNKS, n->generation, 0, turned);
+    log_event_as(n->params.log, LOG_DISK, LOG_INFO, NULL,
+                 "chunks/ is restored: all chunks that other nodes had for it are fetched");
+}

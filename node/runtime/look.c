@@ -1,0 +1,109 @@
+/* Once a second: what is to be said of this node's disk, and of the swarm as it sees it. */
+#include <string.h>
+
+#include "crypto/errors.h"
+#include "node/base/container.h"
+#include "node/runtime/internal.h"
+
+#define LOOK_MS 1000
+
+static void count_copies(void *ctx, struct monitor_copies *out) {
+    const struct node *n = ctx;
+    for (uint32_t group = 0; group < groups_count(n->groups); group++) {
+        const struct route *route = groups_route(n->groups, group);
+        unsigned heard = 0;
+        for (unsigned i = 0; i < route->count; i++) {
+            heard += !peers_suspected(n->peers, route->nodes[i]);
+        }
+        bool unled = route->count > 0 && 2 * heard <= route->count;
+        if (group == GROUPS_ROOT) {
+            out->root_unled = unled;
+        } else {
+            out->arcs[heard][route->count] += heard < route->count;
+            out->unled += unled;
+        }
+    }
+}
+
+static void look_for_address(struct node *n) {
+    char addr[MEMBER_ADDR_SIZE] = {0};
+    bool known = n->watched && net_address(n->params.net, peers_reached(n->peers), addr, sizeof(addr)) == 0;
+    if (!known || strcmp(addr, n->own.addr) == 0) {
+        return;
+    }
+    log_event(n->params.log, LOG_NODE, NULL, "this machine's address changed to %s (was %s)", addr, n->own.addr);
+    memcpy(n->own.addr, addr, sizeof(addr));
+    roster_readdress(n->roster, addr);
+}
+
+static void count_others(const struct node *n, struct monitor_view *out) {
+    const struct members *table = roster_members(n->roster);
+    const struct member *self = members_find(table, n->swarm.self);
+    out->leaves = self && (self->state == MEMBER_DRAINING || self->state == MEMBER_GONE);
+    for (size_t i = 0; i < members_count(table); i++) {
+        const struct member *row = members_at(table, i);
+        if (row->node != n->swarm.self && (row->state == MEMBER_UP || row->state == MEMBER_DRAINING)) {
+            out->others++;
+            out->heard += !peers_suspected(n->peers, row->node);
+        }
+    }
+}
+
+static void count_failures(const struct node *n, uint64_t out[METRIC_RESULTS]) {
+    static const int causes[] = {ERR_UNAVAILABLE, ERR_TIMEOUT, ERR_BUSY,    ERR_UNREACHABLE, ERR_NO_SPACE,
+                                 ERR_NOMEM,       ERR_IO,      ERR_CORRUPT, ERR_DAMAGED,     ERR_NO_FILES};
+    for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++) {
+        unsigned result = metric_result(causes[i]);
+        for (size_t asked = 0; asked < sizeof(n->metrics.operations) / sizeof(n->metrics.operations[0]); asked++) {
+            out[result] += n->metrics.operations[asked][result];
+        }
+    }
+}
+
+static void look_fire(struct timer *t) {
+    struct node *n = CONTAINER(t, struct node, look);
+    struct monitor_view view = {.now_ms = clock_now_ms(n->params.clock),
+                                .lacking = chunks_lacking(n->chunks, GROUPS_ROOT),
+                                .chunks = n->metrics.chunks_repaired,
+                                .chunks_bytes = n->metrics.chunks_repaired_bytes,
+                                .given = n->metrics.snapshots_sent,
+                                .taken = n->metrics.snapshots_installed};
+    count_others(n, &view);
+    count_failures(n, view.failed);
+    log_look(n->params.log);
+    disks_look(n);
+    look_for_address(n);
+    monitor_look(&n->monitor, &view);
+    timer_start(&n->timers, &n->look, view.now_ms + LOOK_MS);
+}
+
+void look_at_silent(struct node *n, uint32_t node, uint64_t since_ms, bool closed) {
+    const struct member *row = members_find(roster_members(n->roster), node);
+    monitor_silent(&n->monitor, node, since_ms, closed);
+    monitor_excuse(&n->monitor, node, row && row->away_until_ms > 0);
+}
+
+/* Whoever should be there and is not heard yet has a moment from here on. */
+void look_at_members(struct node *n) {
+    const struct members *table = roster_members(n->roster);
+    uint64_t now = clock_now_ms(n->params.clock);
+    for (size_t i = 0; n->state == NODE_RUNNING && i < members_count(table); i++) {
+        const struct member *row = members_at(table, i);
+        bool awaited = row->state == MEMBER_UP || row->state == MEMBER_DRAINING;
+        if (row->state == MEMBER_GONE) {
+            monitor_forget(&n->monitor, row->node);
+        } else if (awaited && peers_suspected(n->peers, row->node)) {
+            look_at_silent(n, row->node, now, false);
+        }
+    }
+}
+
+void look_init(struct node *n) {
+    monitor_init(&n->monitor, n->params.log, count_copies, n);
+    n->look.fire = look_fire;
+}
+
+void look_start(struct node *n) {
+    look_at_members(n);
+    look_fire(&n->look);
+}

@@ -1,0 +1,18 @@
+/* What of the metrics is read when somebody asks, and not counted as it happens. */
+#include "node/runtime/internal.h"
+
+_Static_assert(METRIC_LANES == (int)LANES && METRIC_STORES == (int)DISK_ENVS, "every lane and environment has its own");
+
+void measure(void *node) {
+    struct node *n = node;
+    n->metrics.protocol_active = roster_versions(n->roster)->active;
+    n->metrics.protocol_newest = roster_versions(n->roster)->newest;
+    peers_measure(n->peers);
+    groups_measure(n->groups);
+    chunks_measure(n->chunks);
+    disk_measure(n->params.disk, &n->metrics);
+    for (int kind = 0; kind < DAMAGE_KINDS_COUNT; kind++) {
+        n->metrics.damage_found[kind] = n->damage.counts[kind].found;
+        n->metrics.damage_mended[kind] = n->damage.counts[kind].mended;
+    }
+}

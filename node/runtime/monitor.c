@@ -1,0 +1,274 @@
+#include "node/runtime/monitor_internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define uthash_fatal(message) check_failed(message, __FILE__, __LINE__) /* out of memory */
+#include <uthash.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/peers/clocks.h"
+
+#define COPIES_TEXT_MAX 256
+#define COPIES_SHOWN 4 /* kinds of arcs, by how many copies they have */
+
+struct silent_member {
+    uint32_t node;
+    uint64_t since_ms;
+    bool said, excused, closed;
+    UT_hash_handle hh;
+};
+
+void monitor_init(struct monitor *m, struct log *log, void (*count_copies)(void *ctx, struct monitor_copies *out),
+                  void *ctx) {
+    CHECK(count_copies);
+    *m = (struct monitor){.log = log, .count_copies = count_copies, .ctx = ctx};
+}
+
+/* ---- who is heard ----------------------------------------------------------------------------------------------- */
+
+/* ": within reach are 1 of 3 copies of 2 arcs, 2 of 3 copies of 614 arcs"; "" when all are. Returns how many lack some.
+ */
+static uint32_t tell_copies(const struct monitor *m, char out[COPIES_TEXT_MAX]) {
+    struct monitor_copies copies = {0};
+    uint32_t lacking = 0, shown = 0;
+    size_t used = 0;
+    m->count_copies(m->ctx, &copies);
+    out[0] = '\0';
+    for (unsigned heard = 0; heard < ROUTE_NODES_MAX; heard++) {
+        for (unsigned of = heard + 1; of <= ROUTE_NODES_MAX; of++) {
+            uint32_t arcs = copies.arcs[heard][of];
+            lacking += arcs;
+            if (arcs > 0 && shown < COPIES_SHOWN) {
+                used += (size_t)snprintf(out + used, COPIES_TEXT_MAX - used, "%s%" PRIu32 " arc%s %u of %u replicas",
+                                         shown ? ", " : ": ", arcs, arcs == 1 ? " has" : "s have", heard, of);
+                shown++;
+            }
+        }
+    }
+    CHECK(used < COPIES_TEXT_MAX);
+    return lacking;
+}
+
+static struct silent_member *find_silent(const struct monitor *m, uint32_t node) {
+    struct silent_member *s;
+    HASH_FIND(hh, m->silent, &node, sizeof(node), s);
+    return s;
+}
+
+void monitor_forget(struct monitor *m, uint32_t node) {
+    struct silent_member *s = find_silent(m, node);
+    if (s) {
+        HASH_DEL(m->silent, s);
+        free(s);
+        m->changed = true;
+    }
+}
+
+void monitor_silent(struct monitor *m, uint32_t node, uint64_t since_ms, bool closed) {
+    if (find_silent(m, node)) {
+        return;
+    }
+    struct silent_member *s = calloc(1, sizeof(*s));
+    CHECK(s);
+    s->node = node;
+    s->since_ms = since_ms;
+    s->closed = closed;
+    HASH_ADD(hh, m->silent, node, sizeof(s->node), s);
+}
+
+void monitor_excuse(struct monitor *m, uint32_t node, bool excused) {
+    struct silent_member *s = find_silent(m, node);
+    if (s && s->excused != excused) {
+        s->excused = excused;
+        s->said = false;
+    }
+}
+
+void monitor_heard(struct monitor *m, uint32_t node, uint64_t now_ms) {
+    const struct silent_member *s = find_silent(m, node);
+    char copies[COPIES_TEXT_MAX], span[CLOCKS_SPAN_MAX];
+    if (s && s->said) {
+        uint64_t silent_ms = now_ms - s->since_ms;
+        uint32_t arcs = tell_copies(m, copies);
+        clocks_span((int64_t)silent_ms, span);
+        log_event_as(m->log, LOG_HEARD, LOG_INFO,
+                     LOG_FIELDS({"node", node}, {"silent_ms", silent_ms}, {"arcs_lacking", arcs}),
+                     "node %" PRIu32 " is reachable again after %s%s", node, span, copies);
+    }
+    monitor_forget(m, node);
+}
+
+static void look_for_silent(struct monitor *m, uint64_t now_ms) {
+    struct silent_member *s, *next;
+    char copies[COPIES_TEXT_MAX];
+    HASH_ITER(hh, m->silent, s, next) {
+        if (!s->said && now_ms >= s->since_ms + MONITOR_SILENT_MS) {
+            uint32_t arcs = tell_copies(m, copies);
+            s->said = true;
+            m->changed = true;
+            log_event_as(m->log, LOG_HEARD, s->excused ? LOG_INFO : LOG_WARNING,
+                         LOG_FIELDS({"node", s->node}, {"arcs_lacking", arcs}), "node %" PRIu32 " is unreachable%s%s",
+                         s->node,
+                         s->excused  ? " (in maintenance)"
+                         : s->closed ? " (it closed its connections; its process may have exited)"
+                                     : "",
+                         copies);
+        }
+    }
+}
+
+/* One reason, and one line: it is this machine that cannot be reached, or all others are down. */
+static void look_for_company(struct monitor *m, const struct monitor_view *v) {
+    struct silent_member *s, *next;
+    if (v->others < 2 || v->heard > 0 || v->leaves || m->company_ms == 0) {
+        m->company_ms = v->now_ms;
+        m->alone = false;
+    } else if (!m->alone && v->now_ms >= m->company_ms + MONITOR_ALONE_MS) {
+        m->alone = m->changed = true;
+        log_event(m->log, LOG_HEARD, LOG_FIELDS({"others", v->others}),
+                  "all %" PRIu32 " other nodes are unreachable; check that they are running and that this machine's "
+                  "network works. They may continue without this node",
+                  v->others);
+        HASH_ITER(hh, m->silent, s, next) {
+            s->said = true;
+        }
+    }
+}
+
+/* While something has no quorum each look counts: configurations may change, too. */
+static void look_for_quorums(struct monitor *m, const struct monitor_view *v) {
+    struct monitor_copies copies = {0};
+    char span[CLOCKS_SPAN_MAX];
+    if (v->leaves || (!m->changed && m->unled_ms == 0)) {
+        return;
+    }
+    m->changed = false;
+    m->count_copies(m->ctx, &copies);
+    bool unled = copies.unled > 0 || copies.root_unled;
+    if (unled && m->unled_ms == 0) {
+        m->unled_ms = v->now_ms;
+        log_event(m->log, LOG_QUORUM, LOG_FIELDS({"arcs", copies.unled}, {"root", copies.root_unled}),
+                  "%" PRIu32 " arcs%s have no quorum reachable from this node; their data cannot be read or written "
+                  "here until more of their nodes return",
+                  copies.unled, copies.root_unled ? " and the member table" : "");
+    } else if (!unled && m->unled_ms != 0) {
+        clocks_span((int64_t)(v->now_ms - m->unled_ms), span);
+        log_event_as(m->log, LOG_QUORUM, LOG_INFO, LOG_FIELDS({"lasted_ms", v->now_ms - m->unled_ms}),
+                     "quorum is restored everywhere after %s", span);
+        m->unled_ms = 0;
+    }
+}
+
+/* ---- repair ----------------------------------------------------------------------------------------------------- */
+
+/* It begins with the first chunk that came, as before that it may turn out that none is missing; and it is done when no
+ * more came since the last look. */
+static void look_at_repair(struct monitor *m, const struct monitor_view *v) {
+    bool whole = !v->lacking && v->chunks == m->repair.seen;
+    m->repair.seen = v->chunks;
+    m->repair.since_ms = m->repair.since_ms ? m->repair.since_ms : v->now_ms;
+    uint64_t chunks = v->chunks - m->repair.chunks, bytes = v->chunks_bytes - m->repair.bytes;
+    uint64_t ms = v->now_ms - m->repair.since_ms;
+    const struct log_field *fields = LOG_FIELDS({"chunks", chunks}, {"bytes", bytes}, {"took_ms", ms});
+    char span[CLOCKS_SPAN_MAX];
+    clocks_span((int64_t)ms, span);
+    if (chunks > 0 && whole) {
+        log_event(m->log, LOG_REPAIR, fields,
+                  "finished: this node has all its chunks; fetched %" PRIu64 " chunks, %" PRIu64 " MiB in %s", chunks,
+                  bytes >> 20, span);
+    } else if (chunks > 0 && v->lacking && m->repair.said_ms == 0) {
+        log_event(m->log, LOG_REPAIR, fields, "started: fetching missing chunks from other nodes");
+        m->repair.said_ms = v->now_ms;
+    } else if (chunks > 0 && v->now_ms >= m->repair.said_ms + MONITOR_PAUSE_MS) {
+        log_event(m->log, LOG_REPAIR, fields, "in progress: fetched %" PRIu64 " chunks, %" PRIu64 " MiB in %s", chunks,
+                  bytes >> 20, span);
+        m->repair.said_ms = v->now_ms;
+    }
+    if (whole) {
+        m->repair.since_ms = v->now_ms;
+        m->repair.said_ms = 0;
+        m->repair.chunks = v->chunks;
+        m->repair.bytes = v->chunks_bytes;
+    }
+}
+
+/* ---- what is said in numbers ------------------------------------------------------------------------------------ */
+
+/* Whether it is time for a line about what came and went since the last one. */
+static bool is_due(struct monitor_tally *t, uint64_t now_ms, uint64_t in, uint64_t out) {
+    if (t->due_ms == 0 && (in != t->in || out != t->out)) {
+        uint64_t soon = now_ms + MONITOR_GATHER_MS, later = t->said_ms + MONITOR_PAUSE_MS;
+        t->due_ms = t->said_ms == 0 || soon > later ? soon : later;
+    }
+    return t->due_ms != 0 && now_ms >= t->due_ms;
+}
+
+static void tally_said(struct monitor_tally *t, uint64_t now_ms, uint64_t in, uint64_t out) {
+    *t = (struct monitor_tally){.in = in, .out = out, .said_ms = now_ms};
+}
+
+void monitor_leader(struct monitor *m, bool leading) {
+    m->gained += leading;
+    m->lost += !leading;
+    CHECK(m->lost <= m->gained);
+}
+
+static void look_at_leaders(struct monitor *m, uint64_t now_ms) {
+    if (is_due(&m->leaders, now_ms, m->gained, m->lost)) {
+        uint64_t gained = m->gained - m->leaders.in, lost = m->lost - m->leaders.out, led = m->gained - m->lost;
+        log_event(m->log, LOG_LEADERS, LOG_FIELDS({"gained", gained}, {"lost", lost}, {"led", led}),
+                  "this node gained leadership of %" PRIu64 " groups and lost %" PRIu64 "; it now leads %" PRIu64
+                  " groups",
+                  gained, lost, led);
+        tally_said(&m->leaders, now_ms, m->gained, m->lost);
+    }
+}
+
+static void look_at_snapshots(struct monitor *m, const struct monitor_view *v) {
+    if (is_due(&m->snapshots, v->now_ms, v->taken, v->given)) {
+        uint64_t taken = v->taken - m->snapshots.in, given = v->given - m->snapshots.out;
+        log_event(m->log, LOG_SNAPSHOT, LOG_FIELDS({"taken", taken}, {"given", given}),
+                  "this node received %" PRIu64 " snapshots and sent %" PRIu64, taken, given);
+        tally_said(&m->snapshots, v->now_ms, v->taken, v->given);
+    }
+}
+
+static void look_at_failures(struct monitor *m, const struct monitor_view *v) {
+    uint64_t all = 0, most = 0;
+    int why = 0;
+    for (int i = 0; i < METRIC_RESULTS; i++) {
+        uint64_t more = v->failed[i] - m->failed[i];
+        all += more;
+        why = more > most ? -i : why;
+        most = more > most ? more : most;
+    }
+    if (is_due(&m->failures, v->now_ms, m->failures.in + all, 0)) {
+        log_event(m->log, LOG_USERS, LOG_FIELDS({"failed", all}),
+                  "%" PRIu64 " client requests failed at this node, %" PRIu64 " of them with: %s", all, most,
+                  err_text(why));
+        tally_said(&m->failures, v->now_ms, m->failures.in + all, 0);
+        memcpy(m->failed, v->failed, sizeof(m->failed));
+    }
+}
+
+void monitor_look(struct monitor *m, const struct monitor_view *v) {
+    look_for_company(m, v);
+    look_for_silent(m, v->now_ms);
+    look_for_quorums(m, v);
+    look_at_repair(m, v);
+    look_at_leaders(m, v->now_ms);
+    look_at_snapshots(m, v);
+    look_at_failures(m, v);
+}
+
+void monitor_release(struct monitor *m) {
+    struct silent_member *s, *next;
+    HASH_ITER(hh, m->silent, s, next) {
+        HASH_DEL(m->silent, s);
+        free(s);
+    }
+}

@@ -1,0 +1,547 @@
+/* The whole node: owns its parts and passes the ports' events to them. */
+#include "node/runtime/node.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/runtime/internal.h"
+#include "node/store/room.h"
+
+void node_tuning_default(struct node_tuning *out) {
+    *out = (struct node_tuning){
+        .groups = {.timing = {.heartbeat_ms = 150, .election_min_ms = 500, .election_max_ms = 1000, .promise_ms = 150},
+                   .compact_entries = 256,
+                   .compact_bytes = 64 * 1024,
+                   .log_bytes_max = 4 * 1024 * 1024,
+                   .logs_bytes_max = 64 * 1024 * 1024,
+                   .moves_max = 256,
+                   .snapshots_max = 6,
+                   .piece_bytes = MACHINE_PIECE_MAX,
+                   .apply_max = 512,
+                   .compare_ms = 24 * 3600 * 1000},
+        .chunks = {.sweep_every_ms = 600 * 1000,
+                   .grace_ms = 2000,
+                   .repair_items = 16384,
+                   .scrub_period_ms = (uint64_t)30 * 24 * 3600 * 1000,
+                   .page_rows = CHUNKS_PAGE_MAX},
+        .files = {.settle_ms = 3600 * 1000,
+                  .settle_every_ms = 60 * 1000,
+                  .past_every_ms = 60 * 1000,
+                  .put_window = 8,
+                  .list_chunks = COMMAND_CHUNKS_MAX,
+                  .gets_chunks = 24,
+                  .ref_dels = 64},
+        .spaces = {.page_rows = 500},
+        .members = {.out_after_ms = 10 * 60 * 1000,
+                    .join_after_ms = 3600 * 1000,
+                    .look_every_ms = 1000,
+                    .protocol_newest = PROTOCOL_NEWEST,
+                    .finalize_after_ms = 10 * 1000},
+        .service = {.intake_bytes = 8 * 1024 * 1024},
+        .unused_ms = PEERS_UNUSED_MS};
+}
+
+#define LEASE_PERCENT 80 /* of the time in which nobody votes for another */
+
+void node_tuning_lease(struct node_tuning *t) {
+    t->groups.timing.lease_ms = t->groups.timing.promise_ms * LEASE_PERCENT / 100;
+}
+
+/* ---- the ports' events ------------------------------------------------------------------------------------------ */
+
+static void on_wake(void *ctx) {
+    struct node *n = ctx;
+    if (n->state != NODE_STOPPED) {
+        timers_run(&n->timers, clock_now_ms(n->params.clock));
+        clock_wake_at(n->params.clock, timers_next(&n->timers));
+    }
+}
+
+static void on_arm(void *ctx, uint64_t at_ms) {
+    struct node *n = ctx;
+    if (n->state != NODE_STOPPED) {
+        clock_wake_at(n->params.clock, at_ms);
+    }
+}
+
+static const char *remedy_of(int disk_status) {
+    switch (disk_status) {
+    case ERR_NO_SPACE:
+        return "free some disk space";
+    case ERR_NO_FILES:
+        return "raise the open file limit (fs.file-max)";
+    case ERR_NOMEM:
+        return "give the node more memory";
+    case ERR_CORRUPT:
+        return "check the disk (readable data is kept)";
+    default:
+        return "repair the disk";
+    }
+}
+
+static void on_disk_failed(void *ctx, int status) {
+    struct node *n = ctx;
+    report_failed(&n->report, status,
+                  "the disk failed (%s), so the node stops acknowledging writes; %s and restart the node",
+                  err_text(status), remedy_of(status));
+}
+
+/* ---- events of the peers ---------------------------------------------------------------------------------------- */
+
+static void on_ping(void *ctx, uint32_t from, const struct peer_ping *ping) {
+    struct node *n = ctx;
+    roster_ping(n->roster, from, ping->epoch);
+}
+
+static void on_raft(void *ctx, uint32_t from, const uint8_t *frame, size_t size) {
+    struct node *n = ctx;
+    groups_raft(n->groups, from, frame, size);
+}
+
+static void on_routes(void *ctx, uint32_t from, const uint8_t *frame, size_t size) {
+    struct node *n = ctx;
+    groups_routes(n->groups, from, frame, size);
+}
+
+static void on_led(void *ctx, uint32_t from, const uint8_t *frame, size_t size) {
+    struct node *n = ctx;
+    groups_led(n->groups, from, frame, size);
+}
+
+static void on_lacks(void *ctx, uint32_t from, const uint8_t *frame, size_t size) {
+    struct node *n = ctx;
+    groups_lacks(n->groups, from, frame, size);
+}
+
+static void on_request(void *ctx, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
+    struct node *n = ctx;
+    if (n->state != NODE_RUNNING) {
+        peers_reply(call, ERR_BUSY, NULL, 0);
+        return;
+    }
+    if (!roster_request(n->roster, call, op, body, size) && !chunks_request(n->chunks, call, op, body, size)) {
+        groups_request(n->groups, call, op, body, size);
+    }
+}
+
+static void on_opened(void *ctx, uint32_t node) {
+    struct node *n = ctx;
+    groups_peer_opened(n->groups, node);
+}
+
+static void on_lost(void *ctx, uint32_t node) {
+    struct node *n = ctx;
+    groups_peer_lost(n->groups, node);
+}
+
+static void on_alive(void *ctx, uint32_t node) {
+    struct node *n = ctx;
+    monitor_heard(&n->monitor, node, clock_now_ms(n->params.clock));
+    groups_peer_alive(n->groups, node);
+}
+
+static void on_suspected(void *ctx, uint32_t node, uint64_t heard_ms) {
+    struct node *n = ctx;
+    look_at_silent(n, node, heard_ms, !peers_stayed(n->peers, node));
+    groups_peer_suspected(n->groups, node, heard_ms);
+}
+
+static void on_noted(void *ctx, uint32_t node) {
+    struct node *n = ctx;
+    roster_noted(n->roster, node);
+}
+
+static void on_doubted(void *ctx, uint32_t node, const struct peer_life *why) {
+    struct node *n = ctx;
+    roster_doubted(n->roster, node, why);
+}
+
+static void on_reborn(void *ctx, uint32_t node, const struct life *life) {
+    struct node *n = ctx;
+    (void)node;
+    (void)life;
+    roster_reborn(n->roster);
+}
+
+static void on_located(void *ctx, uint32_t node) {
+    struct node *n = ctx;
+    (void)node;
+    roster_located(n->roster);
+}
+
+static void on_retired(void *ctx, uint32_t group, uint64_t replica) {
+    const struct node *n = ctx;
+    log_event(n->params.log, LOG_REPLICA, LOG_FIELDS({"group", group}),
+              "group %u: replica %llu voted here, but its state is lost; its id is retired, and a new replica will be "
+              "built from other nodes",
+              (unsigned)group, (unsigned long long)replica);
+}
+
+static void on_farewell(void *ctx, uint32_t from, uint64_t epoch, const struct member *row) {
+    struct node *n = ctx;
+    roster_farewell(n->roster, from, epoch, row);
+}
+
+static bool on_make_ping(void *ctx, struct peer_ping *out) {
+    struct node *n = ctx;
+    uint64_t now = clock_now_ms(n->params.clock), looked_epoch = n->ping.epoch;
+    roster_describe(n->roster, &n->ping);
+    if (n->looked_ms == 0 || now - n->looked_ms >= NODE_HEALTH_MS || n->ping.epoch != looked_epoch) {
+        groups_health(n->groups, &n->ping.led, &n->ping.healthy, &n->ping.under);
+        groups_tell_needs(n->groups);
+        if (n->unvouched && n->state == NODE_RUNNING && !chunks_lacking(n->chunks, GROUPS_ROOT)) {
+            generation_vouch(n);
+        }
+        n->looked_ms = now;
+    }
+    *out = n->ping;
+    return !groups_disk_stuck(n->groups);
+}
+
+static void on_applied(void *ctx, uint32_t group, uint64_t index, const struct machine_effect *effects, size_t count) {
+    struct node *n = ctx;
+    chunks_applied(n->chunks, group, index, effects, count);
+    txns_applied(n->txns, group, effects, count);
+    files_applied(n->files, group, effects, count);
+    spaces_applied(n->spaces, group, effects, count);
+}
+
+static int on_renewed(void *ctx, uint32_t group, struct space_bytes leases) {
+    struct node *n = ctx;
+    return spaces_renewed(n->spaces, group, leases);
+}
+
+static void on_installed(void *ctx, uint32_t group, uint64_t index) {
+    struct node *n = ctx;
+    (void)index; /* what the audit finds counts as older than anything */
+    chunks_installed(n->chunks, group);
+}
+
+static void on_removed(void *ctx, uint32_t group) {
+    struct node *n = ctx;
+    chunks_removed(n->chunks, group);
+}
+
+static void on_leader(void *ctx, uint32_t group, bool leading) {
+    struct node *n = ctx;
+    monitor_leader(&n->monitor, leading);
+    txns_leader(n->txns, group, leading);
+    files_leader(n->files, group, leading);
+    spaces_leader(n->spaces, group, leading);
+    boot_check_ready(n);
+}
+
+static bool on_complete(void *ctx, uint32_t group, uint64_t index) {
+    struct node *n = ctx;
+    return chunks_complete(n->chunks, group, index);
+}
+
+static bool on_lacking(void *ctx, uint32_t group) {
+    struct node *n = ctx;
+    return chunks_lacking(n->chunks, group);
+}
+
+static bool on_busy(void *ctx) {
+    const struct node *n = ctx;
+    return files_busy(n->files);
+}
+
+static void on_root_changed(void *ctx) {
+    struct node *n = ctx;
+    roster_root_changed(n->roster);
+}
+
+static void on_table(void *ctx) {
+    boot_check_ready(ctx);
+    look_at_members(ctx);
+}
+
+static void on_requires(void *ctx, uint32_t protocol) {
+    struct node *n = ctx;
+    n->swarm.settings.protocol = protocol_to_field(protocol);
+}
+
+static void on_settled(void *ctx, const struct member *own) {
+    const struct node *n = ctx;
+    if (n->params.settled) {
+        n->params.settled(n->params.ctx, own);
+    }
+}
+
+static void on_change_committed(void *ctx) {
+    const struct node *n = ctx;
+    n->params.change_committed(n->params.ctx);
+}
+
+static void on_failed(void *ctx, int status, const char *what) {
+    struct node *n = ctx;
+    report_failed(&n->report, status, "%s: %s", what, err_text(status));
+}
+
+/* ---- life ------------------------------------------------------------------------------------------------------- */
+
+static int copy_text(char *out, size_t capacity, const char *text) {
+    size_t size = text ? strlen(text) : 0;
+    if (size >= capacity) {
+        return ERR_TOO_LARGE;
+    }
+    memcpy(out, text ? text : "", size + 1);
+    return 0;
+}
+
+static int copy_params(struct node *n, const struct node_params *params) {
+    n->params = *params;
+    n->report = (struct report){.failed = params->failed, .left = params->left, .ctx = params->ctx};
+    n->identity = *params->identity;
+    n->own = (struct member){.node = 1 /* any: the root group gives the number */,
+                             .state = MEMBER_UP,
+                             .capacity = params->capacity,
+                             .allowed = params->allowed};
+    n->watched = !params->advertise;
+    memcpy(n->own.id, n->identity.public_key, sizeof(n->own.id));
+    memcpy(n->own.dh, n->identity.dh_public, sizeof(n->own.dh));
+    if (params->join) {
+        n->ticket = *params->join;
+    } else if (params->begin == NODE_JOIN) {
+        return ERR_INVALID;
+    }
+    int rc = copy_text(n->listen, sizeof(n->listen), params->listen);
+    rc = rc ? rc : copy_text(n->own.addr, sizeof(n->own.addr), params->advertise);
+    rc = rc ? rc : copy_text(n->own.zone, sizeof(n->own.zone), params->zone);
+    bool named = params->name && params->name[0] != '\0';
+    rc = rc ? rc : copy_text(n->own.name, sizeof(n->own.name), named ? params->name : "node");
+    for (uint32_t i = 0; !rc && i < params->seed_count; i++) {
+        rc = i < PEERS_ADDRS ? copy_text(n->seeds[i], sizeof(n->seeds[i]), params->seeds[i]) : ERR_INVALID;
+    }
+    return rc ? rc : copy_text(n->local, sizeof(n->local), params->local);
+}
+
+/* A small node keeps short logs. */
+static void fit_logs(struct groups_tuning *t, uint64_t capacity) {
+    uint32_t logs = (uint32_t)room_logs(capacity);
+    t->logs_bytes_max = t->logs_bytes_max < logs ? t->logs_bytes_max : logs;
+    t->log_bytes_max = t->log_bytes_max < logs ? t->log_bytes_max : logs;
+}
+
+static int make_peers(struct node *n) {
+    const struct node_params *np = &n->params;
+    struct peers_params pp = {.net = np->net,
+                              .clock = np->clock,
+                              .random = np->random,
+                              .timers = &n->timers,
+                              .metrics = &n->metrics,
+                              .log = np->log,
+                              .identity = &n->identity,
+                              .aesgcm = np->aesgcm,
+                              .strangers_max = np->strangers_max,
+                              .unused_ms = np->tuning.unused_ms,
+                              .protocol_newest = np->tuning.members.protocol_newest,
+                              .events = {.ping = on_ping,
+                                         .raft = on_raft,
+                                         .routes = on_routes,
+                                         .led = on_led,
+                                         .lacks = on_lacks,
+                                         .request = on_request,
+                                         .opened = on_opened,
+                                         .lost = on_lost,
+                                         .alive = on_alive,
+                                         .suspected = on_suspected,
+                                         .noted = on_noted,
+                                         .doubted = on_doubted,
+                                         .reborn = on_reborn,
+                                         .located = on_located,
+                                         .farewell = on_farewell,
+                                         .make_ping = on_make_ping,
+                                         .ctx = n}};
+    return peers_new(&pp, &n->peers);
+}
+
+static int make_roster(struct node *n) {
+    const struct node_params *np = &n->params;
+    struct roster_params rp = {.clock = np->clock,
+                               .random = np->random,
+                               .timers = &n->timers,
+                               .disk = np->disk,
+                               .peers = n->peers,
+                               .groups = n->groups,
+                               .chunks = n->chunks,
+                               .log = np->log,
+                               .damage = &n->damage,
+                               .report = &n->report,
+                               .tuning = np->tuning.members,
+                               .admitted = boot_admitted,
+                               .requires = on_requires,
+                               .begun = boot_start,
+                               .changed = on_table,
+                               .settled = on_settled,
+                               .change = np->change,
+                               .change_committed = on_change_committed,
+                               .ctx = n};
+    return roster_new(&rp, &n->roster);
+}
+
+static int make_parts(struct node *n) {
+    const struct node_params *np = &n->params;
+    int rc = make_peers(n);
+    struct groups_params gp = {.clock = np->clock,
+                               .random = np->random,
+                               .timers = &n->timers,
+                               .disk = np->disk,
+                               .peers = n->peers,
+                               .log = np->log,
+                               .damage = &n->damage,
+                               .metrics = &n->metrics,
+                               .tuning = np->tuning.groups,
+                               .hooks = {.applied = on_applied,
+                                         .installed = on_installed,
+                                         .removed = on_removed,
+                                         .leader = on_leader,
+                                         .complete = on_complete,
+                                         .lacking = on_lacking,
+                                         .renewed = on_renewed,
+                                         .root_changed = on_root_changed,
+                                         .failed = on_failed,
+                                         .retired = on_retired,
+                                         .ctx = n}};
+    fit_logs(&gp.tuning, np->capacity);
+    rc = rc ? rc : groups_new(&gp, &n->groups);
+    struct chunks_params cp = {.clock = np->clock,
+                               .random = np->random,
+                               .timers = &n->timers,
+                               .disk = np->disk,
+                               .peers = n->peers,
+                               .groups = n->groups,
+                               .log = np->log,
+                               .damage = &n->damage,
+                               .metrics = &n->metrics,
+                               .tuning = np->tuning.chunks,
+                               .hooks = {.busy = on_busy, .judge = files_judge, .ctx = n}};
+    rc = rc ? rc : chunks_new(&cp, &n->chunks);
+    const struct txns_params tp = {
+        .clock = np->clock, .random = np->random, .timers = &n->timers, .groups = n->groups, .metrics = &n->metrics};
+    rc = rc ? rc : txns_new(&tp, &n->txns);
+    struct files_params fp = {.clock = np->clock,
+                              .random = np->random,
+                              .timers = &n->timers,
+                              .groups = n->groups,
+                              .chunks = n->chunks,
+                              .txns = n->txns,
+                              .tuning = np->tuning.files};
+    rc = rc ? rc : files_new(&fp, &n->files);
+    struct spaces_params sp = {
+        .tuning = np->tuning.spaces, .clock = np->clock, .timers = &n->timers, .groups = n->groups, .txns = n->txns};
+    rc = rc ? rc : spaces_new(&sp, &n->spaces);
+    return rc ? rc : make_roster(n);
+}
+
+static void listen_to_ports(struct node *n) {
+    clock_on_wake(n->params.clock, on_wake, n);
+    disk_on_failed(n->params.disk, on_disk_failed, n);
+}
+
+int node_new(const struct node_params *params, struct node **ret_node) {
+    struct node *n = calloc(1, sizeof(*n));
+    if (!n) {
+        return ERR_NOMEM;
+    }
+    timers_init(&n->timers, on_arm, n);
+    damage_init(&n->damage, params->log);
+    int rc = copy_params(n, params);
+    look_init(n);
+    handover_init(n);
+    rc = rc ? rc : make_parts(n);
+    if (rc) {
+        node_free(n);
+        return rc;
+    }
+    n->ping.incarnation = random_u64(params->random);
+    listen_to_ports(n);
+    boot_load(n);
+    *ret_node = n;
+    return 0;
+}
+
+void node_stop(struct node *n) {
+    n->state = NODE_STOPPED;
+    n->report.ended = true;
+    roster_stop(n->roster);
+    files_stop(n->files);
+    spaces_stop(n->spaces);
+    txns_stop(n->txns);
+    chunks_stop(n->chunks);
+    groups_stop(n->groups);
+    peers_stop(n->peers);
+    if (n->local_server) {
+        local_server_stop(n->local_server);
+    }
+    clock_wake_at(n->params.clock, UINT64_MAX);
+}
+
+void node_free(struct node *n) {
+    if (!n) {
+        return;
+    }
+    /* The parts own timers and stop some of them as they go: none may refer to one that is freed already. */
+    while (n->timers.count > 0) {
+        timer_stop(&n->timers, n->timers.heap[0]);
+    }
+    local_server_free(n->local_server);
+    service_free(n->service);
+    roster_free(n->roster);
+    files_free(n->files);
+    spaces_free(n->spaces);
+    txns_free(n->txns);
+    chunks_free(n->chunks);
+    groups_free(n->groups);
+    peers_free(n->peers);
+    identity_release(&n->identity);
+    ticket_release(&n->ticket);
+    timers_release(&n->timers);
+    monitor_release(&n->monitor);
+    free(n);
+}
+
+struct groups *node_groups(const struct node *n) {
+    return n->groups;
+}
+
+const struct files *node_files(const struct node *n) {
+    return n->files;
+}
+
+const struct members *node_members(const struct node *n) {
+    return roster_members(n->roster);
+}
+
+const struct node_versions *node_versions(const struct node *n) {
+    return roster_versions(n->roster);
+}
+
+uint32_t node_protocol_required(const struct node *n) {
+    return protocol_from_field(n->swarm.settings.protocol);
+}
+
+struct peers *node_peers(struct node *n) {
+    return n->peers;
+}
+
+struct damage_count node_damage(const struct node *n) {
+    return damage_total(&n->damage);
+}
+
+const struct metrics *node_metrics(struct node *n) {
+    measure(n);
+    return &n->metrics;
+}
+
+uint32_t node_self(const struct node *n) {
+    return n->swarm.self;
+}
+
+void node_invariant(const struct node *n) {
+    if (n->state == NODE_RUNNING) {
+        groups_invariant(n->groups);
+    }
+}

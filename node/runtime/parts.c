@@ -1,0 +1,162 @@
+#include "node/runtime/parts.h"
+
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/digest.h"
+
+const char *parts_key_name(enum parts_key key) {
+    static const char *const names[PARTS_KEYS] = {[PARTS_KEY_FOUNDING] = "identity.founding",
+                                                  [PARTS_KEY_JOINING] = "identity.joining",
+                                                  [PARTS_KEY_WHOLE] = "identity"};
+    CHECK(key < PARTS_KEYS);
+    return names[key];
+}
+
+const char *parts_env_name(enum disk_env env) {
+    static const char *const names[DISK_ENVS] = {[DISK_LOG] = "log", [DISK_META] = "meta", [DISK_CHUNKS] = "chunks"};
+    CHECK(env < DISK_ENVS);
+    return names[env];
+}
+
+static enum parts_verdict judge_keyless(const struct parts *seen, enum parts_aim aim) {
+    if (seen->env[DISK_LOG] || seen->env[DISK_META] || seen->env[DISK_CHUNKS]) {
+        return PARTS_NO_KEY;
+    }
+    return aim == PARTS_START ? PARTS_NOTHING : PARTS_MAKE;
+}
+
+static enum parts_verdict judge_joining(const struct parts *seen, enum parts_aim aim) {
+    if (aim == PARTS_START) {
+        return PARTS_UNJOINED;
+    }
+    if (aim == PARTS_FOUND) {
+        return PARTS_TAKEN;
+    }
+    return seen->env[DISK_LOG] && seen->env[DISK_META] && seen->env[DISK_CHUNKS] ? PARTS_OPEN : PARTS_REMAKE;
+}
+
+static enum parts_verdict judge_whole(const struct parts *seen, enum parts_aim aim) {
+    if (aim == PARTS_FOUND) {
+        return PARTS_TAKEN;
+    }
+    return seen->env[DISK_LOG] && seen->env[DISK_META] ? PARTS_OPEN : PARTS_LACKING;
+}
+
+enum parts_verdict parts_judge(const struct parts *seen, enum parts_aim aim) {
+    CHECK(aim < PARTS_AIMS);
+    switch (seen->key) {
+    case PARTS_KEY_NONE:
+        return judge_keyless(seen, aim);
+    case PARTS_KEY_FOUNDING:
+        return aim == PARTS_START ? PARTS_UNFOUNDED : PARTS_REMAKE;
+    case PARTS_KEY_JOINING:
+        return judge_joining(seen, aim);
+    default:
+        CHECK(seen->key == PARTS_KEY_WHOLE);
+        return judge_whole(seen, aim);
+    }
+}
+
+/* ---- what the environments say of themselves -------------------------------------------------------------------- */
+
+#define ID_SHOWN 6 /* bytes */
+
+static enum parts_fit __attribute__((format(printf, 2, 3))) misfit(char why[PARTS_WHY_MAX], const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(why, PARTS_WHY_MAX, format, args);
+    va_end(args);
+    return PARTS_MISFIT;
+}
+
+static bool same_id(const uint8_t a[32], const uint8_t b[32]) {
+    return memcmp(a, b, 32) == 0;
+}
+
+/* Two against one: what differs from the other two is the one that does not belong. */
+static enum parts_fit judge_owner(const struct part_row rows[DISK_ENVS], const uint8_t id[32],
+                                  char why[PARTS_WHY_MAX]) {
+    const struct part_row *log = &rows[DISK_LOG], *meta = &rows[DISK_META];
+    char ours[HEX_SIZE(ID_SHOWN)], theirs[HEX_SIZE(ID_SHOWN)];
+    bool log_ours = same_id(log->id, id), meta_ours = same_id(meta->id, id);
+    if (log_ours && meta_ours) {
+        return PARTS_FIT;
+    }
+    hex_encode(id, ID_SHOWN, ours);
+    hex_encode(log_ours ? meta->id : log->id, ID_SHOWN, theirs);
+    if (!log_ours && !meta_ours) {
+        return misfit(why,
+                      "the file 'identity' is the key of node %s, but log/ and meta/ belong to another node (log/: "
+                      "%s); restore the matching key file",
+                      ours, theirs);
+    }
+    return misfit(why, "%s belongs to node %s, but 'identity' and %s belong to node %s; restore the matching %s",
+                  log_ours ? "meta/" : "log/", theirs, log_ours ? "log/" : "meta/", ours, log_ours ? "meta/" : "log/");
+}
+
+static bool goes_with_log(const struct part_row *log, uint64_t generation) {
+    return generation == log->generation || (log->turn != 0 && generation == log->turn);
+}
+
+static enum parts_fit judge_generation(const struct part_row rows[DISK_ENVS], char why[PARTS_WHY_MAX]) {
+    const struct part_row *log = &rows[DISK_LOG], *meta = &rows[DISK_META], *chunks = &rows[DISK_CHUNKS];
+    if (goes_with_log(log, meta->generation)) {
+        return PARTS_FIT;
+    }
+    bool log_known = chunks->found && goes_with_log(log, chunks->generation);
+    bool meta_known = chunks->found && chunks->generation == meta->generation;
+    const char *foreign = log_known ? "meta/" : meta_known ? "log/" : NULL;
+    if (foreign) {
+        return misfit(why,
+                      "%s is from another copy of this directory; restore the matching one, or all parts of one copy",
+                      foreign);
+    }
+    return misfit(why, "log/ and meta/ are from different copies of this directory; restore all parts of one copy");
+}
+
+/* Of the same start, or of two that follow each other, where the later one did not get to both. */
+static bool agree(const struct part_row *earlier, const struct part_row *later) {
+    return earlier->found && later->found &&
+           (earlier->generation == later->generation || earlier->generation == later->turn);
+}
+
+void parts_without_log(struct part_row rows[DISK_ENVS]) {
+    struct part_row *log = &rows[DISK_LOG];
+    const struct part_row *meta = &rows[DISK_META], *chunks = &rows[DISK_CHUNKS];
+    if (!log->found || !meta->found) {
+        return;
+    }
+    if (agree(chunks, meta)) {
+        log->generation = chunks->generation;
+        log->turn = meta->generation;
+    } else if (agree(meta, chunks)) {
+        log->generation = meta->generation;
+        log->turn = chunks->generation;
+    } else if (!goes_with_log(log, meta->generation) && !(chunks->found && goes_with_log(log, chunks->generation))) {
+        log->generation = meta->generation;
+        log->turn = 0;
+    }
+}
+
+enum parts_fit parts_belong(const struct part_row rows[DISK_ENVS], const uint8_t id[32], char why[PARTS_WHY_MAX]) {
+    const struct part_row *log = &rows[DISK_LOG], *meta = &rows[DISK_META], *chunks = &rows[DISK_CHUNKS];
+    if (!log->found || !meta->found) {
+        return misfit(
+            why, "%s/ holds no node data; restore the original, or join again with an empty directory and a new ticket",
+            log->found ? "meta" : "log");
+    }
+    enum parts_fit fit = judge_owner(rows, id, why);
+    fit = fit == PARTS_FIT ? judge_generation(rows, why) : fit;
+    if (fit == PARTS_MISFIT) {
+        return fit;
+    }
+    if (chunks->found && !same_id(chunks->id, id)) {
+        return misfit(why, "chunks/ belongs to another node; restore the original, or remove it so that this node "
+                           "fetches its chunks from other nodes");
+    }
+    return chunks->found && goes_with_log(log, chunks->generation) ? PARTS_FIT : PARTS_FIT_CHUNKLESS;
+}

@@ -1,0 +1,219 @@
+#include "node/runtime/rescue.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/base/container.h"
+#include "node/groups/stopped.h"
+#include "node/runtime/internal.h"
+#include "node/swarm/stored.h"
+
+struct rescue {
+    struct disk_op op;
+    struct rescue_params params;
+    bool stopped;
+    struct swarm_row row;
+    struct stored *stored;
+    struct groups_row *groups; /* all of them */
+    struct rescue_row alone;   /* being written */
+};
+
+static void tell(struct rescue *r, int status) {
+    if (!r->stopped) {
+        r->params.done(r->params.ctx, status);
+    }
+}
+
+static void on_disk_failed(void *ctx, int status) {
+    struct rescue *r = ctx;
+    tell(r, status);
+    r->stopped = true;
+}
+
+/* ---- read -------------------------------------------------------------------------------------------------------- */
+
+static void groups_known(void *ctx, int status, const struct groups_row *rows, uint32_t count) {
+    struct rescue *r = ctx;
+    if (!status) {
+        r->groups = malloc(count * sizeof(*rows));
+        status = r->groups ? 0 : ERR_NOMEM;
+    }
+    if (!status) {
+        memcpy(r->groups, rows, count * sizeof(*rows));
+    }
+    tell(r, status);
+}
+
+static int read_run(struct txn *t, struct disk_op *op) {
+    struct rescue *r = CONTAINER(op, struct rescue, op);
+    int rc = swarm_row_get(t, &r->row);
+    return rc ? rc : stored_load(t, r->stored);
+}
+
+static void read_done(struct disk_op *op, int status) {
+    struct rescue *r = CONTAINER(op, struct rescue, op);
+    int rc = status || r->stopped ? status : groups_survey(r->params.disk, r->row.settings.bits, groups_known, r);
+    if (rc) {
+        tell(r, rc);
+    }
+}
+
+int rescue_new(const struct rescue_params *params, struct rescue **ret_rescue) {
+    CHECK(params->done && params->disk);
+    struct rescue *r = calloc(1, sizeof(*r));
+    if (!r || stored_new(params->disk, &r->stored)) {
+        free(r);
+        return ERR_NOMEM;
+    }
+    r->params = *params;
+    r->op = (struct disk_op){.run = read_run, .done = read_done};
+    disk_on_failed(params->disk, on_disk_failed, r);
+    disk_read(params->disk, DISK_LOG, &r->op);
+    *ret_rescue = r;
+    return 0;
+}
+
+void rescue_stop(struct rescue *r) {
+    r->stopped = true;
+}
+
+void rescue_free(struct rescue *r) {
+    if (r) {
+        stored_free(r->stored);
+        free(r->groups);
+        free(r);
+    }
+}
+
+/* ---- shown ------------------------------------------------------------------------------------------------------- */
+
+void rescue_swarm(const struct rescue *r, struct rescue_swarm *out) {
+    *out = (struct rescue_swarm){
+        .self = r->row.self, .arcs = 1u << r->row.settings.bits, .replicas = r->row.settings.replicas};
+    memcpy(out->id, r->row.settings.swarm, sizeof(out->id));
+}
+
+const struct members *rescue_members(const struct rescue *r) {
+    return stored_members(r->stored);
+}
+
+const struct whereabouts *rescue_place(const struct rescue *r, uint32_t node) {
+    return stored_place(r->stored, node);
+}
+
+bool rescue_votes(const struct rescue *r, uint32_t node) {
+    const struct raft_replica *row = raft_config_find_node(&r->groups[GROUPS_ROOT].config, node);
+    return row && (row->flags & (RAFT_VOTER | RAFT_VOTER_OLD));
+}
+
+/* ---- changed ----------------------------------------------------------------------------------------------------- */
+
+int rescue_seek(struct rescue *r, uint32_t node, const char *addr) {
+    const struct member *row = members_find(rescue_members(r), node);
+    if (!row || row->state == MEMBER_GONE || node == r->row.self) {
+        return ERR_NOT_FOUND;
+    }
+    stored_set_place(r->stored, node, addr);
+    return 0;
+}
+
+static int write_run(struct txn *t, struct disk_op *op) {
+    return stored_put_places(t, CONTAINER(op, struct rescue, op)->stored);
+}
+
+static void write_done(struct disk_op *op, int status) {
+    tell(CONTAINER(op, struct rescue, op), status);
+}
+
+void rescue_write(struct rescue *r) {
+    r->op = (struct disk_op){.run = write_run, .done = write_done};
+    disk_write(r->params.disk, DISK_LOG, &r->op);
+}
+
+/* ---- alone ------------------------------------------------------------------------------------------------------- */
+
+bool rescue_has_arc(const struct rescue *r, uint32_t arc) {
+    CHECK(arc < 1u << r->row.settings.bits);
+    return r->groups[arc + 1].replica != 0;
+}
+
+/* The highest number that is known here to have been given out. */
+static uint32_t last_node(const struct rescue *r) {
+    const struct members *members = rescue_members(r);
+    size_t count = members_count(members);
+    uint32_t last = count > 0 ? members_at(members, count - 1)->node : r->row.self;
+    for (uint32_t group = 0; group <= 1u << r->row.settings.bits; group++) {
+        const struct raft_config *c = &r->groups[group].config;
+        for (uint32_t i = 0; i < c->count; i++) {
+            last = c->replicas[i].node > last ? c->replicas[i].node : last;
+        }
+    }
+    return last;
+}
+
+void rescue_loss(const struct rescue *r, struct rescue_loss *out) {
+    const struct members *members = rescue_members(r);
+    *out = (struct rescue_loss){0};
+    for (size_t i = 0; i < members_count(members); i++) {
+        const struct member *row = members_at(members, i);
+        out->others += row->state != MEMBER_GONE && row->node != r->row.self;
+    }
+    out->stateless = r->groups[GROUPS_ROOT].stateless;
+    out->root_last = r->groups[GROUPS_ROOT].last;
+    for (uint32_t arc = 0; arc < 1u << r->row.settings.bits; arc++) {
+        const struct groups_row *g = &r->groups[arc + 1];
+        if (!rescue_has_arc(r, arc)) {
+            out->arcs++;
+            continue;
+        }
+        out->stateless += g->stateless;
+        out->newest_ms = g->wall_ms > out->newest_ms ? g->wall_ms : out->newest_ms;
+        out->arc_lasts[0] = out->arc_lasts[0] == 0 || g->last < out->arc_lasts[0] ? g->last : out->arc_lasts[0];
+        out->arc_lasts[1] = g->last > out->arc_lasts[1] ? g->last : out->arc_lasts[1];
+    }
+}
+
+/* One transaction: before it the node is what it was, and after it the next start does the rest. */
+static int alone_run(struct txn *t, struct disk_op *op) {
+    const struct rescue *r = CONTAINER(op, struct rescue, op);
+    int rc = swarm_row_put(t, &r->row);
+    rc = rc ? rc : stored_put_only(t, r->stored, r->row.self);
+    rc = rc ? rc : groups_replace_logs(t, r->row.settings.bits, r->row.self, r->groups);
+    return rc ? rc : rescue_row_put(t, &r->alone);
+}
+
+static int empty_run(struct txn *t, struct disk_op *op) {
+    const struct rescue *r = CONTAINER(op, struct rescue, op);
+    return groups_replace_state(t, r->row.settings.bits, r->row.self, r->groups);
+}
+
+/* A state without a log is that of a replica which was removed: were this the last that is done, the next start would
+ * clear it away. */
+static void emptied(struct disk_op *op, int status) {
+    struct rescue *r = CONTAINER(op, struct rescue, op);
+    if (status || r->stopped) {
+        tell(r, status);
+        return;
+    }
+    r->op = (struct disk_op){.run = alone_run, .done = write_done};
+    disk_write(r->params.disk, DISK_LOG, &r->op);
+}
+
+int rescue_alone(struct rescue *r) {
+    const struct members *members = rescue_members(r);
+    const struct member *self = members_find(members, r->row.self);
+    struct rescue_loss loss;
+    rescue_loss(r, &loss);
+    if (!self || self->state == MEMBER_GONE || loss.others == 0) {
+        return ERR_REFUSED;
+    }
+    if (loss.stateless > 0) {
+        return ERR_DAMAGED; /* nobody would be left to give it back */
+    }
+    r->alone = (struct rescue_row){.others = loss.others, .arcs = loss.arcs, .next_node = last_node(r) + 1};
+    memcpy(r->alone.swarm, r->row.settings.swarm, sizeof(r->alone.swarm));
+    random_fill(r->params.random, r->row.settings.swarm, sizeof(r->row.settings.swarm));
+    r->op = (struct disk_op){.run = empty_run, .done = emptied};
+    disk_write(r->params.disk, DISK_META, &r->op);
+    return 0;
+}
