@@ -7,18 +7,22 @@
 #include <stdint.h>
 
 #define PROTOCOL_BASE 6 /* release 361ed56, which has no version fields */
-#define PROTOCOL_NEWEST 7
+#define PROTOCOL_NEWEST 8
 #define PROTOCOL_RELEASE_SIZE 32 /* of a release name such as "0.2.0", with its terminator */
 
 /* Versions of the local socket's protocol. A client that sends no HELLO gets the base version. */
 #define SOCKET_PROTOCOL_BASE 1
-#define SOCKET_PROTOCOL_NEWEST 2
+#define SOCKET_PROTOCOL_NEWEST 3
 
 /* X(id, first protocol version, name in error messages). A feature stays off until the swarm's active version reaches
  * its row (I16). */
 #define FEATURES(X)                                        \
     X(VERSION_CHECKS, 7, "checking the versions of peers") \
-    X(PAST_TIMES, 7, "reading files as of a past time")
+    X(PAST_TIMES, 7, "reading files as of a past time")    \
+    X(RELAYS, 8, "relaying between nodes behind NAT")      \
+    X(HOSTS, 8, "placement by host")                       \
+    X(REPLICA_COUNT, 8, "changing the replica count")      \
+    X(REMOTE_CLIENTS, 8, "remote access")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,
