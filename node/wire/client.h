@@ -1,5 +1,5 @@
 /* What local programs and a node say to each other over the Unix socket: frames of one CBOR array, [kind, fields...].
- * One request at a time per connection; several in turn. */
+ * A connection carries one request at a time, unless the client switches it to multiplexing (multiplex.h). */
 #ifndef SHOAL_CLIENT_H
 #define SHOAL_CLIENT_H
 
@@ -15,6 +15,7 @@
 #include "node/wire/attributes.h"
 #include "node/wire/bucket.h"
 #include "node/wire/frame.h"
+#include "node/wire/multiplex.h"
 #include "node/wire/protocol.h"
 #include "node/wire/scrubbed.h"
 #include "node/wire/space.h"
@@ -78,7 +79,14 @@
     X(UPGRADE, UPGRADE_REPLY, "shows, holds, resumes or finalizes an upgrade")                                        \
     X(UPGRADE_REPLY, NOTHING, "the versions of the responding node, and a row for each member")                       \
     X(LS_TIMES, TIMES_LIST, "as LS, and kept versions have the time at which they ended")                             \
-    X(TIMES_LIST, NOTHING, "as LIST; ended_ms is 0 for a current version")
+    X(TIMES_LIST, NOTHING, "as LIST; ended_ms is 0 for a current version")                                            \
+    X(MULTIPLEX, RESULT, "switches the connection to many requests at a time (multiplex.h)")                          \
+    X(OPEN, NOTHING, "begins a request and selects it")                                                               \
+    X(SELECT, NOTHING, "the following frames belong to this request")                                                 \
+    X(CANCEL, NOTHING, "the client abandons a request")                                                               \
+    X(CREDIT, NOTHING, "the receiver may send this many more bytes of a request")                                     \
+    X(PING, NOTHING, "the client checks that the node is alive")                                                      \
+    X(PONG, NOTHING, "the response to PING; a node that has stopped reading also sends it by itself")
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, answer, about) CLIENT_##id,
@@ -292,6 +300,14 @@ struct client_message {
         struct {
             uint8_t action; /* enum client_upgrade_action */
         } upgrade;
+        struct {
+            uint8_t session[MULTIPLEX_SESSION_SIZE]; /* random; the same on all connections of a client */
+        } multiplex;
+        struct multiplex_open open;
+        struct {
+            uint64_t id;
+            uint64_t bytes;      /* CREDIT */
+        } control;               /* SELECT, CANCEL, CREDIT */
         struct client_text text; /* at most CLIENT_TEXT_MAX */
         struct {
             int status;                 /* of errors.h */
@@ -368,5 +384,7 @@ struct client_text client_text_of(const char *text);
 const struct schema *client_schema(enum client_kind kind);
 const char *client_kind_name(enum client_kind kind);
 enum client_kind client_answer(enum client_kind question); /* NOTHING: it is none */
+/* Whether a node applies this request at most once for each key (multiplex.h). */
+bool client_kind_is_keyed(enum client_kind kind);
 
 #endif

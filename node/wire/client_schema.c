@@ -257,6 +257,15 @@ static const struct field member_versions_fields[] = {
     F_STRUCT(struct client_member_versions, versions, node_versions_schema)};
 static const struct schema member_versions_schema = {SCHEMA(struct client_member_versions, member_versions_fields)};
 
+/* ---- multiplexing ----------------------------------------------------------------------------------------------- */
+
+static const struct field multiplex_fields[] = {F_FIXED(message, u.multiplex.session)};
+static const struct field open_fields[] = {F_NONZERO(message, u.open.id), F_UINT(message, u.open.window),
+                                           F_UINT(message, u.open.key), F_UINT(message, u.open.floor),
+                                           F_BOOL(message, u.open.retry)};
+static const struct field select_fields[] = {F_NONZERO(message, u.control.id)};
+static const struct field credit_fields[] = {F_NONZERO(message, u.control.id), F_UINT(message, u.control.bytes)};
+
 /* ---- all of them ------------------------------------------------------------------------------------------------ */
 
 static const struct schema schemas[CLIENT_KINDS] = {
@@ -302,6 +311,13 @@ static const struct schema schemas[CLIENT_KINDS] = {
     [CLIENT_METRICS] = {0},
     [CLIENT_PEERS] = {SCHEMA(message, peers_fields)},
     [CLIENT_PEERS_REPLY] = {SCHEMA(message, list_fields), .rows = &peer_schema, .rows_max = CLIENT_LIST_MAX},
+    [CLIENT_MULTIPLEX] = {SCHEMA(message, multiplex_fields)},
+    [CLIENT_OPEN] = {SCHEMA(message, open_fields)},
+    [CLIENT_SELECT] = {SCHEMA(message, select_fields)},
+    [CLIENT_CANCEL] = {SCHEMA(message, select_fields)},
+    [CLIENT_CREDIT] = {SCHEMA(message, credit_fields)},
+    [CLIENT_PING] = {0},
+    [CLIENT_PONG] = {0},
     [CLIENT_HELLO] = {SCHEMA(message, hello_fields)},
     [CLIENT_HELLO_REPLY] = {SCHEMA(message, hello_reply_fields)},
     [CLIENT_UPGRADE] = {SCHEMA(message, upgrade_fields)},
@@ -332,6 +348,10 @@ enum client_kind client_answer(enum client_kind question) {
     };
     CHECK(question < CLIENT_KINDS);
     return answers[question];
+}
+
+bool client_kind_is_keyed(enum client_kind kind) {
+    return kind == CLIENT_PUT || kind == CLIENT_RM || kind == CLIENT_RESTORE || kind == CLIENT_TRANSACT;
 }
 
 static size_t begin(const struct client_message *m, struct buf *out) {

@@ -1,0 +1,37 @@
+/* Many requests on one connection (socket protocol 3). The messages are in client.h.
+ *
+ * The client sends MULTIPLEX as its first request. After the successful RESULT, each direction of the connection has a
+ * selected request, and every ordinary frame belongs to it. The frames of one request are the same as on a connection
+ * that carries nothing else.
+ *
+ *   client  OPEN 1, PUT, DATA,  OPEN 2, STAT,                          SELECT 1, DATA, END
+ *   node                                     SELECT 2, STAT_REPLY, CREDIT 1,                 SELECT 1, RESULT
+ *
+ * OPEN begins a request and selects it. Ids rise from 1 on each connection. A request ends with its last response or
+ * with CANCEL, which has no response. Both sides discard the frames of a request that has ended.
+ *
+ * Each request has its own credit in each direction, so a stalled request delays no other one:
+ * - The client may send MULTIPLEX_INITIAL_CREDIT bytes of DATA content, plus those that CREDIT has granted.
+ * - The node may send the `window` of OPEN, plus the bytes that CREDIT has granted. It counts the encoded size of every
+ *   response frame. It may finish the chunk or message that uses up the credit, and may always send the last response.
+ *
+ * A request with a `key` is applied at most once in its session, through whichever nodes it is sent (I5).
+ * client_kind_is_keyed() lists the requests for which nodes guarantee that. */
+#ifndef SHOAL_MULTIPLEX_H
+#define SHOAL_MULTIPLEX_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define MULTIPLEX_SESSION_SIZE 16
+#define MULTIPLEX_INITIAL_CREDIT ((uint64_t)40 * 1024) /* an inline file needs no round trip for credit */
+
+struct multiplex_open {
+    uint64_t id;
+    uint64_t window; /* the initial credit for responses */
+    uint64_t key;    /* rises within the session, and is the same in a retry; 0: the client will not retry */
+    uint64_t floor;  /* the client will not retry any key below this one */
+    bool retry;      /* an earlier attempt with this key may have been applied */
+};
+
+#endif
