@@ -165,7 +165,9 @@ struct peer_farewell {
     X(REPLICA_DIGEST, replica_request, bytes,                                                                         \
       "the digest of the replica's state at that index; BUSY: not computed yet")                                      \
     X(REPLICA_DIFFERS, replica_request, nothing, "from the leader: the replica's state differs from the others")      \
-    X(RELAY, relay, bytes, "forwards a request to a member that the sender cannot reach, and returns its response")
+    X(RELAY, relay, bytes, "forwards a request to a member that the sender cannot reach, and returns its response")   \
+    X(TABLE_PROOF, proof_request, table_proof,                                                                        \
+      "the signed member table and its signers' endorsements; also sent to and by nodes whose key is unknown")
 
 enum peer_op {
 #define PEER_OP_ENUM(id, asks, answers, about) OP_##id,
@@ -284,6 +286,21 @@ struct census {
 struct members_request {
     uint64_t since_epoch;
 };
+/* See node/swarm/endorsements.c. */
+struct proof_request {
+    uint64_t epoch; /* of the client's table */
+    uint32_t after; /* requests the endorsements of the members with higher numbers */
+};
+#define PROOF_SIGNATURE_SIZE (8 + IDENTITY_SIGNATURE_SIZE) /* subject (4; 0: the table), signer (4), signature */
+#define PROOF_SIGNATURES_MAX 1024
+struct table_proof {
+    uint64_t epoch;
+    uint32_t through;     /* the last member whose endorsements are included */
+    const uint8_t *table; /* members_delta since 0; empty unless it is newer than the client's */
+    size_t table_size;
+    const uint8_t *signatures; /* endorsements in rising order of their subjects, then the table's signatures */
+    size_t signatures_size;
+};
 struct census_request {
     uint32_t node; /* about whom */
 };
@@ -306,6 +323,8 @@ struct census_request {
     X(members_request, struct members_request) \
     X(census_request, struct census_request)   \
     X(census, struct census)                   \
+    X(proof_request, struct proof_request)     \
+    X(table_proof, struct table_proof)         \
     X(node_versions, struct node_versions)     \
     X(member_row, struct member)
 /* The same for whole frames: X(id, function, type), function_frame. */

@@ -241,6 +241,21 @@ static const struct field delta_fields[] = {F_UINT(struct members_delta, epoch),
 const struct schema members_delta_schema = {SCHEMA(struct members_delta, delta_fields), .rows = &numbered_schema,
                                             .rows_max = MEMBERS_MAX};
 
+static const struct field proof_request_fields[] = {F_UINT(struct proof_request, epoch),
+                                                    F_UINT(struct proof_request, after)};
+const struct schema proof_request_schema = {SCHEMA(struct proof_request, proof_request_fields)};
+
+static bool proof_valid(const void *value) {
+    return ((const struct table_proof *)value)->signatures_size % PROOF_SIGNATURE_SIZE == 0;
+}
+
+#define PROOF_SIGNATURES_BYTES_MAX ((size_t)PROOF_SIGNATURES_MAX * PROOF_SIGNATURE_SIZE)
+static const struct field proof_fields[] = {
+    F_UINT(struct table_proof, epoch), F_UINT(struct table_proof, through),
+    F_BYTES(struct table_proof, table, table_size, PEER_BODY_MAX),
+    F_BYTES(struct table_proof, signatures, signatures_size, PROOF_SIGNATURES_BYTES_MAX)};
+const struct schema table_proof_schema = {SCHEMA(struct table_proof, proof_fields), .valid = proof_valid};
+
 /* ---- census ----------------------------------------------------------------------------------------------------- */
 
 static const struct field census_request_fields[] = {F_NONZERO(struct census_request, node)};

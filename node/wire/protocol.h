@@ -22,6 +22,7 @@
     X(RELAYS, 8, "relaying between nodes behind NAT")      \
     X(HOSTS, 8, "placement by host")                       \
     X(REPLICA_COUNT, 8, "changing the replica count")      \
+    X(TABLE_PROOFS, 8, "signed member tables")             \
     X(REMOTE_CLIENTS, 8, "remote access")
 
 enum feature {

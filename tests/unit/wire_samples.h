@@ -342,6 +342,16 @@ static inline void sample_versions(struct samples *s) {
     sample_done(s, "peer", "join-reply", "versioned", 0);
 }
 
+static inline void sample_proof(struct samples *s) {
+    const uint8_t signature[PROOF_SIGNATURE_SIZE] = {0, 0, 0, 4, 0, 0, 0, 1, 0xee};
+    const struct table_proof proof = {
+        .epoch = 7, .through = 4, .signatures = signature, .signatures_size = sizeof(signature)};
+    proof_request_encode(&(const struct proof_request){.epoch = 7, .after = 3}, &s->buf);
+    sample_done(s, "peer", "proof-request", "usual", 0);
+    table_proof_encode(&proof, &s->buf);
+    sample_done(s, "peer", "table-proof", "usual", 0);
+}
+
 static inline void sample_census(struct samples *s) {
     struct census census = {.epoch = 7, .heard = true, .named = 300, .stuck = 2, .stranded = 3, .listed = 2};
     census.groups[0] = 1;
@@ -443,6 +453,7 @@ static inline void samples_each(sample_sink *sink, void *ctx) {
     sample_group_bodies(&s);
     sample_members(&s);
     sample_census(&s);
+    sample_proof(&s);
     sample_versions(&s);
     sample_lacks(&s);
     sample_raft(&s);
