@@ -22,7 +22,9 @@ enum { OPTION_JSON = 256, OPTION_ALL, OPTION_WATCH };
 #define STATUS_BYTES_MAX (2 * FRAME_MAX)
 
 struct status_run {
+    const char *dir;
     bool json, all, watch;
+    bool is_old_node; /* it has no STATUS_DETAILS */
     struct local local;
     struct interrupt interrupt;
     struct screen screen;
@@ -42,7 +44,35 @@ static int status_read_members(struct local *l, struct rows_reader *rows, struct
     return rc == ERR_NOT_FOUND ? 0 : local_broken(l);
 }
 
-static int status_ask(struct local *l, struct swarm_answer *a) {
+/* Release 0.2.0 refuses the request, and release 361ed56 closes the connection. */
+static int status_read_facts(struct status_run *s, struct facts *out) {
+    struct local *l = &s->local;
+    struct client_message reply;
+    struct rows_reader rows;
+    struct fact fact;
+    int rc = local_send(l, &(struct client_message){.kind = CLIENT_STATUS_DETAILS});
+    rc = rc < 0 ? rc : local_expect(l, CLIENT_STATUS_DETAILS_REPLY, &reply, &rows);
+    s->is_old_node = rc == ERR_VERSION || rc == ERR_CLOSED;
+    if (rc == ERR_CLOSED) {
+        local_close(l);
+        return local_open(l, command_status.name, s->dir, s->interrupt.fd);
+    }
+    if (rc != 0) {
+        return s->is_old_node ? 0 : rc;
+    }
+    while ((rc = rows_next(&rows, &fact)) == 0) {
+        facts_add(out, &fact);
+    }
+    return rc == ERR_NOT_FOUND ? 0 : local_broken(l);
+}
+
+static void status_release(struct swarm_answer *a) {
+    free(a->members);
+    facts_release(&a->facts);
+}
+
+static int status_ask(struct status_run *s, struct swarm_answer *a) {
+    struct local *l = &s->local;
     const struct client_message request = {.kind = CLIENT_STATUS};
     struct rows_reader rows;
     struct timespec now;
@@ -52,12 +82,13 @@ static int status_ask(struct local *l, struct swarm_answer *a) {
         rc = local_expect(l, CLIENT_STATUS_REPLY, &a->status, &rows);
     }
     rc = rc ? rc : status_read_members(l, &rows, a);
+    rc = rc || s->is_old_node ? rc : status_read_facts(s, &a->facts);
     if (rc != 0) {
         return rc;
     }
     CHECK(clock_gettime(CLOCK_REALTIME, &now) == 0);
     a->asked_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-    verdict_reach(&a->status, a->members, a->count, &a->verdict);
+    verdict_reach(&a->status, a->members, a->count, &a->facts, &a->verdict);
     return 0;
 }
 
@@ -75,13 +106,13 @@ static int status_once(struct status_run *s) {
     static const enum cli_exit exits[] = {
         [VERDICT_OK] = CLI_DONE, [VERDICT_DEGRADED] = CLI_DEGRADED, [VERDICT_UNAVAILABLE] = CLI_UNAVAILABLE};
     struct swarm_answer a;
-    int rc = status_ask(&s->local, &a);
+    int rc = status_ask(s, &a);
     int exit_code = rc ? local_complain(&s->local, rc) : CLI_DONE;
     if (!rc) {
         status_print(stdout, s, &a);
         exit_code = cli_finish_output();
     }
-    free(a.members);
+    status_release(&a);
     return rc || exit_code != CLI_DONE ? exit_code : (int)exits[a.verdict.state];
 }
 
@@ -101,6 +132,7 @@ static void status_boil_down(const struct swarm_answer *a, struct buf *out) {
         members[i].scrub = (struct scrubbed){.ended_ms = a->members[i].scrub.ended_ms};
     }
     client_encode_rows(&status, members, a->count, out);
+    schema_encode_list(&fact_schema, a->facts.items, a->facts.count, out);
     free(members);
 }
 
@@ -147,12 +179,12 @@ static int status_watch(struct status_run *s) {
     int rc = 0, exit_code = CLI_DONE;
     do {
         struct swarm_answer a;
-        rc = status_ask(&s->local, &a);
+        rc = status_ask(s, &a);
         if (!rc) {
             a.repaired_ms = eta_look(&s->eta, eta_now_ms(), a.status.u.status_reply.arcs_under);
             exit_code = in_place ? status_replace(s, &a) : status_append(s, &a);
         }
-        free(a.members);
+        status_release(&a);
     } while (!rc && exit_code == CLI_DONE && poll(&signals, 1, STATUS_WATCH_MS) <= 0);
     screen_close(&s->screen);
     if (rc && rc != ERR_ABORTED) {
@@ -191,6 +223,7 @@ static int status_run(int argc, char **argv) {
     if (status_read_options(&args, &s) == CLI_STOP) {
         return args.exit;
     }
+    s.dir = args.dir;
     if (s.watch) {
         interrupt_open(&s.interrupt);
     }

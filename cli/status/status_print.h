@@ -10,6 +10,7 @@ struct swarm_answer {
     struct client_message status; /* a STATUS_REPLY */
     struct client_member *members;
     uint32_t count;
+    struct facts facts;
     uint64_t asked_ms; /* since 1970 */
     struct swarm_verdict verdict;
     uint64_t repaired_ms; /* from now, about: all arcs have what they should; 0: that cannot be told */

@@ -15,6 +15,7 @@ struct swarm_seen {
     const struct client_message *status;
     const struct client_member *members;
     size_t count;
+    const struct facts *facts;
 };
 typedef bool member_is(const struct client_member *m);
 
@@ -400,8 +401,8 @@ static bool row_holds(const struct verdict_row *row, const struct swarm_seen *s,
 }
 
 void verdict_reach(const struct client_message *status, const struct client_member *members, size_t count,
-                   struct swarm_verdict *out) {
-    const struct swarm_seen seen = {.status = status, .members = members, .count = count};
+                   const struct facts *facts, struct swarm_verdict *out) {
+    const struct swarm_seen seen = {.status = status, .members = members, .count = count, .facts = facts};
     CHECK(status->kind == CLIENT_STATUS_REPLY);
     out->count = 0;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {

@@ -6,7 +6,7 @@
 
 #define VERDICT_ELECTION_MS 5000 /* less long without a leader is an election */
 #define VERDICT_TEXT_MAX 384
-#define VERDICT_REASONS_MAX 16
+#define VERDICT_REASONS_MAX 32
 
 /* Of a reason, VERDICT_OK says that it is worth knowing, and no more. */
 enum swarm_health { VERDICT_OK, VERDICT_DEGRADED, VERDICT_UNAVAILABLE };
@@ -24,9 +24,9 @@ struct swarm_verdict {
     struct verdict_reason reasons[VERDICT_REASONS_MAX]; /* the worst first */
 };
 
-/* status: a STATUS_REPLY; members: all of its rows. */
+/* status: a STATUS_REPLY; members: all of its rows; facts: the rows of a STATUS_DETAILS_REPLY. */
 void verdict_reach(const struct client_message *status, const struct client_member *members, size_t count,
-                   struct swarm_verdict *out);
+                   const struct facts *facts, struct swarm_verdict *out);
 const char *verdict_name(enum swarm_health state);
 
 #endif

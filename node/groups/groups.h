@@ -94,6 +94,8 @@ void groups_promised(struct groups *g, uint64_t count);
 int groups_promises_put(struct txn *t, uint64_t count);
 /* Before groups_start: this directory is a copy, and what it was copied from may run, too (silence.c). */
 void groups_begin_copy(struct groups *g);
+/* An operator has vouched that the original will never run again. */
+void groups_end_copy(struct groups *g);
 /* Some peer has noted this node's life (peers_noted), or none has any more. */
 void groups_noted(struct groups *g);
 /* Nothing is served, said or heard by any replica until it is lifted: this node has forgotten promises, or another runs

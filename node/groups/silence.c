@@ -146,6 +146,11 @@ void groups_noted(struct groups *g) {
     silence_review(g);
 }
 
+void groups_end_copy(struct groups *g) {
+    g->copy = false;
+    silence_review(g);
+}
+
 void groups_doubted(struct groups *g) {
     for (uint32_t i = 0; g->running && !g->stopped && i < g->count; i++) {
         struct replica *r = g->replicas[i];

@@ -26,6 +26,30 @@ static void status_begin(struct service_request *r, const struct client_message 
     free(rows);
 }
 
+static void facts_gathered(void *ctx, const struct facts *facts) {
+    request_reply_rows(ctx, &(struct client_message){.kind = CLIENT_STATUS_DETAILS_REPLY}, facts->items, facts->count);
+}
+
+static void status_details_begin(struct service_request *r, const struct client_message *m) {
+    (void)m;
+    roster_facts(r->node->roster, facts_gathered, r);
+}
+
+static void vouch_begin(struct service_request *r, const struct client_message *m) {
+    int rc = roster_vouch(r->node->roster);
+    (void)m;
+    if (rc == ERR_STALE) {
+        request_refuse(r, ERR_REFUSED,
+                       "this directory lacks writes that the node has acknowledged, so it must be rebuilt from other "
+                       "nodes; start the nodes that are down, or see 'shoal help rescue' if they are lost");
+    } else if (rc) {
+        request_refuse(r, ERR_REFUSED,
+                       "a member is in contact with another node that has this identity; stop one of the two");
+    } else {
+        request_result(r, &(struct files_result){0});
+    }
+}
+
 static void peers_begin(struct service_request *r, const struct client_message *question) {
     struct client_peer *rows = calloc(CLIENT_LIST_MAX, sizeof(*rows));
     struct client_message m = {.kind = CLIENT_PEERS_REPLY};
@@ -130,6 +154,8 @@ static void member_begin(struct service_request *r, const struct client_message 
 
 static const struct operation operations[] = {
     {.asked = CLIENT_STATUS, .name = "status", .right = RIGHT_WATCH, .begin = status_begin},
+    {.asked = CLIENT_STATUS_DETAILS, .name = "status_details", .right = RIGHT_WATCH, .begin = status_details_begin},
+    {.asked = CLIENT_VOUCH, .name = "vouch", .right = RIGHT_MANAGE, .begin = vouch_begin},
     {.asked = CLIENT_PEERS, .name = "peers", .right = RIGHT_WATCH, .begin = peers_begin},
     {.asked = CLIENT_METRICS, .name = "metrics", .right = RIGHT_WATCH, .begin = metrics_begin},
     {.asked = CLIENT_SCRUB, .name = "scrub", .right = RIGHT_MANAGE, .begin = scrub_begin},

@@ -199,6 +199,9 @@ int words_of_root(struct roster *r, struct members *table); /* as its leader ans
 void census_take(struct roster *r, uint32_t about, census_cb *done, void *ctx);
 void census_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size);
 
+/* status_facts.c: the facts that explain the status */
+void status_facts_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size);
+
 /* upkeep.c: what the leader of the root group does for the member table of its own accord */
 int upkeep_new(struct roster *r, struct upkeep **ret_upkeep);
 void upkeep_start(struct upkeep *u);
@@ -230,6 +233,7 @@ int heard_put(struct txn *t, const struct heard_row *row);
 int heard_decode(struct slice key, struct slice value, struct heard_row *out);
 int lives_new(struct roster *r, struct lives **ret_lives);
 void lives_free(struct lives *l);
+void lives_add_facts(const struct roster *r, struct facts *out);
 int lives_load(struct txn *t, struct lives *l); /* on the log's reader */
 void lives_started(struct lives *l);            /* the groups are loaded */
 void lives_table(struct lives *l);              /* the member table has been taken over */

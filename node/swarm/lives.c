@@ -37,6 +37,7 @@
 #define HEARD_ROW_SIZE 24
 #define HEARD_KEY_SIZE 5
 #define WAITS_SIZE 200
+#define LIVES_AWAITED_LISTED 8
 
 struct lives {
     struct roster *roster;
@@ -324,6 +325,16 @@ static void home_done(struct disk_op *op, int status) {
     free(op);
 }
 
+static void make_home(struct lives *l) {
+    struct roster *r = l->roster;
+    struct begin_op *b = calloc(1, sizeof(*b));
+    CHECK(b);
+    b->op = (struct disk_op){.run = home_run, .done = home_done};
+    disk_birthmark(r->params.disk, b->home);
+    l->homing = true;
+    disk_write(r->params.disk, DISK_LOG, &b->op);
+}
+
 /* Every member refuses what this directory was copied from, so it may be started here like any other. Not sooner: the
  * next start must ask again. */
 static void settle_home(struct lives *l) {
@@ -337,14 +348,45 @@ static void settle_home(struct lives *l) {
             return;
         }
     }
-    struct begin_op *b = calloc(1, sizeof(*b));
-    CHECK(b);
-    b->op = (struct disk_op){.run = home_run, .done = home_done};
-    disk_birthmark(r->params.disk, b->home);
-    l->homing = true;
-    disk_write(r->params.disk, DISK_LOG, &b->op);
+    make_home(l);
     log_event_as(r->params.log, LOG_IDENTITY, LOG_INFO, NULL,
                  "no other node runs with this identity: this copy of the data directory is now the active one");
+}
+
+int roster_vouch(struct roster *r) {
+    struct lives *l = r->lives;
+    if (l->wanted) {
+        return ERR_STALE;
+    }
+    if (l->doubter != 0) {
+        return ERR_IN_USE;
+    }
+    if ((l->claim.flags & LIFE_COPY) && !l->homing) {
+        make_home(l);
+        groups_end_copy(r->params.groups);
+        log_event(r->params.log, LOG_IDENTITY, NULL,
+                  "an operator vouched that no other node runs with this identity: this copy of the data directory is "
+                  "now the active one");
+    }
+    return 0;
+}
+
+void lives_add_facts(const struct roster *r, struct facts *out) {
+    const struct lives *l = r->lives;
+    uint32_t all, alone, silent = groups_silent(r->params.groups, &all, &alone), listed = 0;
+    if (l->wanted) {
+        facts_add(out, &(struct fact){.kind = FACT_LOST_WRITES, .node = r->swarm.self});
+        return;
+    }
+    bool waits = (l->claim.flags & LIFE_COPY) && !l->homing && silent > 0;
+    for (size_t i = 0; waits && i < members_count(r->members) && listed < LIVES_AWAITED_LISTED; i++) {
+        const struct member *m = members_at(r->members, i);
+        if (m->state != MEMBER_GONE && !peers_noted(r->params.peers, m->node)) {
+            facts_add(out, &(struct fact){
+                               .kind = FACT_UNCONFIRMED, .node = r->swarm.self, .value = silent, .other = m->node});
+            listed++;
+        }
+    }
 }
 
 /* ---- the own promises ------------------------------------------------------------------------------------------- */

@@ -90,8 +90,11 @@ static void adopted(struct roster *r) {
 }
 
 bool roster_request(struct roster *r, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
-    static void (*const served[PEER_OPS])(struct roster *, struct peers_call *, const uint8_t *, size_t) = {
-        [OP_JOIN] = admit_serve, [OP_MEMBERS] = table_serve, [OP_CENSUS] = census_serve};
+    static void (*const served[PEER_OPS])(struct roster *, struct peers_call *, const uint8_t *,
+                                          size_t) = {[OP_JOIN] = admit_serve,
+                                                     [OP_MEMBERS] = table_serve,
+                                                     [OP_CENSUS] = census_serve,
+                                                     [OP_FACTS] = status_facts_serve};
     if (op == OP_QUERY) {
         return upgrade_serve(r, call, body, size);
     }

@@ -112,6 +112,12 @@ typedef void roster_tickets_cb(void *ctx, int status, const struct client_ticket
 /* Fills a STATUS_REPLY and up to `max` member rows. ERR_UNAVAILABLE: not yet, or no more. */
 int roster_status(struct roster *r, struct client_message *out, struct client_member *rows, uint32_t max,
                   uint32_t *ret_count);
+/* Gathers the rows of a STATUS_DETAILS_REPLY. They are valid during the callback. */
+typedef void roster_facts_cb(void *ctx, const struct facts *facts);
+void roster_facts(struct roster *r, roster_facts_cb *done, void *ctx);
+/* Carries out a CLIENT_VOUCH: replicas no longer wait for members to rule out a second process with this identity.
+ * ERR_STALE: the directory lacks acknowledged writes. ERR_IN_USE: a member reaches such a process. */
+int roster_vouch(struct roster *r);
 /* Answers a CLIENT_PEERS: at most `max` of those behind node `after`; and whether there are more. */
 void roster_peers(const struct roster *r, uint32_t after, struct client_peer *rows, uint32_t max, uint32_t *ret_count,
                   bool *ret_more);

@@ -14,6 +14,7 @@
 #include "node/base/schema.h"
 #include "node/wire/attributes.h"
 #include "node/wire/bucket.h"
+#include "node/wire/facts.h"
 #include "node/wire/frame.h"
 #include "node/wire/multiplex.h"
 #include "node/wire/protocol.h"
@@ -86,7 +87,10 @@
     X(CANCEL, NOTHING, "the client abandons a request")                                                               \
     X(CREDIT, NOTHING, "the receiver may send this many more bytes of a request")                                     \
     X(PING, NOTHING, "the client checks that the node is alive")                                                      \
-    X(PONG, NOTHING, "the response to PING; a node that has stopped reading also sends it by itself")
+    X(PONG, NOTHING, "the response to PING; a node that has stopped reading also sends it by itself")                 \
+    X(STATUS_DETAILS, STATUS_DETAILS_REPLY, "facts that explain the last STATUS_REPLY")                               \
+    X(STATUS_DETAILS_REPLY, NOTHING, "the kinds are in facts.h; a client ignores unknown kinds")                      \
+    X(VOUCH, RESULT, "confirms that the original of this copied data directory will never run again")
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, answer, about) CLIENT_##id,

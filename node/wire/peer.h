@@ -167,7 +167,8 @@ struct peer_farewell {
     X(REPLICA_DIFFERS, replica_request, nothing, "from the leader: the replica's state differs from the others")      \
     X(RELAY, relay, bytes, "forwards a request to a member that the sender cannot reach, and returns its response")   \
     X(TABLE_PROOF, proof_request, table_proof,                                                                        \
-      "the signed member table and its signers' endorsements; also sent to and by nodes whose key is unknown")
+      "the signed member table and its signers' endorsements; also sent to and by nodes whose key is unknown")        \
+    X(FACTS, nothing, bytes, "a list of facts about the receiver, as in STATUS_DETAILS_REPLY")
 
 enum peer_op {
 #define PEER_OP_ENUM(id, asks, answers, about) OP_##id,

@@ -23,7 +23,8 @@
     X(HOSTS, 8, "placement by host")                       \
     X(REPLICA_COUNT, 8, "changing the replica count")      \
     X(TABLE_PROOFS, 8, "signed member tables")             \
-    X(REMOTE_CLIENTS, 8, "remote access")
+    X(REMOTE_CLIENTS, 8, "remote access")                  \
+    X(STATUS_FACTS, 8, "status details from other nodes")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

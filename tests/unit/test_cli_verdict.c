@@ -25,6 +25,7 @@ struct situation {
     struct client_message status;
     struct client_member members[MEMBERS_SHOWN]; /* numbered from 1; the first without a state and life ends them */
     const char *lines;
+    struct facts facts;
 };
 
 #define STATUS(...) .status = {.kind = CLIENT_STATUS_REPLY, .u.status_reply = {__VA_ARGS__}}
@@ -153,7 +154,7 @@ static void every_situation_has_its_verdict(void **state) {
             members[count] = situations[i].members[count];
             members[count].node = count + 1;
         }
-        verdict_reach(&situations[i].status, members, count, &verdict);
+        verdict_reach(&situations[i].status, members, count, &situations[i].facts, &verdict);
         for (uint32_t k = 0; k < verdict.count; k++) {
             const struct verdict_reason *r = &verdict.reasons[k];
             size_t at = strlen(lines);

@@ -1,0 +1,155 @@
+/* Gathers the facts of a STATUS_DETAILS_REPLY (node/wire/facts.h): this node's own, and those that the connected
+ * members report about themselves. A member that does not respond in time adds nothing. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/base/container.h"
+#include "node/swarm/internal.h"
+
+#define FACTS_TIMEOUT_MS 1000
+
+typedef void fact_source(const struct roster *r, struct facts *out);
+
+/* ---- sources ----------------------------------------------------------------------------------------------------- */
+
+static void add_contact(const struct roster *r, struct facts *out) {
+    const struct member *own = members_find(r->members, r->swarm.self);
+    uint32_t others = 0, contacted = 0;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *m = members_at(r->members, i);
+        struct peers_way way;
+        if (m->state != MEMBER_GONE && m != own && peers_way_to(r->params.peers, m->node, &way)) {
+            others++;
+            contacted += way.open || way.silent_ms != UINT64_MAX || peers_behind(r->params.peers, m->node);
+        }
+    }
+    if (others > 0 && contacted == 0) {
+        facts_add(out, &(struct fact){.kind = FACT_NO_CONTACT, .node = r->swarm.self});
+    }
+    if (own && strcmp(own->addr, r->own.addr) != 0) {
+        struct fact fact = {.kind = FACT_NEW_ADDRESS, .node = r->swarm.self};
+        fact_set_text(&fact, r->own.addr);
+        facts_add(out, &fact);
+    }
+}
+
+/* Such a member is refused, so it cannot report this itself. */
+static void add_refused_peers(const struct roster *r, struct facts *out) {
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *m = members_at(r->members, i);
+        struct peers_way way;
+        if (m->state != MEMBER_GONE && peers_behind(r->params.peers, m->node) &&
+            peers_way_to(r->params.peers, m->node, &way) && (way.open || way.heard)) {
+            facts_add(out, &(struct fact){.kind = FACT_LOST_WRITES, .node = m->node});
+        }
+    }
+}
+
+/* Facts about this node. Peers get them too, up to FACTS_PEER_MAX. */
+static fact_source *const own_sources[] = {lives_add_facts};
+/* This node's view of the swarm and its members. Only its own clients get these. */
+static fact_source *const view_sources[] = {add_contact, add_refused_peers};
+
+static void add_own(const struct roster *r, struct facts *out) {
+    for (size_t i = 0; i < sizeof(own_sources) / sizeof(own_sources[0]); i++) {
+        own_sources[i](r, out);
+    }
+}
+
+void status_facts_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size) {
+    struct facts own = {0};
+    struct buf out;
+    (void)body;
+    (void)size;
+    buf_init(&out, PEER_BODY_MAX);
+    add_own(r, &own);
+    schema_encode_list(&fact_schema, own.items, own.count < FACTS_PEER_MAX ? own.count : FACTS_PEER_MAX, &out);
+    peers_reply(call, out.error, out.bytes, out.error ? 0 : out.size);
+    buf_release(&out);
+    facts_release(&own);
+}
+
+/* ---- polling ----------------------------------------------------------------------------------------------------- */
+
+struct facts_request {
+    struct facts_poll *poll;
+    uint32_t node;
+};
+
+struct facts_poll {
+    struct waiter waiter;
+    struct roster *roster;
+    struct facts facts;
+    struct timer timer; /* completes the poll outside the caller's stack */
+    uint32_t pending;
+    roster_facts_cb *done;
+    void *ctx;
+    struct facts_request requests[]; /* one for each member */
+};
+
+static void poll_free(struct waiter *w) {
+    struct facts_poll *p = (struct facts_poll *)w;
+    timer_stop(p->roster->params.timers, &p->timer);
+    LIST_REMOVE(w, link);
+    facts_release(&p->facts);
+    free(p);
+}
+
+static void poll_complete(struct timer *t) {
+    struct facts_poll *p = CONTAINER(t, struct facts_poll, timer);
+    p->done(p->ctx, &p->facts);
+    poll_free(&p->waiter);
+}
+
+static void poll_advance(struct facts_poll *p) {
+    if (p->pending == 0 && p->roster->state != ROSTER_STOPPED) {
+        timer_start(p->roster->params.timers, &p->timer, clock_now_ms(p->roster->params.clock));
+    }
+}
+
+static void poll_response(void *ctx, int status, const uint8_t *body, size_t size) {
+    const struct facts_request *request = ctx;
+    struct facts_poll *p = request->poll;
+    struct fact reported[FACTS_PEER_MAX];
+    uint32_t count = 0;
+    CHECK(p->pending > 0);
+    if (status == 0 && schema_decode_list(&fact_schema, body, size, FACTS_PEER_MAX, reported, &count) == 0) {
+        for (uint32_t i = 0; i < count; i++) {
+            reported[i].node = request->node; /* A member speaks only for itself. */
+            facts_add(&p->facts, &reported[i]);
+        }
+    }
+    p->pending--;
+    poll_advance(p);
+}
+
+static bool is_connected(const struct roster *r, const struct member *m) {
+    struct peers_way way;
+    return m->state != MEMBER_GONE && m->node != r->swarm.self && peers_way_to(r->params.peers, m->node, &way) &&
+           way.open && way.heard;
+}
+
+void roster_facts(struct roster *r, roster_facts_cb *done, void *ctx) {
+    size_t members = members_count(r->members);
+    struct facts_poll *p = calloc(1, sizeof(*p) + members * sizeof(p->requests[0]));
+    struct buf empty;
+    CHECK(p && done);
+    *p = (struct facts_poll){
+        .waiter.free = poll_free, .roster = r, .timer.fire = poll_complete, .done = done, .ctx = ctx};
+    LIST_INSERT_HEAD(&r->waiters, &p->waiter, link);
+    add_own(r, &p->facts);
+    for (size_t i = 0; i < sizeof(view_sources) / sizeof(view_sources[0]); i++) {
+        view_sources[i](r, &p->facts);
+    }
+    buf_init(&empty, PEER_BODY_MAX);
+    for (size_t i = 0; i < members && groups_has_feature(r->params.groups, FEATURE_STATUS_FACTS); i++) {
+        const struct member *m = members_at(r->members, i);
+        if (is_connected(r, m)) {
+            p->requests[i] = (struct facts_request){.poll = p, .node = m->node};
+            p->pending++;
+            peers_request(r->params.peers, m->node, LANE_CONTROL, OP_FACTS, &empty, FACTS_TIMEOUT_MS, poll_response,
+                          &p->requests[i]);
+        }
+    }
+    poll_advance(p);
+}

@@ -1,0 +1,50 @@
+/* Facts that explain the state of a swarm, beyond the fixed fields of STATUS_REPLY. All facts have one shape, and a
+ * reader ignores the kinds that it does not know, so a new kind needs no new protocol version. */
+#ifndef SHOAL_FACTS_H
+#define SHOAL_FACTS_H
+
+#include "node/base/schema.h"
+
+#define FACT_TEXT_SIZE 192
+#define FACTS_MAX 4096    /* in one STATUS_DETAILS_REPLY */
+#define FACTS_PEER_MAX 32 /* that one node reports about itself */
+
+/* X(id, meaning). New kinds go at the end: the position is the number on the wire. */
+#define FACT_KINDS(X)                                                                                            \
+    X(UNCONFIRMED, "`node` runs on a copied directory, and `value` of its replicas wait for member `other`")     \
+    X(LOST_WRITES, "`node` runs, but stays passive because its directory lacks writes that it has acknowledged") \
+    X(NO_CONTACT, "`node` has reached no other member since its start")                                          \
+    X(NEW_ADDRESS, "`node` is at the address `text`, which is not the one in the member table")                  \
+    X(UNREADABLE_FILES, "`node` tracks `value` files whose data a rescue has lost")                              \
+    X(UNREADABLE_FILE, "`text` is the name of one of those files")                                               \
+    X(LOST_CHUNKS, "`node` needs `value` chunks that no replica has")
+
+enum fact_kind {
+#define FACT_KIND_ENUM(id, meaning) FACT_##id,
+    FACT_KINDS(FACT_KIND_ENUM)
+#undef FACT_KIND_ENUM
+        FACT_KINDS_COUNT
+};
+
+struct fact {
+    uint32_t kind; /* enum fact_kind, or a kind of a later release */
+    uint32_t node; /* the member that it describes; 0: the whole swarm */
+    uint64_t value, other;
+    char text[FACT_TEXT_SIZE];
+};
+extern const struct schema fact_schema;
+
+/* A list that grows up to FACTS_MAX. All zeros is an empty list. */
+struct facts {
+    struct fact *items;
+    uint32_t count, capacity;
+};
+/* Appends a copy. A fact that exceeds FACTS_MAX or the available memory is dropped. */
+void facts_add(struct facts *list, const struct fact *fact);
+void facts_release(struct facts *list);
+/* The first fact of this kind, about `node` unless that is 0. NULL: there is none. */
+const struct fact *facts_find(const struct facts *list, enum fact_kind kind, uint32_t node);
+/* Sets the text from UTF-8. A text that is too long is cut between characters and ends with "...". */
+void fact_set_text(struct fact *fact, const char *text);
+
+#endif
