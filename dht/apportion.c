@@ -18,7 +18,7 @@
 #define SHUFFLE_ROUNDS 4
 #define KEY_ONE_BITS 24 /* the key of an offer that is exactly at the node's share is 2^24 */
 
-/* One node's offer to one arc. The lowest keys of an arc win it, as far as the zones allow. */
+/* One node's offer to one arc. The lowest keys of an arc win it, as far as zones and hosts allow. */
 struct offer {
     uint32_t key;
     uint32_t node;
@@ -41,6 +41,7 @@ struct auction {
     uint32_t *mine;       /* indexes into offers, by node */
     uint32_t *load;       /* arcs taken by each node */
     uint8_t *in_zone;     /* scratch: replicas of one arc in each zone; all 0 in between */
+    uint8_t *on_host;     /* the same for each host */
 };
 
 /* A bijection of the arcs, another one for each seed: steps that each can be undone modulo 2^bits. */
@@ -176,9 +177,13 @@ static uint32_t zone_of(const struct auction *a, const struct offer *o) {
     return a->shares->nodes[o->node].zone;
 }
 
-/* The cheapest list of one arc that gives every zone its least and none more than its most: first what the zones must
- * have, then what is left by key. False when there are not offers enough. One more node changes at most one entry:
- * these lists are the bases of a matroid. */
+static uint32_t host_of(const struct auction *a, const struct offer *o) {
+    return a->shares->nodes[o->node].host;
+}
+
+/* The cheapest list of one arc that gives every zone from its least to its most, and no host more than the limit: first
+ * the replicas that the zones must have, then the rest by key. False if there are too few offers. Hosts nest in zones,
+ * so these lists are the bases of a matroid, and one more node changes at most one entry. */
 static bool take_lowest(struct auction *a, uint32_t arc) {
     unsigned taken = 0;
     for (unsigned optional = 0; optional <= 1; optional++) {
@@ -186,18 +191,21 @@ static bool take_lowest(struct auction *a, uint32_t arc) {
             struct offer *o = &a->offers[k];
             const struct share_zone *zone = &a->shares->zones[zone_of(a, o)];
             uint8_t *in_zone = &a->in_zone[zone_of(a, o)];
-            if (o->taken || *in_zone >= (optional ? zone->most : zone->least)) {
+            uint8_t *on_host = &a->on_host[host_of(a, o)];
+            if (o->taken || *in_zone >= (optional ? zone->most : zone->least) || *on_host >= a->shares->host_limit) {
                 continue;
             }
             o->taken = 1;
             a->load[o->node]++;
             ++*in_zone;
+            ++*on_host;
             taken++;
         }
     }
     bool all = taken == a->replicas;
     for (uint32_t k = a->arc_first[arc]; k < a->arc_first[arc + 1]; k++) {
         a->in_zone[zone_of(a, &a->offers[k])] = 0;
+        a->on_host[host_of(a, &a->offers[k])] = 0;
     }
     return all;
 }
@@ -259,6 +267,19 @@ static bool zones_allow(const struct auction *a, const struct offer *from, const
     return in_loses > a->shares->zones[loses].least && in_gains < a->shares->zones[gains].most;
 }
 
+static bool hosts_allow(const struct auction *a, const struct offer *from, const struct offer *to) {
+    unsigned staying = 0;
+    for (uint32_t k = a->arc_first[from->arc]; k < a->arc_first[from->arc + 1]; k++) {
+        const struct offer *o = &a->offers[k];
+        staying += o->taken && o != from && host_of(a, o) == host_of(a, to);
+    }
+    return staying < a->shares->host_limit;
+}
+
+static bool may_exchange(const struct auction *a, const struct offer *from, const struct offer *to) {
+    return zones_allow(a, from, to) && hosts_allow(a, from, to);
+}
+
 /* The best partner in this arc for an exchange that relieves (or feeds) the owner of `own`; NULL when there is none.
  * At first the partner may only go to its fair load; when that finds nobody, to its bound. */
 static struct offer *partner(const struct auction *a, const struct offer *own, bool to_bound) {
@@ -275,7 +296,7 @@ static struct offer *partner(const struct auction *a, const struct offer *own, b
         if (own->taken ? load >= (to_bound ? b->high : b->fair) : load <= (to_bound ? b->low : b->fair)) {
             continue;
         }
-        if (own->taken ? zones_allow(a, own, other) : zones_allow(a, other, own)) {
+        if (own->taken ? may_exchange(a, own, other) : may_exchange(a, other, own)) {
             return other;
         }
     }
@@ -346,7 +367,8 @@ static int auction_init(struct auction *a) {
     a->node_first = calloc((size_t)a->count + 1, sizeof(a->node_first[0]));
     a->load = calloc(a->count, sizeof(a->load[0]));
     a->in_zone = calloc(a->shares->zone_count, sizeof(a->in_zone[0]));
-    if (!a->bounds || !a->arc_first || !a->node_first || !a->load || !a->in_zone) {
+    a->on_host = calloc(a->shares->host_count, sizeof(a->on_host[0]));
+    if (!a->bounds || !a->arc_first || !a->node_first || !a->load || !a->in_zone || !a->on_host) {
         return ERR_NOMEM;
     }
     for (uint32_t i = 0; i < a->count; i++) {
@@ -363,6 +385,7 @@ static void auction_release(struct auction *a) {
     free(a->node_first);
     free(a->load);
     free(a->in_zone);
+    free(a->on_host);
 }
 
 int apportion(const struct shares *s, const uint64_t *seeds, unsigned bits, unsigned replicas, uint32_t *ret_picks) {

@@ -134,6 +134,17 @@ const struct member *members_find_dh(const struct members *m, const uint8_t dh[3
     return find(m->by_dh, m->count, &key, order_dh);
 }
 
+struct replica_setting members_replicas(const struct members *m, uint32_t founded) {
+    CHECK(m);
+    struct replica_setting latest = {.count = founded};
+    for (size_t i = 0; i < m->count; i++) {
+        if (m->by_node[i]->replicas.epoch > latest.epoch) {
+            latest = m->by_node[i]->replicas;
+        }
+    }
+    return latest;
+}
+
 static bool state_known(enum member_state s) {
     return (unsigned)s < STATES;
 }
@@ -162,6 +173,10 @@ bool member_serves(const struct member *row) {
     CHECK(row);
     CHECK(state_known(row->state));
     return row->state == MEMBER_UP;
+}
+
+bool members_share_host(const struct member *a, const struct member *b) {
+    return a->host[0] != '\0' && strcmp(a->host, b->host) == 0;
 }
 
 const char *member_state_name(enum member_state s) {
@@ -214,6 +229,10 @@ int member_check(const struct member *row) {
     if (row->name[0] != '\0' && !member_name_valid(row->name)) {
         return ERR_INVALID;
     }
+    if (!text_ok(row->host, sizeof(row->host), '!') || row->replicas.count > MEMBER_REPLICAS_MAX ||
+        (row->replicas.count > 0) != (row->replicas.epoch > 0)) {
+        return ERR_INVALID;
+    }
     bool away = row->away_for_ms > 0;
     return away == (row->away_until_ms > 0) && row->away_for_ms <= MEMBER_AWAY_MAX_MS ? 0 : ERR_INVALID;
 }
@@ -222,7 +241,8 @@ int member_check(const struct member *row) {
 bool member_says_same(const struct member *a, const struct member *b) {
     return a->state == b->state && a->capacity == b->capacity && a->allowed == b->allowed &&
            a->away_for_ms == b->away_for_ms && a->away_until_ms == b->away_until_ms && strcmp(a->addr, b->addr) == 0 &&
-           strcmp(a->zone, b->zone) == 0 && strcmp(a->name, b->name) == 0;
+           strcmp(a->zone, b->zone) == 0 && strcmp(a->name, b->name) == 0 && strcmp(a->host, b->host) == 0 &&
+           a->replicas.count == b->replicas.count && a->replicas.epoch == b->replicas.epoch;
 }
 
 static bool row_equal(const struct member *a, const struct member *b) {
@@ -245,6 +265,9 @@ static void row_copy(struct member *to, const struct member *from) {
     to->allowed = from->allowed;
     to->away_for_ms = from->away_for_ms;
     to->away_until_ms = from->away_until_ms;
+    memcpy(to->host, from->host, strnlen(from->host, sizeof(to->host) - 1));
+    to->replicas.count = from->replicas.count;
+    to->replicas.epoch = from->replicas.epoch;
     CHECK(member_check(to) == 0);
     CHECK(row_equal(to, from));
 }

@@ -18,12 +18,21 @@
 #define MEMBER_ADDR_SIZE 128    /* "host:port" with its terminator, */
 #define MEMBER_ADDR_NONE "none" /* or this: nobody can dial it, so it dials all others */
 #define MEMBER_ZONE_SIZE 64     /* text with its terminator; "" is a zone like any other */
+#define MEMBER_HOST_SIZE 64     /* text with its terminator */
+#define MEMBER_REPLICAS_MAX 7
 
 enum member_state { MEMBER_JOINING, MEMBER_UP, MEMBER_DRAINING, MEMBER_OUT, MEMBER_GONE };
 
 #define MEMBER_NAME_SIZE 64 /* text with its terminator; of members that are not gone no two have the same */
 #define MEMBER_ALLOWED_MIN ((uint64_t)16 << 20) /* with less no node can work */
 #define MEMBER_AWAY_MAX_MS ((uint64_t)24 * 3600 * 1000)
+
+/* A change of the swarm's replica count. It is stored in the row of the member that proposed it, and the change with
+ * the highest epoch holds for the whole table. Both fields are 0 if there is no change. */
+struct replica_setting {
+    uint32_t count;
+    uint64_t epoch;
+};
 
 /* Where it is, what it offers and that it came up a member says itself. Its name, its zone and what it is allowed are
  * settings: they are its own to say only at its first start, and the swarm's to change from then on. */
@@ -41,6 +50,8 @@ struct member {
     /* It is in maintenance, and not missed: for so long, and until then by the stamps of the root group. 0: it is not.
      */
     uint64_t away_for_ms, away_until_ms;
+    char host[MEMBER_HOST_SIZE]; /* the machine, as the member reports it; "": unknown, and shared with no other row */
+    struct replica_setting replicas;
 };
 
 /* What is to be changed of a member's settings. */
@@ -71,9 +82,12 @@ const struct member *members_find_dh(const struct members *m, const uint8_t dh[3
  * (also a gone one), an unreachable state. ERR_STALE: an older epoch, or a row changed earlier than the one held.
  * ERR_TOO_LARGE: past MEMBERS_MAX. Nothing is changed on failure. A row equal to the one held is always accepted. */
 int members_apply(struct members *m, const struct member *row, uint64_t epoch);
+/* The latest change of the replica count. If there is none, the count is `founded` and the epoch is 0. */
+struct replica_setting members_replicas(const struct members *m, uint32_t founded);
 /* One step of the diagram above, or staying (another field changes). Whoever proposes a change asks this. */
 bool member_transition_allowed(enum member_state from, enum member_state to);
 bool member_serves(const struct member *row); /* placed on: UP only */
+bool members_share_host(const struct member *a, const struct member *b);
 const char *member_state_name(enum member_state s);
 /* A word of plain characters without '=', not "", and no number: it stands where a member's number can. */
 bool member_name_valid(const char name[MEMBER_NAME_SIZE]);

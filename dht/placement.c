@@ -13,6 +13,7 @@ struct placement {
     uint64_t epoch;
     unsigned bits;
     unsigned length; /* of every list */
+    unsigned host_limit;
     uint32_t nodes[];
 };
 
@@ -44,6 +45,7 @@ static int fill_lists(struct placement *p, const struct members *members, uint32
     if (rc != 0) {
         return rc;
     }
+    p->host_limit = shares.host_limit;
     uint64_t *seeds = seeds_of(&shares);
     if (!seeds) {
         rc = ERR_NOMEM;
@@ -78,7 +80,7 @@ int placement_new(const struct members *members, unsigned bits, unsigned replica
     if (!p) {
         return ERR_NOMEM;
     }
-    *p = (struct placement){.epoch = members_epoch(members), .bits = bits, .length = length};
+    *p = (struct placement){.epoch = members_epoch(members), .bits = bits, .length = length, .host_limit = 1};
     int rc = length > 0 ? fill_lists(p, members, serving) : 0;
     if (rc != 0) {
         placement_free(p);
@@ -95,6 +97,11 @@ void placement_free(struct placement *p) {
 uint64_t placement_epoch(const struct placement *p) {
     CHECK(p);
     return p->epoch;
+}
+
+unsigned placement_host_limit(const struct placement *p) {
+    CHECK(p);
+    return p->host_limit;
 }
 
 bool placement_same(const struct placement *a, const struct placement *b) {

@@ -5,6 +5,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "dht/hosts_internal.h"
 #include "dht/placement.h"
 
 /* A weight of 28 bits times 7 replicas times SHARE_ONE stays below 2^63, and so does the sum of all weights. */
@@ -13,10 +14,11 @@
  * replicas of more arcs are in separate zones. Surviving the loss of a zone is worth a disk that fills a third sooner;
  * a zone still smaller is left with arcs that it does not serve. */
 #define ZONE_LIFT_DIVISOR 3
+#define POOL_COMMON 0 /* a host at its limit has the pool 1 + its index */
 
 static int by_zone_then_number(const void *a, const void *b) {
     const struct share_node *x = a, *y = b;
-    int zone = strcmp(x->row->zone, y->row->zone);
+    int zone = strcmp(x->zone_name, y->zone_name);
     return zone != 0 ? zone : (x->row->node > y->row->node) - (x->row->node < y->row->node);
 }
 
@@ -43,20 +45,19 @@ static void collect(struct shares *s, const struct members *members) {
         uint64_t weight = s->nodes[i].row->capacity >> shift;
         s->nodes[i].weight = weight > 0 ? weight : 1;
     }
-    qsort(s->nodes, n, sizeof(s->nodes[0]), by_zone_then_number);
 }
 
 /* Whoever earns every arc gets every arc; what is left is earned by the others. True when there was one more. */
-static bool earn_round(struct shares *s, unsigned *left) {
+static bool earn_round(struct shares *s, uint32_t pool, unsigned *left) {
     uint64_t total = 0;
     for (uint32_t i = 0; i < s->node_count; i++) {
-        total += s->nodes[i].earned == SHARE_ONE ? 0 : s->nodes[i].weight;
+        total += s->nodes[i].pool != pool || s->nodes[i].earned == SHARE_ONE ? 0 : s->nodes[i].weight;
     }
     bool found = false;
     unsigned still = *left;
     for (uint32_t i = 0; i < s->node_count; i++) {
         struct share_node *node = &s->nodes[i];
-        if (node->earned == SHARE_ONE) {
+        if (node->pool != pool || node->earned == SHARE_ONE) {
             continue;
         }
         /* Each of them weighs at least 1/still of the total, so there are never more of them than replicas left. */
@@ -74,19 +75,59 @@ static bool earn_round(struct shares *s, unsigned *left) {
 }
 
 /* Replicas go by weight, but no node can hold an arc twice. At most `replicas` rounds find a node to fix. */
-static void earn(struct shares *s, unsigned replicas) {
+static void earn_in_pool(struct shares *s, uint32_t pool, unsigned replicas) {
     unsigned left = replicas;
-    while (left > 0 && earn_round(s, &left)) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < s->node_count; i++) {
+        if (s->nodes[i].pool == pool) {
+            s->nodes[i].earned = 0;
+            count++;
+        }
+    }
+    CHECK(replicas > 0 && replicas <= count);
+    while (left > 0 && earn_round(s, pool, &left)) {
         CHECK(left < replicas);
     }
-    CHECK(left > 0 || s->node_count == replicas);
+    CHECK(left > 0 || count == replicas);
+}
+
+/* Gives the first host that earned more than its limit a pool of its own. False if there is none. The nodes are ordered
+ * by host. */
+static bool cap_a_host(struct shares *s) {
+    for (uint32_t first = 0, end = 0; first < s->node_count; first = end) {
+        uint32_t host = s->nodes[first].host;
+        uint64_t earned = 0;
+        for (; end < s->node_count && s->nodes[end].host == host; end++) {
+            earned += s->nodes[end].earned;
+        }
+        if (earned > s->host_limit * SHARE_ONE) {
+            for (uint32_t i = first; i < end; i++) {
+                s->nodes[i].pool = 1 + host;
+            }
+            earn_in_pool(s, 1 + host, s->host_limit);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The excess of a host goes to the other hosts, which may then exceed the limit in turn. */
+static void earn(struct shares *s, unsigned replicas) {
+    unsigned left = replicas;
+    earn_in_pool(s, POOL_COMMON, left);
+    while (cap_a_host(s)) {
+        CHECK(left > s->host_limit);
+        left -= s->host_limit;
+        earn_in_pool(s, POOL_COMMON, left);
+    }
 }
 
 static void group_by_zone(struct shares *s) {
+    qsort(s->nodes, s->node_count, sizeof(s->nodes[0]), by_zone_then_number);
     for (uint32_t i = 0; i < s->node_count; i++) {
         struct share_node *node = &s->nodes[i];
-        if (i == 0 || strcmp(node->row->zone, s->nodes[i - 1].row->zone) != 0) {
-            s->zones[s->zone_count++] = (struct share_zone){.name = node->row->zone, .first = i};
+        if (i == 0 || strcmp(node->zone_name, s->nodes[i - 1].zone_name) != 0) {
+            s->zones[s->zone_count++] = (struct share_zone){.name = node->zone_name, .first = i};
         }
         CHECK(s->zone_count > 0);
         node->zone = s->zone_count - 1;
@@ -165,6 +206,7 @@ int shares_init(struct shares *s, const struct members *members, uint32_t servin
         return ERR_NOMEM;
     }
     collect(s, members);
+    hosts_assign(s, replicas);
     earn(s, replicas);
     group_by_zone(s);
     spread(s);

@@ -15,10 +15,13 @@
 
 struct share_node {
     const struct member *row;
-    uint32_t zone;   /* index into zones */
-    uint64_t weight; /* capacity, scaled so that all products fit; at least 1 */
-    uint64_t earned; /* share by weight alone; at most SHARE_ONE */
-    uint64_t share;  /* after zones above one replica per arc gave to those below; at most SHARE_ONE */
+    const char *zone_name; /* the zone that it counts in; see hosts.c */
+    uint32_t zone;         /* index into zones */
+    uint32_t host;         /* below host_count */
+    uint32_t pool;         /* the nodes of a pool divide a number of replicas by weight */
+    uint64_t weight;       /* capacity, scaled so that all products fit; at least 1 */
+    uint64_t earned;       /* share by weight, within the limit of its host; at most SHARE_ONE */
+    uint64_t share;        /* after zones above one replica per arc gave to those below; at most SHARE_ONE */
 };
 
 struct share_zone {
@@ -36,11 +39,13 @@ struct shares {
     struct share_zone *zones;
     uint32_t node_count;
     uint32_t zone_count;
+    uint32_t host_count;
+    unsigned host_limit; /* the most replicas of one arc on a host: 1, or the least that gives complete lists */
 };
 
 /* The shares of all serving members for `replicas` copies of each arc; replicas <= number of serving members.
- * In each zone at least `most` nodes have a share; the sums of all `least` and of all `most` enclose `replicas`.
- * ERR_NOMEM leaves nothing behind. */
+ * Each zone can hold `most` replicas on nodes that have a share, within the limit of each host. The sums of all `least`
+ * and of all `most` enclose `replicas`. ERR_NOMEM leaves nothing behind. */
 int shares_init(struct shares *s, const struct members *members, uint32_t serving, unsigned replicas);
 void shares_release(struct shares *s);
 

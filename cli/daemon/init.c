@@ -252,7 +252,7 @@ const struct cli_command command_init = {
              "  --json          Print one object with the fields swarm, node, id, arcs and replicas.\n"
              "\n"
              "The command writes the node's key and stores, then exits. Start the node with 'shoal node -d DIR'.\n"
-             "For a system service, use 'shoal setup' instead. Replicas and arcs cannot be changed later.\n"
+             "For a system service, use 'shoal setup' instead. The number of arcs cannot be changed later.\n"
              "\n"
              "A directory that holds a node or other files is refused and left unchanged; hidden files and\n"
              "lost+found do not count. It is safe to retry an interrupted 'shoal init'.\n",

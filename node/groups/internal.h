@@ -595,6 +595,15 @@ void compare_release(struct groups *g);
 void serve_replica_digest(struct groups *g, struct peers_call *call, const struct replica_request *req);
 void serve_replica_differs(struct groups *g, struct peers_call *call, const struct replica_request *req);
 
+/* watch.c */
+bool groups_is_unfit(const struct groups *g, uint32_t node); /* its disk is full, hung or lost */
+
+/* substitute.c: replicas of draining nodes whose assigned successors are unreachable */
+const struct raft_replica *substitute_leaver(const struct groups *g,
+                                             const struct raft_config *c); /* NULL: no voter drains */
+bool substitute_fits(const struct groups *g, const struct raft_config *c, uint32_t node);
+uint32_t substitute_choose(const struct groups *g, const struct raft_config *c); /* 0: no node fits */
+
 /* reconcile.c: the leader moves its group toward the placement */
 void reconcile_fire(struct timer *t);
 bool reconcile_healthy(const struct replica *r);

@@ -4,7 +4,8 @@
  *   a node of the goal is missing ──▶ learner ──▶ its replica is created ──▶ caught up ──▶ lacks no chunk
  *     ──▶ joint swap (a node outside the goal leaves in the same step) ──▶ a majority of the new voters lacks no chunk
  *     ──▶ the old half goes ──▶ the left replica is told to remove itself
- *   a voter is buried on its own node ──▶ joint configuration without it ──▶ the rest as above, under a new id */
+ *   a voter is buried on its own node ──▶ joint configuration without it ──▶ the rest as above, under a new id
+ *   a voter drains, and the missing nodes of the goal are unreachable ──▶ as above, with a substitute as the learner */
 #include <string.h>
 
 #include "node/base/container.h"
@@ -46,11 +47,37 @@ static bool goal_lacking(const struct replica *r, const struct raft_config *c, c
     return lacking;
 }
 
+/* Whether a draining node's replica can only go to a substitute, because no reachable node of the goal lacks one. */
+static bool needs_substitute(const struct replica *r, const struct raft_config *c, const struct goal *goal) {
+    bool blocked = false;
+    for (unsigned i = 0; i < goal->count; i++) {
+        const struct raft_replica *row = raft_config_find_node(c, goal->nodes[i]);
+        if (row && (row->flags & RAFT_VOTER)) {
+            continue;
+        }
+        if (peers_alive(r->groups->params.peers, goal->nodes[i])) {
+            return false;
+        }
+        blocked = true;
+    }
+    return blocked && substitute_leaver(r->groups, c);
+}
+
+/* 0: none is needed, or none fits. */
+static uint32_t substitute(const struct replica *r, const struct raft_config *c, const struct goal *goal) {
+    return needs_substitute(r, c, goal) ? substitute_choose(r->groups, c) : 0;
+}
+
+static bool is_wanted(const struct replica *r, const struct raft_config *c, const struct goal *goal, uint32_t node) {
+    return goal_has(goal, node) || (needs_substitute(r, c, goal) && substitute_fits(r->groups, c, node));
+}
+
 /* A learner whose node is gone holds up nobody else who could take a replica. */
 static bool in_the_way(const struct replica *r, const struct raft_config *c, const struct raft_replica *learner,
                        const struct goal *goal) {
     uint32_t other;
-    return !peers_alive(r->groups->params.peers, learner->node) && goal_lacking(r, c, goal, &other) && other != 0;
+    return !peers_alive(r->groups->params.peers, learner->node) &&
+           ((goal_lacking(r, c, goal, &other) && other != 0) || substitute(r, c, goal) != 0);
 }
 
 static void forget_removed(struct replica *r, uint64_t id) {
@@ -191,19 +218,24 @@ static bool swap_voters(struct replica *r, const struct raft_config *now, uint64
     return true;
 }
 
-/* A voter the goal does not want: a dead one first, the leader itself last. */
-static const struct raft_replica *surplus(const struct replica *r, const struct raft_config *c,
-                                          const struct goal *goal) {
+/* Of the voters outside the goal, the one with the highest rank leaves first. A voter on the host of the node that
+ * arrives (0: none) leaves in the same step, so that a move never puts more replicas on a host. */
+static unsigned leaving_rank(const struct replica *r, const struct raft_replica *row, uint32_t arriving) {
+    const struct groups *g = r->groups;
+    const struct member *own = members_find(g->members, row->node), *other = members_find(g->members, arriving);
+    bool dead = !peers_alive(g->params.peers, row->node);
+    bool same_host = own && other && members_share_host(own, other);
+    bool draining = own && own->state == MEMBER_DRAINING;
+    return 8u * dead + 4u * same_host + 2u * draining + (row->id != r->id);
+}
+
+static const struct raft_replica *surplus(const struct replica *r, const struct raft_config *c, const struct goal *goal,
+                                          uint32_t arriving) {
     const struct raft_replica *found = NULL;
     for (uint32_t i = 0; i < c->count; i++) {
         const struct raft_replica *row = &c->replicas[i];
-        if (!(row->flags & RAFT_VOTER) || goal_has(goal, row->node)) {
-            continue;
-        }
-        if (!peers_alive(r->groups->params.peers, row->node)) {
-            return row;
-        }
-        if (!found || found->id == r->id) {
+        if ((row->flags & RAFT_VOTER) && !goal_has(goal, row->node) &&
+            (!found || leaving_rank(r, row, arriving) > leaving_rank(r, found, arriving))) {
             found = row;
         }
     }
@@ -243,7 +275,8 @@ static void with_learner(struct replica *r, const struct raft_status *st, const 
      */
     bool silent = !p || !p->active;
     bool forgot = p && p->match > 0 && p->lack == RAFT_EMPTY;
-    if (!goal_has(goal, learner->node) || r->move.refused == learner->id || forgot || in_the_way(r, c, learner, goal)) {
+    if (!is_wanted(r, c, goal, learner->node) || r->move.refused == learner->id || forgot ||
+        in_the_way(r, c, learner, goal)) {
         (void)drop_learner(r, c, learner); /* an id that is dead over there stays so: another one will do */
     } else if (r->move.created != learner->id || silent) {
         ask(r, learner->node, OP_REPLICA_CREATE, learner->id, c->index);
@@ -256,7 +289,9 @@ static void with_learner(struct replica *r, const struct raft_status *st, const 
             ask(r, learner->node, OP_REPLICA_CHUNKS, learner->id, r->move.decided_at);
             return;
         }
-        const struct raft_replica *leaving = voter_count(c) >= goal->count ? surplus(r, c, goal) : NULL;
+        const struct raft_replica *leaving =
+            goal_has(goal, learner->node) ? surplus(r, c, goal, learner->node) : substitute_leaver(r->groups, c);
+        leaving = voter_count(c) >= goal->count ? leaving : NULL;
         (void)swap_voters(r, c, learner->id, leaving ? leaving->id : 0);
     }
 }
@@ -342,9 +377,10 @@ static enum replica_progress step(struct replica *r, bool may_start) {
         return alive ? MOVING : WAITING;
     }
     if (goal_lacking(r, c, &goal, &missing)) {
+        missing = missing ? missing : substitute(r, c, &goal);
         return !missing ? WAITING : !may_start ? READY : add_learner(r, c, missing) ? MOVING : WAITING;
     }
-    const struct raft_replica *extra = voter_count(c) > goal.count ? surplus(r, c, &goal) : NULL;
+    const struct raft_replica *extra = voter_count(c) > goal.count ? surplus(r, c, &goal, 0) : NULL;
     if (extra) {
         return !may_start ? READY : swap_voters(r, c, 0, extra->id) ? MOVING : WAITING;
     }
@@ -417,15 +453,6 @@ void reconcile_fire(struct timer *t) {
     }
 }
 
-/* A node that cannot keep what it should, or may not for long. */
-static bool is_unfit(const struct replica *r, uint32_t node) {
-    if (node == r->groups->self) {
-        return groups_disk_state(r->groups) != DISK_WORKS;
-    }
-    const struct peer_ping *ping = peers_last_ping(r->groups->params.peers, node);
-    return ping && ping->disk != DISK_WORKS;
-}
-
 /* A follower that was quiesced is not active until it has answered for the entry that woke it. It lacks nothing. */
 static bool keeps_up(const struct replica *r, const struct raft_status *st, const struct raft_replica *row) {
     const struct groups *g = r->groups;
@@ -441,7 +468,7 @@ static bool goes_on(const struct replica *r, const struct raft_status *st, uint8
         const struct raft_replica *row = &c->replicas[i];
         bool here = row->id == r->id || (peers_alive(r->groups->params.peers, row->node) && keeps_up(r, st, row));
         voters += (row->flags & flag) != 0;
-        fit += (row->flags & flag) != 0 && row->node != without && here && !is_unfit(r, row->node);
+        fit += (row->flags & flag) != 0 && row->node != without && here && !groups_is_unfit(r->groups, row->node);
     }
     return voters == 0 || 2 * fit > voters;
 }
@@ -463,7 +490,7 @@ bool reconcile_healthy(const struct replica *r) {
     }
     for (uint32_t i = 0; i < c->count; i++) {
         const struct raft_replica *row = &c->replicas[i];
-        if (!(row->flags & RAFT_VOTER) || !goal_has(&goal, row->node) || is_unfit(r, row->node) ||
+        if (!(row->flags & RAFT_VOTER) || !goal_has(&goal, row->node) || groups_is_unfit(r->groups, row->node) ||
             lacking_at(r->groups, row->node, r->group) || (row->id != r->id && !keeps_up(r, &st, row))) {
             return false;
         }

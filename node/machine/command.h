@@ -89,7 +89,8 @@ enum name_removal {
     X(TXN_PUSH, txn_push)               /* whether it was decided: if not, it never will be */                         \
     X(TXN_FORGET, txn_forget)           /* nobody waits for the decision any more */                                   \
     X(SPACE_ERA, space_era)             /* after a rescue, revisions go on above all that were given out */            \
-    X(ROOT_UPGRADE, root_upgrade)       /* raises the active protocol version */
+    X(ROOT_UPGRADE, root_upgrade)       /* raises the active protocol version */                                       \
+    X(ROOT_REPLICAS, root_replicas)     /* changes the replica count */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -224,6 +225,10 @@ struct command {
             uint32_t protocol;
             uint64_t epoch; /* of the member table whose members all require that version */
         } upgrade;
+        struct {
+            uint32_t node; /* the member whose row stores the change */
+            uint32_t count;
+        } replicas;
         struct member member;
         struct {
             uint32_t node;

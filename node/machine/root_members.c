@@ -44,6 +44,7 @@ static int admit(struct applying *a, const struct command *c, struct root_value 
     }
     row.node = root->next_node;
     row.state = MEMBER_JOINING;
+    row.replicas = (struct replica_setting){0};
     if (member_check(&row) != 0) {
         r->status = ERR_INVALID;
         return 0;

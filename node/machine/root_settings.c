@@ -62,6 +62,7 @@ int machine_settings_keep(struct applying *a, const struct member *now, struct m
     allow(first && now->allowed == 0 ? row->allowed : now->allowed, row);
     row->away_for_ms = now->away_for_ms;
     row->away_until_ms = now->away_until_ms;
+    row->replicas = now->replicas;
     if (first && row->name[0] != '\0') {
         return name_first(a, row);
     }

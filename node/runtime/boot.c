@@ -79,7 +79,8 @@ void boot_check_ready(void *node) {
     struct node_ready info = {.node = n->swarm.self,
                               .addr = n->own.addr,
                               .arcs = groups_count(n->groups) - 1,
-                              .replicas = n->swarm.settings.replicas};
+                              .replicas =
+                                  members_replicas(roster_members(n->roster), n->swarm.settings.replicas).count};
     memcpy(info.swarm, n->swarm.settings.swarm, sizeof(info.swarm));
     log_event(n->params.log, LOG_NODE, LOG_FIELDS({"node", info.node}), "node %u is serving at %s", (unsigned)info.node,
               info.addr);
@@ -118,22 +119,37 @@ static void on_started(void *ctx, int status) {
     boot_check_ready(n);
 }
 
-static bool option_matches(struct node *n, const char *name, uint32_t given, uint32_t actual) {
+static bool option_matches(struct node *n, const char *name, uint32_t given, uint32_t actual, const char *why) {
     if (given == 0 || given == actual) {
         return true;
     }
     report_failed(&n->report, ERR_REFUSED,
                   "--%s %" PRIu32 " does not match the swarm, which was founded with --%s %" PRIu32
-                  "; the number cannot be changed, so start the node without this option",
-                  name, given, name, actual);
+                  "; %s, so start the node without this option",
+                  name, given, name, actual, why);
     return false;
+}
+
+/* An option that was right when it was written into a unit file must not keep the node down after a change. */
+static bool replicas_match(struct node *n) {
+    struct replica_setting setting = members_replicas(roster_members(n->roster), n->swarm.settings.replicas);
+    if (setting.epoch == 0) {
+        return option_matches(n, "replicas", n->params.replicas, setting.count,
+                              "only 'shoal set swarm replicas=N' changes the number");
+    }
+    if (n->params.replicas != 0 && n->params.replicas != setting.count) {
+        log_event_as(n->params.log, LOG_NODE, LOG_WARNING, NULL,
+                     "ignoring --replicas %" PRIu32 ": the swarm's replica count was changed to %" PRIu32,
+                     n->params.replicas, setting.count);
+    }
+    return true;
 }
 
 void boot_start(void *node) {
     struct node *n = node;
     ticket_release(&n->ticket); /* it may be good for others yet, and this node needs it no more */
-    if (!option_matches(n, "arcs", n->params.arcs, 1u << n->swarm.settings.bits) ||
-        !option_matches(n, "replicas", n->params.replicas, n->swarm.settings.replicas)) {
+    if (!option_matches(n, "arcs", n->params.arcs, 1u << n->swarm.settings.bits, "the number cannot be changed") ||
+        !replicas_match(n)) {
         return;
     }
     int rc = roster_start(n->roster, &n->swarm, &n->own);

@@ -34,7 +34,7 @@ struct rescue_row {
 struct node {
     struct node_params params;
     struct identity identity;
-    char listen[MEMBER_ADDR_SIZE], local[MEMBER_ADDR_SIZE];
+    char listen[MEMBER_ADDR_SIZE], local[MEMBER_ADDR_SIZE], host[MEMBER_HOST_SIZE];
     struct member own; /* what it says of itself */
     bool watched;      /* its address is what the machine's interfaces say */
     char seeds[PEERS_ADDRS][MEMBER_ADDR_SIZE];

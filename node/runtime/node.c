@@ -310,6 +310,7 @@ static int copy_params(struct node *n, const struct node_params *params) {
     int rc = copy_text(n->listen, sizeof(n->listen), params->listen);
     rc = rc ? rc : copy_text(n->own.addr, sizeof(n->own.addr), params->advertise);
     rc = rc ? rc : copy_text(n->own.zone, sizeof(n->own.zone), params->zone);
+    rc = rc ? rc : copy_text(n->host, sizeof(n->host), params->host);
     bool named = params->name && params->name[0] != '\0';
     rc = rc ? rc : copy_text(n->own.name, sizeof(n->own.name), named ? params->name : "node");
     for (uint32_t i = 0; !rc && i < params->seed_count; i++) {
@@ -371,6 +372,7 @@ static int make_roster(struct node *n) {
                                .damage = &n->damage,
                                .report = &n->report,
                                .tuning = np->tuning.members,
+                               .host = n->host,
                                .admitted = boot_admitted,
                                .requires = on_requires,
                                .begun = boot_start,

@@ -49,6 +49,7 @@ struct node_params {
     const char *local;               /* address of the LOCAL listener */
     /* Settings, which count until the member table has others. name: "" or NULL: "node"; what is taken gets a number.
      */
+    const char *host; /* the machine; NULL or "": unknown */
     const char *name, *zone;
     bool name_chosen;              /* rather than to get another one this node does not join */
     uint64_t capacity, allowed;    /* bytes: that the disk has for it now, and that it may use at most; 0: all */

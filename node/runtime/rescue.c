@@ -88,8 +88,9 @@ void rescue_free(struct rescue *r) {
 /* ---- shown ------------------------------------------------------------------------------------------------------- */
 
 void rescue_swarm(const struct rescue *r, struct rescue_swarm *out) {
-    *out = (struct rescue_swarm){
-        .self = r->row.self, .arcs = 1u << r->row.settings.bits, .replicas = r->row.settings.replicas};
+    *out = (struct rescue_swarm){.self = r->row.self,
+                                 .arcs = 1u << r->row.settings.bits,
+                                 .replicas = members_replicas(rescue_members(r), r->row.settings.replicas).count};
     memcpy(out->id, r->row.settings.swarm, sizeof(out->id));
 }
 

@@ -152,6 +152,21 @@ static void member_begin(struct service_request *r, const struct client_message 
     roster_change(r->node->roster, m, changed, r);
 }
 
+static void replicas_decided(void *ctx, int status, const char *message,
+                             const struct client_replicas_forecast *forecast) {
+    if (status) {
+        changed(ctx, status, message);
+    } else {
+        request_reply(ctx, &(struct client_message){.kind = CLIENT_REPLICAS_REPLY, .u.forecast = *forecast});
+    }
+}
+
+static void replicas_begin(struct service_request *r, const struct client_message *m) {
+    if (request_needs(r, FEATURE_REPLICA_COUNT)) {
+        roster_set_replicas(r->node->roster, m->u.replicas_set.count, m->u.replicas_set.dry_run, replicas_decided, r);
+    }
+}
+
 static const struct operation operations[] = {
     {.asked = CLIENT_STATUS, .name = "status", .right = RIGHT_WATCH, .begin = status_begin},
     {.asked = CLIENT_STATUS_DETAILS, .name = "status_details", .right = RIGHT_WATCH, .begin = status_details_begin},
@@ -163,5 +178,6 @@ static const struct operation operations[] = {
     {.asked = CLIENT_TICKETS, .name = "invite", .right = RIGHT_MANAGE, .begin = tickets_begin},
     {.asked = CLIENT_REVOKE, .name = "invite", .right = RIGHT_MANAGE, .begin = revoke_begin},
     {.asked = CLIENT_MEMBER, .name = "member", .right = RIGHT_MANAGE, .begin = member_begin},
+    {.asked = CLIENT_REPLICAS_SET, .name = "replicas", .right = RIGHT_MANAGE, .begin = replicas_begin},
 };
 const struct family swarm_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -19,8 +19,7 @@
 #define CHANGE_CENSUS_PAUSE_MS 1000
 #define CHANGE_WAITS_MAX 30 /* until this node has the table that it was told of from others, too, */
 #define CHANGE_WAIT_MS 100  /* each */
-/* Of a disk, one of so many parts is not counted on: for what is not chunks, and uneven loads. */
-#define CHANGE_SPARE_PARTS 10
+#define MIB (UINT64_C(1) << 20)
 
 struct change {
     struct waiter waiter;
@@ -30,10 +29,17 @@ struct change {
     bool force;
     bool revokes; /* a dismissal: with the tickets that the member made */
     bool decided; /* the root group has applied it */
+    bool current; /* this node has the table that the root group returned, or a newer one */
     uint32_t attempts, censuses, waits;
     struct timer timer;              /* to the next census, or to another look at the table */
     struct member row;               /* of the target, that the decision is made on */
     struct member_settings settings; /* of a SET */
+    struct {
+        uint32_t count; /* 0: the change is about a member */
+        bool dry_run;
+        struct client_replicas_forecast forecast;
+        roster_replicas_cb *done;
+    } replicas;
     roster_changed_cb *done;
     void *ctx;
 };
@@ -66,7 +72,11 @@ static void __attribute__((format(printf, 3, 4))) finish(struct change *c, int s
         va_end(args);
         (void)snprintf(line, sizeof(line), "%s: %s", verb_of(c), reason);
     }
-    c->done(c->ctx, status, line);
+    if (c->replicas.count > 0) {
+        c->replicas.done(c->ctx, status, line, &c->replicas.forecast);
+    } else {
+        c->done(c->ctx, status, line);
+    }
     change_free(&c->waiter);
 }
 
@@ -76,57 +86,6 @@ static void finish_plain(struct change *c, int status) {
            quorum ? "no quorum of the root group responded before the timeout; check with 'shoal status' that enough "
                     "nodes are running"
                   : err_text(status));
-}
-
-/* ---- room for what it has --------------------------------------------------------------------------------------- */
-
-struct room_needed {
-    uint32_t nodes; /* that are up; */
-    uint64_t capacity;
-    uint32_t known; /* those that have said what they use, of all that hold anything */
-    uint32_t silent;
-    uint64_t used; /* by those that have */
-};
-
-static void measure_used(struct roster *r, uint32_t node, struct room_needed *room) {
-    const struct peer_ping *ping = peers_last_ping(r->params.peers, node);
-    bool self = node == r->swarm.self;
-    if (self || ping) {
-        room->known++;
-        room->used += self ? disk_used_bytes(r->params.disk) : ping->used;
-    } else {
-        room->silent++;
-    }
-}
-
-/* A sum of capacities that passes the range is the whole range: nobody will ever fill it. */
-static void measure(struct roster *r, struct room_needed *out) {
-    *out = (struct room_needed){0};
-    for (size_t i = 0; i < members_count(r->members); i++) {
-        const struct member *row = members_at(r->members, i);
-        uint64_t left = UINT64_MAX - out->capacity;
-        if (row->state == MEMBER_UP) {
-            out->nodes++;
-            out->capacity += row->capacity < left ? row->capacity : left;
-        }
-        if (row->state == MEMBER_UP || row->state == MEMBER_DRAINING) {
-            measure_used(r, row->node, out);
-        }
-    }
-}
-
-/* With fewer nodes than copies are wanted every node holds everything, so a copy that cannot be made any more needs no
- * room. An estimate: it does not know how the chunks fall, and takes those that are silent to be like the others. */
-static bool rest_has_room(struct roster *r, const struct member *leaving) {
-    struct room_needed room;
-    uint32_t wanted = r->swarm.settings.replicas;
-    measure(r, &room);
-    CHECK(room.nodes > 1); /* see others_up */
-    uint64_t used = room.known ? room.used + room.silent * (room.used / room.known) : 0;
-    uint64_t rest = room.capacity - leaving->capacity;
-    uint32_t copies = room.nodes < wanted ? room.nodes : wanted;
-    uint32_t later = room.nodes - 1 < wanted ? room.nodes - 1 : wanted;
-    return used / copies <= (rest - rest / CHANGE_SPARE_PARTS) / later;
 }
 
 /* ---- may it be? ------------------------------------------------------------------------------------------------- */
@@ -171,6 +130,24 @@ static void refuse_alive(struct change *c) {
            c->row.node, c->row.node);
 }
 
+/* Finishes the change if the data would not fit on the nodes other than `leaving`. */
+static bool data_fits(struct change *c, uint32_t leaving, uint32_t replicas, struct forecast *out) {
+    int rc = forecast_space(c->roster, leaving, replicas, out);
+    if (rc) {
+        finish_plain(c, rc);
+        return false;
+    }
+    if (out->too_small == 0) {
+        return true;
+    }
+    finish(c, ERR_NO_SPACE,
+           "the %snodes have too little free space for the stored data: node %" PRIu32 " would hold about %" PRIu64
+           " MiB, more than 90%% of its %" PRIu64 " MiB; add a node, raise a capacity or remove files first",
+           leaving ? "remaining " : "", out->too_small, out->needed_bytes / MIB,
+           members_find(c->roster->members, out->too_small)->capacity / MIB);
+    return false;
+}
+
 /* Finishes the change when not. */
 static bool may_step(struct change *c) {
     enum member_state to = goals[c->action];
@@ -185,9 +162,8 @@ static bool may_step(struct change *c) {
         finish(c, ERR_REFUSED, "no other node is up to keep the data; start or add a node first");
         return false;
     }
-    if (to == MEMBER_DRAINING && !rest_has_room(c->roster, &c->row)) {
-        finish(c, ERR_NO_SPACE,
-               "the remaining nodes have too little free space for the stored data; add a node or remove files first");
+    struct forecast forecast;
+    if (to == MEMBER_DRAINING && !data_fits(c, node, table_replicas(c->roster).count, &forecast)) {
         return false;
     }
     if (to == MEMBER_GONE && !c->force && peers_alive(c->roster->params.peers, node)) {
@@ -297,6 +273,63 @@ static void counted(void *ctx, const struct census_sum *sum) {
                 : "start the nodes that are down, or use --force if they are lost");
 }
 
+static uint32_t count_serving(const struct members *m) {
+    uint32_t count = 0;
+    for (size_t i = 0; i < members_count(m); i++) {
+        count += member_serves(members_at(m, i));
+    }
+    return count;
+}
+
+/* Finishes the change if the swarm cannot hold the new replicas. A lower count is the way out of a full swarm, so it is
+ * never refused. */
+static bool may_set_replicas(struct change *c, uint32_t before, struct forecast *out) {
+    uint32_t count = c->replicas.count, serving = count_serving(c->roster->members);
+    if (count <= before) {
+        int rc = forecast_space(c->roster, 0, count, out);
+        if (rc) {
+            finish_plain(c, rc);
+        }
+        return rc == 0;
+    }
+    if (count > serving) {
+        finish(c, ERR_REFUSED,
+               "%" PRIu32 " replicas need %" PRIu32 " nodes, but only %" PRIu32
+               " %s up; add nodes with 'shoal invite' first",
+               count, count, serving, serving == 1 ? "is" : "are");
+        return false;
+    }
+    if (!data_fits(c, 0, count, out)) {
+        return false;
+    }
+    if (out->full != 0) {
+        finish(c, ERR_NO_SPACE, "node %" PRIu32 " has a full disk and cannot take more replicas; free some space first",
+               out->full);
+        return false;
+    }
+    return true;
+}
+
+static void decide_replicas(struct change *c) {
+    const struct command set = {.kind = COMMAND_ROOT_REPLICAS,
+                                .u.replicas = {.node = c->target, .count = c->replicas.count}};
+    uint32_t before = table_replicas(c->roster).count;
+    struct forecast forecast;
+    if (!may_set_replicas(c, before, &forecast)) {
+        return;
+    }
+    c->replicas.forecast = (struct client_replicas_forecast){.count_before = before,
+                                                             .host_limit = forecast.host_limit,
+                                                             .bytes_before = forecast.bytes_before,
+                                                             .bytes_after = forecast.bytes_after};
+    /* Only the root group's own table shows that there is nothing to change. */
+    if (c->replicas.dry_run || (before == c->replicas.count && c->current)) {
+        finish_plain(c, 0);
+    } else {
+        groups_command(c->roster->params.groups, GROUPS_ROOT, &set, ROSTER_ROOT_MS, proposed, c);
+    }
+}
+
 static void decide(struct change *c) {
     const struct member *row = members_find(c->roster->members, c->target);
     if (!row) {
@@ -305,7 +338,9 @@ static void decide(struct change *c) {
     }
     c->row = *row;
     bool drained = c->action == CLIENT_DRAIN && row->state == MEMBER_GONE;
-    if (c->action == CLIENT_SET) {
+    if (c->replicas.count > 0) {
+        decide_replicas(c);
+    } else if (c->action == CLIENT_SET) {
         propose_settings(c);
     } else if (c->action == CLIENT_MAY_STOP && row->state != MEMBER_GONE) {
         count_fire(&c->timer);
@@ -350,6 +385,7 @@ static void table_read(void *ctx, int status, const struct raft_config *config, 
     } else if (c->decided) {
         finish_plain(c, 0); /* whether or not this node has seen it by now */
     } else {
+        c->current = members_epoch(r->members) >= epoch;
         decide(c);
     }
 }
@@ -358,19 +394,34 @@ static void read_table(struct change *c) {
     table_query_root(c->roster, table_read, c);
 }
 
-void roster_change(struct roster *r, const struct client_message *m, roster_changed_cb *done, void *done_ctx) {
+static struct change *change_new(struct roster *r, enum client_action action, uint32_t target, void *ctx) {
     struct change *c = calloc(1, sizeof(*c));
-    CHECK(c && m->kind == CLIENT_MEMBER && m->u.member.action < CLIENT_ACTIONS);
+    CHECK(c && action < CLIENT_ACTIONS);
     c->roster = r;
     c->attempts = 1;
-    c->action = (enum client_action)m->u.member.action;
-    c->target = m->u.member.node ? m->u.member.node : r->swarm.self;
+    c->action = action;
+    c->target = target ? target : r->swarm.self;
+    c->ctx = ctx;
+    c->waiter.free = change_free;
+    LIST_INSERT_HEAD(&r->waiters, &c->waiter, link);
+    return c;
+}
+
+void roster_change(struct roster *r, const struct client_message *m, roster_changed_cb *done, void *ctx) {
+    CHECK(m->kind == CLIENT_MEMBER);
+    struct change *c = change_new(r, (enum client_action)m->u.member.action, m->u.member.node, ctx);
     c->force = m->u.member.force;
     c->settings = m->u.member.settings;
     c->revokes = c->action == CLIENT_DISMISS && !m->u.member.keep_tickets;
     c->done = done;
-    c->ctx = done_ctx;
-    c->waiter.free = change_free;
-    LIST_INSERT_HEAD(&r->waiters, &c->waiter, link);
+    read_table(c);
+}
+
+void roster_set_replicas(struct roster *r, uint32_t count, bool dry_run, roster_replicas_cb *done, void *ctx) {
+    CHECK(count > 0 && count <= PLACEMENT_REPLICAS_MAX);
+    struct change *c = change_new(r, CLIENT_SET, 0, ctx);
+    c->replicas.count = count;
+    c->replicas.dry_run = dry_run;
+    c->replicas.done = done;
     read_table(c);
 }

@@ -119,6 +119,10 @@ struct roster {
     size_t place_count, place_capacity;
     struct timer save_places;
     bool saving_places;
+    struct {
+        uint64_t reached_epoch; /* of the latest change that all arcs have reached */
+        bool seen_changing;
+    } replica_count;
     struct upgrade upgrade;
     struct upkeep *upkeep;
     struct lives *lives;
@@ -127,6 +131,10 @@ struct roster {
 static inline bool table_has_us(const struct roster *r) {
     const struct member *row = members_find(r->members, r->swarm.self);
     return row && row->state != MEMBER_JOINING && !r->gone;
+}
+
+static inline struct replica_setting table_replicas(const struct roster *r) {
+    return members_replicas(r->members, r->swarm.settings.replicas);
 }
 
 /* local_rows.c. A missing or corrupt row reads as the base version without a hold. */
@@ -194,6 +202,21 @@ bool settings_change_due(const struct roster *r, struct command *out); /* the co
 /* words.c: what others say of the table. Taken over when enough say the same. */
 int words_take_delta(struct roster *r, uint32_t from, const uint8_t *bytes, size_t size); /* from 0: as one joins */
 int words_of_root(struct roster *r, struct members *table); /* as its leader answered; it is freed otherwise */
+
+/* forecast.c: the disk space that another placement would need */
+struct forecast {
+    uint64_t bytes_before, bytes_after; /* on all nodes together */
+    uint32_t too_small;                 /* a node that would receive more than its capacity allows; 0: none */
+    uint64_t needed_bytes;              /* on that node */
+    uint32_t full;                      /* a node that would receive data although its disk is full; 0: none */
+    uint32_t host_limit;
+};
+/* For the current table without the member `leaving` (0: with all), and this replica count. ERR_NOMEM. */
+int forecast_space(const struct roster *r, uint32_t leaving, uint32_t replicas, struct forecast *out);
+
+/* replica_count.c: the progress of a change of the replica count */
+void replica_count_add_facts(const struct roster *r, struct facts *out);
+void replica_count_follow(struct roster *r); /* periodically */
 
 /* census.c: asking all members about one of them. done exactly once, later; not after roster_free. */
 void census_take(struct roster *r, uint32_t about, census_cb *done, void *ctx);

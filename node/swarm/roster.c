@@ -64,7 +64,7 @@ static void announce_fire(struct timer *t) {
         c.kind = COMMAND_ROOT_INIT;
         c.u.init.settings = r->swarm.settings;
         c.u.init.settings.protocol = protocol_to_field(r->upgrade.own.active);
-        c.u.init.founder = r->own;
+        c.u.init.founder = settings_wanted(r);
     }
     r->announcing = true;
     groups_command(r->params.groups, GROUPS_ROOT, &c, ROSTER_ROOT_MS, announce_answer, r);
@@ -137,7 +137,7 @@ int roster_start(struct roster *r, const struct swarm_row *swarm, const struct m
         /* Nobody can be placed anywhere without a member. */
         rc = members_apply(r->members, &r->own, members_epoch(r->members));
     }
-    rc = rc ? rc : placement_new(r->members, swarm->settings.bits, swarm->settings.replicas, &r->placement);
+    rc = rc ? rc : placement_new(r->members, swarm->settings.bits, table_replicas(r).count, &r->placement);
     if (rc) {
         return rc;
     }

@@ -48,6 +48,8 @@ struct roster_params {
     struct damage *damage;
     struct report *report;
     struct members_tuning tuning;
+    const char
+        *host; /* of this node, published once the swarm supports it; lasts as long as the roster. May be NULL. */
     /* A swarm has let this node in, and has told it of its members; the table is being written. */
     void (*admitted)(void *ctx, const struct swarm_row *swarm);
     /* The directory requires this protocol version now: swarm rows that are written later must have it. */
@@ -131,5 +133,9 @@ typedef void roster_upgrade_cb(void *ctx, int status, const char *message, const
 void roster_upgrade(struct roster *r, enum client_upgrade_action action, roster_upgrade_cb *done, void *ctx);
 /* Carries out a CLIENT_MEMBER. */
 void roster_change(struct roster *r, const struct client_message *m, roster_changed_cb *done, void *ctx);
+/* Carries out a CLIENT_REPLICAS_SET. The forecast is valid during the callback, if status is 0. */
+typedef void roster_replicas_cb(void *ctx, int status, const char *message,
+                                const struct client_replicas_forecast *forecast);
+void roster_set_replicas(struct roster *r, uint32_t count, bool dry_run, roster_replicas_cb *done, void *ctx);
 
 #endif

@@ -8,6 +8,11 @@
 struct member settings_wanted(const struct roster *r) {
     const struct member *row = members_find(r->members, r->swarm.self);
     struct member want = r->own;
+    bool publishes = groups_has_feature(r->params.groups, FEATURE_HOSTS);
+    const char *host = publishes ? r->params.host : row ? row->host : NULL;
+    if (host) {
+        memcpy(want.host, host, strnlen(host, sizeof(want.host) - 1));
+    }
     if (!row) {
         return want;
     }
@@ -24,6 +29,7 @@ struct member settings_wanted(const struct roster *r) {
     memcpy(want.zone, row->zone, sizeof(want.zone));
     want.away_for_ms = row->away_for_ms;
     want.away_until_ms = row->away_until_ms;
+    want.replicas = row->replicas;
     want.state = row->state == MEMBER_DRAINING ? MEMBER_DRAINING : MEMBER_UP;
     return want;
 }

@@ -63,7 +63,7 @@ static void fill_arcs(const struct roster *r, uint32_t led, uint32_t under, stru
 static void fill_head(const struct roster *r, struct client_message *out) {
     const struct clocks *clocks = peers_clocks(r->params.peers);
     bool differ = !clocks->sure && clocks->spread_ms > CLOCKS_NEAR_MS;
-    uint32_t replicas = r->swarm.settings.replicas;
+    uint32_t replicas = table_replicas(r).count;
     CHECK(replicas <= PLACEMENT_REPLICAS_MAX);
     *out = (struct client_message){.kind = CLIENT_STATUS_REPLY,
                                    .u.status_reply = {.self = r->swarm.self,
@@ -105,7 +105,7 @@ int roster_status(struct roster *r, struct client_message *out, struct client_me
     }
     fill_arcs(r, led, under, out);
     groups_count_copies(r->params.groups, nodes, MEMBERS_MAX + 1, out->u.status_reply.copies,
-                        r->swarm.settings.replicas);
+                        out->u.status_reply.replicas);
     for (uint32_t i = 0; i < count; i++) {
         rows[i].replicas = rows[i].node <= MEMBERS_MAX ? nodes[rows[i].node].replicas : 0;
     }

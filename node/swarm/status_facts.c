@@ -45,10 +45,24 @@ static void add_refused_peers(const struct roster *r, struct facts *out) {
     }
 }
 
+static void add_hosts(const struct roster *r, struct facts *out) {
+    if (r->placement && placement_host_limit(r->placement) > 1) {
+        facts_add(out, &(struct fact){.kind = FACT_FEW_HOSTS, .value = placement_host_limit(r->placement)});
+    }
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *m = members_at(r->members, i);
+        struct fact fact = {.kind = FACT_HOST, .node = m->node};
+        if (m->state != MEMBER_GONE && m->host[0] != '\0') {
+            fact_set_text(&fact, m->host);
+            facts_add(out, &fact);
+        }
+    }
+}
+
 /* Facts about this node. Peers get them too, up to FACTS_PEER_MAX. */
 static fact_source *const own_sources[] = {lives_add_facts};
 /* This node's view of the swarm and its members. Only its own clients get these. */
-static fact_source *const view_sources[] = {add_contact, add_refused_peers};
+static fact_source *const view_sources[] = {add_contact, add_refused_peers, replica_count_add_facts, add_hosts};
 
 static void add_own(const struct roster *r, struct facts *out) {
     for (size_t i = 0; i < sizeof(own_sources) / sizeof(own_sources[0]); i++) {

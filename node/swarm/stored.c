@@ -61,6 +61,7 @@ int stored_put_only(struct txn *t, const struct stored *s, uint32_t node) {
     uint64_t epoch = members_epoch(table);
     epoch = epoch > s->roster.table_epoch ? epoch : s->roster.table_epoch; /* of a damaged one */
     row.state = MEMBER_UP;
+    row.replicas = members_replicas(table, 0); /* the row that stores it may be among those that go */
     row.changed = epoch + STORED_EPOCH_STEP;
     return table_replace(t, table, &row, row.changed);
 }

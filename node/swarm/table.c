@@ -81,6 +81,11 @@ static void tell_change(const struct roster *r, const struct member *was, const 
 /* Of the first table all is new. */
 static void tell_changes(const struct roster *r, const struct members *old) {
     uint64_t since = members_epoch(old);
+    uint32_t replicas = table_replicas(r).count, before = members_replicas(old, r->swarm.settings.replicas).count;
+    if (since > 0 && replicas != before) {
+        log_event(r->params.log, LOG_MEMBER, LOG_FIELDS({"replicas", replicas}),
+                  "the replica count changes from %" PRIu32 " to %" PRIu32, before, replicas);
+    }
     for (size_t i = 0; since > 0 && i < members_count(r->members); i++) {
         const struct member *row = members_at(r->members, i);
         const struct member *was = row->changed > since ? members_find(old, row->node) : row;
@@ -100,7 +105,8 @@ int table_adopt(struct roster *r, struct members *table) {
         members_free(table);
         return 0;
     }
-    int rc = placement_new(table, r->swarm.settings.bits, r->swarm.settings.replicas, &placed);
+    uint32_t replicas = members_replicas(table, r->swarm.settings.replicas).count;
+    int rc = placement_new(table, r->swarm.settings.bits, replicas, &placed);
     if (rc) {
         members_free(table);
         return rc;

@@ -118,6 +118,9 @@ void upgrade_activate(struct roster *r, uint32_t version) {
     u->requiring = version > u->requiring ? version : u->requiring;
     peers_set_protocol(r->params.peers, version);
     save(r);
+    if (r->state == ROSTER_RUNNING) { /* this node's row may have a new field, such as its host */
+        timer_start(r->params.timers, &r->announce, clock_now_ms(r->params.clock));
+    }
 }
 
 void upgrade_read_root(struct roster *r, const uint8_t *answer, size_t size) {

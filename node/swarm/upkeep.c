@@ -180,7 +180,10 @@ static bool moved_away(struct care *c, const struct census_sum *sum) {
 
 /* No arc has two copies in one failure domain while there are enough of them. So its members, a rack that lost power
  * say, are out without waiting for each other. */
-static bool is_apart(const struct member *x, const struct member *y) {
+static bool is_apart(const struct upkeep *u, const struct member *x, const struct member *y) {
+    if (members_share_host(x, y) && placement_host_limit(u->roster->placement) == 1) {
+        return false;
+    }
     return x->zone[0] == '\0' || strcmp(x->zone, y->zone) != 0;
 }
 
@@ -188,7 +191,7 @@ static bool is_apart(const struct member *x, const struct member *y) {
 static const struct member *unhealed(const struct upkeep *u, const struct member *next) {
     for (size_t i = 0; i < u->count; i++) {
         const struct member *row = members_at(u->roster->members, i);
-        if (row->state == MEMBER_OUT && is_apart(row, next) &&
+        if (row->state == MEMBER_OUT && is_apart(u, row, next) &&
             u->heard[i].moved_away < members_epoch(u->roster->members)) {
             return row;
         }
@@ -211,7 +214,7 @@ static bool majority_stays(const struct roster *r) {
 static uint64_t next_out_ms(const struct upkeep *u, const struct member *next) {
     for (size_t i = 0; i < u->count && u->out_count > 0; i++) {
         const struct member *row = members_at(u->roster->members, i);
-        if (row->state == MEMBER_OUT && is_apart(row, next)) {
+        if (row->state == MEMBER_OUT && is_apart(u, row, next)) {
             return u->out_ms + u->roster->params.tuning.out_after_ms / UPKEEP_PAUSE_PARTS;
         }
     }
@@ -350,6 +353,7 @@ static void upkeep_fire(struct timer *t) {
         return;
     }
     note_alive(u);
+    replica_count_follow(r);
     duty_due(u->duty, GROUPS_ROOT);
     timer_start(r->params.timers, &u->timer, clock_now_ms(r->params.clock) + r->params.tuning.look_every_ms);
 }

@@ -90,7 +90,9 @@
     X(PONG, NOTHING, "the response to PING; a node that has stopped reading also sends it by itself")                 \
     X(STATUS_DETAILS, STATUS_DETAILS_REPLY, "facts that explain the last STATUS_REPLY")                               \
     X(STATUS_DETAILS_REPLY, NOTHING, "the kinds are in facts.h; a client ignores unknown kinds")                      \
-    X(VOUCH, RESULT, "confirms that the original of this copied data directory will never run again")
+    X(VOUCH, RESULT, "confirms that the original of this copied data directory will never run again")                 \
+    X(REPLICAS_SET, REPLICAS_REPLY, "changes the replica count; STATUS_DETAILS shows the progress")                   \
+    X(REPLICAS_REPLY, NOTHING, "the previous count, and estimates for the whole swarm")
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, answer, about) CLIENT_##id,
@@ -158,6 +160,13 @@ struct client_member {
     uint64_t silent_ms;         /* not heard for so long, or since the answering node's start; 0 while it is alive */
     uint64_t away_ms;           /* it is in maintenance for so long yet; 0: it is not */
     uint64_t out_ms;            /* from now, at the earliest: it is out; CLIENT_NEVER: not by its silence */
+};
+
+/* The effect of a change of the replica count. */
+struct client_replicas_forecast {
+    uint32_t count_before;
+    uint32_t host_limit;                /* the most replicas of an arc that one host will have */
+    uint64_t bytes_before, bytes_after; /* used by all nodes together */
 };
 
 enum client_way { CLIENT_AWAY, CLIENT_DIALLED, CLIENT_CONNECTED, CLIENT_APART, CLIENT_WAYS };
@@ -304,6 +313,11 @@ struct client_message {
         struct {
             uint8_t action; /* enum client_upgrade_action */
         } upgrade;
+        struct {
+            uint32_t count;
+            bool dry_run;
+        } replicas_set;
+        struct client_replicas_forecast forecast; /* REPLICAS_REPLY */
         struct {
             uint8_t session[MULTIPLEX_SESSION_SIZE]; /* random; the same on all connections of a client */
         } multiplex;

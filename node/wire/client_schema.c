@@ -246,6 +246,12 @@ static const struct field peer_fields[] = {F_NONZERO(struct client_peer, node),
                                            F_STRING(struct client_peer, known[3])};
 static const struct schema peer_schema = {SCHEMA(struct client_peer, peer_fields)};
 
+static const struct field replicas_set_fields[] = {F_RANGE(message, u.replicas_set.count, 1, PLACEMENT_REPLICAS_MAX),
+                                                   F_BOOL(message, u.replicas_set.dry_run)};
+static const struct field forecast_fields[] = {
+    F_UINT(message, u.forecast.count_before), F_UINT(message, u.forecast.host_limit),
+    F_UINT(message, u.forecast.bytes_before), F_UINT(message, u.forecast.bytes_after)};
+
 static const struct field hello_fields[] = {F_UINT(message, u.hello.oldest), F_UINT(message, u.hello.newest)};
 static const struct field hello_reply_fields[] = {F_UINT(message, u.versions.socket_protocol),
                                                   F_STRUCT(message, u.versions.node, node_versions_schema)};
@@ -321,6 +327,8 @@ static const struct schema schemas[CLIENT_KINDS] = {
     [CLIENT_CREDIT] = {SCHEMA(message, credit_fields)},
     [CLIENT_PING] = {0},
     [CLIENT_PONG] = {0},
+    [CLIENT_REPLICAS_SET] = {SCHEMA(message, replicas_set_fields)},
+    [CLIENT_REPLICAS_REPLY] = {SCHEMA(message, forecast_fields)},
     [CLIENT_HELLO] = {SCHEMA(message, hello_fields)},
     [CLIENT_HELLO_REPLY] = {SCHEMA(message, hello_reply_fields)},
     [CLIENT_UPGRADE] = {SCHEMA(message, upgrade_fields)},

@@ -17,7 +17,10 @@
     X(NEW_ADDRESS, "`node` is at the address `text`, which is not the one in the member table")                  \
     X(UNREADABLE_FILES, "`node` tracks `value` files whose data a rescue has lost")                              \
     X(UNREADABLE_FILE, "`text` is the name of one of those files")                                               \
-    X(LOST_CHUNKS, "`node` needs `value` chunks that no replica has")
+    X(LOST_CHUNKS, "`node` needs `value` chunks that no replica has")                                            \
+    X(REPLICAS_CHANGING, "`value` arcs have yet to reach a changed replica count")                               \
+    X(FEW_HOSTS, "there are too few hosts, so one host may have `value` replicas of an arc")                     \
+    X(HOST, "`node` runs on the host `text`")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,

@@ -4,7 +4,7 @@
 #include "crypto/check.h"
 #include "node/wire/peer.h"
 
-#define ROW_BYTES_MAX 144 /* without its texts: two 34-byte keys, heads, and integers of at most 9 bytes */
+#define ROW_BYTES_MAX 156 /* without its texts: two 34-byte keys, heads, and integers of at most 9 bytes */
 #define DELTA_BYTES_MAX (PEER_BODY_MAX - 64) /* the rest is for the heads of a delta and of a join reply around it */
 
 struct span {
@@ -23,7 +23,7 @@ static struct span measure(const struct members *m, uint64_t since, uint64_t unt
         if (row->changed > since && row->changed <= until) {
             s.oldest = row->changed < s.oldest ? row->changed : s.oldest;
             s.rows++;
-            s.bytes += ROW_BYTES_MAX + strlen(row->addr) + strlen(row->zone) + strlen(row->name);
+            s.bytes += ROW_BYTES_MAX + strlen(row->addr) + strlen(row->zone) + strlen(row->name) + strlen(row->host);
         }
     }
     return s;

@@ -62,6 +62,13 @@ void roster_change(struct roster *r, const struct client_message *m, roster_chan
     done(ctx, ERR_UNAVAILABLE, "");
 }
 
+void roster_set_replicas(struct roster *r, uint32_t count, bool dry_run, roster_replicas_cb *done, void *ctx) {
+    (void)r;
+    (void)count;
+    (void)dry_run;
+    done(ctx, ERR_UNAVAILABLE, "", NULL);
+}
+
 struct fixture {
     struct asker asker;
     struct roster roster;

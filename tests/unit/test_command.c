@@ -13,7 +13,7 @@ static void make_chunks(void) {
     two_chunks[1] = chunked(2);
 }
 
-#define SAMPLES 34
+#define SAMPLES 35
 
 /* Those of the root. */
 static struct command root_sample(unsigned i) {
@@ -111,6 +111,9 @@ static struct command space_sample(unsigned i) {
     if (i == 25) {
         return (struct command){.kind = COMMAND_SPACE_SET,
                                 .u.space_set = {.name = {"x/y", 3}, .bytes_max = UINT64_MAX, .removes = true}};
+    }
+    if (i == 34) {
+        return (struct command){.kind = COMMAND_ROOT_REPLICAS, .u.replicas = {UINT32_MAX, MEMBER_REPLICAS_MAX}};
     }
     if (i == 33) {
         return (struct command){.kind = COMMAND_ROOT_UPGRADE, .u.upgrade = {UINT32_MAX, UINT64_MAX}};
@@ -291,6 +294,8 @@ static void check_root(const struct command *a, const struct command *b) {
     if (a->kind == COMMAND_ROOT_INIT) {
         assert_memory_equal(&a->u.init.settings, &b->u.init.settings, sizeof(a->u.init.settings));
         check_member(&a->u.init.founder, &b->u.init.founder);
+    } else if (a->kind == COMMAND_ROOT_REPLICAS) {
+        assert_true(a->u.replicas.node == b->u.replicas.node && a->u.replicas.count == b->u.replicas.count);
     } else if (a->kind == COMMAND_TICKET_ADD) {
         assert_memory_equal(a->u.ticket.id, b->u.ticket.id, sizeof(a->u.ticket.id));
         assert_memory_equal(a->u.ticket.key, b->u.ticket.key, sizeof(a->u.ticket.key));

@@ -202,6 +202,8 @@ static void golden_root_commands(struct golden *g) {
     golden_command(g, "root-init-versioned", &c);
     c = (struct command){.kind = COMMAND_ROOT_UPGRADE, .u.upgrade = {.protocol = 7, .epoch = 300}};
     golden_command(g, "root-upgrade", &c);
+    c = (struct command){.kind = COMMAND_ROOT_REPLICAS, .u.replicas = {.node = 2, .count = 5}};
+    golden_command(g, "root-replicas", &c);
     c = (struct command){.kind = COMMAND_TICKET_ADD};
     c.u.ticket.lasts_ms = 1700000000000;
     c.u.ticket.uses = 1;
@@ -452,7 +454,7 @@ static void test_encodings_are_as_checked_in(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 74);
+    assert_int_equal(g.count, 75);
     assert_int_equal(g.faults, 0);
 }
 
@@ -460,7 +462,7 @@ static void test_commands_withstand_damage(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, damage);
-    assert_int_equal(g.count, 74);
+    assert_int_equal(g.count, 75);
 }
 
 int main(void) {

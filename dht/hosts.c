@@ -1,0 +1,53 @@
+#include "dht/hosts_internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/check.h"
+
+static int by_host_then_number(const void *a, const void *b) {
+    const struct share_node *x = a, *y = b;
+    int host = strcmp(x->row->host, y->row->host);
+    return host != 0 ? host : (x->row->node > y->row->node) - (x->row->node < y->row->node);
+}
+
+/* The number of nodes of the host that begins at `first`. */
+static uint32_t host_size(const struct shares *s, uint32_t first) {
+    uint32_t end = first + 1;
+    while (end < s->node_count && members_share_host(s->nodes[first].row, s->nodes[end].row)) {
+        end++;
+    }
+    return end - first;
+}
+
+/* The number of replicas of one arc that fit on all hosts together. */
+static uint32_t count_slots(const struct shares *s, unsigned limit) {
+    uint32_t slots = 0;
+    for (uint32_t first = 0, size; first < s->node_count; first += size) {
+        size = host_size(s, first);
+        slots += size < limit ? size : limit;
+    }
+    return slots;
+}
+
+/* A host that could exceed the limit counts in one zone, that of its oldest node. Hosts then nest in zones, which the
+ * choice of lists relies on (apportion.c). The nodes of any other host keep their own zones. */
+void hosts_assign(struct shares *s, unsigned replicas) {
+    CHECK(replicas > 0 && replicas <= s->node_count);
+    qsort(s->nodes, s->node_count, sizeof(s->nodes[0]), by_host_then_number);
+    s->host_limit = 1;
+    while (count_slots(s, s->host_limit) < replicas) {
+        s->host_limit++;
+    }
+    CHECK(s->host_limit <= replicas);
+    s->host_count = 0;
+    for (uint32_t first = 0, size; first < s->node_count; first += size) {
+        size = host_size(s, first);
+        bool limited = size > s->host_limit && s->host_limit < replicas;
+        for (uint32_t i = first; i < first + size; i++) {
+            s->nodes[i].host = s->host_count;
+            s->nodes[i].zone_name = s->nodes[limited ? first : i].row->zone;
+        }
+        s->host_count++;
+    }
+}

@@ -1,0 +1,43 @@
+/* Follows the arcs as they reach a changed replica count, by the routes that their leaders announce. */
+#include <inttypes.h>
+
+#include "node/swarm/internal.h"
+
+/* *ret_unknown counts the arcs without a route, as after a start. */
+static uint32_t count_changing(const struct roster *r, uint32_t *ret_unknown) {
+    uint32_t changing = 0;
+    *ret_unknown = 0;
+    for (uint32_t group = GROUPS_ROOT + 1; group < groups_count(r->params.groups); group++) {
+        const uint32_t *nodes = NULL;
+        uint32_t voters = groups_route(r->params.groups, group)->count;
+        *ret_unknown += voters == 0;
+        changing += voters > 0 && voters != groups_placed(r->params.groups, group, &nodes);
+    }
+    return changing;
+}
+
+void replica_count_add_facts(const struct roster *r, struct facts *out) {
+    uint32_t unknown;
+    uint32_t changing = table_replicas(r).epoch > r->replica_count.reached_epoch ? count_changing(r, &unknown) : 0;
+    if (changing > 0) {
+        facts_add(out, &(struct fact){.kind = FACT_REPLICAS_CHANGING, .value = changing});
+    }
+}
+
+void replica_count_follow(struct roster *r) {
+    struct replica_setting setting = table_replicas(r);
+    uint32_t unknown;
+    if (setting.epoch <= r->replica_count.reached_epoch) {
+        return;
+    }
+    if (count_changing(r, &unknown) > 0) {
+        r->replica_count.seen_changing = true;
+    } else if (unknown == 0) {
+        if (r->replica_count.seen_changing) {
+            log_event(r->params.log, LOG_MEMBER, LOG_FIELDS({"replicas", setting.count}),
+                      "the change of the replica count to %" PRIu32 " is complete", setting.count);
+        }
+        r->replica_count.seen_changing = false;
+        r->replica_count.reached_epoch = setting.epoch;
+    }
+}
