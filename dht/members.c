@@ -215,6 +215,10 @@ static bool key_present(const uint8_t key[32]) {
     return any != 0;
 }
 
+bool member_behind_nat(const struct member *row) {
+    return strcmp(row->addr, MEMBER_ADDR_NONE) == 0;
+}
+
 int member_check(const struct member *row) {
     CHECK(row);
     if (row->node == 0 || !state_known(row->state)) {

@@ -96,5 +96,6 @@ bool member_says_same(const struct member *a, const struct member *b);
 /* Field checks of a row that comes from outside: terminated printable texts (no space in the address), state in
  * range, node != 0, keys not all zero. 0 or ERR_INVALID. */
 int member_check(const struct member *row);
+bool member_behind_nat(const struct member *row); /* its address is MEMBER_ADDR_NONE */
 
 #endif

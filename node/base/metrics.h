@@ -27,6 +27,12 @@
     X(GAUGE, peer_calls_waiting, NONE, NONE, "Requests from other nodes that are in progress.")                      \
     X(GAUGE, members, NONE, NONE, "Members of the swarm that are not gone, including this node.")                    \
     X(GAUGE, members_heard, NONE, NONE, "Members reachable from this node, including itself.")                       \
+    X(GAUGE, members_relayed, NONE, NONE, "Members that this node reaches through a relay.")                         \
+    X(GAUGE, relay_circuits, NONE, NONE, "Circuits that this node relays for other members.")                        \
+    X(COUNTER, relay_circuits_opened, NONE, NONE, "Circuits that this node has connected as a relay.")               \
+    X(COUNTER, relay_circuits_refused, NONE, NONE, "Circuits refused because this relay was at its limit.")          \
+    X(COUNTER, relayed_bytes, LANE, NONE, "Bytes that this node has forwarded as a relay.")                          \
+    X(GAUGE, relay_buffered_bytes, NONE, NONE, "Bytes queued in this relay for slow receivers.")                     \
     X(GAUGE, protocol_active, NONE, NONE, "Active protocol version of the swarm.")                                   \
     X(GAUGE, protocol_newest, NONE, NONE, "Newest protocol version that this node supports.")                        \
     X(GAUGE, arcs_led, NONE, NONE, "Arcs that this node leads.")                                                     \

@@ -92,7 +92,9 @@
     X(STATUS_DETAILS_REPLY, NOTHING, "the kinds are in facts.h; a client ignores unknown kinds")                      \
     X(VOUCH, RESULT, "confirms that the original of this copied data directory will never run again")                 \
     X(REPLICAS_SET, REPLICAS_REPLY, "changes the replica count; STATUS_DETAILS shows the progress")                   \
-    X(REPLICAS_REPLY, NOTHING, "the previous count, and estimates for the whole swarm")
+    X(REPLICAS_REPLY, NOTHING, "the previous count, and estimates for the whole swarm")                               \
+    X(PEER_PATHS, PEER_PATHS_REPLY, "as PEERS, with the path of each connection")                                     \
+    X(PEER_PATHS_REPLY, NOTHING, "as PEERS_REPLY; path: 0 none, 1 direct, 2 callback, 3 relayed")
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, answer, about) CLIENT_##id,
@@ -170,6 +172,7 @@ struct client_replicas_forecast {
 };
 
 enum client_way { CLIENT_AWAY, CLIENT_DIALLED, CLIENT_CONNECTED, CLIENT_APART, CLIENT_WAYS };
+enum client_path { CLIENT_PATH_NONE, CLIENT_PATH_DIRECT, CLIENT_PATH_CALLBACK, CLIENT_PATH_RELAYED, CLIENT_PATHS };
 
 struct client_peer {
     uint32_t node;
@@ -181,6 +184,8 @@ struct client_peer {
     char listed[CLIENT_ADDR_SIZE];   /* in the member table */
     char said[CLIENT_ADDR_SIZE];     /* by itself, last; "": nothing */
     char known[4][CLIENT_ADDR_SIZE]; /* tried in turn, the likeliest first; "": no more */
+    uint8_t path;                    /* PEER_PATHS_REPLY only: enum client_path; NONE unless it is connected */
+    uint32_t relay;                  /* likewise: the member in between; 0: none */
 };
 
 struct client_message {

@@ -245,6 +245,11 @@ static const struct field peer_fields[] = {F_NONZERO(struct client_peer, node),
                                            F_STRING(struct client_peer, known[2]),
                                            F_STRING(struct client_peer, known[3])};
 static const struct schema peer_schema = {SCHEMA(struct client_peer, peer_fields)};
+static const struct field peer_path_fields[] = {
+    {.name = "peer", .type = FIELD_PART, .size = sizeof(struct client_peer), .schema = &peer_schema},
+    F_RANGE(struct client_peer, path, 0, CLIENT_PATHS - 1),
+    F_UINT(struct client_peer, relay)};
+static const struct schema peer_path_schema = {SCHEMA(struct client_peer, peer_path_fields)};
 
 static const struct field replicas_set_fields[] = {F_RANGE(message, u.replicas_set.count, 1, PLACEMENT_REPLICAS_MAX),
                                                    F_BOOL(message, u.replicas_set.dry_run)};
@@ -320,6 +325,8 @@ static const struct schema schemas[CLIENT_KINDS] = {
     [CLIENT_METRICS] = {0},
     [CLIENT_PEERS] = {SCHEMA(message, peers_fields)},
     [CLIENT_PEERS_REPLY] = {SCHEMA(message, list_fields), .rows = &peer_schema, .rows_max = CLIENT_LIST_MAX},
+    [CLIENT_PEER_PATHS] = {SCHEMA(message, peers_fields)},
+    [CLIENT_PEER_PATHS_REPLY] = {SCHEMA(message, list_fields), .rows = &peer_path_schema, .rows_max = CLIENT_LIST_MAX},
     [CLIENT_MULTIPLEX] = {SCHEMA(message, multiplex_fields)},
     [CLIENT_OPEN] = {SCHEMA(message, open_fields)},
     [CLIENT_SELECT] = {SCHEMA(message, select_fields)},

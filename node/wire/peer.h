@@ -53,8 +53,9 @@ struct life_claim {
     unsigned flags;
 };
 
-/* In the handshake: what the dialling side is. */
-enum hello_role { HELLO_MEMBER, HELLO_GUEST, HELLO_OFFER };
+/* In the handshake: what the dialling side is. The last two need FEATURE_RELAYS: one end of a circuit that dials the
+ * relay, and a member that only tests whether it can dial. */
+enum hello_role { HELLO_MEMBER, HELLO_GUEST, HELLO_OFFER, HELLO_CIRCUIT, HELLO_TRIAL };
 struct hello {
     enum hello_role role;
     enum lane lane;
@@ -62,7 +63,11 @@ struct hello {
     struct life_claim claim; /* all 0 of a guest */
     /* Sent only by the side that dials, and only when both sides support FEATURE_VERSION_CHECKS; else 0. */
     uint32_t protocol_newest, protocol_active;
+    /* HELLO_CIRCUIT: the caller names the callee, and the callee names the circuit of its invitation; else 0. */
+    uint32_t callee;
+    uint64_t circuit;
 };
+#define CIRCUIT_READY 0x52 /* the only byte that a relay itself writes to a circuit: the callee has connected */
 void hello_encode(const struct hello *m, struct buf *out);
 int hello_decode(const uint8_t *bytes, size_t size, struct hello *out);
 
@@ -80,7 +85,8 @@ int hello_decode(const uint8_t *bytes, size_t size, struct hello *out);
     X(LACKS, "the groups whose replica on the sender is missing chunks")                           \
     X(ADDRESS, "a member's signed address, which peers forward")                                   \
     X(MET, "the address at which the sender reached the receiver")                                 \
-    X(OUTDATED, "refuses a handshake that does not show support for the swarm's protocol version")
+    X(OUTDATED, "refuses a handshake that does not show support for the swarm's protocol version") \
+    X(CIRCUIT, "from a relay: dial it, because another member waits there for a circuit")
 
 enum peer_kind {
 #define PEER_KIND_ENUM(id, about) PEER_##id,
@@ -135,6 +141,10 @@ struct peer_met {
 };
 struct peer_outdated {
     uint32_t protocol_active;
+};
+struct peer_circuit {
+    uint64_t id;
+    enum lane lane;
 };
 struct peer_farewell {
     uint64_t epoch;
@@ -338,7 +348,8 @@ struct census_request {
     X(RECORD, peer_record, struct peer_record)       \
     X(ADDRESS, peer_address, struct peer_address)    \
     X(MET, peer_met, struct peer_met)                \
-    X(OUTDATED, peer_outdated, struct peer_outdated)
+    X(OUTDATED, peer_outdated, struct peer_outdated) \
+    X(CIRCUIT, peer_circuit, struct peer_circuit)
 
 #define PEER_BODY_DECLARE(name, type)                   \
     extern const struct schema name##_schema;           \

@@ -20,7 +20,7 @@ static const struct field mark_fields[] = {F_PART(struct life_mark, life, life_s
 static const struct schema mark_schema = {SCHEMA(struct life_mark, mark_fields)};
 
 static const struct field hello_fields[] = {
-    F_RANGE(struct hello, role, 0, HELLO_OFFER),
+    F_RANGE(struct hello, role, 0, HELLO_TRIAL),
     F_RANGE(struct hello, lane, 0, LANES - 1),
     F_FIXED(struct hello, id),
     F_PART(struct hello, claim.life, life_schema),
@@ -28,8 +28,14 @@ static const struct field hello_fields[] = {
     F_RANGE(struct hello, claim.flags, 0, LIFE_FLAGS),
     F_UINT(struct hello, protocol_newest),
     F_UINT(struct hello, protocol_active),
+    F_UINT(struct hello, callee),
+    F_UINT(struct hello, circuit),
 };
-const struct schema hello_schema = {SCHEMA(struct hello, hello_fields), .later = 2};
+const struct schema hello_schema = {SCHEMA(struct hello, hello_fields), .later = 4};
+
+static const struct field circuit_fields[] = {F_NONZERO(struct peer_circuit, id),
+                                              F_RANGE(struct peer_circuit, lane, 0, LANES - 1)};
+const struct schema peer_circuit_schema = {SCHEMA(struct peer_circuit, circuit_fields)};
 
 static const struct field peer_life_fields[] = {F_RANGE(struct peer_life, verdict, 0, LIFE_VERDICTS - 1),
                                                 F_PART(struct peer_life, life, life_schema),

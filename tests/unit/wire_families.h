@@ -281,6 +281,7 @@ static const struct wire_family peer_families[] = {
     {"chunk-stored", chunk_stored_pass},
     {"node-versions", node_versions_pass},
     {"outdated", peer_outdated_pass},
+    {"circuit", peer_circuit_pass},
     {"proof-request", proof_request_pass},
     {"table-proof", table_proof_pass},
 };

@@ -336,6 +336,11 @@ static inline void sample_versions(struct samples *s) {
     sample_done(s, "peer", "outdated", "usual", FRAME_PREFIX);
     hello_encode(&hello, &s->buf);
     sample_done(s, "peer", "hello", "versioned", 0);
+    hello_encode(&(const struct hello){.role = HELLO_CIRCUIT, .protocol_newest = 8, .protocol_active = 8, .callee = 3},
+                 &s->buf);
+    sample_done(s, "peer", "hello", "circuit", 0);
+    peer_circuit_frame(&(const struct peer_circuit){.id = 300, .lane = LANE_BULK}, &s->buf);
+    sample_done(s, "peer", "circuit", "usual", FRAME_PREFIX);
     join_request_encode(&request, &s->buf);
     sample_done(s, "peer", "join-request", "versioned", 0);
     join_reply_encode(&reply, &s->buf);
