@@ -281,9 +281,9 @@ static const struct wire_family peer_families[] = {
     {"chunk-stored", chunk_stored_pass},
     {"node-versions", node_versions_pass},
     {"outdated", peer_outdated_pass},
-    {"circuit", peer_circuit_pass},
     {"proof-request", proof_request_pass},
     {"table-proof", table_proof_pass},
+    {"circuit", peer_circuit_pass},
 };
 static const struct wire_family raft_families[] = {{"batch", raft_batch_pass}, {"config", raft_config_pass}};
 static const struct wire_family client_families[] = {{"client", client_pass}};
