@@ -4,12 +4,12 @@
 
 #define CLIENTS_SPARE (4 * CHUNK_STORED_MAX) /* for those who would otherwise keep what they have sent for ever */
 
-static struct asker *asker_of(struct intake_source *s) {
-    return CONTAINER(s, struct asker, source);
+static struct channel *channel_of(struct intake_source *s) {
+    return CONTAINER(s, struct channel, source);
 }
 
 /* Who asks is read in small pieces, so that no crowd has sent much before it is known what for. */
-void clients_flow(struct asker *a) {
+void clients_flow(struct channel *a) {
     bool taken = a->source.state != INTAKE_NONE;
     size_t most = taken ? intake_most(&a->source) : a->streams ? SIZE_MAX : INTAKE_SMALL;
     if (a->most != most) {
@@ -22,7 +22,7 @@ void clients_serve(struct clients *c) {
     struct intake_source *s;
     c->intake.passed_on = c->node->files ? files_storing(c->node->files) : 0;
     while ((s = intake_next(&c->intake)) != NULL) {
-        clients_flow(asker_of(s));
+        clients_flow(channel_of(s));
     }
     c->node->metrics->clients_bytes = c->intake.held + c->intake.passed_on;
 }
@@ -40,30 +40,30 @@ static void clients_fire(struct timer *t) {
     struct intake_source *s;
     intake_look(&c->intake);
     while ((s = intake_unused(&c->intake)) != NULL) {
-        clients_flow(asker_of(s));
+        clients_flow(channel_of(s));
     }
     clients_serve(c);
     while ((s = intake_overdue(&c->intake)) != NULL) {
         c->node->metrics->clients_given_up++;
-        c->give_up(asker_of(s)); /* it leaves */
+        c->give_up(channel_of(s)); /* it leaves */
     }
     look_later(c);
 }
 
-/* ---- one asker --------------------------------------------------------------------------------------------------- */
+/* ---- one channel ------------------------------------------------------------------------------------------------- */
 
-void clients_enter(struct asker *a) {
+void clients_enter(struct channel *a) {
     intake_enter(&a->clients->intake, &a->source);
     look_later(a->clients);
 }
 
-void clients_leave(struct asker *a) {
+void clients_leave(struct channel *a) {
     intake_leave(&a->clients->intake, &a->source);
     clients_serve(a->clients);
     clients_flow(a);
 }
 
-void clients_heard(struct asker *a, size_t held) {
+void clients_heard(struct channel *a, size_t held) {
     if (a->source.state != INTAKE_NONE) {
         intake_heard(&a->clients->intake, &a->source, held);
         clients_serve(a->clients);
@@ -71,7 +71,7 @@ void clients_heard(struct asker *a, size_t held) {
     clients_flow(a);
 }
 
-void clients_rest(struct asker *a, bool rests) {
+void clients_rest(struct channel *a, bool rests) {
     intake_rest(&a->clients->intake, &a->source, rests);
     clients_serve(a->clients);
     clients_flow(a);
@@ -79,8 +79,12 @@ void clients_rest(struct asker *a, bool rests) {
 
 /* ---- life -------------------------------------------------------------------------------------------------------- */
 
-void clients_init(struct clients *c, const struct service_params *node, void (*give_up)(struct asker *a)) {
+void clients_init(struct clients *c, const struct service_params *node, void (*give_up)(struct channel *a)) {
     *c = (struct clients){.node = node, .give_up = give_up, .timer = {.fire = clients_fire}};
+    c->usage.limit[RESOURCE_REQUESTS] = SERVICE_REQUESTS_MAX - SERVICE_REQUESTS_KEPT;
+    c->usage.limit[RESOURCE_WATCHES] = SERVICE_WATCHES_MAX;
+    c->usage.limit[RESOURCE_BODY_BYTES] = SERVICE_BODY_BYTES_MAX;
+    c->usage.limit[RESOURCE_UNSENT_BYTES] = SERVICE_UNSENT_BYTES_MAX;
     intake_init(&c->intake, node->tuning.intake_bytes, CLIENTS_SPARE, CHUNK_STORED_MAX);
 }
 

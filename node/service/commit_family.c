@@ -7,7 +7,7 @@
 #include "crypto/errors.h"
 #include "node/service/operation_internal.h"
 
-#define COMMIT_BYTES_MAX (1024 * 1024)
+#define COMMIT_BYTES_MAX ((size_t)1024 * 1024)
 
 _Static_assert(CLIENT_PARTS_MAX == TXN_PARTS_MAX, "each part is a command");
 _Static_assert((int)CLIENT_ANY == CONDITION_ANY && (int)CLIENT_ABSENT == CONDITION_ABSENT &&
@@ -269,6 +269,7 @@ static const struct operation operations[] = {{.asked = CLIENT_COMMIT,
                                                .begin = commit_begin,
                                                .input = commit_input,
                                                .held = commit_held,
+                                               .body_max = COMMIT_BYTES_MAX,
                                                .abandon = commit_abandon,
                                                .release = commit_release}};
 const struct family commit_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -115,6 +115,10 @@ static void get_begin(struct service_request *r, const struct client_message *m)
     r->work = files_get_begin(r->node->files, &p);
 }
 
+static void get_pause(struct service_request *r) {
+    files_get_pause(r->work);
+}
+
 static void get_drained(struct service_request *r) {
     files_get_resume(r->work);
 }
@@ -327,6 +331,7 @@ static const struct operation operations[] = {
      .name = "get",
      .right = RIGHT_READ,
      .begin = get_begin,
+     .pause = get_pause,
      .drained = get_drained,
      .abandon = get_abandon},
     {.asked = CLIENT_RM, .name = "rm", .right = RIGHT_WRITE, .begin = rm_begin},

@@ -6,21 +6,20 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/container.h"
-#include "node/wire/client_reader.h"
+#include "node/service/connection.h"
 
-#define KEPT_SHARE 8      /* of the places, one in so many is kept for whoever looks after the node, */
-#define KEPT_MAX 64       /* and no more than these */
-#define IDLE_MS 1000      /* without a request or a byte, after which a connection may be evicted */
+#define KEPT_SHARE 8 /* of the places, one in so many is kept for whoever looks after the node, */
+#define KEPT_MAX 64  /* and no more than these */
+#define IDLE_MS 1000 /* without a request or a byte, after which a connection may be evicted */
+#define WATCHING_OF(slots) ((slots)*7 / 8)
 #define ADMIT_RETRY_MS 10 /* between attempts to find a slot for a waiting connection */
 
 struct local_conn {
-    struct asker asker;
+    struct connection *connection; /* NULL until it has a slot */
     struct local_server *server;
     struct net_conn *net;
     TAILQ_ENTRY(local_conn) link;
-    struct client_reader reader;
     bool paused;        /* it is not read */
-    size_t unsent;      /* of its answers, as far as the server has counted */
     bool closing;       /* net_close was called */
     bool waiting;       /* for a slot: it is in the server's `waiting`, and is not read */
     uint64_t active_ms; /* when it arrived, got its slot or last sent bytes */
@@ -32,64 +31,35 @@ struct local_server {
     struct timers *timers;
     struct timer admit_timer; /* runs while connections wait */
     uint32_t conns_max, open; /* closing and waiting ones do not count */
-    size_t unsent;            /* of all */
+    struct principal owner;   /* file permissions admit only the owner of the node, who has all rights */
     bool stopped;
     TAILQ_HEAD(, local_conn) conns;   /* whoever was silent for longest is first */
     TAILQ_HEAD(, local_conn) waiting; /* in the order of arrival */
 };
 
-/* `closed` follows, and ends what is asked. */
-static void conn_close(struct local_conn *c) {
-    if (!c->closing) {
-        c->closing = true;
-        c->server->open--;
-        net_close(c->net);
-    }
+/* ---- the transport ---------------------------------------------------------------------------------------------- */
+
+/* conn_closed follows, and ends the requests. */
+static void conn_close(void *ctx) {
+    struct local_conn *c = ctx;
+    CHECK(!c->closing);
+    c->closing = true;
+    c->server->open--;
+    net_close(c->net);
 }
 
-static void count_unsent(struct local_conn *c, size_t unsent) {
-    CHECK(c->server->unsent >= c->unsent);
-    c->server->unsent += unsent - c->unsent;
-    c->unsent = unsent;
+static int conn_send(void *ctx, const uint8_t *bytes, size_t size) {
+    return net_send(((struct local_conn *)ctx)->net, bytes, size);
 }
 
-/* ---- the asker -------------------------------------------------------------------------------------------------- */
-
-/* A program that cannot be answered is cut off: it must not take silence for anything else. */
-static void conn_answer(struct asker *a, const struct client_message *m, const void *rows, uint32_t count) {
-    struct local_conn *c = CONTAINER(a, struct local_conn, asker);
-    struct buf b;
-    if (c->closing) {
-        return;
-    }
-    buf_init(&b, FRAME_PREFIX_SIZE + FRAME_MAX);
-    if (client_schema(m->kind)->rows) {
-        client_encode_rows(m, rows, count, &b);
-    } else {
-        client_encode(m, &b);
-    }
-    if (b.error || net_send(c->net, b.bytes, b.size)) {
-        conn_close(c);
-    } else {
-        count_unsent(c, net_unsent(c->net));
-    }
-    buf_release(&b);
+static size_t conn_unsent(void *ctx) {
+    return net_unsent(((struct local_conn *)ctx)->net);
 }
 
-/* One that is being closed takes nothing more. */
-static bool conn_is_full(struct asker *a) {
-    const struct local_conn *c = CONTAINER(a, struct local_conn, asker);
-    size_t all = c->server->unsent, free = all < LOCAL_UNSENT_ALL ? LOCAL_UNSENT_ALL - all : 0;
-    return c->closing || c->unsent > (free < LOCAL_UNSENT_MAX ? free : LOCAL_UNSENT_MAX);
-}
-
-static void conn_read(struct asker *a, size_t most) {
-    struct local_conn *c = CONTAINER(a, struct local_conn, asker);
+static void conn_read(void *ctx, size_t most) {
+    struct local_conn *c = ctx;
     bool was_paused = c->paused;
     c->paused = most == 0;
-    if (c->closing) {
-        return;
-    }
     if (c->paused) {
         net_pause(c->net);
         return;
@@ -100,22 +70,7 @@ static void conn_read(struct asker *a, size_t most) {
     }
 }
 
-static void conn_cut_off(struct asker *a) {
-    conn_close(CONTAINER(a, struct local_conn, asker));
-}
-
 /* ---- events of the net port ------------------------------------------------------------------------------------- */
-
-static int conn_message(void *ctx, const struct client_message *m) {
-    struct local_conn *c = ctx;
-    if (c->closing) {
-        return ERR_CLOSED; /* by an answer to a message of the same read */
-    }
-    if (!c->asker.request && !c->asker.streams && net_unsent(c->net) > LOCAL_UNSENT_MAX) {
-        return ERR_PROTOCOL; /* it asks on without reading what it asked for: answers must not pile up */
-    }
-    return asker_says(&c->asker, m);
-}
 
 static void conn_received(void *owner, struct net_conn *net, const uint8_t *bytes, size_t size) {
     struct local_conn *c = owner;
@@ -128,29 +83,25 @@ static void conn_received(void *owner, struct net_conn *net, const uint8_t *byte
     c->active_ms = clock_now_ms(s->clock);
     TAILQ_REMOVE(&s->conns, c, link);
     TAILQ_INSERT_TAIL(&s->conns, c, link);
-    if (client_reader_add(&c->reader, bytes, size, conn_message, c)) {
-        conn_close(c);
-    } else {
-        asker_heard(&c->asker, c->reader.frames.partial.size);
-    }
+    connection_receive(c->connection, bytes, size);
 }
 
 static void conn_drained(void *owner, struct net_conn *net) {
     struct local_conn *c = owner;
     (void)net;
-    count_unsent(c, 0);
-    asker_drained(&c->asker);
+    connection_drained(c->connection);
 }
 
-static void conn_free(struct local_conn *c) {
+static void conn_free(struct local_conn *c, void (*end)(struct connection *connection)) {
     struct local_server *s = c->server;
-    count_unsent(c, 0);
+    if (c->connection) {
+        end(c->connection);
+    }
     if (c->waiting) {
         TAILQ_REMOVE(&s->waiting, c, link);
     } else {
         TAILQ_REMOVE(&s->conns, c, link);
     }
-    client_reader_release(&c->reader);
     free(c);
 }
 
@@ -159,9 +110,7 @@ static void conn_closed(void *owner, struct net_conn *net, int status) {
     (void)net;
     (void)status;
     c->server->open -= !c->closing && !c->waiting;
-    c->closing = true;
-    asker_gone(&c->asker);
-    conn_free(c);
+    conn_free(c, connection_free);
 }
 
 /* ---- slots ------------------------------------------------------------------------------------------------------ */
@@ -179,31 +128,36 @@ static bool evict_idle(struct local_server *s, uint64_t now_ms) {
         if (s->open < ordinary_slots(s)) {
             break;
         }
-        if (c->closing || c->asker.request || net_unsent(c->net) > 0) {
+        if (c->closing || !connection_is_idle(c->connection)) {
             continue;
         }
         if (now_ms < c->active_ms + IDLE_MS) {
             return true;
         }
-        conn_close(c);
+        connection_close(c->connection);
     }
     return false;
 }
 
 /* Gives the connection an ordinary slot, or else one of the operator's, or else closes it. */
 static void conn_admit(struct local_conn *c, uint64_t now_ms) {
+    static const struct connection_transport transport = {
+        .send = conn_send, .unsent = conn_unsent, .read = conn_read, .close = conn_close};
     struct local_server *s = c->server;
     CHECK(c->waiting && !c->closing);
     TAILQ_REMOVE(&s->waiting, c, link);
     TAILQ_INSERT_TAIL(&s->conns, c, link);
     c->waiting = false;
     c->active_ms = now_ms;
-    c->asker.crowded = s->open >= ordinary_slots(s);
+    const struct connection_params params = {.service = s->service,
+                                             .principal = &s->owner,
+                                             .transport = &transport,
+                                             .ctx = c,
+                                             .crowded = s->open >= ordinary_slots(s),
+                                             .watching_max = WATCHING_OF(ordinary_slots(s))};
     s->open++;
-    if (s->open > s->conns_max) {
+    if (s->open > s->conns_max || connection_new(&params, &c->connection) != 0) {
         conn_close(c);
-    } else {
-        net_resume(c->net);
     }
 }
 
@@ -228,19 +182,14 @@ static void admit_timer_fire(struct timer *t) {
 void local_server_accepted(struct local_server *s, struct net_conn *net) {
     static const struct net_handler handler = {
         .received = conn_received, .drained = conn_drained, .closed = conn_closed};
-    static const struct asker_events events = {
-        .answer = conn_answer, .is_full = conn_is_full, .read = conn_read, .cut_off = conn_cut_off};
     struct local_conn *c = s->stopped ? NULL : calloc(1, sizeof(*c));
     if (!c) {
         return; /* the port closes it */
     }
     c->server = s;
     c->net = net;
-    client_reader_init(&c->reader);
-    asker_init(&c->asker, s->service, &events, RIGHT_ALL); /* the socket is its owner's alone */
-    c->asker.watches_max = SERVICE_WATCHES_OF(ordinary_slots(s));
     c->active_ms = clock_now_ms(s->clock);
-    c->waiting = true;
+    c->waiting = c->paused = true;
     TAILQ_INSERT_TAIL(&s->waiting, c, link);
     net_set_owner(net, &handler, c);
     net_pause(net);
@@ -257,6 +206,7 @@ int local_server_new(struct service *service, const struct clock *clock, uint32_
     }
     s->service = service;
     s->clock = clock;
+    s->owner.rights = RIGHT_ALL;
     s->timers = service_timers(service);
     s->admit_timer.fire = admit_timer_fire;
     s->conns_max = conns_max > 0 ? conns_max : LOCAL_CONNS_MAX;
@@ -275,10 +225,10 @@ void local_server_free(struct local_server *s) {
         return;
     }
     while (!TAILQ_EMPTY(&s->conns)) {
-        conn_free(TAILQ_FIRST(&s->conns));
+        conn_free(TAILQ_FIRST(&s->conns), connection_discard);
     }
     while (!TAILQ_EMPTY(&s->waiting)) {
-        conn_free(TAILQ_FIRST(&s->waiting));
+        conn_free(TAILQ_FIRST(&s->waiting), connection_discard);
     }
     timer_stop(s->timers, &s->admit_timer);
     free(s);

@@ -1,20 +1,11 @@
-/* Programs on this machine, and what they ask: the client protocol (node/wire/client.h) over LOCAL connections.
- *
- * One request at a time per connection. A program that sends a frame while its request is being answered, or the next
- * request without taking the answers to earlier ones, breaks the protocol and is cut off, as for any frame that is
- * malformed or out of place. The one frame that may cross an answer is what is left of a stream whose request failed
- * early.
- *
- * An idle connection costs a struct and nothing else: no timer, no buffer. */
+/* The Unix socket: a transport for client connections (connection.h), and their slots. */
 #ifndef SHOAL_SERVICE_LOCAL_H
 #define SHOAL_SERVICE_LOCAL_H
 
 #include "node/port/net.h"
 #include "node/service/service.h"
 
-#define LOCAL_CONNS_MAX 4000                 /* one that asks nothing makes place for another; see local.c */
-#define LOCAL_UNSENT_MAX (4u * 1024 * 1024)  /* bytes of answers waiting for one program before we pause, */
-#define LOCAL_UNSENT_ALL (16u * 1024 * 1024) /* and for all: each has at most as much as is free beside it */
+#define LOCAL_CONNS_MAX 4000 /* an idle connection is evicted for a new one; see local.c */
 
 struct local_server;
 

@@ -16,7 +16,10 @@ struct operation {
     /* A part of the stream that comes with the question, up to and with END. NULL: it has none. */
     void (*input)(struct service_request *r, const struct client_message *m);
     size_t (*held)(const struct service_request *r); /* bytes of the stream that wait for more of it */
-    void (*drained)(struct service_request *r);      /* request_is_full no more; NULL: it never asks */
+    size_t body_max;                                 /* a body up to this size gets its credit without an intake turn */
+    /* Stop and resume a series of responses. `pause` only sets a flag. NULL: the operation cannot pause. */
+    void (*pause)(struct service_request *r);
+    void (*drained)(struct service_request *r);
     /* Nobody wants it any more: forgets it all. NULL: it goes on to its end. */
     void (*abandon)(struct service_request *r);
     /* The node is freed, and `work` with it. NULL: that belongs to one of its parts. */
@@ -33,10 +36,12 @@ struct family {
     size_t count;
 };
 extern const struct family files_family, spaces_family, commit_family, swarm_family, versions_family;
+/* Returns NULL for a kind that is not a request. */
+const struct operation *service_operation(enum client_kind asked);
 
 struct requests {
     TAILQ_HEAD(, service_request) list;
-    uint32_t count; /* at most SERVICE_REQUESTS_MAX */
+    uint32_t count; /* other than watches; at most SERVICE_REQUESTS_MAX */
 };
 
 struct service_request {
@@ -44,16 +49,16 @@ struct service_request {
     const struct service_params *node; /* what operations work on */
     const struct operation *operation;
     uint64_t began_us;
-    int status;           /* of its answer */
-    void *work;           /* the operation's */
-    struct requests *all; /* under way, this one among them */
-    struct asker *asker;  /* NULL: it is gone, and answers are dropped */
+    int status;              /* of its answer */
+    void *work;              /* the operation's */
+    struct requests *all;    /* under way, this one among them */
+    struct channel *channel; /* NULL: it is gone, and answers are dropped */
     TAILQ_ENTRY(service_request) link;
 };
 
 /* ERR_BUSY, ERR_NOMEM. */
 int request_new(struct requests *all, const struct service_params *node, const struct operation *operation,
-                struct asker *a, struct service_request **ret_request);
+                struct channel *a, struct service_request **ret_request);
 /* One of several answers; request_end follows sooner or later. */
 void request_answer(struct service_request *r, const struct client_message *m);
 void request_answer_rows(struct service_request *r, const struct client_message *m, const void *rows, uint32_t count);
@@ -71,6 +76,6 @@ void request_refuse(struct service_request *r, int status, const char *why);
  * and returns false. */
 bool request_needs(struct service_request *r, enum feature feature);
 /* Before there is a request; a may be NULL. */
-void asker_refuse(struct asker *a, const char *name, int status, const char *why);
+void channel_refuse(struct channel *a, const char *name, int status, const char *why);
 
 #endif

@@ -11,15 +11,16 @@
 
 _Static_assert(FILES_MESSAGE_MAX <= CLIENT_MESSAGE_MAX, "every reason fits a message");
 
-static void answer(struct asker *a, const struct client_message *m, const void *rows, uint32_t count) {
+static void answer(struct channel *a, const struct client_message *m, const void *rows, uint32_t count) {
     if (a) {
-        a->events->answer(a, m, rows, count);
+        a->events->respond(a, m, rows, count);
     }
 }
 
 int request_new(struct requests *all, const struct service_params *node, const struct operation *operation,
-                struct asker *a, struct service_request **ret_request) {
-    if (all->count >= SERVICE_REQUESTS_MAX - (operation_is_keepers(operation) ? 0 : SERVICE_REQUESTS_KEPT)) {
+                struct channel *a, struct service_request **ret_request) {
+    bool counts = operation->asked != CLIENT_WATCH;
+    if (counts && all->count >= SERVICE_REQUESTS_MAX - (operation_is_keepers(operation) ? 0 : SERVICE_REQUESTS_KEPT)) {
         return ERR_BUSY;
     }
     struct service_request *r = calloc(1, sizeof(*r));
@@ -31,9 +32,9 @@ int request_new(struct requests *all, const struct service_params *node, const s
                                   .operation = operation,
                                   .began_us = clock_exact_us(node->clock),
                                   .all = all,
-                                  .asker = a};
+                                  .channel = a};
     TAILQ_INSERT_TAIL(&all->list, r, link);
-    all->count++;
+    all->count += counts;
     node->metrics->operations_waiting++;
     a->request = r;
     *ret_request = r;
@@ -42,7 +43,7 @@ int request_new(struct requests *all, const struct service_params *node, const s
 
 void request_answer_rows(struct service_request *r, const struct client_message *m, const void *rows, uint32_t count) {
     CHECK(r->magic == REQUEST_MAGIC);
-    answer(r->asker, m, rows, count);
+    answer(r->channel, m, rows, count);
 }
 
 void request_answer(struct service_request *r, const struct client_message *m) {
@@ -50,13 +51,13 @@ void request_answer(struct service_request *r, const struct client_message *m) {
 }
 
 bool request_is_full(const struct service_request *r) {
-    return r->asker && r->asker->events->is_full(r->asker);
+    return r->channel && r->channel->events->is_full(r->channel);
 }
 
 void request_hold(struct service_request *r, bool held) {
     CHECK(r->magic == REQUEST_MAGIC);
-    if (r->asker) {
-        clients_rest(r->asker, held);
+    if (r->channel) {
+        clients_rest(r->channel, held);
     }
 }
 
@@ -69,11 +70,11 @@ static void count(const struct service_request *r) {
 }
 
 void request_end(struct service_request *r) {
-    CHECK(r->magic == REQUEST_MAGIC && r->all->count > 0);
-    struct asker *a = r->asker;
+    CHECK(r->magic == REQUEST_MAGIC);
+    struct channel *a = r->channel;
     count(r);
     TAILQ_REMOVE(&r->all->list, r, link);
-    r->all->count--;
+    r->all->count -= r->operation->asked != CLIENT_WATCH;
     r->magic = 0;
     free(r);
     if (a) {
@@ -83,7 +84,7 @@ void request_end(struct service_request *r) {
 }
 
 void request_reply_rows(struct service_request *r, const struct client_message *m, const void *rows, uint32_t count) {
-    struct asker *a = r->asker;
+    struct channel *a = r->channel;
     request_end(r);
     answer(a, m, rows, count);
 }
@@ -109,7 +110,7 @@ void request_result(struct service_request *r, const struct files_result *result
     request_reply(r, &m);
 }
 
-void asker_refuse(struct asker *a, const char *name, int status, const char *why) {
+void channel_refuse(struct channel *a, const char *name, int status, const char *why) {
     struct files_result result = {.status = status};
     CHECK(status != 0);
     (void)snprintf(result.message, sizeof(result.message), "%s: %s", name, why);
@@ -118,11 +119,11 @@ void asker_refuse(struct asker *a, const char *name, int status, const char *why
 }
 
 void request_refuse(struct service_request *r, int status, const char *why) {
-    struct asker *a = r->asker;
+    struct channel *a = r->channel;
     const char *name = r->operation->name;
     r->status = status;
     request_end(r);
-    asker_refuse(a, name, status, why);
+    channel_refuse(a, name, status, why);
 }
 
 bool request_needs(struct service_request *r, enum feature feature) {

@@ -16,8 +16,7 @@ struct service {
     struct requests requests;
 };
 
-/* The other kinds are answers, and parts of streams. */
-static const struct operation *find(enum client_kind asked) {
+const struct operation *service_operation(enum client_kind asked) {
     for (size_t f = 0; f < sizeof(families) / sizeof(families[0]); f++) {
         for (size_t i = 0; i < families[f]->count; i++) {
             if (families[f]->operations[i].asked == asked) {
@@ -30,16 +29,18 @@ static const struct operation *find(enum client_kind asked) {
 
 /* ---- questions -------------------------------------------------------------------------------------------------- */
 
-static void begin(struct asker *a, const struct operation *op, const struct client_message *m) {
+static void begin(struct channel *a, const struct operation *op, const struct client_message *m) {
     struct service *s = a->service;
     bool displaced = a->crowded && !operation_is_keepers(op);
     struct service_request *r = NULL;
-    int rc = (op->right & ~a->rights) != 0 ? ERR_AUTH : displaced ? ERR_BUSY : 0;
+    char why[CLIENT_MESSAGE_MAX] = "";
+    int rc = (op->right & ~a->principal->rights) != 0 ? ERR_AUTH : displaced ? ERR_BUSY : 0;
+    rc = rc ? rc : a->events->admit(a, m, why, sizeof(why));
     rc = rc ? rc : request_new(&s->requests, &s->params, op, a, &r);
     a->streams = op->input != NULL;
     if (rc) {
         s->params.metrics->operations[op->asked][metric_result(rc)]++;
-        asker_refuse(a, op->name, rc, err_text(rc));
+        channel_refuse(a, op->name, rc, why[0] ? why : err_text(rc));
         if (displaced) {
             a->events->cut_off(a); /* its place is for others */
         }
@@ -51,7 +52,7 @@ static void begin(struct asker *a, const struct operation *op, const struct clie
     op->begin(r, m);
 }
 
-int asker_says(struct asker *a, const struct client_message *m) {
+int channel_receive(struct channel *a, const struct client_message *m) {
     if (a->streams) {
         if (m->kind != CLIENT_DATA && m->kind != CLIENT_END) {
             return ERR_PROTOCOL;
@@ -70,12 +71,12 @@ int asker_says(struct asker *a, const struct client_message *m) {
     }
     a->skips_stream = m->kind == CLIENT_NOTHING && !a->request;
     if (a->skips_stream) {
-        asker_refuse(a, "unknown request", ERR_VERSION,
-                     "this node runs release " SHOAL_VERSION
-                     ", which is older than the client; upgrade and restart the node");
+        channel_refuse(a, "unknown request", ERR_VERSION,
+                       "this node runs release " SHOAL_VERSION
+                       ", which is older than the client; upgrade and restart the node");
         return 0;
     }
-    const struct operation *op = a->request ? NULL : find(m->kind);
+    const struct operation *op = a->request ? NULL : service_operation(m->kind);
     if (!op) {
         return ERR_PROTOCOL;
     }
@@ -83,29 +84,37 @@ int asker_says(struct asker *a, const struct client_message *m) {
     return 0;
 }
 
-void asker_heard(struct asker *a, size_t kept) {
+void channel_read_done(struct channel *a, size_t kept) {
     const struct service_request *r = a->request;
     clients_heard(a, kept + (a->streams && r ? r->operation->held(r) : 0));
 }
 
-void asker_init(struct asker *a, struct service *s, const struct asker_events *events, unsigned rights) {
-    *a = (struct asker){.service = s, .events = events, .rights = rights, .clients = &s->clients};
-    a->watches_max = SERVICE_WATCHES_OF(SERVICE_REQUESTS_MAX);
+void channel_init(struct channel *a, struct service *s, const struct channel_events *events,
+                  struct principal *principal) {
+    *a = (struct channel){.service = s, .events = events, .principal = principal, .clients = &s->clients};
     clients_flow(a);
 }
 
-void asker_drained(struct asker *a) {
+bool channel_pause(struct channel *c) {
+    bool pauses = c->request && c->request->operation->pause;
+    if (pauses) {
+        c->request->operation->pause(c->request);
+    }
+    return pauses;
+}
+
+void channel_drained(struct channel *a) {
     if (a->request && a->request->operation->drained) {
         a->request->operation->drained(a->request);
     }
 }
 
-void asker_gone(struct asker *a) {
+void channel_close(struct channel *a) {
     struct service_request *r = a->request;
     clients_leave(a);
     a->request = NULL;
     if (r) {
-        r->asker = NULL;
+        r->channel = NULL;
         if (r->operation->abandon) {
             r->operation->abandon(r);
             r->status = ERR_ABORTED;
@@ -115,7 +124,7 @@ void asker_gone(struct asker *a) {
 }
 
 /* What is left of its stream is thrown away, as of any put that failed. */
-static void give_up(struct asker *a) {
+static void give_up(struct channel *a) {
     struct service_request *r = a->request;
     CHECK(r && r->operation->abandon);
     r->operation->abandon(r);
@@ -136,7 +145,7 @@ void service_stored(void *service) {
 static void name_operations(struct metrics *m) {
     _Static_assert(CLIENT_KINDS <= METRIC_OPERATIONS, "every request has its metrics");
     for (unsigned kind = 0; kind < CLIENT_KINDS; kind++) {
-        bool asks = find((enum client_kind)kind) != NULL;
+        bool asks = service_operation((enum client_kind)kind) != NULL;
         m->operation_names[kind] = asks ? client_kind_name((enum client_kind)kind) : NULL;
     }
 }

@@ -1,27 +1,29 @@
-/* What may be asked of a node: one place for all questions, whoever asks and over whatever they come.
+/* Client requests: one entry point for all of them, whichever client sends them over whichever transport.
  *
- * An asker asks one question at a time. Some questions come with a stream (a put with its bytes), which the asker goes
- * on sending to its end even when the answer has come early. Answers are messages of node/wire/client.h.
+ * A channel carries one request at a time. Some requests have a body (a put has its bytes), which the client sends up
+ * to END even if the response comes early. Responses are messages of node/wire/client.h.
  *
- * What an operation is stands in its row: operation_internal.h. No operation knows how its asker is reached, and who
- * reaches it knows no operation. */
+ * Each operation is a table row (operation_internal.h). Operations know no transport. */
 #ifndef SHOAL_SERVICE_H
 #define SHOAL_SERVICE_H
 
 #include "node/chunks/chunks.h"
 #include "node/files/files.h"
 #include "node/service/intake.h"
+#include "node/service/usage.h"
 #include "node/spaces/spaces.h"
 #include "node/swarm/roster.h"
 #include "node/wire/client.h"
 
 #define SERVICE_MEMBERS_MAX 4608 /* rows of a STATUS_REPLY: what fits a frame for sure */
 
-/* Under way at once, also of askers that have gone away; the last ones are for whoever looks after the node. */
+/* Requests in progress, other than watches, including those of closed connections. The last ones are the operator's. */
 #define SERVICE_REQUESTS_MAX 4096
 #define SERVICE_REQUESTS_KEPT 64
-/* Watches never end by themselves. They get only this share of the places, so that leases can still be renewed. */
-#define SERVICE_WATCHES_OF(places) ((places)*7 / 8)
+/* Limits for all connections together; one connection gets at most half of each (usage.h). */
+#define SERVICE_WATCHES_MAX 32768
+#define SERVICE_BODY_BYTES_MAX ((size_t)32 * 1024 * 1024)
+#define SERVICE_UNSENT_BYTES_MAX ((size_t)16 * 1024 * 1024)
 
 enum service_right {
     RIGHT_READ = 1,   /* what is stored */
@@ -31,48 +33,64 @@ enum service_right {
     RIGHT_ALL = 15
 };
 
-struct asker;
+#define PRINCIPAL_ID_SIZE 32
+
+/* An authenticated client, shared by all its connections. The transport owns it, and zeroes the last two fields. */
+struct principal {
+    uint8_t id[PRINCIPAL_ID_SIZE]; /* the same on all nodes; zeros for the owner of the local socket */
+    unsigned rights;
+    struct usage usage; /* the transport sets the limits */
+    uint32_t watching;  /* connections that have watches */
+    LIST_HEAD(, connection) connections;
+};
+
+struct channel;
 struct service_request;
 struct service;
 
-/* How an asker is reached. Nothing of it may call back into the service. */
-struct asker_events {
-    /* rows: of the kind's schema, `count` of them. What cannot be sent is dropped: the asker is as good as gone then.
-     */
-    void (*answer)(struct asker *a, const struct client_message *m, const void *rows, uint32_t count);
-    /* Its answers wait to be taken: asker_drained says when there is room again. */
-    bool (*is_full)(struct asker *a);
-    /* From here on at most so many bytes of it are to be read in one go; 0: none. */
-    void (*read)(struct asker *a, size_t most);
-    /* When the answer has reached it, it is to go. */
-    void (*cut_off)(struct asker *a);
+/* The carrier of a channel. Of the service, these may call only channel_pause. */
+struct channel_events {
+    /* Returns 0 if the request may begin, or else an error and its reason. The last response always follows, unless
+     * the channel is closed first. */
+    int (*admit)(struct channel *c, const struct client_message *m, char *why, size_t why_size);
+    /* rows: `count` rows of the kind's schema. For the last response of a request, c->request is already NULL, and the
+     * service does not use the channel afterwards, except within channel_receive. */
+    void (*respond)(struct channel *c, const struct client_message *m, const void *rows, uint32_t count);
+    /* Whether responses should pause until channel_drained. */
+    bool (*is_full)(struct channel *c);
+    /* From now on, at most this many bytes may be read at a time; 0: none. */
+    void (*read)(struct channel *c, size_t most);
+    /* Closes the connection after the responses that are queued. */
+    void (*cut_off)(struct channel *c);
 };
 
-struct asker { /* in a struct of whoever reaches it */
+struct channel { /* embedded in its carrier */
     struct service *service;
-    const struct asker_events *events;
-    unsigned rights;
-    struct service_request *request; /* NULL: it may ask */
-    bool streams;                    /* more of its stream is to come */
-    bool skips_stream;               /* its last request was unknown, and may come with a stream */
-    bool crowded;                    /* no place was left but those for whoever looks after the node */
-    uint32_t watches_max;            /* it may not begin a watch while the node has so many */
-    size_t most;                     /* may be read of it in one go */
+    const struct channel_events *events;
+    struct principal *principal;
+    struct service_request *request; /* NULL: it may begin one */
+    bool streams;                    /* more of the request's body is to come */
+    bool skips_stream;               /* its last request was unknown, and may have a body */
+    bool crowded;                    /* it has one of the operator's connection slots */
+    size_t most;                     /* as last passed to events->read */
     struct clients *clients;
-    struct intake_source source; /* while its stream is taken */
+    struct intake_source source; /* while its body is being received */
 };
 
-void asker_init(struct asker *a, struct service *s, const struct asker_events *events, unsigned rights);
-/* A message of the asker: a question, or a part of the stream that belongs to one. ERR_PROTOCOL: out of place. */
-int asker_says(struct asker *a, const struct client_message *m);
-/* All that was read of it has been said. kept: bytes of a message that is not whole. */
-void asker_heard(struct asker *a, size_t kept);
-void asker_drained(struct asker *a);
-/* Nobody is there any more. What can be abandoned is; what cannot goes on without it. */
-void asker_gone(struct asker *a);
+void channel_init(struct channel *c, struct service *s, const struct channel_events *events,
+                  struct principal *principal);
+/* Takes a request, or a part of its body. ERR_PROTOCOL: the message is out of place. */
+int channel_receive(struct channel *c, const struct client_message *m);
+/* All messages of one read have been passed. kept: the buffered bytes of an incomplete message. */
+void channel_read_done(struct channel *c, size_t kept);
+/* Pauses the responses of a get or a watch until channel_drained. Returns false for any other request. */
+bool channel_pause(struct channel *c);
+void channel_drained(struct channel *c);
+/* The client is gone. Abandons the request if possible; otherwise it completes without a response. */
+void channel_close(struct channel *c);
 
 struct service_tuning {
-    uint32_t intake_bytes; /* that all askers together have sent and that are not stored: beyond, they take turns */
+    uint32_t intake_bytes; /* received from all clients and not yet stored; beyond this, clients take turns */
 };
 
 /* What operations work on. */

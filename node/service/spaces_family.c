@@ -168,14 +168,7 @@ static void changed(void *ctx, int status, const struct space_answer *a, struct 
 }
 
 static void watch_begin(struct service_request *r, const struct client_message *m) {
-    char reason[SPACE_REASON_SIZE];
-    uint32_t count = spaces_watchers(r->node->spaces, NULL);
-    if (count >= r->asker->watches_max) {
-        (void)snprintf(reason, sizeof(reason),
-                       "this node would have %" PRIu32 " watches, and the limit is %" PRIu32 "; use another node",
-                       count + 1, r->asker->watches_max);
-        request_refuse(r, ERR_BUSY, reason);
-    } else if (makes_sense(r, m)) {
+    if (makes_sense(r, m)) {
         r->work =
             spaces_watch(r->node->spaces, &(const struct spaces_watch_params){.space = m->u.space.name,
                                                                               .keys = m->u.space.keys,
@@ -184,6 +177,10 @@ static void watch_begin(struct service_request *r, const struct client_message *
                                                                               .changed = changed,
                                                                               .ctx = r});
     }
+}
+
+static void watch_pause(struct service_request *r) {
+    spaces_watch_hold(r->work, true);
 }
 
 static void watch_drained(struct service_request *r) {
@@ -226,12 +223,14 @@ static const struct operation operations[] = {
      .begin = transact_begin,
      .input = transact_input,
      .held = transact_held,
+     .body_max = (size_t)SPACE_TXN_MAX,
      .abandon = transact_abandon},
     {.asked = CLIENT_KEYS, .name = "kv", .right = RIGHT_READ, .begin = keys_begin},
     {.asked = CLIENT_WATCH,
      .name = "watch",
      .right = RIGHT_READ,
      .begin = watch_begin,
+     .pause = watch_pause,
      .drained = watch_drained,
      .abandon = watch_abandon},
     {.asked = CLIENT_RENEW, .name = "renew", .right = RIGHT_WRITE, .begin = renew_begin},

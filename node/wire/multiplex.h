@@ -7,8 +7,11 @@
  *   client  OPEN 1, PUT, DATA,  OPEN 2, STAT,                          SELECT 1, DATA, END
  *   node                                     SELECT 2, STAT_REPLY, CREDIT 1,                 SELECT 1, RESULT
  *
- * OPEN begins a request and selects it. Ids rise from 1 on each connection. A request ends with its last response or
- * with CANCEL, which has no response. Both sides discard the frames of a request that has ended.
+ * OPEN begins a request and selects it, and the request must be the next frame. Ids rise from 1 on each connection. A
+ * request ends with its last response or with CANCEL, which has no response. Both sides discard the frames of a request
+ * that has ended. CREDIT, CANCEL, PING and PONG leave the selection as it is.
+ *
+ * A request beyond one of the node's limits fails with ERR_BUSY before it has any effect.
  *
  * Each request has its own credit in each direction, so a stalled request delays no other one:
  * - The client may send MULTIPLEX_INITIAL_CREDIT bytes of DATA content, plus those that CREDIT has granted.

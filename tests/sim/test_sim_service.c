@@ -70,7 +70,8 @@ void roster_set_replicas(struct roster *r, uint32_t count, bool dry_run, roster_
 }
 
 struct fixture {
-    struct asker asker;
+    struct channel channel;
+    struct principal principal;
     struct roster roster;
     struct service *service;
     struct metrics metrics;
@@ -81,26 +82,34 @@ struct fixture {
     struct timers timers;
 };
 
-static void note_answer(struct asker *a, const struct client_message *m, const void *rows, uint32_t count) {
-    struct fixture *f = CONTAINER(a, struct fixture, asker);
+static void note_answer(struct channel *a, const struct client_message *m, const void *rows, uint32_t count) {
+    struct fixture *f = CONTAINER(a, struct fixture, channel);
     (void)rows;
     (void)count;
     f->answers++;
     f->status = m->kind == CLIENT_RESULT ? m->u.result.status : 0;
 }
 
-static bool never_full(struct asker *a) {
+static int admit_all(struct channel *c, const struct client_message *m, char *why, size_t why_size) {
+    (void)c;
+    (void)m;
+    (void)why_size;
+    why[0] = '\0';
+    return 0;
+}
+
+static bool never_full(struct channel *a) {
     (void)a;
     return false;
 }
 
-static void ignore_read(struct asker *a, size_t most) {
+static void ignore_read(struct channel *a, size_t most) {
     (void)a;
     (void)most;
 }
 
-static void note_end(struct asker *a) {
-    CONTAINER(a, struct fixture, asker)->cut_off = true;
+static void note_end(struct channel *a) {
+    CONTAINER(a, struct fixture, channel)->cut_off = true;
 }
 
 static void boot_clock(void *ctx, struct sim_host *h, const struct sim_ports *ports) {
@@ -115,16 +124,16 @@ static void end_nothing(void *ctx, struct sim_host *h) {
 }
 
 static void begin(struct fixture *f, unsigned rights) {
-    static const struct asker_events events = {
-        .answer = note_answer, .is_full = never_full, .read = ignore_read, .cut_off = note_end};
+    static const struct channel_events events = {
+        .admit = admit_all, .respond = note_answer, .is_full = never_full, .read = ignore_read, .cut_off = note_end};
     const struct sim_program program = {.boot = boot_clock, .dead = end_nothing, .ctx = f};
-    *f = (struct fixture){.answers = 0};
+    *f = (struct fixture){.principal.rights = rights};
     f->sim = sim_new(&(const struct sim_options){.hosts = 1, .capacity_bytes = 1 << 20}, &program);
     sim_host_start(sim_host(f->sim, 1));
     const struct service_params params = {
         .clock = f->clock, .timers = &f->timers, .metrics = &f->metrics, .roster = &f->roster};
     assert_int_equal(service_new(&params, &f->service), 0);
-    asker_init(&f->asker, f->service, &events, rights);
+    channel_init(&f->channel, f->service, &events, &f->principal);
 }
 
 static void end(struct fixture *f) {
@@ -133,7 +142,7 @@ static void end(struct fixture *f) {
 }
 
 static int say(struct fixture *f, enum client_kind kind) {
-    return asker_says(&f->asker, &(const struct client_message){.kind = kind, .u.invite = {1000, 1}});
+    return channel_receive(&f->channel, &(const struct client_message){.kind = kind, .u.invite = {1000, 1}});
 }
 
 static void test_a_right_is_needed(void **state) {
@@ -176,7 +185,7 @@ static void test_the_last_places_are_for_whoever_looks_after_the_node(void **sta
     (void)state;
     struct fixture f;
     begin(&f, RIGHT_ALL);
-    f.asker.crowded = true;
+    f.channel.crowded = true;
     assert_int_equal(say(&f, CLIENT_INVITE), 0);
     f.roster.invited(f.roster.ctx, 0, "ticket");
     assert_int_equal(f.status, 0);
@@ -204,7 +213,7 @@ static void test_answers_to_nobody_are_dropped(void **state) {
     struct fixture f;
     begin(&f, RIGHT_ALL);
     assert_int_equal(say(&f, CLIENT_INVITE), 0);
-    asker_gone(&f.asker);
+    channel_close(&f.channel);
     f.roster.invited(f.roster.ctx, ERR_TIMEOUT, NULL);
     assert_int_equal(f.answers, 0);
     end(&f);
@@ -217,7 +226,7 @@ static void test_askers_that_go_away_are_counted(void **state) {
     begin(&f, RIGHT_ALL);
     for (int i = 0; i < SERVICE_REQUESTS_MAX; i++) {
         assert_int_equal(say(&f, CLIENT_INVITE), 0);
-        asker_gone(&f.asker);
+        channel_close(&f.channel);
     }
     assert_int_equal(f.answers, 0);
     struct roster last = f.roster;

@@ -1,0 +1,70 @@
+/* Charges each request to its connection, or refuses it when a limit is reached (usage.h). */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "crypto/errors.h"
+#include "node/base/container.h"
+#include "node/service/connection_internal.h"
+
+#define OPERATOR_REQUESTS 4 /* a connection may have this many administrative requests beyond the node's limit */
+
+static int check(const struct connection *c, enum resource resource, size_t amount, char *why, size_t why_size) {
+    enum account_verdict verdict = account_check(&c->account, resource, amount);
+    if (verdict != ACCOUNT_FITS) {
+        account_explain(&c->account, resource, verdict, why, why_size);
+    }
+    return verdict == ACCOUNT_FITS ? 0 : ERR_BUSY;
+}
+
+/* A watch never ends by itself, and so its connection keeps a slot. Some slots must remain for lease renewals. */
+static int admit_watch(struct request_stream *s, char *why, size_t why_size) {
+    struct connection *c = s->connection;
+    struct principal *p = c->params.principal;
+    bool first = c->account.used[RESOURCE_WATCHES] == 0;
+    if (first && c->params.watching_max > 0 && p->watching >= c->params.watching_max) {
+        (void)snprintf(why, why_size,
+                       "this node would have %" PRIu32 " connections with watches, and the limit is %" PRIu32
+                       "; use another node",
+                       p->watching + 1, c->params.watching_max);
+        return ERR_BUSY;
+    }
+    int rc = check(c, RESOURCE_WATCHES, 1, why, why_size);
+    if (rc == 0) {
+        p->watching += first;
+        account_charge(&c->account, RESOURCE_WATCHES, &s->charges[RESOURCE_WATCHES], 1);
+    }
+    return rc;
+}
+
+int stream_admit(struct channel *channel, const struct client_message *m, char *why, size_t why_size) {
+    struct request_stream *s = CONTAINER(channel, struct request_stream, channel);
+    struct connection *c = s->connection;
+    const struct operation *op = service_operation(m->kind);
+    if (m->kind == CLIENT_WATCH) {
+        return admit_watch(s, why, why_size);
+    }
+    if (s->charges[RESOURCE_REQUESTS] > 0) {
+        return 0; /* it was admitted before it was deferred */
+    }
+    bool reserved = operation_is_keepers(op) && c->account.used[RESOURCE_REQUESTS] < OPERATOR_REQUESTS &&
+                    account_check(&c->account, RESOURCE_REQUESTS, 1) != ACCOUNT_OVER_PRINCIPAL;
+    size_t body = c->multiplexed && op->input ? MULTIPLEX_INITIAL_CREDIT : 0;
+    int rc = reserved ? 0 : check(c, RESOURCE_REQUESTS, 1, why, why_size);
+    rc = rc || body == 0 ? rc : check(c, RESOURCE_BODY_BYTES, body, why, why_size);
+    if (rc == 0) {
+        account_charge(&c->account, RESOURCE_REQUESTS, &s->charges[RESOURCE_REQUESTS], 1);
+        account_charge(&c->account, RESOURCE_BODY_BYTES, &s->charges[RESOURCE_BODY_BYTES], body);
+    }
+    return rc;
+}
+
+void stream_release_charges(struct request_stream *s) {
+    struct connection *c = s->connection;
+    if (s->charges[RESOURCE_WATCHES] > 0 && c->account.used[RESOURCE_WATCHES] == 1) {
+        CHECK(c->params.principal->watching > 0);
+        c->params.principal->watching--;
+    }
+    for (int resource = 0; resource < RESOURCES; resource++) {
+        account_charge(&c->account, (enum resource)resource, &s->charges[resource], 0);
+    }
+}

@@ -1,0 +1,385 @@
+/* The requests of a multiplexed connection (node/wire/multiplex.h): selection, cancellation and credit.
+ *
+ *   OPEN ─▶ opening ─request─▶ RUNS ─last response, CANCEL─▶ freed
+ *              │               ▲  ▲
+ *              └▶ WAITS_TO_START  └─▶ WAITS_FOR_SPACE
+ *
+ * A get or a watch without credit is paused until CREDIT arrives. One that has credit on a full connection waits for
+ * space. A response with a page of rows cannot be paused, so only a few such requests run at a time. */
+#include <stdlib.h>
+
+#include "crypto/errors.h"
+#include "node/base/container.h"
+#include "node/service/connection_internal.h"
+
+#define MIB ((size_t)1024 * 1024)
+#define CREDIT_AHEAD (2 * MIB)      /* beyond its intake turn, so that an upload does not wait for a round trip */
+#define CREDIT_AHEAD_ALL (8 * MIB)  /* unused credit on the node, above which nobody gets credit ahead, */
+#define CREDIT_TURNS_ALL (24 * MIB) /* and above which a turn is granted in steps of the initial credit */
+#define CREDIT_STEP (MIB / 2)       /* a grant of this size is always worth a message */
+#define PAGE_READS_MAX 32           /* running on one connection */
+#define RESUME_BATCH 64             /* streams that resume in one turn of the loop */
+
+static struct request_stream *stream_of(struct channel *channel) {
+    return CONTAINER(channel, struct request_stream, channel);
+}
+
+static struct request_stream *stream_find(struct connection *c, uint64_t id) {
+    struct request_stream *s;
+    HASH_FIND(hh, c->streams, &id, sizeof(id), s);
+    return s && !s->cancelled ? s : NULL;
+}
+
+static void stream_wait(struct request_stream *s, enum stream_wait wait) {
+    struct connection *c = s->connection;
+    struct request_streams *lists[] = {[STREAM_WAITS_FOR_SPACE] = &c->blocked, [STREAM_WAITS_TO_START] = &c->deferred};
+    if (s->wait == wait) {
+        return;
+    }
+    if (lists[s->wait]) {
+        TAILQ_REMOVE(lists[s->wait], s, wait_link);
+    }
+    if (lists[wait]) {
+        TAILQ_INSERT_TAIL(lists[wait], s, wait_link);
+    }
+    s->wait = wait;
+}
+
+static bool can_start(const struct connection *c) {
+    return !TAILQ_EMPTY(&c->deferred) && c->page_reads < PAGE_READS_MAX;
+}
+
+static void schedule(struct connection *c, uint64_t delay_ms) {
+    const struct service_params *node = c->clients->node;
+    if (c->timer.slot == 0 && !output_is_full(c) && (can_start(c) || !TAILQ_EMPTY(&c->blocked))) {
+        timer_start(node->timers, &c->timer, clock_now_ms(node->clock) + delay_ms);
+    }
+}
+
+/* ---- credit for request bodies ---------------------------------------------------------------------------------- */
+
+/* Credit cannot be taken back, so the node counts all that exceeds the initial credit until the client uses it. */
+static void set_credit(struct request_stream *s, uint64_t credit) {
+    size_t *all = &s->connection->clients->unused_credit;
+    *all -= s->credit > MULTIPLEX_INITIAL_CREDIT ? s->credit - MULTIPLEX_INITIAL_CREDIT : 0;
+    *all += credit > MULTIPLEX_INITIAL_CREDIT ? credit - MULTIPLEX_INITIAL_CREDIT : 0;
+    s->credit = credit;
+}
+
+/* A transaction gets credit for its largest size without an intake turn, if its connection can afford that. */
+static bool reserve_body(struct request_stream *s) {
+    struct account *a = &s->connection->account;
+    size_t *charge = &s->charges[RESOURCE_BODY_BYTES];
+    if (*charge < s->body_max && account_check(a, RESOURCE_BODY_BYTES, s->body_max - *charge) == ACCOUNT_FITS) {
+        account_charge(a, RESOURCE_BODY_BYTES, charge, s->body_max);
+    }
+    return *charge >= s->body_max;
+}
+
+static uint64_t credit_wanted(struct request_stream *s) {
+    const struct clients *all = s->connection->clients;
+    const struct intake_source *source = &s->channel.source;
+    if (s->received < s->body_max && reserve_body(s)) {
+        return s->body_max - s->received;
+    }
+    if (source->state != INTAKE_SENDING) {
+        return 0;
+    }
+    if (all->unused_credit > CREDIT_TURNS_ALL) {
+        return MULTIPLEX_INITIAL_CREDIT;
+    }
+    bool ahead = all->unused_credit < CREDIT_AHEAD_ALL && TAILQ_EMPTY(&all->intake.waiting);
+    uint64_t wanted = source->promised + (ahead ? CREDIT_AHEAD : 0);
+    return wanted > MULTIPLEX_INITIAL_CREDIT ? wanted : MULTIPLEX_INITIAL_CREDIT;
+}
+
+static void grant_credit(struct request_stream *s) {
+    if (s->channel.source.state == INTAKE_NONE || s->received < MULTIPLEX_INITIAL_CREDIT / 2) {
+        return;
+    }
+    uint64_t wanted = credit_wanted(s), more = wanted > s->credit ? wanted - s->credit : 0;
+    if (more > 0 && (more >= CREDIT_STEP || more >= s->credit)) {
+        set_credit(s, wanted);
+        const struct client_message m = {.kind = CLIENT_CREDIT, .u.control = {.id = s->id, .bytes = more}};
+        (void)output_send(s->connection, 0, &m, NULL, 0);
+    }
+}
+
+/* ---- the end of a stream ---------------------------------------------------------------------------------------- */
+
+static void stream_end(struct request_stream *s) {
+    struct connection *c = s->connection;
+    CHECK(!s->ended);
+    s->ended = true;
+    HASH_DEL(c->streams, s);
+    stream_wait(s, STREAM_RUNS);
+    set_credit(s, 0);
+    stream_release_charges(s);
+    buf_release(&s->request);
+    c->page_reads -= s->reads_page;
+    if (c->in_use != s) {
+        free(s);
+    }
+    schedule(c, 0);
+}
+
+static void stream_cancel(struct request_stream *s) {
+    const struct service_request *r = s->channel.request;
+    if (r && !r->operation->abandon) {
+        s->cancelled = true;
+        return;
+    }
+    channel_close(&s->channel);
+    stream_end(s);
+}
+
+/* The stream may be gone afterwards. */
+static int stream_deliver(struct request_stream *s, const struct client_message *m) {
+    struct connection *c = s->connection;
+    CHECK(!c->in_use);
+    c->in_use = s;
+    int rc = channel_receive(&s->channel, m);
+    c->in_use = NULL;
+    if (s->ended) {
+        free(s);
+    }
+    return rc;
+}
+
+/* ---- events of its channel -------------------------------------------------------------------------------------- */
+
+static bool stream_is_full(struct channel *channel) {
+    struct request_stream *s = stream_of(channel);
+    if (s->responded >= s->window) {
+        return true;
+    }
+    if (output_is_full(s->connection)) {
+        stream_wait(s, STREAM_WAITS_FOR_SPACE);
+    }
+    return s->wait == STREAM_WAITS_FOR_SPACE;
+}
+
+/* Otherwise each of thousands of gets or watches would add one more response before it notices. */
+static void pause_all(struct connection *c) {
+    c->all_paused = true;
+    for (struct request_stream *s = c->streams; s; s = s->hh.next) {
+        if (channel_pause(&s->channel) && s->responded < s->window) {
+            stream_wait(s, STREAM_WAITS_FOR_SPACE);
+        }
+    }
+}
+
+static void stream_respond(struct channel *channel, const struct client_message *m, const void *rows, uint32_t count) {
+    struct request_stream *s = stream_of(channel);
+    struct connection *c = s->connection;
+    if (!s->cancelled) {
+        s->responded += output_send(c, s->id, m, rows, count);
+    }
+    if (!channel->request) {
+        stream_end(s);
+    }
+    if (!c->all_paused && output_is_full(c)) {
+        pause_all(c);
+    }
+}
+
+static void stream_read(struct channel *channel, size_t most) {
+    if (most > 0) {
+        grant_credit(stream_of(channel));
+    }
+}
+
+static void stream_cut_off(struct channel *channel) {
+    connection_close(stream_of(channel)->connection);
+}
+
+/* ---- starting and resuming -------------------------------------------------------------------------------------- */
+
+static void stream_resume(struct request_stream *s) {
+    if (s->wait != STREAM_WAITS_TO_START && !stream_is_full(&s->channel)) {
+        s->connection->all_paused = false;
+        channel_drained(&s->channel);
+    }
+}
+
+static int stream_start(struct request_stream *s, const struct client_message *m, bool reads_page) {
+    s->reads_page = reads_page;
+    s->connection->page_reads += reads_page;
+    s->connection->all_paused = false;
+    return stream_deliver(s, m);
+}
+
+static void start_deferred(struct request_stream *s) {
+    struct buf frame = s->request;
+    struct client_message m;
+    buf_init(&s->request, 0);
+    stream_wait(s, STREAM_RUNS);
+    CHECK(client_decode(frame.bytes + FRAME_PREFIX_SIZE, frame.size - FRAME_PREFIX_SIZE, &m, NULL) == 0);
+    CHECK(stream_start(s, &m, true) == 0);
+    buf_release(&frame);
+}
+
+void streams_drained(struct connection *c) {
+    for (int i = 0; i < RESUME_BATCH && !TAILQ_EMPTY(&c->blocked) && !output_is_full(c); i++) {
+        struct request_stream *s = TAILQ_FIRST(&c->blocked);
+        stream_wait(s, STREAM_RUNS);
+        stream_resume(s);
+    }
+    while (can_start(c) && !output_is_full(c)) {
+        start_deferred(TAILQ_FIRST(&c->deferred));
+    }
+    schedule(c, 1);
+}
+
+static void streams_fire(struct timer *t) {
+    streams_drained(CONTAINER(t, struct connection, timer));
+}
+
+static bool responds_with_page(const struct operation *op) {
+    enum client_kind response = client_answer(op->asked);
+    return !op->input && !op->drained && (client_schema(response)->rows || response == CLIENT_TEXT);
+}
+
+/* Returns false if the request is not admitted, and so will be refused as soon as it starts. */
+static bool stream_defer(struct request_stream *s, const struct client_message *m) {
+    char why[CLIENT_MESSAGE_MAX];
+    if (stream_admit(&s->channel, m, why, sizeof(why)) != 0) {
+        return false;
+    }
+    client_encode(m, &s->request);
+    CHECK(!s->request.error);
+    stream_wait(s, STREAM_WAITS_TO_START);
+    return true;
+}
+
+static int stream_open(struct connection *c, const struct client_message *m) {
+    static const struct channel_events events = {.admit = stream_admit,
+                                                 .respond = stream_respond,
+                                                 .is_full = stream_is_full,
+                                                 .read = stream_read,
+                                                 .cut_off = stream_cut_off};
+    const struct multiplex_open open = c->opening;
+    const struct operation *op = service_operation(m->kind);
+    c->opening.id = 0;
+    if (!op && m->kind != CLIENT_NOTHING) {
+        return ERR_PROTOCOL;
+    }
+    struct request_stream *s = calloc(1, sizeof(*s));
+    if (!s) {
+        return ERR_NOMEM;
+    }
+    *s = (struct request_stream){.connection = c,
+                                 .id = open.id,
+                                 .window = open.window,
+                                 .credit = MULTIPLEX_INITIAL_CREDIT,
+                                 .body_max = op ? op->body_max : 0};
+    buf_init(&s->request, FRAME_PREFIX_SIZE + FRAME_MAX);
+    channel_init(&s->channel, c->params.service, &events, c->params.principal);
+    s->channel.crowded = c->params.crowded;
+    HASH_ADD(hh, c->streams, id, sizeof(s->id), s);
+    bool reads_page = op && responds_with_page(op);
+    bool must_wait = c->page_reads >= PAGE_READS_MAX || !TAILQ_EMPTY(&c->deferred) || output_is_full(c);
+    if (reads_page && must_wait && stream_defer(s, m)) {
+        return 0;
+    }
+    return stream_start(s, m, reads_page);
+}
+
+/* ---- frames of the client --------------------------------------------------------------------------------------- */
+
+void streams_read_done(struct connection *c) {
+    struct request_stream *s = c->unreported ? stream_find(c, c->unreported) : NULL;
+    c->unreported = 0;
+    if (s) {
+        channel_read_done(&s->channel, 0);
+        grant_credit(s);
+    }
+}
+
+static int receive_body(struct connection *c, const struct client_message *m) {
+    struct request_stream *s = stream_find(c, c->selected_in);
+    if (!s) {
+        return c->selected_in != 0 ? 0 : ERR_PROTOCOL;
+    }
+    size_t size = m->kind == CLIENT_DATA ? m->u.data.size : 0;
+    if (!s->channel.streams || size > s->credit) {
+        return ERR_PROTOCOL;
+    }
+    s->received += size;
+    set_credit(s, m->kind == CLIENT_DATA ? s->credit - size : 0);
+    c->unreported = m->kind == CLIENT_DATA ? s->id : 0;
+    if (m->kind == CLIENT_END) { /* the intake counts the chunks of a put, but not a transaction that is running */
+        size_t most = s->body_max > 0 ? s->body_max : MULTIPLEX_INITIAL_CREDIT;
+        account_charge(&c->account, RESOURCE_BODY_BYTES, &s->charges[RESOURCE_BODY_BYTES],
+                       s->received < most ? s->received : most);
+    }
+    return stream_deliver(s, m);
+}
+
+static int receive_control(struct connection *c, const struct client_message *m) {
+    struct request_stream *s = stream_find(c, m->u.control.id);
+    if (m->u.control.id > c->opened) {
+        return ERR_PROTOCOL;
+    }
+    if (m->kind == CLIENT_SELECT) {
+        streams_read_done(c);
+        c->selected_in = m->u.control.id;
+    } else if (s && m->kind == CLIENT_CANCEL) {
+        stream_cancel(s);
+    } else if (s) {
+        bool starved = s->responded >= s->window;
+        s->window = m->u.control.bytes < UINT64_MAX - s->window ? s->window + m->u.control.bytes : UINT64_MAX;
+        if (starved) {
+            stream_resume(s);
+        }
+    }
+    return 0;
+}
+
+int streams_receive(struct connection *c, const struct client_message *m) {
+    if (c->opening.id != 0) {
+        return stream_open(c, m);
+    }
+    switch (m->kind) {
+    case CLIENT_OPEN:
+        if (m->u.open.id <= c->opened) {
+            return ERR_PROTOCOL;
+        }
+        streams_read_done(c);
+        c->opening = m->u.open;
+        c->opened = c->selected_in = m->u.open.id;
+        return 0;
+    case CLIENT_SELECT:
+    case CLIENT_CANCEL:
+    case CLIENT_CREDIT:
+        return receive_control(c, m);
+    case CLIENT_DATA:
+    case CLIENT_END:
+        return receive_body(c, m);
+    case CLIENT_PING:
+        (void)output_send(c, 0, &(const struct client_message){.kind = CLIENT_PONG}, NULL, 0);
+        return 0;
+    default:
+        return ERR_PROTOCOL;
+    }
+}
+
+/* ---- life ------------------------------------------------------------------------------------------------------- */
+
+void streams_init(struct connection *c) {
+    TAILQ_INIT(&c->blocked);
+    TAILQ_INIT(&c->deferred);
+    c->timer.fire = streams_fire;
+}
+
+void streams_release(struct connection *c, bool discard) {
+    CHECK(c->closing && !c->in_use);
+    while (c->streams) {
+        struct request_stream *s = c->streams;
+        if (!discard) {
+            channel_close(&s->channel);
+        }
+        stream_end(s);
+    }
+    timer_stop(c->clients->node->timers, &c->timer);
+}
