@@ -1,0 +1,164 @@
+"""Speaks the multiplexed socket protocol frame by frame, also as no library would: multiplex.py NODE_DIR CHECK..."""
+
+import collections
+import os
+import socket
+import sys
+
+import cbor2
+
+PUT, DATA, END, GET, HEAD, LS, LIST, STAT, STAT_REPLY, STATUS, STATUS_REPLY, RESULT = 0, 1, 2, 3, 4, 6, 7, 8, 9, 10, 11, 14
+TRANSACT, SPACE_REPLY, KEYS, WATCH, CHANGES = 29, 30, 31, 32, 33
+MULTIPLEX, OPEN, SELECT, CANCEL, CREDIT, PING, PONG = range(46, 53)
+NOT_FOUND, BUSY, VERSION = -4, -10, -23
+INITIAL_CREDIT, MIB, UNKNOWN = 40 * 1024, 1024 * 1024, 2**64 - 1
+NO_VERSION = bytes(16)
+
+
+class Connection:
+    def __init__(self):
+        self.socket = socket.socket(socket.AF_UNIX)
+        self.socket.connect(sys.argv[1] + "/shoal.sock")
+        self.socket.settimeout(120)
+        self.input = self.socket.makefile("rb")
+        self.opened = self.selected = self.pongs = 0
+        self.responses = collections.defaultdict(collections.deque)
+        self.credit = {}
+        self.send([MULTIPLEX, os.urandom(16)])
+        assert self.next(0)[:2] == [RESULT, 0]
+
+    def close(self):
+        self.input.close()
+        self.socket.close()
+
+    def send(self, *messages):
+        frames = [cbor2.dumps(message) for message in messages]
+        self.socket.sendall(b"".join(len(frame).to_bytes(4, "big") + frame for frame in frames))
+
+    def open(self, *messages, window=4 * MIB):
+        self.opened += 1
+        self.credit[self.opened] = INITIAL_CREDIT
+        self.send([OPEN, self.opened, window, 0, 0, False], *messages)
+        return self.opened
+
+    def receive(self):
+        size = int.from_bytes(self.input.read(4), "big")
+        assert size > 0, "the node closed the connection"
+        message = cbor2.loads(self.input.read(size))
+        if message[0] == SELECT:
+            self.selected = message[1]
+        elif message[0] == CREDIT:
+            self.credit[message[1]] += message[2]
+        elif message[0] == PONG:
+            self.pongs += 1
+        else:
+            self.responses[self.selected].append(message)
+
+    def next(self, request):
+        while not self.responses[request]:
+            self.receive()
+        return self.responses[request].popleft()
+
+    def ping(self):
+        """Returns when the node has handled every earlier frame."""
+        pongs = self.pongs
+        self.send([PING])
+        while self.pongs == pongs:
+            self.receive()
+
+    def write(self, request, body):
+        while body:
+            while self.credit[request] == 0:
+                assert not self.responses[request], self.responses[request]
+                self.receive()
+            size = min(self.credit[request], len(body), MIB)
+            self.credit[request] -= size
+            self.send([SELECT, request], [DATA, body[:size]])
+            body = body[size:]
+
+    def upload(self, message, body):
+        request = self.open(message)
+        self.write(request, body)
+        self.send([SELECT, request], [END])
+        return self.next(request)
+
+    def download(self, request):
+        assert self.next(request)[0] == HEAD
+        parts = []
+        while (message := self.next(request))[0] == DATA:
+            parts.append(message[1])
+            self.send([CREDIT, request, len(message[1]) + 16])
+        assert message == [END], message
+        return b"".join(parts)
+
+    def store(self, name, body):
+        assert self.upload(put(name), body)[:2] == [RESULT, 0]
+
+    def set_keys(self, space, values):
+        steps = [[1, 0, 0, 0, key, "", value, 0, 0, 0, 0] for key, value in values.items()]
+        response = self.upload([TRANSACT, space, 0], cbor2.dumps(steps))
+        assert response[:2] == [SPACE_REPLY, 0], response
+
+    def is_closed(self):
+        try:
+            return self.input.read() is not None
+        except ConnectionResetError:
+            return True
+
+
+def put(name):
+    return [PUT, name, 0, NO_VERSION, UNKNOWN, 0, 0, b"", bytes(32), 0]
+
+
+def get(name):
+    return [GET, name, 0, UNKNOWN, NO_VERSION]
+
+
+def watch(space, key):
+    return [WATCH, space, 0, key, "", 0, 0]
+
+
+def check_interleaving():
+    c = Connection()
+    bodies = {c.open(put(f"mux/{i}")): os.urandom(3 * MIB + i) for i in range(3)}
+    for offset in range(0, 4 * MIB, 300_000):
+        for request, body in bodies.items():
+            c.write(request, body[offset : offset + 300_000])
+    for request in bodies:
+        c.send([SELECT, request], [END])
+    assert all(c.next(request)[:2] == [RESULT, 0] for request in bodies)
+    stalled = c.open(get("mux/0"), window=1)
+    gets = [c.open(get(f"mux/{i}"), window=1000) for i in range(3)]
+    assert [c.download(request) for request in gets] == list(bodies.values())
+    assert len(c.responses[stalled]) <= 2, "a get without credit sent more than one chunk"
+    c.send([CREDIT, stalled, 2 * MIB])
+    assert c.download(stalled) == bodies[1]
+    c.set_keys("mux", {key: bytes(30_000) for key in "abcd"})
+    assert c.next(c.open([200, "a later request"], [DATA, b"x"], [END]))[:2] == [RESULT, VERSION]
+    cancelled = c.open(put("mux/cancelled"), [DATA, b"x"])
+    c.send([CANCEL, cancelled], [END], [CREDIT, cancelled, 1], [CANCEL, cancelled])
+    assert c.next(c.open([STAT, "mux/cancelled", NO_VERSION]))[:2] == [RESULT, NOT_FOUND]
+    assert not c.responses[cancelled]
+    pages = [c.open([KEYS, "mux", 0, "a", "", "", 0, 1, False]) for _ in range(500)]
+    assert all(c.next(request)[:2] == [SPACE_REPLY, 0] for request in pages)
+
+
+def check_violations():
+    first = [OPEN, 1, MIB, 0, 0, False]
+    for frames in (
+        [[STATUS]],
+        [[DATA, b"x"]],
+        [[SELECT, 1]],
+        [first, [END]],
+        [first, [STATUS], first],
+        [first, watch("mux", "a"), [DATA, b"x"]],
+        [first, put("mux/x"), [DATA, bytes(INITIAL_CREDIT + 1)]],
+        [[MULTIPLEX, bytes(16)]],
+    ):
+        c = Connection()
+        c.send(*frames)
+        assert c.is_closed()
+
+
+for check in sys.argv[2:]:
+    globals()["check_" + check]()
