@@ -49,6 +49,7 @@
     COMMAND(remove) \
     COMMAND(scrub) \
     COMMAND(upgrade) \
+    COMMAND(vouch) \
     COMMAND(rescue) \
     COMMAND(import) \
     TOPIC("About this program") \

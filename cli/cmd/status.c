@@ -276,7 +276,8 @@ const struct cli_command command_status = {
              "In JSON, used, disk, clock_ms, damage and scrub are null for an unreachable member, and silent_ms\n"
              "and out_ms are null for a reachable one; out_ms is also null if the member will not be marked out.\n"
              "clock_ms is the lead of a node's clock over the majority's; a clock that is off by more than 30 s\n"
-             "is reported and ignored. The reason names are stable: leaderless, copies, lost, hung, full, damage,\n"
-             "few, clock, clocks and moving, and the notes electing, maintenance, drain, out and mended.\n",
+             "is reported and ignored. The reason names are stable: leaderless, unreadable, chunks, stale,\n"
+             "unconfirmed, copies, lost, hung, full, damage, few, clock, clocks and moving, and the notes\n"
+             "electing, maintenance, drain, out, relay and mended.\n",
     .run = status_run,
 };

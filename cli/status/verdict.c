@@ -9,7 +9,8 @@
 #include "crypto/check.h"
 #include "node/peers/clocks.h"
 
-#define NAMED_MAX 4 /* nodes in a list; of more, the last place tells how many others there are */
+#define NAMED_MAX 4      /* nodes in a list; of more, the last place tells how many others there are */
+#define LIST_TAIL_MAX 32 /* bytes of a separator and " and N more" */
 
 struct swarm_seen {
     const struct client_message *status;
@@ -82,21 +83,40 @@ static void __attribute__((format(printf, 2, 3))) add(char text[VERDICT_TEXT_MAX
     va_end(args);
 }
 
-/* "node 5", "nodes 4 and 5", "nodes 1, 2, 3 and 17 others": returns how many there are. */
+struct node_list {
+    uint32_t count;
+    uint32_t first[NAMED_MAX];
+};
+
+static void list_append(struct node_list *list, uint32_t node) {
+    if (list->count < NAMED_MAX) {
+        list->first[list->count] = node;
+    }
+    list->count++;
+}
+
+/* "node 5", "nodes 4 and 5", "nodes 1, 2, 3 and 17 others" */
+static void add_list(char text[VERDICT_TEXT_MAX], struct node_list list) {
+    uint32_t named = list.count <= NAMED_MAX ? list.count : NAMED_MAX - 1;
+    add(text, list.count == 1 ? "node" : "nodes");
+    for (uint32_t i = 0; i < named; i++) {
+        add(text, "%s%" PRIu32, i == 0 ? " " : i + 1 == list.count ? " and " : ", ", list.first[i]);
+    }
+    if (named < list.count) {
+        add(text, " and %" PRIu32 " others", list.count - named);
+    }
+}
+
+/* Lists the matching members, and returns their number. */
 static uint32_t add_nodes(char text[VERDICT_TEXT_MAX], const struct swarm_seen *s, member_is *is) {
-    uint32_t count = count_members(s, is), named = count <= NAMED_MAX ? count : NAMED_MAX - 1, told = 0;
-    add(text, count == 1 ? "node" : "nodes");
-    for (size_t i = 0; i < s->count && told < named; i++) {
+    struct node_list list = {0};
+    for (size_t i = 0; i < s->count; i++) {
         if (is(&s->members[i])) {
-            const char *before = told == 0 ? " " : told + 1 == count ? " and " : ", ";
-            add(text, "%s%" PRIu32, before, s->members[i].node);
-            told++;
+            list_append(&list, s->members[i].node);
         }
     }
-    if (told < count) {
-        add(text, " and %" PRIu32 " others", count - told);
-    }
-    return count;
+    add_list(text, list);
+    return list.count;
 }
 
 static void add_span(char text[VERDICT_TEXT_MAX], uint64_t ms) {
@@ -138,11 +158,24 @@ static uint32_t count_short(const struct swarm_seen *s) {
     return count_below(s, copies_expected(s));
 }
 
+/* The largest value that any node reports for this kind of fact. Nodes share arcs, so their values do not add up. */
+static uint64_t largest_value(const struct swarm_seen *s, enum fact_kind kind) {
+    uint64_t value = 0;
+    for (uint32_t i = 0; i < s->facts->count; i++) {
+        const struct fact *f = &s->facts->items[i];
+        value = f->kind == kind && f->value > value ? f->value : value;
+    }
+    return value;
+}
+
 /* Arcs have no leader, and it is no election of a few: that would be over, or there is no majority to win it. */
 static bool is_unavailable(const struct swarm_seen *s) {
     uint32_t leaderless = s->status->u.status_reply.arcs_leaderless;
     bool lost = count_members(s, is_silent) > 0 && count_below(s, copies_expected(s) / 2 + 1) > 0;
     bool most = leaderless > s->status->u.status_reply.arcs_total / 2;
+    if (largest_value(s, FACT_NO_QUORUM) > 0) {
+        return true;
+    }
     return leaderless > 0 && (lost || most || s->status->u.status_reply.leaderless_ms >= VERDICT_ELECTION_MS);
 }
 
@@ -168,13 +201,200 @@ static bool is_alone(const struct swarm_seen *s) {
     return heard == 0 && count_members(s, is_silent) > 1;
 }
 
+/* ---- causes that the member rows do not show ------------------------------------------------------------------- */
+
+/* Each explain_ function returns whether its cause is present. If so, it appends `lead` and the cause to out->what, and
+ * writes the remedy. */
+typedef bool explain_cause(const struct swarm_seen *s, const char *lead, struct verdict_reason *out);
+
+static struct node_list nodes_with(const struct swarm_seen *s, enum fact_kind kind) {
+    struct node_list list = {0};
+    for (size_t i = 0; i < s->count; i++) {
+        if (facts_find(s->facts, kind, s->members[i].node)) {
+            list_append(&list, s->members[i].node);
+        }
+    }
+    return list;
+}
+
+/* A node that refuses a session, or is refused one, counts as unreachable although it runs. */
+static struct node_list nodes_down(const struct swarm_seen *s) {
+    struct node_list list = {0};
+    for (size_t i = 0; i < s->count; i++) {
+        uint32_t node = s->members[i].node;
+        if (is_silent(&s->members[i]) && !facts_find(s->facts, FACT_LOST_WRITES, node) &&
+            !facts_find(s->facts, FACT_REFUSES, node)) {
+            list_append(&list, node);
+        }
+    }
+    return list;
+}
+
+static bool explain_lost_writes(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
+    struct node_list stale = nodes_with(s, FACT_LOST_WRITES), down = nodes_down(s);
+    if (stale.count == 0) {
+        return false;
+    }
+    add(out->what, "%s", lead);
+    add_list(out->what, stale);
+    add(out->what, stale.count == 1 ? " runs on an old copy of its data directory, or lost writes"
+                                    : " run on old copies of their data directories, or lost writes");
+    if (down.count > 0) {
+        add(out->what, ", and ");
+        add_list(out->what, down);
+        add(out->what, down.count == 1 ? " is unreachable" : " are unreachable");
+        add(out->remedy, "start ");
+        add_list(out->remedy, down);
+        add(out->remedy, "; if that is impossible, ");
+    } else if (!is_unavailable(s)) {
+        add(out->remedy, "wait: the replicas are rebuilt from the other nodes");
+        return true;
+    } else {
+        add(out->remedy, "if this persists, waiting will not help: ");
+    }
+    add(out->remedy, "stop all nodes and combine their directories with 'shoal rescue -d NEW_DIR --from DIR...'");
+    return true;
+}
+
+static bool is_behind_nat(const struct client_member *m) {
+    return m->state != MEMBER_GONE && strcmp(m->addr, MEMBER_ADDR_NONE) == 0;
+}
+static bool can_relay(const struct client_member *m) {
+    return m->state != MEMBER_GONE && m->state != MEMBER_JOINING && !is_behind_nat(m);
+}
+static bool relays_now(const struct client_member *m) {
+    return can_relay(m) && m->alive;
+}
+
+static bool explain_no_relay(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
+    if (count_members(s, is_behind_nat) < 2 || count_members(s, can_relay) == 0 || count_members(s, relays_now) > 0) {
+        return false;
+    }
+    add(out->what, "%sno relay is reachable", lead);
+    add(out->remedy, "check this machine's network, and start ");
+    add_nodes(out->remedy, s, can_relay);
+    add(out->remedy, ", through which the nodes behind NAT connect");
+    return true;
+}
+
+static bool explain_no_contact(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
+    const struct fact *address = facts_find(s->facts, FACT_NEW_ADDRESS, 0);
+    if (!facts_find(s->facts, FACT_NO_CONTACT, 0) || count_members(s, is_silent) == 0) {
+        return false;
+    }
+    add(out->what, "%sthis node has reached no other node since it started", lead);
+    if (address) {
+        add(out->what, " at its new address %s", address->text);
+    }
+    add(out->remedy, "check that ");
+    add(out->remedy, add_nodes(out->remedy, s, is_silent) == 1 ? " is running; if its address has changed"
+                                                               : " are running; if their addresses have changed");
+    add(out->remedy,
+        ", stop this node, run 'shoal rescue --peer NODE=HOST:PORT' with a new address, and start it again");
+    return true;
+}
+
+static bool explain_unconfirmed(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
+    struct node_list waiting = nodes_with(s, FACT_UNCONFIRMED), awaited = {0};
+    if (waiting.count == 0) {
+        return false;
+    }
+    for (size_t i = 0; i < s->count; i++) {
+        bool is_awaited = false;
+        for (uint32_t k = 0; k < s->facts->count && !is_awaited; k++) {
+            is_awaited = s->facts->items[k].kind == FACT_UNCONFIRMED && s->facts->items[k].other == s->members[i].node;
+        }
+        if (is_awaited) {
+            list_append(&awaited, s->members[i].node);
+        }
+    }
+    add(out->what, "%s", lead);
+    add_list(out->what, waiting);
+    add(out->what, waiting.count == 1 ? " runs on a moved or restored directory and waits for confirmation by "
+                                      : " run on moved or restored directories and wait for confirmation by ");
+    add_list(out->what, awaited);
+    add(out->remedy, "start ");
+    add_list(out->remedy, awaited);
+    add(out->remedy, "; or, if the original directory has not run since it was copied and never will, run 'shoal "
+                     "vouch' on ");
+    add_list(out->remedy, waiting);
+    return true;
+}
+
+static bool explain_outage(const struct swarm_seen *s, struct verdict_reason *out) {
+    static explain_cause *const causes[] = {explain_lost_writes, explain_no_relay, explain_no_contact,
+                                            explain_unconfirmed};
+    for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++) {
+        if (causes[i](s, ", because ", out)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- reasons ---------------------------------------------------------------------------------------------------- */
+
+static bool tell_stale(const struct swarm_seen *s, struct verdict_reason *out) {
+    return !is_unavailable(s) && explain_lost_writes(s, "", out);
+}
+
+static bool tell_unconfirmed(const struct swarm_seen *s, struct verdict_reason *out) {
+    return !is_unavailable(s) && explain_unconfirmed(s, "", out);
+}
+
+static bool tell_unreadable(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *files = facts_find(s->facts, FACT_UNREADABLE_FILES, 0);
+    uint64_t named = 0;
+    if (!files) {
+        return false;
+    }
+    add(out->what, "%" PRIu64 " %s unreadable, because a rescue lost some of %s data", files->value,
+        files->value == 1 ? "file is" : "files are", files->value == 1 ? "its" : "their");
+    for (uint32_t i = 0; i < s->facts->count; i++) {
+        const struct fact *f = &s->facts->items[i];
+        if (f->kind == FACT_UNREADABLE_FILE && strlen(out->what) + strlen(f->text) + LIST_TAIL_MAX < VERDICT_TEXT_MAX) {
+            add(out->what, "%s%s", named++ == 0 ? ": " : ", ", f->text);
+        }
+    }
+    if (named > 0 && named < files->value) {
+        add(out->what, " and %" PRIu64 " more", files->value - named);
+    }
+    return true;
+}
+
+static bool tell_lost_chunks(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint64_t count = largest_value(s, FACT_LOST_CHUNKS);
+    add(out->what, "at least %" PRIu64 " %s missing on every replica, so some files are unreadable", count,
+        count == 1 ? "chunk is" : "chunks are");
+    return count > 0;
+}
+
+static bool tell_only_relay(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint32_t behind_nat = count_members(s, is_behind_nat);
+    if (behind_nat < 2 || count_members(s, relays_now) != 1) {
+        return false;
+    }
+    add_nodes(out->what, s, relays_now);
+    add(out->what, " is the only relay: the %" PRIu32 " nodes behind NAT cannot reach each other without it",
+        behind_nat);
+    return true;
+}
+
 static bool tell_leaderless(const struct swarm_seen *s, struct verdict_reason *out) {
     if (!is_unavailable(s)) {
         return false;
     }
-    add_arcs(s, s->status->u.status_reply.arcs_leaderless, "has", "have", out);
-    add(out->what, " had no leader for ");
-    add_span(out->what, s->status->u.status_reply.leaderless_ms);
+    uint64_t blocked = largest_value(s, FACT_NO_QUORUM);
+    if (blocked > s->status->u.status_reply.arcs_leaderless) {
+        add_arcs(s, (uint32_t)blocked, "has no quorum", "have no quorum", out);
+    } else {
+        add_arcs(s, s->status->u.status_reply.arcs_leaderless, "has", "have", out);
+        add(out->what, " had no leader for ");
+        add_span(out->what, s->status->u.status_reply.leaderless_ms);
+    }
+    if (explain_outage(s, out)) {
+        return true;
+    }
     if (is_alone(s)) {
         add(out->what, ", because all %" PRIu32 " other nodes are unreachable", count_members(s, is_silent));
         add(out->remedy,
@@ -235,13 +455,13 @@ static bool tell_copies(const struct swarm_seen *s, struct verdict_reason *out) 
             add(out->what, ", %" PRIu32 " %s %" PRIu32, count, count == 1 ? "has" : "have", k);
         }
     }
-    if (is_unavailable(s)) {
-        return true; /* the reason was told */
+    if (is_unavailable(s) || (nodes_down(s).count == 0 && facts_find(s->facts, FACT_LOST_WRITES, 0))) {
+        return true; /* Another reason gives the cause. */
     }
     if (count_members(s, is_silent) > 0) {
         add_silent(s, out);
         add_way_back(s, out);
-    } else if (count_members(s, disk_is_unfit) == 0) {
+    } else if (count_members(s, disk_is_unfit) == 0 && !facts_find(s->facts, FACT_LOST_CHUNKS, 0)) {
         add(out->remedy, "wait: the missing replicas are being rebuilt");
     }
     return true;
@@ -319,6 +539,16 @@ static const struct verdict_row {
     const char *remedy; /* NULL: it depends, and `tell` adds it */
 } rows[] = {
     {.name = "leaderless", .state = VERDICT_UNAVAILABLE, .tell = tell_leaderless},
+    {.name = "unreadable",
+     .state = VERDICT_DEGRADED,
+     .tell = tell_unreadable,
+     .remedy = "put each file again, or remove it with 'shoal rm'"},
+    {.name = "chunks",
+     .state = VERDICT_DEGRADED,
+     .tell = tell_lost_chunks,
+     .remedy = "put each file that 'shoal get' cannot read again, or remove it with 'shoal rm --now'"},
+    {.name = "stale", .state = VERDICT_DEGRADED, .tell = tell_stale},
+    {.name = "unconfirmed", .state = VERDICT_DEGRADED, .tell = tell_unconfirmed},
     {.name = "copies", .state = VERDICT_DEGRADED, .tell = tell_copies},
     {.name = "lost",
      .state = VERDICT_DEGRADED,
@@ -376,6 +606,10 @@ static const struct verdict_row {
      .one = " is out: it was unreachable for too long, and its replicas no longer count",
      .many = " are out: they were unreachable for too long, and their replicas no longer count",
      .remedy = "start it again, or remove it with 'shoal remove'"},
+    {.name = "relay",
+     .state = VERDICT_OK,
+     .tell = tell_only_relay,
+     .remedy = "add a second node that the others can reach"},
     {.name = "mended",
      .state = VERDICT_OK,
      .is = was_damaged,

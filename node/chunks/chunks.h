@@ -60,6 +60,8 @@ bool chunks_complete(const struct chunks *c, uint32_t group, uint64_t index);
 /* Does this node's replica lack chunks? Those that were never promised and that nobody has do not count. GROUPS_ROOT:
  * does any replica? */
 bool chunks_lacking(const struct chunks *c, uint32_t group);
+/* How many chunks of stored files are missing here and on every other replica. */
+uint32_t chunks_lost(const struct chunks *c);
 /* From peers. False: it is no question for the chunks. */
 bool chunks_request(struct chunks *c, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size);
 

@@ -402,12 +402,17 @@ static struct repair_item *pull_item(struct pull *p) {
     return p->item;
 }
 
-static void say_mended(const struct repair_item *it) {
+static void say_mended(const struct repair_item *it, bool is_fetched) {
     const struct chunks *c = it->repair->chunks;
     char hex[HEX_SIZE(SHOWN_DIGEST)];
     hex_encode(it->digest.bytes, SHOWN_DIGEST, hex);
-    damage_mended(c->params.damage, DAMAGE_CHUNK, "repaired chunk %s... of arc %" PRIu32 " from another node", hex,
-                  it->group - 1);
+    if (is_fetched) {
+        damage_mended(c->params.damage, DAMAGE_CHUNK, "repaired chunk %s... of arc %" PRIu32 " from another node", hex,
+                      it->group - 1);
+    } else {
+        damage_mended(c->params.damage, DAMAGE_CHUNK,
+                      "the corrupt chunk %s... of arc %" PRIu32 " is no longer needed here", hex, it->group - 1);
+    }
 }
 
 /* ERR_NOT_FOUND: nobody references it any more. */
@@ -422,8 +427,8 @@ static void pull_over(struct pull *p, int status) {
             p->repair->chunks->params.metrics->chunks_repaired++;
             p->repair->chunks->params.metrics->chunks_repaired_bytes += p->size;
         }
-        if (status == 0 && it->bad) {
-            say_mended(it);
+        if (it->bad) {
+            say_mended(it, status == 0);
         }
         it->bad = false;
         item_settled(it);
@@ -783,6 +788,9 @@ void chunks_removed(struct chunks *c, uint32_t group) {
     g->again = false;
     group_set_unverified(r, g, false);
     while (!TAILQ_EMPTY(&g->items)) {
+        if (TAILQ_FIRST(&g->items)->bad) {
+            say_mended(TAILQ_FIRST(&g->items), false);
+        }
         item_forget(TAILQ_FIRST(&g->items));
     }
     for (uint32_t i = 0; i < REPAIR_AUDITS; i++) {
@@ -819,6 +827,14 @@ bool chunks_complete(const struct chunks *c, uint32_t group, uint64_t index) {
         }
     }
     return true;
+}
+
+uint32_t chunks_lost(const struct chunks *c) {
+    uint32_t count = 0;
+    for (const struct repair_item *it = c->repair->items; it; it = it->hh.next) {
+        count += it->counted && it->nowhere;
+    }
+    return count;
 }
 
 void chunks_measure(struct chunks *c) {

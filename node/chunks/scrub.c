@@ -21,6 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define SCRUB_REPORT_MAX 256
 #define SCRUB_MAGIC 0x53435255u
 #define SCRUB_FORMAT 1
 #define SCRUB_ROW_MAX 1024
@@ -57,6 +58,8 @@ struct scrub {
     uint64_t saved_ms, submitted_ms;
     uint32_t tries, told; /* told: finds of the page that have been passed on */
     struct buf row;
+    /* Corruption that only an operator can repair: counted as found and not yet as repaired; seen in this pass. */
+    uint32_t standing[DAMAGE_KINDS_COUNT], seen[DAMAGE_KINDS_COUNT];
 };
 
 static struct scrub *scrub_of(struct timer *t) {
@@ -241,28 +244,53 @@ static bool group_of_row(const struct scrub *s, enum scrub_stage stage, const st
     return info.here;
 }
 
+/* Every pass finds such corruption again, so it is counted only as far as it exceeds that of the last pass. */
+static void __attribute__((format(printf, 3, 4)))
+report_standing(struct scrub *s, enum damage_kind kind, const char *format, ...) {
+    char text[SCRUB_REPORT_MAX];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof(text), format, args);
+    va_end(args);
+    if (++s->seen[kind] > s->standing[kind]) {
+        s->standing[kind]++;
+        damage_found(s->chunks->params.damage, kind, "%s", text);
+    } else {
+        log_event(s->chunks->params.log, LOG_DAMAGE, NULL, "%s", text);
+    }
+}
+
+static void settle_standing(struct scrub *s) {
+    for (int kind = 0; kind < DAMAGE_KINDS_COUNT; kind++) {
+        for (; s->standing[kind] > s->seen[kind]; s->standing[kind]--) {
+            damage_mended(s->chunks->params.damage, (enum damage_kind)kind,
+                          "corruption that an earlier scrub found is gone");
+        }
+    }
+}
+
 static void pass_on_row(struct scrub *s, enum scrub_stage stage, const struct scrub_find *f) {
-    struct damage *d = s->chunks->params.damage;
     char key[HEX_SIZE(SCRUB_SHORT_ID)];
     uint32_t group = 0;
     shown(f, key);
     if (scrub_env(stage) == DISK_LOG) {
-        damage_found(d, stage == SCRUB_LOCAL ? DAMAGE_LOCAL : DAMAGE_JOURNAL,
-                     "log: row %s... of table '%s' is corrupt; restart this node while the others are running, so that "
-                     "it can recover the missing data",
-                     key, scrub_table_name(stage));
+        report_standing(
+            s, stage == SCRUB_LOCAL ? DAMAGE_LOCAL : DAMAGE_JOURNAL,
+            "log: row %s... of table '%s' is corrupt; restart this node while the others are running, so that "
+            "it can recover the missing data",
+            key, scrub_table_name(stage));
     } else if (f->status == ERR_CORRUPT) {
-        damage_found(d, DAMAGE_STATE,
-                     "meta: row %s... of table '%s' has a valid checksum, but its content does not match its digest: "
-                     "the file was corrupted before it was stored; put it again",
-                     key, scrub_table_name(stage));
+        report_standing(
+            s, DAMAGE_STATE,
+            "meta: row %s... of table '%s' has a valid checksum, but its content does not match its digest: "
+            "the file was corrupted before it was stored; put it again",
+            key, scrub_table_name(stage));
     } else if (group_of_row(s, stage, f, &group)) {
         groups_damaged(s->chunks->params.groups, group, "during a scrub");
     } else {
-        damage_found(
-            d, DAMAGE_STATE,
-            "meta: row %s... of table '%s' is corrupt, but belongs to no arc on this node; no action is needed", key,
-            scrub_table_name(stage));
+        log_event(s->chunks->params.log, LOG_DAMAGE, NULL,
+                  "meta: row %s... of table '%s' is corrupt, but belongs to no arc on this node; no action is needed",
+                  key, scrub_table_name(stage));
     }
 }
 
@@ -294,6 +322,7 @@ static void pass_begin(struct scrub *s) {
     s->last_began_ms = clock_wall_ms(s->chunks->params.clock);
     s->info.running = true;
     s->info.rows = s->info.chunks = s->info.found = 0;
+    memset(s->seen, 0, sizeof(s->seen));
     s->tries = 0;
     repair_audit(s->chunks);
     save(s);
@@ -305,6 +334,7 @@ static void pass_end(struct scrub *s) {
     s->info.last_rows = s->info.rows;
     s->info.last_chunks = s->info.chunks;
     s->asked = false;
+    settle_standing(s);
     log_event(s->chunks->params.log, LOG_SCRUB,
               LOG_FIELDS({"rows", s->info.rows}, {"chunks", s->info.chunks}, {"damaged", s->info.found}),
               "finished: checked %" PRIu64 " rows and %" PRIu64 " chunks, %" PRIu64 " corrupt", s->info.rows,
@@ -320,17 +350,17 @@ static void next_table(struct scrub *s) {
 
 /* The structure of the rows, or the disk. */
 static void page_failed(struct scrub *s, int status) {
-    struct damage *d = s->chunks->params.damage;
     if (++s->tries < SCRUB_TRIES) {
         s->state = SCRUB_PAUSE;
         fire_after(s, SCRUB_RETRY_MS);
         return;
     }
     s->info.found++;
-    damage_found(d, s->place.stage == SCRUB_CHUNKS ? DAMAGE_CHUNK : DAMAGE_STATE,
-                 "cannot read the rest of table '%s', so it was not scrubbed: %s; while the other nodes are healthy, "
-                 "replace this node by joining with an empty directory",
-                 scrub_table_name(s->place.stage), err_text(status));
+    report_standing(
+        s, s->place.stage == SCRUB_CHUNKS ? DAMAGE_CHUNK : DAMAGE_STATE,
+        "cannot read the rest of table '%s', so it was not scrubbed: %s; while the other nodes are healthy, "
+        "replace this node by joining with an empty directory",
+        scrub_table_name(s->place.stage), err_text(status));
     next_table(s);
     rest(s);
 }
@@ -436,6 +466,7 @@ static void load_done(struct disk_op *op, int status) {
     if (status && status != ERR_NOT_FOUND) {
         damage_found(s->chunks->params.damage, DAMAGE_LOCAL,
                      "log: the saved scrub position is corrupt; the scrub restarts from the beginning");
+        damage_mended(s->chunks->params.damage, DAMAGE_LOCAL, "log: replaced the saved scrub position");
     }
     if (status) { /* what is here was written just now, or is read soon */
         s->last_began_ms = clock_wall_ms(s->chunks->params.clock) - (status == ERR_NOT_FOUND ? 0 : half_period_ms(s));

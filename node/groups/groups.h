@@ -112,6 +112,8 @@ bool groups_dispensable(const struct groups *g, uint64_t epoch, bool waited, boo
 void groups_doubted(struct groups *g);
 /* How many replicas must not speak yet, how many there are, and how many vote alone. */
 uint32_t groups_silent(const struct groups *g, uint32_t *ret_all, uint32_t *ret_alone);
+/* How many arcs have no quorum without a replica here that must not speak yet. An idle leader does not notice that. */
+uint32_t groups_blocked(const struct groups *g);
 /* The goal changed. Both stay the caller's and are valid until the next call. */
 void groups_set_placement(struct groups *g, const struct members *m, const struct placement *p);
 

@@ -27,6 +27,11 @@ static void take_leave(struct replica *r) {
 static void bow_out(struct replica *r, bool led) {
     struct groups *g = r->groups;
     const struct groups_hooks *hooks = &g->params.hooks;
+    char name[GROUP_NAME_SIZE];
+    if (r->damaged != 0) {
+        damage_mended(g->params.damage, (enum damage_kind)(r->damaged - 1), "%s: discarded the corrupt local replica",
+                      groups_name(r->group, name));
+    }
     r->dead = true;
     g->replicas[r->group] = NULL;
     if (led) {

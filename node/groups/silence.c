@@ -52,6 +52,19 @@ static bool every_member_noted(const struct groups *g) {
     return noted == all && g->members;
 }
 
+/* A member that was admitted and never came up holds no replica, and only a leader could remove it. After the grace
+ * period it is not awaited, like any member that joined after the copy was made. */
+static bool no_twin_left(const struct groups *g) {
+    for (size_t i = 0; g->members && i < members_count(g->members); i++) {
+        const struct member *m = members_at(g->members, i);
+        bool is_awaited = m->state == MEMBER_JOINING ? g->grace.slot != 0 : m->state != MEMBER_GONE;
+        if (is_awaited && !confirmed(g, m->node)) {
+            return false;
+        }
+    }
+    return g->members != NULL;
+}
+
 static bool quorum_noted(const struct groups *g, const struct raft_config *c) {
     struct view v = {.groups = g, .config = c};
     return raft_config_quorum(c, has_noted, &v);
@@ -100,7 +113,7 @@ static bool may_speak(const struct replica *r) {
         if (!silence_alone(r) && c->count > 0 && !raft_config_quorum(c, may_serve_twin, &v)) {
             return true;
         }
-        return every_member_noted(g);
+        return no_twin_left(g);
     }
     if (silence_alone(r)) {
         return true;
@@ -176,6 +189,16 @@ uint32_t groups_silent(const struct groups *g, uint32_t *ret_all, uint32_t *ret_
         *ret_all += g->replicas[i] != NULL;
         *ret_alone += g->replicas[i] && silence_alone(g->replicas[i]);
         count += g->replicas[i] && g->replicas[i]->silent;
+    }
+    return count;
+}
+
+uint32_t groups_blocked(const struct groups *g) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; g->running && i < g->count; i++) {
+        const struct replica *r = g->replicas[i];
+        count +=
+            i != GROUPS_ROOT && r && r->silent && !groups_majority_heard(g, raft_config(r->raft), RAFT_VOTER, g->self);
     }
     return count;
 }

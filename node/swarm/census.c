@@ -1,5 +1,7 @@
 /* Asking all members about one of them: who hears from it, and what still depends on it. Each answers for the groups it
  * leads, so that all answers together speak for every group that has a leader. */
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,6 +9,7 @@
 #include "node/swarm/internal.h"
 
 #define CENSUS_ANSWER_MS 3000
+#define TOLERANT_REPLICAS 3 /* the fewest of which a quorum survives the loss of one */
 
 struct census_ask {
     struct census_round *round;
@@ -141,6 +144,32 @@ void census_take(struct roster *r, uint32_t about, census_cb *done, void *ctx) {
     buf_release(&body);
     if (c->waiting == 0) {
         timer_start(r->params.timers, &c->timer, clock_now_ms(r->params.clock));
+    }
+}
+
+void census_stop_remedy(const struct roster *r, uint32_t node, char *out, size_t size) {
+    uint32_t members = 0, unreachable = 0, replicas = r->swarm.settings.replicas;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *m = members_at(r->members, i);
+        if (m->state != MEMBER_GONE && m->state != MEMBER_JOINING) {
+            members++;
+            bool is_down = m->node != node && m->node != r->swarm.self && !peers_alive(r->params.peers, m->node);
+            unreachable = is_down && (unreachable == 0 || m->state != MEMBER_OUT) ? m->node : unreachable;
+        }
+    }
+    if (members < TOLERANT_REPLICAS) {
+        (void)snprintf(out, size, "a swarm of %s cannot lose one: add %s with 'shoal invite'%s, or accept the outage",
+                       members == 1 ? "one node" : "two nodes", members == 1 ? "two nodes" : "a third node",
+                       replicas < TOLERANT_REPLICAS ? " and raise the replica count to 3" : "");
+    } else if (replicas < TOLERANT_REPLICAS) {
+        (void)snprintf(out, size,
+                       "with a replica count of %" PRIu32
+                       " a quorum needs every replica: raise the count to 3, drain the node, or accept the outage",
+                       replicas);
+    } else if (unreachable != 0) {
+        (void)snprintf(out, size, "node %" PRIu32 " is unreachable: start it first", unreachable);
+    } else {
+        (void)snprintf(out, size, "wait until 'shoal status' reports ok");
     }
 }
 

@@ -267,10 +267,12 @@ static void counted(void *ctx, const struct census_sum *sum) {
                c->row.node, sum->halting + sum->unled);
         return;
     }
+    char remedy[CLIENT_MESSAGE_MAX / 2] = "start the nodes that are down, or use --force if they are lost";
+    if (asks) {
+        census_stop_remedy(c->roster, c->target, remedy, sizeof(remedy));
+    }
     finish(c, ERR_REFUSED, "without node %" PRIu32 ", there would be no quorum for %s%s; %s", c->row.node,
-           group_names(sum, names, sizeof(names)), sum->stranded > sum->listed ? " and others" : "",
-           asks ? "wait until 'shoal status' reports ok"
-                : "start the nodes that are down, or use --force if they are lost");
+           group_names(sum, names, sizeof(names)), sum->stranded > sum->listed ? " and others" : "", remedy);
 }
 
 static uint32_t count_serving(const struct members *m) {

@@ -29,6 +29,7 @@ struct waiter {
 };
 
 struct lives;
+struct unreadable;
 struct upkeep;
 
 #define TABLE_PULLS 3 /* at once: one that does not answer must not keep the others' news away */
@@ -126,6 +127,7 @@ struct roster {
     struct upgrade upgrade;
     struct upkeep *upkeep;
     struct lives *lives;
+    struct unreadable *unreadable;
 };
 
 static inline bool table_has_us(const struct roster *r) {
@@ -220,7 +222,14 @@ void replica_count_follow(struct roster *r); /* periodically */
 
 /* census.c: asking all members about one of them. done exactly once, later; not after roster_free. */
 void census_take(struct roster *r, uint32_t about, census_cb *done, void *ctx);
+/* Writes the remedy for a node that cannot be stopped without the loss of a quorum. */
+void census_stop_remedy(const struct roster *r, uint32_t node, char *out, size_t size);
 void census_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size);
+
+/* unreadable.c: tracks the files that a rescue has lost */
+void unreadable_start(struct roster *r);
+void unreadable_free(struct unreadable *u);
+void unreadable_add_facts(const struct roster *r, struct facts *out);
 
 /* status_facts.c: the facts that explain the status */
 void status_facts_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size);

@@ -381,11 +381,15 @@ void lives_add_facts(const struct roster *r, struct facts *out) {
     bool waits = (l->claim.flags & LIFE_COPY) && !l->homing && silent > 0;
     for (size_t i = 0; waits && i < members_count(r->members) && listed < LIVES_AWAITED_LISTED; i++) {
         const struct member *m = members_at(r->members, i);
-        if (m->state != MEMBER_GONE && !peers_noted(r->params.peers, m->node)) {
+        if (m->state != MEMBER_GONE && m->state != MEMBER_JOINING && !peers_noted(r->params.peers, m->node)) {
             facts_add(out, &(struct fact){
                                .kind = FACT_UNCONFIRMED, .node = r->swarm.self, .value = silent, .other = m->node});
             listed++;
         }
+    }
+    uint32_t blocked = listed > 0 ? groups_blocked(r->params.groups) : 0;
+    if (blocked > 0) {
+        facts_add(out, &(struct fact){.kind = FACT_NO_QUORUM, .node = r->swarm.self, .value = blocked});
     }
 }
 

@@ -168,6 +168,7 @@ void roster_run(struct roster *r) {
     roster_root_changed(r); /* the copy on disk may be older than the root's own state */
     timer_start(r->params.timers, &r->announce, clock_now_ms(r->params.clock));
     upkeep_start(r->upkeep);
+    unreadable_start(r);
     poll_if_upgrading(r);
 }
 
@@ -206,6 +207,7 @@ void roster_free(struct roster *r) {
     }
     upgrade_requests_free(r);
     free(r->upgrade.last.members);
+    unreadable_free(r->unreadable);
     upkeep_free(r->upkeep);
     lives_free(r->lives);
     placement_free(r->placement);

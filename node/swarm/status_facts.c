@@ -59,10 +59,30 @@ static void add_hosts(const struct roster *r, struct facts *out) {
     }
 }
 
+/* A member whose pings arrive, but which accepts no session, is running and refuses this node. */
+static void add_refusing_peers(const struct roster *r, struct facts *out) {
+    bool is_refused = facts_find(out, FACT_LOST_WRITES, r->swarm.self) != NULL;
+    for (size_t i = 0; is_refused && i < members_count(r->members); i++) {
+        const struct member *m = members_at(r->members, i);
+        struct peers_way way;
+        if (m->state != MEMBER_GONE && peers_way_to(r->params.peers, m->node, &way) && way.heard && !way.open) {
+            facts_add(out, &(struct fact){.kind = FACT_REFUSES, .node = m->node});
+        }
+    }
+}
+
+static void add_lost_chunks(const struct roster *r, struct facts *out) {
+    uint32_t count = chunks_lost(r->params.chunks);
+    if (count > 0) {
+        facts_add(out, &(struct fact){.kind = FACT_LOST_CHUNKS, .node = r->swarm.self, .value = count});
+    }
+}
+
 /* Facts about this node. Peers get them too, up to FACTS_PEER_MAX. */
-static fact_source *const own_sources[] = {lives_add_facts};
+static fact_source *const own_sources[] = {lives_add_facts, unreadable_add_facts, add_lost_chunks};
 /* This node's view of the swarm and its members. Only its own clients get these. */
-static fact_source *const view_sources[] = {add_contact, add_refused_peers, replica_count_add_facts, add_hosts};
+static fact_source *const view_sources[] = {add_contact, add_refused_peers, add_refusing_peers, replica_count_add_facts,
+                                            add_hosts};
 
 static void add_own(const struct roster *r, struct facts *out) {
     for (size_t i = 0; i < sizeof(own_sources) / sizeof(own_sources[0]); i++) {

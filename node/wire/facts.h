@@ -20,7 +20,9 @@
     X(LOST_CHUNKS, "`node` needs `value` chunks that no replica has")                                            \
     X(REPLICAS_CHANGING, "`value` arcs have yet to reach a changed replica count")                               \
     X(FEW_HOSTS, "there are too few hosts, so one host may have `value` replicas of an arc")                     \
-    X(HOST, "`node` runs on the host `text`")
+    X(HOST, "`node` runs on the host `text`")                                                                    \
+    X(REFUSES, "`node` runs, but refuses the responding node, which has lost writes")                            \
+    X(NO_QUORUM, "`value` arcs have no quorum while the replicas of `node` wait for confirmation")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,

@@ -25,7 +25,6 @@ struct situation {
     struct client_message status;
     struct client_member members[MEMBERS_SHOWN]; /* numbered from 1; the first without a state and life ends them */
     const char *lines;
-    struct facts facts;
 };
 
 #define STATUS(...) .status = {.kind = CLIENT_STATUS_REPLY, .u.status_reply = {__VA_ARGS__}}
@@ -154,7 +153,7 @@ static void every_situation_has_its_verdict(void **state) {
             members[count] = situations[i].members[count];
             members[count].node = count + 1;
         }
-        verdict_reach(&situations[i].status, members, count, &situations[i].facts, &verdict);
+        verdict_reach(&situations[i].status, members, count, &(struct facts){0}, &verdict);
         for (uint32_t k = 0; k < verdict.count; k++) {
             const struct verdict_reason *r = &verdict.reasons[k];
             size_t at = strlen(lines);
@@ -168,7 +167,48 @@ static void every_situation_has_its_verdict(void **state) {
     }
 }
 
+static void expect_first_reason(struct client_member members[3], uint32_t leaderless, struct facts facts,
+                                enum swarm_health state, const char *what) {
+    const struct client_message status = {.kind = CLIENT_STATUS_REPLY,
+                                          .u.status_reply = {ARCS(64 - leaderless, 0, leaderless),
+                                                             COPIES = {0, leaderless, 0, 64 - leaderless}, .self = 2}};
+    struct swarm_verdict verdict;
+    for (uint32_t i = 0; i < 3; i++) {
+        members[i].node = i + 1;
+    }
+    verdict_reach(&status, members, 3, &facts, &verdict);
+    assert_int_equal(verdict.state, state);
+    assert_string_equal(verdict.count > 0 ? verdict.reasons[0].what : "", what);
+}
+
+static void the_only_relay_is_a_note_and_its_loss_a_cause(void **state) {
+    struct client_member working[] = {{UP, .addr = "a:1"}, {UP, .addr = "none"}, {UP, .addr = "none"}};
+    struct client_member cut[] = {
+        {SILENT(9000, 0), .addr = "a:1"}, {UP, .addr = "none"}, {SILENT(9000, 0), .addr = "none"}};
+    struct fact alone = {.kind = FACT_NO_CONTACT, .node = 2};
+    (void)state;
+    expect_first_reason(working, 0, (struct facts){0}, VERDICT_OK,
+                        "node 1 is the only relay: the 2 nodes behind NAT cannot reach each other without it");
+    expect_first_reason(cut, 64, (struct facts){&alone, 1, 1}, VERDICT_UNAVAILABLE,
+                        "all 64 arcs have had no leader for 1 s, because no relay is reachable");
+}
+
+static void lost_data_is_reported_and_unknown_facts_are_ignored(void **state) {
+    struct client_member members[] = {{UP}, {UP}, {UP}};
+    struct fact files[] = {{FACT_UNREADABLE_FILES, 1, .value = 7}, {FACT_UNREADABLE_FILE, 1, .text = "docs/a"}};
+    struct fact chunks[] = {{FACT_LOST_CHUNKS, 1, .value = 2}, {FACT_LOST_CHUNKS, 3, .value = 3}};
+    struct fact unknown = {FACT_KINDS_COUNT, 1, .value = 1};
+    (void)state;
+    expect_first_reason(members, 0, (struct facts){files, 2, 2}, VERDICT_DEGRADED,
+                        "7 files are unreadable, because a rescue lost some of their data: docs/a and 6 more");
+    expect_first_reason(members, 0, (struct facts){chunks, 2, 2}, VERDICT_DEGRADED,
+                        "at least 3 chunks are missing on every replica, so some files are unreadable");
+    expect_first_reason(members, 0, (struct facts){&unknown, 1, 1}, VERDICT_OK, "");
+}
+
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_situation_has_its_verdict)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(every_situation_has_its_verdict),
+                                       cmocka_unit_test(the_only_relay_is_a_note_and_its_loss_a_cause),
+                                       cmocka_unit_test(lost_data_is_reported_and_unknown_facts_are_ignored)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

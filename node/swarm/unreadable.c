@@ -1,0 +1,197 @@
+/* Checks the listed files a page at a time, and deletes the row of each file whose lost version is no longer current.
+ * A node without such rows reads the table once, at its start. */
+#include "node/swarm/unreadable_internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/base/container.h"
+#include "node/swarm/internal.h"
+
+#define PREFIX "unreadable/"
+#define PREFIX_SIZE (sizeof(PREFIX) - 1)
+#define KEY_SIZE (PREFIX_SIZE + VERSION_SIZE)
+#define PAGE_ROWS 32
+#define NAMES_REPORTED 5
+#define PAUSE_MS 2000 /* after a page in which no file was resolved */
+#define QUERY_TIMEOUT_MS 5000
+
+static const struct slice PREFIX_KEY = {.bytes = (const uint8_t *)PREFIX, .size = PREFIX_SIZE};
+
+struct unreadable_file {
+    struct unreadable *owner;
+    uint8_t key[KEY_SIZE];
+    struct name name;
+    bool is_resolved;
+};
+
+struct unreadable {
+    struct roster *roster;
+    struct disk_op op;
+    struct timer timer;
+    uint64_t count;
+    uint32_t name_count;
+    struct fact names[NAMES_REPORTED];
+    /* The pending disk operation owns this part. */
+    struct unreadable_scan {
+        bool is_counted;
+        uint64_t count;
+        uint32_t name_count, page_count;
+        struct fact names[NAMES_REPORTED];
+        struct unreadable_file page[PAGE_ROWS];
+    } * scan;
+    uint32_t pending, resolved; /* queries of the page */
+};
+
+/* ---- rows -------------------------------------------------------------------------------------------------------- */
+
+int unreadable_put(struct txn *t, const struct name *name, const struct version *version) {
+    uint8_t key[KEY_SIZE];
+    char text[NAME_TEXT_MAX + 1];
+    size_t size = name_text(name, text);
+    memcpy(key, PREFIX_KEY.bytes, PREFIX_SIZE);
+    memcpy(key + PREFIX_SIZE, version->bytes, VERSION_SIZE);
+    return txn_put(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, (struct slice){(const uint8_t *)text, size});
+}
+
+int unreadable_clear(struct txn *t) {
+    size_t deleted;
+    return txn_del_range(t, TABLE_LOCAL, PREFIX_KEY, PREFIX_KEY, SIZE_MAX, &deleted);
+}
+
+/* Reads the next intact row after file->key, or the first one. False: there is none. */
+static bool next_row(struct txn *t, bool is_first, struct unreadable_file *file) {
+    struct slice key = {0}, value = {0};
+    for (;; is_first = false) {
+        int rc = txn_next(t, TABLE_LOCAL, is_first ? PREFIX_KEY : (struct slice){file->key, KEY_SIZE}, &key, &value);
+        if ((rc != 0 && rc != ERR_DAMAGED) || key.size != KEY_SIZE || memcmp(key.bytes, PREFIX, PREFIX_SIZE) != 0) {
+            return false;
+        }
+        memcpy(file->key, key.bytes, KEY_SIZE);
+        if (rc == 0 && name_parse((const char *)value.bytes, value.size, &file->name) == 0) {
+            return true;
+        }
+    }
+}
+
+/* Only the first scan walks all rows, to count them. */
+static void scan_names(struct txn *t, struct unreadable_scan *s) {
+    struct unreadable_file file;
+    char text[NAME_TEXT_MAX + 1];
+    s->name_count = 0;
+    for (bool is_first = true; (!s->is_counted || s->name_count < NAMES_REPORTED) && next_row(t, is_first, &file);
+         is_first = false) {
+        s->count += !s->is_counted;
+        if (s->name_count < NAMES_REPORTED) {
+            name_text(&file.name, text);
+            fact_set_text(&s->names[s->name_count++], text);
+        }
+    }
+    s->is_counted = true;
+}
+
+static int scan_run(struct txn *t, struct disk_op *op) {
+    struct unreadable_scan *s = CONTAINER(op, struct unreadable, op)->scan;
+    struct unreadable_file file = s->page[PAGE_ROWS - 1];
+    bool is_first = s->page_count < PAGE_ROWS;
+    for (uint32_t i = 0; i < s->page_count; i++) {
+        int rc = s->page[i].is_resolved ? txn_del(t, TABLE_LOCAL, (struct slice){s->page[i].key, KEY_SIZE}) : 0;
+        if (rc != 0 && rc != ERR_NOT_FOUND) {
+            return rc;
+        }
+        s->count -= s->page[i].is_resolved && s->count > 0;
+    }
+    for (s->page_count = 0; s->page_count < PAGE_ROWS && next_row(t, is_first, &file); is_first = false) {
+        file.is_resolved = false;
+        s->page[s->page_count++] = file;
+    }
+    scan_names(t, s);
+    return 0;
+}
+
+/* ---- checking ---------------------------------------------------------------------------------------------------- */
+
+static void schedule(struct unreadable *u) {
+    const struct roster_params *p = &u->roster->params;
+    if (u->pending == 0 && u->roster->state != ROSTER_STOPPED) {
+        timer_start(p->timers, &u->timer, clock_now_ms(p->clock) + (u->resolved > 0 ? 0 : PAUSE_MS));
+    }
+}
+
+static void name_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct unreadable_file *file = ctx;
+    struct unreadable *u = file->owner;
+    struct chunk_ref *space = malloc(COMMAND_CHUNKS_MAX * sizeof(*space));
+    struct name_row row;
+    (void)config;
+    CHECK(u->pending > 0);
+    int rc = status != 0 || !space ? ERR_UNAVAILABLE : machine_name_answer(result, size, space, &row);
+    file->is_resolved =
+        rc == ERR_NOT_FOUND || (rc == 0 && memcmp(row.version.bytes, file->key + PREFIX_SIZE, VERSION_SIZE) != 0);
+    free(space);
+    u->resolved += file->is_resolved;
+    u->pending--;
+    schedule(u);
+}
+
+static void page_loaded(struct disk_op *op, int status) {
+    struct unreadable *u = CONTAINER(op, struct unreadable, op);
+    struct groups *groups = u->roster->params.groups;
+    struct unreadable_scan *s = u->scan;
+    if (u->roster->state == ROSTER_STOPPED) {
+        return;
+    }
+    u->name_count = status == 0 ? s->name_count : 0;
+    u->count = u->name_count > 0 ? s->count : 0;
+    memcpy(u->names, s->names, sizeof(u->names));
+    if (u->count == 0) {
+        free(u->scan);
+        u->scan = NULL;
+        return;
+    }
+    u->resolved = 0;
+    u->pending = s->page_count;
+    for (uint32_t i = 0; i < s->page_count; i++) {
+        const struct query query = {.kind = QUERY_NAME, .name = s->page[i].name};
+        s->page[i].owner = u;
+        groups_query(groups, groups_of(groups, name_position(&query.name)), &query, QUERY_TIMEOUT_MS, name_read,
+                     &s->page[i]);
+    }
+    schedule(u);
+}
+
+static void load_page(struct timer *t) {
+    struct unreadable *u = CONTAINER(t, struct unreadable, timer);
+    u->op = (struct disk_op){.run = scan_run, .done = page_loaded};
+    (u->resolved > 0 ? disk_write : disk_read)(u->roster->params.disk, DISK_META, &u->op);
+}
+
+void unreadable_start(struct roster *r) {
+    struct unreadable *u = calloc(1, sizeof(*u));
+    CHECK(u && !r->unreadable);
+    *u = (struct unreadable){.roster = r, .timer.fire = load_page, .scan = calloc(1, sizeof(*u->scan))};
+    CHECK(u->scan);
+    r->unreadable = u;
+    load_page(&u->timer);
+}
+
+void unreadable_free(struct unreadable *u) {
+    if (u) {
+        free(u->scan);
+        free(u);
+    }
+}
+
+void unreadable_add_facts(const struct roster *r, struct facts *out) {
+    const struct unreadable *u = r->unreadable;
+    if (!u || u->count == 0) {
+        return;
+    }
+    facts_add(out, &(struct fact){.kind = FACT_UNREADABLE_FILES, .node = r->swarm.self, .value = u->count});
+    for (uint32_t i = 0; i < u->name_count; i++) {
+        struct fact fact = u->names[i];
+        fact.kind = FACT_UNREADABLE_FILE;
+        fact.node = r->swarm.self;
+        facts_add(out, &fact);
+    }
+}
