@@ -5,37 +5,38 @@
 #define SHOAL_ERRORS_H
 
 /* X(code, name, sentence) */
-#define ERR_TABLE(X)                                                           \
-    X(-1, INVALID, "invalid input")                                            \
-    X(-2, NOMEM, "out of memory")                                              \
-    X(-3, IO, "input/output error")                                            \
-    X(-4, NOT_FOUND, "not found")                                              \
-    X(-5, EXISTS, "already exists")                                            \
-    X(-6, PRECONDITION, "precondition failed")                                 \
-    X(-7, UNAVAILABLE, "unavailable: no quorum responded before the timeout")  \
-    X(-8, NOT_LEADER, "this replica is not the leader")                        \
-    X(-9, MOVED, "the group is served elsewhere")                              \
-    X(-10, BUSY, "overloaded: too many requests are queued; retry later")      \
-    X(-11, TOO_LARGE, "too large")                                             \
-    X(-12, TIMEOUT, "timed out")                                               \
-    X(-13, CLOSED, "the connection was closed")                                \
-    X(-14, AUTH, "authentication failed")                                      \
-    X(-15, REFUSED, "refused")                                                 \
-    X(-16, EXPIRED, "expired")                                                 \
-    X(-17, USED_UP, "used up")                                                 \
-    X(-18, CORRUPT, "corrupt data: it does not match its digest")              \
-    X(-19, NO_SPACE, "disk full: no space left")                               \
-    X(-20, ABORTED, "aborted")                                                 \
-    X(-21, PROTOCOL, "protocol violation by the peer")                         \
-    X(-22, IN_USE, "already in use")                                           \
-    X(-23, VERSION, "written by an incompatible version")                      \
-    X(-24, UNREACHABLE, "unreachable")                                         \
-    X(-25, STALE, "stale: superseded by a newer change")                       \
-    X(-26, DAMAGED, "corrupt data: it differs from the data that was written") \
-    X(-27, NO_FILES, "too many open files")                                    \
-    X(-28, NOT_THERE, "the node is unreachable at its advertised address")     \
-    X(-29, FULL, "quota or size limit reached")                                \
-    X(-30, UNSURE, "outcome unknown: the change may have been applied, or may still be")
+#define ERR_TABLE(X)                                                                     \
+    X(-1, INVALID, "invalid input")                                                      \
+    X(-2, NOMEM, "out of memory")                                                        \
+    X(-3, IO, "input/output error")                                                      \
+    X(-4, NOT_FOUND, "not found")                                                        \
+    X(-5, EXISTS, "already exists")                                                      \
+    X(-6, PRECONDITION, "precondition failed")                                           \
+    X(-7, UNAVAILABLE, "unavailable: no quorum responded before the timeout")            \
+    X(-8, NOT_LEADER, "this replica is not the leader")                                  \
+    X(-9, MOVED, "the group is served elsewhere")                                        \
+    X(-10, BUSY, "overloaded: too many requests are queued; retry later")                \
+    X(-11, TOO_LARGE, "too large")                                                       \
+    X(-12, TIMEOUT, "timed out")                                                         \
+    X(-13, CLOSED, "the connection was closed")                                          \
+    X(-14, AUTH, "authentication failed")                                                \
+    X(-15, REFUSED, "refused")                                                           \
+    X(-16, EXPIRED, "expired")                                                           \
+    X(-17, USED_UP, "used up")                                                           \
+    X(-18, CORRUPT, "corrupt data: it does not match its digest")                        \
+    X(-19, NO_SPACE, "disk full: no space left")                                         \
+    X(-20, ABORTED, "aborted")                                                           \
+    X(-21, PROTOCOL, "protocol violation by the peer")                                   \
+    X(-22, IN_USE, "already in use")                                                     \
+    X(-23, VERSION, "written by an incompatible version")                                \
+    X(-24, UNREACHABLE, "unreachable")                                                   \
+    X(-25, STALE, "stale: superseded by a newer change")                                 \
+    X(-26, DAMAGED, "corrupt data: it differs from the data that was written")           \
+    X(-27, NO_FILES, "too many open files")                                              \
+    X(-28, NOT_THERE, "the node is unreachable at its advertised address")               \
+    X(-29, FULL, "quota or size limit reached")                                          \
+    X(-30, UNSURE, "outcome unknown: the change may have been applied, or may still be") \
+    X(-31, DENIED, "permission denied")
 
 enum shoal_error {
     ERR_NONE = 0,

@@ -9,7 +9,8 @@
 
 #define NAME "shoal"
 #define NAME_SIZE (sizeof(NAME) - 1)
-#define VERSION_DIGIT '2'
+#define NODE_DIGIT '2'
+#define CLIENT_DIGIT '3'
 #define HEAD_SIZE (NAME_SIZE + 1)
 #define BASE64 sodium_base64_VARIANT_URLSAFE_NO_PADDING
 #define CHECKSUM_SIZE 4
@@ -121,7 +122,7 @@ int ticket_encode(const struct ticket *t, char *out, size_t capacity) {
         goto done;
     }
     memcpy(out, NAME, NAME_SIZE);
-    out[NAME_SIZE] = VERSION_DIGIT;
+    out[NAME_SIZE] = t->for_client ? CLIENT_DIGIT : NODE_DIGIT;
     CHECK(sodium_bin2base64(out + HEAD_SIZE, capacity - HEAD_SIZE, body, size, BASE64));
     rc = 0;
 done:
@@ -169,7 +170,7 @@ static int head_decode(const char *text, size_t size) {
         return ERR_INVALID;
     }
     char version = text[NAME_SIZE];
-    if (version == VERSION_DIGIT) {
+    if (version == NODE_DIGIT || version == CLIENT_DIGIT) {
         return 0;
     }
     return version >= '0' && version <= '9' ? ERR_VERSION : ERR_INVALID;
@@ -204,6 +205,7 @@ int ticket_decode(const char *text, size_t size, struct ticket *out) {
     }
     rc = body_decode(body, body_size - CHECKSUM_SIZE, &t);
     if (rc == 0) {
+        t.for_client = text[NAME_SIZE] == CLIENT_DIGIT;
         *out = t;
     }
     sodium_memzero(&t, sizeof(t));
@@ -252,22 +254,36 @@ void ticket_release(struct ticket *t) {
     sodium_memzero(t, sizeof(*t));
 }
 
-/* The label keeps this signature from ever being one of something else. */
-#define PROOF_LABEL "shoal ticket proof"
+/* The labels keep a signature for one purpose from serving another. */
+#define JOIN_LABEL "shoal ticket proof"
+#define LOGIN_LABEL "shoal client login"
+#define LABEL_SIZE (sizeof(JOIN_LABEL) - 1)
+
+_Static_assert(sizeof(LOGIN_LABEL) == sizeof(JOIN_LABEL), "the labels have one size");
+_Static_assert(TICKET_SECRET_SIZE == crypto_sign_SEEDBYTES, "a secret is a seed");
+_Static_assert(TICKET_KEY_SIZE == crypto_sign_PUBLICKEYBYTES && TICKET_PROOF_SIZE == crypto_sign_BYTES, "of Ed25519");
 
 struct proved {
-    uint8_t bytes[sizeof(PROOF_LABEL) - 1 + 32];
+    uint8_t bytes[LABEL_SIZE + 32];
 };
 
-static struct proved proved_by(const uint8_t handshake_hash[32]) {
+static struct proved proved_by(const char *label, const uint8_t subject[32]) {
     struct proved p;
-    memcpy(p.bytes, PROOF_LABEL, sizeof(PROOF_LABEL) - 1);
-    memcpy(p.bytes + sizeof(PROOF_LABEL) - 1, handshake_hash, 32);
+    memcpy(p.bytes, label, LABEL_SIZE);
+    memcpy(p.bytes + LABEL_SIZE, subject, 32);
     return p;
 }
 
-_Static_assert(TICKET_SECRET_SIZE == crypto_sign_SEEDBYTES, "a secret is a seed");
-_Static_assert(TICKET_KEY_SIZE == crypto_sign_PUBLICKEYBYTES && TICKET_PROOF_SIZE == crypto_sign_BYTES, "of Ed25519");
+static void sign(const uint8_t secret[TICKET_SECRET_SIZE], struct proved p, uint8_t ret_proof[TICKET_PROOF_SIZE]) {
+    uint8_t key[TICKET_KEY_SIZE], signing[crypto_sign_SECRETKEYBYTES];
+    CHECK(crypto_sign_seed_keypair(key, signing, secret) == 0);
+    CHECK(crypto_sign_detached(ret_proof, NULL, p.bytes, sizeof(p.bytes), signing) == 0);
+    sodium_memzero(signing, sizeof(signing));
+}
+
+static bool is_signed(const uint8_t key[TICKET_KEY_SIZE], struct proved p, const uint8_t proof[TICKET_PROOF_SIZE]) {
+    return crypto_sign_verify_detached(proof, p.bytes, sizeof(p.bytes), key) == 0;
+}
 
 void ticket_key(const uint8_t secret[TICKET_SECRET_SIZE], uint8_t ret_key[TICKET_KEY_SIZE]) {
     uint8_t signing[crypto_sign_SECRETKEYBYTES];
@@ -277,15 +293,20 @@ void ticket_key(const uint8_t secret[TICKET_SECRET_SIZE], uint8_t ret_key[TICKET
 
 void ticket_prove(const uint8_t secret[TICKET_SECRET_SIZE], const uint8_t handshake_hash[32],
                   uint8_t ret_proof[TICKET_PROOF_SIZE]) {
-    uint8_t key[TICKET_KEY_SIZE], signing[crypto_sign_SECRETKEYBYTES];
-    const struct proved p = proved_by(handshake_hash);
-    CHECK(crypto_sign_seed_keypair(key, signing, secret) == 0);
-    CHECK(crypto_sign_detached(ret_proof, NULL, p.bytes, sizeof(p.bytes), signing) == 0);
-    sodium_memzero(signing, sizeof(signing));
+    sign(secret, proved_by(JOIN_LABEL, handshake_hash), ret_proof);
 }
 
 bool ticket_proves(const uint8_t key[TICKET_KEY_SIZE], const uint8_t handshake_hash[32],
                    const uint8_t proof[TICKET_PROOF_SIZE]) {
-    const struct proved p = proved_by(handshake_hash);
-    return crypto_sign_verify_detached(proof, p.bytes, sizeof(p.bytes), key) == 0;
+    return is_signed(key, proved_by(JOIN_LABEL, handshake_hash), proof);
+}
+
+void ticket_prove_login(const uint8_t secret[TICKET_SECRET_SIZE], const uint8_t client_key[32],
+                        uint8_t ret_proof[TICKET_PROOF_SIZE]) {
+    sign(secret, proved_by(LOGIN_LABEL, client_key), ret_proof);
+}
+
+bool ticket_proves_login(const uint8_t key[TICKET_KEY_SIZE], const uint8_t client_key[32],
+                         const uint8_t proof[TICKET_PROOF_SIZE]) {
+    return is_signed(key, proved_by(LOGIN_LABEL, client_key), proof);
 }

@@ -2,7 +2,8 @@
  * with their keys and addresses: the first is who made it, and any of them lets the guest in. The secret is the seed of
  * a key that signs; the swarm keeps the public half, with which nobody can join. Text form: "shoal2" + unpadded
  * URL-safe base64 of a binary body that ends in a 4-byte checksum (first bytes of its BLAKE2b-256), so that a mistyped
- * ticket is refused before anything is dialled. */
+ * ticket is refused before anything is dialled. A client ticket has the same body and starts with "shoal3". The digit
+ * only improves errors: the root group knows the purpose of each ticket. */
 #ifndef SHOAL_TICKET_H
 #define SHOAL_TICKET_H
 
@@ -25,6 +26,7 @@ struct ticket_host {
 };
 
 struct ticket {
+    bool for_client; /* it lets a remote client log in, and no node join */
     uint8_t swarm[SWARM_ID_SIZE];
     uint8_t id[TICKET_ID_SIZE];
     uint8_t secret[TICKET_SECRET_SIZE];
@@ -50,5 +52,10 @@ void ticket_prove(const uint8_t secret[TICKET_SECRET_SIZE], const uint8_t handsh
                   uint8_t ret_proof[TICKET_PROOF_SIZE]);
 bool ticket_proves(const uint8_t key[TICKET_KEY_SIZE], const uint8_t handshake_hash[32],
                    const uint8_t proof[TICKET_PROOF_SIZE]);
+/* Proof of the secret for the login of one client key. A replay can register only that key. */
+void ticket_prove_login(const uint8_t secret[TICKET_SECRET_SIZE], const uint8_t client_key[32],
+                        uint8_t ret_proof[TICKET_PROOF_SIZE]);
+bool ticket_proves_login(const uint8_t key[TICKET_KEY_SIZE], const uint8_t client_key[32],
+                         const uint8_t proof[TICKET_PROOF_SIZE]);
 
 #endif

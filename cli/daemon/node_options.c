@@ -53,6 +53,10 @@ static const char *read_peer(struct node_options *o, const char *value) {
 }
 
 static const char *use_ticket(struct node_options *o, enum pasted_ticket_result result) {
+    if (result == PASTED_TICKET_OK && o->ticket.for_client) {
+        return "this ticket is for a remote client ('shoal login'); a node needs one from 'shoal invite' without "
+               "--client";
+    }
     o->joining = result == PASTED_TICKET_OK;
     return pasted_ticket_problem(result);
 }

@@ -41,7 +41,9 @@ enum log_level { LOG_ERROR, LOG_WARNING, LOG_INFO };
     X(CLOCK, WARNING, LOG_LINES, "clock")       /* a clock is off */                                          \
     X(IDENTITY, WARNING, LOG_LINES, "identity") /* copies of the directory, promises that it has forgotten */ \
     X(LIMIT, WARNING, LOG_LINES, "limit")       /* the system gives less than may be needed */                \
-    X(UPGRADE, WARNING, LOG_LINES, "upgrade")   /* protocol versions: held, raised, or too old */
+    X(UPGRADE, WARNING, LOG_LINES, "upgrade")   /* protocol versions: held, raised, or too old */             \
+    X(AUDIT, INFO, UINT32_MAX, "audit")         /* an administrative change; never suppressed */              \
+    X(CLIENT, WARNING, LOG_LINES, "client")     /* a remote client was refused or disconnected */
 
 enum log_kind {
 #define LOG_KIND_ENUM(id, level, lines, name) LOG_##id,

@@ -47,6 +47,7 @@ int machine_settings_keep(struct applying *a, const struct member *now, struct m
 
 /* tickets.c: all that the member made. */
 int machine_tickets_revoke(struct applying *a, uint32_t by);
+int machine_tickets_revoke_of_client(struct applying *a, const uint8_t creator[ACCESS_KEY_SIZE]);
 int machine_tickets_clear(struct applying *a); /* whoever made them */
 
 /* fence.c: whether a writer with this token may write under the name: ERR_STALE, a later one was here; ERR_IN_USE: it

@@ -10,6 +10,7 @@
 #include "dht/members.h"
 #include "node/base/buf.h"
 #include "node/machine/name.h"
+#include "node/wire/access.h"
 #include "node/wire/attributes.h"
 #include "node/wire/bucket.h"
 #include "node/wire/protocol.h"
@@ -90,7 +91,9 @@ enum name_removal {
     X(TXN_FORGET, txn_forget)           /* nobody waits for the decision any more */                                   \
     X(SPACE_ERA, space_era)             /* after a rescue, revisions go on above all that were given out */            \
     X(ROOT_UPGRADE, root_upgrade)       /* raises the active protocol version */                                       \
-    X(ROOT_REPLICAS, root_replicas)     /* changes the replica count */
+    X(ROOT_REPLICAS, root_replicas)     /* changes the replica count */                                                \
+    X(CLIENT_LOGIN, client_login)       /* registers a remote client with a ticket */                                  \
+    X(CLIENT_REVOKE, client_revoke)     /* deletes the record of a remote client */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -213,7 +216,15 @@ struct command {
             uint32_t by;       /* the member that made it */
             uint64_t lasts_ms; /* from the stamp of this command on */
             uint32_t uses;
+            uint8_t creator[ACCESS_KEY_SIZE]; /* as in struct ticket_value */
+            bool for_client;
+            struct access_grant grant;
         } ticket; /* TICKET_ADD; of TICKET_DEL the id only */
+        struct access_hello login;
+        struct {
+            char name[ACCESS_NAME_SIZE]; /* "": the client with this key logs out */
+            uint8_t key[ACCESS_KEY_SIZE];
+        } revoke; /* CLIENT_REVOKE */
         struct {
             uint8_t ticket[TICKET_ID_SIZE];
             uint8_t handshake[JOIN_HASH_SIZE];
@@ -317,6 +328,8 @@ enum query_kind {
     QUERY_RENEW,   /* -> leases_decode: which of these leases are there. Whoever leads takes it for their renewal */
     QUERY_TXNS,    /* -> page_txn_next: what waits for decisions, and decisions that are waited for */
     QUERY_PAST_TIMES, /* as PAST, and each row has its ended_ms (FEATURE_PAST_TIMES) */
+    QUERY_CLIENT,  /* -> page_number_next: the revision of the last revocation; page_access_next: one record or none */
+    QUERY_CLIENTS, /* as CLIENT, with a page of records in the order of their keys */
     QUERY_KINDS
 };
 
@@ -335,7 +348,8 @@ struct query {
     bool from_start;                /* PENDING, REFS, OUTBOX, TICKETS, OVER, BUCKETS: ignore the after fields. Else OVER
                                        goes on behind `name`, and BUCKETS behind the shard of its bucket */
     uint8_t ticket[TICKET_ID_SIZE]; /* TICKET; TICKETS: strictly after it */
-    struct digest after_digest;     /* PENDING, REFS: strictly after (digest, version); SPACES: after it */
+    uint8_t client[ACCESS_KEY_SIZE]; /* CLIENT; CLIENTS: strictly after it */
+    struct digest after_digest;      /* PENDING, REFS: strictly after (digest, version); SPACES: after it */
     struct version after_version;
     struct space_text space;       /* SPACE, CHANGES: its name; in the input, as are */
     struct space_keys keys;        /* those that are asked for, */
@@ -468,11 +482,20 @@ struct ticket_value {
     uint64_t lasts_ms;   /* and for how long; what counts is */
     uint64_t expires_ms; /* by the stamps of the group */
     uint32_t uses;       /* left */
+    /* These need FEATURE_REMOTE_CLIENTS, and are left out while they are zero. */
+    uint8_t creator[ACCESS_KEY_SIZE]; /* the remote client that requested it */
+    bool for_client;                  /* it admits remote clients with `grant`, and no node */
+    struct access_grant grant;
 };
+/* Whether it is a client ticket and the hello proves its secret. */
+bool ticket_admits_client(const struct ticket_value *ticket, const struct access_hello *hello);
 struct ticket_row {
     uint8_t id[TICKET_ID_SIZE];
     struct ticket_value value;
 };
 int page_ticket_next(struct page_reader *p, struct ticket_row *out);
+
+int page_number_next(struct page_reader *p, uint64_t *ret_number);
+int page_access_next(struct page_reader *p, struct access_record *out);
 
 #endif

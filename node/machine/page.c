@@ -109,6 +109,14 @@ void page_put_member(struct page *p, struct slice value) {
     cbor_put_bytes(begin_row(p, 0), value.bytes, value.size);
 }
 
+void page_put_number(struct page *p, uint64_t number) {
+    cbor_put_uint(begin_row(p, 0), number);
+}
+
+void page_put_encoded(struct page *p, struct slice value) {
+    buf_append(begin_row(p, 0), value.bytes, value.size);
+}
+
 void page_put_ticket(struct page *p, const uint8_t id[TICKET_ID_SIZE], struct slice value) {
     struct buf *b = begin_row(p, TICKET_ROW_FIELDS);
     cbor_put_bytes(b, id, TICKET_ID_SIZE);
@@ -280,6 +288,27 @@ int page_member_next(struct page_reader *p, struct member *out) {
         *out = row;
     }
     return rc;
+}
+
+int page_number_next(struct page_reader *p, uint64_t *ret_number) {
+    struct cbor_reader r;
+    int rc = row_begin(p, &r);
+    if (rc != 0) {
+        return rc;
+    }
+    *ret_number = cbor_get_uint(&r, UINT64_MAX);
+    return row_end(p, &r);
+}
+
+int page_access_next(struct page_reader *p, struct access_record *out) {
+    struct cbor_reader r;
+    int rc = row_begin(p, &r);
+    if (rc != 0) {
+        return rc;
+    }
+    *out = (struct access_record){0};
+    schema_get_array(&access_record_schema, &r, out);
+    return row_end(p, &r);
 }
 
 int page_ticket_next(struct page_reader *p, struct ticket_row *out) {

@@ -29,6 +29,8 @@ void page_put_ref(struct page *p, const struct digest *d, const struct version *
 void page_put_outbox(struct page *p, uint64_t position, const struct version *v, struct slice value);
 void page_put_settings(struct page *p, const struct root_value *root);
 void page_put_member(struct page *p, struct slice value);
+void page_put_number(struct page *p, uint64_t number);
+void page_put_encoded(struct page *p, struct slice value); /* one CBOR item */
 void page_put_ticket(struct page *p, const uint8_t id[TICKET_ID_SIZE], struct slice value);
 void page_put_past(struct page *p, struct slice bucket, const struct name_head *head, bool over);
 void page_put_bucket(struct page *p, struct slice bucket, struct slice value);

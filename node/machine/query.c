@@ -5,6 +5,7 @@
 #include "dht/ring.h"
 #include "node/machine/fields_internal.h"
 #include "node/machine/past_internal.h"
+#include "node/machine/root_clients_internal.h"
 #include "node/machine/space_internal.h"
 #include "node/machine/txns_internal.h"
 
@@ -240,6 +241,10 @@ static int fill_tickets(const struct asking *a, struct page *page) {
     return rc;
 }
 
+static int fill_clients(const struct asking *a, struct page *page) {
+    return machine_client_records(a->t, a->q, page);
+}
+
 static int fill_past(const struct asking *a, struct page *page) {
     return machine_past_list(a->t, a->applied, a->q, page);
 }
@@ -291,6 +296,10 @@ static int page_of_ticket(const struct asking *a) {
 
 static int page_of_tickets(const struct asking *a) {
     return answer_page(a, fill_tickets, page_limit(a->q, TICKETS_PAGE_MAX), PAGE_BYTES_MAX);
+}
+
+static int page_of_clients(const struct asking *a) {
+    return answer_page(a, fill_clients, 1 + ACCESS_PAGE_MAX, PAGE_BYTES_MAX);
 }
 
 static int page_of_past(const struct asking *a) {
@@ -560,6 +569,16 @@ static void get_tickets(struct cbor_reader *r, struct query *q) {
     get_ticket(r, q);
 }
 
+static void put_client(const struct query *q, struct buf *out) {
+    cbor_put_bool(out, q->from_start);
+    cbor_put_bytes(out, q->client, sizeof(q->client));
+}
+
+static void get_client(struct cbor_reader *r, struct query *q) {
+    q->from_start = cbor_get_bool(r);
+    cbor_get_fixed(r, q->client, sizeof(q->client));
+}
+
 static void put_space(const struct query *q, struct buf *out) {
     cbor_put_text(out, q->space.bytes, q->space.size);
     schema_put(&space_keys_schema, &q->keys, out);
@@ -651,6 +670,8 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_LEASES] = {4, put_leases, get_leases, leases_belong, page_of_leases},
     [QUERY_RENEW] = {1, put_renew, get_renew, renew_belongs, leases_left},
     [QUERY_TXNS] = {9, put_txns, get_txns, txns_belong, page_of_txns},
+    [QUERY_CLIENT] = {2, put_client, get_client, NULL, page_of_clients},
+    [QUERY_CLIENTS] = {2, put_client, get_client, NULL, page_of_clients},
     [QUERY_PAST_TIMES] = {FIELDS_NAME + 4, put_past, get_past, shard_belongs, page_of_past},
 };
 
@@ -692,7 +713,8 @@ static uint64_t kind_of(const uint8_t *bytes, size_t size) {
 
 bool query_needs_quorum(const uint8_t *bytes, size_t size) {
     uint64_t kind = kind_of(bytes, size);
-    return kind == QUERY_SPACE || kind == QUERY_CHANGES || kind == QUERY_LEASES || kind == QUERY_RENEW;
+    return kind == QUERY_SPACE || kind == QUERY_CHANGES || kind == QUERY_LEASES || kind == QUERY_RENEW ||
+           kind == QUERY_CLIENT;
 }
 
 bool query_renews(const uint8_t *bytes, size_t size, struct space_bytes *ret_leases) {

@@ -24,7 +24,7 @@ static bool is_unknown(void *ctx, const struct member *row) {
 }
 
 static bool join_proved(const struct command *c, const struct ticket_value *ticket) {
-    return ticket_proves(ticket->key, c->u.join.handshake, c->u.join.proof);
+    return !ticket->for_client && ticket_proves(ticket->key, c->u.join.handshake, c->u.join.proof);
 }
 
 static int join_usable(struct applying *a, const struct ticket_value *ticket) {

@@ -5,6 +5,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/command_row_internal.h"
+#include "node/machine/root_clients_internal.h"
 #include "node/wire/peer.h"
 
 /* The row at the key, which a walk has come to. It counts as changed also when the member was gone before: the copy of
@@ -66,6 +67,7 @@ static int root_rescue(struct applying *a, const struct command *c, struct comma
     self.state = MEMBER_UP;
     rc = dismiss_others(a, &root, self.node);
     rc = rc == 0 ? machine_tickets_clear(a) : rc;
+    rc = rc == 0 ? machine_clients_clear(a) : rc; /* this copy may have missed a revocation */
     rc = rc == 0 ? machine_member_put(a, &root, &self) : rc;
     r->epoch = root.epoch;
     return rc;

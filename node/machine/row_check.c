@@ -4,6 +4,7 @@
 #include "crypto/errors.h"
 #include "dht/ring.h"
 #include "node/machine/name_internal.h"
+#include "node/machine/root_clients_internal.h"
 #include "node/machine/space_internal.h"
 #include "node/machine/txns_internal.h"
 #include "node/wire/peer.h"
@@ -95,6 +96,7 @@ static int check_member(struct slice key, struct slice value) {
 static int check_root(struct slice key, struct slice value) {
     struct root_value root;
     struct ticket_value ticket;
+    struct access_record record;
     uint64_t stamp_ms = 0;
     CHECK(key.size > 0);
     switch (key.bytes[0]) {
@@ -106,6 +108,10 @@ static int check_root(struct slice key, struct slice value) {
         return key.size == 1 ? root_value_decode(value, &root) : ERR_PROTOCOL;
     case ROOT_JOINED:
         return key.size == 1 + NODE_SIZE ? stamp_value_decode(value, &stamp_ms) : ERR_PROTOCOL;
+    case ROOT_ACCESS:
+        return access_row_decode(key, value, &record);
+    case ROOT_REVOCATION:
+        return key.size == 1 ? stamp_value_decode(value, &stamp_ms) : ERR_PROTOCOL;
     case ROOT_TICKET:
         return key.size == 1 + TICKET_ID_SIZE ? ticket_value_decode(value, &ticket) : ERR_PROTOCOL;
     default:

@@ -1,3 +1,5 @@
+#include <string.h>
+
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/rows_internal.h"
@@ -273,24 +275,45 @@ int root_value_decode(struct slice value, struct root_value *out) {
     return rc;
 }
 
+bool ticket_has_creator(const uint8_t creator[ACCESS_KEY_SIZE]) {
+    static const uint8_t none[ACCESS_KEY_SIZE];
+    return memcmp(creator, none, sizeof(none)) != 0;
+}
+
 void ticket_value_encode(const struct ticket_value *v, struct buf *out) {
-    cbor_put_array(out, TICKET_FIELDS);
+    bool extended = v->for_client || ticket_has_creator(v->creator);
+    cbor_put_array(out, TICKET_FIELDS + extended + v->for_client);
     cbor_put_bytes(out, v->key, sizeof(v->key));
     cbor_put_uint(out, v->by);
     cbor_put_uint(out, v->made_ms);
     cbor_put_uint(out, v->lasts_ms);
     cbor_put_uint(out, v->expires_ms);
     cbor_put_uint(out, v->uses);
+    if (extended) {
+        cbor_put_bytes(out, v->creator, sizeof(v->creator));
+    }
+    if (v->for_client) {
+        schema_encode(&access_grant_schema, &v->grant, out);
+    }
 }
 
 void ticket_value_read(struct cbor_reader *r, struct ticket_value *out) {
-    cbor_expect_array(r, TICKET_FIELDS);
+    uint64_t fields = cbor_get_array(r, TICKET_FIELDS + 2);
+    cbor_require(r, fields >= TICKET_FIELDS);
+    *out = (struct ticket_value){.for_client = fields == TICKET_FIELDS + 2};
     cbor_get_fixed(r, out->key, sizeof(out->key));
     out->by = field_get_u32(r);
     out->made_ms = cbor_get_uint(r, UINT64_MAX);
     out->lasts_ms = cbor_get_uint(r, UINT64_MAX);
     out->expires_ms = cbor_get_uint(r, UINT64_MAX);
     out->uses = field_get_u32(r);
+    if (fields > TICKET_FIELDS) {
+        cbor_get_fixed(r, out->creator, sizeof(out->creator));
+        cbor_require(r, out->for_client || ticket_has_creator(out->creator));
+    }
+    if (out->for_client) {
+        schema_get_array(&access_grant_schema, r, &out->grant);
+    }
 }
 
 int ticket_value_decode(struct slice value, struct ticket_value *out) {

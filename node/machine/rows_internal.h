@@ -49,7 +49,15 @@ void row_key_client(const struct machine_arc *arc, uint64_t client, struct row_k
 void row_key_answer(const struct machine_arc *arc, uint64_t client, uint64_t seq, struct row_key *out);
 
 /* ROOT: the first byte says what a row is. */
-enum root_tag { ROOT_CLIENT = 'c', ROOT_MEMBER = 'm', ROOT_SETTINGS = 's', ROOT_TICKET = 't', ROOT_JOINED = 'j' };
+enum root_tag {
+    ROOT_CLIENT = 'c',
+    ROOT_MEMBER = 'm',
+    ROOT_SETTINGS = 's',
+    ROOT_TICKET = 't',
+    ROOT_JOINED = 'j',
+    ROOT_ACCESS = 'a',
+    ROOT_REVOCATION = 'r'
+};
 void row_key_root(enum root_tag tag, const void *id, size_t id_size, struct row_key *out);
 
 /* ---- values. Decoders take what is on disk or came from a peer: 0 or ERR_PROTOCOL ---- */
@@ -116,6 +124,7 @@ struct root_value {
 void root_value_encode(const struct root_value *v, struct buf *out);
 int root_value_decode(struct slice value, struct root_value *out);
 
+bool ticket_has_creator(const uint8_t creator[ACCESS_KEY_SIZE]);
 void ticket_value_encode(const struct ticket_value *v, struct buf *out);
 void ticket_value_read(struct cbor_reader *r, struct ticket_value *out);
 int ticket_value_decode(struct slice value, struct ticket_value *out);

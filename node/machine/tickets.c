@@ -4,6 +4,7 @@
 #include "crypto/errors.h"
 #include "crypto/ticket.h"
 #include "node/machine/command_row_internal.h"
+#include "node/machine/root_clients_internal.h"
 
 #define TICKET_LASTS_MAX_MS (366ull * 24 * 3600 * 1000)
 #define TICKETS_MAX 4096 /* not yet expired; used-up ones count until they expire */
@@ -32,21 +33,26 @@ int machine_ticket_put(struct applying *a, const uint8_t id[TICKET_ID_SIZE], con
     return applying_put_row(a, TABLE_ROOT, &key);
 }
 
-typedef bool unwanted(const struct applying *a, const struct ticket_value *v, uint32_t by);
+typedef bool unwanted(const struct applying *a, const struct ticket_value *v, const void *by);
 
-static bool is_expired(const struct applying *a, const struct ticket_value *v, uint32_t by) {
+static bool is_expired(const struct applying *a, const struct ticket_value *v, const void *by) {
     (void)by;
     return v->expires_ms <= a->stamp_ms;
 }
 
-static bool is_made_by(const struct applying *a, const struct ticket_value *v, uint32_t by) {
+static bool is_made_by(const struct applying *a, const struct ticket_value *v, const void *by) {
     (void)a;
-    return v->by == by;
+    return v->by == *(const uint32_t *)by;
+}
+
+static bool is_made_by_client(const struct applying *a, const struct ticket_value *v, const void *by) {
+    (void)a;
+    return memcmp(v->creator, by, sizeof(v->creator)) == 0;
 }
 
 /* Deletes some of the tickets and counts the others. There are never more than TICKETS_MAX. One that is damaged opens
  * no door any more: where nobody else has it, it goes, too, or there would never be another guest. */
-static int tickets_drop(struct applying *a, unwanted *drop, uint32_t by, size_t *ret_count) {
+static int tickets_drop(struct applying *a, unwanted *drop, const void *by, size_t *ret_count) {
     struct row_key at, tag;
     struct slice key = {0}, value;
     row_key_root(ROOT_TICKET, NULL, 0, &tag);
@@ -77,10 +83,15 @@ static int tickets_drop(struct applying *a, unwanted *drop, uint32_t by, size_t 
 
 int machine_tickets_revoke(struct applying *a, uint32_t by) {
     size_t left;
-    return tickets_drop(a, is_made_by, by, &left);
+    return tickets_drop(a, is_made_by, &by, &left);
 }
 
-static bool is_any(const struct applying *a, const struct ticket_value *v, uint32_t by) {
+int machine_tickets_revoke_of_client(struct applying *a, const uint8_t creator[ACCESS_KEY_SIZE]) {
+    size_t left;
+    return tickets_drop(a, is_made_by_client, creator, &left);
+}
+
+static bool is_any(const struct applying *a, const struct ticket_value *v, const void *by) {
     (void)a;
     (void)v;
     (void)by;
@@ -89,7 +100,18 @@ static bool is_any(const struct applying *a, const struct ticket_value *v, uint3
 
 int machine_tickets_clear(struct applying *a) {
     size_t left;
-    return tickets_drop(a, is_any, 0, &left);
+    return tickets_drop(a, is_any, NULL, &left);
+}
+
+static int grant_decide(struct applying *a, const struct access_grant *grant, int *ret_status) {
+    bool named = grant->name[0] != '\0', taken = false;
+    if (!access_rights_valid(&grant->rights) || (named && !access_name_valid(grant->name))) {
+        *ret_status = ERR_INVALID;
+        return 0;
+    }
+    int rc = named ? machine_client_name_taken(a, grant->name, &taken) : 0;
+    *ret_status = taken ? ERR_IN_USE : 0;
+    return rc;
 }
 
 static int ticket_decide(struct applying *a, const struct command *c, int *ret_status) {
@@ -106,7 +128,11 @@ static int ticket_decide(struct applying *a, const struct command *c, int *ret_s
         *ret_status = ERR_INVALID;
         return 0;
     }
-    rc = tickets_drop(a, is_expired, 0, &count);
+    rc = c->u.ticket.for_client ? grant_decide(a, &c->u.ticket.grant, ret_status) : 0;
+    if (rc != 0 || *ret_status != 0) {
+        return rc;
+    }
+    rc = tickets_drop(a, is_expired, NULL, &count);
     *ret_status = count < TICKETS_MAX ? 0 : ERR_REFUSED;
     return rc;
 }
@@ -131,7 +157,10 @@ static int ticket_add(struct applying *a, const struct command *c, struct comman
                              .made_ms = a->wall_ms,
                              .lasts_ms = c->u.ticket.lasts_ms,
                              .expires_ms = a->stamp_ms + c->u.ticket.lasts_ms,
-                             .uses = c->u.ticket.uses};
+                             .uses = c->u.ticket.uses,
+                             .for_client = c->u.ticket.for_client,
+                             .grant = c->u.ticket.grant};
+    memcpy(v.creator, c->u.ticket.creator, sizeof(v.creator));
     memcpy(v.key, c->u.ticket.key, sizeof(v.key));
     return machine_ticket_put(a, c->u.ticket.id, &v);
 }
@@ -168,6 +197,34 @@ static void get_ticket(struct cbor_reader *r, struct chunk_ref *space, struct co
     out->u.ticket.uses = field_get_u32(r);
 }
 
+static bool has_creator(const struct command *c) {
+    return ticket_has_creator(c->u.ticket.creator);
+}
+
+static void put_creator(const struct command *c, struct buf *out) {
+    cbor_put_bytes(out, c->u.ticket.creator, sizeof(c->u.ticket.creator));
+}
+
+static void get_creator(struct cbor_reader *r, struct command *out) {
+    cbor_get_fixed(r, out->u.ticket.creator, sizeof(out->u.ticket.creator));
+}
+
+static bool has_grant(const struct command *c) {
+    return c->u.ticket.for_client;
+}
+
+static void put_grant(const struct command *c, struct buf *out) {
+    schema_encode(&access_grant_schema, &c->u.ticket.grant, out);
+}
+
+static void get_grant(struct cbor_reader *r, struct command *out) {
+    out->u.ticket.for_client = true;
+    schema_get_array(&access_grant_schema, r, &out->u.ticket.grant);
+}
+
+static const struct command_later ticket_later[] = {
+    {has_creator, put_creator, get_creator}, {has_grant, put_grant, get_grant}, {0}};
+
 static void put_ticket_id(const struct command *c, struct buf *out) {
     cbor_put_bytes(out, c->u.ticket.id, sizeof(c->u.ticket.id));
 }
@@ -177,6 +234,7 @@ static void get_ticket_id(struct cbor_reader *r, struct chunk_ref *space, struct
     cbor_get_fixed(r, out->u.ticket.id, sizeof(out->u.ticket.id));
 }
 
-const struct command_row command_ticket_add = {.fields = 5, .put = put_ticket, .get = get_ticket, .apply = ticket_add};
+const struct command_row command_ticket_add = {
+    .fields = 5, .later = ticket_later, .put = put_ticket, .get = get_ticket, .apply = ticket_add};
 const struct command_row command_ticket_del = {
     .fields = 1, .put = put_ticket_id, .get = get_ticket_id, .apply = ticket_del};

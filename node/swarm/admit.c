@@ -153,7 +153,7 @@ static void admission_ticket(void *ctx, int status, const struct raft_config *co
     (void)config;
     int rc = status ? status : page_open(result, size, &page);
     rc = rc ? rc : page_ticket_next(&page, &row);
-    bool proved = rc == 0 && memcmp(row.id, a->command.u.join.ticket, sizeof(row.id)) == 0 &&
+    bool proved = rc == 0 && !row.value.for_client && memcmp(row.id, a->command.u.join.ticket, sizeof(row.id)) == 0 &&
                   ticket_proves(row.value.key, a->command.u.join.handshake, a->command.u.join.proof);
     if (proved && a->guest_newest >= a->roster->upgrade.requiring) {
         admission_reach(a);

@@ -12,6 +12,7 @@
 #include "node/base/damage.h"
 #include "node/base/disk_state.h"
 #include "node/base/schema.h"
+#include "node/wire/access.h"
 #include "node/wire/attributes.h"
 #include "node/wire/bucket.h"
 #include "node/wire/facts.h"
@@ -94,7 +95,15 @@
     X(REPLICAS_SET, REPLICAS_REPLY, "changes the replica count; STATUS_DETAILS shows the progress")                   \
     X(REPLICAS_REPLY, NOTHING, "the previous count, and estimates for the whole swarm")                               \
     X(PEER_PATHS, PEER_PATHS_REPLY, "as PEERS, with the path of each connection")                                     \
-    X(PEER_PATHS_REPLY, NOTHING, "as PEERS_REPLY; path: 0 none, 1 direct, 2 callback, 3 relayed")
+    X(PEER_PATHS_REPLY, NOTHING, "as PEERS_REPLY; path: 0 none, 1 direct, 2 callback, 3 relayed")                     \
+    X(ACCESS, NOTHING, "admits or disconnects a remote client, and lists members (access.h)")                         \
+    X(INVITE_CLIENT, TEXT, "a ticket for a remote client")                                                            \
+    X(INVITES, INVITES_REPLY, "as TICKETS, with the rights that each client ticket grants")                           \
+    X(INVITES_REPLY, NOTHING, "")                                                                                     \
+    X(RECORDS, RECORDS_REPLY, "one page of remote clients; continue with its last key")                               \
+    X(RECORDS_REPLY, NOTHING, "")                                                                                     \
+    X(REVOKE_CLIENT, RESULT, "revokes a remote client by name")                                                       \
+    X(LOGOUT, RESULT, "revokes the remote client that sends it")
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, answer, about) CLIENT_##id,
@@ -326,6 +335,26 @@ struct client_message {
         struct {
             uint8_t session[MULTIPLEX_SESSION_SIZE]; /* random; the same on all connections of a client */
         } multiplex;
+        struct {
+            int status; /* not 0: the connection ends, and `message` gives the reason */
+            struct client_text message;
+            struct client_text name;
+            uint8_t access; /* enum access_class */
+            struct client_text prefixes;
+            uint64_t expires_ms; /* since 1970; 0: never */
+        } access;
+        struct {
+            uint64_t expires_ms; /* of the ticket, from now */
+            uint32_t uses;
+            struct client_text name; /* as in struct access_grant */
+            uint8_t access;
+            struct client_text prefixes;
+            uint64_t lifetime_ms;
+        } grant; /* INVITE_CLIENT; REVOKE_CLIENT: name */
+        struct {
+            bool from_start;
+            uint8_t key[ACCESS_KEY_SIZE]; /* strictly after it */
+        } records;
         struct multiplex_open open;
         struct {
             uint64_t id;
@@ -391,6 +420,8 @@ struct client_ticket {
     uint64_t made_ms, expires_ms;   /* since 1970; whether it has expired is for the swarm's own time to say */
     uint32_t uses;                  /* left */
     bool over;                      /* nobody can join with it any more, as far as can be told */
+    bool for_client;                /* INVITES_REPLY only, as is `grant` */
+    struct access_grant grant;
 };
 
 /* A whole frame. Behind some kinds come rows: LIST has struct client_entry, TICKETS_REPLY struct client_ticket,

@@ -268,6 +268,33 @@ static const struct field member_versions_fields[] = {
     F_STRUCT(struct client_member_versions, versions, node_versions_schema)};
 static const struct schema member_versions_schema = {SCHEMA(struct client_member_versions, member_versions_fields)};
 
+/* ---- remote clients --------------------------------------------------------------------------------------------- */
+
+static const struct field access_fields[] = {F_OWN(message, u.access.status, field_status),
+                                             F_TEXT(message, u.access.message, CLIENT_MESSAGE_MAX),
+                                             F_TEXT(message, u.access.name, ACCESS_NAME_SIZE - 1),
+                                             F_RANGE(message, u.access.access, 0, ACCESS_CLASSES - 1),
+                                             F_TEXT(message, u.access.prefixes, ACCESS_PREFIXES_SIZE - 1),
+                                             F_UINT(message, u.access.expires_ms)};
+static const struct field grant_fields[] = {F_NONZERO(message, u.grant.expires_ms),
+                                            F_NONZERO(message, u.grant.uses),
+                                            F_TEXT(message, u.grant.name, ACCESS_NAME_MAX),
+                                            F_RANGE(message, u.grant.access, 0, ACCESS_CLASSES - 1),
+                                            F_TEXT(message, u.grant.prefixes, ACCESS_PREFIXES_SIZE - 1),
+                                            F_RANGE(message, u.grant.lifetime_ms, 0, ACCESS_LIFETIME_MAX_MS)};
+static const struct field granting_ticket_fields[] = {F_FIXED(struct client_ticket, id),
+                                                      F_UINT(struct client_ticket, by),
+                                                      F_STRING(struct client_ticket, by_name),
+                                                      F_UINT(struct client_ticket, made_ms),
+                                                      F_UINT(struct client_ticket, expires_ms),
+                                                      F_UINT(struct client_ticket, uses),
+                                                      F_BOOL(struct client_ticket, over),
+                                                      F_BOOL(struct client_ticket, for_client),
+                                                      F_STRUCT(struct client_ticket, grant, access_grant_schema)};
+static const struct schema granting_ticket_schema = {SCHEMA(struct client_ticket, granting_ticket_fields)};
+static const struct field records_fields[] = {F_BOOL(message, u.records.from_start), F_FIXED(message, u.records.key)};
+static const struct field revoke_client_fields[] = {F_TEXT(message, u.grant.name, ACCESS_NAME_SIZE - 1)};
+
 /* ---- multiplexing ----------------------------------------------------------------------------------------------- */
 
 static const struct field multiplex_fields[] = {F_FIXED(message, u.multiplex.session)};
@@ -327,6 +354,15 @@ static const struct schema schemas[CLIENT_KINDS] = {
     [CLIENT_PEERS_REPLY] = {SCHEMA(message, list_fields), .rows = &peer_schema, .rows_max = CLIENT_LIST_MAX},
     [CLIENT_PEER_PATHS] = {SCHEMA(message, peers_fields)},
     [CLIENT_PEER_PATHS_REPLY] = {SCHEMA(message, list_fields), .rows = &peer_path_schema, .rows_max = CLIENT_LIST_MAX},
+    [CLIENT_ACCESS] = {SCHEMA(message, access_fields), .rows = &access_node_schema, .rows_max = ACCESS_NODES_MAX},
+    [CLIENT_INVITE_CLIENT] = {SCHEMA(message, grant_fields)},
+    [CLIENT_INVITES] = {SCHEMA(message, tickets_fields)},
+    [CLIENT_INVITES_REPLY] = {SCHEMA(message, list_fields), .rows = &granting_ticket_schema,
+                              .rows_max = CLIENT_LIST_MAX},
+    [CLIENT_RECORDS] = {SCHEMA(message, records_fields)},
+    [CLIENT_RECORDS_REPLY] = {SCHEMA(message, list_fields), .rows = &access_record_schema, .rows_max = ACCESS_PAGE_MAX},
+    [CLIENT_REVOKE_CLIENT] = {SCHEMA(message, revoke_client_fields)},
+    [CLIENT_LOGOUT] = {0},
     [CLIENT_MULTIPLEX] = {SCHEMA(message, multiplex_fields)},
     [CLIENT_OPEN] = {SCHEMA(message, open_fields)},
     [CLIENT_SELECT] = {SCHEMA(message, select_fields)},

@@ -114,6 +114,19 @@ static inline int tickets_page_pass(const uint8_t *bytes, size_t size) {
     return open && rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
+static inline int clients_page_pass(const uint8_t *bytes, size_t size) {
+    struct page_reader page;
+    struct access_record record;
+    uint64_t revision;
+    int rc = page_open(bytes, size, &page);
+    bool open = rc == 0;
+    rc = rc ? rc : page_number_next(&page, &revision);
+    while (rc == 0) {
+        rc = page_access_next(&page, &record);
+    }
+    return open && rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
 static inline int root_page_pass(const uint8_t *bytes, size_t size) {
     struct page_reader page;
     struct swarm_settings settings;
@@ -197,7 +210,7 @@ static const struct wire_family machine_families[] = {
     {"root-page", root_page_pass},       {"tickets-page", tickets_page_pass},
     {"past-page", past_page_pass},       {"buckets-page", buckets_page_pass},
     {"spaces-page", spaces_page_pass},   {"leases-page", leases_page_pass},
-    {"space-answer", space_answer_pass},
+    {"space-answer", space_answer_pass}, {"clients-page", clients_page_pass},
 };
 
 #endif

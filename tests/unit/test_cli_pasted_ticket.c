@@ -167,7 +167,7 @@ static void other_input_is_named(void **state) {
     expect("ticket.txt", PASTED_TICKET_ABSENT, &s);
     expect("shoal 0.2.0\n", PASTED_TICKET_ABSENT, &s);
     expect(s.text + 1, PASTED_TICKET_ABSENT, &s);
-    s.text[strlen("shoal")] = '3';
+    s.text[strlen("shoal")] = '4';
     expect(s.text, PASTED_TICKET_OTHER_VERSION, &s);
     int directory = open("/", O_RDONLY | O_CLOEXEC);
     assert_int_equal(pasted_ticket_read(directory, &s.ticket), PASTED_TICKET_UNREADABLE);

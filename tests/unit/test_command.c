@@ -13,7 +13,8 @@ static void make_chunks(void) {
     two_chunks[1] = chunked(2);
 }
 
-#define SAMPLES 35
+#define CLIENT_SAMPLES_FROM 35
+#define SAMPLES (CLIENT_SAMPLES_FROM + 3)
 
 /* Those of the root. */
 static struct command root_sample(unsigned i) {
@@ -168,6 +169,16 @@ static struct command txn_sample(unsigned i) {
     return c;
 }
 
+static struct command client_sample(unsigned i) {
+    const struct command samples[] = {
+        {.kind = COMMAND_CLIENT_LOGIN,
+         .u.login = {.key = {1}, .logs_in = true, .ticket = {2}, .proof = {3}, .name = "n"}},
+        {.kind = COMMAND_CLIENT_REVOKE, .u.revoke = {.name = "laptop", .key = {4}}},
+        {.kind = COMMAND_TICKET_ADD,
+         .u.ticket = {.creator = {5}, .for_client = true, .grant = {"n", {ACCESS_WRITE, "a/\n"}, 7, "local"}}}};
+    return samples[i - CLIENT_SAMPLES_FROM];
+}
+
 static struct command sample(unsigned i) {
     struct command c;
     switch (i) {
@@ -230,7 +241,10 @@ static struct command sample(unsigned i) {
                                                       .bytes_max = 3});
         break;
     default:
-        c = i >= 26 && i < 32 ? txn_sample(i) : i >= 22 ? space_sample(i) : root_sample(i);
+        c = i >= CLIENT_SAMPLES_FROM ? client_sample(i)
+            : i >= 26 && i < 32      ? txn_sample(i)
+            : i >= 22                ? space_sample(i)
+                                     : root_sample(i);
         break;
     }
     c.client = i % 2 || c.kind == COMMAND_TXN_DECIDE ? UINT64_MAX : 0;
@@ -302,6 +316,8 @@ static void check_root(const struct command *a, const struct command *b) {
         assert_int_equal(a->u.ticket.by, b->u.ticket.by);
         assert_true(a->u.ticket.lasts_ms == b->u.ticket.lasts_ms);
         assert_int_equal(a->u.ticket.uses, b->u.ticket.uses);
+        assert_memory_equal(a->u.ticket.creator, b->u.ticket.creator, sizeof(a->u.ticket.creator));
+        assert_string_equal(a->u.ticket.grant.rights.prefixes, b->u.ticket.grant.rights.prefixes);
     } else if (a->kind == COMMAND_MEMBER_SET) {
         check_member(&a->u.member, &b->u.member);
     } else if (a->kind == COMMAND_MEMBER_STATE) {
@@ -364,6 +380,14 @@ static void check_space_or_upgrade(const struct command *a, const struct command
     assert_memory_equal(a->u.space.name.bytes, b->u.space.name.bytes, a->u.space.name.size);
     assert_int_equal(a->u.space.steps.size, b->u.space.steps.size);
     assert_memory_equal(a->u.space.steps.bytes, b->u.space.steps.bytes, a->u.space.steps.size);
+}
+
+static void check_client(const struct command *a, const struct command *b) {
+    if (a->kind == COMMAND_CLIENT_LOGIN) {
+        assert_memory_equal(&a->u.login, &b->u.login, sizeof(a->u.login));
+    } else {
+        assert_memory_equal(&a->u.revoke, &b->u.revoke, sizeof(a->u.revoke));
+    }
 }
 
 static void check_fields(const struct command *a, const struct command *b) {
@@ -433,7 +457,7 @@ static void check_fields(const struct command *a, const struct command *b) {
         assert_memory_equal(&a->u.fence.fence, &b->u.fence.fence, sizeof(a->u.fence.fence));
         break;
     default:
-        check_root(a, b);
+        (a->kind == COMMAND_CLIENT_LOGIN || a->kind == COMMAND_CLIENT_REVOKE ? check_client : check_root)(a, b);
     }
 }
 
@@ -635,6 +659,9 @@ static bool is_of_name(enum query_kind kind) {
 
 static struct query query_sample(enum query_kind kind) {
     struct query q = {.kind = kind};
+    if (kind == QUERY_CLIENT || kind == QUERY_CLIENTS) {
+        return (struct query){.kind = kind, .client = {6}};
+    }
     kind = kind == QUERY_PAST_TIMES ? QUERY_PAST : kind; /* it has the same fields */
     if (is_of_name(kind)) {
         q.name = named("photos/2024");
@@ -707,6 +734,7 @@ static void check_query(const struct query *a, const struct query *b) {
     assert_string_equal(a->after, b->after);
     assert_int_equal(a->after_size, b->after_size);
     assert_memory_equal(a->ticket, b->ticket, sizeof(a->ticket));
+    assert_memory_equal(a->client, b->client, sizeof(a->client));
     assert_int_equal(a->limit, b->limit);
     assert_int_equal(a->no_room, b->no_room);
     assert_true(a->before_ms == b->before_ms && a->position == b->position && a->from_start == b->from_start);

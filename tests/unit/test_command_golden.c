@@ -232,11 +232,37 @@ static void golden_root_commands(struct golden *g) {
     golden_command(g, "root-rescue", &c);
 }
 
+static void golden_clients(struct golden *g) {
+    const struct access_grant grant = {"laptop", {ACCESS_WRITE, "app/\n"}, 3600000, "local"};
+    const struct access_record record = {.key = {1}, .grant = grant, .ticket = {2}, .created_ms = 1700000000000};
+    struct command c = {.kind = COMMAND_TICKET_ADD, .u.ticket = {.lasts_ms = 1000, .uses = 1, .creator = {5}}};
+    struct page page;
+    struct buf value;
+    golden_command(g, "ticket-add-creator", &c);
+    c.u.ticket.for_client = true;
+    c.u.ticket.grant = grant;
+    golden_command(g, "ticket-add-client", &c);
+    c = (struct command){.kind = COMMAND_CLIENT_LOGIN, .u.login = {.key = {1}, .logs_in = true, .name = "laptop"}};
+    golden_command(g, "client-login", &c);
+    c = (struct command){.kind = COMMAND_CLIENT_REVOKE, .u.revoke.name = "laptop"};
+    golden_command(g, "client-revoke", &c);
+
+    buf_init(&value, GOLDEN_MAX);
+    schema_encode(&access_record_schema, &record, &value);
+    page_init(&page, 2, PAGE_BYTES_MAX);
+    page_put_number(&page, 70000);
+    page_put_encoded(&page, (struct slice){value.bytes, value.size});
+    assert_int_equal(page_finish(&page, 0, &g->buf), 0);
+    golden_done(g, "clients-page", "clients-page");
+    page_release(&page);
+    buf_release(&value);
+}
+
 static void golden_queries(struct golden *g) {
-    static const char *const names[QUERY_KINDS] = {"name",   "list",   "pending", "refs",      "ref",     "used",
-                                                   "outbox", "root",   "ticket",  "tickets",   "version", "past",
-                                                   "over",   "bucket", "buckets", "space",     "changes", "spaces",
-                                                   "leases", "renew",  "txns",    "past-times"};
+    static const char *const names[QUERY_KINDS] = {"name",   "list",   "pending", "refs",       "ref",     "used",
+                                                   "outbox", "root",   "ticket",  "tickets",    "version", "past",
+                                                   "over",   "bucket", "buckets", "space",      "changes", "spaces",
+                                                   "leases", "renew",  "txns",    "past-times", "client",  "clients"};
     const struct lease_name lease = {.space = {{5}}, .lease = 70000};
     struct buf leases;
     buf_init(&leases, GOLDEN_MAX);
@@ -405,6 +431,7 @@ static void golden_each(struct golden *g, golden_sink *sink) {
     buf_init(&g->buf, FAMILY_BUF_MAX);
     golden_name_commands(g);
     golden_past_commands(g);
+    golden_clients(g);
     golden_root_commands(g);
     golden_space_commands(g);
     golden_txn_commands(g);

@@ -1,0 +1,256 @@
+/* The root group's records of remote clients: login with a ticket, and revocation. */
+#include <stdio.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/machine/command_row_internal.h"
+#include "node/machine/root_clients_internal.h"
+
+#define RECORDS_MAX 10000
+#define SUFFIX_SIZE 7 /* bytes of the key that make a name unique */
+
+_Static_assert(ACCESS_NAME_MAX + 1 + HEX_SIZE(SUFFIX_SIZE) <= ACCESS_NAME_SIZE, "a name has space for its suffix");
+
+static void record_key(const uint8_t key[ACCESS_KEY_SIZE], struct row_key *out) {
+    row_key_root(ROOT_ACCESS, key, ACCESS_KEY_SIZE, out);
+}
+
+int access_row_decode(struct slice key, struct slice value, struct access_record *out) {
+    bool valid = key.size == 1 + ACCESS_KEY_SIZE &&
+                 schema_decode(&access_record_schema, value.bytes, value.size, out) == 0 &&
+                 memcmp(out->key, key.bytes + 1, ACCESS_KEY_SIZE) == 0;
+    return valid ? 0 : ERR_PROTOCOL;
+}
+
+/* The log index never repeats, so nodes can tell from it whether any record was deleted since they last looked. */
+static int note_revocation(struct applying *a) {
+    struct row_key key;
+    row_key_root(ROOT_REVOCATION, NULL, 0, &key);
+    stamp_value_encode(a->index, &a->row);
+    return applying_put_row(a, TABLE_ROOT, &key);
+}
+
+static bool is_expired(const struct applying *a, const struct access_record *record) {
+    return record->expires_stamp_ms != 0 && record->expires_stamp_ms <= a->stamp_ms;
+}
+
+/* One pass over all records. There are few and they rarely change, so they have no index. */
+struct record_search {
+    const char *name;   /* NULL: search by key */
+    const uint8_t *key; /* NULL: search by name */
+    bool clears;        /* delete every record */
+    bool found;
+    struct access_record record;
+    size_t count; /* of the records that remain */
+};
+
+static bool matches(const struct record_search *s, const struct access_record *record) {
+    return s->name ? strcmp(s->name, record->grant.name) == 0
+                   : s->key && memcmp(s->key, record->key, ACCESS_KEY_SIZE) == 0;
+}
+
+/* Also deletes expired records, and corrupt ones of which no other replica has a copy. */
+static int search(struct applying *a, struct record_search *s) {
+    struct row_key at, tag;
+    struct slice key = {0}, value;
+    row_key_root(ROOT_ACCESS, NULL, 0, &tag);
+    int rc = txn_seek(a->t, TABLE_ROOT, row_key_slice(&tag), &key, &value);
+    while ((rc == 0 || rc == ERR_DAMAGED) && slice_starts(key, row_key_slice(&tag))) {
+        struct access_record record;
+        bool corrupt = applying_alone(a, rc);
+        if (rc != 0 && !corrupt) {
+            return rc;
+        }
+        if (!corrupt && access_row_decode(key, value, &record) != 0) {
+            return ERR_CORRUPT;
+        }
+        row_key_set(&at, key);
+        if (corrupt || s->clears || is_expired(a, &record)) {
+            rc = applying_del(a, TABLE_ROOT, &at);
+            rc = rc ? rc : note_revocation(a);
+        } else {
+            s->count++;
+            if (matches(s, &record)) {
+                s->found = true;
+                s->record = record;
+            }
+        }
+        rc = rc ? rc : txn_next(a->t, TABLE_ROOT, row_key_slice(&at), &key, &value);
+    }
+    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc; /* the corrupt row is not a record */
+}
+
+int machine_clients_clear(struct applying *a) {
+    return search(a, &(struct record_search){.clears = true});
+}
+
+int machine_client_name_taken(struct applying *a, const char *name, bool *ret_taken) {
+    struct record_search s = {.name = name};
+    int rc = search(a, &s);
+    *ret_taken = s.found;
+    return rc;
+}
+
+/* ---- login ------------------------------------------------------------------------------------------------------ */
+
+/* A ticket with several uses, or two machines with one host name, ask for the same name twice. */
+static int choose_name(struct applying *a, const char *requested, struct access_record *record, int *ret_status) {
+    char wanted[ACCESS_NAME_SIZE], suffix[HEX_SIZE(SUFFIX_SIZE)];
+    bool taken = true;
+    int rc = 0;
+    memcpy(wanted, record->grant.name[0] != '\0' ? record->grant.name : requested, sizeof(wanted));
+    if (!access_name_valid(wanted)) {
+        *ret_status = ERR_INVALID;
+        return 0;
+    }
+    hex_encode(record->key, SUFFIX_SIZE, suffix);
+    for (int digits = 0; rc == 0 && taken && digits <= 2 * SUFFIX_SIZE; digits += SUFFIX_SIZE) {
+        (void)snprintf(record->grant.name, sizeof(record->grant.name), "%.*s%s%.*s", ACCESS_NAME_MAX, wanted,
+                       digits > 0 ? "-" : "", digits, suffix);
+        rc = machine_client_name_taken(a, record->grant.name, &taken);
+    }
+    *ret_status = taken ? ERR_EXISTS : 0;
+    return rc;
+}
+
+static int add_record(struct applying *a, const struct access_hello *hello, struct ticket_value *ticket,
+                      int *ret_status) {
+    struct access_record record = {.grant = ticket->grant, .created_ms = a->wall_ms};
+    struct row_key key;
+    memcpy(record.key, hello->key, sizeof(record.key));
+    memcpy(record.ticket, hello->ticket, sizeof(record.ticket));
+    record.expires_stamp_ms = record.grant.lifetime_ms > 0 ? a->stamp_ms + record.grant.lifetime_ms : 0;
+    int rc = choose_name(a, hello->name, &record, ret_status);
+    if (rc != 0 || *ret_status != 0) {
+        return rc;
+    }
+    ticket->uses--;
+    rc = machine_ticket_put(a, hello->ticket, ticket);
+    if (rc == 0) {
+        record_key(record.key, &key);
+        schema_encode(&access_record_schema, &record, &a->row);
+        rc = applying_put_row(a, TABLE_ROOT, &key);
+    }
+    return rc;
+}
+
+bool ticket_admits_client(const struct ticket_value *ticket, const struct access_hello *hello) {
+    return ticket->for_client && ticket_proves_login(ticket->key, hello->key, hello->proof);
+}
+
+/* A key that is already registered with this ticket belongs to a retry, which succeeds without another use. */
+static int client_login(struct applying *a, const struct command *c, struct command_result *r) {
+    const struct access_hello *hello = &c->u.login;
+    struct record_search known = {.key = hello->key};
+    struct ticket_value ticket;
+    int rc = machine_ticket_get(a, hello->ticket, &ticket);
+    if (rc == ERR_NOT_FOUND || (rc == 0 && !ticket_admits_client(&ticket, hello))) {
+        r->status = ERR_AUTH;
+        return 0;
+    }
+    rc = rc ? rc : search(a, &known);
+    if (rc != 0) {
+        return rc;
+    }
+    if (known.found) {
+        r->status = memcmp(known.record.ticket, hello->ticket, TICKET_ID_SIZE) == 0 ? 0 : ERR_EXISTS;
+        return 0;
+    }
+    r->status = ticket.expires_ms <= a->stamp_ms ? ERR_EXPIRED
+                : ticket.uses == 0               ? ERR_USED_UP
+                : known.count >= RECORDS_MAX     ? ERR_FULL
+                                                 : 0;
+    return r->status == 0 ? add_record(a, hello, &ticket, &r->status) : 0;
+}
+
+/* ---- revocation ------------------------------------------------------------------------------------------------- */
+
+/* A revoked client may still have its own ticket and those that it created, so they are revoked too. A logout leaves
+ * its own ticket, which other machines may share. */
+static int client_revoke(struct applying *a, const struct command *c, struct command_result *r) {
+    bool logs_out = c->u.revoke.name[0] == '\0';
+    struct record_search s = {.name = logs_out ? NULL : c->u.revoke.name, .key = c->u.revoke.key};
+    struct row_key key;
+    int rc = search(a, &s);
+    if (rc != 0 || !s.found) {
+        r->status = ERR_NOT_FOUND;
+        return rc;
+    }
+    record_key(s.record.key, &key);
+    rc = applying_del(a, TABLE_ROOT, &key);
+    rc = rc ? rc : note_revocation(a);
+    rc = rc ? rc : machine_tickets_revoke_of_client(a, s.record.key);
+    if (rc == 0 && !logs_out) {
+        row_key_root(ROOT_TICKET, s.record.ticket, TICKET_ID_SIZE, &key);
+        rc = applying_del(a, TABLE_ROOT, &key);
+    }
+    return rc;
+}
+
+/* ---- queries ---------------------------------------------------------------------------------------------------- */
+
+static int put_revision(struct txn *t, struct page *page) {
+    struct row_key key;
+    struct slice value;
+    uint64_t revision = 0;
+    row_key_root(ROOT_REVOCATION, NULL, 0, &key);
+    int rc = txn_get(t, TABLE_ROOT, row_key_slice(&key), &value);
+    if (rc == 0 && stamp_value_decode(value, &revision) != 0) {
+        return ERR_CORRUPT;
+    }
+    page_put_number(page, revision);
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+int machine_client_records(struct txn *t, const struct query *q, struct page *page) {
+    struct row_key at, tag;
+    struct slice key, value;
+    struct access_record record;
+    int rc = put_revision(t, page);
+    row_key_root(ROOT_ACCESS, NULL, 0, &tag);
+    record_key(q->client, &at);
+    if (rc == 0 && q->kind == QUERY_CLIENT) {
+        key = row_key_slice(&at);
+        rc = txn_get(t, TABLE_ROOT, key, &value);
+    } else if (rc == 0) {
+        rc = txn_next(t, TABLE_ROOT, row_key_slice(q->from_start ? &tag : &at), &key, &value);
+    }
+    while (rc == 0 && slice_starts(key, row_key_slice(&tag)) && page_room(page)) {
+        if (access_row_decode(key, value, &record) != 0) {
+            return ERR_CORRUPT;
+        }
+        page_put_encoded(page, value);
+        rc = q->kind == QUERY_CLIENT ? ERR_NOT_FOUND : txn_next(t, TABLE_ROOT, key, &key, &value);
+    }
+    return rc;
+}
+
+/* ---- encodings -------------------------------------------------------------------------------------------------- */
+
+static void put_login(const struct command *c, struct buf *out) {
+    schema_encode(&access_hello_schema, &c->u.login, out);
+}
+
+static void get_login(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
+    (void)space;
+    schema_get_array(&access_hello_schema, r, &out->u.login);
+}
+
+static const struct field revoke_fields[] = {F_STRING(struct command, u.revoke.name),
+                                             F_FIXED(struct command, u.revoke.key)};
+static const struct schema revoke_schema = {SCHEMA(struct command, revoke_fields)};
+
+static void put_revoke(const struct command *c, struct buf *out) {
+    schema_put(&revoke_schema, c, out);
+}
+
+static void get_revoke(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
+    (void)space;
+    schema_get(&revoke_schema, r, out);
+}
+
+const struct command_row command_client_login = {
+    .fields = 1, .put = put_login, .get = get_login, .apply = client_login};
+const struct command_row command_client_revoke = {
+    .fields = 2, .put = put_revoke, .get = get_revoke, .apply = client_revoke};

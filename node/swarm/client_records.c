@@ -1,0 +1,184 @@
+/* Remote clients in the root group: login, lookup, listing and revocation. */
+#include "node/swarm/client_records.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/swarm/internal.h"
+
+struct records_call {
+    struct waiter waiter;
+    struct roster *roster;
+    struct command command;
+    roster_records_cb *read;
+    roster_status_cb *changed;
+    void *ctx;
+};
+
+static void call_free(struct waiter *w) {
+    LIST_REMOVE(w, link);
+    free(w);
+}
+
+static struct records_call *call_new(struct roster *r, void *ctx) {
+    struct records_call *c = calloc(1, sizeof(*c));
+    CHECK(c && groups_has_feature(r->params.groups, FEATURE_REMOTE_CLIENTS));
+    c->roster = r;
+    c->ctx = ctx;
+    c->waiter.free = call_free;
+    LIST_INSERT_HEAD(&r->waiters, &c->waiter, link);
+    return c;
+}
+
+static void call_finish(struct records_call *c, int status) {
+    c->changed(c->ctx, status);
+    call_free(&c->waiter);
+}
+
+/* ---- reading ---------------------------------------------------------------------------------------------------- */
+
+static int decode_page(const uint8_t *result, size_t size, struct client_records *out) {
+    struct page_reader page;
+    int rc = page_open(result, size, &page);
+    if (rc != 0 || page_number_next(&page, &out->revision) != 0 || page.left > ACCESS_PAGE_MAX) {
+        return rc ? rc : ERR_PROTOCOL;
+    }
+    out->more = page.more;
+    out->records = calloc(page.left + 1, sizeof(*out->records));
+    if (!out->records) {
+        return ERR_NOMEM;
+    }
+    while ((rc = page_access_next(&page, &out->records[out->count])) == 0) {
+        out->count++;
+    }
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+static void records_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct records_call *c = ctx;
+    struct client_records page = {0};
+    (void)config;
+    int rc = status ? status : decode_page(result, size, &page);
+    c->read(c->ctx, rc, &page);
+    free(page.records);
+    call_free(&c->waiter);
+}
+
+void roster_find_client(struct roster *r, const uint8_t key[ACCESS_KEY_SIZE], uint64_t timeout_ms,
+                        roster_records_cb *done, void *ctx) {
+    struct query q = {.kind = QUERY_CLIENT};
+    struct records_call *c = call_new(r, ctx);
+    c->read = done;
+    memcpy(q.client, key, sizeof(q.client));
+    groups_query(r->params.groups, GROUPS_ROOT, &q, timeout_ms, records_read, c);
+}
+
+void roster_list_clients(struct roster *r, const uint8_t *after, roster_records_cb *done, void *ctx) {
+    struct query q = {.kind = QUERY_CLIENTS, .from_start = after == NULL};
+    struct records_call *c = call_new(r, ctx);
+    c->read = done;
+    if (after) {
+        memcpy(q.client, after, sizeof(q.client));
+    }
+    groups_query(r->params.groups, GROUPS_ROOT, &q, ROSTER_ROOT_MS, records_read, c);
+}
+
+/* ---- login ------------------------------------------------------------------------------------------------------ */
+
+static void login_applied(void *ctx, int status, const struct raft_config *config,
+                          const struct command_result *result) {
+    (void)config;
+    (void)result;
+    call_finish(ctx, status);
+}
+
+/* A forged login costs one read and no log entry. The command repeats the check. */
+static void login_ticket_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                              size_t size) {
+    struct records_call *c = ctx;
+    struct page_reader page;
+    struct ticket_row row;
+    (void)config;
+    int rc = status ? status : page_open(result, size, &page);
+    rc = rc ? rc : page_ticket_next(&page, &row);
+    if (rc == ERR_NOT_FOUND || (rc == 0 && !ticket_admits_client(&row.value, &c->command.u.login))) {
+        rc = ERR_AUTH;
+    }
+    if (rc != 0) {
+        call_finish(c, rc);
+    } else {
+        groups_command(c->roster->params.groups, GROUPS_ROOT, &c->command, ROSTER_ROOT_MS, login_applied, c);
+    }
+}
+
+void roster_log_in(struct roster *r, const struct access_hello *hello, roster_status_cb *done, void *ctx) {
+    struct query q = {.kind = QUERY_TICKET};
+    struct records_call *c = call_new(r, ctx);
+    c->changed = done;
+    c->command = (struct command){.kind = COMMAND_CLIENT_LOGIN, .u.login = *hello};
+    memcpy(q.ticket, hello->ticket, sizeof(q.ticket));
+    groups_query(r->params.groups, GROUPS_ROOT, &q, ROSTER_ROOT_MS, login_ticket_read, c);
+}
+
+/* ---- revocation ------------------------------------------------------------------------------------------------- */
+
+static void revocation_applied(void *ctx, int status, const struct raft_config *config,
+                               const struct command_result *result) {
+    struct records_call *c = ctx;
+    (void)config;
+    (void)result;
+    groups_sequence_done(c->roster->params.groups, c->command.seq);
+    call_finish(c, status);
+}
+
+/* The sequence number keeps a delayed duplicate from revoking a later client of the same name. */
+void roster_revoke_client(struct roster *r, const char *name, const uint8_t *key, roster_status_cb *done, void *ctx) {
+    struct records_call *c = call_new(r, ctx);
+    c->changed = done;
+    c->command.kind = COMMAND_CLIENT_REVOKE;
+    if (name) {
+        CHECK(name[0] != '\0' && strlen(name) < sizeof(c->command.u.revoke.name));
+        memcpy(c->command.u.revoke.name, name, strlen(name));
+    } else {
+        memcpy(c->command.u.revoke.key, key, sizeof(c->command.u.revoke.key));
+    }
+    groups_sequence(r->params.groups, &c->command);
+    groups_command(r->params.groups, GROUPS_ROOT, &c->command, ROSTER_ROOT_MS, revocation_applied, c);
+}
+
+/* ---- the swarm as clients see it -------------------------------------------------------------------------------- */
+
+static void add_node(const uint8_t id[IDENTITY_PUBLIC_SIZE], const char *addr, struct access_node *out,
+                     uint32_t *count) {
+    if (*count < ACCESS_NODES_MAX && strcmp(addr, MEMBER_ADDR_NONE) != 0) {
+        struct access_node *node = &out[(*count)++];
+        *node = (struct access_node){0};
+        memcpy(node->id, id, sizeof(node->id));
+        memcpy(node->addr, addr, strlen(addr));
+    }
+}
+
+/* Reachable members come first. In a large swarm, the random start spreads the clients over all members. */
+uint32_t roster_access_nodes(struct roster *r, struct access_node out[ACCESS_NODES_MAX]) {
+    size_t members = members_count(r->members);
+    size_t first = members > ACCESS_NODES_MAX ? random_u64(r->params.random) % members : 0;
+    uint32_t count = 0;
+    add_node(r->own.id, r->own.addr, out, &count);
+    for (size_t i = 0; i < 2 * members && count < ACCESS_NODES_MAX; i++) {
+        const struct member *m = members_at(r->members, (first + i) % members);
+        bool listed = m->node != r->swarm.self && m->state != MEMBER_GONE && m->state != MEMBER_JOINING;
+        if (listed && peers_alive(r->params.peers, m->node) == (i < members)) {
+            add_node(m->id, m->addr, out, &count);
+        }
+    }
+    return count;
+}
+
+const uint8_t *roster_swarm_id(const struct roster *r) {
+    return r->swarm.settings.swarm;
+}
+
+uint64_t roster_wall_ms(struct roster *r) {
+    bool sure = false;
+    return peers_wall_ms(r->params.peers, &sure);
+}

@@ -1,0 +1,190 @@
+#include "node/wire/access.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+
+#define DEFAULT_BUCKET "default/"
+#define DEFAULT_BUCKET_SIZE (sizeof(DEFAULT_BUCKET) - 1)
+#define BUCKET_MAX 63
+#define LOWER_AND_DIGITS "abcdefghijklmnopqrstuvwxyz0123456789"
+#define TXN_IDS_DIGEST_SIZE 11
+
+static const struct field rights_fields[] = {F_RANGE(struct access_rights, access, 0, ACCESS_CLASSES - 1),
+                                             F_STRING(struct access_rights, prefixes)};
+const struct schema access_rights_schema = {SCHEMA(struct access_rights, rights_fields)};
+
+static const struct field grant_fields[] = {
+    F_STRING(struct access_grant, name), F_PART(struct access_grant, rights, access_rights_schema),
+    F_RANGE(struct access_grant, lifetime_ms, 0, ACCESS_LIFETIME_MAX_MS), F_STRING(struct access_grant, created_by)};
+const struct schema access_grant_schema = {SCHEMA(struct access_grant, grant_fields)};
+
+static const struct field record_fields[] = {
+    F_FIXED(struct access_record, key), F_PART(struct access_record, grant, access_grant_schema),
+    F_FIXED(struct access_record, ticket), F_UINT(struct access_record, created_ms),
+    F_UINT(struct access_record, expires_stamp_ms)};
+const struct schema access_record_schema = {SCHEMA(struct access_record, record_fields)};
+
+static const struct field hello_fields[] = {F_FIXED(struct access_hello, key), F_BOOL(struct access_hello, logs_in),
+                                            F_FIXED(struct access_hello, ticket), F_FIXED(struct access_hello, proof),
+                                            F_STRING(struct access_hello, name)};
+const struct schema access_hello_schema = {SCHEMA(struct access_hello, hello_fields)};
+
+static const struct field node_fields[] = {F_FIXED(struct access_node, id), F_STRING(struct access_node, addr)};
+const struct schema access_node_schema = {SCHEMA(struct access_node, node_fields)};
+
+struct access_prologue access_prologue_of(const uint8_t swarm[SWARM_ID_SIZE]) {
+    struct access_prologue p;
+    memcpy(p.bytes, ACCESS_PROTOCOL, sizeof(ACCESS_PROTOCOL) - 1);
+    memcpy(p.bytes + sizeof(ACCESS_PROTOCOL) - 1, swarm, SWARM_ID_SIZE);
+    return p;
+}
+
+int access_read_hello(const struct session *session, struct access_hello *out) {
+    uint8_t dh[32];
+    size_t size;
+    const uint8_t *bytes = session_remote_hello(session, &size);
+    bool proved = schema_decode(&access_hello_schema, bytes, size, out) == 0 && identity_dh_public(out->key, dh) == 0 &&
+                  memcmp(dh, session_remote_key(session), sizeof(dh)) == 0;
+    return proved ? 0 : ERR_AUTH;
+}
+
+const char *access_class_name(enum access_class access) {
+    static const char *const names[ACCESS_CLASSES] = {"read", "write", "admin"};
+    CHECK(access < ACCESS_CLASSES);
+    return names[access];
+}
+
+bool access_name_valid(const char *name) {
+    size_t size = strspn(name, LOWER_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ._@-");
+    return size > 0 && size <= ACCESS_NAME_MAX && name[size] == '\0' && !strchr("._@-", name[0]);
+}
+
+uint64_t access_expires_ms(const struct access_record *record) {
+    return record->grant.lifetime_ms == 0 ? 0 : record->created_ms + record->grant.lifetime_ms;
+}
+
+/* ---- prefixes --------------------------------------------------------------------------------------------------- */
+
+static bool begins_with(const char *text, size_t size, const char *start, size_t start_size) {
+    return start_size <= size && (start_size == 0 || memcmp(text, start, start_size) == 0);
+}
+
+static bool has_bucket(const char *name, size_t size) {
+    return size > 0 && memchr(name, '/', size) != NULL;
+}
+
+/* Rewrites the prefix so that it compares with a name without a bucket. Returns false if its bucket is another one. */
+static bool strip_default_bucket(struct access_prefix *prefix) {
+    if (!begins_with(prefix->bytes, prefix->size, DEFAULT_BUCKET, DEFAULT_BUCKET_SIZE)) {
+        return false;
+    }
+    prefix->bytes += DEFAULT_BUCKET_SIZE;
+    prefix->size -= DEFAULT_BUCKET_SIZE;
+    return true;
+}
+
+bool access_next_prefix(const struct access_rights *rights, struct access_prefix *at) {
+    const char *start = at->bytes ? at->bytes + at->size + 1 : rights->prefixes;
+    const char *end = strchr(start, '\n');
+    if (end) {
+        *at = (struct access_prefix){start, (size_t)(end - start)};
+    }
+    return end != NULL;
+}
+
+bool access_covers(const struct access_rights *rights, const char *name, size_t size) {
+    bool qualified = has_bucket(name, size);
+    for (struct access_prefix at = {0}; access_next_prefix(rights, &at);) {
+        struct access_prefix prefix = at;
+        if ((qualified || strip_default_bucket(&prefix)) && begins_with(name, size, prefix.bytes, prefix.size)) {
+            return true;
+        }
+    }
+    return rights->prefixes[0] == '\0';
+}
+
+bool access_prefix_within(struct access_prefix prefix, const char *listed, size_t size) {
+    return (has_bucket(listed, size) || strip_default_bucket(&prefix)) &&
+           begins_with(prefix.bytes, prefix.size, listed, size);
+}
+
+/* Applies the rules of node/machine/name.h to the terminated beginning of a name. */
+static bool prefix_valid(const char *prefix, size_t size) {
+    size_t bucket_size = strspn(prefix, LOWER_AND_DIGITS ".-");
+    for (size_t i = 0; i < size; i++) {
+        uint8_t byte = (uint8_t)prefix[i];
+        if (byte < ' ' || byte == 0x7f || (byte == 0xc2 && (uint8_t)prefix[i + 1] < 0xa0)) {
+            return false;
+        }
+    }
+    return bucket_size > 0 && bucket_size <= BUCKET_MAX && prefix[bucket_size] == '/' && !strchr(".-", prefix[0]) &&
+           cbor_is_text((const uint8_t *)prefix, size);
+}
+
+static bool append_line(struct access_rights *rights, struct access_prefix line) {
+    size_t used = strlen(rights->prefixes);
+    if (used + line.size + 2 > sizeof(rights->prefixes)) {
+        return false;
+    }
+    memcpy(rights->prefixes + used, line.bytes, line.size);
+    memcpy(rights->prefixes + used + line.size, "\n", 2);
+    return true;
+}
+
+int access_add_prefix(struct access_rights *rights, const char *prefix, size_t size) {
+    char text[ACCESS_PREFIX_MAX + 1];
+    size_t start = has_bucket(prefix, size) ? 0 : DEFAULT_BUCKET_SIZE;
+    if (size == 0 || start + size > ACCESS_PREFIX_MAX) {
+        return size == 0 ? ERR_INVALID : ERR_TOO_LARGE;
+    }
+    memcpy(text, DEFAULT_BUCKET, start);
+    memcpy(text + start, prefix, size);
+    text[start + size] = '\0';
+    const struct access_prefix added = {text, start + size};
+    if (!prefix_valid(added.bytes, added.size)) {
+        return ERR_INVALID;
+    }
+    if (rights->prefixes[0] != '\0' && access_covers(rights, added.bytes, added.size)) {
+        return 0;
+    }
+    struct access_rights merged = {.access = rights->access};
+    bool placed = false, fits = true;
+    for (struct access_prefix at = {0}; fits && access_next_prefix(rights, &at);) {
+        if (!placed && strncmp(added.bytes, at.bytes, at.size) < 0) {
+            placed = true;
+            fits = append_line(&merged, added);
+        }
+        fits = fits && (begins_with(at.bytes, at.size, added.bytes, added.size) || append_line(&merged, at));
+    }
+    if (!fits || (!placed && !append_line(&merged, added))) {
+        return ERR_TOO_LARGE;
+    }
+    *rights = merged;
+    return 0;
+}
+
+bool access_rights_valid(const struct access_rights *rights) {
+    struct access_rights rebuilt = {0};
+    for (struct access_prefix at = {0}; access_next_prefix(rights, &at);) {
+        if (access_add_prefix(&rebuilt, at.bytes, at.size) != 0) {
+            return false;
+        }
+    }
+    return strcmp(rebuilt.prefixes, rights->prefixes) == 0 &&
+           (rights->access != ACCESS_ADMIN || rights->prefixes[0] == '\0');
+}
+
+void access_txn_ids_prefix(const struct access_rights *rights, char out[ACCESS_TXN_IDS_SIZE]) {
+    char hex[HEX_SIZE(TXN_IDS_DIGEST_SIZE)];
+    struct digest d;
+    if (rights->prefixes[0] == '\0') {
+        (void)snprintf(out, ACCESS_TXN_IDS_SIZE, "txn-id/");
+        return;
+    }
+    digest_of(rights->prefixes, strlen(rights->prefixes), &d);
+    hex_encode(d.bytes, TXN_IDS_DIGEST_SIZE, hex);
+    (void)snprintf(out, ACCESS_TXN_IDS_SIZE, "txn-id/%s/", hex);
+}
