@@ -11,6 +11,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/service/local.h"
+#include "node/service/remote.h"
 #include "node/peers/peers.h"
 #include "node/port/net.h"
 
@@ -29,6 +30,7 @@
 #define CLIENTS_LEAST 8
 #define CLIENTS_SHARE 2 /* of what is left when all have the least */
 #define STRANGERS_LEAST 4
+#define REMOTE_SHARE 4
 #define STRANGERS_SHARE 16
 #define CONNS_LEAST (MEMBERS_LEAST + CLIENTS_LEAST + 2 * STRANGERS_LEAST)
 
@@ -49,6 +51,7 @@ int descriptors_share(uint64_t limit, uint32_t inherited, struct descriptors *ou
     uint64_t left = limit - inherited - OWN;
     out->conns = left < NET_CONNS_MAX ? (uint32_t)left : NET_CONNS_MAX;
     out->clients = between(CLIENTS_LEAST + (out->conns - CONNS_LEAST) / CLIENTS_SHARE, CLIENTS_LEAST, LOCAL_CONNS_MAX);
+    out->remote = between((out->conns - CONNS_LEAST) / REMOTE_SHARE, 1, REMOTE_CONNS_MAX);
     out->strangers = between(out->conns / STRANGERS_SHARE, STRANGERS_LEAST, PEERS_STRANGERS_MAX);
     CHECK(out->clients + 2 * out->strangers + MEMBERS_LEAST <= out->conns);
     return 0;

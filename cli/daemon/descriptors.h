@@ -14,6 +14,7 @@ struct descriptors {
     /* Connections: */
     uint32_t conns;     /* all */
     uint32_t clients;   /* of programs on this machine */
+    uint32_t remote;    /* of remote clients */
     uint32_t strangers; /* of nobody known yet: twice as many for moments, while older ones close */
 };
 

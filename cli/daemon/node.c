@@ -353,6 +353,7 @@ static int host_start_node(struct host *h) {
         .arcs = h->options.arcs,
         .replicas = h->options.replicas,
         .clients_max = h->files.clients,
+        .remote_max = h->files.remote,
         .strangers_max = h->files.strangers,
         .begin = h->key == PARTS_KEY_WHOLE ? NODE_START : NODE_JOIN,
         .join = h->options.joining ? &h->options.ticket : NULL,

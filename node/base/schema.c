@@ -5,7 +5,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
-#define ROW_SIZE_MAX 1024
+#define ROW_SIZE_MAX 1536
 
 /* ---- members ---------------------------------------------------------------------------------------------------- */
 

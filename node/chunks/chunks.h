@@ -74,6 +74,7 @@ bool chunks_hopeless(const struct chunks *c, const struct digest *digest);
 struct chunk_writer {
     struct chunks *chunks;
     struct command reference; /* COMMAND_REF_ADD but for its chunk: what references them */
+    bool always_sends;        /* set by the caller: replicas receive the bytes even if they already store them */
     bool over;                /* set by the caller: nobody waits for them any more, and they end one by one */
     bool begun;               /* one of them was written, or is */
     bool before;              /* the last one that became durable was stored before; until then, the last of all */

@@ -249,7 +249,7 @@ void chunk_write(struct chunk_writer *w, struct chunk_ref *ref, uint8_t *stored,
     c->size = size;
     w->before = w->begun ? w->before : c->chunks->written_before;
     w->begun = true;
-    c->claims = w->before;
+    c->claims = w->before && !w->always_sends;
     c->timer.fire = write_fire;
     c->refs = 1;
     TAILQ_INSERT_TAIL(&c->chunks->writes, c, link);

@@ -398,6 +398,7 @@ struct composing *files_compose_begin(struct files *f, const struct files_compos
                                                                  .size_hint = UINT64_MAX,
                                                                  .attributes = params->attributes,
                                                                  .fence = params->fence,
+                                                                 .hides_deduplication = params->hides_deduplication,
                                                                  .more = put_wants,
                                                                  .done = composed,
                                                                  .ctx = c});

@@ -77,6 +77,7 @@ struct files_put_params {
     uint64_t size_hint; /* UINT64_MAX: unknown */
     struct attributes attributes;
     struct fence fence;
+    bool hides_deduplication; /* see struct chunk_writer; `before` of the result stays 0 */
     void (*more)(void *ctx);
     files_done_cb *done;
     void *ctx;
@@ -159,6 +160,7 @@ struct files_compose_params {
     struct version match;
     struct attributes attributes; /* COMPOSE */
     struct fence fence;           /* of both names */
+    bool hides_deduplication;     /* as for a put */
     files_done_cb *done;
     void *ctx;
 };

@@ -415,7 +415,7 @@ static void chunk_ended(struct chunk_writer *w, struct chunk_ref *ref, size_t si
     if (durable) {
         struct put_chunk *c = CONTAINER(ref, struct put_chunk, ref);
         c->durable = true;
-        p->before += w->before && !c->is_list ? ref->size : 0;
+        p->before += w->before && !w->always_sends && !c->is_list ? ref->size : 0;
         p->active--;
         adapt_window(p, clock_now_ms(p->files->params.clock) - c->cut_ms);
         go_on(p);
@@ -612,7 +612,10 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
     buf_init(&p->fill, CHUNK_STORED_MAX);
     put_u64(p->version.bytes, random_u64(f->params.random));
     put_u64(p->version.bytes + sizeof(uint64_t), random_u64(f->params.random));
-    p->writer = (struct chunk_writer){.chunks = f->params.chunks, .failed = chunk_failed, .ended = chunk_ended};
+    p->writer = (struct chunk_writer){.chunks = f->params.chunks,
+                                      .always_sends = params->hides_deduplication,
+                                      .failed = chunk_failed,
+                                      .ended = chunk_ended};
     put_progress(p);
     p->slow = (struct slow_version){.name = &p->name, .version = &p->version, .told_ms = p->writer.progress_ms};
     p->sequence = (struct sequence_writer){.list_max = f->params.tuning.list_chunks, .list = write_list};

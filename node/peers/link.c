@@ -346,7 +346,6 @@ static bool from_members_host(const struct link *l) {
 
 static void link_received(void *owner, struct net_conn *c, const uint8_t *bytes, size_t size) {
     struct link *l = owner;
-    (void)c;
     CHECK(l->magic == LINK_MAGIC);
     if (l->peers->stopped) {
         return;
@@ -358,6 +357,11 @@ static void link_received(void *owner, struct net_conn *c, const uint8_t *bytes,
     struct session_callbacks cb = {.room = link_room, .plain = link_plain, .opened = link_opened, .ctx = l};
     size_t taken = 0;
     int rc = l->session ? 0 : stranger_knocks(l, bytes, size, &taken);
+    const struct peers_events *ev = &l->peers->params.events;
+    if (rc == ERR_AUTH && !l->session && taken == size && ev->other_knock && ev->other_knock(ev->ctx, c, l->first)) {
+        link_free(l);
+        return;
+    }
     if (!rc && l->session && taken < size) {
         rc = session_receive(l->session, bytes + taken, size - taken, &cb);
     }

@@ -76,6 +76,9 @@ struct peers_events {
     void (*located)(void *ctx, uint32_t node);
     /* A member says that we are gone: our row as the swarm has it. */
     void (*farewell)(void *ctx, uint32_t from, uint64_t epoch, const struct member *row);
+    /* A new connection has sent a knock and a first handshake message that are not a member's. Returns true after it
+     * has given the connection another owner. May be NULL. */
+    bool (*other_knock)(void *ctx, struct net_conn *c, const uint8_t *first);
     /* The ping to send now, but for the clock; false: none, this node is not fit to be taken for alive. */
     bool (*make_ping)(void *ctx, struct peer_ping *out);
     void *ctx;

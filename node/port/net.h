@@ -77,5 +77,7 @@ void net_read_most(struct net_conn *c, size_t most);
 void net_close(struct net_conn *c);
 /* A word for logs: "192.0.2.1:7440" or "local". */
 const char *net_peer_name(const struct net_conn *c);
+/* The user id of the process at the other end of a LOCAL connection; UINT32_MAX if it is unknown. */
+uint32_t net_peer_uid(const struct net_conn *c);
 
 #endif

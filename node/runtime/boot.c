@@ -98,6 +98,7 @@ static void on_started(void *ctx, int status) {
                                           .timers = &n->timers,
                                           .tuning = n->params.tuning.service,
                                           .metrics = &n->metrics,
+                                          .log = n->params.log,
                                           .measure = measure,
                                           .ctx = n,
                                           .chunks = n->chunks,
@@ -107,8 +108,14 @@ static void on_started(void *ctx, int status) {
                                           .roster = n->roster};
     int rc = service_new(&params, &n->service);
     rc = rc ? rc : local_server_new(n->service, n->params.clock, n->params.clients_max, &n->local_server);
+    const struct remote_params remote = {.service = n->service,
+                                         .random = n->params.random,
+                                         .identity = &n->identity,
+                                         .aesgcm = n->params.aesgcm,
+                                         .conns_max = n->params.remote_max};
+    rc = rc ? rc : remote_server_new(&remote, &n->remote_server);
     if (rc) {
-        report_failed(&n->report, rc, "cannot serve local clients: %s", err_text(rc));
+        report_failed(&n->report, rc, "cannot serve clients: %s", err_text(rc));
         return;
     }
     files_watch_storing(n->files, service_stored, n->service);

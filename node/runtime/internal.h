@@ -14,6 +14,7 @@
 #include "node/runtime/monitor_internal.h"
 #include "node/runtime/node.h"
 #include "node/service/local.h"
+#include "node/service/remote.h"
 #include "node/runtime/parts.h"
 #include "node/swarm/roster.h"
 
@@ -70,6 +71,7 @@ struct node {
     struct spaces *spaces;
     struct service *service;
     struct local_server *local_server;
+    struct remote_server *remote_server;
     struct roster *roster;
 };
 

@@ -184,6 +184,11 @@ static void on_farewell(void *ctx, uint32_t from, uint64_t epoch, const struct m
     roster_farewell(n->roster, from, epoch, row);
 }
 
+static bool on_other_knock(void *ctx, struct net_conn *c, const uint8_t *first) {
+    struct node *n = ctx;
+    return n->remote_server && remote_server_take(n->remote_server, c, first);
+}
+
 static bool on_make_ping(void *ctx, struct peer_ping *out) {
     struct node *n = ctx;
     uint64_t now = clock_now_ms(n->params.clock), looked_epoch = n->ping.epoch;
@@ -254,8 +259,12 @@ static void on_root_changed(void *ctx) {
 }
 
 static void on_table(void *ctx) {
-    boot_check_ready(ctx);
-    look_at_members(ctx);
+    struct node *n = ctx;
+    boot_check_ready(n);
+    look_at_members(n);
+    if (n->remote_server) {
+        remote_server_members_changed(n->remote_server);
+    }
 }
 
 static void on_requires(void *ctx, uint32_t protocol) {
@@ -354,6 +363,7 @@ static int make_peers(struct node *n) {
                                          .reborn = on_reborn,
                                          .located = on_located,
                                          .farewell = on_farewell,
+                                         .other_knock = on_other_knock,
                                          .make_ping = on_make_ping,
                                          .ctx = n}};
     return peers_new(&pp, &n->peers);
@@ -478,6 +488,9 @@ void node_stop(struct node *n) {
     if (n->local_server) {
         local_server_stop(n->local_server);
     }
+    if (n->remote_server) {
+        remote_server_stop(n->remote_server);
+    }
     clock_wake_at(n->params.clock, UINT64_MAX);
 }
 
@@ -490,6 +503,7 @@ void node_free(struct node *n) {
         timer_stop(&n->timers, n->timers.heap[0]);
     }
     local_server_free(n->local_server);
+    remote_server_free(n->remote_server);
     service_free(n->service);
     roster_free(n->roster);
     files_free(n->files);

@@ -57,6 +57,7 @@ struct node_params {
     uint32_t arcs, replicas;       /* the node fails if its swarm has other numbers; 0: any */
     enum node_begin begin;
     const struct ticket *join;           /* copied. NODE_START: NULL, or of the swarm that it is to be of */
+    uint32_t remote_max;                 /* connections of remote clients; 0: REMOTE_CONNS_MAX */
     uint32_t clients_max, strangers_max; /* connections: of local programs, of nobody known yet; 0: as usual */
     struct node_tuning tuning;
     /* NODE_JOIN: the disk holds all of a member, which has promised nothing yet. An error ends the node. May be NULL.

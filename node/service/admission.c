@@ -46,7 +46,8 @@ int stream_admit(struct channel *channel, const struct client_message *m, char *
     if (s->charges[RESOURCE_REQUESTS] > 0) {
         return 0; /* it was admitted before it was deferred */
     }
-    bool reserved = operation_is_keepers(op) && c->account.used[RESOURCE_REQUESTS] < OPERATOR_REQUESTS &&
+    bool reserved = may_use_reserve(op, c->params.principal) &&
+                    c->account.used[RESOURCE_REQUESTS] < OPERATOR_REQUESTS &&
                     account_check(&c->account, RESOURCE_REQUESTS, 1) != ACCOUNT_OVER_PRINCIPAL;
     size_t body = c->multiplexed && op->input ? MULTIPLEX_INITIAL_CREDIT : 0;
     int rc = reserved ? 0 : check(c, RESOURCE_REQUESTS, 1, why, why_size);

@@ -265,7 +265,6 @@ static void commit_release(struct service_request *r) {
 
 static const struct operation operations[] = {{.asked = CLIENT_COMMIT,
                                                .name = "txn",
-                                               .right = RIGHT_READ | RIGHT_WRITE,
                                                .begin = commit_begin,
                                                .input = commit_input,
                                                .held = commit_held,

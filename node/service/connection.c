@@ -118,7 +118,7 @@ int connection_new(const struct connection_params *params, struct connection **r
     c->params = *params;
     c->plain.connection = c;
     client_reader_init(&c->reader);
-    channel_init(&c->plain.channel, params->service, &events, params->principal);
+    channel_init(&c->plain.channel, params->service, &events, params->principal, params->caller);
     c->plain.channel.crowded = params->crowded;
     c->clients = c->plain.channel.clients;
     c->account = (struct account){.principal = &params->principal->usage, .node = &c->clients->usage};

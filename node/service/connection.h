@@ -25,6 +25,7 @@ struct connection_transport {
 struct connection_params {
     struct service *service;
     struct principal *principal; /* must outlive the connection */
+    const char *caller;          /* likewise; its name in audit events */
     const struct connection_transport *transport;
     void *ctx;
     bool crowded;          /* it has one of the operator's slots, and any other request closes it */

@@ -20,6 +20,11 @@ static struct version version_of(const uint8_t bytes[VERSION_SIZE]) {
     return v;
 }
 
+/* Deduplication would reveal whether a file that the client may not read has the same content. */
+static bool hides_deduplication(const struct service_request *r) {
+    return rights_have_prefixes(&r->channel->principal->rights);
+}
+
 /* ---- put -------------------------------------------------------------------------------------------------------- */
 
 static void put_more(void *ctx) {
@@ -42,6 +47,7 @@ static void put_begin(struct service_request *r, const struct client_message *m)
                                  .size_hint = m->u.put.size,
                                  .attributes = m->u.put.attributes,
                                  .fence = m->u.put.fence,
+                                 .hides_deduplication = hides_deduplication(r),
                                  .more = put_more,
                                  .done = put_stored,
                                  .ctx = r};
@@ -174,6 +180,7 @@ static void copy_begin(struct service_request *r, const struct client_message *m
                                                              .name_size = m->u.copy.to.size,
                                                              .condition = (enum name_condition)m->u.copy.condition,
                                                              .fence = m->u.copy.fence,
+                                                             .hides_deduplication = hides_deduplication(r),
                                                              .done = changed,
                                                              .ctx = r});
     files_compose_names(c, m->u.copy.from.bytes, m->u.copy.from.size);
@@ -188,6 +195,7 @@ static void compose_begin(struct service_request *r, const struct client_message
                                                              .condition = (enum name_condition)m->u.put.condition,
                                                              .match = version_of(m->u.put.match),
                                                              .attributes = m->u.put.attributes,
+                                                             .hides_deduplication = hides_deduplication(r),
                                                              .done = changed,
                                                              .ctx = r});
 }
@@ -235,21 +243,61 @@ static void listed(void *ctx, const struct files_result *result, const struct fi
     free(rows);
 }
 
-static void ls_begin(struct service_request *r, const struct client_message *m) {
-    bool with_times = m->kind == CLIENT_LS_TIMES;
-    if (with_times && !request_needs(r, FEATURE_PAST_TIMES)) {
-        return;
-    }
-    files_list(r->node->files, &(const struct files_list_params){.prefix = m->u.ls.prefix.bytes,
-                                                                 .prefix_size = m->u.ls.prefix.size,
+static void list_page(struct service_request *r, const struct client_message *m, struct client_text prefix,
+                      files_list_cb *done) {
+    files_list(r->node->files, &(const struct files_list_params){.prefix = prefix.bytes,
+                                                                 .prefix_size = prefix.size,
                                                                  .after = m->u.ls.after.bytes,
                                                                  .after_size = m->u.ls.after.size,
                                                                  .past = m->u.ls.past,
-                                                                 .with_times = with_times,
+                                                                 .with_times = m->kind == CLIENT_LS_TIMES,
                                                                  .after_version = version_of(m->u.ls.after_version),
                                                                  .limit = m->u.ls.limit,
-                                                                 .done = listed,
+                                                                 .done = done,
                                                                  .ctx = r});
+}
+
+/* A listing that the client's rights cover only in part. Its prefixes are sorted and disjoint, so a page comes from
+ * the first of them that has names after the cursor. */
+struct partial_listing {
+    struct client_message request; /* its texts are the copies below */
+    char prefix[CLIENT_NAME_MAX], after[CLIENT_NAME_MAX];
+    struct access_prefix at; /* in the principal's rights, and so valid while the request has a channel */
+};
+
+static void part_listed(void *ctx, const struct files_result *result, const struct files_entry *entries, uint32_t count,
+                        bool more) {
+    struct service_request *r = ctx;
+    struct partial_listing *l = r->work;
+    const struct client_message *m = &l->request;
+    bool next = !result->status && !more && r->channel &&
+                rights_next_listed(&r->channel->principal->rights, m->u.ls.prefix, m->u.ls.after, &l->at);
+    if (next && count == 0) {
+        list_page(r, m, (struct client_text){l->at.bytes, l->at.size}, part_listed);
+        return;
+    }
+    free(l);
+    listed(r, result, entries, count, more || next);
+}
+
+static void ls_begin(struct service_request *r, const struct client_message *m) {
+    if (m->kind == CLIENT_LS_TIMES && !request_needs(r, FEATURE_PAST_TIMES)) {
+        return;
+    }
+    if (access_covers(&r->channel->principal->rights, m->u.ls.prefix.bytes, m->u.ls.prefix.size)) {
+        list_page(r, m, m->u.ls.prefix, listed);
+        return;
+    }
+    struct partial_listing *l = r->work = calloc(1, sizeof(*l));
+    CHECK(l);
+    l->request = *m;
+    l->request.u.ls.prefix.bytes = memcpy(l->prefix, m->u.ls.prefix.bytes, m->u.ls.prefix.size);
+    l->request.u.ls.after.bytes = memcpy(l->after, m->u.ls.after.bytes, m->u.ls.after.size);
+    part_listed(r, &(const struct files_result){0}, NULL, 0, false);
+}
+
+static void ls_release(struct service_request *r) {
+    free(r->work);
 }
 
 static void found(void *ctx, const struct files_stat *stat) {
@@ -283,24 +331,33 @@ static void stat_begin(struct service_request *r, const struct client_message *m
 
 /* ---- buckets ---------------------------------------------------------------------------------------------------- */
 
+/* The counts of a bucket that the client may read only in part would include other clients' files, so they stay 0. */
 static void buckets_found(void *ctx, const struct files_result *result, const struct files_bucket *buckets,
                           uint32_t count, bool more) {
+    struct service_request *r = ctx;
     struct client_bucket *rows = calloc(count ? count : 1, sizeof(*rows));
+    uint32_t visible = 0;
     CHECK(rows);
-    for (uint32_t i = 0; i < count; i++) {
-        const struct bucket_count *c = &buckets[i].count;
-        rows[i] = (struct client_bucket){.name = client_text_of(buckets[i].name),
-                                         .settings = buckets[i].settings,
-                                         .names = c->names,
-                                         .bytes = c->bytes,
-                                         .past = c->past,
-                                         .past_bytes = c->past_bytes};
+    for (uint32_t i = 0; i < count && r->channel; i++) {
+        const struct client_text name = client_text_of(buckets[i].name);
+        enum bucket_coverage coverage = rights_cover_bucket(&r->channel->principal->rights, name);
+        const struct bucket_count c = coverage == BUCKET_COVERED ? buckets[i].count : (struct bucket_count){0};
+        rows[visible] = (struct client_bucket){.name = name,
+                                               .settings = buckets[i].settings,
+                                               .names = c.names,
+                                               .bytes = c.bytes,
+                                               .past = c.past,
+                                               .past_bytes = c.past_bytes};
+        visible += coverage != BUCKET_HIDDEN;
     }
     if (result->status) {
-        request_result(ctx, result);
+        request_result(r, result);
+    } else if (visible == 0 && count > 0 && more && r->channel) {
+        const char *last = buckets[count - 1].name;
+        files_buckets(r->node->files, last, strlen(last), CLIENT_LIST_MAX, buckets_found, r);
     } else {
-        request_reply_rows(ctx, &(struct client_message){.kind = CLIENT_BUCKETS_REPLY, .u.list.more = more}, rows,
-                           count);
+        request_reply_rows(r, &(struct client_message){.kind = CLIENT_BUCKETS_REPLY, .u.list.more = more}, rows,
+                           visible);
     }
     free(rows);
 }
@@ -322,33 +379,30 @@ static void bucket_set_begin(struct service_request *r, const struct client_mess
 static const struct operation operations[] = {
     {.asked = CLIENT_PUT,
      .name = "put",
-     .right = RIGHT_WRITE,
      .begin = put_begin,
      .input = put_input,
      .held = put_held,
      .abandon = put_abandon},
     {.asked = CLIENT_GET,
      .name = "get",
-     .right = RIGHT_READ,
      .begin = get_begin,
      .pause = get_pause,
      .drained = get_drained,
      .abandon = get_abandon},
-    {.asked = CLIENT_RM, .name = "rm", .right = RIGHT_WRITE, .begin = rm_begin},
-    {.asked = CLIENT_GUARD, .name = "guard", .right = RIGHT_WRITE, .begin = guard_begin},
-    {.asked = CLIENT_COPY, .name = "cp", .right = RIGHT_READ | RIGHT_WRITE, .begin = copy_begin},
+    {.asked = CLIENT_RM, .name = "rm", .begin = rm_begin},
+    {.asked = CLIENT_GUARD, .name = "guard", .begin = guard_begin},
+    {.asked = CLIENT_COPY, .name = "cp", .begin = copy_begin},
     {.asked = CLIENT_COMPOSE,
      .name = "compose",
-     .right = RIGHT_READ | RIGHT_WRITE,
      .begin = compose_begin,
      .input = compose_input,
      .held = compose_held,
      .abandon = compose_abandon},
-    {.asked = CLIENT_LS, .name = "ls", .right = RIGHT_READ, .begin = ls_begin},
-    {.asked = CLIENT_LS_TIMES, .name = "ls", .right = RIGHT_READ, .begin = ls_begin},
-    {.asked = CLIENT_STAT, .name = "stat", .right = RIGHT_READ, .begin = stat_begin},
-    {.asked = CLIENT_RESTORE, .name = "undo", .right = RIGHT_WRITE, .begin = restore_begin},
-    {.asked = CLIENT_BUCKETS, .name = "bucket ls", .right = RIGHT_READ, .begin = buckets_begin},
-    {.asked = CLIENT_BUCKET_SET, .name = "bucket set", .right = RIGHT_WRITE, .begin = bucket_set_begin},
+    {.asked = CLIENT_LS, .name = "ls", .begin = ls_begin, .release = ls_release},
+    {.asked = CLIENT_LS_TIMES, .name = "ls", .begin = ls_begin, .release = ls_release},
+    {.asked = CLIENT_STAT, .name = "stat", .begin = stat_begin},
+    {.asked = CLIENT_RESTORE, .name = "undo", .begin = restore_begin},
+    {.asked = CLIENT_BUCKETS, .name = "bucket ls", .begin = buckets_begin},
+    {.asked = CLIENT_BUCKET_SET, .name = "bucket set", .begin = bucket_set_begin},
 };
 const struct family files_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -1,6 +1,8 @@
 #include "node/service/local.h"
 
 #include <bsd/sys/queue.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "crypto/check.h"
@@ -19,6 +21,7 @@ struct local_conn {
     struct local_server *server;
     struct net_conn *net;
     TAILQ_ENTRY(local_conn) link;
+    char caller[32];
     bool paused;        /* it is not read */
     bool closing;       /* net_close was called */
     bool waiting;       /* for a slot: it is in the server's `waiting`, and is not read */
@@ -151,6 +154,7 @@ static void conn_admit(struct local_conn *c, uint64_t now_ms) {
     c->active_ms = now_ms;
     const struct connection_params params = {.service = s->service,
                                              .principal = &s->owner,
+                                             .caller = c->caller,
                                              .transport = &transport,
                                              .ctx = c,
                                              .crowded = s->open >= ordinary_slots(s),
@@ -188,6 +192,7 @@ void local_server_accepted(struct local_server *s, struct net_conn *net) {
     }
     c->server = s;
     c->net = net;
+    (void)snprintf(c->caller, sizeof(c->caller), "local uid %" PRIu32, net_peer_uid(net));
     c->active_ms = clock_now_ms(s->clock);
     c->waiting = c->paused = true;
     TAILQ_INSERT_TAIL(&s->waiting, c, link);
@@ -206,8 +211,8 @@ int local_server_new(struct service *service, const struct clock *clock, uint32_
     }
     s->service = service;
     s->clock = clock;
-    s->owner.rights = RIGHT_ALL;
-    s->timers = service_timers(service);
+    s->owner.rights.access = ACCESS_ADMIN;
+    s->timers = service_node(service)->timers;
     s->admit_timer.fire = admit_timer_fire;
     s->conns_max = conns_max > 0 ? conns_max : LOCAL_CONNS_MAX;
     TAILQ_INIT(&s->conns);

@@ -1,16 +1,16 @@
-/* An operation is a row: what is asked, which right it needs, and what is done. A family has its rows in one file, and
- * its line in service.c. */
+/* An operation is a table row with the callbacks for one request kind. A family has its rows in one file, and its line
+ * in service.c. The rights that each kind needs are in rights.c. */
 #ifndef SHOAL_OPERATION_INTERNAL_H
 #define SHOAL_OPERATION_INTERNAL_H
 
 #include <bsd/sys/queue.h>
 
 #include "node/service/clients_internal.h"
+#include "node/service/rights_internal.h"
 
 struct operation {
     enum client_kind asked;
     const char *name; /* for people */
-    unsigned right;
     /* Answers, now or later, and ends the request once. */
     void (*begin)(struct service_request *r, const struct client_message *m);
     /* A part of the stream that comes with the question, up to and with END. NULL: it has none. */
@@ -26,16 +26,16 @@ struct operation {
     void (*release)(struct service_request *r);
 };
 
-/* It finds a place when nobody else does. */
-static inline bool operation_is_keepers(const struct operation *o) {
-    return (o->right & (RIGHT_WATCH | RIGHT_MANAGE)) != 0;
+/* The last connection slots and request slots are reserved for operators. */
+static inline bool may_use_reserve(const struct operation *o, const struct principal *p) {
+    return p->rights.access == ACCESS_ADMIN && rights_is_operational(o->asked);
 }
 
 struct family {
     const struct operation *operations;
     size_t count;
 };
-extern const struct family files_family, spaces_family, commit_family, swarm_family, versions_family;
+extern const struct family files_family, spaces_family, commit_family, swarm_family, versions_family, access_family;
 /* Returns NULL for a kind that is not a request. */
 const struct operation *service_operation(enum client_kind asked);
 
@@ -53,6 +53,9 @@ struct service_request {
     void *work;              /* the operation's */
     struct requests *all;    /* under way, this one among them */
     struct channel *channel; /* NULL: it is gone, and answers are dropped */
+    bool checks_body;        /* `body` collects the body for the rights check */
+    struct buf body;
+    char *audit_event; /* NULL: it is not an administrative change */
     TAILQ_ENTRY(service_request) link;
 };
 
@@ -72,10 +75,19 @@ void request_reply(struct service_request *r, const struct client_message *m);
 void request_reply_rows(struct service_request *r, const struct client_message *m, const void *rows, uint32_t count);
 void request_result(struct service_request *r, const struct files_result *result);
 void request_refuse(struct service_request *r, int status, const char *why);
+/* For requests that the root group decides. */
+void request_refuse_root(struct service_request *r, int status);
+void request_reply_ticket(void *request, int status, const char *ticket);
+/* Frees the request without calling its operation. */
+void request_free(struct service_request *r);
 /* The gate of a feature that users request. If the feature is off, this refuses the request with the nodes to upgrade,
  * and returns false. */
 bool request_needs(struct service_request *r, enum feature feature);
 /* Before there is a request; a may be NULL. */
 void channel_refuse(struct channel *a, const char *name, int status, const char *why);
+
+/* audit.c: logs the request if it is an administrative change, and then its failure. */
+void audit_begin(struct service_request *r, const struct client_message *m);
+void audit_end(const struct service_request *r);
 
 #endif

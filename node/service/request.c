@@ -20,7 +20,8 @@ static void answer(struct channel *a, const struct client_message *m, const void
 int request_new(struct requests *all, const struct service_params *node, const struct operation *operation,
                 struct channel *a, struct service_request **ret_request) {
     bool counts = operation->asked != CLIENT_WATCH;
-    if (counts && all->count >= SERVICE_REQUESTS_MAX - (operation_is_keepers(operation) ? 0 : SERVICE_REQUESTS_KEPT)) {
+    if (counts &&
+        all->count >= SERVICE_REQUESTS_MAX - (may_use_reserve(operation, a->principal) ? 0 : SERVICE_REQUESTS_KEPT)) {
         return ERR_BUSY;
     }
     struct service_request *r = calloc(1, sizeof(*r));
@@ -33,6 +34,7 @@ int request_new(struct requests *all, const struct service_params *node, const s
                                   .began_us = clock_exact_us(node->clock),
                                   .all = all,
                                   .channel = a};
+    buf_init(&r->body, RIGHTS_BODY_MAX);
     TAILQ_INSERT_TAIL(&all->list, r, link);
     all->count += counts;
     node->metrics->operations_waiting++;
@@ -69,14 +71,21 @@ static void count(const struct service_request *r) {
     durations_add(&m->operation_duration[asked], clock_exact_us(r->node->clock) - r->began_us);
 }
 
+void request_free(struct service_request *r) {
+    r->magic = 0;
+    buf_release(&r->body);
+    free(r->audit_event);
+    free(r);
+}
+
 void request_end(struct service_request *r) {
     CHECK(r->magic == REQUEST_MAGIC);
     struct channel *a = r->channel;
     count(r);
     TAILQ_REMOVE(&r->all->list, r, link);
     r->all->count -= r->operation->asked != CLIENT_WATCH;
-    r->magic = 0;
-    free(r);
+    audit_end(r);
+    request_free(r);
     if (a) {
         a->request = NULL;
         clients_leave(a); /* what is left of its stream is read, to be thrown away */
@@ -124,6 +133,30 @@ void request_refuse(struct service_request *r, int status, const char *why) {
     r->status = status;
     request_end(r);
     channel_refuse(a, name, status, why);
+}
+
+void request_refuse_root(struct service_request *r, int status) {
+    switch (status) {
+    case ERR_UNAVAILABLE:
+    case ERR_TIMEOUT:
+        request_refuse(r, status,
+                       "no quorum of the root group responded before the timeout; check with 'shoal status' that "
+                       "enough nodes are running");
+        return;
+    case ERR_BUSY:
+        request_refuse(r, status, "the node is overloaded; retry later");
+        return;
+    default:
+        request_refuse(r, status, err_text(status));
+    }
+}
+
+void request_reply_ticket(void *request, int status, const char *ticket) {
+    if (status) {
+        request_refuse_root(request, status);
+    } else {
+        request_reply(request, &(struct client_message){.kind = CLIENT_TEXT, .u.text = client_text_of(ticket)});
+    }
 }
 
 bool request_needs(struct service_request *r, enum feature feature) {

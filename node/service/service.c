@@ -2,13 +2,14 @@
 #include "node/service/service.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/service/operation_internal.h"
 
-static const struct family *const families[] = {&files_family, &spaces_family, &commit_family, &swarm_family,
-                                                &versions_family};
+static const struct family *const families[] = {&files_family, &spaces_family,   &commit_family,
+                                                &swarm_family, &versions_family, &access_family};
 
 struct service {
     struct service_params params;
@@ -29,12 +30,21 @@ const struct operation *service_operation(enum client_kind asked) {
 
 /* ---- questions -------------------------------------------------------------------------------------------------- */
 
+static void log_denial(const struct channel *a, const struct operation *op, const char *why) {
+    log_event(a->service->params.log, LOG_CLIENT, NULL, "%s: %s: %.*s", a->caller, op->name, (int)strcspn(why, ";"),
+              why);
+}
+
 static void begin(struct channel *a, const struct operation *op, const struct client_message *m) {
     struct service *s = a->service;
-    bool displaced = a->crowded && !operation_is_keepers(op);
+    bool displaced = a->crowded && !may_use_reserve(op, a->principal);
     struct service_request *r = NULL;
     char why[CLIENT_MESSAGE_MAX] = "";
-    int rc = (op->right & ~a->principal->rights) != 0 ? ERR_AUTH : displaced ? ERR_BUSY : 0;
+    int rc = rights_check(&a->principal->rights, m, why);
+    if (rc) {
+        log_denial(a, op, why);
+    }
+    rc = rc ? rc : displaced ? ERR_BUSY : 0;
     rc = rc ? rc : a->events->admit(a, m, why, sizeof(why));
     rc = rc ? rc : request_new(&s->requests, &s->params, op, a, &r);
     a->streams = op->input != NULL;
@@ -49,7 +59,34 @@ static void begin(struct channel *a, const struct operation *op, const struct cl
     if (a->streams) {
         clients_enter(a);
     }
+    r->checks_body = rights_need_body(&a->principal->rights, m->kind);
+    audit_begin(r, m);
     op->begin(r, m);
+}
+
+/* Holds the body back from the operation until it is complete and has passed the rights check. */
+static void check_input(struct service_request *r, const struct client_message *m) {
+    const struct operation *op = r->operation;
+    char why[CLIENT_MESSAGE_MAX] = "the request is too large: the limit is 1 MiB";
+    if (m->kind == CLIENT_DATA) {
+        buf_append(&r->body, m->u.data.bytes, m->u.data.size);
+        return;
+    }
+    const struct space_bytes body = {r->body.bytes, r->body.size};
+    int rc = r->body.error ? ERR_TOO_LARGE : rights_check_body(&r->channel->principal->rights, op->asked, body, why);
+    if (rc == ERR_DENIED) {
+        log_denial(r->channel, op, why);
+    }
+    if (rc) {
+        op->abandon(r);
+        request_refuse(r, rc, why);
+        return;
+    }
+    if (body.size > 0) {
+        op->input(r, &(const struct client_message){.kind = CLIENT_DATA, .u.data = {body.bytes, body.size}});
+    }
+    buf_release(&r->body);
+    op->input(r, m);
 }
 
 int channel_receive(struct channel *a, const struct client_message *m) {
@@ -62,7 +99,7 @@ int channel_receive(struct channel *a, const struct client_message *m) {
             clients_leave(a);
         }
         if (a->request) {
-            a->request->operation->input(a->request, m);
+            (a->request->checks_body ? check_input : a->request->operation->input)(a->request, m);
         }
         return 0;
     }
@@ -86,12 +123,13 @@ int channel_receive(struct channel *a, const struct client_message *m) {
 
 void channel_read_done(struct channel *a, size_t kept) {
     const struct service_request *r = a->request;
-    clients_heard(a, kept + (a->streams && r ? r->operation->held(r) : 0));
+    clients_heard(a, kept + (a->streams && r ? r->body.size + r->operation->held(r) : 0));
 }
 
 void channel_init(struct channel *a, struct service *s, const struct channel_events *events,
-                  struct principal *principal) {
-    *a = (struct channel){.service = s, .events = events, .principal = principal, .clients = &s->clients};
+                  struct principal *principal, const char *caller) {
+    *a = (struct channel){
+        .service = s, .events = events, .principal = principal, .caller = caller, .clients = &s->clients};
     clients_flow(a);
 }
 
@@ -132,8 +170,8 @@ static void give_up(struct channel *a) {
                    "timeout: the client sent no data for too long; nothing was stored, so retry the upload");
 }
 
-struct timers *service_timers(const struct service *s) {
-    return s->params.timers;
+const struct service_params *service_node(const struct service *s) {
+    return &s->params;
 }
 
 void service_stored(void *service) {
@@ -171,7 +209,7 @@ void service_free(struct service *s) {
             if (r->operation->release) {
                 r->operation->release(r);
             }
-            free(r);
+            request_free(r);
         }
         clients_release(&s->clients);
         free(s);

@@ -25,20 +25,13 @@
 #define SERVICE_BODY_BYTES_MAX ((size_t)32 * 1024 * 1024)
 #define SERVICE_UNSENT_BYTES_MAX ((size_t)16 * 1024 * 1024)
 
-enum service_right {
-    RIGHT_READ = 1,   /* what is stored */
-    RIGHT_WRITE = 2,  /* to store and remove */
-    RIGHT_WATCH = 4,  /* how the swarm is */
-    RIGHT_MANAGE = 8, /* who belongs to it */
-    RIGHT_ALL = 15
-};
-
 #define PRINCIPAL_ID_SIZE 32
 
 /* An authenticated client, shared by all its connections. The transport owns it, and zeroes the last two fields. */
 struct principal {
     uint8_t id[PRINCIPAL_ID_SIZE]; /* the same on all nodes; zeros for the owner of the local socket */
-    unsigned rights;
+    bool remote;
+    struct access_rights rights;
     struct usage usage; /* the transport sets the limits */
     uint32_t watching;  /* connections that have watches */
     LIST_HEAD(, connection) connections;
@@ -68,6 +61,7 @@ struct channel { /* embedded in its carrier */
     struct service *service;
     const struct channel_events *events;
     struct principal *principal;
+    const char *caller;              /* its name in audit events */
     struct service_request *request; /* NULL: it may begin one */
     bool streams;                    /* more of the request's body is to come */
     bool skips_stream;               /* its last request was unknown, and may have a body */
@@ -78,7 +72,7 @@ struct channel { /* embedded in its carrier */
 };
 
 void channel_init(struct channel *c, struct service *s, const struct channel_events *events,
-                  struct principal *principal);
+                  struct principal *principal, const char *caller);
 /* Takes a request, or a part of its body. ERR_PROTOCOL: the message is out of place. */
 int channel_receive(struct channel *c, const struct client_message *m);
 /* All messages of one read have been passed. kept: the buffered bytes of an incomplete message. */
@@ -99,6 +93,7 @@ struct service_params {
     struct timers *timers;
     struct service_tuning tuning;
     struct metrics *metrics;
+    struct log *log;
     void (*measure)(void *ctx); /* fills in the metrics that are not counted as it happens */
     void *ctx;
     struct chunks *chunks;
@@ -111,7 +106,7 @@ struct service_params {
 int service_new(const struct service_params *params, struct service **ret_service); /* ERR_NOMEM */
 /* Operations under way are forgotten: what they call back must not come any more. NULL is fine. */
 void service_free(struct service *s);
-struct timers *service_timers(const struct service *s); /* the node's, for transports */
-void service_stored(void *service);                     /* puts have less to store */
+const struct service_params *service_node(const struct service *s); /* for transports */
+void service_stored(void *service);                                 /* puts have less to store */
 
 #endif

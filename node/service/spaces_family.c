@@ -194,20 +194,25 @@ static void watch_abandon(struct service_request *r) {
 /* ---- all of them ------------------------------------------------------------------------------------------------- */
 
 static void listed(void *ctx, int status, const struct space_entry *entries, uint32_t count, bool more) {
-    const struct service_request *r = ctx;
+    struct service_request *r = ctx;
     struct client_space *rows = calloc(count + 1, sizeof(*rows));
+    uint32_t visible = 0;
     CHECK(rows);
-    for (uint32_t i = 0; i < count; i++) {
-        rows[i].name = (struct space_text){entries[i].name, entries[i].name_size};
-        rows[i].state = entries[i].state;
-        space_id_of(rows[i].name, &rows[i].id);
-        rows[i].watchers = spaces_watchers(r->node->spaces, &rows[i].id);
+    for (uint32_t i = 0; i < count && r->channel; i++) {
+        struct client_space *row = &rows[visible];
+        row->name = (struct space_text){entries[i].name, entries[i].name_size};
+        row->state = entries[i].state;
+        space_id_of(row->name, &row->id);
+        row->watchers = spaces_watchers(r->node->spaces, &row->id);
+        visible += rights_cover_space(&r->channel->principal->rights, row->name);
     }
     if (status) {
-        refuse(ctx, status);
+        refuse(r, status);
+    } else if (visible == 0 && count > 0 && more && r->channel) {
+        spaces_list(r->node->spaces, &rows[0].id, CLIENT_LIST_MAX, listed, r); /* the last hidden space */
     } else {
-        request_reply_rows(ctx, &(struct client_message){.kind = CLIENT_SPACES_REPLY, .u.list.more = more}, rows,
-                           count);
+        request_reply_rows(r, &(struct client_message){.kind = CLIENT_SPACES_REPLY, .u.list.more = more}, rows,
+                           visible);
     }
     free(rows);
 }
@@ -219,22 +224,20 @@ static void spaces_begin(struct service_request *r, const struct client_message 
 static const struct operation operations[] = {
     {.asked = CLIENT_TRANSACT,
      .name = "txn",
-     .right = RIGHT_READ | RIGHT_WRITE,
      .begin = transact_begin,
      .input = transact_input,
      .held = transact_held,
      .body_max = (size_t)SPACE_TXN_MAX,
      .abandon = transact_abandon},
-    {.asked = CLIENT_KEYS, .name = "kv", .right = RIGHT_READ, .begin = keys_begin},
+    {.asked = CLIENT_KEYS, .name = "kv", .begin = keys_begin},
     {.asked = CLIENT_WATCH,
      .name = "watch",
-     .right = RIGHT_READ,
      .begin = watch_begin,
      .pause = watch_pause,
      .drained = watch_drained,
      .abandon = watch_abandon},
-    {.asked = CLIENT_RENEW, .name = "renew", .right = RIGHT_WRITE, .begin = renew_begin},
-    {.asked = CLIENT_SPACE_SET, .name = "space set", .right = RIGHT_WRITE, .begin = set_begin},
-    {.asked = CLIENT_SPACES, .name = "space ls", .right = RIGHT_READ, .begin = spaces_begin},
+    {.asked = CLIENT_RENEW, .name = "renew", .begin = renew_begin},
+    {.asked = CLIENT_SPACE_SET, .name = "space set", .begin = set_begin},
+    {.asked = CLIENT_SPACES, .name = "space ls", .begin = spaces_begin},
 };
 const struct family spaces_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -274,7 +274,7 @@ static int stream_open(struct connection *c, const struct client_message *m) {
                                  .credit = MULTIPLEX_INITIAL_CREDIT,
                                  .body_max = op ? op->body_max : 0};
     buf_init(&s->request, FRAME_PREFIX_SIZE + FRAME_MAX);
-    channel_init(&s->channel, c->params.service, &events, c->params.principal);
+    channel_init(&s->channel, c->params.service, &events, c->params.principal, c->params.caller);
     s->channel.crowded = c->params.crowded;
     HASH_ADD(hh, c->streams, id, sizeof(s->id), s);
     bool reads_page = op && responds_with_page(op);

@@ -88,45 +88,24 @@ static void scrub_begin(struct service_request *r, const struct client_message *
     }
 }
 
-/* Of what the root group decides. */
-static void root_refuse(struct service_request *r, int status) {
-    switch (status) {
-    case ERR_UNAVAILABLE:
-    case ERR_TIMEOUT:
-        request_refuse(r, status,
-                       "no quorum of the root group responded before the timeout; check with 'shoal status' that "
-                       "enough nodes are running");
-        return;
-    case ERR_BUSY:
-        request_refuse(r, status, "the node is overloaded; retry later");
-        return;
-    default:
-        request_refuse(r, status, err_text(status));
-    }
-}
-
-static void invited(void *ctx, int status, const char *ticket) {
-    if (status) {
-        root_refuse(ctx, status);
-    } else {
-        request_reply(ctx, &(struct client_message){.kind = CLIENT_TEXT, .u.text = client_text_of(ticket)});
-    }
-}
-
 static void invite_begin(struct service_request *r, const struct client_message *m) {
     if (m->u.invite.expires_ms == 0 || m->u.invite.uses == 0) {
         request_refuse(r, ERR_INVALID, "a ticket needs a lifetime above zero and at least one use");
     } else {
-        roster_invite(r->node->roster, m->u.invite.expires_ms, m->u.invite.uses, invited, r);
+        const struct invitation invitation = {
+            .lasts_ms = m->u.invite.expires_ms, .uses = m->u.invite.uses, .creator = r->channel->principal->id};
+        roster_invite(r->node->roster, &invitation, request_reply_ticket, r);
     }
 }
 
 static void tickets_listed(void *ctx, int status, const struct client_ticket *tickets, uint32_t count, bool more) {
     if (status) {
-        root_refuse(ctx, status);
+        request_refuse_root(ctx, status);
     } else {
-        request_reply_rows(ctx, &(struct client_message){.kind = CLIENT_TICKETS_REPLY, .u.list.more = more}, tickets,
-                           count);
+        const struct service_request *r = ctx;
+        request_reply_rows(ctx,
+                           &(struct client_message){.kind = client_answer(r->operation->asked), .u.list.more = more},
+                           tickets, count);
     }
 }
 
@@ -137,7 +116,7 @@ static void tickets_begin(struct service_request *r, const struct client_message
 static void changed(void *ctx, int status, const char *message) {
     struct files_result result = {.status = status};
     if (status && message[0] == '\0') {
-        root_refuse(ctx, status);
+        request_refuse_root(ctx, status);
         return;
     }
     (void)snprintf(result.message, sizeof(result.message), "%s", message);
@@ -168,16 +147,17 @@ static void replicas_begin(struct service_request *r, const struct client_messag
 }
 
 static const struct operation operations[] = {
-    {.asked = CLIENT_STATUS, .name = "status", .right = RIGHT_WATCH, .begin = status_begin},
-    {.asked = CLIENT_STATUS_DETAILS, .name = "status_details", .right = RIGHT_WATCH, .begin = status_details_begin},
-    {.asked = CLIENT_VOUCH, .name = "vouch", .right = RIGHT_MANAGE, .begin = vouch_begin},
-    {.asked = CLIENT_PEERS, .name = "peers", .right = RIGHT_WATCH, .begin = peers_begin},
-    {.asked = CLIENT_METRICS, .name = "metrics", .right = RIGHT_WATCH, .begin = metrics_begin},
-    {.asked = CLIENT_SCRUB, .name = "scrub", .right = RIGHT_MANAGE, .begin = scrub_begin},
-    {.asked = CLIENT_INVITE, .name = "invite", .right = RIGHT_MANAGE, .begin = invite_begin},
-    {.asked = CLIENT_TICKETS, .name = "invite", .right = RIGHT_MANAGE, .begin = tickets_begin},
-    {.asked = CLIENT_REVOKE, .name = "invite", .right = RIGHT_MANAGE, .begin = revoke_begin},
-    {.asked = CLIENT_MEMBER, .name = "member", .right = RIGHT_MANAGE, .begin = member_begin},
-    {.asked = CLIENT_REPLICAS_SET, .name = "replicas", .right = RIGHT_MANAGE, .begin = replicas_begin},
+    {.asked = CLIENT_STATUS, .name = "status", .begin = status_begin},
+    {.asked = CLIENT_STATUS_DETAILS, .name = "status_details", .begin = status_details_begin},
+    {.asked = CLIENT_VOUCH, .name = "vouch", .begin = vouch_begin},
+    {.asked = CLIENT_PEERS, .name = "peers", .begin = peers_begin},
+    {.asked = CLIENT_METRICS, .name = "metrics", .begin = metrics_begin},
+    {.asked = CLIENT_SCRUB, .name = "scrub", .begin = scrub_begin},
+    {.asked = CLIENT_INVITE, .name = "invite", .begin = invite_begin},
+    {.asked = CLIENT_TICKETS, .name = "invite", .begin = tickets_begin},
+    {.asked = CLIENT_INVITES, .name = "invite", .begin = tickets_begin},
+    {.asked = CLIENT_REVOKE, .name = "invite", .begin = revoke_begin},
+    {.asked = CLIENT_MEMBER, .name = "member", .begin = member_begin},
+    {.asked = CLIENT_REPLICAS_SET, .name = "replicas", .begin = replicas_begin},
 };
 const struct family swarm_family = {operations, sizeof(operations) / sizeof(operations[0])};

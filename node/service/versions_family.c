@@ -38,7 +38,7 @@ static void upgrade_begin(struct service_request *r, const struct client_message
 }
 
 static const struct operation operations[] = {
-    {.asked = CLIENT_HELLO, .name = "hello", .right = RIGHT_WATCH, .begin = hello_begin},
-    {.asked = CLIENT_UPGRADE, .name = "upgrade", .right = RIGHT_MANAGE, .begin = upgrade_begin},
+    {.asked = CLIENT_HELLO, .name = "hello", .begin = hello_begin},
+    {.asked = CLIENT_UPGRADE, .name = "upgrade", .begin = upgrade_begin},
 };
 const struct family versions_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -78,7 +78,7 @@ static void add_hosts(struct roster *r, struct ticket *t) {
     }
 }
 
-void roster_invite(struct roster *r, uint64_t lasts_ms, uint32_t uses, roster_invited_cb *done, void *done_ctx) {
+void roster_invite(struct roster *r, const struct invitation *i, roster_invited_cb *done, void *done_ctx) {
     struct command command = {.kind = COMMAND_TICKET_ADD};
     struct ticket_call *c = call_new(r, done_ctx);
     struct ticket *t = &c->ticket;
@@ -96,8 +96,13 @@ void roster_invite(struct roster *r, uint64_t lasts_ms, uint32_t uses, roster_in
     memcpy(command.u.ticket.id, t->id, sizeof(command.u.ticket.id));
     ticket_key(t->secret, command.u.ticket.key);
     command.u.ticket.by = r->swarm.self;
-    command.u.ticket.lasts_ms = lasts_ms < INVITE_LASTS_MAX_MS ? lasts_ms : INVITE_LASTS_MAX_MS;
-    command.u.ticket.uses = uses < INVITE_USES_MAX ? uses : INVITE_USES_MAX;
+    command.u.ticket.lasts_ms = i->lasts_ms < INVITE_LASTS_MAX_MS ? i->lasts_ms : INVITE_LASTS_MAX_MS;
+    command.u.ticket.uses = i->uses < INVITE_USES_MAX ? i->uses : INVITE_USES_MAX;
+    memcpy(command.u.ticket.creator, i->creator, sizeof(command.u.ticket.creator));
+    if (i->grant) {
+        t->for_client = command.u.ticket.for_client = true;
+        command.u.ticket.grant = *i->grant;
+    }
     t->expires_ms = peers_wall_ms(r->params.peers, &sure) + command.u.ticket.lasts_ms; /* for people */
     groups_command(r->params.groups, GROUPS_ROOT, &command, ROSTER_ROOT_MS, ticket_made, c);
 }
@@ -120,6 +125,8 @@ static int read_tickets(struct roster *r, struct page_reader *page, struct clien
             memcpy(out->by_name, maker->name, sizeof(out->by_name));
         }
         memcpy(out->id, row.id, sizeof(out->id));
+        out->for_client = row.value.for_client;
+        out->grant = row.value.grant;
         out->expires_ms = row.value.made_ms + (row.value.lasts_ms < left ? row.value.lasts_ms : left);
         out->over = out->uses == 0 || out->expires_ms <= now;
     }

@@ -123,7 +123,13 @@ int roster_vouch(struct roster *r);
 /* Answers a CLIENT_PEERS: at most `max` of those behind node `after`; and whether there are more. */
 void roster_peers(const struct roster *r, uint32_t after, struct client_peer *rows, uint32_t max, uint32_t *ret_count,
                   bool *ret_more);
-void roster_invite(struct roster *r, uint64_t lasts_ms, uint32_t uses, roster_invited_cb *done, void *ctx);
+struct invitation {
+    uint64_t lasts_ms;
+    uint32_t uses;
+    const uint8_t *creator;           /* the key of the remote client that requests it, or zeros */
+    const struct access_grant *grant; /* NULL: a ticket for nodes */
+};
+void roster_invite(struct roster *r, const struct invitation *invitation, roster_invited_cb *done, void *ctx);
 /* Answers a CLIENT_TICKETS; revokes one. */
 void roster_tickets(struct roster *r, const struct client_message *m, roster_tickets_cb *done, void *ctx);
 void roster_revoke(struct roster *r, const uint8_t id[TICKET_ID_SIZE], roster_changed_cb *done, void *ctx);

@@ -25,6 +25,16 @@ static void conn_name_peer(struct net_conn *c) {
     }
 }
 
+uint32_t net_peer_uid(const struct net_conn *c) {
+    struct ucred peer;
+    socklen_t size = sizeof(peer);
+    uv_os_fd_t fd;
+    CHECK(c->kind == NET_LOCAL);
+    bool known = uv_fileno((const uv_handle_t *)&c->handle, &fd) == 0 &&
+                 getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0;
+    return known ? peer.uid : UINT32_MAX;
+}
+
 static bool net_is_full(const struct net *n, enum net_kind kind) {
     uint32_t half = n->locals_max / 2;
     uint32_t reserve = half < NET_LOCAL_RESERVE ? half : NET_LOCAL_RESERVE;

@@ -453,6 +453,11 @@ void net_close(struct net_conn *c) {
     flow_unhold(end_peer(c));
 }
 
+uint32_t net_peer_uid(const struct net_conn *c) {
+    (void)c;
+    return 0;
+}
+
 const char *net_peer_name(const struct net_conn *c) {
     return c->name;
 }

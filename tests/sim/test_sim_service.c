@@ -18,9 +18,8 @@ struct roster {
     void *ctx;
 };
 
-void roster_invite(struct roster *r, uint64_t lasts_ms, uint32_t uses, roster_invited_cb *done, void *ctx) {
-    (void)lasts_ms;
-    (void)uses;
+void roster_invite(struct roster *r, const struct invitation *invitation, roster_invited_cb *done, void *ctx) {
+    (void)invitation;
     *r = (struct roster){done, ctx};
 }
 
@@ -123,17 +122,17 @@ static void end_nothing(void *ctx, struct sim_host *h) {
     (void)h;
 }
 
-static void begin(struct fixture *f, unsigned rights) {
+static void begin(struct fixture *f, enum access_class access) {
     static const struct channel_events events = {
         .admit = admit_all, .respond = note_answer, .is_full = never_full, .read = ignore_read, .cut_off = note_end};
     const struct sim_program program = {.boot = boot_clock, .dead = end_nothing, .ctx = f};
-    *f = (struct fixture){.principal.rights = rights};
+    *f = (struct fixture){.principal.rights.access = access};
     f->sim = sim_new(&(const struct sim_options){.hosts = 1, .capacity_bytes = 1 << 20}, &program);
     sim_host_start(sim_host(f->sim, 1));
     const struct service_params params = {
         .clock = f->clock, .timers = &f->timers, .metrics = &f->metrics, .roster = &f->roster};
     assert_int_equal(service_new(&params, &f->service), 0);
-    channel_init(&f->channel, f->service, &events, &f->principal);
+    channel_init(&f->channel, f->service, &events, &f->principal, "test");
 }
 
 static void end(struct fixture *f) {
@@ -148,31 +147,19 @@ static int say(struct fixture *f, enum client_kind kind) {
 static void test_a_right_is_needed(void **state) {
     (void)state;
     struct fixture f;
-    begin(&f, RIGHT_READ);
+    begin(&f, ACCESS_READ);
     assert_int_equal(say(&f, CLIENT_INVITE), 0);
-    assert_int_equal(f.status, ERR_AUTH);
+    assert_int_equal(f.status, ERR_DENIED);
     assert_null(f.roster.invited);
-    end(&f);
-}
-
-static void test_what_is_copied_is_read(void **state) {
-    (void)state;
-    struct fixture f;
-    begin(&f, RIGHT_WRITE);
-    assert_int_equal(say(&f, CLIENT_COPY), 0);
-    assert_int_equal(f.status, ERR_AUTH);
-    f.status = 0;
-    assert_int_equal(say(&f, CLIENT_COMPOSE), 0);
-    assert_int_equal(f.status, ERR_AUTH);
     end(&f);
 }
 
 static void test_the_stream_of_a_refused_question_is_thrown_away(void **state) {
     (void)state;
     struct fixture f;
-    begin(&f, RIGHT_READ);
+    begin(&f, ACCESS_READ);
     assert_int_equal(say(&f, CLIENT_PUT), 0);
-    assert_int_equal(f.status, ERR_AUTH);
+    assert_int_equal(f.status, ERR_DENIED);
     assert_int_equal(say(&f, CLIENT_DATA), 0);
     assert_int_equal(say(&f, CLIENT_STATUS), ERR_PROTOCOL);
     assert_int_equal(say(&f, CLIENT_END), 0);
@@ -184,7 +171,7 @@ static void test_the_stream_of_a_refused_question_is_thrown_away(void **state) {
 static void test_the_last_places_are_for_whoever_looks_after_the_node(void **state) {
     (void)state;
     struct fixture f;
-    begin(&f, RIGHT_ALL);
+    begin(&f, ACCESS_ADMIN);
     f.channel.crowded = true;
     assert_int_equal(say(&f, CLIENT_INVITE), 0);
     f.roster.invited(f.roster.ctx, 0, "ticket");
@@ -199,7 +186,7 @@ static void test_the_last_places_are_for_whoever_looks_after_the_node(void **sta
 static void test_one_question_at_a_time(void **state) {
     (void)state;
     struct fixture f;
-    begin(&f, RIGHT_ALL);
+    begin(&f, ACCESS_ADMIN);
     assert_int_equal(say(&f, CLIENT_INVITE), 0);
     assert_int_equal(say(&f, CLIENT_INVITE), ERR_PROTOCOL);
     f.roster.invited(f.roster.ctx, 0, "ticket");
@@ -211,7 +198,7 @@ static void test_one_question_at_a_time(void **state) {
 static void test_answers_to_nobody_are_dropped(void **state) {
     (void)state;
     struct fixture f;
-    begin(&f, RIGHT_ALL);
+    begin(&f, ACCESS_ADMIN);
     assert_int_equal(say(&f, CLIENT_INVITE), 0);
     channel_close(&f.channel);
     f.roster.invited(f.roster.ctx, ERR_TIMEOUT, NULL);
@@ -223,7 +210,7 @@ static void test_answers_to_nobody_are_dropped(void **state) {
 static void test_askers_that_go_away_are_counted(void **state) {
     (void)state;
     struct fixture f;
-    begin(&f, RIGHT_ALL);
+    begin(&f, ACCESS_ADMIN);
     for (int i = 0; i < SERVICE_REQUESTS_MAX; i++) {
         assert_int_equal(say(&f, CLIENT_INVITE), 0);
         channel_close(&f.channel);
@@ -245,8 +232,9 @@ static void test_askers_that_go_away_are_counted(void **state) {
 static void test_requests_are_counted_by_their_result_and_timed(void **state) {
     (void)state;
     struct fixture f;
-    begin(&f, RIGHT_MANAGE);
-    assert_int_equal(say(&f, CLIENT_STATUS), 0); /* it has no right to */
+    begin(&f, ACCESS_READ);
+    assert_int_equal(say(&f, CLIENT_SCRUB), 0);
+    f.principal.rights.access = ACCESS_ADMIN;
     assert_int_equal(say(&f, CLIENT_INVITE), 0);
     assert_int_equal(f.metrics.operations_waiting, 1);
     sim_run_until(f.sim, SIM_SECOND);
@@ -254,7 +242,7 @@ static void test_requests_are_counted_by_their_result_and_timed(void **state) {
     assert_int_equal(say(&f, CLIENT_INVITE), 0);
     f.roster.invited(f.roster.ctx, ERR_BUSY, NULL);
     assert_int_equal(f.metrics.operations_waiting, 0);
-    assert_int_equal(f.metrics.operations[CLIENT_STATUS][metric_result(ERR_AUTH)], 1);
+    assert_int_equal(f.metrics.operations[CLIENT_SCRUB][metric_result(ERR_DENIED)], 1);
     assert_int_equal(f.metrics.operations[CLIENT_INVITE][metric_result(0)], 1);
     assert_int_equal(f.metrics.operations[CLIENT_INVITE][metric_result(ERR_BUSY)], 1);
     assert_int_equal(durations_count(&f.metrics.operation_duration[CLIENT_INVITE]), 2);
@@ -265,7 +253,7 @@ static void test_requests_are_counted_by_their_result_and_timed(void **state) {
 static void test_answers_are_no_questions(void **state) {
     (void)state;
     struct fixture f;
-    begin(&f, RIGHT_ALL);
+    begin(&f, ACCESS_ADMIN);
     for (int kind = 0; kind < CLIENT_KINDS; kind++) {
         if (client_answer((enum client_kind)kind) == CLIENT_NOTHING) {
             assert_int_equal(say(&f, (enum client_kind)kind), ERR_PROTOCOL);
@@ -278,7 +266,6 @@ static void test_answers_are_no_questions(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_right_is_needed),
-        cmocka_unit_test(test_what_is_copied_is_read),
         cmocka_unit_test(test_the_stream_of_a_refused_question_is_thrown_away),
         cmocka_unit_test(test_the_last_places_are_for_whoever_looks_after_the_node),
         cmocka_unit_test(test_one_question_at_a_time),

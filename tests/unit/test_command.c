@@ -179,6 +179,13 @@ static struct command client_sample(unsigned i) {
     return samples[i - CLIENT_SAMPLES_FROM];
 }
 
+static struct command other_sample(unsigned i) {
+    return i >= CLIENT_SAMPLES_FROM ? client_sample(i)
+           : i >= 26 && i < 32      ? txn_sample(i)
+           : i >= 22                ? space_sample(i)
+                                    : root_sample(i);
+}
+
 static struct command sample(unsigned i) {
     struct command c;
     switch (i) {
@@ -241,10 +248,7 @@ static struct command sample(unsigned i) {
                                                       .bytes_max = 3});
         break;
     default:
-        c = i >= CLIENT_SAMPLES_FROM ? client_sample(i)
-            : i >= 26 && i < 32      ? txn_sample(i)
-            : i >= 22                ? space_sample(i)
-                                     : root_sample(i);
+        c = other_sample(i);
         break;
     }
     c.client = i % 2 || c.kind == COMMAND_TXN_DECIDE ? UINT64_MAX : 0;

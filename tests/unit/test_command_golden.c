@@ -481,7 +481,7 @@ static void test_encodings_are_as_checked_in(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 75);
+    assert_int_equal(g.count, 82);
     assert_int_equal(g.faults, 0);
 }
 
@@ -489,7 +489,7 @@ static void test_commands_withstand_damage(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, damage);
-    assert_int_equal(g.count, 75);
+    assert_int_equal(g.count, 82);
 }
 
 int main(void) {

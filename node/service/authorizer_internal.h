@@ -1,0 +1,64 @@
+/* Decides which remote clients this node may serve, and for how long.
+ *
+ * Each new connection causes a linearizable read of the client's record, so a login through one node holds on all
+ * nodes at once, and the node stores nothing that could outlive a revocation. A read confirms the client for
+ * AUTHORIZER_LEASE_MS from the time when it was sent. While clients are connected, the node reads the revision of the
+ * last revocation twice a second. An unchanged revision confirms all of them, and a changed one makes the node read
+ * their records again. A node that cannot reach the root group therefore disconnects its remote clients. */
+#ifndef SHOAL_AUTHORIZER_INTERNAL_H
+#define SHOAL_AUTHORIZER_INTERNAL_H
+
+#define uthash_fatal(message) check_failed(message, __FILE__, __LINE__) /* out of memory */
+#include <uthash.h>
+
+#include "crypto/check.h"
+#include "node/service/service.h"
+
+#define AUTHORIZER_LEASE_MS 4500 /* leaves a margin for the timer within the promised 5 s */
+
+/* A client that has connections to this node. */
+struct authorized_client {
+    struct principal principal;
+    char name[ACCESS_NAME_SIZE];
+    uint64_t expires_ms;   /* since 1970; 0: never */
+    uint64_t revision;     /* the record existed at this revision */
+    uint64_t confirmed_ms; /* the record existed at some time after this one */
+    bool outdated;         /* the root group has reported another revision */
+    bool rereading;
+    int status; /* not 0: its connections are closing for this reason */
+    uint32_t count;
+    LIST_HEAD(, authorization) authorizations;
+    UT_hash_handle hh;
+};
+
+/* One connection's part. It is zeroed before authorizer_request. */
+struct authorization {
+    /* Called later with 0 when the client is admitted, and with an error when it is refused or loses its access. It
+     * must not call authorizer_cancel. */
+    void (*decided)(struct authorization *a, int status, const char *why);
+    struct authorized_client *client; /* NULL until it is admitted */
+    struct record_read *read;
+    LIST_ENTRY(authorization) link;
+};
+
+struct authorizer {
+    const struct service_params *node;
+    struct authorized_client *clients; /* by key */
+    LIST_HEAD(, record_read) reads;
+    uint32_t requests, rereads; /* in progress */
+    uint64_t polled_ms;
+    struct timer timer;
+};
+
+void authorizer_init(struct authorizer *z, const struct service_params *node);
+/* All authorizations must have been cancelled, and the roster must make no more callbacks. */
+void authorizer_release(struct authorizer *z);
+
+/* Logs the client in if the hello has a ticket, and reads its record. Needs FEATURE_REMOTE_CLIENTS. */
+void authorizer_request(struct authorizer *z, const struct access_hello *hello, struct authorization *a);
+/* Ends the authorization in any state. The principal's connection must have been freed. */
+void authorizer_cancel(struct authorizer *z, struct authorization *a);
+/* Disconnects the client if its lease has ended. A node that was suspended may receive bytes before its timers run. */
+void authorizer_enforce(struct authorizer *z, struct authorized_client *client);
+
+#endif

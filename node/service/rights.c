@@ -1,0 +1,286 @@
+#include "node/service/rights_internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+
+#define SHOWN_NAME_MAX 200
+
+/* One check in progress. The functions below return false after writing the reason. */
+struct rights_check {
+    const struct access_rights *rights;
+    char *why;
+    bool malformed;
+};
+
+static bool deny_name(struct rights_check *c, const char *name, size_t size) {
+    size_t shown = size < SHOWN_NAME_MAX ? size : SHOWN_NAME_MAX;
+    while (shown > 0 && !cbor_is_text((const uint8_t *)name, shown)) {
+        shown--;
+    }
+    (void)snprintf(c->why, CLIENT_MESSAGE_MAX,
+                   "permission denied: '%.*s' is outside this client's prefixes; see 'shoal login --status'",
+                   (int)shown, shown > 0 ? name : "");
+    return false;
+}
+
+static bool has_class(struct rights_check *c, enum access_class needed) {
+    if (c->rights->access < needed) {
+        (void)snprintf(c->why, CLIENT_MESSAGE_MAX,
+                       "permission denied: this needs %s access, and this client has %s access; log in with a ticket "
+                       "from 'shoal invite --client --allow %s'",
+                       access_class_name(needed), access_class_name(c->rights->access), access_class_name(needed));
+    }
+    return c->rights->access >= needed;
+}
+
+/* ---- names ------------------------------------------------------------------------------------------------------ */
+
+static bool begins_with(struct space_text name, const char *start) {
+    return name.size >= strlen(start) && memcmp(name.bytes, start, strlen(start)) == 0;
+}
+
+/* Clients keep the lock NAME in the space lock/NAME, and likewise for the other recipes. */
+bool rights_cover_space(const struct access_rights *rights, struct space_text name) {
+    static const char *const recipes[] = {"lock/",  "semaphore/", "elect/",   "barrier/",
+                                          "queue/", "counter/",   "service/", "known-service/"};
+    char txn_ids[ACCESS_TXN_IDS_SIZE];
+    if (access_covers(rights, name.bytes, name.size)) {
+        return true;
+    }
+    for (size_t i = 0; i < sizeof(recipes) / sizeof(recipes[0]); i++) {
+        if (begins_with(name, recipes[i])) {
+            return access_covers(rights, name.bytes + strlen(recipes[i]), name.size - strlen(recipes[i]));
+        }
+    }
+    access_txn_ids_prefix(rights, txn_ids);
+    return begins_with(name, txn_ids);
+}
+
+static struct client_text key_of(const char *name, size_t size) {
+    const char *slash = size > 0 ? memchr(name, '/', size) : NULL;
+    return slash ? (struct client_text){slash + 1, size - (size_t)(slash + 1 - name)}
+                 : (struct client_text){name, size};
+}
+
+bool rights_next_listed(const struct access_rights *rights, struct client_text listed, struct client_text after,
+                        struct access_prefix *at) {
+    const struct client_text last = key_of(after.bytes, after.size);
+    while (access_next_prefix(rights, at)) {
+        const struct client_text key = key_of(at->bytes, at->size);
+        bool passed = name_key_order(last.bytes, last.size < key.size ? last.size : key.size, key.bytes, key.size) > 0;
+        if (!passed && access_prefix_within(*at, listed.bytes, listed.size)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool overlaps(const struct access_rights *rights, struct client_text listed) {
+    return rights_next_listed(rights, listed, (struct client_text){0}, &(struct access_prefix){0});
+}
+
+enum bucket_coverage rights_cover_bucket(const struct access_rights *rights, struct client_text bucket) {
+    char text[NAME_BUCKET_MAX + 2];
+    if (bucket.size == 0 || bucket.size > NAME_BUCKET_MAX) {
+        return rights_have_prefixes(rights) ? BUCKET_HIDDEN : BUCKET_COVERED;
+    }
+    memcpy(text, bucket.bytes, bucket.size);
+    text[bucket.size] = '/';
+    const struct client_text all = {text, bucket.size + 1};
+    return access_covers(rights, all.bytes, all.size) ? BUCKET_COVERED
+           : overlaps(rights, all)                    ? BUCKET_PARTLY_COVERED
+                                                      : BUCKET_HIDDEN;
+}
+
+static bool file_allowed(struct rights_check *c, struct client_text name) {
+    return access_covers(c->rights, name.bytes, name.size) || deny_name(c, name.bytes, name.size);
+}
+
+static bool space_allowed(struct rights_check *c, struct space_text name) {
+    return rights_cover_space(c->rights, name) || deny_name(c, name.bytes, name.size);
+}
+
+/* ---- the names of each request, for a client with prefixes ------------------------------------------------------ */
+
+/* A fence names its lock by a digest and changes only the file's own row, so it needs no right to the lock. */
+static bool written_file(struct rights_check *c, const struct client_message *m) {
+    return file_allowed(c, m->u.put.name);
+}
+
+static bool versioned_file(struct rights_check *c, const struct client_message *m) {
+    return file_allowed(c, m->u.get.name);
+}
+
+static bool copied_files(struct rights_check *c, const struct client_message *m) {
+    return file_allowed(c, m->u.copy.from) && file_allowed(c, m->u.copy.to);
+}
+
+/* An empty result would make a mirroring client delete its copies, so only the top level may be entirely hidden. */
+static bool listed_files(struct rights_check *c, const struct client_message *m) {
+    return m->u.ls.prefix.size == 0 || overlaps(c->rights, m->u.ls.prefix) || file_allowed(c, m->u.ls.prefix);
+}
+
+static bool listed_buckets(struct rights_check *c, const struct client_message *m) {
+    const struct client_text bucket = m->u.bucket.bucket;
+    return !m->u.bucket.one || rights_cover_bucket(c->rights, bucket) != BUCKET_HIDDEN ||
+           deny_name(c, bucket.bytes, bucket.size);
+}
+
+/* A lease belongs to one space, and so does every step that uses it. */
+static bool named_space(struct rights_check *c, const struct client_message *m) {
+    return space_allowed(c, m->u.space.name);
+}
+
+/* Disk usage and counters would reveal other clients' activity, and whether an uploaded content was already stored. */
+static bool whole_swarm(struct rights_check *c, const struct client_message *m) {
+    (void)m;
+    (void)snprintf(c->why, CLIENT_MESSAGE_MAX,
+                   "permission denied: this shows the whole swarm, and this client is limited to prefixes; use a "
+                   "client without --prefix");
+    return false;
+}
+
+static bool no_names(struct rights_check *c, const struct client_message *m) {
+    (void)c;
+    (void)m;
+    return true;
+}
+
+/* ---- bodies ----------------------------------------------------------------------------------------------------- */
+
+static bool malformed(struct rights_check *c) {
+    c->malformed = true;
+    (void)snprintf(c->why, CLIENT_MESSAGE_MAX, "invalid transaction: it is malformed or exceeds a limit");
+    return false;
+}
+
+static bool composed_files(struct rights_check *c, struct space_bytes body) {
+    for (size_t at = 0, size; at < body.size; at += size + 1) {
+        const uint8_t *newline = memchr(body.bytes + at, '\n', body.size - at);
+        size = newline ? (size_t)(newline - body.bytes) - at : body.size - at;
+        if (!file_allowed(c, (struct client_text){(const char *)body.bytes + at, size})) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool committed_names(struct rights_check *c, struct space_bytes body) {
+    struct client_part parts[CLIENT_PARTS_MAX];
+    uint32_t count = 0;
+    bool allowed = client_parts_decode(body, parts, &count) == 0 || malformed(c);
+    for (uint32_t i = 0; allowed && i < count; i++) {
+        const struct client_text name = parts[i].name;
+        allowed = parts[i].kind == CLIENT_PART_SPACE ? space_allowed(c, (struct space_text){name.bytes, name.size})
+                                                     : file_allowed(c, name);
+    }
+    return allowed;
+}
+
+static bool transaction_steps(struct rights_check *c, struct space_bytes body) {
+    struct space_step steps[SPACE_STEPS_MAX];
+    uint32_t count = 0;
+    bool allowed = space_steps_decode(body, steps, &count) == 0 || malformed(c);
+    for (uint32_t i = 0; allowed && i < count; i++) {
+        allowed = steps[i].when == SPACE_IF || steps[i].kind == SPACE_GET || has_class(c, ACCESS_WRITE);
+    }
+    return allowed;
+}
+
+/* ---- the rules -------------------------------------------------------------------------------------------------- */
+
+struct rule {
+    enum access_class access;
+    bool (*names)(struct rights_check *c, const struct client_message *m); /* NULL: the kind has no rule */
+    bool (*body)(struct rights_check *c, struct space_bytes body);
+};
+
+/* Quotas and retention bind clients, so only an admin sets them. */
+static const struct rule rules[CLIENT_KINDS] = {
+    [CLIENT_HELLO] = {ACCESS_READ, no_names, NULL},
+    [CLIENT_MULTIPLEX] = {ACCESS_READ, no_names, NULL},
+    [CLIENT_LOGOUT] = {ACCESS_READ, no_names, NULL},
+
+    [CLIENT_GET] = {ACCESS_READ, versioned_file, NULL},
+    [CLIENT_STAT] = {ACCESS_READ, versioned_file, NULL},
+    [CLIENT_LS] = {ACCESS_READ, listed_files, NULL},
+    [CLIENT_LS_TIMES] = {ACCESS_READ, listed_files, NULL},
+    [CLIENT_BUCKETS] = {ACCESS_READ, listed_buckets, NULL},
+    [CLIENT_PUT] = {ACCESS_WRITE, written_file, NULL},
+    [CLIENT_RM] = {ACCESS_WRITE, written_file, NULL},
+    [CLIENT_GUARD] = {ACCESS_WRITE, written_file, NULL},
+    [CLIENT_RESTORE] = {ACCESS_WRITE, versioned_file, NULL},
+    [CLIENT_COPY] = {ACCESS_WRITE, copied_files, NULL},
+    [CLIENT_COMPOSE] = {ACCESS_WRITE, written_file, composed_files},
+    [CLIENT_BUCKET_SET] = {ACCESS_ADMIN, whole_swarm, NULL},
+
+    [CLIENT_KEYS] = {ACCESS_READ, named_space, NULL},
+    [CLIENT_WATCH] = {ACCESS_READ, named_space, NULL},
+    [CLIENT_SPACES] = {ACCESS_READ, no_names, NULL},
+    [CLIENT_TRANSACT] = {ACCESS_READ, named_space, transaction_steps},
+    [CLIENT_RENEW] = {ACCESS_WRITE, named_space, NULL},
+    [CLIENT_SPACE_SET] = {ACCESS_ADMIN, named_space, NULL}, /* but see rights_class_of */
+    [CLIENT_COMMIT] = {ACCESS_WRITE, no_names, committed_names},
+
+    [CLIENT_STATUS] = {ACCESS_READ, whole_swarm, NULL},
+    [CLIENT_PEERS] = {ACCESS_READ, whole_swarm, NULL},
+    [CLIENT_METRICS] = {ACCESS_READ, whole_swarm, NULL},
+    [CLIENT_STATUS_DETAILS] = {ACCESS_READ, whole_swarm, NULL},
+    [CLIENT_PEER_PATHS] = {ACCESS_READ, whole_swarm, NULL},
+    [CLIENT_VOUCH] = {ACCESS_ADMIN, whole_swarm, NULL},
+    [CLIENT_REPLICAS_SET] = {ACCESS_ADMIN, whole_swarm, NULL},
+    [CLIENT_SCRUB] = {ACCESS_ADMIN, whole_swarm, NULL},
+    [CLIENT_MEMBER] = {ACCESS_ADMIN, whole_swarm, NULL},
+    [CLIENT_UPGRADE] = {ACCESS_ADMIN, whole_swarm, NULL},
+    [CLIENT_INVITE] = {ACCESS_ADMIN, whole_swarm, NULL},
+    [CLIENT_INVITE_CLIENT] = {ACCESS_ADMIN, whole_swarm, NULL},
+    [CLIENT_TICKETS] = {ACCESS_ADMIN, whole_swarm, NULL},
+    [CLIENT_INVITES] = {ACCESS_ADMIN, whole_swarm, NULL},
+    [CLIENT_REVOKE] = {ACCESS_ADMIN, whole_swarm, NULL},
+    [CLIENT_RECORDS] = {ACCESS_ADMIN, whole_swarm, NULL},
+    [CLIENT_REVOKE_CLIENT] = {ACCESS_ADMIN, whole_swarm, NULL},
+};
+
+static const struct rule *rule_of(enum client_kind kind) {
+    static const struct rule strictest = {ACCESS_ADMIN, whole_swarm, NULL};
+    return rights_have_rule(kind) ? &rules[kind] : &strictest;
+}
+
+bool rights_have_rule(enum client_kind kind) {
+    CHECK(kind < CLIENT_KINDS);
+    return rules[kind].names != NULL;
+}
+
+bool rights_is_operational(enum client_kind kind) {
+    return kind == CLIENT_HELLO || (rule_of(kind)->names == whole_swarm && kind != CLIENT_BUCKET_SET);
+}
+
+/* The last holder of a lock removes its empty space. */
+enum access_class rights_class_of(const struct client_message *m) {
+    return m->kind == CLIENT_SPACE_SET && m->u.space.removes ? ACCESS_WRITE : rule_of(m->kind)->access;
+}
+
+int rights_check(const struct access_rights *rights, const struct client_message *m, char why[CLIENT_MESSAGE_MAX]) {
+    struct rights_check c = {.rights = rights, .why = why};
+    why[0] = '\0';
+    bool allowed =
+        has_class(&c, rights_class_of(m)) && (!rights_have_prefixes(rights) || rule_of(m->kind)->names(&c, m));
+    return allowed ? 0 : ERR_DENIED;
+}
+
+/* The steps of a transaction decide its class, and the other bodies hold names. */
+bool rights_need_body(const struct access_rights *rights, enum client_kind kind) {
+    return rule_of(kind)->body &&
+           (kind == CLIENT_TRANSACT ? rights->access == ACCESS_READ : rights_have_prefixes(rights));
+}
+
+int rights_check_body(const struct access_rights *rights, enum client_kind kind, struct space_bytes body,
+                      char why[CLIENT_MESSAGE_MAX]) {
+    struct rights_check c = {.rights = rights, .why = why};
+    CHECK(rule_of(kind)->body);
+    why[0] = '\0';
+    return rule_of(kind)->body(&c, body) ? 0 : c.malformed ? ERR_INVALID : ERR_DENIED;
+}

@@ -1,0 +1,301 @@
+/* The rights of each request kind, as a table. A request kind without a row here, or without a rule in
+ * node/service/rights.c, fails the first test. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "crypto/errors.h"
+#include "node/service/rights_internal.h"
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#define FIELD(member) offsetof(struct client_message, u.member)
+
+enum scope {
+    NAMED = 1, /* a client with prefixes may send it if all names in `fields` are within them */
+    ANY_NAMES, /* it has no names, its response is filtered, or its names are in its body */
+    SWARM      /* a client with prefixes may never send it */
+};
+
+static const struct row {
+    enum scope scope;
+    enum access_class access;
+    size_t fields[2];
+} rows[CLIENT_KINDS] = {
+    [CLIENT_HELLO] = {ANY_NAMES, ACCESS_READ, {0}},
+    [CLIENT_MULTIPLEX] = {ANY_NAMES, ACCESS_READ, {0}},
+    [CLIENT_LOGOUT] = {ANY_NAMES, ACCESS_READ, {0}},
+    [CLIENT_GET] = {NAMED, ACCESS_READ, {FIELD(get.name)}},
+    [CLIENT_STAT] = {NAMED, ACCESS_READ, {FIELD(get.name)}},
+    [CLIENT_LS] = {NAMED, ACCESS_READ, {FIELD(ls.prefix)}},
+    [CLIENT_LS_TIMES] = {NAMED, ACCESS_READ, {FIELD(ls.prefix)}},
+    [CLIENT_BUCKETS] = {ANY_NAMES, ACCESS_READ, {0}},
+    [CLIENT_PUT] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},
+    [CLIENT_RM] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},
+    [CLIENT_GUARD] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},
+    [CLIENT_RESTORE] = {NAMED, ACCESS_WRITE, {FIELD(get.name)}},
+    [CLIENT_COPY] = {NAMED, ACCESS_WRITE, {FIELD(copy.from), FIELD(copy.to)}},
+    [CLIENT_COMPOSE] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},
+    [CLIENT_BUCKET_SET] = {SWARM, ACCESS_ADMIN, {0}},
+    [CLIENT_KEYS] = {NAMED, ACCESS_READ, {FIELD(space.name)}},
+    [CLIENT_WATCH] = {NAMED, ACCESS_READ, {FIELD(space.name)}},
+    [CLIENT_SPACES] = {ANY_NAMES, ACCESS_READ, {0}},
+    [CLIENT_TRANSACT] = {NAMED, ACCESS_READ, {FIELD(space.name)}},
+    [CLIENT_RENEW] = {NAMED, ACCESS_WRITE, {FIELD(space.name)}},
+    [CLIENT_SPACE_SET] = {NAMED, ACCESS_ADMIN, {FIELD(space.name)}},
+    [CLIENT_COMMIT] = {ANY_NAMES, ACCESS_WRITE, {0}},
+    [CLIENT_STATUS] = {SWARM, ACCESS_READ, {0}},
+    [CLIENT_STATUS_DETAILS] = {SWARM, ACCESS_READ, {0}},
+    [CLIENT_PEERS] = {SWARM, ACCESS_READ, {0}},
+    [CLIENT_PEER_PATHS] = {SWARM, ACCESS_READ, {0}},
+    [CLIENT_METRICS] = {SWARM, ACCESS_READ, {0}},
+    [CLIENT_SCRUB] = {SWARM, ACCESS_ADMIN, {0}},
+    [CLIENT_VOUCH] = {SWARM, ACCESS_ADMIN, {0}},
+    [CLIENT_REPLICAS_SET] = {SWARM, ACCESS_ADMIN, {0}},
+    [CLIENT_MEMBER] = {SWARM, ACCESS_ADMIN, {0}},
+    [CLIENT_UPGRADE] = {SWARM, ACCESS_ADMIN, {0}},
+    [CLIENT_INVITE] = {SWARM, ACCESS_ADMIN, {0}},
+    [CLIENT_INVITE_CLIENT] = {SWARM, ACCESS_ADMIN, {0}},
+    [CLIENT_TICKETS] = {SWARM, ACCESS_ADMIN, {0}},
+    [CLIENT_INVITES] = {SWARM, ACCESS_ADMIN, {0}},
+    [CLIENT_REVOKE] = {SWARM, ACCESS_ADMIN, {0}},
+    [CLIENT_RECORDS] = {SWARM, ACCESS_ADMIN, {0}},
+    [CLIENT_REVOKE_CLIENT] = {SWARM, ACCESS_ADMIN, {0}},
+};
+
+static const struct access_rights app_writer = {ACCESS_WRITE, "app/\n"};
+
+static bool allows(const struct access_rights *rights, const struct client_message *m) {
+    char why[CLIENT_MESSAGE_MAX];
+    int rc = rights_check(rights, m, why);
+    assert_true(rc == 0 || (rc == ERR_DENIED && strstr(why, "permission denied")));
+    return rc == 0;
+}
+
+static void every_request_kind_has_a_row_and_a_rule(void **state) {
+    (void)state;
+    for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {
+        bool is_request = client_answer(kind) != CLIENT_NOTHING;
+        if (is_request != (rows[kind].scope != 0) || is_request != rights_have_rule(kind)) {
+            fail_msg("%s: each request needs a row in this file and a rule in rights.c", client_kind_name(kind));
+        }
+    }
+}
+
+/* A new name in a request must be listed in its row, which then checks it. */
+static void every_text_of_a_request_is_accounted_for(void **state) {
+    static const char *const not_names[] = {"u.ls.after", "u.space.after", "u.bucket.bucket"};
+    (void)state;
+    for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {
+        const struct schema *s = client_schema(kind);
+        for (unsigned i = 0; i < s->count && rows[kind].scope != 0 && rows[kind].scope != SWARM; i++) {
+            const struct field *f = &s->fields[i];
+            bool known = f->type != FIELD_TEXT || f->at == rows[kind].fields[0] || f->at == rows[kind].fields[1];
+            for (size_t k = 0; k < COUNT(not_names); k++) {
+                known = known || strcmp(f->name, not_names[k]) == 0;
+            }
+            if (!known) {
+                fail_msg("%s: the field %s is in no row", client_kind_name(kind), f->name);
+            }
+        }
+    }
+}
+
+/* Bit i of `outside` puts the name of field i outside the prefix. */
+static void check_row(enum client_kind kind, const struct access_rights *rights, unsigned outside) {
+    const struct row *row = &rows[kind];
+    struct client_message m = {.kind = kind};
+    bool within = row->scope != SWARM;
+    for (unsigned i = 0; i < COUNT(row->fields) && row->fields[i] != 0; i++) {
+        const struct client_text name = client_text_of(outside >> i & 1 ? "apple/x" : "app/x");
+        memcpy((char *)&m + row->fields[i], &name, sizeof(name));
+        within = within && !(outside >> i & 1);
+    }
+    bool expected = rights->access >= row->access && (within || !rights_have_prefixes(rights));
+    if (allows(rights, &m) != expected) {
+        fail_msg("%s with %s access to '%s', names outside: %u: expected %s", client_kind_name(kind),
+                 access_class_name(rights->access), rights->prefixes, outside, expected ? "allowed" : "denied");
+    }
+}
+
+static void every_request_follows_its_row(void **state) {
+    const struct access_rights clients[] = {
+        {ACCESS_READ, ""}, {ACCESS_WRITE, ""}, {ACCESS_ADMIN, ""}, {ACCESS_READ, "app/\n"}, app_writer};
+    (void)state;
+    for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {
+        for (unsigned i = 0; i < 4 * COUNT(clients) && rows[kind].scope != 0; i++) {
+            check_row(kind, &clients[i / 4], i % 4);
+        }
+    }
+}
+
+static void a_writer_may_remove_its_own_empty_space(void **state) {
+    struct client_message m = {.kind = CLIENT_SPACE_SET, .u.space = {.name = {"lock/app/x", 10}, .removes = true}};
+    (void)state;
+    assert_true(allows(&app_writer, &m));
+    assert_false(allows(&(const struct access_rights){ACCESS_READ, ""}, &m));
+    m.u.space.name = (struct space_text){"lock/x", 6};
+    assert_false(allows(&app_writer, &m));
+}
+
+static void prefixes_cover_files_and_spaces(void **state) {
+    static const struct {
+        const char *prefixes, *name;
+        bool file, space;
+    } cases[] = {{"app/\n", "app/x", true, true},          {"app/\n", "app", false, false},
+                 {"app/\n", "apple/x", false, false},      {"app/\n", "default/app/x", false, false},
+                 {"app/\n", "lock/app/x", false, true},    {"app/\n", "semaphore/app/x", false, true},
+                 {"app/\n", "elect/app/x", false, true},   {"app/\n", "barrier/app/x", false, true},
+                 {"app/\n", "queue/app/x", false, true},   {"app/\n", "counter/app/x", false, true},
+                 {"app/\n", "service/app/x", false, true}, {"app/\n", "known-service/app/x", false, true},
+                 {"app/\n", "lock/x", false, false},       {"app/\n", "lock/lock/app/x", false, false},
+                 {"app/\n", "other/app/x", false, false},  {"app/\n", "txn-id/07", false, false},
+                 {"default/a\n", "ab", true, true},        {"default/a\n", "default/a/b", true, true},
+                 {"default/a\n", "a/b", false, false},     {"default/a\n", "lock/ab", false, true},
+                 {"default/\n", "x", true, true},          {"default/\n", "x/y", false, false},
+                 {"a/\nb/c\n", "b/cd", true, true},        {"a/\nb/c\n", "b/", false, false}};
+    (void)state;
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        struct access_rights rights = {0};
+        const struct space_text name = {cases[i].name, strlen(cases[i].name)};
+        memcpy(rights.prefixes, cases[i].prefixes, strlen(cases[i].prefixes));
+        if (access_covers(&rights, name.bytes, name.size) != cases[i].file ||
+            rights_cover_space(&rights, name) != cases[i].space) {
+            fail_msg("case %zu: %s", i, cases[i].name);
+        }
+    }
+}
+
+static void transaction_ids_are_private_to_equal_prefixes(void **state) {
+    char prefix[ACCESS_TXN_IDS_SIZE], space[SPACE_NAME_MAX];
+    (void)state;
+    access_txn_ids_prefix(&app_writer, prefix);
+    const struct space_text name = {space, (size_t)snprintf(space, sizeof(space), "%s07", prefix)};
+    assert_true(rights_cover_space(&app_writer, name));
+    assert_false(rights_cover_space(&(const struct access_rights){ACCESS_WRITE, "other/\n"}, name));
+    access_txn_ids_prefix(&(const struct access_rights){ACCESS_WRITE, ""}, prefix);
+    assert_string_equal(prefix, "txn-id/");
+}
+
+static void prefixes_are_sorted_and_merged(void **state) {
+    static const char *const added[] = {"b/x/1", "logs", "b/x/", "a/", "b/x/2", "b/w", "a/"};
+    static const char *const invalid[] = {"", "/x", "A/x", "-a/", "a/b\nc/", "a/\xff"};
+    struct access_rights rights = {0};
+    char long_prefix[ACCESS_PREFIX_MAX + 1] = "z/";
+    (void)state;
+    for (size_t i = 0; i < COUNT(added); i++) {
+        assert_int_equal(access_add_prefix(&rights, added[i], strlen(added[i])), 0);
+    }
+    for (size_t i = 0; i < COUNT(invalid); i++) {
+        assert_int_equal(access_add_prefix(&rights, invalid[i], strlen(invalid[i])), ERR_INVALID);
+    }
+    assert_string_equal(rights.prefixes, "a/\nb/w\nb/x/\ndefault/logs\n");
+    for (char fill = 'a'; fill <= 'd'; fill++) {
+        memset(long_prefix + 2, fill, sizeof(long_prefix) - 2);
+        assert_int_equal(access_add_prefix(&rights, long_prefix, sizeof(long_prefix)), ERR_TOO_LARGE);
+        assert_int_equal(access_add_prefix(&rights, long_prefix, ACCESS_PREFIX_MAX), fill < 'd' ? 0 : ERR_TOO_LARGE);
+    }
+    assert_true(access_rights_valid(&rights));
+}
+
+static void listings_visit_the_remaining_prefixes_in_order(void **state) {
+    const struct access_rights rights = {ACCESS_READ, "a/x/\nb/k/\nb/m/\nb/z\ndefault/q\n"};
+    static const struct {
+        const char *listed, *after, *visited;
+    } cases[] = {{"b/", "", "b/k/ b/m/ b/z "},
+                 {"b/", "b/m/7", "b/m/ b/z "},
+                 {"b/", "b/n", "b/z "},
+                 {"b/m", "", "b/m/ "},
+                 {"", "", "default/q "},
+                 {"", "r", ""},
+                 {"b", "", ""},
+                 {"c/", "", ""}};
+    (void)state;
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        char visited[64] = "";
+        struct access_prefix at = {0};
+        while (rights_next_listed(&rights, client_text_of(cases[i].listed), client_text_of(cases[i].after), &at)) {
+            (void)snprintf(visited + strlen(visited), sizeof(visited) - strlen(visited), "%.*s ", (int)at.size,
+                           at.bytes);
+        }
+        assert_string_equal(visited, cases[i].visited);
+    }
+    struct client_message m = {.kind = CLIENT_BUCKETS, .u.bucket = {.bucket = {"b", 1}, .one = true}};
+    assert_true(allows(&rights, &m) && !allows(&app_writer, &m));
+    assert_int_equal(rights_cover_bucket(&rights, client_text_of("b")), BUCKET_PARTLY_COVERED);
+    assert_int_equal(rights_cover_bucket(&app_writer, client_text_of("app")), BUCKET_COVERED);
+    assert_int_equal(rights_cover_bucket(&app_writer, client_text_of("ap")), BUCKET_HIDDEN);
+}
+
+/* Releases the body. */
+static int check_body(const struct access_rights *rights, enum client_kind kind, struct buf *body) {
+    char why[CLIENT_MESSAGE_MAX];
+    assert_true(rights_need_body(rights, kind));
+    int rc = rights_check_body(rights, kind, (struct space_bytes){body->bytes, body->size}, why);
+    buf_release(body);
+    return rc;
+}
+
+static void every_composed_name_is_checked(void **state) {
+    static const char *const bodies[] = {"app/a\napp/b\n", "app/a\nsecret", "secret\napp/a", "app/a\n\napp/b"};
+    (void)state;
+    for (size_t i = 0; i < COUNT(bodies); i++) {
+        struct buf body;
+        buf_init(&body, RIGHTS_BODY_MAX);
+        buf_append(&body, bodies[i], strlen(bodies[i]));
+        assert_int_equal(check_body(&app_writer, CLIENT_COMPOSE, &body), i == 0 ? 0 : ERR_DENIED);
+    }
+}
+
+static void every_committed_name_is_checked(void **state) {
+    static const char *const names[] = {"app/b", "lock/app/b", "secret"};
+    struct buf body;
+    (void)state;
+    buf_init(&body, RIGHTS_BODY_MAX);
+    for (unsigned i = 0; i < CLIENT_PART_KINDS * COUNT(names); i++) {
+        const struct client_part parts[] = {{.kind = CLIENT_PART_PUT, .name = client_text_of("app/a")},
+                                            {.kind = (uint8_t)(i / 3), .name = client_text_of(names[i % 3])}};
+        bool allowed = i % 3 == 0 || (i % 3 == 1 && parts[1].kind == CLIENT_PART_SPACE);
+        client_parts_encode(parts, 2, &body);
+        assert_int_equal(check_body(&app_writer, CLIENT_COMMIT, &body), allowed ? 0 : ERR_DENIED);
+    }
+    buf_append(&body, "x", 1);
+    assert_int_equal(check_body(&app_writer, CLIENT_COMMIT, &body), ERR_INVALID);
+}
+
+static void a_reader_may_only_compare_and_get(void **state) {
+    const struct access_rights reader = {ACCESS_READ, ""};
+    struct buf body;
+    (void)state;
+    buf_init(&body, RIGHTS_BODY_MAX);
+    for (unsigned i = 0; i < 2 * SPACE_DONE_KINDS; i++) {
+        struct space_step steps[] = {
+            {.when = SPACE_IF, .kind = SPACE_IF_VERSION, .keys.key = {"k", 1}},
+            {.when = i % 2 ? SPACE_ELSE : SPACE_THEN, .kind = (uint8_t)(i / 2), .keys.key = {"k", 1}}};
+        steps[1].number = steps[1].kind == SPACE_ADD ? 0 : LEASE_LEAST_MS;
+        assert_null(space_steps_refusal(steps, 2));
+        space_steps_encode(steps, 2, &body);
+        assert_int_equal(check_body(&reader, CLIENT_TRANSACT, &body), steps[1].kind == SPACE_GET ? 0 : ERR_DENIED);
+    }
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_request_kind_has_a_row_and_a_rule),
+        cmocka_unit_test(every_text_of_a_request_is_accounted_for),
+        cmocka_unit_test(every_request_follows_its_row),
+        cmocka_unit_test(a_writer_may_remove_its_own_empty_space),
+        cmocka_unit_test(prefixes_cover_files_and_spaces),
+        cmocka_unit_test(transaction_ids_are_private_to_equal_prefixes),
+        cmocka_unit_test(prefixes_are_sorted_and_merged),
+        cmocka_unit_test(listings_visit_the_remaining_prefixes_in_order),
+        cmocka_unit_test(every_composed_name_is_checked),
+        cmocka_unit_test(every_committed_name_is_checked),
+        cmocka_unit_test(a_reader_may_only_compare_and_get),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
