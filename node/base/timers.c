@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "crypto/check.h"
+#include "crypto/errors.h"
 
 #define TIMERS_CAPACITY_MIN 64
 
@@ -50,15 +51,28 @@ static void heap_down(struct timers *ts, struct timer *t) {
     heap_set(ts, slot, t);
 }
 
-static void heap_append(struct timers *ts, struct timer *t) {
-    CHECK(ts->count < TIMERS_MAX);
-    if (ts->count == ts->capacity) {
-        size_t capacity = ts->capacity ? ts->capacity * 2 : TIMERS_CAPACITY_MIN;
-        struct timer **heap = reallocarray(ts->heap, capacity, sizeof(struct timer *));
-        CHECK(heap);
-        ts->heap = heap;
-        ts->capacity = capacity;
+int timers_reserve(struct timers *ts, size_t count) {
+    size_t capacity = ts->capacity ? ts->capacity : TIMERS_CAPACITY_MIN;
+    if (count <= ts->capacity) {
+        return 0;
     }
+    if (count > TIMERS_MAX) {
+        return ERR_NOMEM;
+    }
+    while (capacity < count) {
+        capacity *= 2;
+    }
+    struct timer **heap = reallocarray(ts->heap, capacity, sizeof(struct timer *));
+    if (!heap) {
+        return ERR_NOMEM;
+    }
+    ts->heap = heap;
+    ts->capacity = capacity;
+    return 0;
+}
+
+static void heap_append(struct timers *ts, struct timer *t) {
+    CHECK(timers_reserve(ts, ts->count + 1) == 0);
     ts->count++;
     heap_set(ts, ts->count, t);
 }

@@ -27,6 +27,8 @@ struct timers {
 
 void timers_init(struct timers *ts, void (*arm)(void *ctx, uint64_t at_ms), void *ctx);
 void timers_release(struct timers *ts); /* all timers must be stopped or abandoned */
+/* Makes space for `count` running timers, so that starting them cannot fail. ERR_NOMEM. */
+int timers_reserve(struct timers *ts, size_t count);
 /* (Re)starts t to fire once at at_ms (monotonic); a time before the latest timers_run counts as the time of that run.
  * Aborts the process when memory for the heap runs out. */
 void timer_start(struct timers *ts, struct timer *t, uint64_t at_ms);

@@ -1,0 +1,95 @@
+/* The client of a swarm, without IO. A driver feeds it events and carries out its outputs:
+ *
+ *   start an operation (op.h) ──▶ client_step(WORK) ──▶ client_next_output: CONNECT, SEND, READ, CLOSE, READY
+ *   socket or clock event ──────▶ client_step(...)  ──┘
+ *
+ * The drivers are libshoal (cli/lib) and the simulator's users. The core never calls a driver, reads no clock and
+ * returns ERR_NOMEM when memory runs out. One thread at a time may use a client. */
+#ifndef SHOAL_CLIENT_CORE_H
+#define SHOAL_CLIENT_CORE_H
+
+#include "node/wire/client.h"
+
+#define CLIENT_ENDPOINTS_MAX 64
+#define CLIENT_ENDPOINT_SIZE 264
+#define CLIENT_RETRY_MS 30000 /* the usual `retry_ms` of a client that has more than one node */
+
+struct client;
+struct client_conn;
+struct client_op;
+
+/* One way to reach a node. */
+struct client_endpoint {
+    char address[CLIENT_ENDPOINT_SIZE]; /* a data directory, or HOST:PORT if `remote`; only the driver interprets it */
+    bool remote;
+};
+
+struct client_params {
+    const struct client_endpoint *endpoints; /* in order of preference; copied */
+    uint32_t endpoint_count;                 /* 1 to CLIENT_ENDPOINTS_MAX */
+    uint8_t seed[32];                        /* secret random bytes; the core derives all its randomness from them */
+    uint64_t retry_ms; /* how long a request is retried after its first failure; 0: one attempt on each node */
+    uint64_t now_ms;
+};
+
+enum client_event_kind {
+    CLIENT_EVENT_WORK,      /* the caller has started an operation, or has used one */
+    CLIENT_EVENT_TICK,      /* timers may fire; report the input that has already arrived first */
+    CLIENT_EVENT_CONNECTED, /* `conn` */
+    CLIENT_EVENT_RECEIVED,  /* `conn`, `bytes`, `size` */
+    CLIENT_EVENT_SENT,      /* `conn`, `size`: the socket has taken the first bytes of the last SEND */
+    CLIENT_EVENT_WRITABLE,  /* `conn`: the socket can take the rest */
+    CLIENT_EVENT_FAILED     /* `conn`, `status`, and `message` or NULL; the output CLOSE follows */
+};
+
+struct client_event {
+    enum client_event_kind kind;
+    uint64_t now_ms; /* monotonic, and includes time in suspend */
+    struct client_conn *conn;
+    const uint8_t *bytes;
+    size_t size;
+    int status;
+    const char *message;
+};
+
+enum client_output_kind {
+    CLIENT_OUTPUT_CONNECT, /* `conn`, `endpoint`: open a socket, call client_conn_set_socket, report the result */
+    CLIENT_OUTPUT_SEND,    /* `conn`, `bytes`, `size`: report SENT; after a partial one, WRITABLE later */
+    CLIENT_OUTPUT_READ,    /* `conn`, `reads`: stop or resume reading */
+    CLIENT_OUTPUT_CLOSE,   /* close `socket`; its connection has been freed */
+    CLIENT_OUTPUT_READY    /* `op` has finished, has a new result or accepts more input */
+};
+
+/* The pointers are valid until the next call into the core. */
+struct client_output {
+    enum client_output_kind kind;
+    struct client_conn *conn;
+    void *socket;
+    const struct client_endpoint *endpoint;
+    const uint8_t *bytes;
+    size_t size;
+    bool reads;
+    struct client_op *op;
+};
+
+/* ERR_NOMEM. The client connects when its first operation runs. */
+int client_new(const struct client_params *params, struct client **ret_client);
+/* Frees all operations and connections without an output. The driver closes its sockets. NULL is fine. */
+void client_free(struct client *c);
+
+void client_step(struct client *c, const struct client_event *event);
+/* Returns false when there is no output. */
+bool client_next_output(struct client *c, struct client_output *out);
+/* The time of the next CLIENT_EVENT_TICK, or CLIENT_NEVER. */
+uint64_t client_next_tick_ms(const struct client *c);
+/* Whether an operation can run, or an output may be waiting. */
+bool client_has_work(const struct client *c);
+/* The bytes of all connections that wait for a SEND. */
+size_t client_unsent(const struct client *c);
+
+/* The driver's own state of a connection, which the outputs return as `socket`. */
+void client_conn_set_socket(struct client_conn *conn, void *socket);
+/* While a large frame is incomplete: where its next bytes belong, so that RECEIVED need not copy them. Else NULL. */
+uint8_t *client_conn_buffer(struct client_conn *conn, size_t *ret_size);
+
+#endif
