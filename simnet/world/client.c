@@ -27,7 +27,15 @@ static void client_received(void *ctx, struct net_conn *conn, const uint8_t *byt
     c->events.received(c->events.ctx, bytes, size);
 }
 
-static void client_free(struct sim_client *c) {
+static void client_drained(void *ctx, struct net_conn *conn) {
+    struct sim_client *c = ctx;
+    CHECK(c->conn == conn);
+    if (c->events.drained) {
+        c->events.drained(c->events.ctx);
+    }
+}
+
+static void sim_client_free(struct sim_client *c) {
     LIST_REMOVE(c, next);
     events_cancel(&c->sim->events, &c->gone);
     sim_net_kill(c->net, false);
@@ -36,7 +44,7 @@ static void client_free(struct sim_client *c) {
 }
 
 static void client_gone(struct event *e) {
-    client_free(CONTAINER(e, struct sim_client, gone));
+    sim_client_free(CONTAINER(e, struct sim_client, gone));
 }
 
 static void client_closed(void *ctx, struct net_conn *conn, int status) {
@@ -48,7 +56,7 @@ static void client_closed(void *ctx, struct net_conn *conn, int status) {
 }
 
 static const struct net_handler client_handler = {
-    .connected = client_connected, .received = client_received, .closed = client_closed};
+    .connected = client_connected, .received = client_received, .drained = client_drained, .closed = client_closed};
 
 struct sim_client *sim_client_open(struct sim_host *h, const struct sim_client_events *events) {
     CHECK(events->connected && events->received && events->closed);
@@ -78,6 +86,12 @@ void sim_client_pause(struct sim_client *c) {
     }
 }
 
+void sim_client_resume(struct sim_client *c) {
+    if (c->conn) {
+        net_resume(c->conn);
+    }
+}
+
 void sim_client_close(struct sim_client *c) {
     if (c->conn) {
         net_close(c->conn);
@@ -92,6 +106,6 @@ void sim_client_kill_all(struct sim *s) {
         if (!told) {
             c->events.closed(c->events.ctx, ERR_CLOSED);
         }
-        client_free(c);
+        sim_client_free(c);
     }
 }

@@ -141,6 +141,8 @@ struct sim {
     struct path *paths;     /* from * hosts + to, zero-based */
     struct prng_clocked stream_prng, local_prng;
     struct sim_client_list clients;
+    LIST_HEAD(, sim_driver) drivers;
+    uint64_t driver_count;            /* ever created */
     TAILQ_HEAD(, datagram) datagrams; /* under way */
     bool near, named;
     bool inside_event;
@@ -195,5 +197,6 @@ void sim_page_forget(struct sim_host *h, enum disk_env env);
 struct net_conn *sim_net_connect_local(struct net *n, struct sim_host *to);
 /* The end of the world. */
 void sim_client_kill_all(struct sim *s);
+void sim_driver_end_all(struct sim *s);
 
 #endif

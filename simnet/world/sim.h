@@ -262,6 +262,7 @@ void sim_heal(struct sim *s);
 struct sim_client_events {
     void (*connected)(void *ctx);
     void (*received)(void *ctx, const uint8_t *bytes, size_t size);
+    void (*drained)(void *ctx); /* optional: nothing is unsent any more */
     /* Once, always last: the client is gone when it returns. The status is as for net_events.closed. */
     void (*closed)(void *ctx, int status);
     void *ctx;
@@ -271,6 +272,7 @@ struct sim_client *sim_client_open(struct sim_host *h, const struct sim_client_e
 int sim_client_send(struct sim_client *c, const uint8_t *bytes, size_t size); /* ERR_CLOSED */
 size_t sim_client_unsent(const struct sim_client *c);
 void sim_client_pause(struct sim_client *c); /* it reads nothing any more */
+void sim_client_resume(struct sim_client *c);
 void sim_client_close(struct sim_client *c);
 
 #endif

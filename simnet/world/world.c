@@ -157,6 +157,7 @@ struct sim *sim_new(const struct sim_options *options, const struct sim_program 
 
 void sim_free(struct sim *s) {
     CHECK(!s->inside_event);
+    sim_driver_end_all(s);
     sim_client_kill_all(s);
     for (uint32_t i = 0; i < s->host_count; i++) {
         if (s->hosts[i].up) {
