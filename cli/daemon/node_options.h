@@ -6,7 +6,7 @@
 #include <sys/types.h>
 
 #include "cli/term/command.h"
-#include "cli/daemon/node_config.h"
+#include "cli/lib/node_config.h"
 #include "crypto/ticket.h"
 #include "node/runtime/node.h"
 #include "dht/members.h"

@@ -1,13 +1,13 @@
 #include "cli/daemon/system_node.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/daemon/node_config.h"
 #include "node/runtime/parts.h"
 
 static bool has_entry(const char *dir, const char *name) {
@@ -26,18 +26,6 @@ bool system_node_dir_used(const char *dir) {
         used = used || has_entry(dir, parts_env_name((enum disk_env)env));
     }
     return used;
-}
-
-bool system_node_find(char *out, size_t size) {
-    struct node_config config;
-    (void)node_config_load(&config, SYSTEM_NODE_CONFIG); /* the entries before an error still count */
-    const struct node_config_entry *data = node_config_find(&config, "data");
-    const char *dir = data ? data->value : SYSTEM_NODE_DATA;
-    if (dir[0] != '/' || strlen(dir) >= size || (!data && access(dir, F_OK) != 0)) {
-        return false;
-    }
-    memcpy(out, dir, strlen(dir) + 1);
-    return true;
 }
 
 static bool owned_by_service(const char *dir) {

@@ -41,10 +41,11 @@ BEGIN {
     allow("node/runtime", "node/service node/client")
     allow("node/uv", "node/runtime node/store node/port")
     allow("cli/daemon/import", "node/store dht")
+    allow("cli/lib", "node/client")
     allow("cli/proc", "crypto")
     commands = "cli cli/term cli/tree cli/coord cli/status cli/bench cli/daemon cli/cmd"
     count = split(commands, folders)
-    for (i = 1; i <= count; i++) allow(folders[i], "node/uv cli/daemon/import cli/proc " commands)
+    for (i = 1; i <= count; i++) allow(folders[i], "node/uv cli/daemon/import cli/lib cli/proc " commands)
     allow("simnet/station", "node/peers")
     allow("simnet/world", "node/runtime")
     allow("simnet/judges", "simnet/world")
@@ -62,13 +63,13 @@ BEGIN {
     allow("tests/e2e/preload", "")
     allow("tests/bench", "node/uv simnet")
 
-    foreign("^uv\\.h$", "node/uv tests/unit tests/port tests/e2e tests/bench")
+    foreign("^uv\\.h$", "node/uv cli/lib tests/unit tests/port tests/e2e tests/bench")
     foreign("^jansson\\.h$", commands)
     foreign("^lmdb\\.h$", "node/store tests/unit")
     foreign("^sodium(\\.h|/)", "crypto node/uv tests/unit tests/fuzz")
     foreign("^cbor(\\.h|/)", "node/base")
     # The world outside: only through a port. (bsd/sys/queue.h is a set of macros.)
-    world = commands " cli/daemon/import cli/proc " \
+    world = commands " cli/daemon/import cli/lib cli/proc " \
         "node/uv node/store simnet simnet/world simnet/judges simnet/swarm simnet/runner simnet/scenarios " \
         "tests/unit tests/port tests/sim tests/fuzz tests/e2e tests/e2e/powercut tests/e2e/preload tests/bench"
     foreign("^(unistd|fcntl|signal|poll|pthread|threads|dirent|netdb|time|dlfcn|syslog)\\.h$", world)

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "cli/daemon/node_config.h"
+#include "cli/lib/node_config.h"
 #include "crypto/errors.h"
 
 static void parse(struct node_config *c, const char *text) {

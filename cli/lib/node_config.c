@@ -1,4 +1,4 @@
-#include "cli/daemon/node_config.h"
+#include "cli/lib/node_config.h"
 
 #include <ctype.h>
 #include <errno.h>

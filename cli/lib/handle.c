@@ -1,0 +1,145 @@
+/* Opening and closing a handle, and the meaning of statuses. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#include "cli/lib/internal.h"
+#include "crypto/errors.h"
+#include "node/client/call.h"
+
+#define SAME_ERROR(name) ((int)SHOAL_ERR_##name == (int)ERR_##name)
+_Static_assert(SAME_ERROR(INVALID) && SAME_ERROR(NOMEM) && SAME_ERROR(IO) && SAME_ERROR(NOT_FOUND) &&
+                   SAME_ERROR(EXISTS) && SAME_ERROR(PRECONDITION) && SAME_ERROR(UNAVAILABLE) && SAME_ERROR(BUSY) &&
+                   SAME_ERROR(TOO_LARGE) && SAME_ERROR(TIMEOUT) && SAME_ERROR(CLOSED) && SAME_ERROR(AUTH) &&
+                   SAME_ERROR(REFUSED) && SAME_ERROR(EXPIRED) && SAME_ERROR(USED_UP) && SAME_ERROR(CORRUPT) &&
+                   SAME_ERROR(NO_SPACE) && SAME_ERROR(ABORTED) && SAME_ERROR(PROTOCOL) && SAME_ERROR(IN_USE) &&
+                   SAME_ERROR(VERSION) && SAME_ERROR(UNREACHABLE) && SAME_ERROR(STALE) && SAME_ERROR(FULL) &&
+                   SAME_ERROR(UNSURE),
+               "the public errors are those of crypto/errors.h");
+
+static const struct {
+    const char *name, *text;
+} progress[] = {[SHOAL_PENDING] = {"PENDING", "still in progress"},
+                [SHOAL_DONE] = {"DONE", "no more results"},
+                [SHOAL_REWIND] = {"REWIND", "the content must be written again"}};
+
+const char *shoal_status_text(int status) {
+    return status >= SHOAL_PENDING && status <= SHOAL_REWIND ? progress[status].text : err_text(status);
+}
+
+const char *shoal_status_name(int status) {
+    return status >= SHOAL_PENDING && status <= SHOAL_REWIND ? progress[status].name : err_name(status);
+}
+
+bool shoal_status_is_transient(int status) {
+    return client_is_node_failure(status);
+}
+
+const char *shoal_release(void) {
+    return SHOAL_VERSION;
+}
+
+static int system_failed(const char *call) {
+    char cause[128];
+    int status = errno == ENOMEM ? ERR_NOMEM : ERR_IO;
+    return lib_set_error(status, "%s: %s", call, strerror_r(errno, cause, sizeof(cause)));
+}
+
+static int open_descriptors(struct shoal *s) {
+    struct epoll_event e = {.events = EPOLLIN, .data.ptr = &s->wake_fd};
+    s->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    if (s->epoll_fd < 0) {
+        return system_failed("epoll_create1");
+    }
+    s->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (s->wake_fd < 0) {
+        return system_failed("eventfd");
+    }
+    return epoll_ctl(s->epoll_fd, EPOLL_CTL_ADD, s->wake_fd, &e) == 0 ? 0 : system_failed("epoll_ctl");
+}
+
+static int open_core(struct shoal *s, const struct shoal_open_options *o) {
+    struct client_endpoint *endpoints = calloc(CLIENT_ENDPOINTS_MAX, sizeof(*endpoints));
+    struct client_params p = {.endpoints = endpoints, .now_ms = shoal_now_ms()};
+    int rc = endpoints ? lib_endpoints(o, endpoints, &p.endpoint_count) : ERR_NOMEM;
+    if (rc == 0 && getentropy(p.seed, sizeof(p.seed)) != 0) {
+        rc = system_failed("getentropy");
+    }
+    if (rc == 0) {
+        bool is_alone = p.endpoint_count == 1 && !endpoints[0].remote;
+        p.retry_ms = o->retry_ms || is_alone ? o->retry_ms : CLIENT_RETRY_MS;
+        rc = client_new(&p, &s->core);
+    }
+    explicit_bzero(p.seed, sizeof(p.seed));
+    free(endpoints);
+    return rc;
+}
+
+int shoal_open(const struct shoal_open_options *options, struct shoal **ret_handle) {
+    struct shoal_open_options o;
+    *ret_handle = NULL;
+    if (!lib_options(options, &o, sizeof(o))) {
+        return lib_set_error(ERR_INVALID, "shoal_open: " LIB_BAD_OPTIONS);
+    }
+    struct shoal *s = malloc(sizeof(*s));
+    if (!s) {
+        return lib_set_error(ERR_NOMEM, "%s", err_text(ERR_NOMEM));
+    }
+    *s = (struct shoal){.mutex = PTHREAD_MUTEX_INITIALIZER,
+                        .epoll_fd = -1,
+                        .wake_fd = -1,
+                        .interrupt_fd = -1,
+                        .received = malloc(LIB_RECEIVE_SIZE),
+                        .no_thread = o.no_thread};
+    TAILQ_INIT(&s->due);
+    TAILQ_INIT(&s->sleepers);
+    int rc = s->received ? open_descriptors(s) : ERR_NOMEM;
+    rc = rc ? rc : open_core(s, &o);
+    if (rc != 0) {
+        shoal_close(s);
+        return rc == ERR_NOMEM ? lib_set_error(rc, "%s", err_text(rc)) : rc;
+    }
+    *ret_handle = s;
+    return 0;
+}
+
+/* The last flush sends the requests that the freed operations leave behind, such as the release of a lock. */
+void shoal_close(struct shoal *s) {
+    if (!s) {
+        return;
+    }
+    lib_stop_thread(s);
+    if (s->loop_driver) {
+        s->loop_driver->detach(s->loop);
+        s->loop_driver = NULL;
+    }
+    pthread_mutex_lock(&s->mutex);
+    while (!LIST_EMPTY(&s->ops)) {
+        lib_op_destroy(LIST_FIRST(&s->ops));
+    }
+    if (!LIST_EMPTY(&s->sockets)) {
+        lib_flush(s);
+    }
+    pthread_mutex_unlock(&s->mutex);
+    client_free(s->core);
+    lib_sockets_free(s, true);
+    if (s->wake_fd >= 0) {
+        close(s->wake_fd);
+    }
+    if (s->epoll_fd >= 0) {
+        close(s->epoll_fd);
+    }
+    pthread_mutex_destroy(&s->mutex);
+    free(s->received);
+    free(s);
+}
+
+struct shoal_op *shoal_connect(struct shoal *s) {
+    struct shoal_op *op = lib_begin(s, &lib_plain_family);
+    return op ? lib_started(op, client_call(s->core, NULL, &(const struct client_call_params){.verb = "connect"}))
+              : NULL;
+}

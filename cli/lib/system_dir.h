@@ -1,0 +1,19 @@
+/* Where the system node lives: the node that `shoal setup` runs as a service. */
+#ifndef SHOAL_SYSTEM_DIR_H
+#define SHOAL_SYSTEM_DIR_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#define SYSTEM_NODE_CONFIG_DIR "/etc/shoal"
+#define SYSTEM_NODE_CONFIG SYSTEM_NODE_CONFIG_DIR "/node.conf"
+#define SYSTEM_NODE_DATA "/var/lib/shoal"
+
+/* A node's Unix socket, in its data directory. */
+#define NODE_SOCKET_NAME "shoal.sock"
+
+/* Writes the data directory of the system node to `out`. Returns false, and leaves `out` alone, if there is no system
+ * node. Only root can write the two paths that decide this, so no other user can redirect a client. */
+bool system_node_find(char *out, size_t size);
+
+#endif

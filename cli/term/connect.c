@@ -1,0 +1,62 @@
+#include "cli/term/connect.h"
+
+#include <errno.h>
+
+#include "cli/daemon/datadir_advice.h"
+#include "cli/daemon/system_node.h"
+#include "crypto/check.h"
+
+#define DIRS_MAX 64
+#define ADVICE_SIZE 1024
+
+int cli_report(const struct shoal_op *op, int status) {
+    if (status >= 0) {
+        return CLI_DONE;
+    }
+    cli_error("%s", shoal_op_error(op));
+    return cli_exit_of(status);
+}
+
+int cli_finish(struct shoal_op *op) {
+    int exit_code = cli_report(op, shoal_wait(op));
+    shoal_op_free(op);
+    return exit_code;
+}
+
+/* The program knows more about a data directory than the library does. */
+static void explain_failure(const char *dir, int status) {
+    char advice[ADVICE_SIZE];
+    bool stopped = status == SHOAL_ERR_UNREACHABLE;
+    if ((stopped || status == SHOAL_ERR_REFUSED) &&
+        system_node_explain(dir, stopped ? ECONNREFUSED : EACCES, advice, sizeof(advice))) {
+        cli_error("%s", advice);
+    } else if (stopped) {
+        advice_not_running(dir, advice, sizeof(advice));
+        cli_error("%s", advice);
+    } else {
+        cli_error("%s", shoal_error());
+    }
+}
+
+int cli_connect(const struct cli_args *args, const struct cli_connect_params *params, int interrupt_fd,
+                struct shoal **ret_handle) {
+    const struct cli_connect_params p = params ? *params : (struct cli_connect_params){0};
+    const char *dirs[DIRS_MAX] = {args->dir};
+    CHECK(p.failover_count < DIRS_MAX);
+    for (size_t i = 0; i < p.failover_count; i++) {
+        dirs[i + 1] = p.failover_dirs[i];
+    }
+    int rc = shoal_open(
+        SHOAL_OPTIONS(shoal_open_options, .dirs = dirs, .dir_count = p.failover_count + 1, .no_thread = p.no_thread),
+        ret_handle);
+    rc = rc ? rc : shoal_set_interrupt(*ret_handle, interrupt_fd);
+    rc = rc || p.lazy ? rc : shoal_finish(shoal_connect(*ret_handle));
+    if (rc != 0) {
+        if (!p.quiet) {
+            explain_failure(dirs[p.failover_count], rc);
+        }
+        shoal_close(*ret_handle);
+        *ret_handle = NULL;
+    }
+    return cli_exit_of(rc);
+}

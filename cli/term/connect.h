@@ -1,0 +1,28 @@
+/* Opens libshoal for a command, and reports the library's errors. */
+#ifndef SHOAL_CLI_CONNECT_H
+#define SHOAL_CLI_CONNECT_H
+
+#include "cli/lib/shoal.h"
+#include "cli/term/command.h"
+
+struct cli_connect_params {
+    const char *const *failover_dirs; /* other local nodes, tried after the one that the options select */
+    size_t failover_count;
+    bool no_thread; /* as in shoal_open_options */
+    bool lazy;      /* do not connect yet: the command handles an unreachable node itself */
+    bool quiet;     /* do not print the error */
+};
+
+/* Opens a handle to the swarm that the command's options select, and connects. `params` may be NULL. While
+ * `interrupt_fd` is readable, waiting calls return SHOAL_ERR_ABORTED; -1 is none. Returns CLI_DONE, or prints the error
+ * and returns its exit code; *ret_handle is NULL then. */
+int cli_connect(const struct cli_args *args, const struct cli_connect_params *params, int interrupt_fd,
+                struct shoal **ret_handle);
+
+/* Prints the error that a call with `op` has returned, and returns its exit code. A status that is no error prints
+ * nothing and gives CLI_DONE. */
+int cli_report(const struct shoal_op *op, int status);
+/* Waits for the operation, reports it and frees it. */
+int cli_finish(struct shoal_op *op);
+
+#endif
