@@ -13,6 +13,7 @@
 #include "cli/daemon/format_check.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/store/format.h"
 #include "node/store/store.h"
 
 #define IDENTITY_TEMP "identity.new"
@@ -69,6 +70,24 @@ void datadir_look(const struct datadir *d, struct parts *out) {
         snprintf(file, sizeof(file), "%s/" STORE_DATA_NAME, parts_env_name((enum disk_env)env));
         out->env[env] = datadir_has(d, file);
     }
+    if (parts_rebuildable(out)) {
+        enum disk_env missing = out->env[DISK_LOG] ? DISK_META : DISK_LOG;
+        char path[PATH_MAX + ENTRY_MAX];
+        snprintf(path, sizeof(path), "%s/%s", d->path, parts_env_name(missing));
+        out->env[missing] = store_was_created(path);
+    }
+}
+
+int datadir_give_up_store(struct datadir *d, enum disk_env env) {
+    char file[ENTRY_MAX];
+    const char *name = parts_env_name(env);
+    snprintf(file, sizeof(file), "%s/" STORE_LOST_NAME, name);
+    bool made = mkdirat(d->fd, name, 0700) == 0 || errno == EEXIST;
+    int fd = made ? openat(d->fd, file, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) : -1;
+    if (fd < 0 || close(fd) != 0 || fsync(d->fd) != 0) {
+        return datadir_fail(d, ERR_IO, "cannot create %s/%s: %s", d->path, file, strerror(errno));
+    }
+    return 0;
 }
 
 bool datadir_is_node(const char *path) {

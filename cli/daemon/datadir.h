@@ -26,8 +26,10 @@ struct datadir {
 int datadir_open(struct datadir *d, const char *path, bool make);
 void datadir_close(struct datadir *d);
 /* What of a node lies in it. An environment is there when its file is: an empty directory of its name may be the place
- * of a disk that is not mounted. */
+ * of a disk that is not mounted. One of log/ and meta/ may lack its data file if its other files are there. */
 void datadir_look(const struct datadir *d, struct parts *out);
+/* Marks a missing store as lost, so that the next start creates it and the other nodes fill it. */
+int datadir_give_up_store(struct datadir *d, enum disk_env env);
 /* The same of a directory that need not be ours: does it hold the key of a node? */
 bool datadir_is_node(const char *path);
 /* Reads the key file of that name (0600): ERR_NOT_FOUND, ERR_REFUSED when others could read it, ERR_INVALID,

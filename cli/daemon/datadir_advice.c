@@ -31,11 +31,17 @@ static void no_node(const char *dir, char *out, size_t size) {
 }
 
 static void lacking(const struct parts *seen, const char *dir, char *out, size_t size) {
-    const char *what = seen->env[DISK_LOG] ? "meta/ is" : seen->env[DISK_META] ? "log/ is" : "log/ and meta/ are";
+    if (parts_rebuildable(seen)) {
+        snprintf(out, size,
+                 "%s/ is missing in %s: check that all disks are mounted, or restore it. If it is lost, run 'shoal "
+                 "node -d %s --rebuild' to fetch its contents from the other nodes",
+                 parts_env_name(seen->env[DISK_LOG] ? DISK_META : DISK_LOG), dir, dir);
+        return;
+    }
     snprintf(out, size,
-             "%s missing in %s: check that all disks are mounted, or restore %s. Otherwise join again with an empty "
-             "directory and a new ticket, and remove the old node with 'shoal remove'",
-             what, dir, seen->env[DISK_LOG] || seen->env[DISK_META] ? "it" : "them");
+             "log/ and meta/ are missing in %s: check that all disks are mounted, or restore them. Otherwise join "
+             "again with an empty directory and a new ticket, and remove the old node with 'shoal remove'",
+             dir);
 }
 
 static void no_key(const struct parts *seen, const char *dir, char *out, size_t size) {

@@ -90,10 +90,14 @@ void settings_format(const struct member_settings *s, char out[SETTINGS_TEXT_MAX
 /* ---- the file `settings` ---------------------------------------------------------------------------------------- */
 
 struct settings_file {
-    bool found;
+    bool found, corrupt;
     bool options_stale; /* release 361ed56 ran last */
     uint64_t allowed;
 };
+
+static bool is_corrupt(int status) {
+    return status == ERR_INVALID || status == ERR_TOO_LARGE;
+}
 
 static bool stored_parse_line(const char *line, uint64_t *allowed) {
     const char *capacity = value_of(line, LINE_CAPACITY);
@@ -107,13 +111,14 @@ static bool stored_parse_line(const char *line, uint64_t *allowed) {
 static int stored_read(struct datadir *dir, struct settings_file *out) {
     char text[SETTINGS_FILE_MAX] = "", *rest = text;
     int rc = datadir_read(dir, SETTINGS_FILE, text, sizeof(text));
+    bool empty = text[0] == '\0';
     *out = (struct settings_file){.found = rc == 0, .options_stale = rc == 0 && !strstr(text, OPTIONS_CURRENT)};
     for (char *line = strsep(&rest, "\n"); rc == 0 && line; line = strsep(&rest, "\n")) {
-        if (!stored_parse_line(line, &out->allowed)) {
-            snprintf(dir->error, sizeof(dir->error),
-                     "%s/" SETTINGS_FILE " is corrupt: remove it, and start the node with its --capacity", dir->path);
-            rc = ERR_INVALID;
-        }
+        rc = stored_parse_line(line, &out->allowed) ? 0 : ERR_INVALID;
+    }
+    if (is_corrupt(rc) || (rc == 0 && empty)) {
+        *out = (struct settings_file){.corrupt = true};
+        return 0;
     }
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
@@ -162,10 +167,7 @@ static int history_read(struct datadir *dir, struct settings_history *out) {
         valid = line[0] == '\0' || history_parse_line(line, out);
     }
     if (!valid) {
-        snprintf(dir->error, sizeof(dir->error),
-                 "%s/" OPTIONS_FILE " is corrupt: remove it, start the node, and check its zone and capacity with "
-                 "'shoal status'",
-                 dir->path);
+        *out = (struct settings_history){0};
     }
     return valid ? 0 : ERR_INVALID;
 }
@@ -207,9 +209,10 @@ int settings_load(struct datadir *dir, const struct node_options *o, struct sett
         return rc;
     }
     rc = history_read(dir, &h);
-    if (rc != 0 && rc != ERR_NOT_FOUND) {
+    if (rc != 0 && rc != ERR_NOT_FOUND && !is_corrupt(rc)) {
         return rc;
     }
+    h.corrupt_file = stored.corrupt ? SETTINGS_FILE : is_corrupt(rc) ? OPTIONS_FILE : NULL;
     if (rc == 0 && !stored.options_stale) { /* otherwise the options of the last start are unknown */
         history_add_changes(&h, &o->settings);
     }

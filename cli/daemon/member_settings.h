@@ -16,6 +16,7 @@
 struct settings_history {
     struct member_settings given;   /* at the latest start */
     struct member_settings pending; /* options that changed between two starts, until the member table has them */
+    const char *corrupt_file;       /* `settings` or `options` was unreadable at this start, and counted as missing */
 };
 
 /* Records this start's options durably. *ret_allowed is the number of bytes that the node may use, or 0 for all. */

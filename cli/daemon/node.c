@@ -180,6 +180,13 @@ static int host_judge_dir(struct host *h, enum parts_aim aim) {
     struct parts seen;
     char why[CLI_DIR_MAX + NODE_LINE_MAX];
     datadir_look(&h->dir, &seen);
+    if (h->options.rebuild && parts_rebuildable(&seen)) {
+        if (datadir_give_up_store(&h->dir, seen.env[DISK_LOG] ? DISK_META : DISK_LOG) != 0) {
+            cli_error("%s", h->dir.error);
+            return ERR_IO;
+        }
+        datadir_look(&h->dir, &seen);
+    }
     enum parts_verdict verdict = parts_judge(&seen, aim);
     h->key = seen.key == PARTS_KEY_FOUNDING ? PARTS_KEY_NONE : seen.key;
     if (verdict == PARTS_OPEN || verdict == PARTS_MAKE) {
@@ -251,6 +258,11 @@ static int host_load_settings(struct host *h) {
     const struct member_settings *given = &h->options.settings;
     if (rc != 0) {
         cli_error("%s", h->dir.error);
+    }
+    if (rc == 0 && h->history.corrupt_file) {
+        log_event(&h->log, LOG_DAMAGE, NULL,
+                  "%s/%s is corrupt and is replaced; the member table keeps this node's zone and capacity", h->dir.path,
+                  h->history.corrupt_file);
     }
     if (given->which & SETTING_NAME) {
         memcpy(h->name, given->name, sizeof(h->name));
@@ -478,11 +490,14 @@ const struct cli_command command_node = {
              "                         that is not loopback. Use 'none' behind NAT without port forwarding;\n"
              "                         only one node of a swarm may do so.\n"
              "  --peer HOST:PORT       Look for the swarm at this address too (up to 4 times; remembered). Needed\n"
-             "                         only if all nodes changed address while down and share no LAN. A domain\n"
-             "                         without a port is looked up as _shoal._tcp SRV records.\n"
+             "                         only if this node and the others know no current address of each other\n"
+             "                         and share no LAN. A domain without a port is looked up as _shoal._tcp\n"
+             "                         SRV records.\n"
              "  --join TICKET          Join the swarm in which 'shoal invite' printed TICKET; '-' reads standard\n"
-             "                         input. Repeat it to retry a failed join. A member ignores it.\n"
+             "                         input. Repeat it to retry a failed join. A member uses it only to find its\n"
+             "                         swarm again after the members that it knew were replaced.\n"
              "  --join-file FILE       Read the ticket from FILE.\n"
+             "  --rebuild              Recreate a lost log/ or meta/ in DIR from the other nodes.\n"
              "  --name NAME            Name the node at its first start (default: the host name).\n"
              "  --zone ZONE            Place the node in a failure zone, such as a room or a site. Replicas go\n"
              "                         to different zones while there are enough.\n"

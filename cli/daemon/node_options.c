@@ -151,6 +151,12 @@ static const char *read_group(struct node_options *o, const char *value) {
     return NULL;
 }
 
+static const char *read_rebuild(struct node_options *o, const char *value) {
+    (void)value;
+    o->rebuild = true;
+    return NULL;
+}
+
 static const char *read_service(struct node_options *o, const char *value) {
     (void)value;
     o->service = true;
@@ -196,6 +202,7 @@ static const struct option_row {
     {"upgrade", read_upgrade, 0},
     {"group", read_group, 0},
     {"config", read_config, ROW_NOT_IN_FILE},
+    {"rebuild", read_rebuild, ROW_NO_VALUE | ROW_NOT_IN_FILE},
     {"service", read_service, ROW_NO_VALUE | ROW_NOT_IN_FILE},
 };
 

@@ -21,6 +21,7 @@ struct node_options {
     struct member_settings settings;  /* only those that were given */
     uint32_t arcs, replicas;          /* that the swarm must have; 0: any */
     bool hold_upgrade;
+    bool rebuild;          /* a missing log/ or meta/ is lost, and not on an unmounted disk */
     uint64_t out_after_ms; /* 0: never */
     bool lease_reads;
     bool json;    /* the format of the log */

@@ -222,8 +222,14 @@ static int seek_peers(struct rescue_run *r) {
         return rc;
     }
     for (size_t i = 0; i < r->peer_count; i++) {
-        printf("from its next start, this node tries node %" PRIu32 " at %s first\n", r->peers[i].node,
-               r->peers[i].addr);
+        const struct rescue_peer *p = &r->peers[i];
+        if (members_find(rescue_members(r->rescue), p->node)) {
+            printf("from its next start, this node tries node %" PRIu32 " at %s first\n", p->node, p->addr);
+        } else {
+            printf("node %" PRIu32
+                   " is not in this node's member table; from its next start, this node requests a newer table at %s\n",
+                   p->node, p->addr);
+        }
     }
     return 0;
 }
@@ -394,7 +400,7 @@ const struct cli_command command_rescue = {
              "addresses, the most likely first. An asterisk marks this node.\n"
              "\n"
              "Use --peer if all nodes changed address while they were down. It is enough to give the addresses to\n"
-             "one node, which passes them on.\n"
+             "one node, which passes them on. NODE may be a member that joined while this node was down.\n"
              "\n"
              "Use --alone only if a majority of the nodes is permanently lost, never during a network outage.\n"
              "Changes that reached only the other nodes are lost. Rescue only one node: the one with the most arcs\n"

@@ -350,6 +350,17 @@ void serve_replica_dead(struct groups *g, struct peers_call *call, const struct 
     peers_reply(call, rc, NULL, 0);
 }
 
+/* The configuration of an old copy may date from the middle of a move, and have more voters than the group has now. */
+static bool is_placed_with_one(const struct replica *r) {
+    const struct groups *g = r->groups;
+    const uint32_t *nodes = NULL;
+    if (groups_placed(g, r->group, &nodes) != 2 || !groups_places(g, r->group, g->self)) {
+        return false;
+    }
+    uint32_t other = nodes[0] == g->self ? nodes[1] : nodes[0];
+    return peers_heard(g->params.peers, other, GROUPS_TELL_MS) && !peers_behind(g->params.peers, other);
+}
+
 /* Who says that this node has forgotten something may have forgotten something itself: when all lost power, or all have
  * old copies. Were each to retire what it has, nothing would be left. So a group must have a leader without this
  * replica, or want for one because somebody is away for good; and while another of its voters has forgotten promises,
@@ -372,7 +383,8 @@ static bool is_dispensable(const struct replica *r, bool waited, bool gone, bool
         others++;
         away += !peers_heard(g->params.peers, row->node, GROUPS_TELL_MS); /* whose sessions break again and again */
     }
-    return others == 0 || r->led_elsewhere || ahead || (away > 0 ? gone : waited && others == 1);
+    bool pair = others == 1 || is_placed_with_one(r);
+    return others == 0 || r->led_elsewhere || ahead || (away > 0 ? gone : waited && pair);
 }
 
 /* One member's word is not enough, where there is a second one. */

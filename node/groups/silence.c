@@ -4,8 +4,8 @@
  * lost what it had confirmed. So after a start a replica is silent until others have said that they never heard more of
  * this node than its journal holds (node/peers): as many as make a quorum of its configuration with it, so as many as
  * it needs for anything anyway. A lone voter needs nobody: nobody else knows its promises. Where the configuration that
- * it knows is so old that most of it is gone, every member that there is has to say so; the table may be old, too, so
- * that is looked at again when another one comes.
+ * it knows is so old that most of it is gone, a majority of the nodes in its placement has to say so; the table may be
+ * old, too, so that is looked at again when another one comes.
  *
  * On a directory that is a copy, the node that it was copied from may be running, too. Those who noted this life refuse
  * the other, so the replica waits until the others do not make a quorum with its twin any more; where it votes alone,
@@ -70,15 +70,27 @@ static bool quorum_noted(const struct groups *g, const struct raft_config *c) {
     return raft_config_quorum(c, has_noted, &v);
 }
 
-/* Whoever of the configuration has not noted this life is gone, and every other member has: of a table that was read
- * whole. */
-static bool rest_noted(const struct groups *g, const struct raft_config *c) {
+/* The nodes that the placement wants stand in for the voters of a newer configuration, which this replica cannot know.
+ */
+static bool placed_quorum_noted(const struct groups *g, uint32_t group) {
+    const uint32_t *nodes = NULL;
+    unsigned count = groups_placed(g, group, &nodes), noted = 0, others = 0;
+    for (unsigned i = 0; i < count; i++) {
+        noted += confirmed(g, nodes[i]);
+        others += confirmed(g, nodes[i]) && nodes[i] != g->self;
+    }
+    return others > 0 && 2 * noted > count;
+}
+
+/* Every voter that has not confirmed this incarnation is gone according to an intact table, and their successors have
+ * confirmed it. */
+static bool rest_noted(const struct groups *g, uint32_t group, const struct raft_config *c) {
     for (uint32_t i = 0; i < c->count; i++) {
         if (!confirmed(g, c->replicas[i].node) && !groups_is_gone(g, c->replicas[i].node)) {
             return false;
         }
     }
-    return every_member_noted(g) && members_epoch(g->members) > 0;
+    return (every_member_noted(g) || placed_quorum_noted(g, group)) && members_epoch(g->members) > 0;
 }
 
 bool silence_alone(const struct replica *r) {
@@ -123,7 +135,7 @@ static bool may_speak(const struct replica *r) {
         return noted > all / 2; /* it awaits its first snapshot: who else is in the group is not known */
     }
     bool graceful = g->grace.slot == 0 || all_noted(g, c);
-    return graceful && (quorum_noted(g, c) || rest_noted(g, c));
+    return graceful && (quorum_noted(g, c) || rest_noted(g, r->group, c));
 }
 
 /* Whoever trusts this node to lead hears at once that it does not: pings go on. */

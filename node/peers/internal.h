@@ -33,6 +33,7 @@ enum link_role {
     LINK_GONE,
     LINK_REFUSED,
     LINK_PROBING,
+    LINK_PROOF, /* requests a proof of the member table from an unknown node (proofs.c) */
     LINK_OFFERED
 };
 
@@ -259,6 +260,10 @@ struct peers {
     struct {
         uint64_t epoch, since_ms, last_ms;
     } unlisted; /* calls with a key that this member table does not hold */
+    struct {
+        uint64_t accept_ms; /* the earliest time of the next request to an unknown dialler */
+        size_t turn;        /* among the addresses to dial */
+    } proofs;
     struct clocks clocks;
     uint64_t clocks_ms;  /* when they were looked at */
     int64_t *clock_list; /* space for that, of clock_room */
@@ -374,6 +379,10 @@ int reply_frame(struct link *l, const uint8_t *frame, size_t size);
 void requests_opened(struct peer *peer, enum lane lane);
 void requests_lost(struct peer *peer, enum lane lane, int status);
 void requests_release(struct peers *p);
+
+/* proofs.c */
+int proofs_accept_unlisted(struct link *l, const struct hello *hello);       /* its key is not in the member table */
+int proofs_request_frame(struct link *l, const uint8_t *frame, size_t size); /* from a guest, or on a dialled link */
 
 /* sessions.c: of all links but that of a guest who joins */
 extern const struct link_events session_events;

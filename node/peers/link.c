@@ -9,7 +9,7 @@ static const struct net_handler link_handler;
 
 static void link_fire(struct timer *t) {
     struct link *l = CONTAINER(t, struct link, timer);
-    bool told = l->role == LINK_GONE || l->role == LINK_REFUSED;
+    bool told = l->role == LINK_GONE || l->role == LINK_REFUSED || l->role == LINK_PROOF;
     link_close(l, l->dialled || told ? NULL : "handshake timeout");
 }
 
@@ -187,7 +187,8 @@ static const uint8_t *swarm_of(const struct link *l) {
 static int new_session(struct link *l) {
     struct peers *p = l->peers;
     const struct prologue prologue = prologue_of(swarm_of(l));
-    struct hello hello = {.role = l->role == LINK_JOINING   ? HELLO_GUEST
+    bool guest = l->role == LINK_JOINING || l->role == LINK_PROOF;
+    struct hello hello = {.role = guest                     ? HELLO_GUEST
                                   : l->role == LINK_OFFERED ? HELLO_OFFER
                                                             : HELLO_MEMBER,
                           .lane = l->lane};
@@ -305,6 +306,15 @@ static int link_plain(void *ctx, const uint8_t *bytes, size_t size) {
 
 static bool evict_knocked(struct peers *p);
 
+/* A node that knows no current member's key knocks with the zero key (proofs.c). It must still know the swarm's id. */
+static bool knocks_for_any(const struct link *l) {
+    const uint8_t any[32] = {0};
+    uint8_t key[KNOCK_KEY_SIZE];
+    link_knock_key(l->peers->swarm, any, key);
+    return peers_has_feature(l->peers, FEATURE_TABLE_PROOFS) &&
+           knock_fits(key, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, l->first);
+}
+
 /* A stranger's first bytes. Whoever does not know this swarm and this node's key is cut off at once, without a byte:
  * that costs one hash, nothing was computed or kept for it before, and it learns no more than that something listens
  * here. To leave it waiting instead would cost a place. *ret_taken: of the bytes, so many were of the first message. */
@@ -318,7 +328,7 @@ static int stranger_knocks(struct link *l, const uint8_t *bytes, size_t size, si
     if (l->first_size < sizeof(l->first)) {
         return 0;
     }
-    if (!knock_fits(p->knock_key, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, l->first)) {
+    if (!knock_fits(p->knock_key, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, l->first) && !knocks_for_any(l)) {
         return ERR_AUTH;
     }
     if (p->knocked >= p->params.strangers_max && !evict_knocked(p)) {

@@ -79,6 +79,10 @@ struct peers_events {
     /* A new connection has sent a knock and a first handshake message that are not a member's. Returns true after it
      * has given the connection another owner. May be NULL. */
     bool (*other_knock)(void *ctx, struct net_conn *c, const uint8_t *first);
+    /* Writes the response to a member's OP_TABLE_PROOF, or returns an error. */
+    int (*prove_table)(void *ctx, const uint8_t *body, size_t size, struct buf *out);
+    /* An unknown node has sent a newer member table. Nothing in the proof is verified yet. */
+    void (*table_proof)(void *ctx, const struct table_proof *proof);
     /* The ping to send now, but for the clock; false: none, this node is not fit to be taken for alive. */
     bool (*make_ping)(void *ctx, struct peer_ping *out);
     void *ctx;
@@ -159,6 +163,14 @@ struct peers_probe {
 };
 void peers_probe(struct peers *p, struct peers_probe *probe, const struct member *row,
                  void (*done)(struct peers_probe *probe, int status));
+
+/* ---- unknown members (see proofs.c) ---- */
+
+/* Dials one address at which a member may be that the table does not list, and requests a proof of its table. */
+void peers_seek_proof(struct peers *p);
+/* Nodes that the table does not list have kept claiming to be members, for longer than a join takes. */
+bool peers_unlisted(const struct peers *p);
+bool peers_majority(const struct peers *p); /* of the members is reachable, including this node */
 
 /* ---- lives (see lives.c) ---- */
 

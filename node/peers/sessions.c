@@ -76,21 +76,6 @@ static int accept_outdated(struct link *l) {
     return l->out.error;
 }
 
-/* A newcomer calls all members, also those whose table does not hold it yet. Whoever goes on calling is none. */
-static int accept_unlisted(struct link *l) {
-    struct peers *p = l->peers;
-    uint64_t now = clock_now_ms(p->params.clock), epoch = p->members ? members_epoch(p->members) : 0;
-    if (p->unlisted.epoch != epoch || now >= p->unlisted.last_ms + PEERS_UNLISTED_MS) {
-        p->unlisted.since_ms = now;
-        p->unlisted.epoch = epoch;
-    }
-    p->unlisted.last_ms = now;
-    link_close(l, now >= p->unlisted.since_ms + PEERS_UNLISTED_MS
-                      ? "it connected as a member, but its key is not in the member table"
-                      : NULL);
-    return ERR_AUTH;
-}
-
 /* The key we expect, or nobody. */
 static int dialled_opened(struct link *l, const uint8_t *key) {
     struct peers *p = l->peers;
@@ -149,7 +134,7 @@ static int session_opened(struct link *l, const struct hello *hello, const uint8
     if (m && hello->role == HELLO_OFFER) {
         return callback_take(l, peer, hello->lane);
     }
-    return m ? accept_member(l, m, hello) : accept_unlisted(l);
+    return m ? accept_member(l, m, hello) : proofs_accept_unlisted(l, hello);
 }
 
 /* ---- frames ----------------------------------------------------------------------------------------------------- */
@@ -240,7 +225,7 @@ static const struct {
     [PEER_PING] = {.member = ping_frame},
     [PEER_RAFT] = {.member = raft_frame},
     [PEER_ROUTES] = {.member = routes_frame},
-    [PEER_REQUEST] = {.member = request_frame, .guest = request_frame},
+    [PEER_REQUEST] = {.member = request_frame, .called = proofs_request_frame, .guest = proofs_request_frame},
     [PEER_REPLY] = {.member = reply_frame, .refused = reply_frame},
     [PEER_FAREWELL] = {.called = farewell_frame},
     [PEER_LED] = {.member = led_frame},

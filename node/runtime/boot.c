@@ -181,6 +181,7 @@ struct boot_load {
     struct swarm_row row;
     bool found;
     bool lost; /* the log is damaged where it said what swarm this is: the other environments say it, too */
+    bool state_empty;
     enum disk_env env;
     struct part_row parts[DISK_ENVS];
 };
@@ -252,6 +253,9 @@ static void boot_decided(struct node *n, const struct boot_load *l) {
         roster_join(n->roster, &n->ticket, &guest);
     } else {
         n->swarm = *row;
+        if (n->params.join) {
+            roster_offer_ticket(n->roster, &n->ticket);
+        }
         generation_turn(n, &l->parts[DISK_LOG], boot_whole);
     }
 }
@@ -261,16 +265,25 @@ static void boot_decided(struct node *n, const struct boot_load *l) {
 static void vouch_for_damaged(struct boot_load *l, enum disk_env env, enum disk_env witness) {
     const struct store_report *r = disk_report(l->node->params.disk, env);
     const struct part_row *other = &l->parts[witness];
-    if (!l->parts[env].found && other->found && (r->copied || r->emptied || r->range_count > 0 || r->more)) {
+    bool lossy = r->copied || r->emptied || r->range_count > 0 || r->more || r->last_record > 0;
+    if (!l->parts[env].found && other->found && lossy) {
         l->parts[env] = *other;
         l->parts[env].turn = 0;
     }
 }
 
+/* No other node could rebuild a state that is lost entirely, and a start would make the original unfit to restore. */
+static bool state_irreplaceable(const struct boot_load *l) {
+    const struct members *table = roster_members(l->node->roster);
+    return l->state_empty && l->found && (members_count(table) == 1 || l->row.settings.replicas == 1);
+}
+
 static void load_finish(struct boot_load *l) {
     struct node *n = l->node;
     const struct store_report *log = disk_report(n->params.disk, DISK_LOG);
-    vouch_for_damaged(l, DISK_META, DISK_LOG);
+    if (!state_irreplaceable(l)) {
+        vouch_for_damaged(l, DISK_META, DISK_LOG);
+    }
     vouch_for_damaged(l, DISK_LOG, DISK_META);
     if (log->last_record > 0) {
         parts_without_log(l->parts);
@@ -290,6 +303,15 @@ static void load_finish(struct boot_load *l) {
     free(l);
 }
 
+static int load_state(struct txn *t, struct boot_load *l) {
+    struct slice key, value;
+    l->state_empty = true;
+    for (enum txn_table table = 0; table < TABLE_COUNT && l->state_empty; table++) {
+        l->state_empty = txn_seek(t, table, (struct slice){0}, &key, &value) == ERR_NOT_FOUND;
+    }
+    return roster_load_spare(t, l->node->roster);
+}
+
 static int load_run(struct txn *t, struct disk_op *op) {
     struct boot_load *l = (struct boot_load *)op;
     int rc = part_row_get(t, &l->parts[l->env]);
@@ -299,6 +321,9 @@ static int load_run(struct txn *t, struct disk_op *op) {
         l->found = rc == 0;
         l->lost = l->lost || rc == ERR_DAMAGED;
         rc = rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc;
+    }
+    if (!rc && l->env == DISK_META) {
+        return load_state(t, l);
     }
     if (rc || l->env != DISK_LOG || (!l->found && !l->lost)) {
         return rc;

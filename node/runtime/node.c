@@ -189,6 +189,16 @@ static bool on_other_knock(void *ctx, struct net_conn *c, const uint8_t *first) 
     return n->remote_server && remote_server_take(n->remote_server, c, first);
 }
 
+static int on_prove_table(void *ctx, const uint8_t *body, size_t size, struct buf *out) {
+    struct node *n = ctx;
+    return roster_prove_table(n->roster, body, size, out);
+}
+
+static void on_table_proof(void *ctx, const struct table_proof *proof) {
+    struct node *n = ctx;
+    roster_table_proof(n->roster, proof);
+}
+
 static bool on_make_ping(void *ctx, struct peer_ping *out) {
     struct node *n = ctx;
     uint64_t now = clock_now_ms(n->params.clock), looked_epoch = n->ping.epoch;
@@ -364,6 +374,8 @@ static int make_peers(struct node *n) {
                                          .located = on_located,
                                          .farewell = on_farewell,
                                          .other_knock = on_other_knock,
+                                         .prove_table = on_prove_table,
+                                         .table_proof = on_table_proof,
                                          .make_ping = on_make_ping,
                                          .ctx = n}};
     return peers_new(&pp, &n->peers);
@@ -375,6 +387,7 @@ static int make_roster(struct node *n) {
                                .random = np->random,
                                .timers = &n->timers,
                                .disk = np->disk,
+                               .identity = &n->identity,
                                .peers = n->peers,
                                .groups = n->groups,
                                .chunks = n->chunks,

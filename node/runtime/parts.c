@@ -46,6 +46,10 @@ static enum parts_verdict judge_whole(const struct parts *seen, enum parts_aim a
     return seen->env[DISK_LOG] && seen->env[DISK_META] ? PARTS_OPEN : PARTS_LACKING;
 }
 
+bool parts_rebuildable(const struct parts *seen) {
+    return seen->key == PARTS_KEY_WHOLE && seen->env[DISK_LOG] != seen->env[DISK_META];
+}
+
 enum parts_verdict parts_judge(const struct parts *seen, enum parts_aim aim) {
     CHECK(aim < PARTS_AIMS);
     switch (seen->key) {
@@ -112,7 +116,8 @@ static enum parts_fit judge_generation(const struct part_row rows[DISK_ENVS], ch
     const char *foreign = log_known ? "meta/" : meta_known ? "log/" : NULL;
     if (foreign) {
         return misfit(why,
-                      "%s is from another copy of this directory; restore the matching one, or all parts of one copy",
+                      "%s is from another copy of this directory; restore the matching one, or all parts of one copy. "
+                      "Otherwise move it away and run 'shoal node --rebuild'",
                       foreign);
     }
     return misfit(why, "log/ and meta/ are from different copies of this directory; restore all parts of one copy");

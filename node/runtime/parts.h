@@ -48,6 +48,8 @@ enum parts_verdict {
  *   whole      log and meta     TAKEN       OPEN        OPEN       chunks are made anew, and fetched from the others
  *   whole      not both         TAKEN       LACKING     LACKING */
 enum parts_verdict parts_judge(const struct parts *seen, enum parts_aim aim);
+/* Exactly one of the log and the state is missing. The other identifies the swarm, whose members can rebuild it. */
+bool parts_rebuildable(const struct parts *seen);
 
 /* ---- what the environments say of themselves -------------------------------------------------------------------- */
 

@@ -111,10 +111,10 @@ bool rescue_votes(const struct rescue *r, uint32_t node) {
 
 int rescue_seek(struct rescue *r, uint32_t node, const char *addr) {
     const struct member *row = members_find(rescue_members(r), node);
-    if (!row || row->state == MEMBER_GONE || node == r->row.self) {
+    if ((row && row->state == MEMBER_GONE) || node == r->row.self) {
         return ERR_NOT_FOUND;
     }
-    stored_set_place(r->stored, node, addr);
+    stored_set_place(r->stored, row ? node : r->row.self, addr); /* this node's own row holds the seeds */
     return 0;
 }
 

@@ -85,6 +85,17 @@ void store_formats_read(const char *path, struct store_formats *out) {
     (void)pages_scan(file, &range, format_row_found, out);
 }
 
+bool store_was_created(const char *path) {
+    static const char *const names[] = {"lock.mdb", JOURNAL_ACKED_NAME, STORE_LOST_NAME};
+    char file[PATH_MAX];
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if ((size_t)snprintf(file, sizeof(file), "%s/%s", path, names[i]) < sizeof(file) && access(file, F_OK) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool store_library_supported(struct store_library *ret_version) {
     (void)mdb_version(&ret_version->major, &ret_version->minor, &ret_version->patch);
     return ret_version->major == 0 && ret_version->minor == 9 && ret_version->patch < LMDB_PATCH_LIMIT;

@@ -16,6 +16,7 @@
 #define STORE_FORMAT_KEY "format"
 #define STORE_FORMAT_PREFIX "shoal store "
 #define JOURNAL_FORMAT_PREFIX "shoal wal "
+#define JOURNAL_ACKED_NAME "acked"
 #define JOURNAL_HEADER_COPY 2048 /* offset of the second copy of a journal file's header */
 
 /* A number is 0 if its record is missing or unreadable. */
@@ -27,6 +28,10 @@ struct store_formats {
 
 /* Reads the formats of the store in directory `path`. It takes no lock and writes nothing. */
 void store_formats_read(const char *path, struct store_formats *out);
+
+/* Whether the directory has a file that appears only after a store's data file was complete. Without the data file,
+ * that distinguishes a deleted one from a store that never existed, or whose disk is not mounted. */
+bool store_was_created(const char *path);
 
 struct store_library {
     int major, minor, patch;

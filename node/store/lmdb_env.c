@@ -13,6 +13,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/buf.h"
+#include "node/store/format.h"
 #include "node/store/heap_internal.h"
 #include "node/store/pages_internal.h"
 #include "node/store/patience_internal.h"
@@ -25,7 +26,6 @@
 #define ASIDE_NAME "new"
 #define DAMAGED_NAME "damaged-%u.mdb"
 #define DAMAGED_MAX 1000
-#define LOST_NAME "lost"
 #define RESTED_NAME "rested"
 #define OPENINGS_NAME "openings"
 #define OPENINGS_APART_S 600 /* openings that lie further apart are not counted together */
@@ -391,14 +391,14 @@ static int copy_all(const char *file, bool exact_runs, MDB_env *to) {
 static void report_noted(const char *path, struct store_report *report) {
     char name[PATH_SIZE];
     const struct slice none = {0};
-    if (is_noted(path, LOST_NAME) && join(name, path, LOST_NAME) == 0) {
+    if (is_noted(path, STORE_LOST_NAME) && join(name, path, STORE_LOST_NAME) == 0) {
         store_report_lost(report, TABLE_COUNT, none, none);
         store_report_set(report, name, 0, "an earlier start found that rows are missing");
     }
 }
 
 void lmdb_env_settle(const char *path) {
-    note_no_more(path, LOST_NAME);
+    note_no_more(path, STORE_LOST_NAME);
 }
 
 void lmdb_env_suspect(const char *path) {
@@ -448,7 +448,7 @@ static int begin_empty(const struct lmdb_env_options *o, const char *data, struc
     const struct slice none = {0};
     char name[NAME_MAX_BYTES];
     int rc = link_damaged(o->path, data, name);
-    rc = rc ? rc : note(o->path, LOST_NAME);
+    rc = rc ? rc : note(o->path, STORE_LOST_NAME);
     rc = rc ? rc : make_aside(o, NULL);
     if (rc == 0) {
         store_report_lost(report, TABLE_COUNT, none, none);
@@ -461,7 +461,7 @@ static int begin_empty(const struct lmdb_env_options *o, const char *data, struc
 
 static int mend(const struct lmdb_env_options *o, const char *data, struct store_report *report, bool readable) {
     /* Before the copy takes the place of the damaged one, since nothing of it is to be seen in the copy. */
-    int status = report->range_count > 0 || !readable ? note(o->path, LOST_NAME) : 0;
+    int status = report->range_count > 0 || !readable ? note(o->path, STORE_LOST_NAME) : 0;
     status = status ? status : note(o->path, STORE_SUSPECT_NAME);
     if (status != 0) {
         return status;
@@ -477,6 +477,19 @@ static int mend(const struct lmdb_env_options *o, const char *data, struct store
     return status == ERR_NO_SPACE && !waits ? begin_empty(o, data, report) : status;
 }
 
+static int make_missing(const struct lmdb_env_options *o, const char *data, struct store_report *report) {
+    const struct slice none = {0};
+    bool deleted = store_was_created(o->path);
+    int rc = deleted ? note(o->path, STORE_LOST_NAME) : 0;
+    rc = rc ? rc : make_aside(o, NULL);
+    if (rc == 0 && deleted) {
+        (void)snprintf(report->text, sizeof(report->text), "%.*s is missing", STORE_REPORT_TEXT - 16, data);
+        store_report_lost(report, TABLE_COUNT, none, none);
+        report->emptied = true;
+    }
+    return rc;
+}
+
 int lmdb_env_prepare(const struct lmdb_env_options *options, struct store_report *report, bool *ret_suspect) {
     char data[PATH_SIZE];
     bool readable = false;
@@ -484,7 +497,7 @@ int lmdb_env_prepare(const struct lmdb_env_options *options, struct store_report
     rc = rc ? rc : remove_aside(options->path);
     rc = rc ? rc : look(options, data, report, &readable);
     if (rc == ERR_NOT_FOUND) {
-        rc = make_aside(options, NULL);
+        rc = make_missing(options, data, report);
     } else if (rc == ERR_CORRUPT) {
         rc = mend(options, data, report, readable);
     }

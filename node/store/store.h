@@ -10,6 +10,7 @@
 
 /* Files in the directory of a store. */
 #define STORE_DATA_NAME "data.mdb"
+#define STORE_LOST_NAME "lost"       /* empty; rows are missing until store_settle */
 #define STORE_SUSPECT_NAME "suspect" /* empty; store_suspect makes it */
 
 struct store;

@@ -24,7 +24,6 @@
 #define MAGIC JOURNAL_FORMAT_PREFIX STORE_FORMAT_TEXT(JOURNAL_FORMAT) "\0\0\0\0"
 #define MAGIC_SIZE 16
 #define FILE_HEAD 48
-#define ACKED_NAME "acked"
 #define ACKED_SIZE 16
 #define ACKED_APART 512 /* in sectors of their own */
 #define RECORD_HEAD 40
@@ -746,12 +745,31 @@ static uint32_t slot_of(const char *name) {
     return strcmp(name, again) == 0 ? (uint32_t)slot : SLOTS_MAX;
 }
 
-/* A file without a header is that of a segment that never began: its name is used again. One whose header is damaged
- * looks the same, and is missed by its number. */
+/* A record repeats the fields of the header, and the first record has a fixed offset that no user data can reach. */
+static int read_head_from_record(struct wal *w, struct log_segment *s) {
+    struct wal_record first;
+    int rc = load(w, s->slot, true);
+    if (rc != 0 || w->loaded.size < BLOCK + RECORD_HEAD) {
+        return rc ? rc : ERR_CORRUPT;
+    }
+    const uint8_t *p = w->loaded.bytes + BLOCK;
+    *s = (struct log_segment){.slot = s->slot, .salt = get_u64(p), .number = get_u64(p + 8), .end = BLOCK};
+    if (s->number == 0 || !record_at(w, s, BLOCK, &first)) {
+        return ERR_CORRUPT;
+    }
+    s->first = first.number;
+    s->last = s->first - 1;
+    return 0;
+}
+
+/* A file with neither a header nor a first record belongs to a segment that never began, and its name is reused. A
+ * segment that has lost both looks the same, and is missed by its number. */
 static int open_slot(struct wal *w, uint32_t slot) {
     struct log_segment s = {.slot = slot};
     int rc = load(w, slot, false);
-    rc = rc ? rc : read_head(w, &s);
+    if (rc == 0 && read_head(w, &s) != 0) {
+        rc = read_head_from_record(w, &s);
+    }
     return rc ? (rc == ERR_CORRUPT ? 0 : rc) : segment_add(w, &s);
 }
 
@@ -882,7 +900,7 @@ static int check_segment(struct wal *w, struct log_segment *s) {
 
 static int open_acked(struct wal *w) {
     char path[PATH_SIZE];
-    int length = snprintf(path, sizeof(path), "%s/" ACKED_NAME, w->path);
+    int length = snprintf(path, sizeof(path), "%s/" JOURNAL_ACKED_NAME, w->path);
     if (length < 0 || (size_t)length >= sizeof(path)) {
         return ERR_INVALID;
     }

@@ -28,6 +28,7 @@ struct waiter {
     void (*free)(struct waiter *w); /* takes it from the list, too */
 };
 
+struct endorsements;
 struct lives;
 struct unreadable;
 struct upkeep;
@@ -60,7 +61,20 @@ struct table_words {
             uint32_t node;
         } asked[TABLE_SOLE_ASKED];
     } sole;
-    uint64_t lone_ms; /* since when one tells of a newer table, and nobody else is there; 0: it is not so */
+};
+
+/* rejoin.c */
+struct rejoin {
+    struct timer timer;
+    uint32_t checks;    /* in a row that found the table outdated or no majority reachable */
+    uint64_t advise_ms; /* the earliest time of the next advice in the log */
+    size_t turn;        /* the position in the table of the next member to request a proof from */
+    bool requesting;
+    struct ticket ticket; /* host_count 0: none */
+    bool ticket_expired, joining;
+    bool base_format;         /* the host runs 361ed56, which rejects a request with a version */
+    uint32_t host;            /* of the ticket, to try next */
+    unsigned failures_logged; /* a bit for each host */
 };
 
 /* The responses of all members to one request for their versions. */
@@ -101,6 +115,8 @@ struct roster {
     uint64_t table_epoch;   /* what it was of on the disk */
     void (*adopted)(struct roster *r);
     struct table_words words;
+    struct endorsements *endorsements;
+    struct rejoin rejoin;
     bool root_reading; /* the root's tables are being read */
     bool root_stale;   /* and have changed since */
     bool gone;         /* this member is: nothing is served any more */
@@ -175,6 +191,7 @@ void upgrade_requests_free(struct roster *r);
 /* table_disk.c: the copy on the disk */
 int table_load(struct txn *t, struct roster *r);
 int table_put_rows(struct txn *t, uint64_t epoch, const struct member *rows, size_t count);
+void table_save_spare(struct roster *r); /* all of the second copy, in the state's store */
 void table_save(struct roster *r, const struct members *table, uint64_t since);
 /* In place of this table stands another, with one row. */
 int table_replace(struct txn *t, const struct members *table, const struct member *only, uint64_t epoch);
@@ -201,7 +218,35 @@ struct member settings_wanted(const struct roster *r);
 void settings_take(struct roster *r);
 bool settings_change_due(const struct roster *r, struct command *out); /* the command for params.change, if it is due */
 
+/* endorsements.c: the signatures that prove the table. A record has the layout of PROOF_SIGNATURE_SIZE. */
+#define PROOF_SIGNERS 2
+static inline uint32_t record_subject(const uint8_t *record) {
+    return get_u32(record);
+}
+static inline uint32_t record_signer(const uint8_t *record) {
+    return get_u32(record + 4);
+}
+/* value: the subject's key, or the table's digest. */
+bool endorsement_valid(const struct roster *r, const uint8_t *record, const uint8_t signer_id[32],
+                       const uint8_t value[32]);
+int endorsements_new(struct roster *r, struct endorsements **ret_endorsements);
+void endorsements_free(struct endorsements *e);
+int endorsements_load(struct txn *t, struct endorsements *e);
+void endorsements_table(struct endorsements *e); /* at the start, and for a new table */
+void endorsements_take(struct endorsements *e,
+                       const struct table_proof *proof); /* keeps the valid ones that it needs */
+void endorsements_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size);
+
+/* join.c */
+const char *join_remedy(int status);
+
+/* rejoin.c */
+void rejoin_table(struct roster *r); /* at the start, and for a new table */
+
 /* words.c: what others say of the table. Taken over when enough say the same. */
+uint32_t words_needed(const struct roster *r); /* UINT32_MAX: only the local root replica counts */
+/* Applies a members_delta to a copy of the local table. *ret_table is NULL if the delta is not newer. */
+int words_decode_table(const struct roster *r, const uint8_t *bytes, size_t size, struct members **ret_table);
 int words_take_delta(struct roster *r, uint32_t from, const uint8_t *bytes, size_t size); /* from 0: as one joins */
 int words_of_root(struct roster *r, struct members *table); /* as its leader answered; it is freed otherwise */
 

@@ -13,7 +13,7 @@ static void prove(void *ctx, const uint8_t handshake[32], struct join_request *o
     out->protocol_newest = r->joining.base_format ? 0 : protocol_to_field(r->upgrade.own.newest);
 }
 
-static const char *join_remedy(int status) {
+const char *join_remedy(int status) {
     switch (status) {
     case ERR_EXPIRED:
         return "the ticket has expired; create a new one with 'shoal invite' on a member";

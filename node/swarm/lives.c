@@ -605,10 +605,10 @@ static bool knows_others(const struct lives *l) {
     if (!r->table_damaged || members_count(r->members) > 1) {
         return true;
     }
-    if (!root.here) {
+    if (!root.here && r->rejoin.ticket.host_count == 0) {
         report_failed(r->params.report, ERR_DAMAGED,
-                      "%s; the member table is lost too. Join again with an empty directory and a new ticket, then run "
-                      "'shoal remove' on the old member",
+                      "%s; the member table is lost too. Run 'shoal node --join TICKET' in this directory, with a new "
+                      "ticket from 'shoal invite' on a member",
                       disk_report(r->params.disk, DISK_LOG)->text);
     }
     return false;

@@ -83,6 +83,8 @@ static void adopted(struct roster *r) {
         poll_if_upgrading(r);
         settings_take(r);
         lives_table(r->lives);
+        endorsements_table(r->endorsements);
+        rejoin_table(r);
         upkeep_table(r->upkeep);
         announce_fire(&r->announce); /* it may have been decided that we are out */
     }
@@ -94,7 +96,8 @@ bool roster_request(struct roster *r, struct peers_call *call, enum peer_op op, 
                                           size_t) = {[OP_JOIN] = admit_serve,
                                                      [OP_MEMBERS] = table_serve,
                                                      [OP_CENSUS] = census_serve,
-                                                     [OP_FACTS] = status_facts_serve};
+                                                     [OP_FACTS] = status_facts_serve,
+                                                     [OP_TABLE_PROOF] = endorsements_serve};
     if (op == OP_QUERY) {
         return upgrade_serve(r, call, body, size);
     }
@@ -114,6 +117,7 @@ int roster_load(struct txn *t, struct roster *r) {
     int rc = lives_load(t, r->lives);
     rc = rc ? rc : upgrade_load(t, r);
     rc = rc ? rc : whereabouts_load(t, r);
+    rc = rc ? rc : endorsements_load(t, r->endorsements);
     return rc ? rc : table_load(t, r);
 }
 
@@ -169,6 +173,9 @@ void roster_run(struct roster *r) {
     timer_start(r->params.timers, &r->announce, clock_now_ms(r->params.clock));
     upkeep_start(r->upkeep);
     unreadable_start(r);
+    table_save_spare(r);
+    endorsements_table(r->endorsements);
+    rejoin_table(r);
     poll_if_upgrading(r);
 }
 
@@ -185,6 +192,7 @@ int roster_new(const struct roster_params *params, struct roster **ret_roster) {
     r->upgrade.polled = upgrade_requests_advance;
     int rc = members_new(&r->members);
     rc = rc ? rc : lives_new(r, &r->lives);
+    rc = rc ? rc : endorsements_new(r, &r->endorsements);
     rc = rc ? rc : upkeep_new(r, &r->upkeep);
     if (rc) {
         roster_free(r);
@@ -210,6 +218,8 @@ void roster_free(struct roster *r) {
     unreadable_free(r->unreadable);
     upkeep_free(r->upkeep);
     lives_free(r->lives);
+    endorsements_free(r->endorsements);
+    ticket_release(&r->rejoin.ticket);
     placement_free(r->placement);
     members_free(r->members);
     free(r->places);

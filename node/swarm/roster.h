@@ -41,6 +41,7 @@ struct roster_params {
     struct random *random;
     struct timers *timers;
     struct disk *disk;
+    const struct identity *identity;
     struct peers *peers;
     struct groups *groups;
     struct chunks *chunks;
@@ -71,10 +72,14 @@ void roster_free(struct roster *r);                                             
 int roster_load(struct txn *t, struct roster *r);
 /* Before that: the copy of the member table was written after whatever the log's environment has lost. */
 void roster_trust_table(struct roster *r);
+/* If that table is incomplete, adds the rows of its second copy, in a transaction of the state's environment. */
+int roster_load_spare(struct txn *t, struct roster *r);
 void roster_loaded(struct roster *r); /* afterwards, on the loop */
 /* Asks those whom the ticket names to let this node in; it stays the caller's until `admitted`. What of `own` is not
  * known yet, the swarm gives. */
 void roster_join(struct roster *r, const struct ticket *ticket, const struct member *own);
+/* A member was started with a ticket. If it cannot confirm a newer table, it takes one from the ticket's hosts. */
+void roster_offer_ticket(struct roster *r, const struct ticket *ticket);
 /* A life of this node begins; `begun` follows when that is durable. */
 void roster_begin(struct roster *r);
 /* Who we are, and what we say of ourselves: from here on the peers know the members. Before groups_start. */
@@ -92,6 +97,8 @@ bool roster_has_us(const struct roster *r); /* we have joined, and are not gone 
 /* Events of the peers, and of the root group. */
 /* False: it is no question for the roster. */
 bool roster_request(struct roster *r, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size);
+int roster_prove_table(struct roster *r, const uint8_t *body, size_t size, struct buf *out);
+void roster_table_proof(struct roster *r, const struct table_proof *proof);
 void roster_ping(struct roster *r, uint32_t from, uint64_t epoch);
 void roster_farewell(struct roster *r, uint32_t from, uint64_t epoch, const struct member *row);
 void roster_noted(struct roster *r, uint32_t node);

@@ -1,4 +1,5 @@
-/* The copy of the member table on this node's disk, so that a restart knows whom to call. */
+/* The copy of the member table on this node's disk, so that a restart knows whom to call. It is in the journal's store.
+ * The state's store has a spare copy, which is read only if the journal has lost records. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -74,6 +75,27 @@ int table_load(struct txn *t, struct roster *r) {
     return load_rows(t, again, 0, &damaged, &r->table_epoch);
 }
 
+/* The result still counts as older than any other table. A row that conflicts with the journal's is skipped. */
+int roster_load_spare(struct txn *t, struct roster *r) {
+    struct members *spare = NULL;
+    uint32_t damaged = 0;
+    uint64_t newest = 0;
+    if (r->table_damaged == 0) {
+        return 0;
+    }
+    int rc = members_new(&spare);
+    rc = rc ? rc : load_rows(t, spare, 0, &damaged, &newest);
+    for (size_t i = 0; !rc && i < members_count(spare); i++) {
+        const struct member *row = members_at(spare, i);
+        if (newest >= r->table_epoch || !members_find(r->members, row->node)) {
+            (void)members_apply(r->members, row, 0);
+        }
+    }
+    r->table_epoch = newest > r->table_epoch ? newest : r->table_epoch;
+    members_free(spare);
+    return rc == ERR_CORRUPT ? 0 : rc;
+}
+
 int table_put_rows(struct txn *t, uint64_t epoch, const struct member *rows, size_t count) {
     uint8_t value[8], key[TABLE_KEY_SIZE];
     struct buf b;
@@ -105,13 +127,28 @@ int table_replace(struct txn *t, const struct members *table, const struct membe
 struct table_save {
     struct disk_op op;
     uint64_t epoch;
+    bool replaces; /* all rows that were there */
     size_t count;
     struct member rows[];
 };
 
+static int delete_rows(struct txn *t) {
+    uint8_t key[TABLE_KEY_SIZE];
+    struct slice k = {0}, v;
+    table_key(key, 0);
+    int rc = txn_seek(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
+    while ((!rc || rc == ERR_DAMAGED) && k.size == sizeof(key) && k.bytes[0] == 'm') {
+        memcpy(key, k.bytes, sizeof(key));
+        rc = txn_del(t, TABLE_LOCAL, (struct slice){key, sizeof(key)});
+        rc = rc ? rc : txn_next(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
+    }
+    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc;
+}
+
 static int save_run(struct txn *t, struct disk_op *op) {
     const struct table_save *s = (struct table_save *)op;
-    return table_put_rows(t, s->epoch, s->rows, s->count);
+    int rc = s->replaces ? delete_rows(t) : 0;
+    return rc ? rc : table_put_rows(t, s->epoch, s->rows, s->count);
 }
 
 static void save_done(struct disk_op *op, int status) {
@@ -119,7 +156,7 @@ static void save_done(struct disk_op *op, int status) {
     free(op);
 }
 
-void table_save(struct roster *r, const struct members *table, uint64_t since) {
+static void save_to(struct roster *r, enum disk_env env, const struct members *table, uint64_t since) {
     size_t total = members_count(table), count = 0;
     struct table_save *s = calloc(1, sizeof(*s) + total * sizeof(s->rows[0]));
     CHECK(s);
@@ -133,5 +170,17 @@ void table_save(struct roster *r, const struct members *table, uint64_t since) {
     s->op.done = save_done;
     s->epoch = members_epoch(table);
     s->count = count;
-    disk_write(r->params.disk, DISK_LOG, &s->op);
+    s->replaces = env == DISK_META && since == 0; /* a rescue removes rows from the journal's copy alone */
+    disk_write(r->params.disk, env, &s->op);
+}
+
+void table_save(struct roster *r, const struct members *table, uint64_t since) {
+    save_to(r, DISK_LOG, table, since);
+    save_to(r, DISK_META, table, since);
+}
+
+void table_save_spare(struct roster *r) {
+    if (members_epoch(r->members) > 0) {
+        save_to(r, DISK_META, r->members, 0);
+    }
 }

@@ -11,8 +11,7 @@
  * of them say that they do not hold the root group, and the one that told says that it votes there alone, there is
  * nobody else to ask.
  *
- * A node that was away while all but one of those it knew left the swarm hears no second word, ever: it says so, and
- * must join anew.
+ * A node that was away while all but one of those it knew left the swarm gets no second report; see rejoin.c.
  *
  * A farewell is a word, too: a member that is gone hears it from everybody it knocks at. */
 #include <inttypes.h>
@@ -22,7 +21,6 @@
 
 #define WORDS_NEEDED 2
 #define WORDS_PULL_MS 2000           /* for a delta of the member table, or an answer about the root group */
-#define WORDS_LONE_MS 60000          /* without anybody who could confirm a newer table: its owner should know */
 #define WORDS_EPOCH_STEP 1000        /* further off is worth a line in the log */
 #define WORDS_EPOCH_MAX (1ull << 48) /* a change every millisecond for 8,900 years */
 
@@ -69,7 +67,7 @@ static bool votes_in_root(const struct roster *r) {
 
 /* Of two that vote, neither decides anything without the other: what the other one says and this one's own replica does
  * not know is not so. UINT32_MAX: nobody's word is enough. */
-static uint32_t words_needed(const struct roster *r) {
+uint32_t words_needed(const struct roster *r) {
     uint32_t others = other_members(r);
     if (others >= WORDS_NEEDED) {
         return WORDS_NEEDED;
@@ -214,28 +212,6 @@ static void ask_for_second(struct roster *r, uint64_t epoch) {
     }
 }
 
-/* Everybody else that this node knows may have left while it was away, and whoever came since it cannot know. */
-static void note_lone(struct roster *r, uint32_t from) {
-    uint64_t now = clock_now_ms(r->params.clock);
-    struct table_words *w = &r->words;
-    for (size_t i = 0; i < members_count(r->members); i++) {
-        uint32_t node = members_at(r->members, i)->node;
-        if (node != r->swarm.self && node != from && peers_alive(r->params.peers, node)) {
-            w->lone_ms = 0;
-            return;
-        }
-    }
-    w->lone_ms = w->lone_ms ? w->lone_ms : now;
-    if (now >= w->lone_ms + WORDS_LONE_MS) {
-        w->lone_ms = now;
-        log_event(r->params.log, LOG_TABLE, LOG_FIELDS({"node", from}),
-                  "node %" PRIu32 " reports a newer member table, but no other known member is reachable to confirm "
-                  "it; if they have all left, run 'shoal remove %" PRIu32
-                  "' there, and join again here with an empty directory and a new ticket",
-                  from, r->swarm.self);
-    }
-}
-
 static int believe(struct roster *r, uint32_t from, struct members *table) {
     struct table_word said = {.node = from, .since = members_epoch(r->members), .epoch = members_epoch(table)};
     if (said.epoch <= said.since || r->state < ROSTER_STARTING || from == r->swarm.self) {
@@ -258,7 +234,6 @@ static int believe(struct roster *r, uint32_t from, struct members *table) {
                   from, said.epoch, gone ? " in which this node is gone" : "", said.since);
     }
     members_free(table);
-    note_lone(r, from);
     ask_for_second(r, said.epoch);
     ask_whether_alone(r, from);
     return 0;
@@ -269,12 +244,13 @@ int words_of_root(struct roster *r, struct members *table) {
     return believe(r, leader ? leader : UINT32_MAX, table); /* somebody: one word, and nobody else's */
 }
 
-int words_take_delta(struct roster *r, uint32_t from, const uint8_t *bytes, size_t size) {
+int words_decode_table(const struct roster *r, const uint8_t *bytes, size_t size, struct members **ret_table) {
     struct members_delta delta;
     struct rows_reader rows;
     struct members *table = NULL;
     struct member row;
     int rc = members_delta_open(bytes, size, &delta, &rows);
+    *ret_table = NULL;
     if (rc || delta.epoch <= members_epoch(r->members)) {
         return rc;
     }
@@ -288,7 +264,14 @@ int words_take_delta(struct roster *r, uint32_t from, const uint8_t *bytes, size
         members_free(table);
         return rc;
     }
-    return believe(r, from, table);
+    *ret_table = table;
+    return 0;
+}
+
+int words_take_delta(struct roster *r, uint32_t from, const uint8_t *bytes, size_t size) {
+    struct members *table;
+    int rc = words_decode_table(r, bytes, size, &table);
+    return rc || !table ? rc : believe(r, from, table);
 }
 
 static void pulled(void *ctx, int status, const uint8_t *body, size_t size) {

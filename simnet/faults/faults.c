@@ -70,6 +70,9 @@ void fault_end(struct plan_fault *f) {
     if (f->kind == PLAN_PARTS) {
         fault_end_parts(f);
     }
+    if (f->kind == PLAN_TURNOVER) {
+        fault_end_turnover(f);
+    }
     if (f->kind == PLAN_RECORDS) {
         sim_journal_keep(plan_host(f->plan, f->host), false);
     }

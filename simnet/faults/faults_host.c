@@ -19,6 +19,7 @@
 #define FAULT_LOSE_US (60 * SIM_SECOND)    /* for the moment to come */
 #define FAULT_COPY_US_MIN (3 * SIM_SECOND) /* older than that: what is younger, others may not have written down */
 #define FAULT_COPY_US_MAX (40 * SIM_SECOND)
+#define FAULT_TURNOVER_US (45 * SIM_SECOND)
 #define FAULT_RECORDS_BITS 8 /* so many of them go, and so many come after them */
 #define FAULT_LOSE_AGAIN_US (250 * SIM_MS)
 
@@ -28,6 +29,9 @@ uint64_t fault_keeps_us(const struct plan_fault *f) {
     }
     if (f->kind == PLAN_OLD_COPY || f->kind == PLAN_RECORDS) {
         return FAULT_COPY_US_MAX + FAULT_LOSE_US;
+    }
+    if (f->kind == PLAN_TURNOVER) {
+        return FAULT_TURNOVER_US;
     }
     return f->kind == PLAN_LOST_DISK || f->kind == PLAN_TWIN ? FAULT_LOSE_US : 0;
 }
@@ -198,10 +202,7 @@ void begin_rate(struct plan_fault *f) {
 
 /* ---- members ----------------------------------------------------------------------------------------------------- */
 
-/* One that has never joined, or has left. */
-void begin_join(struct plan_fault *f) {
-    struct plan *p = f->plan;
-    f->until_us = 0;
+uint32_t fault_join_vacant(struct plan *p) {
     for (uint32_t number = 1; number <= p->swarm->count; number++) {
         struct swarm_node *n = swarm_node(p->swarm, number);
         if (swarm_present(p->swarm, number) || sim_host_up(n->host) || errands_joining(&p->errands, number) ||
@@ -213,10 +214,19 @@ void begin_join(struct plan_fault *f) {
         } else {
             errands_join(&p->errands, number);
         }
-        plan_say(f, "node %" PRIu32, number);
-        return;
+        return number;
     }
-    plan_say(f, "nobody is left");
+    return 0;
+}
+
+void begin_join(struct plan_fault *f) {
+    uint32_t number = fault_join_vacant(f->plan);
+    f->until_us = 0;
+    if (number != 0) {
+        plan_say(f, "node %" PRIu32, number);
+    } else {
+        plan_say(f, "nobody is left");
+    }
 }
 
 static uint32_t count_staying(struct plan *p) {
@@ -248,8 +258,8 @@ void begin_drain(struct plan_fault *f) {
     }
 }
 
-/* Who misses that one member after the other is replaced knows too few in the end to hear what the table is, and must
- * join anew (node/swarm/words.c). */
+/* Who misses that one member after the other is replaced knows too few in the end to hear what the table is, and may
+ * need an operator. That is the subject of faults_turnover.c. */
 static bool all_know_members(const struct swarm *w) {
     uint64_t epoch = 0;
     for (uint32_t i = 0; i < w->count; i++) {
@@ -299,7 +309,7 @@ static bool remembered(const struct plan_fault *f) {
 }
 
 /* Of the members that the copy knows at least two others are still there. A node that knows fewer hears no second word
- * of all that has changed since, and must join anew (node/swarm/words.c). */
+ * of all that has changed since, and may need an operator (node/swarm/rejoin.c). */
 static bool known(const struct plan_fault *f) {
     const struct swarm *w = f->plan->swarm;
     uint32_t count = 0;

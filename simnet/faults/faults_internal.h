@@ -11,6 +11,8 @@ PLAN_FAULTS(FAULT_BEGIN)
 bool fault_forging(const struct plan *p, const struct plan_fault *but);
 struct sim *fault_sim(const struct plan_fault *f);
 uint32_t fault_any_host(struct plan_fault *f);
+/* A host that has never joined, or has left, begins to join. Returns its number, or 0 if there is none. */
+uint32_t fault_join_vacant(struct plan *p);
 /* `step` is called after that much time, unless the fault ends before. */
 void fault_step_after(struct plan_fault *f, void (*step)(struct plan_fault *f), uint64_t after_us);
 
@@ -23,5 +25,6 @@ void fault_set_speed(struct plan *p);
 void fault_end_full(struct plan_fault *f);
 void fault_set_misreads(struct plan *p, uint32_t host);
 void fault_end_parts(struct plan_fault *f);
+void fault_end_turnover(struct plan_fault *f);
 
 #endif

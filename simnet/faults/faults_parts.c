@@ -20,17 +20,20 @@ static const struct {
     const char *what;
     unsigned envs;
     bool key;
-    bool older; /* what goes is not missing: an older copy of it is there */
+    bool older;   /* what goes is not missing: an older copy of it is there */
+    bool emptied; /* the store is there, and reports that it has lost everything */
 } cases[] = {
-    {"log/ is missing", LOG, false, false},
-    {"meta/ is missing", META, false, false},
-    {"chunks/ is missing", CHUNKS, false, false},
-    {"chunks/ is missing", CHUNKS, false, false},
-    {"all but the key is missing", LOG | META | CHUNKS, false, false},
-    {"the key is missing", 0, true, false},
-    {"its disk is not mounted", LOG | META | CHUNKS, true, false},
-    {"log/ is of an older copy", LOG, false, true},
-    {"meta/ is of an older copy", META, false, true},
+    {"log/ is missing", LOG, false, false, false},
+    {"meta/ is missing", META, false, false, false},
+    {"chunks/ is missing", CHUNKS, false, false, false},
+    {"chunks/ is missing", CHUNKS, false, false, false},
+    {"all but the key is missing", LOG | META | CHUNKS, false, false, false},
+    {"the key is missing", 0, true, false, false},
+    {"its disk is not mounted", LOG | META | CHUNKS, true, false, false},
+    {"log/ is of an older copy", LOG, false, true, false},
+    {"meta/ is of an older copy", META, false, true, false},
+    {"log/ has lost every record", LOG, false, false, true},
+    {"meta/ has lost every row", META, false, false, true},
 };
 #define CASES (sizeof(cases) / sizeof(cases[0]))
 
@@ -43,8 +46,9 @@ static struct swarm_node *node_of(const struct plan_fault *f) {
 static bool may_take(const struct plan_fault *f) {
     const struct swarm_node *n = node_of(f);
     bool lossy = sim_host_report(n->host, DISK_LOG)->last_record > 0;
-    return !(lossy && cases[f->other].older) && swarm_present(f->plan->swarm, f->host) && n->number != 0 && n->ready &&
-           !n->leaving && !n->unfit && errands_done(&f->plan->errands) && copies_spare_host(f->plan->swarm, f->host);
+    return !(lossy && (cases[f->other].older || cases[f->other].emptied)) && swarm_present(f->plan->swarm, f->host) &&
+           n->number != 0 && n->ready && !n->leaving && !n->unfit && errands_done(&f->plan->errands) &&
+           copies_spare_host(f->plan->swarm, f->host);
 }
 
 static void go_down(struct plan_fault *f) {
@@ -116,6 +120,8 @@ static void take(struct plan_fault *f, size_t which) {
     f->held = sim_disk_copy(node_of(f)->host);
     if (cases[which].older) {
         swarm_mix(w, f->host, f->older, cases[which].envs);
+    } else if (cases[which].emptied) {
+        swarm_empty_store(w, f->host, cases[which].envs == LOG ? DISK_LOG : DISK_META);
     } else {
         swarm_take_away(w, f->host, cases[which].envs, cases[which].key);
     }

@@ -59,6 +59,7 @@
     X(READDRESS, readdress, "readdress", 3) /* hosts are at other addresses */                           \
     X(FORGET, forget, "forget", 3)          /* connections carry nothing any more, and are not broken */ \
     X(STARVE, starve, "starve", 3)          /* gets too little of its processor */                       \
+    X(TURNOVER, turnover, "turnover", 1)    /* members are replaced while one is down */                 \
     X(PAGE, page, "page", 2)                /* of the tree of chunks is broken */
 
 enum plan_kind {

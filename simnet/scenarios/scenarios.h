@@ -220,6 +220,12 @@
     X(not_mounted, "not-mounted", "I11, a disk that is not mounted, with a unit file that starts the node")           \
     X(log_missing, "log-missing", "I11, a directory without its log, and then the right one back")                    \
     X(state_missing, "state-missing", "I11, a directory without its state")                                           \
+    X(journal_emptied, "journal-emptied", "a journal that has lost every record is rebuilt")                          \
+    X(state_emptied, "state-emptied", "a state that has lost every row is rebuilt")                                   \
+    X(rejoin_by_proof, "rejoin-by-proof", "a member returns after two generations of members were replaced")          \
+    X(rejoin_by_address, "rejoin-by-address", "the same at a new address, with --peer")                               \
+    X(rejoin_by_ticket, "rejoin-by-ticket", "the same with --join, in a swarm that has no signatures")                \
+    X(rejoin_forged, "rejoin-forged", "I10, a drained member offers forged tables to a returning one")                \
     X(key_alone, "key-alone", "I11, a directory with nothing but its key")                                            \
     X(key_missing, "key-missing", "I11, a directory without its key")                                                 \
     X(log_of_another_copy, "log-of-another-copy", "a log of an older copy of the directory")                          \

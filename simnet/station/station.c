@@ -55,6 +55,19 @@ static void on_farewell(void *ctx, uint32_t from, uint64_t epoch, const struct m
     (void)row;
 }
 
+static int on_prove_table(void *ctx, const uint8_t *body, size_t size, struct buf *out) {
+    (void)ctx;
+    (void)body;
+    (void)size;
+    (void)out;
+    return ERR_BUSY;
+}
+
+static void on_table_proof(void *ctx, const struct table_proof *proof) {
+    (void)ctx;
+    (void)proof;
+}
+
 static bool on_make_ping(void *ctx, struct peer_ping *out) {
     (void)ctx;
     out->incarnation = 1;
@@ -78,6 +91,8 @@ static struct peers_events complete(const struct peers_events *given, struct sta
     e.reborn = e.reborn ? e.reborn : on_reborn;
     e.located = e.located ? e.located : on_node;
     e.farewell = e.farewell ? e.farewell : on_farewell;
+    e.prove_table = e.prove_table ? e.prove_table : on_prove_table;
+    e.table_proof = e.table_proof ? e.table_proof : on_table_proof;
     e.make_ping = e.make_ping ? e.make_ping : on_make_ping;
     e.ctx = s;
     return e;

@@ -10,6 +10,7 @@
 
 #define ERRAND_PAUSE_US (1 * SIM_SECOND) /* mean, between attempts */
 #define ERRAND_ALONE_MAX 60              /* attempts, one after the other, at which a copy hears nobody */
+#define ERRAND_CONSENT_AFTER 20          /* attempts, for which a returning member gets no ticket */
 #define ERRAND_CALL_US (30 * SIM_SECOND)
 #define ERRAND_STREAM ((uint64_t)3 << 32) /* of PRNG_SCENARIO + 1: + number of the host; mixed with the attempts */
 
@@ -18,8 +19,14 @@ bool errands_joining(const struct errands *e, uint32_t number) {
     return a->joins && swarm_node(e->swarm, number)->number == 0;
 }
 
+static bool is_returning(const struct errand *a) {
+    const struct swarm_node *n = swarm_node(a->errands->swarm, a->number);
+    bool current = n->ready && members_epoch(node_members(n->node)) >= a->epoch;
+    return a->returning != 0 && a->returning == n->number && !n->left && !current;
+}
+
 static bool idle(const struct errand *a) {
-    return a->dismiss == 0 && !errands_joining(a->errands, a->number) && !a->asks && !a->twin;
+    return a->returning == 0 && a->dismiss == 0 && !errands_joining(a->errands, a->number) && !a->asks && !a->twin;
 }
 
 static void soon(struct errand *a, struct prng *prng) {
@@ -61,6 +68,18 @@ static void let_in(struct errand *a, const struct user_result *result) {
     sim_host_start(n->host);
 }
 
+static void give_consent(struct errand *a, const struct user_result *result) {
+    struct swarm *w = a->errands->swarm;
+    struct swarm_node *n = swarm_node(w, a->number);
+    if (!n->ready || ticket_decode(result->ticket, strlen(result->ticket), &n->ticket) != 0) {
+        return;
+    }
+    sim_note(w->sim, "%u is restarted with a ticket", (unsigned)a->number);
+    a->waited = 0;
+    sim_host_crash(n->host, SIM_CRASH_PROCESS);
+    sim_host_start(n->host);
+}
+
 static void answered(void *ctx, const struct user_result *result) {
     struct errand *a = ctx;
     struct prng prng;
@@ -73,6 +92,8 @@ static void answered(void *ctx, const struct user_result *result) {
         a->asks = !result->answered;
     } else if (errands_joining(a->errands, a->number) && result->status == 0) {
         let_in(a, result);
+    } else if (is_returning(a) && result->status == 0) {
+        give_consent(a, result);
     }
     if (!idle(a)) {
         draw(a, &prng);
@@ -112,6 +133,7 @@ static bool tend_twin(struct errand *a) {
 static void again_fire(struct event *e) {
     struct errand *a = CONTAINER(e, struct errand, again);
     struct prng prng;
+    a->returning = is_returning(a) ? a->returning : 0;
     if (a->asking || idle(a)) {
         return;
     }
@@ -123,6 +145,7 @@ static void again_fire(struct event *e) {
     }
     /* It has been started, and may still come in. */
     bool waits = errands_joining(a->errands, a->number) && sim_host_up(swarm_node(a->errands->swarm, a->number)->host);
+    waits = waits || (a->returning != 0 && !a->asks && a->waited++ < ERRAND_CONSENT_AFTER);
     a->tries++;
     draw(a, &prng);
     uint32_t asked = waits ? 0 : somebody(a, &prng);
@@ -182,6 +205,18 @@ void errands_replace(struct errands *e, uint32_t number) {
     a->asks = false;
     a->joins = true;
     swarm_reborn(e->swarm, number);
+    start(a);
+}
+
+void errands_rejoin(struct errands *e, uint32_t number) {
+    struct errand *a = errand_of(e, number);
+    a->returning = swarm_node(e->swarm, number)->number;
+    a->waited = 0;
+    for (uint32_t i = 0; i < e->swarm->count; i++) {
+        const struct swarm_node *n = &e->swarm->nodes[i];
+        uint64_t epoch = n->ready ? members_epoch(node_members(n->node)) : 0;
+        a->epoch = epoch > a->epoch ? epoch : a->epoch;
+    }
     start(a);
 }
 

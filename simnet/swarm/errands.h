@@ -15,7 +15,10 @@ struct errand { /* of one host */
     bool asking;
     uint32_t alone; /* of a copy: it was so often found to hear nobody, without a break */
     uint32_t tries;
-    uint32_t dismiss; /* the member that this host was before its disk was lost; 0: none */
+    uint32_t dismiss;   /* the member that this host was before its disk was lost; 0: none */
+    uint32_t returning; /* the member that has yet to learn the table of this epoch; 0: none */
+    uint64_t epoch;
+    uint32_t waited; /* attempts since it returned, or since its last ticket */
     bool joins;
     bool twin; /* the host runs a copy of another's directory, until one of the two gives way */
     bool asks; /* for the action, as a member */
@@ -38,6 +41,8 @@ void errands_replace(struct errands *e, uint32_t number);
 /* The host, which is nobody's, starts with the copy of another's directory. One of them gives way; then the host joins
  * as somebody else. */
 void errands_twin(struct errands *e, uint32_t number, uint32_t of, const struct sim_copy *copy);
+/* The member has missed changes of the table. If it does not learn them by itself, it is restarted with a ticket. */
+void errands_rejoin(struct errands *e, uint32_t number);
 /* The host is to be a member and is none yet. */
 bool errands_joining(const struct errands *e, uint32_t number);
 bool errands_done(const struct errands *e);

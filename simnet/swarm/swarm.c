@@ -93,6 +93,7 @@ static void on_left(void *ctx, const char *message) {
 
 static void on_event(void *ctx, const struct log_event *e) {
     struct swarm_node *n = ctx;
+    n->wants_ticket = n->wants_ticket || (e->kind == LOG_TABLE && strstr(e->message, "--join TICKET"));
     sim_remark(n->swarm->sim, "%u log: %s: %s", (unsigned)sim_host_number(n->host), log_kind_name(e->kind), e->message);
 }
 
@@ -446,6 +447,11 @@ void swarm_reborn(struct swarm *w, uint32_t number) {
 
 void swarm_put_back(struct swarm *w, uint32_t number, const struct sim_copy *copy, unsigned envs) {
     sim_disk_put_back(swarm_node(w, number)->host, copy, envs);
+    witness_restored(w->witness, number);
+}
+
+void swarm_empty_store(struct swarm *w, uint32_t number, enum disk_env env) {
+    sim_disk_ruin(swarm_node(w, number)->host, env);
     witness_restored(w->witness, number);
 }
 

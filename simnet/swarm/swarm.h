@@ -48,6 +48,7 @@ struct swarm_node {
     uint32_t protocol_cap; /* the newest protocol version of its program, from its next start; 0: no cap */
     uint32_t protocol_required; /* the highest version that its directory has begun to require */
     bool removed;               /* some node has seen it gone in the member table */
+    bool wants_ticket;          /* it has logged that it needs an operator's consent to rejoin */
     bool newcomer;              /* it joins while things break: it may end when it does not get through */
 };
 
@@ -119,6 +120,8 @@ void swarm_end_now(struct swarm *w, uint32_t number);
 void swarm_reborn(struct swarm *w, uint32_t number);
 /* The host, which must be down, has an earlier copy of its disks again, in some environments (a bit each). */
 void swarm_put_back(struct swarm *w, uint32_t number, const struct sim_copy *copy, unsigned envs);
+/* The log or the state of the host, which must be down, has lost its contents. The node must heal by itself. */
+void swarm_empty_store(struct swarm *w, uint32_t number, enum disk_env env);
 /* So many records of the host's journal are lost, as with sim_journal_lose. The host must be down. */
 bool swarm_lose_records(struct swarm *w, uint32_t number, uint32_t behind, uint32_t count, bool entries);
 /* The host, which was never started, has a copy of another one's disks, and its identity: a twin of it. One of the two

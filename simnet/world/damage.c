@@ -161,6 +161,25 @@ void sim_page_look(struct sim_host *h) {
     h->page = (struct sim_page){0};
 }
 
+/* ---- whole stores ------------------------------------------------------------------------------------------------ */
+
+void sim_disk_ruin(struct sim_host *h, enum disk_env env) {
+    struct store_report *r = &h->reports[env];
+    CHECK(env == DISK_LOG || env == DISK_META);
+    uint64_t records = store_position(h->stores[DISK_LOG]);
+    sim_disk_lose(h, env);
+    sim_disk_make(h);
+    if (env == DISK_LOG) {
+        sim_journal_keep(h, false);
+        store_report_set(r, "log/wal-0", 0, "the last acknowledged journal records are missing");
+        store_report_records(r, 1, records > 0 ? records : 1);
+    } else {
+        store_report_set(r, "meta/data.mdb", 0, "the file is too short");
+        store_report_lost(r, TABLE_COUNT, (struct slice){0}, (struct slice){0});
+        r->emptied = true;
+    }
+}
+
 /* ---- rows -------------------------------------------------------------------------------------------------------- */
 
 /* An opening reads every row of this environment, and any promise may hang on one that is damaged. */

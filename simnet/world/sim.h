@@ -199,6 +199,8 @@ bool sim_disk_holds(const struct sim_host *h, enum disk_env env);
 void sim_disk_make(struct sim_host *h);
 /* That environment is lost, with its directory. The host must be down. */
 void sim_disk_lose(struct sim_host *h, enum disk_env env);
+/* The log or the state has lost its contents, and reports that at the next start. The host must be down. */
+void sim_disk_ruin(struct sim_host *h, enum disk_env env);
 /* As a program that removes what an unfinished beginning left, before it opens anything. */
 void sim_disk_empty(struct sim_host *h);
 /* What lies on the disks of a host, as a backup, a snapshot or a cloned machine holds it: whole transactions, of all

@@ -1,0 +1,262 @@
+/* Brings back a member that was away while the members that it knows were replaced, so that no two of them can confirm
+ * a newer table (words.c). It takes the table from one of two sources:
+ *
+ *   a proof    The table has the signatures of two trusted members. A member is trusted if the local table lists it,
+ *              or if two trusted members have endorsed it (endorsements.c). The sender needs no trust.
+ *   a ticket   The operator has started this node with --join and a ticket that has not expired. A member that the
+ *              ticket names responds as to any repeated join, with this node's number and the table. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/base/container.h"
+#include "node/swarm/internal.h"
+
+#define REJOIN_CHECK_MS 1000
+#define REJOIN_CHECKS_BEFORE_ACTION 2 /* in a row; an ordinary start or table change takes less time */
+#define REJOIN_CHECKS_BEFORE_ADVICE 10
+#define REJOIN_REQUEST_MS 20000
+#define REJOIN_LOG_AGAIN_MS 60000
+
+/* ---- by a proof -------------------------------------------------------------------------------------------------- */
+
+struct verification {
+    const struct roster *roster;
+    const struct members *table;
+    struct digest digest;
+    uint32_t needed;
+    bool *endorsed; /* by member number */
+    /* The records of one subject follow each other. */
+    uint32_t subject, signers, last_signer;
+};
+
+static const struct member *trusted_signer(const struct verification *v, uint32_t node) {
+    const struct member *known = members_find(v->roster->members, node);
+    if (known) {
+        return known->state != MEMBER_GONE ? known : NULL;
+    }
+    return node <= MEMBERS_MAX && v->endorsed[node] ? members_find(v->table, node) : NULL;
+}
+
+/* ERR_AUTH: the signature is forged. A record that proves nothing is skipped. */
+static int verify_record(struct verification *v, const uint8_t *record) {
+    uint32_t subject = record_subject(record);
+    const struct member *signer = trusted_signer(v, record_signer(record));
+    const struct member *row = members_find(v->table, subject);
+    if (subject != v->subject) {
+        v->subject = subject;
+        v->signers = v->last_signer = 0;
+    }
+    if (!signer || signer->node == v->last_signer || v->signers >= v->needed ||
+        (subject != 0 && (!row || subject > MEMBERS_MAX))) {
+        return 0;
+    }
+    if (!endorsement_valid(v->roster, record, signer->id, row ? row->id : v->digest.bytes)) {
+        return ERR_AUTH;
+    }
+    v->last_signer = signer->node;
+    if (++v->signers == v->needed) {
+        v->endorsed[subject] = true;
+    }
+    return 0;
+}
+
+static bool proves(const struct roster *r, const struct table_proof *proof, const struct members *table) {
+    /* As for reports, one signer is enough if the local table is intact and lists only one other member. */
+    bool one_suffices = r->table_damaged == 0 && words_needed(r) == 1;
+    struct verification v = {.roster = r, .table = table, .needed = one_suffices ? 1 : PROOF_SIGNERS};
+    int rc = 0;
+    v.endorsed = calloc(MEMBERS_MAX + 1, sizeof(*v.endorsed));
+    CHECK(v.endorsed);
+    digest_of(proof->table, proof->table_size, &v.digest);
+    for (size_t at = 0; !rc && at < proof->signatures_size; at += PROOF_SIGNATURE_SIZE) {
+        rc = verify_record(&v, proof->signatures + at);
+    }
+    bool proved = rc == 0 && v.endorsed[0];
+    free(v.endorsed);
+    return proved;
+}
+
+void roster_table_proof(struct roster *r, const struct table_proof *proof) {
+    struct members *table = NULL;
+    if (r->state != ROSTER_RUNNING || r->gone || words_decode_table(r, proof->table, proof->table_size, &table) ||
+        !table) {
+        return;
+    }
+    if (!proves(r, proof, table)) {
+        members_free(table);
+        return;
+    }
+    log_event_as(r->params.log, LOG_TABLE, LOG_INFO, LOG_FIELDS({"epoch", members_epoch(table)}),
+                 "verified the signatures of the member table of epoch %" PRIu64 " (local epoch %" PRIu64
+                 "); connecting to its members",
+                 members_epoch(table), members_epoch(r->members));
+    if (table_adopt(r, table) == 0) {
+        endorsements_take(r->endorsements, proof);
+    }
+}
+
+static void proof_received(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct roster *r = ctx;
+    struct table_proof proof;
+    r->rejoin.requesting = false;
+    if (status == 0 && table_proof_decode(body, size, &proof) == 0) {
+        roster_table_proof(r, &proof);
+    }
+}
+
+/* A known member that reports a newer table may be the last one of those that this node knows. */
+static void request_proof(struct roster *r) {
+    const struct members *table = r->members;
+    size_t count = members_count(table);
+    for (size_t i = 0; i < count && !r->rejoin.requesting; i++) {
+        uint32_t node = members_at(table, r->rejoin.turn++ % count)->node;
+        const struct peer_ping *ping = node != r->swarm.self ? peers_last_ping(r->params.peers, node) : NULL;
+        if (ping && ping->epoch > members_epoch(table)) {
+            const struct proof_request request = {members_epoch(table), members_at(table, count - 1)->node};
+            struct buf body;
+            buf_init(&body, FRAME_GUEST_MAX);
+            proof_request_encode(&request, &body);
+            r->rejoin.requesting = true;
+            peers_request(r->params.peers, node, LANE_CONTROL, OP_TABLE_PROOF, &body, PEERS_HANDSHAKE_MS,
+                          proof_received, r);
+            buf_release(&body);
+        }
+    }
+}
+
+/* ---- by a ticket ------------------------------------------------------------------------------------------------- */
+
+static void drop_ticket(struct roster *r) {
+    ticket_release(&r->rejoin.ticket);
+    r->rejoin.ticket.host_count = 0;
+}
+
+static void prove_ticket(void *ctx, const uint8_t handshake[32], struct join_request *out) {
+    const struct roster *r = ctx;
+    memcpy(out->ticket, r->rejoin.ticket.id, sizeof(out->ticket));
+    ticket_prove(r->rejoin.ticket.secret, handshake, out->proof);
+    out->row = r->own;
+    out->protocol_newest = r->rejoin.base_format ? 0 : protocol_to_field(r->upgrade.own.newest);
+}
+
+static int adopt_reply(struct roster *r, const uint8_t *body, size_t size) {
+    struct join_reply reply;
+    struct members *table = NULL;
+    int rc = join_reply_decode(body, size, &reply);
+    rc = rc ? rc : reply.node != r->swarm.self ? ERR_AUTH : 0;
+    rc = rc ? rc : words_decode_table(r, reply.members, reply.members_size, &table);
+    if (rc || !table) {
+        return rc;
+    }
+    log_event_as(r->params.log, LOG_TABLE, LOG_INFO, LOG_FIELDS({"epoch", members_epoch(table)}),
+                 "received the member table of epoch %" PRIu64 " through the ticket (local epoch %" PRIu64
+                 "); connecting to its members",
+                 members_epoch(table), members_epoch(r->members));
+    return table_adopt(r, table);
+}
+
+static void ticket_answered(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct roster *r = ctx;
+    struct rejoin *j = &r->rejoin;
+    j->joining = false;
+    if (r->state != ROSTER_RUNNING) {
+        return;
+    }
+    j->base_format = status == ERR_PROTOCOL && !j->base_format;
+    int rc = status ? status : adopt_reply(r, body, size);
+    if (rc == 0) {
+        drop_ticket(r);
+    } else if (rc == ERR_REFUSED) {
+        log_event(r->params.log, LOG_REMOVED, NULL,
+                  "the member at %s, which the ticket names, reports that this node was removed from the swarm",
+                  j->ticket.hosts[j->host].addr);
+        table_leave(r);
+    } else if (!j->base_format) {
+        if (!(j->failures_logged & (1u << j->host))) {
+            j->failures_logged |= 1u << j->host;
+            log_event(r->params.log, LOG_TABLE, NULL, "cannot fetch the member table from %s with the ticket: %s",
+                      j->ticket.hosts[j->host].addr, join_remedy(rc));
+        }
+        j->host = (j->host + 1) % j->ticket.host_count;
+    }
+}
+
+static void use_ticket(struct roster *r) {
+    struct rejoin *j = &r->rejoin;
+    for (uint32_t i = 0; i < j->ticket.host_count && !j->joining; i++) {
+        const struct ticket_host *host = &j->ticket.hosts[j->host];
+        const struct member *known = members_find_id(r->members, host->id);
+        if (known && (known->node == r->swarm.self || known->state == MEMBER_GONE)) {
+            j->host = (j->host + 1) % j->ticket.host_count;
+            continue;
+        }
+        j->joining = true;
+        peers_join(r->params.peers, j->ticket.swarm, host->addr, host->id, prove_ticket, REJOIN_REQUEST_MS,
+                   ticket_answered, r);
+    }
+}
+
+/* An old ticket in a configuration file is no consent: the members that it names may have been removed since. */
+void roster_offer_ticket(struct roster *r, const struct ticket *ticket) {
+    if (clock_wall_ms(r->params.clock) < ticket->expires_ms) {
+        r->rejoin.ticket = *ticket;
+    } else {
+        r->rejoin.ticket_expired = true;
+    }
+}
+
+/* ---- detection --------------------------------------------------------------------------------------------------- */
+
+static bool table_lost(const struct roster *r) {
+    return r->table_damaged > 0 && members_count(r->members) == 1;
+}
+
+static void advise(struct roster *r, bool outdated) {
+    struct rejoin *j = &r->rejoin;
+    uint64_t now = clock_now_ms(r->params.clock);
+    const char *cause = table_lost(r) ? "this node has lost its member table"
+                        : outdated    ? "a member reports a newer member table, but no second member confirms it"
+                        : peers_unlisted(r->params.peers)
+                            ? "most known members are unreachable, and unknown nodes claim to be members but cannot "
+                              "prove it"
+                            : NULL;
+    if (cause && now >= j->advise_ms && j->ticket.host_count == 0) {
+        j->advise_ms = now + REJOIN_LOG_AGAIN_MS;
+        log_event(r->params.log, LOG_TABLE, NULL,
+                  "%s; to rejoin and keep this node's data, restart it with 'shoal node --join TICKET', using a new "
+                  "ticket from 'shoal invite' on a current member%s",
+                  cause, j->ticket_expired ? " (the given ticket has expired)" : "");
+    }
+}
+
+static void check_fire(struct timer *t) {
+    struct roster *r = CONTAINER(t, struct roster, rejoin.timer);
+    struct rejoin *j = &r->rejoin;
+    if (r->state != ROSTER_RUNNING || r->gone) {
+        return;
+    }
+    bool outdated = peers_ahead(r->params.peers, members_epoch(r->members), PEERS_STALE_MS) > 0;
+    bool stranded = outdated || table_lost(r) || !peers_majority(r->params.peers);
+    j->checks = stranded ? j->checks + 1 : 0;
+    if (!stranded && !j->joining) {
+        drop_ticket(r);
+    }
+    if (j->checks >= REJOIN_CHECKS_BEFORE_ACTION) {
+        use_ticket(r);
+        peers_seek_proof(r->params.peers);
+        if (outdated && peers_has_feature(r->params.peers, FEATURE_TABLE_PROOFS)) {
+            request_proof(r);
+        }
+    }
+    if (j->checks >= REJOIN_CHECKS_BEFORE_ADVICE) {
+        advise(r, outdated);
+    }
+    timer_start(r->params.timers, &j->timer, clock_now_ms(r->params.clock) + REJOIN_CHECK_MS);
+}
+
+void rejoin_table(struct roster *r) {
+    r->rejoin.checks = 0;
+    r->rejoin.timer.fire = check_fire;
+    timer_start(r->params.timers, &r->rejoin.timer, clock_now_ms(r->params.clock) + REJOIN_CHECK_MS);
+}

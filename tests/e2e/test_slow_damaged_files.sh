@@ -1,0 +1,90 @@
+#!/bin/sh
+# Every file of a stopped node, except its key, is deleted, truncated, zeroed at its head and overwritten in turn. Each
+# time the node starts with its usual command, keeps its number, and serves every file from a healthy swarm.
+. "$(dirname "$0")/lib.sh"
+
+HARMS='deleted truncated zeroed overwritten'
+
+harm() { # FILE HOW
+    local size
+    size=$(stat -c %s "$1")
+    case $2 in
+    deleted) rm "$1" ;;
+    truncated) truncate -s $((size > 8192 ? 2048 : size / 2)) "$1" ;;
+    zeroed) dd if=/dev/zero of="$1" bs=$((size > 8192 ? 8192 : size + 1)) count=1 conv=notrunc status=none ;;
+    overwritten) head -c $((size + 100)) /dev/urandom | dd of="$1" bs=64K conv=notrunc status=none ;;
+    esac
+}
+
+heals() { # WHAT
+    : >"$work/3.log"
+    start 3
+    grep -q '^ready: node 3 ' "$work/3.out" || fail "$1: the node has another number"
+    case $1 in
+    */data.mdb* | log/wal-* | *rebuilt) await_healthy 3 3 ;;
+    *) ! grep -q 'retired' "$work/3.log" || fail "$1: the node gives up its replicas" ;;
+    esac
+    must_be_same 3 small "$work/small"
+    must_be_same 3 large "$work/large"
+    put 3 "$work/small" written >/dev/null || fail "$1: the node stores nothing"
+    stop_node 3
+    [ "$status" -eq 0 ] || fail "$1: the node ended with status $status"
+}
+
+random_file "$work/small" 100
+random_file "$work/large" 300000
+swarm 3 --arcs 4
+put 1 "$work/small" small >/dev/null || fail "cannot store"
+put 1 "$work/large" large >/dev/null || fail "cannot store"
+stop_node 3
+
+# The journal comes first, while its first file still has the node's first records.
+files=$(cd "$work/3" && find . -type f ! -name identity | sed 's|^\./||' | sort | awk '/^log\/wal-/ {print; next}
+    {rest = rest $0 "\n"} END {printf "%s", rest}')
+for needed in log/wal-0 log/data.mdb meta/data.mdb settings options; do
+    echo "$files" | grep -qx "$needed" || fail "the directory has no $needed"
+done
+for file in $files; do
+    for how in $HARMS; do
+        case $file in
+        log/wal-*) path=$(find "$work/3/log" -name 'wal-*' -printf '%T@ %p\n' | sort -n | sed -n '$s/^[^ ]* //p') ;;
+        *) path=$work/3/$file ;;
+        esac
+        [ -s "$path" ] || [ "$how" = deleted ] || [ "$how" = overwritten ] || continue
+        harm "$path" "$how"
+        heals "$file $how"
+    done
+    ok "$file: $HARMS"
+done
+
+# A missing directory may be a disk that is not mounted, so it needs consent.
+for store in log meta; do
+    rm -r "${work:?}/3/$store"
+    refused 1 "shoal node -d $work/3 --rebuild" "without $store/ the node names the command" \
+        "$SHOAL" node -d "$work/3" --listen 127.0.0.1:0
+    start 3 --rebuild
+    await_healthy 3 3
+    stop_node 3
+    heals "$store/ rebuilt"
+done
+
+# The rebuilt node has complete replicas: with node 1 alone beside it, it is needed for every quorum.
+start 3
+await_healthy 3 3
+kill_nodes 2
+must_be_same 3 large "$work/large"
+put 3 "$work/large" last >/dev/null || fail "the rebuilt node does not vote"
+
+# No other node can rebuild the state of a lone node, so it waits for the file, and works with it again.
+found 4 --arcs 4
+put 4 "$work/large" large >/dev/null || fail "cannot store"
+stop_node 4
+mv "$work/4/meta/data.mdb" "$work/data.mdb"
+for attempt in first second; do
+    refused 1 'restore the original' "a lone node without its state, $attempt start" \
+        "$SHOAL" node -d "$work/4" --listen 127.0.0.1:0
+done
+mv "$work/data.mdb" "$work/4/meta/data.mdb"
+start 4
+must_be_same 4 large "$work/large"
+ok "a lone node works with its restored file"
