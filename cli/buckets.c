@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "crypto/errors.h"
-#include "node/machine/name.h"
+#include "node/wire/name.h"
 
 static int ask(struct local *l, const struct client_message *request, bool *ret_more, struct rows_reader *ret_rows) {
     struct client_message answer;

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "crypto/errors.h"
-#include "node/machine/name.h"
+#include "node/wire/name.h"
 
 #define LAST_CHARACTERS "\xf4\x8f\xbf\xbf\xf4\x8f\xbf\xbf" /* of UTF-8: hardly a name in a folder is behind them */
 

@@ -11,7 +11,7 @@
 #include "cli/term/parse.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/machine/name.h"
+#include "node/wire/name.h"
 
 #define COUNTED_MAX ((size_t)1 << 26) /* bytes of a value that is too large: the input may have no end */
 

@@ -8,7 +8,7 @@
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
 #include "crypto/errors.h"
-#include "node/machine/name.h"
+#include "node/wire/name.h"
 
 enum { OPTION_JSON = 256 };
 

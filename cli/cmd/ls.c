@@ -15,7 +15,7 @@
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
-#include "node/machine/name.h"
+#include "node/wire/name.h"
 
 enum { OPTION_JSON = 256, OPTION_DIGEST, OPTION_VERSIONS, OPTION_AT };
 

@@ -74,6 +74,7 @@ struct shoal_op {
 struct lib_family {
     size_t size;                          /* of the struct that begins with struct shoal_op */
     void (*release)(struct shoal_op *op); /* optional; called with the mutex held, before the core operation is freed */
+    int (*status)(struct shoal_op *op);   /* optional: replaces the core operation's status in shoal_wait */
 };
 extern const struct lib_family lib_plain_family; /* operations whose only result is their status */
 
@@ -126,6 +127,8 @@ void lib_wake_op(struct shoal_op *op);
 /* Makes sure that the core runs while the caller does other things, because it has a lease to renew. Returns 0, or
  * ERR_NOMEM if the thread cannot be started. */
 int lib_keep_running(struct shoal *s);
+/* Starts a thread that receives no signals. This needs no mutex. */
+bool lib_start_thread(pthread_t *ret_thread, void *(*run)(void *arg), void *arg);
 void lib_stop_thread(struct shoal *s); /* without the mutex */
 
 /* ---- socket.c; all with the mutex held ---- */

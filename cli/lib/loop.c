@@ -275,15 +275,20 @@ static void *thread_main(void *handle) {
     return NULL;
 }
 
-int lib_keep_running(struct shoal *s) {
+bool lib_start_thread(pthread_t *ret_thread, void *(*run)(void *arg), void *arg) {
     sigset_t all, before;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    bool started = pthread_create(ret_thread, NULL, run, arg) == 0;
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return started;
+}
+
+int lib_keep_running(struct shoal *s) {
     if (s->no_thread || s->has_thread) {
         return 0;
     }
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    s->has_thread = pthread_create(&s->thread, NULL, thread_main, s) == 0;
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    s->has_thread = lib_start_thread(&s->thread, thread_main, s);
     return s->has_thread ? 0 : ERR_NOMEM;
 }
 

@@ -179,7 +179,7 @@ int lib_wait_corked(struct shoal_op *op, const struct lib_family *family, lib_at
 
 static int take_status(struct shoal_op *op, void *arg) {
     (void)arg;
-    return op->core->status;
+    return op->family->status ? op->family->status(op) : op->core->status;
 }
 
 int shoal_wait(struct shoal_op *op) {
@@ -189,7 +189,7 @@ int shoal_wait(struct shoal_op *op) {
 int shoal_finish(struct shoal_op *op) {
     int rc = shoal_wait(shoal_op_set_wait(op, SHOAL_FOREVER));
     if (rc != 0) {
-        (void)lib_set_error(rc, "%s", shoal_op_error(op));
+        (void)lib_set_error(rc, "%s", rc < 0 ? shoal_op_error(op) : shoal_status_text(rc));
     }
     shoal_op_free(op);
     return rc;

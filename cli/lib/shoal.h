@@ -59,7 +59,7 @@ enum shoal_status {
     SHOAL_ERR_TOO_LARGE = -11,   /* an argument exceeds a limit */
     SHOAL_ERR_TIMEOUT = -12,     /* the node did not respond, or a deadline has passed */
     SHOAL_ERR_CLOSED = -13,      /* the connection was lost */
-    SHOAL_ERR_AUTH = -14,        /* the client is unknown or revoked, or lacks the right */
+    SHOAL_ERR_AUTH = -14,        /* the client is unknown or revoked */
     SHOAL_ERR_REFUSED = -15,     /* the node or the system refused */
     SHOAL_ERR_EXPIRED = -16,     /* a lease, lock or ticket has expired */
     SHOAL_ERR_USED_UP = -17,     /* a ticket has no uses left */
@@ -72,7 +72,8 @@ enum shoal_status {
     SHOAL_ERR_UNREACHABLE = -24, /* no node accepted the connection */
     SHOAL_ERR_STALE = -25,       /* a fencing token or a revision is too old */
     SHOAL_ERR_FULL = -29,        /* a quota or a size limit is reached */
-    SHOAL_ERR_UNSURE = -30       /* the change may have been applied, or may still be */
+    SHOAL_ERR_UNSURE = -30,      /* the change may have been applied, or may still be */
+    SHOAL_ERR_DENIED = -31       /* the client lacks the right */
 };
 
 /* A sentence for a status, and its name, such as "NOT_FOUND". Both are constants. */
@@ -100,8 +101,9 @@ struct shoal_open_options {
     /* How long a request is retried after its first failure. The default is 30 seconds, and no retry with a single
      * local node. */
     uint64_t retry_ms;
-    /* The library normally starts one thread, with all signals blocked, when it first has a lease to renew. With this
-     * set, the caller must be waiting in the library, or call shoal_run, for as long as it holds a lease. */
+    /* The library normally starts one thread, with all signals blocked, when it first has a lease to renew, and
+     * hashes large downloads on several. With this set it starts none, and the caller must be waiting in the library,
+     * or call shoal_run, for as long as it holds a lease. */
     bool no_thread;
 };
 
@@ -163,6 +165,155 @@ struct uv_loop_s;
 int shoal_attach_uv(struct shoal *s, struct uv_loop_s *loop);
 
 /* ---- files ------------------------------------------------------------------------------------------------------ */
+
+#define SHOAL_NAME_MAX 1088       /* bytes of a name: BUCKET/KEY, or a key without a slash in the bucket "default" */
+#define SHOAL_BUCKET_MAX 63       /* of a bucket: lowercase letters, digits, '.' and '-' */
+#define SHOAL_FILE_KEY_MAX 1024   /* of a key: UTF-8 without control characters */
+#define SHOAL_ATTRIBUTES_MAX 2048 /* of the encoded metadata of a file */
+#define SHOAL_VERSIONS_MAX 100    /* old versions that a bucket can keep for each name */
+#define SHOAL_FENCE_NONE UINT64_MAX
+
+struct shoal_version { /* identifies one content of a name; all zeros: none */
+    uint8_t bytes[16];
+};
+struct shoal_digest {
+    uint8_t bytes[32];
+};
+struct shoal_meta {
+    const char *key, *value; /* UTF-8 */
+};
+/* The swarm stores these with a file and does not interpret them. */
+struct shoal_attributes {
+    uint32_t mode;       /* the type and permissions of inode(7); `shoal put` uses the upper 16 bits for flags */
+    uint64_t mtime_ns;   /* since 1970 */
+    const uint8_t *user; /* a CBOR array of keys and values, which `shoal put` may follow with further items */
+    size_t user_size;
+};
+
+struct shoal_file {
+    const char *name;
+    uint64_t size;
+    uint64_t modified_ms; /* when it was stored, since 1970 */
+    struct shoal_version version;
+    struct shoal_digest digest; /* all zeros in the result of a change */
+    struct shoal_attributes attributes;
+    /* From shoal_get and shoal_stat: */
+    const struct shoal_meta *meta; /* decoded from attributes.user */
+    size_t meta_count;
+    bool composed; /* the digest covers its parts, so shoal_hasher cannot reproduce it */
+    /* From shoal_list: */
+    bool is_folder;    /* only `name` is set, and ends with a slash */
+    bool is_old;       /* a version that was replaced or removed */
+    uint64_t ended_ms; /* when that happened, with the option `end_times` */
+    /* From shoal_put: */
+    uint64_t deduplicated; /* bytes that the swarm already had */
+    /* From shoal_stat: */
+    bool is_inline; /* it is stored with its name, and has no chunks */
+    uint32_t chunks, chunk_replicas_min;
+    uint32_t arc, leader; /* of its name; the leader is a node's number, or 0 */
+    const uint32_t *replicas;
+    size_t replica_count;
+};
+
+/* Returns 0, SHOAL_ERR_INVALID or SHOAL_ERR_TOO_LARGE. Unless `out` is NULL, writes the name as listings show it. */
+int shoal_check_name(const char *name, size_t size, char out[SHOAL_NAME_MAX + 1]);
+/* Compares two names of one bucket in the order of listings, as strcmp does. */
+int shoal_compare_names(const char *a, const char *b);
+
+/* The options of every change to a file. A condition that does not hold gives SHOAL_ERR_PRECONDITION. */
+struct shoal_change_options {
+    size_t size;
+    bool if_absent;                  /* put, compose, copy, move, restore: only if the name does not exist */
+    struct shoal_version if_version; /* put, compose, remove: only if this is the current version */
+    /* put, copy, move, remove: SHOAL_ERR_STALE if the name has been written with a higher token of this lock. The token
+     * SHOAL_FENCE_NONE removes that protection. */
+    const char *fence_lock;
+    uint64_t fence_token;
+    struct shoal_attributes attributes; /* put, compose */
+    const struct shoal_meta *meta;      /* put, compose: encoded in place of attributes.user */
+    size_t meta_count;
+    uint64_t expected_size;       /* shoal_put: lets the node refuse early; 0 if unknown */
+    bool rewindable;              /* shoal_put: the caller handles SHOAL_REWIND */
+    bool purge;                   /* remove: keep no old version of the name */
+    struct shoal_version version; /* restore: this old version, not the latest; remove: only this old version */
+};
+
+/* Waits for the description of the file. For a change, that is the end of the operation. */
+int shoal_file_info(struct shoal_op *op, const struct shoal_file **ret_file);
+
+/* Stores a file, which appears atomically once it is durable. The content is copied. */
+struct shoal_op *shoal_put_bytes(struct shoal *s, const char *name, const void *bytes, size_t size,
+                                 const struct shoal_change_options *options);
+/* Stores a file of any size: call shoal_write repeatedly, shoal_write_end, and then shoal_wait or shoal_file_info. If
+ * the node fails, the upload moves to another one. Beyond the first 4 MiB that needs `rewindable`: any of these four
+ * functions may then return SHOAL_REWIND. The swarm does not store again what it has already received. */
+struct shoal_op *shoal_put(struct shoal *s, const char *name, const struct shoal_change_options *options);
+/* *ret_written is less than `size` only if the result is not 0; it may be NULL without a wait limit. The node aborts an
+ * upload that is silent for ten minutes. Writing 0 bytes prevents that, and sends any buffered bytes. */
+int shoal_write(struct shoal_op *op, const void *bytes, size_t size, size_t *ret_written);
+int shoal_write_end(struct shoal_op *op);
+
+struct shoal_get_options {
+    size_t size;
+    struct shoal_version version; /* the default is the current one */
+    uint64_t offset;
+    uint64_t length; /* 0: to the end */
+    bool resume;     /* the caller has the bytes before `offset`, and passes them to shoal_get_have before it reads */
+};
+/* Reads a file. All bytes come from one version. The node verifies each chunk. For a whole file that was not composed,
+ * the library verifies the digest again at the end, so treat the content as provisional until SHOAL_DONE. */
+struct shoal_op *shoal_get(struct shoal *s, const char *name, const struct shoal_get_options *options);
+/* Returns the next bytes without copying them, or SHOAL_DONE. */
+int shoal_read(struct shoal_op *op, const uint8_t **ret_bytes, size_t *ret_size);
+int shoal_get_have(struct shoal_op *op, const void *bytes, size_t size);
+
+struct shoal_op *shoal_stat(struct shoal *s, const char *name, const struct shoal_version *version /* or NULL */);
+struct shoal_op *shoal_remove(struct shoal *s, const char *name, const struct shoal_change_options *options);
+/* Makes an old version current again. */
+struct shoal_op *shoal_restore(struct shoal *s, const char *name, const struct shoal_change_options *options);
+/* Makes the name refuse writes with a lower token of this lock, as a write with that token would. */
+struct shoal_op *shoal_guard(struct shoal *s, const char *name, const char *lock, uint64_t token);
+/* These three transfer no content. shoal_compose concatenates stored files. */
+struct shoal_op *shoal_copy(struct shoal *s, const char *from, const char *to,
+                            const struct shoal_change_options *options);
+struct shoal_op *shoal_move(struct shoal *s, const char *from, const char *to,
+                            const struct shoal_change_options *options);
+struct shoal_op *shoal_compose(struct shoal *s, const char *name, const char *const *parts, size_t part_count,
+                               const struct shoal_change_options *options);
+
+struct shoal_list_options {
+    size_t size;
+    bool folders;      /* report each folder below the prefix once, instead of the files in it */
+    bool old_versions; /* follow each name with its old versions, newest first; not with `folders` */
+    bool end_times;    /* set their `ended_ms` */
+};
+/* Lists the names that begin with `prefix`, in one bucket and in order. The listing is not a snapshot. */
+struct shoal_op *shoal_list(struct shoal *s, const char *prefix, const struct shoal_list_options *options);
+int shoal_next_file(struct shoal_op *op, const struct shoal_file **ret_file); /* or SHOAL_DONE */
+
+struct shoal_bucket_settings {
+    uint64_t changed_ms;           /* since 1970; 0 means the default settings */
+    uint32_t versions;             /* old versions kept for each name */
+    uint64_t keep_ms;              /* how long; 0: for ever */
+    uint64_t files_max, bytes_max; /* the quota; 0: none */
+};
+struct shoal_bucket {
+    const char *name;
+    struct shoal_bucket_settings settings;
+    uint64_t files, bytes, old_versions, old_bytes;
+};
+/* Lists all buckets, or only the one with this name. */
+struct shoal_op *shoal_list_buckets(struct shoal *s, const char *name /* or NULL */);
+int shoal_next_bucket(struct shoal_op *op, const struct shoal_bucket **ret_bucket); /* or SHOAL_DONE */
+/* Pass the `changed_ms` that was read, or 0; the new settings get a later time. NULL restores the defaults. */
+struct shoal_op *shoal_set_bucket(struct shoal *s, const char *name, const struct shoal_bucket_settings *settings);
+
+/* Computes the digest that the swarm would have for a content. Large ones are hashed on up to four threads. */
+struct shoal_hasher;
+struct shoal_hasher *shoal_hasher_new(void); /* NULL if memory runs out */
+void shoal_hasher_add(struct shoal_hasher *h, const void *bytes, size_t size);
+/* Frees the hasher. `out` may be NULL. Returns 0 or SHOAL_ERR_NOMEM. */
+int shoal_hasher_finish(struct shoal_hasher *h, struct shoal_digest *out);
 
 /* ---- spaces: keys, transactions, watches and leases ------------------------------------------------------------- */
 

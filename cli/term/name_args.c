@@ -9,7 +9,7 @@
 #include "cli/term/parse.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/machine/name.h"
+#include "node/wire/name.h"
 
 #define S3_SCHEME "s3://"
 #define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"

@@ -8,7 +8,7 @@
 #include "cli/tree/transfer.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/machine/name.h"
+#include "node/wire/name.h"
 
 struct tree_copying {
     struct transfer transfer;

@@ -1,4 +1,4 @@
-/* The digest of a file here, as the swarm has it of one with the same content (machine/file_digest.h). */
+/* The digest of a file here, as the swarm has it of one with the same content (wire/file_digest.h). */
 #ifndef SHOAL_DIGEST_FILE_H
 #define SHOAL_DIGEST_FILE_H
 

@@ -1,11 +1,11 @@
-/* The digest of a file (node/machine/file_digest.h), made on several processors while the caller reads on. */
+/* The digest of a file (node/wire/file_digest.h), made on several processors while the caller reads on. */
 #ifndef SHOAL_DIGEST_THREADS_H
 #define SHOAL_DIGEST_THREADS_H
 
 #include <pthread.h>
 #include <stdbool.h>
 
-#include "node/machine/file_digest.h"
+#include "node/wire/file_digest.h"
 
 #define DIGEST_THREADS 4 /* each holds one chunk in memory */
 

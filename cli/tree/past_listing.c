@@ -12,7 +12,7 @@
 #include "cli/versions.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/machine/name.h"
+#include "node/wire/name.h"
 
 #define TIME_TEXT_MAX 64
 

@@ -11,7 +11,7 @@
 #include "cli/tree/past_listing.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/machine/name.h"
+#include "node/wire/name.h"
 
 #define SUBSTITUTE_STEM_MAX 200 /* bytes of the original component */
 #define SUBSTITUTE_TAG_SIZE 4   /* bytes of a digest */

@@ -8,7 +8,7 @@
 #include "cli/tree/restore_internal.h"
 #include "cli/tree/past_listing.h"
 #include "crypto/errors.h"
-#include "node/machine/file_digest.h"
+#include "node/wire/file_digest.h"
 
 #define STAGE_TAG_SIZE 8 /* bytes of a digest */
 

@@ -65,6 +65,11 @@ static const char *subject_of(const struct client_call *call, char out[SUBJECT_S
     return out;
 }
 
+/* Release 0.1.0 closes the connection for a request that it does not know. */
+static bool is_unknown_to_node(const struct client_call *call) {
+    return call->opened && call->kind >= CLIENT_HELLO && call->op.client->nodes[call->channel.node].plain;
+}
+
 static void give_up(struct client_call *call, int status, const char *message) {
     char subject[SUBJECT_SIZE];
     struct client_op *op = &call->op;
@@ -80,6 +85,10 @@ static void give_up(struct client_call *call, int status, const char *message) {
         client_op_fail(op, status, "%s", message);
     } else if (status == ERR_PROTOCOL) {
         client_op_fail_protocol(op);
+    } else if (status == ERR_CLOSED && is_unknown_to_node(call)) {
+        client_op_fail(op, ERR_VERSION,
+                       "%s: the node runs an older release than this program; upgrade and restart the node",
+                       subject_of(call, subject));
     } else if (status == ERR_CLOSED) {
         client_op_fail(op, status, "%s: the node closed the connection; check its log", subject_of(call, subject));
     } else if (status == ERR_TIMEOUT) {
@@ -418,7 +427,7 @@ static void call_release(struct client_op *op) {
 /* A key costs rows in the group, so a call that cannot be retried gets none. */
 static bool needs_key(const struct client_call *call) {
     return call->params.effect == CLIENT_EFFECT_ONCE && client_kind_is_keyed(call->kind) &&
-           (call->op.client->node_count > 1 || retry_ms(call) > 0);
+           (client_may_retry(call->op.client) || call->params.retry_ms > 0);
 }
 
 struct client_op *client_call(struct client *c, struct client_op *parent, const struct client_call_params *params) {

@@ -26,6 +26,10 @@ void client_random(struct client *c, void *out, size_t size) {
     memcpy(out, d.bytes, size);
 }
 
+bool client_may_retry(const struct client *c) {
+    return c->node_count > 1 || c->retry_ms > 0;
+}
+
 bool client_is_node_failure(int status) {
     return status == ERR_UNAVAILABLE || status == ERR_TIMEOUT || status == ERR_BUSY || status == ERR_NOT_LEADER ||
            status == ERR_MOVED || status == ERR_UNREACHABLE || status == ERR_CLOSED || status == ERR_UNSURE;

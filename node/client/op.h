@@ -78,6 +78,8 @@ void client_op_fail_protocol(struct client_op *op);
 
 uint64_t client_now_ms(const struct client *c);
 void client_random(struct client *c, void *out, size_t size); /* at most 32 bytes */
+/* Whether a request may be repeated at all: the client has several nodes, or a time for retries. */
+bool client_may_retry(const struct client *c);
 /* Whether another node may succeed where this status was returned. */
 bool client_is_node_failure(int status);
 

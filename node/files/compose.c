@@ -14,6 +14,7 @@
 
 #include "node/base/container.h"
 #include "node/files/sequence_internal.h"
+#include "node/machine/row_digest.h"
 
 #define PARTS_AHEAD 16                       /* names that are asked for before their turn, */
 #define PARTS_ASKED_MAX 512                  /* unless all compositions have asked for so many */
@@ -399,7 +400,6 @@ struct composing *files_compose_begin(struct files *f, const struct files_compos
                                                                  .attributes = params->attributes,
                                                                  .fence = params->fence,
                                                                  .hides_deduplication = params->hides_deduplication,
-                                                                 .key = params->key,
                                                                  .more = put_wants,
                                                                  .done = composed,
                                                                  .ctx = c});

@@ -10,7 +10,7 @@
 
 #include "node/base/container.h"
 #include "node/files/sequence_internal.h"
-#include "node/machine/file_digest.h"
+#include "node/machine/row_digest.h"
 
 #define GET_MAGIC 0x47455421u
 
@@ -326,10 +326,6 @@ static void read_on(struct files_get *g) {
             get_done(g);
         }
         return;
-    }
-    if (g->paused) { /* it was paused while it waited for a slot, which it would never use */
-        place_leave(g);
-        let_next(g->files);
     }
     give_back(g);
     int rc = g->recheck ? 0 : ask_ahead(g);

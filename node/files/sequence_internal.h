@@ -5,7 +5,7 @@
 
 #include "node/files/internal.h"
 #include "node/machine/chunk_list.h"
-#include "node/machine/file_digest.h"
+#include "node/wire/file_digest.h"
 
 /* What stands in the row of a name. */
 struct sequence {

@@ -7,23 +7,8 @@
 #include "node/machine/fields_internal.h"
 #include "node/store/chunks.h"
 
-#define REFS_LEAST 16 /* a power of two */
-
 bool chunk_ref_is_list(const struct chunk_ref *ref) {
     return ref->size > CHUNK_PLAIN_MAX;
-}
-
-int chunk_refs_grow(struct chunk_ref **refs, uint32_t count) {
-    bool full = count == 0 || (count >= REFS_LEAST && (count & (count - 1)) == 0); /* it was doubled each time */
-    if (!full) {
-        return 0;
-    }
-    struct chunk_ref *grown = realloc(*refs, (count < REFS_LEAST ? REFS_LEAST : 2 * (size_t)count) * sizeof(**refs));
-    if (!grown) {
-        return ERR_NOMEM;
-    }
-    *refs = grown;
-    return 0;
 }
 
 uint64_t chunk_refs_size(const struct chunk_ref *chunks, uint32_t count) {

@@ -12,8 +12,6 @@
 /* Whether it refers to a list: no other chunk has so much below it. */
 bool chunk_ref_is_list(const struct chunk_ref *ref);
 /* Of all that is below them. */
-/* Room for one behind the `count` that there are, which may move: memory follows what is in use. ERR_NOMEM. */
-int chunk_refs_grow(struct chunk_ref **refs, uint32_t count);
 uint64_t chunk_refs_size(const struct chunk_ref *chunks, uint32_t count);
 
 /* As it is stored, header included; it is appended to out. */

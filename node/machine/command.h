@@ -9,7 +9,8 @@
 #include "crypto/ticket.h"
 #include "dht/members.h"
 #include "node/base/buf.h"
-#include "node/machine/name.h"
+#include "node/wire/file_digest.h"
+#include "node/wire/name.h"
 #include "node/wire/access.h"
 #include "node/wire/attributes.h"
 #include "node/wire/bucket.h"
@@ -17,7 +18,6 @@
 #include "node/wire/space.h"
 
 #define VERSION_SIZE 16         /* random; all zero: no version */
-#define INLINE_MAX 32768        /* a file up to this size lives in its name's group */
 #define COMMAND_CHUNKS_MAX 1024 /* in one list of them */
 #define LIST_ENTRIES_MAX 1000
 #define REFS_PAGE_MAX 1024
@@ -37,13 +37,6 @@
 
 struct version {
     uint8_t bytes[VERSION_SIZE];
-};
-
-/* One chunk; or, with a size of more than CHUNK_PLAIN_MAX, a chunk that is a list of others (chunk_list.h), and all
- * that is below it. */
-struct chunk_ref {
-    struct digest digest; /* of what is stored */
-    uint64_t size;        /* content bytes */
 };
 
 enum name_condition { CONDITION_ANY, CONDITION_ABSENT, CONDITION_MATCH };

@@ -4,7 +4,7 @@
 #include "dht/placement.h"
 #include "dht/ring.h"
 #include "node/machine/fields_internal.h"
-#include "node/machine/name_internal.h"
+#include "node/wire/name.h"
 #include "node/store/chunks.h"
 #include "node/wire/peer.h"
 

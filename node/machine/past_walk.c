@@ -2,7 +2,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/machine/name_internal.h"
+#include "node/wire/name.h"
 #include "node/machine/past_internal.h"
 
 const struct bucket_settings past_kept_in_doubt = {.versions = BUCKET_VERSIONS_MAX};

@@ -3,7 +3,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "dht/ring.h"
-#include "node/machine/name_internal.h"
+#include "node/wire/name.h"
 #include "node/machine/root_clients_internal.h"
 #include "node/machine/space_internal.h"
 #include "node/machine/txns_internal.h"

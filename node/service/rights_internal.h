@@ -5,7 +5,7 @@
 #ifndef SHOAL_RIGHTS_INTERNAL_H
 #define SHOAL_RIGHTS_INTERNAL_H
 
-#include "node/machine/name.h"
+#include "node/wire/name.h"
 #include "node/wire/client.h"
 
 #define RIGHTS_BODY_MAX ((size_t)1024 * 1024) /* no body with names is larger */

@@ -6,7 +6,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/machine/name.h"
+#include "node/wire/name.h"
 #include "node/service/operation_internal.h"
 
 _Static_assert(CLIENT_LIST_MAX <= SPACES_PAGE_MAX, "a page of spaces is one of the group's");
@@ -134,7 +134,7 @@ static void transacted(void *ctx, int status, const struct space_answer *a, stru
 
 static void transact_begin(struct service_request *r, const struct client_message *m) {
     if (makes_sense(r, m)) {
-        r->work = spaces_transact(r->node->spaces, m->u.space.name, m->u.space.once, &r->channel->key, transacted, r);
+        r->work = spaces_transact(r->node->spaces, m->u.space.name, m->u.space.once, transacted, r);
     }
 }
 

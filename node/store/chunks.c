@@ -7,36 +7,12 @@
 #include "node/base/buf.h"
 #include "node/store/store.h"
 
-#define CHUNK_MAGIC "SHC1"
-#define CHUNK_MAGIC_SIZE 4
 #define CHUNK_LENGTH_SIZE 8
 #define CHUNK_HEAD (CHUNK_PIECE - CHUNK_LENGTH_SIZE) /* stored bytes in piece 0 */
 #define CHUNK_PIECES_MAX (1 + (CHUNK_STORED_MAX - CHUNK_HEAD + CHUNK_PIECE - 1) / CHUNK_PIECE)
 #define CHUNK_KEY_SIZE (DIGEST_SIZE + 1)
 
 _Static_assert(CHUNK_PIECES_MAX <= UINT8_MAX, "the piece number is one byte");
-
-void chunk_header_encode(uint8_t out[CHUNK_HEADER_SIZE], uint32_t flags, uint64_t plain_size) {
-    CHECK(plain_size <= CHUNK_PLAIN_MAX);
-    memcpy(out, CHUNK_MAGIC, CHUNK_MAGIC_SIZE);
-    put_u32(out + 4, flags);
-    put_u64(out + 8, plain_size);
-}
-
-int chunk_header_decode(const uint8_t *stored, size_t stored_size, uint32_t *ret_flags, uint64_t *ret_plain_size) {
-    if (stored_size < CHUNK_HEADER_SIZE || stored_size > CHUNK_STORED_MAX ||
-        memcmp(stored, CHUNK_MAGIC, CHUNK_MAGIC_SIZE) != 0) {
-        return ERR_CORRUPT;
-    }
-    uint32_t flags = get_u32(stored + 4);
-    uint64_t plain_size = get_u64(stored + 8);
-    if (plain_size > CHUNK_PLAIN_MAX || (flags == 0 && plain_size != stored_size - CHUNK_HEADER_SIZE)) {
-        return ERR_CORRUPT;
-    }
-    *ret_flags = flags;
-    *ret_plain_size = plain_size;
-    return 0;
-}
 
 static struct slice piece_key(const struct digest *d, size_t piece, uint8_t out[CHUNK_KEY_SIZE]) {
     CHECK(piece <= UINT8_MAX);

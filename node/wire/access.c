@@ -111,7 +111,7 @@ bool access_prefix_within(struct access_prefix prefix, const char *listed, size_
            begins_with(prefix.bytes, prefix.size, listed, size);
 }
 
-/* Applies the rules of node/machine/name.h to the terminated beginning of a name. */
+/* Applies the rules of node/wire/name.h to the terminated beginning of a name. */
 static bool prefix_valid(const char *prefix, size_t size) {
     size_t bucket_size = strspn(prefix, LOWER_AND_DIGITS ".-");
     for (size_t i = 0; i < size; i++) {

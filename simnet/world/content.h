@@ -28,7 +28,7 @@ void content_reader_add(struct content_reader *r, const uint8_t *bytes, size_t s
 uint64_t content_reader_finish(struct content_reader *r);
 /* The same for what is put. */
 uint64_t content_identity(uint64_t number, uint64_t size);
-/* What the digest of such a file has to be, computed without the help of the node (node/machine/file_digest.h). */
+/* What the digest of such a file has to be, computed without the help of the node (node/wire/file_digest.h). */
 void content_digest(uint64_t number, uint64_t size, struct digest *out);
 
 #endif

@@ -3,7 +3,7 @@
 #include "tests/sim/swarm_use.h"
 
 #include "crypto/identity.h"
-#include "node/machine/file_digest.h"
+#include "node/wire/file_digest.h"
 #include "node/store/chunks.h"
 #include "node/store/store.h"
 

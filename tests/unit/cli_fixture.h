@@ -22,7 +22,7 @@
 
 #include "crypto/errors.h"
 #include "node/base/buf.h"
-#include "node/machine/file_digest.h"
+#include "node/wire/file_digest.h"
 #include "node/wire/client.h"
 #include "tests/unit/cli_child.h"
 #include "tests/unit/child_process.h"

@@ -13,7 +13,7 @@
 
 #include "crypto/errors.h"
 #include "dht/ring.h"
-#include "node/machine/file_digest.h"
+#include "node/wire/file_digest.h"
 #include "node/machine/machine.h"
 #include "tests/unit/store_use.h"
 

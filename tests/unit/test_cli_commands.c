@@ -20,7 +20,7 @@
 #include "cli/local.h"
 #include "crypto/errors.h"
 #include "node/base/buf.h"
-#include "node/machine/file_digest.h"
+#include "node/wire/file_digest.h"
 #include "node/wire/client.h"
 #include "tests/unit/cli_fixture.h"
 

@@ -13,7 +13,7 @@
 #include "cli/term/name_escape.h"
 #include "cli/tree/filter.h"
 #include "cli/tree/hard_links.h"
-#include "node/machine/name.h"
+#include "node/wire/name.h"
 
 static void patterns_follow_gitignore(void **state) {
     static const struct {

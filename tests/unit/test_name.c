@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "crypto/errors.h"
-#include "node/machine/name.h"
+#include "node/wire/name.h"
 
 static int parse(const char *text, struct name *out) {
     return name_parse(text, strlen(text), out);

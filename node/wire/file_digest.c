@@ -1,13 +1,12 @@
-#include "node/machine/file_digest.h"
+#include "node/wire/file_digest.h"
 
 #include <stdlib.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/base/codec.h"
-#include "node/machine/chunk_list.h"
-#include "node/store/chunks.h"
+#include "node/base/buf.h"
 
+#define REFS_LEAST 16 /* a power of two */
 #define TAG_INLINE "shoal file"
 #define TAG_CHUNKS "shoal chunks"
 #define TAG_SECTIONS "shoal sections"
@@ -87,33 +86,20 @@ static void add_section(struct digest *before, bool more, const struct digest *s
     digest_end(&s, before);
 }
 
-/* A file that has lists below its row has nothing else there but what was left over. */
-static bool has_lists(const struct name_row *row) {
-    return chunk_ref_is_list(&row->chunks[0]);
-}
-
-bool name_row_composed(const struct name_row *row) {
-    struct digest actual;
-    if (row->is_inline) {
-        return false;
-    }
-    file_digest_composed(row->chunks, row->chunk_count, &actual);
-    return digest_equal(&actual, &row->digest);
-}
-
-bool name_row_intact(const struct name_row *row) {
-    struct digest actual;
-    if (row->is_inline) {
-        file_digest_inline(row->bytes, (size_t)row->size, &actual);
-    } else if (has_lists(row)) {
-        return true;
-    } else {
-        file_digest_chunks(row->chunks, row->chunk_count, &actual);
-    }
-    return digest_equal(&actual, &row->digest) || name_row_composed(row);
-}
-
 /* ---- as it is written ---- */
+
+int chunk_refs_grow(struct chunk_ref **refs, uint32_t count) {
+    bool full = count == 0 || (count >= REFS_LEAST && (count & (count - 1)) == 0); /* it was doubled each time */
+    if (!full) {
+        return 0;
+    }
+    struct chunk_ref *grown = realloc(*refs, (count < REFS_LEAST ? REFS_LEAST : 2 * (size_t)count) * sizeof(**refs));
+    if (!grown) {
+        return ERR_NOMEM;
+    }
+    *refs = grown;
+    return 0;
+}
 
 int file_sections_add(struct file_sections *s, const struct chunk_ref *chunk) {
     struct digest section;

@@ -22,6 +22,9 @@ struct name {
 /* ERR_INVALID: empty, not UTF-8, a control character, a bucket that is not [a-z0-9][a-z0-9.-]* ; ERR_TOO_LARGE.
  * A leading slash is refused. Text whose part before the first slash is no valid bucket name is ERR_INVALID. */
 int name_parse(const char *text, size_t size, struct name *out);
+/* Set the parts one by one, the bucket first. They return as name_parse does. */
+int name_set_bucket(struct name *n, const char *bucket, size_t size);
+int name_set_key(struct name *n, const char *key, size_t size);
 /* "bucket/key", or "key" alone in bucket default when the key has no slash. Returns the length. */
 size_t name_text(const struct name *n, char out[NAME_TEXT_MAX + 1]);
 /* The order of keys: by their bytes. */

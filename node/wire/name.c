@@ -1,4 +1,4 @@
-#include "node/machine/name.h"
+#include "node/wire/name.h"
 
 #include <stdbool.h>
 #include <string.h>
@@ -7,7 +7,6 @@
 #include "crypto/digest.h"
 #include "crypto/errors.h"
 #include "dht/ring.h"
-#include "node/machine/name_internal.h"
 
 #define BUCKET_DEFAULT "default"
 

@@ -17,18 +17,28 @@
 #ifndef SHOAL_FILE_DIGEST_H
 #define SHOAL_FILE_DIGEST_H
 
-#include "node/machine/command.h"
+#include <stdbool.h>
+
+#include "crypto/digest.h"
+#include "node/base/chunk_header.h"
+
+#define INLINE_MAX 32768 /* a file up to this size lives in its name's group */
+
+/* One chunk; or, with a size of more than CHUNK_PLAIN_MAX, a chunk that is a list of others (chunk_list.h), and all
+ * that is below it. */
+struct chunk_ref {
+    struct digest digest; /* of what is stored */
+    uint64_t size;        /* content bytes */
+};
+
+/* Room for one behind the `count` that there are, which may move: memory follows what is in use. ERR_NOMEM. */
+int chunk_refs_grow(struct chunk_ref **refs, uint32_t count);
 
 void file_digest_inline(const uint8_t *bytes, size_t size, struct digest *out);
 void file_digest_chunks(const struct chunk_ref *chunks, uint32_t count,
                         struct digest *out); /* of one section at most */
 /* Of what stands in the row of a file that was composed. */
 void file_digest_composed(const struct chunk_ref *chunks, uint32_t count, struct digest *out);
-/* Is the row's digest of that kind? */
-bool name_row_composed(const struct name_row *row);
-/* Is the row's digest that of its bytes, or of its list of chunks? Of lists of lists only who reads them can tell: what
- * is no longer the row of a composed file passes for that of another, whose content differs from its digest. */
-bool name_row_intact(const struct name_row *row);
 
 /* For a writer, who learns of the chunks one by one, in order. All zeros at first. */
 struct file_sections {

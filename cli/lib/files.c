@@ -1,0 +1,296 @@
+/* The operations of shoal.h on one file. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/lib/files_internal.h"
+#include "crypto/errors.h"
+
+struct lib_file_op {
+    struct shoal_op base;
+    enum client_kind kind;
+    bool streams; /* a PUT whose content comes from shoal_write */
+    char *name;
+    struct shoal_file file; /* its name is NULL until it is complete */
+    const struct client_message *response;
+};
+
+struct lib_write {
+    const uint8_t *bytes;
+    size_t size, written;
+};
+
+struct lib_read {
+    const uint8_t **bytes;
+    size_t *size;
+};
+
+static void file_release(struct shoal_op *op) {
+    free(((struct lib_file_op *)op)->name);
+}
+
+static int file_status(struct shoal_op *op) {
+    struct lib_file_op *f = (struct lib_file_op *)op;
+    return f->streams ? client_put_result(op->core, &f->response) : op->core->status;
+}
+
+static const struct lib_family file_family = {
+    .size = sizeof(struct lib_file_op), .release = file_release, .status = file_status};
+
+/* ---- starting --------------------------------------------------------------------------------------------------- */
+
+/* Returns true with the handle locked. Otherwise *ret_op is the result for the caller. */
+static bool begin(struct shoal *s, enum client_kind kind, const char *name, struct shoal_op **ret_op) {
+    struct shoal_op *op = *ret_op = lib_begin(s, &file_family);
+    struct lib_file_op *f = (struct lib_file_op *)op;
+    if (!op) {
+        return false;
+    }
+    f->kind = kind;
+    if (!name) {
+        (void)lib_refuse(op, ERR_INVALID, "the name of the file is NULL");
+    } else if (strlen(name) > SHOAL_NAME_MAX) {
+        (void)lib_refuse(op, ERR_TOO_LARGE, "%.64s...: a name has at most %d bytes", name, SHOAL_NAME_MAX);
+    } else if ((f->name = strdup(name)) == NULL) {
+        (void)lib_started(op, NULL);
+    }
+    return f->name != NULL;
+}
+
+/* `body` is NULL for a request without a stream, and for a PUT that the caller streams. */
+static struct shoal_op *change(struct shoal *s, const char *name, struct client_message *m, const struct buf *body,
+                               const struct shoal_change_options *options) {
+    struct shoal_change_options o;
+    struct shoal_op *op;
+    struct buf space;
+    if (!begin(s, m->kind, name, &op)) {
+        return op;
+    }
+    struct lib_file_op *f = (struct lib_file_op *)op;
+    buf_init(&space, ATTRIBUTES_USER_MAX);
+    const char *reason =
+        lib_options(options, &o, sizeof(o)) ? lib_apply_change_options(&o, m, &space) : LIB_BAD_OPTIONS;
+    f->streams = m->kind == CLIENT_PUT && !body;
+    if (space.error == ERR_NOMEM) {
+        (void)lib_started(op, NULL);
+    } else if (reason) {
+        (void)lib_refuse(op, ERR_INVALID, "%s: %s", name, reason);
+    } else if (f->streams) {
+        m->u.put.size = o.expected_size ? o.expected_size : CLIENT_SIZE_UNKNOWN;
+        (void)lib_started(op, client_put(s->core, NULL, m, o.rewindable));
+    } else {
+        (void)lib_started(op, client_file_request(s->core, NULL, m, body));
+    }
+    buf_release(&space);
+    return op;
+}
+
+static struct client_text text_of(const char *text) {
+    return client_text_of(text ? text : "");
+}
+
+struct shoal_op *shoal_put(struct shoal *s, const char *name, const struct shoal_change_options *options) {
+    return change(s, name, &(struct client_message){.kind = CLIENT_PUT, .u.put.name = text_of(name)}, NULL, options);
+}
+
+struct shoal_op *shoal_put_bytes(struct shoal *s, const char *name, const void *bytes, size_t size,
+                                 const struct shoal_change_options *options) {
+    const union {
+        const void *given;
+        uint8_t *bytes;
+    } content = {.given = bytes};
+    const struct buf body = {.bytes = content.bytes, .size = size};
+    struct client_message m = {.kind = CLIENT_PUT, .u.put = {.name = text_of(name), .size = size}};
+    return change(s, name, &m, &body, options);
+}
+
+struct shoal_op *shoal_remove(struct shoal *s, const char *name, const struct shoal_change_options *options) {
+    return change(s, name, &(struct client_message){.kind = CLIENT_RM, .u.put.name = text_of(name)}, NULL, options);
+}
+
+struct shoal_op *shoal_guard(struct shoal *s, const char *name, const char *lock, uint64_t token) {
+    return change(s, name, &(struct client_message){.kind = CLIENT_GUARD, .u.put.name = text_of(name)}, NULL,
+                  SHOAL_OPTIONS(shoal_change_options, .fence_lock = lock, .fence_token = token));
+}
+
+struct shoal_op *shoal_restore(struct shoal *s, const char *name, const struct shoal_change_options *options) {
+    return change(s, name, &(struct client_message){.kind = CLIENT_RESTORE, .u.get.name = text_of(name)}, NULL,
+                  options);
+}
+
+struct shoal_op *shoal_copy(struct shoal *s, const char *from, const char *to,
+                            const struct shoal_change_options *options) {
+    struct client_message m = {.kind = CLIENT_COPY, .u.copy = {.from = text_of(from), .to = text_of(to)}};
+    return change(s, to, &m, NULL, options);
+}
+
+struct shoal_op *shoal_move(struct shoal *s, const char *from, const char *to,
+                            const struct shoal_change_options *options) {
+    struct client_message m = {.kind = CLIENT_COPY,
+                               .u.copy = {.from = text_of(from), .to = text_of(to), .moves = true}};
+    return change(s, to, &m, NULL, options);
+}
+
+struct shoal_op *shoal_compose(struct shoal *s, const char *name, const char *const *parts, size_t part_count,
+                               const struct shoal_change_options *options) {
+    struct client_message m = {.kind = CLIENT_COMPOSE, .u.put.name = text_of(name)};
+    struct buf lines;
+    size_t i = 0;
+    buf_init(&lines, SIZE_MAX);
+    for (; i < part_count && parts && parts[i] && !strchr(parts[i], '\n'); i++) {
+        buf_append(&lines, parts[i], strlen(parts[i]));
+        buf_append(&lines, "\n", 1);
+    }
+    struct shoal_op *op = i == part_count ? change(s, name, &m, &lines, options) : lib_begin(s, &file_family);
+    buf_release(&lines);
+    return i == part_count || !op ? op : lib_refuse(op, ERR_INVALID, "compose: part %zu is not a valid name", i + 1);
+}
+
+struct shoal_op *shoal_stat(struct shoal *s, const char *name, const struct shoal_version *version) {
+    struct client_message m = {.kind = CLIENT_STAT, .u.get.name = text_of(name)};
+    struct shoal_op *op;
+    if (version) {
+        memcpy(m.u.get.version, version->bytes, sizeof(m.u.get.version));
+    }
+    return begin(s, m.kind, name, &op) ? lib_started(op, client_file_request(s->core, NULL, &m, NULL)) : op;
+}
+
+struct shoal_op *shoal_get(struct shoal *s, const char *name, const struct shoal_get_options *options) {
+    struct client_message m = {.kind = CLIENT_GET, .u.get.name = text_of(name)};
+    struct shoal_get_options o;
+    struct shoal_op *op;
+    if (!begin(s, m.kind, name, &op)) {
+        return op;
+    }
+    if (!lib_options(options, &o, sizeof(o))) {
+        return lib_refuse(op, ERR_INVALID, "get: " LIB_BAD_OPTIONS);
+    }
+    m.u.get.offset = o.offset;
+    m.u.get.length = o.length ? o.length : CLIENT_SIZE_UNKNOWN;
+    memcpy(m.u.get.version, o.version.bytes, sizeof(m.u.get.version));
+    const struct client_get_params p = {
+        .request = &m, .resumes = o.resume, .hasher = s->no_thread ? NULL : &lib_threaded_hasher};
+    return lib_started(op, client_get(s->core, NULL, &p));
+}
+
+/* ---- the description -------------------------------------------------------------------------------------------- */
+
+static struct client_text describe(struct lib_file_op *op) {
+    const struct client_message *m = op->response;
+    struct shoal_file *f = &op->file;
+    if (m->kind == CLIENT_RESULT) {
+        *f = (struct shoal_file){
+            .size = m->u.result.size, .modified_ms = m->u.result.modified_ms, .deduplicated = m->u.result.before};
+        memcpy(f->version.bytes, m->u.result.version, sizeof(f->version.bytes));
+    } else if (m->kind == CLIENT_HEAD) {
+        *f = (struct shoal_file){.size = m->u.head.size,
+                                 .modified_ms = m->u.head.modified_ms,
+                                 .attributes = lib_attributes(&m->u.head.attributes),
+                                 .composed = m->u.head.composed};
+        memcpy(f->version.bytes, m->u.head.version, sizeof(f->version.bytes));
+        memcpy(f->digest.bytes, m->u.head.digest, sizeof(f->digest.bytes));
+    } else {
+        *f = (struct shoal_file){.size = m->u.stat_reply.size,
+                                 .modified_ms = m->u.stat_reply.modified_ms,
+                                 .attributes = lib_attributes(&m->u.stat_reply.attributes),
+                                 .composed = m->u.stat_reply.composed,
+                                 .is_inline = m->u.stat_reply.is_inline,
+                                 .chunks = m->u.stat_reply.chunks,
+                                 .chunk_replicas_min = m->u.stat_reply.chunk_replicas_min,
+                                 .arc = m->u.stat_reply.arc,
+                                 .leader = m->u.stat_reply.leader,
+                                 .replicas = m->u.stat_reply.replicas,
+                                 .replica_count = m->u.stat_reply.replica_count};
+        memcpy(f->version.bytes, m->u.stat_reply.version, sizeof(f->version.bytes));
+        memcpy(f->digest.bytes, m->u.stat_reply.digest, sizeof(f->digest.bytes));
+        return m->u.stat_reply.name;
+    }
+    return client_text_of(op->name);
+}
+
+static int take_response(struct lib_file_op *f) {
+    struct client_op *core = f->base.core;
+    if (f->kind == CLIENT_GET) {
+        return client_get_head(core, &f->response);
+    }
+    if (f->streams) {
+        return client_put_result(core, &f->response);
+    }
+    return f->response ? 0 : client_call_next(core, &f->response, NULL);
+}
+
+static int take_info(struct shoal_op *op, void *ret_file) {
+    struct lib_file_op *f = (struct lib_file_op *)op;
+    int rc = take_response(f);
+    if (rc == 0 && !f->file.name) {
+        rc = lib_describe_file(op, &f->file, describe(f));
+    }
+    *(const struct shoal_file **)ret_file = rc == 0 ? &f->file : NULL;
+    return rc;
+}
+
+int shoal_file_info(struct shoal_op *op, const struct shoal_file **ret_file) {
+    return lib_wait(op, &file_family, take_info, (void *)ret_file);
+}
+
+/* ---- the content ------------------------------------------------------------------------------------------------ */
+
+static int check_kind(struct shoal_op *op, enum client_kind kind) {
+    const struct lib_file_op *f = (const struct lib_file_op *)op;
+    if (f->kind == kind && (kind == CLIENT_GET || f->streams)) {
+        return 0;
+    }
+    return lib_fail(op, ERR_INVALID, "the operation did not begin with %s",
+                    kind == CLIENT_GET ? "shoal_get" : "shoal_put");
+}
+
+static int write_some(struct shoal_op *op, void *arg) {
+    struct lib_write *w = arg;
+    int rc = check_kind(op, CLIENT_PUT);
+    for (bool first = true; rc == 0 && (first || w->written < w->size); first = false) {
+        size_t size = 0;
+        rc = client_put_write(op->core, w->bytes + w->written, w->size - w->written, &size);
+        w->written += size;
+    }
+    return rc;
+}
+
+int shoal_write(struct shoal_op *op, const void *bytes, size_t size, size_t *ret_written) {
+    struct lib_write w = {.bytes = size > 0 ? bytes : "", .size = size};
+    int rc = (size > 0 ? lib_wait_corked : lib_wait)(op, &file_family, write_some, &w);
+    if (ret_written) {
+        *ret_written = w.written;
+    }
+    return rc;
+}
+
+static int write_end(struct shoal_op *op, void *arg) {
+    int rc = check_kind(op, CLIENT_PUT);
+    (void)arg;
+    return rc ? rc : client_put_end(op->core);
+}
+
+int shoal_write_end(struct shoal_op *op) {
+    return lib_wait(op, &file_family, write_end, NULL);
+}
+
+static int read_some(struct shoal_op *op, void *arg) {
+    const struct lib_read *r = arg;
+    int rc = check_kind(op, CLIENT_GET);
+    return rc ? rc : client_get_read(op->core, r->bytes, r->size);
+}
+
+int shoal_read(struct shoal_op *op, const uint8_t **ret_bytes, size_t *ret_size) {
+    *ret_bytes = NULL;
+    *ret_size = 0;
+    return lib_wait(op, &file_family, read_some, &(struct lib_read){ret_bytes, ret_size});
+}
+
+static int have_some(struct shoal_op *op, void *arg) {
+    const struct lib_write *w = arg;
+    int rc = check_kind(op, CLIENT_GET);
+    return rc ? rc : client_get_have(op->core, w->bytes, w->size);
+}
+
+int shoal_get_have(struct shoal_op *op, const void *bytes, size_t size) {
+    return lib_wait(op, &file_family, have_some, &(struct lib_write){.bytes = bytes, .size = size});
+}

@@ -1,0 +1,17 @@
+/* Shared by the files that implement the file operations of shoal.h. */
+#ifndef SHOAL_LIB_FILES_INTERNAL_H
+#define SHOAL_LIB_FILES_INTERNAL_H
+
+#include "cli/lib/internal.h"
+#include "node/client/files.h"
+
+extern const struct client_hasher lib_threaded_hasher;
+
+/* Encodes the options of a change into a PUT, COMPOSE, RM, RESTORE or COPY. The attributes may point into `space`,
+ * which the caller releases. Returns NULL, or the reason why the options are invalid. */
+const char *lib_apply_change_options(const struct shoal_change_options *o, struct client_message *m, struct buf *space);
+struct shoal_attributes lib_attributes(const struct attributes *a);
+/* Decodes the pairs of f->attributes into the operation's scratch space, and copies the name there. ERR_NOMEM. */
+int lib_describe_file(struct shoal_op *op, struct shoal_file *f, struct client_text name);
+
+#endif

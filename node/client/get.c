@@ -1,0 +1,195 @@
+/* A download. After a failover it requests the rest of the same version, and the digest covers both parts. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/client/files.h"
+
+#define GET_WINDOW ((uint64_t)4 * 1024 * 1024)
+
+struct client_get {
+    struct client_op op;
+    struct client_op *call;
+    struct client_message request; /* its offset and length are those of the bytes that are still to be read */
+    char name[CLIENT_NAME_MAX];
+    bool resumes;
+    bool has_head;
+    struct client_message head;
+    uint8_t *user; /* the copy to which the head's attributes point */
+    uint64_t hashed;
+    const struct client_hasher *hasher;
+    void *hasher_state;
+    struct file_digester *digester; /* in place of the hasher; both are NULL if the digest cannot be checked */
+};
+
+/* ---- verification ----------------------------------------------------------------------------------------------- */
+
+static int begin_digest(struct client_get *g) {
+    uint64_t size = g->head.u.head.size;
+    bool is_whole =
+        (g->request.u.get.offset == 0 || g->resumes) && g->request.u.get.offset + g->request.u.get.length == size;
+    if (!is_whole || g->head.u.head.composed) {
+        return 0;
+    }
+    g->hasher_state = g->hasher ? g->hasher->begin(size) : NULL;
+    if (g->hasher_state) {
+        return 0;
+    }
+    g->digester = aligned_alloc(_Alignof(struct file_digester), sizeof(*g->digester));
+    if (!g->digester) {
+        return ERR_NOMEM;
+    }
+    file_digester_init(g->digester, size);
+    return 0;
+}
+
+static void add_to_digest(struct client_get *g, const uint8_t *bytes, size_t size) {
+    g->hashed += size;
+    if (g->hasher_state) {
+        g->hasher->add(g->hasher_state, bytes, size);
+    } else if (g->digester) {
+        file_digester_add(g->digester, bytes, size);
+    }
+}
+
+static void verify(struct client_get *g) {
+    struct digest expected, actual;
+    int rc = 0;
+    memcpy(expected.bytes, g->head.u.head.digest, sizeof(expected.bytes));
+    if (g->hasher_state) {
+        rc = g->hasher->finish(g->hasher_state, &actual);
+        rc = rc == 0 && !digest_equal(&actual, &expected) ? ERR_CORRUPT : rc;
+        g->hasher_state = NULL;
+    } else if (g->digester && !file_digester_matches(g->digester, &expected)) {
+        rc = ERR_CORRUPT;
+    }
+    if (rc == ERR_CORRUPT) {
+        client_op_fail(&g->op, rc,
+                       "get %.*s: the received data is corrupt (its digest differs) and was discarded; retry, if "
+                       "necessary through another node",
+                       (int)g->request.u.get.name.size, g->name);
+    } else if (rc != 0) {
+        client_op_fail_as(&g->op, NULL);
+    } else {
+        client_op_finish(&g->op);
+    }
+}
+
+/* ---- responses -------------------------------------------------------------------------------------------------- */
+
+static void take_head(struct client_get *g, const struct client_message *m) {
+    const struct attributes *a = &m->u.head.attributes;
+    if (g->request.u.get.offset > m->u.head.size) {
+        client_op_fail_protocol(&g->op);
+        return;
+    }
+    uint64_t rest = m->u.head.size - g->request.u.get.offset;
+    g->request.u.get.length = g->request.u.get.length < rest ? g->request.u.get.length : rest;
+    memcpy(g->request.u.get.version, m->u.head.version, sizeof(m->u.head.version));
+    g->head = *m;
+    g->user = a->user_size > 0 ? malloc(a->user_size) : NULL;
+    if ((a->user_size > 0 && !g->user) || begin_digest(g) != 0) {
+        client_op_fail_as(&g->op, NULL);
+        return;
+    }
+    if (g->user) {
+        memcpy(g->user, a->user, a->user_size);
+    }
+    g->head.u.head.attributes.user = g->user;
+    g->has_head = true;
+}
+
+/* After the first HEAD only client_get_read takes responses, because that frees the bytes that the caller is using. */
+static void get_step(struct client_op *op) {
+    struct client_get *g = (struct client_get *)op;
+    const struct client_message *m;
+    if (g->call->status < 0) {
+        client_op_fail_as(op, g->call);
+    } else if (client_call_needs_restart(g->call)) {
+        client_call_restart(g->call, &g->request);
+    } else if (!g->has_head && client_call_next(g->call, &m, NULL) == 0) {
+        take_head(g, m);
+    }
+    if (g->has_head) {
+        client_op_notify(op);
+    }
+}
+
+int client_get_head(struct client_op *op, const struct client_message **ret_head) {
+    const struct client_get *g = (const struct client_get *)op;
+    *ret_head = &g->head;
+    return g->has_head ? 0 : op->status;
+}
+
+int client_get_have(struct client_op *op, const uint8_t *bytes, size_t size) {
+    struct client_get *g = (struct client_get *)op;
+    if (!g->has_head || op->status != CLIENT_PENDING) {
+        return op->status == 0 ? ERR_INVALID : op->status;
+    }
+    if (!g->resumes || size > g->request.u.get.offset - g->hashed) {
+        return ERR_INVALID;
+    }
+    add_to_digest(g, bytes, size);
+    return 0;
+}
+
+static bool is_expected(const struct client_get *g, const struct client_message *m) {
+    if (m->kind == CLIENT_HEAD) {
+        return memcmp(m->u.head.version, g->head.u.head.version, sizeof(m->u.head.version)) == 0;
+    }
+    return m->kind == CLIENT_DATA ? m->u.data.size <= g->request.u.get.length : g->request.u.get.length == 0;
+}
+
+int client_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret_size) {
+    struct client_get *g = (struct client_get *)op;
+    const struct client_message *m;
+    if (g->has_head && g->resumes && g->hashed != g->request.u.get.offset) {
+        client_op_fail(op, ERR_INVALID, "get: the bytes before the offset must be supplied before the rest is read");
+    }
+    while (op->status == CLIENT_PENDING && g->has_head && client_call_next(g->call, &m, NULL) == 0) {
+        if (!is_expected(g, m)) {
+            client_op_fail_protocol(op);
+        } else if (m->kind == CLIENT_END) {
+            verify(g);
+        } else if (m->kind == CLIENT_DATA && m->u.data.size > 0) {
+            add_to_digest(g, m->u.data.bytes, m->u.data.size);
+            g->request.u.get.offset += m->u.data.size;
+            g->request.u.get.length -= m->u.data.size;
+            *ret_bytes = m->u.data.bytes;
+            *ret_size = m->u.data.size;
+            return 0;
+        }
+    }
+    return op->status == 0 ? CLIENT_DONE : op->status;
+}
+
+static void get_release(struct client_op *op) {
+    struct client_get *g = (struct client_get *)op;
+    if (g->hasher_state) {
+        (void)g->hasher->finish(g->hasher_state, NULL);
+    }
+    free(g->digester);
+    free(g->user);
+}
+
+struct client_op *client_get(struct client *c, struct client_op *parent, const struct client_get_params *params) {
+    static const struct client_op_type type = {.step = get_step, .release = get_release};
+    CHECK(params->request->kind == CLIENT_GET);
+    struct client_get *g = client_op_new(c, parent, &type, sizeof(*g));
+    if (!g) {
+        return NULL;
+    }
+    g->resumes = params->resumes;
+    g->hasher = params->hasher;
+    g->call = client_call(c, &g->op,
+                          &(const struct client_call_params){
+                              .request = params->request, .verb = "get", .resumes = true, .window = GET_WINDOW});
+    if (!g->call || g->call->status < 0) {
+        client_op_fail_as(&g->op, g->call);
+        return &g->op;
+    }
+    g->request = *params->request; /* the call has checked the size of the name */
+    g->request.u.get.name.bytes = memcpy(g->name, g->request.u.get.name.bytes, g->request.u.get.name.size);
+    return &g->op;
+}
