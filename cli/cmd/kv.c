@@ -4,13 +4,13 @@
 #include <string.h>
 #include <time.h>
 
-#include "cli/term/command.h"
+#include "cli/coord/key_format.h"
+#include "cli/coord/space_args.h"
+#include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/parse.h"
-#include "cli/spaces.h"
 #include "cli/term/verb_options.h"
-#include "crypto/errors.h"
 
 enum {
     OPTION_JSON = 256,
@@ -26,171 +26,136 @@ enum {
 
 struct kv {
     struct cli_args args;
-    struct local local;
+    struct shoal *shoal;
     const char *space, *key, *before, *id;
-    bool json, if_absent, conditional, prefix, stale, any;
+    bool json, if_absent, conditional, prefix, stale;
     uint32_t given;           /* options */
     uint64_t revision;        /* --if-revision, --at */
-    uint64_t lease, lease_ms; /* --lease: one that there is, or how long a new one lasts */
+    uint64_t lease, lease_ms; /* --lease: an existing lease, or the TTL of a new one */
 };
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
 
-static int refuse(struct kv *kv, int status, const char *why) {
-    (void)snprintf(kv->local.error, sizeof(kv->local.error), "kv %s %s %s: %s", kv->args.operands[0], kv->space,
-                   kv->key, why);
-    return status;
-}
-
-static int print_value(void *ctx, const struct space_row *row) {
-    struct kv *kv = ctx;
-    kv->any = true;
-    if (kv->json) {
-        spaces_print_json(stdout, row);
-        putchar('\n');
-    } else {
-        (void)fwrite(row->value.bytes, 1, row->value.size, stdout);
-    }
-    return 0;
-}
-
-static int print_line(void *ctx, const struct space_row *row) {
-    struct kv *kv = ctx;
-    if (kv->json) {
-        fputs(kv->any ? ",\n " : "[", stdout);
-        spaces_print_json(stdout, row);
-    } else {
-        format_name(stdout, row->key.bytes, row->key.size);
-        putchar('\n');
-    }
-    kv->any = true;
-    return 0;
-}
-
-/* The key alone or all that begin with it, unless the options say otherwise. */
-static struct space_keys keys_of(const struct kv *kv, enum space_span span) {
-    const struct space_text key = space_text_of(kv->key);
-    if (kv->before) {
-        return (struct space_keys){.span = SPACE_UNTIL, .key = key, .last = space_text_of(kv->before)};
-    }
-    return (struct space_keys){.span = kv->prefix || key.size == 0 ? SPACE_PREFIX : (uint8_t)span, .key = key};
-}
-
 /* On standard error, so that the output is the same with --stale and without. */
-static void print_age(const struct kv *kv, const struct space_answer *a) {
+static void print_age(const struct kv *kv, struct shoal_op *op) {
     char age[24] = "null";
-    if (a->age_ms != SPACE_AGE_UNKNOWN) {
-        (void)snprintf(age, sizeof(age), "%" PRIu64, a->age_ms);
+    uint64_t revision, age_ms;
+    if (!kv->stale || shoal_kv_revision(op, &revision, &age_ms) != 0) {
+        return;
+    }
+    if (age_ms != SHOAL_AGE_UNKNOWN) {
+        (void)snprintf(age, sizeof(age), "%" PRIu64, age_ms);
     }
     if (kv->json) {
-        fprintf(stderr, "{\"revision\":%s,\"age_ms\":%s}\n", format_json_uint(a->revision).text, age);
-    } else if (a->age_ms == SPACE_AGE_UNKNOWN) {
-        cli_error("as of revision %" PRIu64 "; this node has not reached the leader since it started", a->revision);
+        fprintf(stderr, "{\"revision\":%s,\"age_ms\":%s}\n", format_json_uint(revision).text, age);
+    } else if (age_ms == SHOAL_AGE_UNKNOWN) {
+        cli_error("as of revision %" PRIu64 "; this node has not reached the leader since it started", revision);
     } else {
-        cli_error("as of revision %" PRIu64 "; last contact with the leader %s ms ago", a->revision, age);
+        cli_error("as of revision %" PRIu64 "; last contact with the leader %s ms ago", revision, age);
     }
 }
 
-static int read_keys(struct kv *kv, struct space_keys keys, int (*each)(void *ctx, const struct space_row *row)) {
-    struct space_answer a;
-    const struct spaces_read r = {
-        .space = kv->space, .keys = keys, .revision = kv->revision, .stale = kv->stale, .each = each, .ctx = kv};
-    int rc = spaces_read_all(&kv->local, &r, &a);
-    if (rc == 0 && kv->stale) {
-        print_age(kv, &a);
-    }
-    return rc;
+static struct shoal_read_options read_options(const struct kv *kv) {
+    return *SHOAL_OPTIONS(shoal_read_options, .prefix = kv->prefix, .end = kv->before, .revision = kv->revision,
+                          .stale = kv->stale);
 }
 
 static int kv_get(struct kv *kv) {
-    int rc = read_keys(kv, (struct space_keys){.span = SPACE_ONE, .key = space_text_of(kv->key)}, print_value);
-    return rc == 0 && !kv->any ? refuse(kv, ERR_NOT_FOUND, "no such key") : rc;
+    const struct shoal_read_options options = read_options(kv);
+    const struct shoal_key *key;
+    struct shoal_op *op = shoal_kv_get(kv->shoal, kv->space, kv->key, &options);
+    int rc = shoal_key_next(op, &key);
+    if (rc == 0 && kv->json) {
+        key_format_json(stdout, key);
+        putchar('\n');
+    } else if (rc == 0) {
+        (void)fwrite(key->value, 1, key->value_size, stdout);
+    }
+    print_age(kv, op);
+    return cli_report(op, rc);
 }
 
 static int kv_ls(struct kv *kv) {
-    int rc = read_keys(kv, keys_of(kv, SPACE_PREFIX), print_line);
-    if (rc == 0 && kv->json) {
-        puts(kv->any ? "]" : "[]");
+    const struct shoal_read_options options = read_options(kv);
+    const struct shoal_key *key;
+    struct shoal_op *op = shoal_kv_list(kv->shoal, kv->space, kv->key, &options);
+    bool any = false;
+    int rc;
+    for (; (rc = shoal_key_next(op, &key)) == 0; any = true) {
+        if (kv->json) {
+            fputs(any ? ",\n " : "[", stdout);
+            key_format_json(stdout, key);
+        } else {
+            format_name(stdout, key->key, key->key_size);
+            putchar('\n');
+        }
     }
-    return rc;
+    if (rc == SHOAL_DONE) {
+        print_age(kv, op);
+    }
+    if (rc == SHOAL_DONE && kv->json) {
+        puts(any ? "]" : "[]");
+    }
+    return cli_report(op, rc);
 }
 
 /* ---- changing ---------------------------------------------------------------------------------------------------- */
 
-static int change(struct kv *kv, struct space_step step, struct space_answer *a) {
-    struct rows_reader rows;
-    struct space_step steps[3] = {step};
-    uint32_t count = 1;
-    if (kv->lease_ms != 0) {
-        steps[count++] = (struct space_step){
-            .when = SPACE_THEN, .kind = SPACE_GRANT, .keys.span = SPACE_PREFIX, .number = kv->lease_ms};
-    }
-    if (kv->if_absent || kv->conditional) {
-        steps[count++] =
-            (struct space_step){.kind = SPACE_IF_CHANGED, .keys.key = step.keys.key, .number = kv->revision};
-    }
-    int rc = spaces_ask_once(&kv->local, kv->space, kv->id, steps, count, a, &rows);
-    if (rc != 0 || a->held) {
-        return rc;
-    }
-    return refuse(kv, ERR_PRECONDITION,
-                  kv->if_absent ? "the key already exists" : "the key has changed since that revision, or was removed");
+static struct shoal_write_options write_options(const struct kv *kv) {
+    return *SHOAL_OPTIONS(shoal_write_options, .id = kv->id, .if_absent = kv->if_absent, .if_revision = kv->revision,
+                          .lease = kv->lease, .ttl_ms = kv->lease_ms, .prefix = kv->prefix);
+}
+
+static int wait_for_result(struct shoal_op *op, const struct shoal_txn_result **ret_result) {
+    int rc = shoal_wait(op);
+    return rc ? rc : shoal_txn_result(op, ret_result);
 }
 
 static int kv_put(struct kv *kv) {
-    uint8_t read_in[SPACE_VALUE_MAX + 1];
-    const char *given = kv->args.operand_count > 3 ? kv->args.operands[3] : "-";
-    struct space_step step = {.when = SPACE_THEN,
-                              .kind = SPACE_PUT,
-                              .keys.key = space_text_of(kv->key),
-                              .number = kv->lease_ms ? LEASE_NEW : kv->lease};
-    struct space_answer a;
-    int rc = 0;
-    step.value = space_bytes_of(given);
-    if (strcmp(given, "-") == 0) {
-        rc = spaces_read_value(&kv->local, read_in, &step.value.size);
-        step.value.bytes = read_in;
+    const struct shoal_write_options options = write_options(kv);
+    const struct shoal_txn_result *result;
+    struct space_value value;
+    int exit_code = space_args_read_value(&kv->args, kv->args.operand_count > 3 ? kv->args.operands[3] : NULL, &value);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
     }
-    if (rc == 0 && step.value.size > SPACE_VALUE_MAX) {
-        char why[SPACE_REASON_SIZE];
-        (void)snprintf(why, sizeof(why),
-                       "the value has %s%zu bytes, and the limit is %d (32 KiB); store larger data with 'shoal put'",
-                       step.value.bytes == read_in ? "at least " : "", step.value.size, SPACE_VALUE_MAX);
-        rc = refuse(kv, ERR_TOO_LARGE, why);
-    }
-    rc = rc ? rc : change(kv, step, &a);
+    struct shoal_op *op = shoal_kv_put(kv->shoal, kv->space, kv->key, value.bytes, value.size, &options);
+    int rc = wait_for_result(op, &result);
     if (rc == 0 && kv->json) {
-        printf("{\"revision\":%s", format_json_uint(a.revision).text);
+        printf("{\"revision\":%s", format_json_uint(result->revision).text);
         if (kv->lease_ms || kv->lease) {
-            printf(",\"lease\":%s", format_json_uint(kv->lease_ms ? a.revision : kv->lease).text);
+            printf(",\"lease\":%s", format_json_uint(kv->lease_ms ? result->revision : kv->lease).text);
         }
         puts("}");
     } else if (rc == 0 && kv->lease_ms) {
-        printf("%" PRIu64 "\n", a.revision);
+        printf("%" PRIu64 "\n", result->revision);
     }
-    return rc;
+    return cli_report(op, rc);
 }
 
-/* Its keys stay for as long again. */
 static int kv_renew(struct kv *kv) {
     uint64_t lease;
     if (parse_count(kv->key, 1, INT64_MAX, &lease) != 0) {
-        return refuse(kv, ERR_INVALID, "invalid lease: expected the number that 'kv put --lease' printed");
+        cli_error("kv renew %s %s: invalid lease: expected the number that 'kv put --lease' printed", kv->space,
+                  kv->key);
+        return CLI_FAILED;
     }
-    return spaces_renew_lease(&kv->local, kv->space, lease);
+    return cli_finish(shoal_lease_renew(kv->shoal, kv->space, lease));
 }
 
 static int kv_rm(struct kv *kv) {
-    const struct space_step step = {.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys = keys_of(kv, SPACE_ONE)};
-    struct space_answer a;
-    int rc = change(kv, step, &a);
-    if (rc == 0 && a.changes == 0) {
-        return refuse(kv, ERR_NOT_FOUND, "no such key");
+    const struct shoal_write_options options = write_options(kv);
+    const struct shoal_txn_result *result;
+    struct shoal_op *op = shoal_kv_remove(kv->shoal, kv->space, kv->key, &options);
+    int rc = wait_for_result(op, &result);
+    if (rc == 0 && result->changes == 0) {
+        cli_error("kv rm %s %s: no such key", kv->space, kv->key);
+        return CLI_NOT_FOUND;
     }
     if (rc == 0 && kv->json) {
-        printf("{\"revision\":%s,\"removed\":%" PRIu32 "}\n", format_json_uint(a.revision).text, a.changes);
+        printf("{\"revision\":%s,\"removed\":%" PRIu32 "}\n", format_json_uint(result->revision).text, result->changes);
     }
-    return rc;
+    return cli_report(op, rc);
 }
 
 /* ---- watching ---------------------------------------------------------------------------------------------------- */
@@ -198,60 +163,49 @@ static int kv_rm(struct kv *kv) {
 /* When the watch was last known to be current, in milliseconds since 1970. */
 static void print_time(const char *name, uint64_t age_ms) {
     struct timespec now;
-    if (age_ms == SPACE_AGE_UNKNOWN || clock_gettime(CLOCK_REALTIME, &now) != 0) {
+    if (age_ms == SHOAL_AGE_UNKNOWN || clock_gettime(CLOCK_REALTIME, &now) != 0) {
         printf(",\"%s\":null", name);
     } else {
         printf(",\"%s\":%" PRIu64, name, (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000 - age_ms);
     }
 }
 
-static bool is_reset(const struct space_answer *a) {
-    return a->held && a->since == 0;
-}
-
-/* One line for each key, and one that says up to where all is told. */
-static void print_changes(const struct space_answer *a, struct rows_reader *rows) {
-    struct space_row row;
-    if (is_reset(a)) {
+static void print_event(const struct shoal_watch_event *e) {
+    if (e->kind == SHOAL_WATCH_RESET) {
         puts("{\"reset\":true}");
+        return;
     }
-    while (rows_next(rows, &row) == 0) {
-        spaces_print_json(stdout, &row);
+    if (e->kind == SHOAL_WATCH_KEY) {
+        key_format_json(stdout, e->key);
         putchar('\n');
+        return;
     }
-    if (a->status != 0) {
+    if (e->kind == SHOAL_WATCH_CUT_OFF) {
         fputs("{\"cut_off\":true", stdout);
     } else {
-        printf("{\"since\":%s,\"until\":%s,\"incarnation\":%s%s", format_json_uint(a->since).text,
-               format_json_uint(a->revision).text, format_json_uint(a->incarnation).text,
-               a->held ? a->more ? ",\"listing\":true" : ",\"listed\":true" : "");
+        printf("{\"since\":%s,\"until\":%s,\"incarnation\":%s%s%s", format_json_uint(e->since).text,
+               format_json_uint(e->revision).text, format_json_uint(e->incarnation).text,
+               e->listing ? ",\"listing\":true" : "", e->listed ? ",\"listed\":true" : "");
     }
-    print_time(a->status ? "cut_off_since_ms" : "as_of_ms", a->age_ms);
+    print_time(e->kind == SHOAL_WATCH_CUT_OFF ? "cut_off_since_ms" : "as_of_ms", e->age_ms);
     puts("}");
     (void)fflush(stdout);
 }
 
 static int kv_watch(struct kv *kv) {
+    const struct shoal_read_options options = read_options(kv);
+    const struct shoal_watch_event *event;
+    struct shoal_op *op = shoal_watch(kv->shoal, kv->space, kv->key, &options);
     struct interrupt in;
-    const struct client_message m = {
-        .kind = CLIENT_WATCH,
-        .u.space = {.name = space_text_of(kv->space), .keys = keys_of(kv, SPACE_ONE), .revision = kv->revision}};
-    struct client_message answer;
-    struct rows_reader rows;
+    int rc = 0;
     interrupt_open(&in);
-    kv->local.interrupt_fd = in.fd;
-    int rc = local_send(&kv->local, &m);
-    while (rc >= 0 && !ferror(stdout) && (rc = local_expect(&kv->local, CLIENT_CHANGES, &answer, &rows)) == 0) {
-        const struct space_answer *a = &answer.u.answer;
-        if (!is_reset(a) && a->since != kv->revision) {
-            rc = refuse(kv, ERR_PROTOCOL, "the node skipped revisions; resume with --at and the last 'until'");
-            break;
-        }
-        kv->revision = a->revision;
-        print_changes(a, &rows);
+    (void)shoal_set_interrupt(kv->shoal, in.fd);
+    while (!ferror(stdout) && (rc = shoal_watch_next(op, &event)) == 0) {
+        print_event(event);
     }
+    (void)shoal_set_interrupt(kv->shoal, -1);
     interrupt_close(&in);
-    return rc;
+    return cli_report(op, rc);
 }
 
 /* ---- the command ------------------------------------------------------------------------------------------------- */
@@ -260,8 +214,8 @@ static int kv_watch(struct kv *kv) {
 
 static const struct kv_verb {
     const char *name;
-    int least, most; /* operands, with the verb */
-    int (*run)(struct kv *kv);
+    int least, most;           /* operands, with the verb */
+    int (*run)(struct kv *kv); /* returns the exit code; shoal_close frees its operation */
     uint32_t refused, ignored; /* options */
 } verbs[] = {{"get", 3, 3, kv_get, CONDITIONS, OPTION_BIT(OPTION_ID) | OPTION_BIT(OPTION_PREFIX)},
              {"put", 3, 4, kv_put, OPTION_BIT(OPTION_AT), OPTION_BIT(OPTION_STALE) | OPTION_BIT(OPTION_PREFIX)},
@@ -279,13 +233,13 @@ static const struct kv_verb *verb_of(const char *name) {
     return NULL;
 }
 
-/* A lease that there is by its number, or a new one by its time. */
+/* Takes the number of an existing lease, or the TTL of a new one. */
 static int take_lease(struct kv *kv) {
     kv->lease = kv->lease_ms = 0;
     if (parse_count(optarg, 1, INT64_MAX, &kv->lease) == 0) {
         return CLI_END;
     }
-    return spaces_parse_lease(optarg, &kv->lease_ms) == 0
+    return space_args_parse_ttl(optarg, &kv->lease_ms)
                ? CLI_END
                : cli_refuse(&kv->args, "kv: --lease %s: expected a time from 2s to 24h, or a lease number", optarg);
 }
@@ -301,7 +255,7 @@ static int take_option(struct kv *kv, int option) {
     }
     if (option == OPTION_BEFORE) {
         kv->before = optarg;
-        return spaces_check_key(&kv->args, optarg);
+        return space_args_check_key(&kv->args, optarg);
     }
     kv->json |= option == OPTION_JSON;
     kv->if_absent |= option == OPTION_IF_ABSENT;
@@ -347,9 +301,9 @@ static const struct kv_verb *check(struct kv *kv) {
     kv->space = kv->args.operands[1];
     kv->key = kv->args.operand_count > 2 ? kv->args.operands[2] : "";
     bool needs_key = kv->key[0] != '\0' || verb->least == 3;
-    return spaces_check_name(&kv->args, kv->space) == CLI_STOP             ? NULL
-           : needs_key && spaces_check_key(&kv->args, kv->key) == CLI_STOP ? NULL
-                                                                           : verb;
+    return space_args_check_name(&kv->args, kv->space) == CLI_STOP             ? NULL
+           : needs_key && space_args_check_key(&kv->args, kv->key) == CLI_STOP ? NULL
+                                                                               : verb;
 }
 
 static int kv_run(int argc, char **argv) {
@@ -378,11 +332,10 @@ static int kv_run(int argc, char **argv) {
     if (!verb) {
         return kv.args.exit;
     }
-    int rc = local_open(&kv.local, command_kv.name, kv.args.dir, -1);
-    rc = rc ? rc : verb->run(&kv);
-    int exit_code = rc ? local_complain(&kv.local, rc) : cli_finish_output();
-    local_close(&kv.local);
-    return exit_code;
+    int exit_code = cli_connect(&kv.args, NULL, -1, &kv.shoal);
+    exit_code = exit_code ? exit_code : verb->run(&kv);
+    shoal_close(kv.shoal);
+    return exit_code ? exit_code : cli_finish_output();
 }
 
 const struct cli_command command_kv = {

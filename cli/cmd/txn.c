@@ -6,43 +6,37 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/term/command.h"
+#include "cli/coord/key_format.h"
+#include "cli/coord/space_args.h"
+#include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
-#include "cli/spaces.h"
-#include "crypto/check.h"
-#include "cli/txn_once.h"
 #include "cli/term/verb_options.h"
-#include "crypto/errors.h"
+#include "crypto/check.h"
 
-#define INPUT_MAX ((size_t)8 * 1024 * 1024) /* holds the largest transaction even if every byte is escaped */
-#define OUTPUT_MAX ((size_t)256 * 1024 * 1024)
+#define INPUT_MAX ((size_t)8 * 1024 * 1024)      /* holds the largest transaction even if every byte is escaped */
+#define FILE_STEPS_MAX (2 * SHOAL_TXN_STEPS_MAX) /* a condition and a change for each file */
+#define VERSION_SIZE 16
 #define UTF8_BOM "\xef\xbb\xbf"
 
 enum { OPTION_ID = 256, OPTION_JSON };
 
-struct txn_step {
-    struct space_step step;
-    const char *space;
-};
+enum txn_branch { TXN_IF, TXN_THEN, TXN_ELSE };
 
+/* The steps point into the parsed JSON. */
 struct txn_command {
     struct cli_args args;
-    const char *space; /* of steps that name none; NULL: each names its own */
+    const char *space; /* of steps that name none; may be NULL */
     const char *id;    /* NULL: none */
-    struct txn_step steps[SPACE_STEPS_MAX];
-    uint32_t count;
-    struct client_part parts[CLIENT_PARTS_MAX]; /* files, then spaces */
-    uint32_t part_count;
-    const char *spaces[CLIENT_PARTS_MAX];
-    uint32_t space_count;
-    struct txn_once once;
-    uint32_t number; /* of the step that is read */
-    bool more;       /* rows were left out of the answer */
-    char error[200];
+    struct shoal_step steps[SHOAL_TXN_STEPS_MAX + FILE_STEPS_MAX];
+    uint8_t versions[FILE_STEPS_MAX][VERSION_SIZE];
+    uint32_t count, key_steps, file_steps;
+    uint32_t number; /* of the JSON step that is being read */
+    bool truncated;  /* rows were omitted from the output */
+    char error[300];
 };
 
-/* ---- what is asked ----------------------------------------------------------------------------------------------- */
+/* ---- input ------------------------------------------------------------------------------------------------------- */
 
 static bool wrong(struct txn_command *t, const char *what) {
     (void)snprintf(t->error, sizeof(t->error), "step %" PRIu32 ": %s", t->number, what);
@@ -51,8 +45,10 @@ static bool wrong(struct txn_command *t, const char *what) {
 
 /* A number may come as a string, which is how those beyond 2^53 are printed. */
 static bool number_of(const json_t *v, int64_t *out) {
-    *out = json_integer_value(v);
-    return json_is_integer(v) || (json_is_string(v) && spaces_parse_number(json_string_value(v), out));
+    char canonical[24];
+    *out = json_is_string(v) ? strtoll(json_string_value(v), NULL, 10) : json_integer_value(v);
+    (void)snprintf(canonical, sizeof(canonical), "%" PRId64, *out);
+    return json_is_integer(v) || (json_is_string(v) && strcmp(json_string_value(v), canonical) == 0);
 }
 
 /* The members that an object may have, by their types. Each list has a blank behind every name. */
@@ -90,7 +86,7 @@ static const char *fault_of(const struct txn_shape *shape, const char *name, con
     return "is not a valid member here; see 'shoal help txn'";
 }
 
-/* Nothing that a user wrote is left out in silence. */
+/* Refuses unknown members, so that none is silently ignored. */
 static bool has_shape(struct txn_command *t, json_t *o, const struct txn_shape *shape) {
     const char *name;
     const json_t *value;
@@ -104,12 +100,9 @@ static bool has_shape(struct txn_command *t, json_t *o, const struct txn_shape *
     return true;
 }
 
-static bool take_text(const json_t *o, const char *name, struct space_text *out) {
-    const json_t *v = json_object_get(o, name);
-    if (json_is_string(v)) {
-        *out = (struct space_text){json_string_value(v), json_string_length(v)};
-    }
-    return json_is_string(v);
+/* Returns NULL if the member is missing or no string. */
+static const char *text_of(const json_t *o, const char *name) {
+    return json_string_value(json_object_get(o, name));
 }
 
 static int64_t take_number(const json_t *o, const char *name, int64_t usual) {
@@ -117,214 +110,153 @@ static int64_t take_number(const json_t *o, const char *name, int64_t usual) {
     return number_of(json_object_get(o, name), &number) ? number : usual;
 }
 
-static bool take_value(const json_t *o, struct space_step *s) {
-    struct space_text value = {"", 0};
-    bool taken = take_text(o, "value", &value);
-    s->value = (struct space_bytes){(const uint8_t *)value.bytes, value.size};
-    return taken;
+static bool take_value(const json_t *o, const char *name, struct shoal_step *s) {
+    s->value = text_of(o, name);
+    s->value_size = s->value ? strlen(s->value) : 0;
+    return s->value != NULL;
 }
 
-/* Steps beyond the limit are only counted, so that the refusal can say how many there are. */
-static void add_step(struct txn_command *t, const struct txn_step *s) {
-    if (t->count < SPACE_STEPS_MAX) {
-        t->steps[t->count] = *s;
+/* Steps beyond the limit are only counted, so that the error can give their number. */
+static void add_key_step(struct txn_command *t, const struct shoal_step *s) {
+    if (t->key_steps++ < SHOAL_TXN_STEPS_MAX) {
+        t->steps[t->count++] = *s;
     }
-    t->count++;
 }
 
 /* Each member that compares something is a step of its own. */
-static bool take_comparisons(struct txn_command *t, json_t *o, struct txn_step of_key) {
+static bool take_comparisons(struct txn_command *t, json_t *o, struct shoal_step of_key) {
     static const struct txn_shape shape = {
         .texts = "space key value ", .counts = "revision created version lease ", .flags = "absent "};
     static const struct {
         const char *name;
-        enum space_compared kind;
-    } compared[] = {{"value", SPACE_IF_VALUE},     {"revision", SPACE_IF_CHANGED}, {"created", SPACE_IF_CREATED},
-                    {"version", SPACE_IF_VERSION}, {"lease", SPACE_IF_LEASE},      {"absent", SPACE_IF_CREATED}};
-    const uint32_t before = t->count;
+        enum shoal_step_kind kind;
+    } compared[] = {{"value", SHOAL_IF_VALUE},     {"revision", SHOAL_IF_REVISION}, {"created", SHOAL_IF_CREATED},
+                    {"version", SHOAL_IF_VERSION}, {"lease", SHOAL_IF_LEASE},       {"absent", SHOAL_IF_CREATED}};
+    const uint32_t before = t->key_steps;
     if (!has_shape(t, o, &shape)) {
         return false;
     }
-    if (!take_text(o, "key", &of_key.step.keys.key)) {
+    of_key.key = text_of(o, "key");
+    if (!of_key.key) {
         return wrong(t, "a condition needs a \"key\"");
     }
     for (size_t i = 0; i < sizeof(compared) / sizeof(compared[0]); i++) {
         const json_t *v = json_object_get(o, compared[i].name);
-        struct txn_step s = of_key;
-        s.step.kind = (uint8_t)compared[i].kind;
-        s.step.relation = json_is_false(v) ? SPACE_UNEQUAL : SPACE_EQUAL;
-        if (s.step.kind == SPACE_IF_VALUE) {
-            (void)take_value(o, &s.step);
+        struct shoal_step s = of_key;
+        s.kind = (int)compared[i].kind;
+        s.relation = json_is_false(v) ? SHOAL_NOT_EQUAL : SHOAL_EQUAL;
+        if (s.kind == SHOAL_IF_VALUE) {
+            (void)take_value(o, "value", &s);
         } else {
-            s.step.number = (uint64_t)take_number(o, compared[i].name, 0);
+            s.number = (uint64_t)take_number(o, compared[i].name, 0);
         }
         if (v) {
-            add_step(t, &s);
+            add_key_step(t, &s);
         }
     }
-    return t->count > before ||
+    return t->key_steps > before ||
            wrong(t, "a condition needs \"value\", \"revision\", \"created\", \"version\", \"lease\" or \"absent\"");
 }
 
-static bool take_operands(struct txn_command *t, const json_t *o, struct txn_step *of_space) {
-    struct space_step *s = &of_space->step;
-    bool prefix = json_is_true(json_object_get(o, "prefix")), range = take_text(o, "until", &s->keys.last);
-    if (prefix && range) {
+static bool take_operands(struct txn_command *t, const json_t *o, struct shoal_step *s) {
+    s->prefix = json_is_true(json_object_get(o, "prefix"));
+    s->end = text_of(o, "until");
+    if (s->prefix && s->end) {
         return wrong(t, "give \"prefix\" or \"until\", not both");
     }
-    if (s->kind == SPACE_PUT && !take_value(o, s)) {
+    if (s->kind == SHOAL_STEP_PUT && !take_value(o, "value", s)) {
         return wrong(t, "\"put\" needs a \"value\"");
     }
-    s->keys.span = prefix ? SPACE_PREFIX : range ? SPACE_UNTIL : SPACE_ONE;
     s->number = (uint64_t)take_number(o, "lease", 0);
-    if (s->kind == SPACE_ADD) {
-        s->add = take_number(o, "by", 1);
-        s->least = take_number(o, "least", INT64_MIN);
-        s->most = take_number(o, "most", INT64_MAX);
-    }
+    s->bounded = true;
+    s->add = take_number(o, "by", 1);
+    s->least = take_number(o, "least", INT64_MIN);
+    s->most = take_number(o, "most", INT64_MAX);
     if (s->least > s->most) {
         return wrong(t, "\"least\" is above \"most\"");
     }
-    add_step(t, of_space);
+    add_key_step(t, s);
     return true;
 }
 
-static bool take_operation(struct txn_command *t, json_t *o, struct txn_step s) {
+static bool take_operation(struct txn_command *t, json_t *o, struct shoal_step s) {
     static const struct {
         const char *name;
-        enum space_done kind;
+        enum shoal_step_kind kind;
         struct txn_shape shape;
-    } operations[] = {{"put", SPACE_PUT, {.texts = "space put value ", .counts = "lease "}},
-                      {"add", SPACE_ADD, {.texts = "space add ", .numbers = "by least most "}},
-                      {"remove", SPACE_REMOVE, {.texts = "space remove until ", .flags = "prefix "}},
-                      {"get", SPACE_GET, {.texts = "space get until ", .flags = "prefix "}}};
+    } operations[] = {{"put", SHOAL_STEP_PUT, {.texts = "space put value ", .counts = "lease "}},
+                      {"add", SHOAL_STEP_ADD, {.texts = "space add ", .numbers = "by least most "}},
+                      {"remove", SHOAL_STEP_REMOVE, {.texts = "space remove until ", .flags = "prefix "}},
+                      {"get", SHOAL_STEP_GET, {.texts = "space get until ", .flags = "prefix "}}};
     for (size_t i = 0; i < sizeof(operations) / sizeof(operations[0]); i++) {
-        if (take_text(o, operations[i].name, &s.step.keys.key)) {
-            s.step.kind = (uint8_t)operations[i].kind;
+        s.key = text_of(o, operations[i].name);
+        s.kind = (int)operations[i].kind;
+        if (s.key) {
             return has_shape(t, o, &operations[i].shape) && take_operands(t, o, &s);
         }
     }
     return wrong(t, "expected \"put\", \"add\", \"remove\" or \"get\" with a key");
 }
 
-/* Of a file there is one part, whatever is said of it. */
-static struct client_part *part_of_file(struct txn_command *t, struct space_text file) {
-    for (uint32_t i = 0; i < t->part_count; i++) {
-        struct client_part *p = &t->parts[i];
-        if (p->name.size == file.size && memcmp(p->name.bytes, file.bytes, file.size) == 0) {
-            return p;
-        }
-    }
-    if (t->part_count == CLIENT_PARTS_MAX) {
-        return NULL;
-    }
-    struct client_part *p = &t->parts[t->part_count++];
-    *p = (struct client_part){.kind = CLIENT_PART_CHECK, .name = {file.bytes, file.size}};
-    return p;
-}
-
-static bool take_condition(struct txn_command *t, const json_t *o, struct client_part *p) {
-    struct space_text version = {"", 0};
-    if (p->condition != CLIENT_ANY) {
-        return wrong(t, "the file is compared twice");
-    }
-    if (json_is_true(json_object_get(o, "absent"))) {
-        p->condition = CLIENT_ABSENT;
-        return true;
-    }
-    p->condition = CLIENT_MATCH;
-    return (take_text(o, "version", &version) && parse_version(version.bytes, p->match) == 0) ||
+static bool take_file_condition(struct txn_command *t, const json_t *o, struct shoal_step *s, uint8_t *version) {
+    const char *text = text_of(o, "version");
+    s->kind = json_is_true(json_object_get(o, "absent")) ? SHOAL_IF_FILE_ABSENT : SHOAL_IF_FILE_VERSION;
+    s->value = version;
+    s->value_size = VERSION_SIZE;
+    return s->kind == SHOAL_IF_FILE_ABSENT || (text && parse_version(text, version) == 0) ||
            wrong(t, "a condition on a file needs \"version\", as 'shoal stat' shows it, or \"absent\": true");
 }
 
-static bool take_file(struct txn_command *t, json_t *o, enum space_when when, struct space_text file) {
+static bool take_file(struct txn_command *t, json_t *o, enum txn_branch branch, const char *file) {
     static const struct txn_shape compared = {.texts = "file version ", .flags = "absent "};
     static const struct txn_shape changed = {.texts = "file text ", .flags = "remove "};
-    if (file.size > 0 && file.bytes[file.size - 1] == '/' && json_object_get(o, "text")) {
+    if (file[0] != '\0' && file[strlen(file) - 1] == '/' && json_object_get(o, "text")) {
         return wrong(t, "a file name cannot end in a slash");
     }
-    struct client_part *p = part_of_file(t, file);
-    struct space_text text;
-    if (!p || when == SPACE_ELSE) {
-        return wrong(t, p ? "files are allowed only in \"if\" and \"then\""
-                          : "a transaction has at most 128 files and spaces");
+    if (branch == TXN_ELSE || t->file_steps == FILE_STEPS_MAX) {
+        return wrong(t, branch == TXN_ELSE ? "files are allowed only in \"if\" and \"then\""
+                                           : "a transaction has at most 128 files and spaces");
     }
-    if (!has_shape(t, o, when == SPACE_IF ? &compared : &changed)) {
+    if (!has_shape(t, o, branch == TXN_IF ? &compared : &changed)) {
         return false;
     }
     if (json_object_size(o) > 2) {
         return wrong(t, "a step on a file takes only one condition or change");
     }
-    if (when == SPACE_IF) {
-        return take_condition(t, o, p);
+    uint8_t *version = t->versions[t->file_steps++];
+    struct shoal_step *s = &t->steps[t->count++];
+    s->key = file;
+    if (branch == TXN_IF) {
+        return take_file_condition(t, o, s, version);
     }
-    if (p->kind != CLIENT_PART_CHECK) {
-        return wrong(t, "a file can be changed only once, but the transaction changes it twice");
-    }
-    if (take_text(o, "text", &text)) {
-        p->kind = CLIENT_PART_PUT;
-        p->bytes = (struct space_bytes){(const uint8_t *)text.bytes, text.size};
-        return true;
-    }
-    p->kind = CLIENT_PART_REMOVE;
-    return json_is_true(json_object_get(o, "remove")) ||
+    s->kind = take_value(o, "text", s) ? SHOAL_STEP_PUT_FILE : SHOAL_STEP_REMOVE_FILE;
+    return s->value || json_is_true(json_object_get(o, "remove")) ||
            wrong(t, "a step on a file needs \"text\" or \"remove\": true");
 }
 
-static bool take_step(struct txn_command *t, json_t *o, enum space_when when) {
-    struct space_text file, space = {t->space, t->space ? strlen(t->space) : 0};
+static bool take_step(struct txn_command *t, json_t *o, enum txn_branch branch) {
     if (!json_is_object(o)) {
         return wrong(t, "expected a JSON object");
     }
-    if (take_text(o, "file", &file)) {
-        return take_file(t, o, when, file);
+    if (text_of(o, "file")) {
+        return take_file(t, o, branch, text_of(o, "file"));
     }
-    (void)take_text(o, "space", &space);
-    if (!space.bytes) {
+    const struct shoal_step s = {.space = text_of(o, "space") ? text_of(o, "space") : t->space,
+                                 .otherwise = branch == TXN_ELSE};
+    if (!s.space) {
         return wrong(t, "the step has no \"space\", and the transaction has no default \"space\"");
     }
-    const struct txn_step s = {.step = {.when = (uint8_t)when}, .space = space.bytes};
-    return when == SPACE_IF ? take_comparisons(t, o, s) : take_operation(t, o, s);
+    return branch == TXN_IF ? take_comparisons(t, o, s) : take_operation(t, o, s);
 }
 
-static bool take_steps(struct txn_command *t, const json_t *all, const char *name, enum space_when when) {
+static bool take_steps(struct txn_command *t, const json_t *all, const char *name, enum txn_branch branch) {
     const json_t *list = json_object_get(all, name);
     bool good = true;
     for (size_t i = 0; good && i < json_array_size(list); i++) {
         t->number++;
-        good = take_step(t, json_array_get(list, i), when);
+        good = take_step(t, json_array_get(list, i), branch);
     }
     return good;
-}
-
-/* Those of one space, in their order. */
-static uint32_t steps_of(const struct txn_command *t, const char *space, struct space_step out[SPACE_STEPS_MAX]) {
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < t->count; i++) {
-        if (strcmp(t->steps[i].space, space) == 0) {
-            out[count++] = t->steps[i].step;
-        }
-    }
-    return count;
-}
-
-static bool take_space(struct txn_command *t, const char *space) {
-    struct space_step steps[SPACE_STEPS_MAX];
-    for (uint32_t i = 0; i < t->space_count; i++) {
-        if (strcmp(t->spaces[i], space) == 0) {
-            return true;
-        }
-    }
-    char reason[SPACE_REASON_SIZE];
-    const char *refusal = t->space_count + t->part_count == CLIENT_PARTS_MAX
-                              ? "the transaction has more than 128 files and spaces"
-                              : space_steps_reason(steps, steps_of(t, space, steps), reason);
-    if (refusal) {
-        (void)snprintf(t->error, sizeof(t->error), "%s: %s", space, refusal);
-        return false;
-    }
-    t->spaces[t->space_count++] = space;
-    return spaces_check_name(&t->args, space) != CLI_STOP;
 }
 
 static bool take_all(struct txn_command *t, json_t *all) {
@@ -332,165 +264,119 @@ static bool take_all(struct txn_command *t, json_t *all) {
     if (!json_is_object(all)) {
         return wrong(t, "expected a JSON object with \"if\", \"then\" and \"else\"");
     }
-    t->space = json_string_value(json_object_get(all, "space"));
-    bool good = has_shape(t, all, &shape) && take_steps(t, all, "if", SPACE_IF) &&
-                take_steps(t, all, "then", SPACE_THEN) && take_steps(t, all, "else", SPACE_ELSE);
-    if (good && t->count > SPACE_STEPS_MAX) {
+    t->space = text_of(all, "space");
+    bool good = has_shape(t, all, &shape) && take_steps(t, all, "if", TXN_IF) && take_steps(t, all, "then", TXN_THEN) &&
+                take_steps(t, all, "else", TXN_ELSE);
+    if (good && t->key_steps > SHOAL_TXN_STEPS_MAX) {
         (void)snprintf(t->error, sizeof(t->error), "the transaction has %" PRIu32 " operations, and the limit is %d",
-                       t->count, SPACE_STEPS_MAX);
+                       t->key_steps, SHOAL_TXN_STEPS_MAX);
+        return false;
+    }
+    if (good && shoal_txn_check(NULL, t->steps, t->count, t->id) != 0) {
+        const char *error = shoal_error();
+        (void)snprintf(t->error, sizeof(t->error), "%s", strncmp(error, "txn: ", 5) == 0 ? error + 5 : error);
         return false;
     }
     for (uint32_t i = 0; good && i < t->count; i++) {
-        good = take_space(t, t->steps[i].space);
-    }
-    if (good && t->space_count + t->part_count == 0) {
-        return wrong(t, "the transaction is empty");
-    }
-    if (good && t->id && t->space_count + t->part_count == CLIENT_PARTS_MAX) {
-        return wrong(t, "with --id a transaction has at most 127 files and spaces");
+        good = !t->steps[i].space || space_args_check_name(&t->args, t->steps[i].space) != CLI_STOP;
     }
     return good;
 }
 
-/* ---- what comes of it -------------------------------------------------------------------------------------------- */
+/* ---- output ------------------------------------------------------------------------------------------------------ */
 
-static void print_rows(FILE *out, struct txn_command *t, const struct space_answer *a, struct rows_reader *rows) {
-    struct space_row row;
-    const char *between = "";
-    t->more |= a->more;
-    fprintf(out, "\"revision\":%s,\"changes\":%" PRIu32 ",\"more\":%s,\"rows\":[", format_json_uint(a->revision).text,
-            a->changes, a->more ? "true" : "false");
-    while (rows_next(rows, &row) == 0) {
+static void print_rows(FILE *out, struct txn_command *t, struct shoal_op *op, const struct shoal_txn_result *r) {
+    const struct shoal_key *key;
+    t->truncated |= r->truncated;
+    fprintf(out, "\"revision\":%s,\"changes\":%" PRIu32 ",\"more\":%s,\"rows\":[", format_json_uint(r->revision).text,
+            r->changes, r->truncated ? "true" : "false");
+    for (const char *between = ""; shoal_key_next(op, &key) == 0; between = ",\n ") {
         fputs(between, out);
-        spaces_print_json(out, &row);
-        between = ",\n ";
+        key_format_json(out, key);
     }
     fputs("]}", out);
 }
 
-static int in_one_space(struct txn_command *t, struct local *l) {
-    struct space_step steps[SPACE_STEPS_MAX];
-    struct space_answer a;
-    struct rows_reader rows;
-    int rc = spaces_ask_once(l, t->spaces[0], t->id, steps, steps_of(t, t->spaces[0], steps), &a, &rows);
-    if (rc) {
-        return local_complain(l, rc);
+static int report_one_space(struct txn_command *t, struct shoal_op *op) {
+    const struct shoal_txn_result *r;
+    int rc = shoal_txn_result(op, &r);
+    if (rc != 0) {
+        return cli_report(op, rc);
     }
-    printf("{\"held\":%s,", a.held ? "true" : "false");
-    print_rows(stdout, t, &a, &rows);
+    const bool held = r->succeeded;
+    printf("{\"held\":%s,", held ? "true" : "false");
+    print_rows(stdout, t, op, r);
     putchar('\n');
     int exit_code = cli_finish_output();
-    return exit_code == CLI_DONE && !a.held ? CLI_PRECONDITION : exit_code;
+    return exit_code == CLI_DONE && !held ? CLI_PRECONDITION : exit_code;
 }
 
-static int send_parts(struct txn_command *t, struct local *l) {
-    struct buf all, steps[CLIENT_PARTS_MAX];
-    struct space_step of_one[SPACE_STEPS_MAX];
-    buf_init(&all, CLIENT_DATA_MAX);
-    for (uint32_t i = 0; i < t->space_count; i++) {
-        buf_init(&steps[i], CLIENT_DATA_MAX);
-        space_steps_encode(of_one, steps_of(t, t->spaces[i], of_one), &steps[i]);
-        t->parts[t->part_count + i] = (struct client_part){
-            .kind = CLIENT_PART_SPACE, .name = client_text_of(t->spaces[i]), .bytes = {steps[i].bytes, steps[i].size}};
-    }
-    client_parts_encode(t->parts, t->part_count + t->space_count, &all);
-    if (t->id && all.error == 0) {
-        struct buf marker;
-        buf_init(&marker, CLIENT_DATA_MAX);
-        txn_once_init(&t->once, t->id, &all);
-        space_steps_encode(t->once.steps, TXN_ONCE_STEPS, &marker);
-        t->parts[t->part_count + t->space_count] = (struct client_part){
-            .kind = CLIENT_PART_SPACE, .name = client_text_of(t->once.space), .bytes = {marker.bytes, marker.size}};
-        buf_clear(&all);
-        client_parts_encode(t->parts, t->part_count + t->space_count + 1, &all);
-        buf_release(&marker);
-    }
-    int rc = all.error;
-    if (rc) {
-        (void)snprintf(l->error, sizeof(l->error), "txn: the encoded transaction exceeds 1 MiB; split it");
-    }
-    rc = rc ? rc : local_send(l, &(const struct client_message){.kind = CLIENT_COMMIT});
-    rc = rc ? rc : local_send(l, &(const struct client_message){.kind = CLIENT_DATA, .u.data = {all.bytes, all.size}});
-    rc = rc ? rc : local_send(l, &(const struct client_message){.kind = CLIENT_END});
-    for (uint32_t i = 0; i < t->space_count; i++) {
-        buf_release(&steps[i]);
-    }
-    buf_release(&all);
-    return rc < 0 ? rc : 0;
-}
-
-/* Collects the output, so that a transaction that fails halfway through its replies prints none. */
-static int commit(struct txn_command *t, struct local *l, struct buf *ret_output) {
-    struct client_message m;
-    struct rows_reader rows;
-    uint64_t marker_lease = 0;
+/* `r` is the first result, or NULL. A retry with the same --id, also by an older release, prints the saved output. If
+ * saving fails, it learns only that the transaction committed. */
+static void print_committed(struct txn_command *t, struct shoal_op *op, const struct shoal_txn_result *r) {
     char *text = NULL;
     size_t size = 0;
     FILE *out = open_memstream(&text, &size);
     CHECK(out);
-    int rc = send_parts(t, l);
-    for (uint32_t i = 0; i < t->space_count && rc == 0; i++) {
-        rc = local_expect(l, CLIENT_SPACE_REPLY, &m, &rows);
-        if (rc == 0) {
-            fputs(i == 0 ? "{\"held\":true,\"spaces\":[{" : ",\n{", out);
-            format_json_pair(out, "space", t->spaces[i], strlen(t->spaces[i]));
-            putc(',', out);
-            print_rows(out, t, &m.u.answer, &rows);
-        }
+    fputs(r ? "{\"held\":true,\"spaces\":[" : "{\"held\":true}\n", out);
+    while (r) {
+        putc('{', out);
+        format_json_pair(out, "space", r->space, strlen(r->space));
+        putc(',', out);
+        print_rows(out, t, op, r);
+        r = shoal_txn_result(op, &r) == 0 ? r : NULL;
+        fputs(r ? ",\n" : "]}\n", out);
     }
-    if (rc == 0 && t->id && (rc = local_expect(l, CLIENT_SPACE_REPLY, &m, &rows)) == 0) {
-        marker_lease = m.u.answer.revision;
-    }
-    rc = rc ? rc : local_expect(l, CLIENT_RESULT, &m, NULL);
-    fputs(t->space_count > 0 ? "]}\n" : "{\"held\":true}\n", out);
     CHECK(fclose(out) == 0);
-    buf_append(ret_output, text, rc == 0 ? size : 0);
-    CHECK(ret_output->error == 0);
-    free(text);
-    if (rc == 0 && t->id) {
-        txn_once_record(&t->once, l, marker_lease, ret_output);
+    if (t->id) {
+        (void)shoal_finish(shoal_txn_save_note(op, text));
     }
-    return spaces_unsure(l, command_txn.name, rc);
+    fputs(text, stdout);
+    free(text);
 }
 
-static int in_several(struct txn_command *t, struct local *l) {
-    struct buf output;
-    buf_init(&output, OUTPUT_MAX);
-    int rc = commit(t, l, &output);
-    if (t->once.key[0] != '\0' && local_usable(l) && rc != 0 && rc != ERR_UNSURE && rc != ERR_INVALID &&
-        cli_exit_of(rc) != CLI_UNAVAILABLE) {
-        rc = txn_once_settle(&t->once, l, rc, &output);
-    }
-    if (rc == ERR_PRECONDITION) {
+static int report_commit(struct txn_command *t, struct shoal_op *op) {
+    const struct shoal_txn_result *r;
+    int rc = shoal_txn_result(op, &r);
+    if (rc == SHOAL_ERR_PRECONDITION) {
         fputs("{\"held\":false,", stdout);
-        format_json_pair(stdout, "why", l->error, strlen(l->error));
+        format_json_pair(stdout, "why", shoal_op_error(op), strlen(shoal_op_error(op)));
         puts("}");
-    } else if (rc == 0 && output.size == 0) {
-        puts("{\"held\":true,\"repeated\":true,\"spaces\":[]}");
-    } else if (rc == 0) {
-        (void)fwrite(output.bytes, 1, output.size, stdout);
-    }
-    buf_release(&output);
-    if (rc != 0 && rc != ERR_PRECONDITION) {
-        return local_complain(l, rc);
+    } else if (rc < 0) {
+        return cli_report(op, rc);
+    } else if (rc == 0 && r->repeated) {
+        fputs(r->note[0] != '\0' ? r->note : "{\"held\":true,\"repeated\":true,\"spaces\":[]}\n", stdout);
+    } else {
+        print_committed(t, op, rc == 0 ? r : NULL);
     }
     int exit_code = cli_finish_output();
-    return exit_code == CLI_DONE ? cli_exit_of(rc) : exit_code;
+    return exit_code == CLI_DONE && rc < 0 ? CLI_PRECONDITION : exit_code;
+}
+
+static bool is_in_one_space(const struct txn_command *t) {
+    bool same = t->file_steps == 0;
+    for (uint32_t i = 1; same && i < t->count; i++) {
+        same = strcmp(t->steps[i].space, t->steps[0].space) == 0;
+    }
+    return same;
 }
 
 static int run(struct txn_command *t) {
-    struct local l;
-    int rc = local_open(&l, command_txn.name, t->args.dir, -1);
-    int exit_code = rc                                          ? local_complain(&l, rc)
-                    : t->space_count == 1 && t->part_count == 0 ? in_one_space(t, &l)
-                                                                : in_several(t, &l);
-    if (t->more) {
-        cli_error("txn: committed, but rows beyond %d KiB per space were omitted; read them with 'shoal kv ls'",
-                  SPACE_ANSWER_MAX / 1024);
+    struct shoal *s;
+    int exit_code = cli_connect(&t->args, NULL, -1, &s);
+    if (exit_code == CLI_DONE) {
+        struct shoal_op *op = shoal_txn(s, NULL, t->steps, t->count, t->id);
+        exit_code = is_in_one_space(t) ? report_one_space(t, op) : report_commit(t, op);
     }
-    local_close(&l);
+    if (t->truncated) {
+        cli_error("txn: committed, but rows beyond %d KiB per space were omitted; read them with 'shoal kv ls'",
+                  SHOAL_TXN_READ_MAX / 1024);
+    }
+    shoal_close(s);
     return exit_code;
 }
+
+/* ---- the command ------------------------------------------------------------------------------------------------- */
 
 static json_t *parse(const char *path, const char *text, size_t size) {
     json_error_t error;

@@ -1,0 +1,14 @@
+/* Keys and values as JSON. */
+#ifndef SHOAL_KEY_FORMAT_H
+#define SHOAL_KEY_FORMAT_H
+
+#include <stdio.h>
+
+#include "cli/lib/shoal.h"
+
+/* Prints the member "value", or "hex" if the value is not UTF-8. */
+void key_format_value(FILE *out, const char *value, size_t size);
+/* Prints {key, value, revision, created, version, lease}, or {key, removed, revision} for a deleted key. */
+void key_format_json(FILE *out, const struct shoal_key *key);
+
+#endif

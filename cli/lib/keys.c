@@ -1,0 +1,218 @@
+/* Reading, writing and watching keys. */
+#include <stdio.h>
+
+#include "cli/lib/spaces_internal.h"
+#include "crypto/errors.h"
+#include "node/client/watch.h"
+
+_Static_assert(SHOAL_SPACE_NAME_MAX == SPACE_NAME_MAX && SHOAL_KEY_MAX == SPACE_KEY_MAX &&
+                   SHOAL_VALUE_MAX == SPACE_VALUE_MAX && SHOAL_TXN_READ_MAX == SPACE_ANSWER_MAX &&
+                   SHOAL_LEASES_MAX == SPACE_LEASES_MAX && SHOAL_TTL_MIN_MS == LEASE_LEAST_MS &&
+                   SHOAL_TTL_MAX_MS == LEASE_MOST_MS,
+               "the public limits are those of the protocol");
+
+struct space_keys lib_selection(const char *key, bool prefix, const char *end) {
+    return (struct space_keys){.span = end      ? SPACE_UNTIL
+                                       : prefix ? SPACE_PREFIX
+                                                : SPACE_ONE,
+                               .key = space_text_from(key ? key : ""),
+                               .last = space_text_from(end ? end : "")};
+}
+
+int lib_key_of(struct shoal_op *op, const struct space_row *row, struct shoal_key *out) {
+    if (lib_scratch_reset(op, row->key.size + row->value.size + 2) != 0) {
+        return ERR_NOMEM;
+    }
+    *out = (struct shoal_key){.key_size = row->key.size,
+                              .value_size = row->value.size,
+                              .revision = row->changed,
+                              .created = row->created,
+                              .version = row->version,
+                              .lease = row->lease,
+                              .step = row->step};
+    out->key = lib_scratch_text(op, row->key.bytes, row->key.size);
+    out->value = lib_scratch_text(op, row->value.bytes, row->value.size);
+    return 0;
+}
+
+/* ---- reading ---------------------------------------------------------------------------------------------------- */
+
+struct lib_keys {
+    struct shoal_op op;
+    struct shoal_key key;
+};
+const struct lib_family lib_keys_family = {.size = sizeof(struct lib_keys)};
+
+static struct shoal_op *read_keys(struct shoal *s, const char *space, const char *key,
+                                  const struct shoal_read_options *options, bool lists) {
+    struct shoal_read_options o;
+    struct shoal_op *op = lib_begin(s, &lib_keys_family);
+    if (!op || !lib_options(options, &o, sizeof(o))) {
+        return op ? lib_refuse(op, ERR_INVALID, "kv: " LIB_BAD_OPTIONS) : NULL;
+    }
+    const struct client_keys_params p = {.space = space,
+                                         .keys = lib_selection(key, lists, lists ? o.end : NULL),
+                                         .revision = o.revision,
+                                         .stale = o.stale,
+                                         .missing = lists ? CLIENT_KEYS_NEED_SPACE : CLIENT_KEYS_NEED_KEY};
+    return lib_started(op, client_keys(s->core, NULL, &p));
+}
+
+struct shoal_op *shoal_kv_get(struct shoal *s, const char *space, const char *key, const struct shoal_read_options *o) {
+    return read_keys(s, space, key, o, false);
+}
+
+struct shoal_op *shoal_kv_list(struct shoal *s, const char *space, const char *key,
+                               const struct shoal_read_options *o) {
+    return read_keys(s, space, key, o, true);
+}
+
+static int take_key(struct shoal_op *op, void *ret_key) {
+    struct lib_keys *k = (struct lib_keys *)op;
+    struct space_row row;
+    int rc = client_keys_next(op->core, &row);
+    rc = rc ? rc : lib_key_of(op, &row, &k->key);
+    if (rc == 0) {
+        *(const struct shoal_key **)ret_key = &k->key;
+    }
+    return rc;
+}
+
+int shoal_key_next(struct shoal_op *op, const struct shoal_key **ret_key) {
+    return op && op->family == &lib_txn_family ? lib_wait(op, &lib_txn_family, lib_txn_take_key, ret_key)
+                                               : lib_wait(op, &lib_keys_family, take_key, ret_key);
+}
+
+static int take_revision(struct shoal_op *op, void *out) {
+    const struct space_answer *page = client_keys_answer(op->core);
+    *(struct space_answer *)out = *page;
+    return page->revision != 0 ? 0 : op->core->status;
+}
+
+int shoal_kv_revision(struct shoal_op *op, uint64_t *ret_revision, uint64_t *ret_age_ms) {
+    struct space_answer page;
+    int rc = lib_wait(op, &lib_keys_family, take_revision, &page);
+    if (rc == 0) {
+        *ret_revision = page.revision;
+    }
+    if (rc == 0 && ret_age_ms) {
+        *ret_age_ms = page.age_ms;
+    }
+    return rc;
+}
+
+/* ---- writing ---------------------------------------------------------------------------------------------------- */
+
+/* The order of the steps is part of what an idempotency key identifies, so it is the same in every release. */
+static struct shoal_op *write_key(struct shoal *s, const char *space, const char *key, struct space_step change,
+                                  const struct shoal_write_options *options) {
+    const bool puts = change.kind == SPACE_PUT;
+    struct shoal_write_options o;
+    struct space_step steps[3] = {change};
+    char unmet[CLIENT_ERROR_MAX];
+    struct shoal_op *op = lib_begin(s, &lib_txn_family);
+    if (!op || !lib_options(options, &o, sizeof(o))) {
+        return op ? lib_refuse(op, ERR_INVALID, "kv: " LIB_BAD_OPTIONS) : NULL;
+    }
+    if (!space || !key || (o.if_absent && o.if_revision) || (o.lease && o.ttl_ms)) {
+        return lib_refuse(op, ERR_INVALID, "kv: the space or key is NULL, or the options contradict each other");
+    }
+    struct client_txn_params p = {.space = space, .steps = steps, .count = 1, .id = o.id, .unmet = unmet};
+    steps[0].keys = lib_selection(key, !puts && o.prefix, NULL);
+    steps[0].number = !puts ? 0 : o.ttl_ms ? LEASE_NEW : o.lease;
+    if (puts && o.ttl_ms != 0) {
+        steps[p.count++] =
+            (struct space_step){.when = SPACE_THEN, .kind = SPACE_GRANT, .keys.span = SPACE_PREFIX, .number = o.ttl_ms};
+    }
+    if (o.if_absent || o.if_revision != 0) {
+        steps[p.count++] =
+            (struct space_step){.kind = SPACE_IF_CHANGED, .keys.key = steps[0].keys.key, .number = o.if_revision};
+    }
+    (void)snprintf(unmet, sizeof(unmet), "kv %s %s %s: %s", puts ? "put" : "rm", space, key,
+                   o.if_absent ? "the key already exists" : "the key has changed since that revision, or was removed");
+    return lib_txn_started(op, space, client_txn(s->core, NULL, &p));
+}
+
+struct shoal_op *shoal_kv_put(struct shoal *s, const char *space, const char *key, const void *value, size_t value_size,
+                              const struct shoal_write_options *o) {
+    return write_key(s, space, key,
+                     (struct space_step){.when = SPACE_THEN, .kind = SPACE_PUT, .value = {value, value_size}}, o);
+}
+
+struct shoal_op *shoal_kv_remove(struct shoal *s, const char *space, const char *key,
+                                 const struct shoal_write_options *o) {
+    return write_key(s, space, key, (struct space_step){.when = SPACE_THEN, .kind = SPACE_REMOVE}, o);
+}
+
+/* ---- watching --------------------------------------------------------------------------------------------------- */
+
+struct lib_watch {
+    struct shoal_op op;
+    struct space_answer batch;
+    struct rows_reader rows;
+    bool in_batch;
+    struct shoal_key key;
+    struct shoal_watch_event event;
+};
+static const struct lib_family watch_family = {.size = sizeof(struct lib_watch)};
+
+struct shoal_op *shoal_watch(struct shoal *s, const char *space, const char *key,
+                             const struct shoal_read_options *options) {
+    struct shoal_read_options o;
+    struct shoal_op *op = lib_begin(s, &watch_family);
+    if (!op || !lib_options(options, &o, sizeof(o))) {
+        return op ? lib_refuse(op, ERR_INVALID, "watch: " LIB_BAD_OPTIONS) : NULL;
+    }
+    const struct client_watch_params p = {.space = space,
+                                          .keys = lib_selection(key, o.prefix || !key || key[0] == '\0', o.end),
+                                          .revision = o.revision,
+                                          .incarnation = o.incarnation};
+    return lib_started(op, client_watch(s->core, NULL, &p));
+}
+
+/* A batch becomes an optional RESET, its keys, and then PROGRESS or CUT_OFF. Returns the kind, or an error. */
+static int next_of_batch(struct lib_watch *w) {
+    struct rows_reader rest = w->rows;
+    struct space_row row;
+    if (!w->in_batch) {
+        w->in_batch = true;
+        if (client_watch_is_reset(&w->batch)) {
+            return SHOAL_WATCH_RESET;
+        }
+    }
+    int rc = rows_next(&rest, &row);
+    if (rc == ERR_NOT_FOUND) {
+        w->in_batch = false;
+        return w->batch.status == 0 ? SHOAL_WATCH_PROGRESS : SHOAL_WATCH_CUT_OFF;
+    }
+    rc = rc ? rc : lib_key_of(&w->op, &row, &w->key);
+    w->rows = rc ? w->rows : rest;
+    return rc ? rc : SHOAL_WATCH_KEY;
+}
+
+static int take_event(struct shoal_op *op, void *ret_event) {
+    struct lib_watch *w = (struct lib_watch *)op;
+    const struct space_answer *b = &w->batch;
+    int rc = w->in_batch ? 0 : client_watch_next(op->core, &w->batch, &w->rows);
+    if (rc != 0) {
+        return rc;
+    }
+    const int kind = next_of_batch(w);
+    if (kind < 0) {
+        return kind;
+    }
+    w->event = (struct shoal_watch_event){.kind = kind,
+                                          .key = kind == SHOAL_WATCH_KEY ? &w->key : NULL,
+                                          .since = b->since,
+                                          .revision = b->revision,
+                                          .incarnation = b->incarnation,
+                                          .age_ms = b->age_ms,
+                                          .listing = b->held && (b->more || w->in_batch),
+                                          .listed = b->held && !b->more && !w->in_batch};
+    *(const struct shoal_watch_event **)ret_event = &w->event;
+    return 0;
+}
+
+int shoal_watch_next(struct shoal_op *op, const struct shoal_watch_event **ret_event) {
+    return lib_wait(op, &watch_family, take_event, ret_event);
+}

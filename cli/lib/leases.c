@@ -1,0 +1,54 @@
+/* Renewing leases, and the state of everything that holds one. */
+#include "cli/lib/spaces_internal.h"
+#include "crypto/errors.h"
+
+const struct lib_family lib_holder_family = {.size = sizeof(struct lib_holder)};
+
+struct shoal_op *shoal_lease_renew(struct shoal *s, const char *space, uint64_t lease) {
+    const struct client_renew_params p = {.space = space, .lease = lease};
+    struct shoal_op *op = lib_begin(s, &lib_plain_family);
+    return op ? lib_started(op, client_lease_renew(s->core, NULL, &p)) : NULL;
+}
+
+struct shoal_op *lib_renewing_started(struct shoal_op *op, struct client_op *core) {
+    if (core && lib_keep_running(op->handle) != 0) {
+        client_op_free(core);
+        return lib_refuse(op, ERR_NOMEM, "cannot start the thread that renews leases; check the process limit");
+    }
+    if (core) {
+        core->owner = op;
+        lib_flush(op->handle); /* wakes that thread */
+    }
+    return lib_started(op, core);
+}
+
+static int keep_alive_state(const struct client_op *core, struct client_lease *out) {
+    *out = *client_lease_state(core);
+    return core->status < 0 ? core->status : 0;
+}
+
+struct shoal_op *shoal_lease_keep_alive(struct shoal *s, const char *space, uint64_t lease, uint64_t ttl_ms) {
+    const struct client_keep_alive_params p = {.space = space, .lease = lease, .ttl_ms = ttl_ms};
+    struct shoal_op *op = lib_begin(s, &lib_holder_family);
+    if (!op) {
+        return NULL;
+    }
+    ((struct lib_holder *)op)->state = keep_alive_state;
+    return lib_renewing_started(op, client_lease_keep_alive(s->core, NULL, &p));
+}
+
+static int take_state(struct shoal_op *op, void *ret_lease) {
+    struct lib_holder *h = (struct lib_holder *)op;
+    struct client_lease l;
+    int rc = h->state(op->core, &l);
+    if (rc == 0) {
+        h->lease = (struct shoal_lease){
+            .id = l.id, .renewed_at_ms = l.renewed_ms, .expires_at_ms = l.until_ms, .overdue = l.overdue};
+        *(const struct shoal_lease **)ret_lease = &h->lease;
+    }
+    return rc;
+}
+
+int shoal_lease_state(struct shoal_op *op, const struct shoal_lease **ret_lease) {
+    return lib_wait(op, &lib_holder_family, take_state, ret_lease);
+}

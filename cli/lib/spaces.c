@@ -1,0 +1,117 @@
+/* Counters, and spaces as a whole. */
+#include "cli/lib/spaces_internal.h"
+#include "crypto/errors.h"
+
+/* ---- counters --------------------------------------------------------------------------------------------------- */
+
+static const struct lib_family counter_family = {.size = sizeof(struct shoal_op)};
+
+static struct shoal_op *use_counter(struct shoal *s, const char *name, enum space_done kind, int64_t number,
+                                    const struct shoal_counter_options *options) {
+    struct shoal_counter_options o;
+    struct shoal_op *op = lib_begin(s, &counter_family);
+    if (!op || !lib_options(options, &o, sizeof(o))) {
+        return op ? lib_refuse(op, ERR_INVALID, "counter: " LIB_BAD_OPTIONS) : NULL;
+    }
+    const struct client_counter_params p = {.name = name,
+                                            .kind = kind,
+                                            .number = number,
+                                            .least = o.bounded ? o.least : INT64_MIN,
+                                            .most = o.bounded ? o.most : INT64_MAX,
+                                            .id = o.id};
+    return lib_started(op, client_counter(s->core, NULL, &p));
+}
+
+struct shoal_op *shoal_counter_get(struct shoal *s, const char *name) {
+    return use_counter(s, name, SPACE_GET, 0, NULL);
+}
+
+struct shoal_op *shoal_counter_add(struct shoal *s, const char *name, int64_t n,
+                                   const struct shoal_counter_options *o) {
+    return use_counter(s, name, SPACE_ADD, n, o);
+}
+
+struct shoal_op *shoal_counter_set(struct shoal *s, const char *name, int64_t n,
+                                   const struct shoal_counter_options *o) {
+    return use_counter(s, name, SPACE_PUT, n, o);
+}
+
+struct counter_result {
+    int64_t value;
+    uint64_t revision;
+};
+
+static int take_value(struct shoal_op *op, void *out) {
+    struct counter_result *r = out;
+    if (op->core->status == 0) {
+        r->value = client_counter_value(op->core, &r->revision);
+    }
+    return op->core->status;
+}
+
+int shoal_counter_value(struct shoal_op *op, int64_t *ret_value, uint64_t *ret_revision) {
+    struct counter_result r = {0};
+    int rc = lib_wait(op, &counter_family, take_value, &r);
+    if (rc == 0) {
+        *ret_value = r.value;
+    }
+    if (rc == 0 && ret_revision) {
+        *ret_revision = r.revision;
+    }
+    return rc;
+}
+
+/* ---- spaces ----------------------------------------------------------------------------------------------------- */
+
+struct lib_spaces {
+    struct shoal_op op;
+    struct shoal_space space;
+};
+static const struct lib_family spaces_list_family = {.size = sizeof(struct lib_spaces)};
+
+struct shoal_op *shoal_space_list(struct shoal *s) {
+    struct shoal_op *op = lib_begin(s, &spaces_list_family);
+    return op ? lib_started(op, client_spaces(s->core, NULL)) : NULL;
+}
+
+static int take_space(struct shoal_op *op, void *ret_space) {
+    struct lib_spaces *l = (struct lib_spaces *)op;
+    struct client_space row;
+    int rc = client_spaces_next(op->core, &row);
+    rc = rc ? rc : lib_scratch_reset(op, row.name.size + 1);
+    if (rc != 0) {
+        return rc;
+    }
+    l->space = (struct shoal_space){.name = lib_scratch_text(op, row.name.bytes, row.name.size),
+                                    .keys = row.state.keys,
+                                    .bytes = row.state.bytes,
+                                    .quota_bytes = row.state.bytes_max,
+                                    .revision = row.state.revision,
+                                    .incarnation = row.state.incarnation,
+                                    .oldest_revision = row.state.trimmed,
+                                    .history_changes = row.state.changes,
+                                    .history_bytes = row.state.past_bytes,
+                                    .leases = row.state.leases,
+                                    .late_expiries = row.state.late_ends,
+                                    .watchers = row.watchers};
+    *(const struct shoal_space **)ret_space = &l->space;
+    return 0;
+}
+
+int shoal_space_next(struct shoal_op *op, const struct shoal_space **ret_space) {
+    return lib_wait(op, &spaces_list_family, take_space, ret_space);
+}
+
+struct shoal_op *shoal_space_set_quota(struct shoal *s, const char *space, uint64_t bytes) {
+    struct shoal_op *op = lib_begin(s, &lib_plain_family);
+    if (op && bytes == 0) {
+        return lib_refuse(op, ERR_INVALID, "space set: the quota must be above 0");
+    }
+    return op ? lib_started(op, client_space_set_quota(s->core, NULL, space, bytes)) : NULL;
+}
+
+struct shoal_op *shoal_space_remove(struct shoal *s, const char *space, bool with_keys) {
+    struct shoal_op *op = lib_begin(s, &lib_plain_family);
+    return op ? lib_started(op, (with_keys ? client_space_remove_all : client_space_remove)(s->core, NULL, space))
+              : NULL;
+}

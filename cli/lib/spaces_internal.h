@@ -1,0 +1,37 @@
+/* What the wrappers of spaces and of the coordination recipes share. */
+#ifndef SHOAL_LIB_SPACES_INTERNAL_H
+#define SHOAL_LIB_SPACES_INTERNAL_H
+
+#include "cli/lib/internal.h"
+#include "node/client/lease.h"
+
+/* ---- keys.c ---- */
+
+/* Operations whose core is client_keys. */
+extern const struct lib_family lib_keys_family;
+/* `end` may be NULL. A NULL key is empty. */
+struct space_keys lib_selection(const char *key, bool prefix, const char *end);
+/* Copies the row into the operation's scratch space. ERR_NOMEM. */
+int lib_key_of(struct shoal_op *op, const struct space_row *row, struct shoal_key *out);
+
+/* ---- txn.c ---- */
+
+extern const struct lib_family lib_txn_family;
+/* As lib_started, for an operation of that family whose core is client_txn. */
+struct shoal_op *lib_txn_started(struct shoal_op *op, const char *space, struct client_op *txn);
+lib_attempt lib_txn_take_key;
+
+/* ---- leases.c ---- */
+
+/* The first member of the operations that shoal_lease_state accepts. */
+struct lib_holder {
+    struct shoal_op op;
+    /* Returns 0, CLIENT_PENDING, CLIENT_DONE or an error. */
+    int (*state)(const struct client_op *core, struct client_lease *out);
+    struct shoal_lease lease;
+};
+extern const struct lib_family lib_holder_family;
+/* As lib_started. It also makes sure that the core runs in the background. */
+struct shoal_op *lib_renewing_started(struct shoal_op *op, struct client_op *core);
+
+#endif
