@@ -1,41 +1,130 @@
-/* shoal set: what the swarm knows of a member, beside what that says itself. */
+/* shoal set: changes the settings of a member, or the replica count of the swarm. */
 #include <stdio.h>
+#include <string.h>
 
-#include "cli/term/command.h"
-#include "cli/local.h"
 #include "cli/daemon/member_settings.h"
+#include "cli/local.h"
+#include "cli/term/command.h"
+#include "cli/term/format.h"
+#include "cli/term/parse.h"
 
-static int set_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS, {0}};
-    struct cli_args args = {.command = &command_set,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
-    struct client_message request = {.kind = CLIENT_MEMBER, .u.member.action = CLIENT_SET};
-    struct cli_member member;
-    if (cli_next(&args) == CLI_STOP || cli_expect_member(&args, 2, 4, &member) == CLI_STOP) {
-        return args.exit;
+enum { OPTION_DRY_RUN = 256 };
+
+#define SWARM_OPERAND "swarm"
+#define REPLICAS_PREFIX "replicas="
+#define REPLICAS_SOCKET_PROTOCOL 3
+
+/* ---- the swarm ---- */
+
+static void print_forecast(const struct client_replicas_forecast *f, uint32_t count, bool dry_run) {
+    char before[FORMAT_SIZE_MAX], after[FORMAT_SIZE_MAX];
+    uint32_t spare = (count - 1) / 2;
+    if (f->count_before == count) {
+        printf("the replica count is already %u\n", count);
+        return;
     }
-    for (int i = 1; i < args.operand_count; i++) {
-        const char *remedy = NULL;
-        if (settings_parse(args.operands[i], &request.u.member.settings, &remedy) != 0) {
-            (void)cli_refuse(&args, "set %s: %s", args.operands[i], remedy);
-            return args.exit;
+    format_size(f->bytes_before, before);
+    format_size(f->bytes_after, after);
+    printf("%s the replica count from %u to %u: disk use goes from about %s to %s\n",
+           dry_run ? "would change" : "changing", f->count_before, count, before, after);
+    if (count == 1) {
+        puts("note: with 1 replica, the failure of any disk loses data");
+    } else if (spare == 0) {
+        printf("note: with %u replicas, an arc has no quorum while either of its nodes is down\n", count);
+    } else if (f->host_limit > spare) {
+        printf("note: one host will have up to %u replicas of an arc, which has no quorum while that host is down\n",
+               f->host_limit);
+    }
+    if (!dry_run) {
+        puts("'shoal status' shows the progress");
+    }
+}
+
+static int set_replicas(struct cli_args *args, bool dry_run) {
+    struct client_message request = {.kind = CLIENT_REPLICAS_SET, .u.replicas_set.dry_run = dry_run}, reply;
+    struct local l;
+    uint64_t count = 0;
+    if (args->operand_count != 2 || strcmp(args->operands[0], SWARM_OPERAND) != 0) {
+        (void)cli_refuse(args, "set: the replica count belongs to the whole swarm; run 'shoal set swarm replicas=N' "
+                               "without other settings");
+        return args->exit;
+    }
+    if (parse_count(args->operands[1] + strlen(REPLICAS_PREFIX), 1, PLACEMENT_REPLICAS_MAX, &count) != 0) {
+        (void)cli_refuse(args, "set %s: expected a number from 1 to %d", args->operands[1], PLACEMENT_REPLICAS_MAX);
+        return args->exit;
+    }
+    request.u.replicas_set.count = (uint32_t)count;
+    int rc = local_open(&l, command_set.name, args->dir, -1);
+    rc = rc ? rc : local_hello(&l, REPLICAS_SOCKET_PROTOCOL, NULL);
+    rc = rc ? rc : local_send(&l, &request);
+    rc = rc < 0 ? rc : local_expect(&l, CLIENT_REPLICAS_REPLY, &reply, NULL);
+    if (rc == 0) {
+        print_forecast(&reply.u.forecast, request.u.replicas_set.count, dry_run);
+    }
+    int exit_code = rc ? local_complain(&l, rc) : cli_finish_output();
+    local_close(&l);
+    return exit_code;
+}
+
+/* ---- a member ---- */
+
+static int set_member(struct cli_args *args, const struct cli_member *member) {
+    struct client_message request = {.kind = CLIENT_MEMBER, .u.member.action = CLIENT_SET};
+    for (int i = 1; i < args->operand_count; i++) {
+        const char *setting = args->operands[i], *remedy = NULL;
+        if (strncmp(setting, "host=", strlen("host=")) == 0) {
+            (void)cli_refuse(args, "set %s: a node reports its own host; restart it with --host NAME", setting);
+            return args->exit;
+        }
+        if (settings_parse(setting, &request.u.member.settings, &remedy) != 0) {
+            (void)cli_refuse(args, "set %s: %s%s", setting, remedy,
+                             strcmp(args->operands[0], SWARM_OPERAND) == 0 ? "; the swarm has only replicas=N" : "");
+            return args->exit;
         }
     }
     int exit_code;
-    if (local_change(command_set.name, args.dir, &member, &request, &exit_code) == 0) {
+    if (local_change(command_set.name, args->dir, member, &request, &exit_code) == 0) {
         printf("changed the settings of node %u\n", request.u.member.node);
         exit_code = cli_finish_output();
     }
     return exit_code;
 }
 
+/* The setting decides what is changed, so a member that is named "swarm" can still be addressed. */
+static int set_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS, {"dry-run", no_argument, NULL, OPTION_DRY_RUN}, {0}};
+    struct cli_args args = {.command = &command_set,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS,
+                            .long_options = options};
+    struct cli_member member;
+    bool dry_run = false;
+    int option;
+    while ((option = cli_next(&args)) == OPTION_DRY_RUN) {
+        dry_run = true;
+    }
+    if (option == CLI_STOP) {
+        return args.exit;
+    }
+    for (int i = 0; i < args.operand_count; i++) {
+        if (strncmp(args.operands[i], REPLICAS_PREFIX, strlen(REPLICAS_PREFIX)) == 0) {
+            return set_replicas(&args, dry_run);
+        }
+    }
+    if (dry_run) {
+        (void)cli_refuse(&args, "set: --dry-run applies only to 'shoal set swarm replicas=N'");
+        return args.exit;
+    }
+    return cli_expect_member(&args, 2, 4, &member) == CLI_STOP ? args.exit : set_member(&args, &member);
+}
+
 const struct cli_command command_set = {
     .name = "set",
-    .summary = "change the name, zone or capacity of a node",
-    .usage = "  shoal set [-d DIR] NODE [name=NAME] [zone=ZONE] [capacity=SIZE]\n\n"
+    .summary = "change a node's name, zone or capacity, or the replica count",
+    .usage = "  shoal set [-d DIR] NODE [name=NAME] [zone=ZONE] [capacity=SIZE]\n"
+             "  shoal set [-d DIR] [--dry-run] swarm replicas=N\n\n"
+             "  --dry-run       Only check the new replica count, and report the disk space that it needs.\n"
              "  -d, --data DIR  Use the node with this data directory.\n\n"
              "NODE is a number or name from 'shoal status'; that node may be down. The settings are:\n"
              "  name=NAME       A unique name that commands accept in place of the node's number.\n"
@@ -44,6 +133,9 @@ const struct cli_command command_set = {
              "  capacity=SIZE   The disk space that the node may use: 500GB, 10TiB, or 'all'.\n\n"
              "A setting survives restarts, unless the matching option of 'shoal node' changes between two starts.\n"
              "Changing a zone or capacity moves data. A large increase in capacity takes full effect only after\n"
-             "that node restarts.\n",
+             "that node restarts.\n\n"
+             "replicas=N sets the number of replicas of every arc, from 1 to 7, while the swarm keeps serving. The\n"
+             "command returns when the change is committed, and 'shoal status' shows the progress. An increase is\n"
+             "refused if fewer than N nodes are up, or if a node would fill more than 90% of its capacity.\n",
     .run = set_run,
 };

@@ -254,7 +254,8 @@ const struct cli_command command_status = {
              "                  damage: {state, chunks, journal, replicas, local: {found, mended}},\n"
              "                  members: [{node, name, id, addr, zone, state, alive, capacity, leaders,\n"
              "                  replicas, clock_off, used, disk, clock_ms, damage: {found, mended}, silent_ms,\n"
-             "                  out_ms, maintenance_ms, scrub: {running, done, rows, chunks, damaged, last}}]}.\n"
+             "                  out_ms, maintenance_ms, scrub: {running, done, rows, chunks, damaged, last},\n"
+             "                  host}]}.\n"
              "  -d, --data DIR  Use the node with this data directory.\n\n"
              "The verdict comes first, then each reason with its remedy, worst first:\n"
              "  ok              Nothing is missing; exit status 0. Lines that start with 'note' may follow.\n"
@@ -278,6 +279,6 @@ const struct cli_command command_status = {
              "clock_ms is the lead of a node's clock over the majority's; a clock that is off by more than 30 s\n"
              "is reported and ignored. The reason names are stable: leaderless, unreadable, chunks, stale,\n"
              "unconfirmed, copies, lost, hung, full, damage, few, clock, clocks and moving, and the notes\n"
-             "electing, maintenance, drain, out, relay and mended.\n",
+             "replicas, electing, maintenance, drain, out, relay, mended and hosts. host is null if it is unknown.\n",
     .run = status_run,
 };

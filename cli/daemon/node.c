@@ -21,6 +21,7 @@
 #include "cli/daemon/node_options.h"
 #include "cli/daemon/notify.h"
 #include "cli/coord/registration.h"
+#include "cli/daemon/machine_id.h"
 #include "cli/daemon/member_settings.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -269,6 +270,11 @@ static int host_load_settings(struct host *h) {
     } else if (gethostname(h->name, HOST_NAME_LEFT) != 0 || !member_name_valid(h->name)) {
         h->name[0] = '\0';
     }
+    if (h->options.host[0] == '\0' && machine_id_host(h->options.host) != 0) {
+        log_event(&h->log, LOG_NODE, NULL,
+                  "this system has no machine id, so the node counts as a host of its own; if other nodes run on the "
+                  "same machine, give them all the same --host NAME");
+    }
     return rc;
 }
 
@@ -359,6 +365,7 @@ static int host_start_node(struct host *h) {
         .name = h->name,
         .name_chosen = h->options.settings.which & SETTING_NAME,
         .zone = h->options.settings.zone,
+        .host = h->options.host,
         .capacity = h->capacity,
         .allowed = h->allowed,
         .change = h->history.pending,
@@ -501,9 +508,13 @@ const struct cli_command command_node = {
              "  --name NAME            Name the node at its first start (default: the host name).\n"
              "  --zone ZONE            Place the node in a failure zone, such as a room or a site. Replicas go\n"
              "                         to different zones while there are enough.\n"
+             "  --host NAME            Name the machine (default: a hash of /etc/machine-id). Replicas go to\n"
+             "                         different hosts while there are enough. Give it at every start in\n"
+             "                         containers and in virtual machines that are clones or share a server.\n"
              "  --capacity SIZE        Use at most SIZE of the disk: 500GB, 10TiB or all (default).\n"
              "  --arcs N               Refuse to start unless the swarm has N arcs. 'shoal init' sets the number.\n"
-             "  --replicas N           Refuse to start unless the swarm keeps N replicas.\n"
+             "  --replicas N           Refuse to start unless the swarm was founded with N replicas. Ignored after\n"
+             "                         'shoal set swarm replicas=N'.\n"
              "  --out-after TIME       Copy an unreachable node's data to other nodes after this timeout\n"
              "                         (default: 10m; 0 for never). Use the same value on all nodes.\n"
              "  --reads quorum|lease   Confirm each read with a quorum (default), or let a leader serve reads\n"

@@ -94,6 +94,22 @@ static const char *read_zone(struct node_options *o, const char *value) {
     return read_setting(o, "zone", value);
 }
 
+static const char *read_host(struct node_options *o, const char *value) {
+    size_t size = strlen(value);
+    bool valid = size > 0 && size < sizeof(o->host);
+    if (strchr(value, ':') || strcmp(value, "0.0.0.0") == 0) {
+        return "expected a name for this machine; give an address with --listen";
+    }
+    for (size_t i = 0; valid && i < size; i++) {
+        valid = value[i] > ' ' && value[i] <= '~';
+    }
+    if (!valid) {
+        return "expected 1 to 63 ASCII characters without spaces";
+    }
+    memcpy(o->host, value, size + 1);
+    return NULL;
+}
+
 static const char *read_capacity(struct node_options *o, const char *value) {
     return read_setting(o, "capacity", value);
 }
@@ -193,6 +209,7 @@ static const struct option_row {
     {"join-file", read_join_file, 0},
     {"name", read_name, 0},
     {"zone", read_zone, 0},
+    {"host", read_host, 0},
     {"capacity", read_capacity, 0},
     {"replicas", read_replicas, 0},
     {"arcs", read_arcs, 0},

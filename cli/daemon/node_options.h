@@ -19,6 +19,7 @@ struct node_options {
     uint32_t peer_count;
     char advertise[MEMBER_ADDR_SIZE]; /* "": use an address of the machine's interfaces */
     struct member_settings settings;  /* only those that were given */
+    char host[MEMBER_HOST_SIZE];      /* "": derive it from the machine id */
     uint32_t arcs, replicas;          /* that the swarm must have; 0: any */
     bool hold_upgrade;
     bool rebuild;          /* a missing log/ or meta/ is lost, and not on an unmounted disk */

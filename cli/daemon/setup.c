@@ -30,6 +30,7 @@ enum {
     OPTION_ADVERTISE,
     OPTION_NAME,
     OPTION_ZONE,
+    OPTION_HOST,
     OPTION_CAPACITY,
     OPTION_OUT_AFTER,
     OPTION_READS,
@@ -50,6 +51,7 @@ static const struct option options[] = {
     OPTION_ROW(OPTION_ADVERTISE, "advertise"),
     OPTION_ROW(OPTION_NAME, "name"),
     OPTION_ROW(OPTION_ZONE, "zone"),
+    OPTION_ROW(OPTION_HOST, "host"),
     OPTION_ROW(OPTION_CAPACITY, "capacity"),
     OPTION_ROW(OPTION_OUT_AFTER, "out-after"),
     OPTION_ROW(OPTION_READS, "reads"),
@@ -368,6 +370,7 @@ const struct cli_command command_setup = {
              "  --peer HOST:PORT       Look for the swarm at this address too (up to 4 times).\n"
              "  --name NAME            Name the node (default: the host name).\n"
              "  --zone ZONE            Place the node in a failure zone, such as a room or a site.\n"
+             "  --host NAME            Name the machine (default: a hash of /etc/machine-id).\n"
              "  --capacity SIZE        Use at most SIZE of the disk: 500GB, 10TiB or all (default).\n"
              "  --out-after TIME       Copy an unreachable node's data to others after TIME (default: 10m).\n"
              "  --reads quorum|lease   Choose how reads are confirmed (default: quorum).\n"

@@ -85,6 +85,19 @@ static void print_member(FILE *out, const struct client_member *m, bool self) {
     }
 }
 
+static void print_hosts(FILE *out, const struct swarm_answer *a) {
+    if (!facts_find(&a->facts, FACT_HOST, 0)) {
+        return;
+    }
+    fputs("\nhosts\n", out);
+    for (uint32_t i = 0; i < a->count; i++) {
+        const struct fact *host = facts_find(&a->facts, FACT_HOST, a->members[i].node);
+        if (a->members[i].state != MEMBER_GONE) {
+            fprintf(out, "  node %u is on %s\n", a->members[i].node, host ? host->text : "an unknown host");
+        }
+    }
+}
+
 void status_print_text(FILE *out, const struct swarm_answer *a, bool all) {
     print_verdict(out, &a->verdict);
     print_head(out, a);
@@ -93,6 +106,7 @@ void status_print_text(FILE *out, const struct swarm_answer *a, bool all) {
             print_member(out, &a->members[i], a->members[i].node == a->status.u.status_reply.self);
         }
     }
+    print_hosts(out, a);
     fputs("\nscrub\n", out);
     for (uint32_t i = 0; i < a->count; i++) {
         if (a->members[i].state != MEMBER_GONE) {
@@ -159,7 +173,7 @@ static void print_silent_json(FILE *out, const struct client_member *m) {
     }
 }
 
-static void print_member_json(FILE *out, const struct client_member *m) {
+static void print_member_json(FILE *out, const struct client_member *m, const struct fact *host) {
     char id[HEX_SIZE(sizeof(m->id))];
     hex_encode(m->id, sizeof(m->id), id);
     fprintf(out, "{\"node\":%u,", m->node);
@@ -183,6 +197,12 @@ static void print_member_json(FILE *out, const struct client_member *m) {
     }
     fprintf(out, ",\"scrub\":");
     scrubbed_print_json(out, m);
+    putc(',', out);
+    if (host) {
+        format_json_pair(out, "host", host->text, strlen(host->text));
+    } else {
+        fputs("\"host\":null", out);
+    }
     putc('}', out);
 }
 
@@ -195,7 +215,7 @@ void status_print_json(FILE *out, const struct swarm_answer *a, bool all) {
     for (uint32_t i = 0; i < a->count; i++) {
         if (is_shown(&a->members[i], all)) {
             fputs(first ? "" : ",", out);
-            print_member_json(out, &a->members[i]);
+            print_member_json(out, &a->members[i], facts_find(&a->facts, FACT_HOST, a->members[i].node));
             first = false;
         }
     }

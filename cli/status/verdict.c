@@ -526,6 +526,35 @@ static bool tell_electing(const struct swarm_seen *s, struct verdict_reason *out
     return true;
 }
 
+static bool tell_replicas(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *changing = facts_find(s->facts, FACT_REPLICAS_CHANGING, 0);
+    uint32_t total = s->status->u.status_reply.arcs_total;
+    if (!changing || changing->value > total) {
+        return false;
+    }
+    add(out->what, "the replica count is changing to %" PRIu32 ": %" PRIu64 " of %" PRIu32 " arcs are done",
+        s->status->u.status_reply.replicas, total - changing->value, total);
+    return true;
+}
+
+static bool tell_hosts(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *few = facts_find(s->facts, FACT_FEW_HOSTS, 0);
+    if (!few) {
+        return false;
+    }
+    uint32_t replicas = copies_expected(s);
+    if (few->value >= replicas) {
+        add(out->what, "all nodes are on one host, so its failure affects every replica");
+    } else {
+        add(out->what,
+            "there are fewer hosts than replicas: one host has up to %" PRIu64 " of an arc's %" PRIu32
+            " replicas, and its failure %s",
+            few->value, replicas,
+            2 * few->value >= replicas ? "leaves these arcs without a quorum" : "still leaves a quorum");
+    }
+    return true;
+}
+
 /* ---- all reasons ------------------------------------------------------------------------------------------------ */
 
 /* The worst first. A row has either `tell`, which says whether it is so, and what; or `is`, for what is so of some
@@ -586,6 +615,10 @@ static const struct verdict_row {
      .tell = tell_clocks,
      .remedy = "set the time on all nodes: timedatectl set-ntp true"},
     {.name = "moving", .state = VERDICT_DEGRADED, .tell = tell_moving, .remedy = "wait: rebalancing is automatic"},
+    {.name = "replicas",
+     .state = VERDICT_OK,
+     .tell = tell_replicas,
+     .remedy = "wait: files stay readable and writable meanwhile"},
     {.name = "electing",
      .state = VERDICT_OK,
      .tell = tell_electing,
@@ -616,6 +649,11 @@ static const struct verdict_row {
      .one = " found corrupt data earlier, and none is known to remain",
      .many = " found corrupt data earlier, and none is known to remain",
      .remedy = "if it happens again, replace the disk"},
+    {.name = "hosts",
+     .state = VERDICT_OK,
+     .tell = tell_hosts,
+     .remedy = "add nodes on other machines; if these are separate machines with one machine id, start each node with "
+               "--host NAME"},
 };
 _Static_assert(sizeof(rows) / sizeof(rows[0]) <= VERDICT_REASONS_MAX, "every reason has its place");
 

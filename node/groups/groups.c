@@ -323,13 +323,19 @@ static bool still_healthy(const struct groups *g) {
 void groups_health(struct groups *g, uint32_t *ret_led, uint32_t *ret_healthy, uint32_t *ret_under) {
     uint32_t led = groups_leading(g), healthy = led;
     if (!still_healthy(g)) {
+        uint32_t taking_over = 0;
         healthy = 0;
         for (uint32_t i = 1; g->running && i < g->count; i++) {
             const struct replica *r = g->replicas[i];
-            healthy += r && r->leading && reconcile_healthy(r);
+            if (r && r->leading && reconcile_healthy(r)) {
+                healthy++;
+            } else if (r && r->leading) {
+                taking_over += reconcile_taking_over(r);
+            }
         }
         g->health.calm = healthy == led && is_calm(g);
         g->health.steps = g->steps;
+        healthy += taking_over;
     }
     *ret_led = led;
     *ret_healthy = healthy;

@@ -43,6 +43,7 @@
 #define GROUPS_HANDING_MS 100    /* and while leaderships are handed over: */
 #define GROUPS_TRANSFERS_MAX 16  /* so many at once */
 #define GROUPS_STEADY_MS 3000    /* a node must have been heard for so long before it is to lead */
+#define GROUPS_TAKEOVER_MS 1000  /* from a handover to the first responses to the new leader */
 #define GROUPS_TELL_MS 10000     /* between lists of what is led here */
 #define GROUPS_STUCK_MS 1000     /* a disk that finishes no batch of the logs for so long has stopped; */
 /* one that neither applies nor reads anything of the state, for so long. What is applied waits for the commit before
@@ -183,6 +184,7 @@ struct replica {
     bool applying;
     bool asking;              /* something about it is asked of others */
     bool compare_holds;       /* a view of the state as it is will be opened: nothing is applied until then */
+    bool handed_over;         /* a leader has asked it to take over since it last led */
     uint64_t steps, led_term; /* for groups_glance */
     uint64_t log_bytes;       /* retained, as counted in struct groups */
     struct {
@@ -331,7 +333,8 @@ struct groups {
     struct timer flush;
     struct timer reconcile;
     struct pace pace;
-    uint64_t reconciled_ms; /* when also those were looked at that wait for their turn */
+    uint64_t reconciled_ms;     /* when also those were looked at that wait for their turn */
+    uint64_t takeover_until_ms; /* GROUPS_TAKEOVER_MS after the latest handover to this node */
     struct timer orphans;
     size_t known_answer_bytes;
     struct timer telling;
@@ -607,6 +610,8 @@ uint32_t substitute_choose(const struct groups *g, const struct raft_config *c);
 /* reconcile.c: the leader moves its group toward the placement */
 void reconcile_fire(struct timer *t);
 bool reconcile_healthy(const struct replica *r);
+/* It was just handed the leadership, and is healthy except that followers have yet to respond in its term. */
+bool reconcile_taking_over(const struct replica *r);
 /* It bears the loss of no voter: no user is served by slowing it down. */
 bool reconcile_is_thin(const struct replica *r);
 /* The voters that are there and have caught up are a quorum without this node. */

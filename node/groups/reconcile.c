@@ -479,21 +479,38 @@ bool reconcile_goes_on(const struct replica *r, uint32_t without) {
     return goes_on(r, &st, RAFT_VOTER, without) && goes_on(r, &st, RAFT_VOTER_OLD, without);
 }
 
-bool reconcile_healthy(const struct replica *r) {
+/* A new leader knows nothing of a follower's log before its first response. */
+static bool is_unasked(const struct replica *r, const struct raft_status *st, const struct raft_replica *row) {
+    const struct raft_progress *p = progress_of(st, row->id);
+    return p && p->match == 0 && !p->snapshot && p->lack == RAFT_WHOLE &&
+           peers_alive(r->groups->params.peers, row->node);
+}
+
+static bool is_healthy(const struct replica *r, bool taking_over) {
     struct raft_status st;
     const struct raft_config *c = raft_config(r->raft);
     struct goal goal = goal_of(r);
     raft_status(r->raft, &st);
-    if (st.role != RAFT_LEADER || r->lack != RAFT_WHOLE || !st.own_term_committed || c->index > st.commit ||
-        c->count != goal.count || raft_config_joint(c)) {
+    if (st.role != RAFT_LEADER || r->lack != RAFT_WHOLE || (!st.own_term_committed && !taking_over) ||
+        c->index > st.commit || c->count != goal.count || raft_config_joint(c)) {
         return false;
     }
     for (uint32_t i = 0; i < c->count; i++) {
         const struct raft_replica *row = &c->replicas[i];
+        bool current = row->id == r->id || keeps_up(r, &st, row) || (taking_over && is_unasked(r, &st, row));
         if (!(row->flags & RAFT_VOTER) || !goal_has(&goal, row->node) || groups_is_unfit(r->groups, row->node) ||
-            lacking_at(r->groups, row->node, r->group) || (row->id != r->id && !keeps_up(r, &st, row))) {
+            lacking_at(r->groups, row->node, r->group) || !current) {
             return false;
         }
     }
     return true;
+}
+
+bool reconcile_healthy(const struct replica *r) {
+    return is_healthy(r, false);
+}
+
+bool reconcile_taking_over(const struct replica *r) {
+    return r->handed_over && clock_now_ms(r->groups->params.clock) < r->groups->takeover_until_ms &&
+           is_healthy(r, true);
 }

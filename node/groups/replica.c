@@ -147,6 +147,7 @@ static void role_changed(struct replica *r) {
         agenda_balance(r->groups);
     }
     if (!leading) {
+        r->handed_over = false;
         pending_fail(r, ERR_NOT_LEADER);
     }
     r->move = (struct move){0};
@@ -211,6 +212,10 @@ int replica_step(struct replica *r, struct raft_event *event) {
      * while. */
     event->now_ms = clock_exact_us(g->params.clock) / 1000;
     event->random = random_u64(g->params.random);
+    if (event->kind == RAFT_EV_MESSAGE && event->message->kind == RAFT_TIMEOUT_NOW) {
+        r->handed_over = true;
+        g->takeover_until_ms = event->now_ms + GROUPS_TAKEOVER_MS;
+    }
     raft_nodes_set_late(g->nodes, peers_late_ms(g->params.peers));
     g->stepping = true;
     g->steps++;

@@ -258,6 +258,18 @@ void begin_drain(struct plan_fault *f) {
     }
 }
 
+/* Never below the count at the founding, on which the other faults rely. */
+void begin_replicas(struct plan_fault *f) {
+    struct plan *p = f->plan;
+    uint32_t least = p->swarm->replicas, staying = count_staying(p);
+    uint32_t most = staying < PLACEMENT_REPLICAS_MAX ? staying : PLACEMENT_REPLICAS_MAX;
+    uint32_t replicas =
+        most > least && prng_chance(&f->prng, 600000) ? (uint32_t)prng_range(&f->prng, least + 1, most) : least;
+    f->until_us = 0;
+    errands_replicas(&p->errands, f->host, replicas);
+    plan_say(f, "%" PRIu32, replicas);
+}
+
 /* Who misses that one member after the other is replaced knows too few in the end to hear what the table is, and may
  * need an operator. That is the subject of faults_turnover.c. */
 static bool all_know_members(const struct swarm *w) {

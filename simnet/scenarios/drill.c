@@ -52,6 +52,7 @@ struct drill *drill_new(struct script *s, const struct drill_options *o) {
                                      .bits = o->bits,
                                      .replicas = o->replicas > 0 ? o->replicas : 3,
                                      .capacity = CAPACITY,
+                                     .machines = o->machines,
                                      .settle_ms = o->settle_ms,
                                      .scrub_ms = o->scrub_ms,
                                      .out_after_ms = o->out_after_ms,
@@ -222,9 +223,9 @@ static void on_done(void *ctx, const struct user_result *result) {
 
 static struct drill_call *begin_call(struct drill *d, uint32_t node, const struct user_request *request) {
     static const char *const kinds[] = {
-        [USER_PUT] = "put",   [USER_GET] = "get",       [USER_REMOVE] = "remove", [USER_LIST] = "list",
-        [USER_STAT] = "stat", [USER_STATUS] = "status", [USER_INVITE] = "invite", [USER_MEMBER] = "member",
-        [USER_MOVE] = "move", [USER_RESTORE] = "undo",  [USER_BUCKET] = "bucket"};
+        [USER_PUT] = "put",   [USER_GET] = "get",       [USER_REMOVE] = "remove",     [USER_LIST] = "list",
+        [USER_STAT] = "stat", [USER_STATUS] = "status", [USER_INVITE] = "invite",     [USER_MEMBER] = "member",
+        [USER_MOVE] = "move", [USER_RESTORE] = "undo",  [USER_REPLICAS] = "replicas", [USER_BUCKET] = "bucket"};
     if (failed(d) || node == 0) {
         return NULL;
     }
@@ -288,6 +289,11 @@ int drill_get(struct drill *d, uint32_t node, const char *name) {
 
 int drill_member(struct drill *d, uint32_t node, enum client_action action, uint32_t member, bool force) {
     const struct user_request q = {.kind = USER_MEMBER, .action = action, .member = member, .force = force};
+    return finish(d, begin_call(d, node, &q));
+}
+
+int drill_replicas(struct drill *d, uint32_t node, uint32_t replicas) {
+    const struct user_request q = {.kind = USER_REPLICAS, .replicas = replicas};
     return finish(d, begin_call(d, node, &q));
 }
 

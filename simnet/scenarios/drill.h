@@ -13,6 +13,7 @@ struct drill_options {
     unsigned bits;                                             /* arcs = 2^bits */
     uint32_t replicas;                                         /* 0: 3 */
     uint64_t settle_ms, scrub_ms, out_after_ms, join_after_ms; /* 0: as usual */
+    uint32_t machines;                                         /* as in struct swarm_options */
     uint32_t hidden;                                           /* nobody can connect to this node */
     bool near;                                                 /* all are on one local network */
     bool named;                                                /* a domain names them */
@@ -77,6 +78,7 @@ int drill_keep(struct drill *d, uint32_t node, const char *name);
 int drill_restore(struct drill *d, uint32_t node, const struct drill_call *put); /* what it has stored */
 int drill_bucket(struct drill *d, uint32_t node, const char *name, const struct bucket_settings *settings);
 int drill_set(struct drill *d, uint32_t node, uint32_t member, const struct member_settings *settings);
+int drill_replicas(struct drill *d, uint32_t node, uint32_t replicas);
 int drill_member(struct drill *d, uint32_t node, enum client_action action, uint32_t member, bool force);
 
 /* A request that the histories of names know nothing of, as they know nothing of names that move. */

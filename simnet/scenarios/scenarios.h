@@ -258,6 +258,17 @@
     X(scrub_page, "scrub-page", "I8, a broken page in the tree of a store that is too large to check at a start")     \
     X(scrub_rows, "scrub-rows", "I8, rows that rot and that nobody reads")                                            \
     X(scrub_restarts, "scrub-restarts", "I8, chunks that rot on a node that restarts more often than a scrub takes")  \
+    X(host_lost, "host-lost", "four nodes on three machines, each of which fails in turn")                            \
+    X(host_moves, "host-moves", "replicas that move between nodes of shared machines")                                \
+    X(host_out, "host-out", "a machine with two nodes that stays away")                                               \
+    X(host_upgrade, "host-upgrade", "I16, nodes that share a machine, before and after an upgrade")                   \
+    X(replica_count, "replica-count", "3, 5, 3, 1 and 3 replicas under load")                                         \
+    X(replica_count_kept, "replica-count-kept", "a changed count, a drain, a join and a power cut")                   \
+    X(replica_count_lowered, "replica-count-lowered", "I6, fewer replicas while two nodes lack chunks")               \
+    X(replica_count_space, "replica-count-space", "more replicas than one disk can hold")                             \
+    X(drain_beside_dead, "drain-beside-dead", "a drain whose replicas are assigned to a dead node")                   \
+    X(drain_needs_host, "drain-needs-host", "the same, and every other node shares a machine with a voter")           \
+    X(handover_healthy, "handover-healthy", "the health of arcs while their leadership moves")                        \
     X(rolling_upgrade, "rolling-upgrade", "I16, nodes upgraded in turn under load, a hold, and a rollback")           \
     X(upgrade_race, "upgrade-race", "I16, a node that is rolled back while the others begin to finalize")             \
     X(upgrade_stale_resume, "upgrade-stale-resume", "a hold, and an earlier resume on a node that was rolled back")   \

@@ -13,6 +13,7 @@
 #include "node/machine/chunk_list.h"
 #include "node/store/chunks.h"
 #include "node/store/store.h"
+#include "simnet/swarm/machines.h"
 
 #define AUDIT_ROWS_MAX (1u << 22)
 
@@ -268,17 +269,20 @@ static uint32_t leader_of(const struct audit *a, uint32_t group, struct groups_i
 }
 
 static bool settled_config(const struct audit *a, const struct groups_info *leader) {
-    uint32_t members = 0;
+    uint32_t members = 0, replicas = a->swarm->replicas;
     for (uint32_t i = 0; i < a->swarm->count; i++) {
-        members += !a->swarm->nodes[i].left;
+        const struct swarm_node *n = &a->swarm->nodes[i];
+        members += !n->left;
+        replicas = n->left ? replicas : members_replicas(node_members(n->node), a->swarm->replicas).count;
     }
-    uint32_t want = a->swarm->replicas < members ? a->swarm->replicas : members;
+    uint32_t want = replicas < members ? replicas : members;
     for (uint32_t r = 0; r < leader->config.count; r++) {
         if (leader->config.replicas[r].flags != RAFT_VOTER) {
             return false;
         }
     }
-    return leader->config.count == want && leader->config.index == leader->committed.index;
+    return leader->config.count == want && leader->config.index == leader->committed.index &&
+           machines_spread(a->swarm, &leader->config);
 }
 
 static bool group_is_whole(struct audit *a, uint32_t group) {

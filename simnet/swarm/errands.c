@@ -26,7 +26,8 @@ static bool is_returning(const struct errand *a) {
 }
 
 static bool idle(const struct errand *a) {
-    return a->returning == 0 && a->dismiss == 0 && !errands_joining(a->errands, a->number) && !a->asks && !a->twin;
+    return a->returning == 0 && a->dismiss == 0 && !errands_joining(a->errands, a->number) && !a->asks && !a->twin &&
+           a->replicas == 0;
 }
 
 static void soon(struct errand *a, struct prng *prng) {
@@ -86,6 +87,8 @@ static void answered(void *ctx, const struct user_result *result) {
     a->asking = false;
     if (result->broken) {
         swarm_fail(a->errands->swarm, "an errand of node %u: %s", (unsigned)a->number, result->message);
+    } else if (a->asked == USER_REPLICAS) {
+        a->replicas = result->answered ? 0 : a->replicas;
     } else if (a->dismiss != 0) {
         a->dismiss = result->status == 0 ? 0 : a->dismiss;
     } else if (a->asks) {
@@ -150,11 +153,15 @@ static void again_fire(struct event *e) {
     draw(a, &prng);
     uint32_t asked = waits ? 0 : somebody(a, &prng);
     if (asked == 0) {
+        a->replicas = 0; /* there may never be another member */
         soon(a, &prng);
         return;
     }
     struct user_request q = {.kind = USER_MEMBER, .timeout_us = ERRAND_CALL_US};
-    if (a->dismiss != 0) {
+    if (a->replicas != 0) {
+        q.kind = USER_REPLICAS;
+        q.replicas = a->replicas;
+    } else if (a->dismiss != 0) {
         q.action = CLIENT_DISMISS;
         q.member = a->dismiss;
         q.force = prng_chance(&prng, 500000);
@@ -166,6 +173,7 @@ static void again_fire(struct event *e) {
         q.uses = 1;
     }
     a->asking = true;
+    a->asked = q.kind;
     user_call(sim_host(a->errands->swarm->sim, asked), &q, answered, a);
 }
 
@@ -194,6 +202,12 @@ void errands_ask(struct errands *e, uint32_t number, enum client_action action) 
     a->joins = false;
     a->asks = true;
     a->action = action;
+    start(a);
+}
+
+void errands_replicas(struct errands *e, uint32_t number, uint32_t replicas) {
+    struct errand *a = errand_of(e, number);
+    a->replicas = replicas;
     start(a);
 }
 

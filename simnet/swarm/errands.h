@@ -5,6 +5,7 @@
 
 #include "node/wire/client.h"
 #include "simnet/swarm/swarm.h"
+#include "simnet/world/user.h"
 
 struct errands;
 
@@ -13,7 +14,8 @@ struct errand { /* of one host */
     uint32_t number;
     struct event again;
     bool asking;
-    uint32_t alone; /* of a copy: it was so often found to hear nobody, without a break */
+    enum user_kind asked; /* last */
+    uint32_t alone;       /* of a copy: it was so often found to hear nobody, without a break */
     uint32_t tries;
     uint32_t dismiss;   /* the member that this host was before its disk was lost; 0: none */
     uint32_t returning; /* the member that has yet to learn the table of this epoch; 0: none */
@@ -23,6 +25,7 @@ struct errand { /* of one host */
     bool twin; /* the host runs a copy of another's directory, until one of the two gives way */
     bool asks; /* for the action, as a member */
     enum client_action action;
+    uint32_t replicas; /* the count to request; 0: none */
 };
 
 struct errands {
@@ -36,6 +39,8 @@ void errands_release(struct errands *e);
 void errands_join(struct errands *e, uint32_t number);
 /* The member is to drain, or to stay. Asked once: a refusal is an answer. */
 void errands_ask(struct errands *e, uint32_t number, enum client_action action);
+/* Some other member is asked to change the replica count, until one responds or none is running. */
+void errands_replicas(struct errands *e, uint32_t number, uint32_t replicas);
 /* The host loses its disk: what it was is dismissed, and it joins as somebody else. It must be down. */
 void errands_replace(struct errands *e, uint32_t number);
 /* The host, which is nobody's, starts with the copy of another's directory. One of them gives way; then the host joins

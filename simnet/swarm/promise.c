@@ -81,6 +81,12 @@ void promises_sample(const struct promises *p) {
     }
 }
 
+void promises_check_all(const struct promises *p) {
+    for (uint32_t name = 0; name < p->history->name_count; name++) {
+        check(p, name);
+    }
+}
+
 /* A learner becomes a voter: it lacks nothing that was stored well before. */
 static void promoted(void *ctx, uint32_t group, uint32_t node) {
     const struct promises *p = ctx;

@@ -26,5 +26,6 @@ void promises_init(struct promises *p, struct swarm *w, const struct history *h)
 void promises_made(struct promises *p, uint32_t name, uint64_t content, uint64_t size);
 /* Later, too, whatever has moved since: looks at one name after the other, by the time. */
 void promises_sample(const struct promises *p);
+void promises_check_all(const struct promises *p);
 
 #endif

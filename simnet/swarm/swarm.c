@@ -11,6 +11,7 @@
 #include "crypto/noise.h"
 #include "node/base/container.h"
 #include "simnet/swarm/forger.h"
+#include "simnet/swarm/machines.h"
 #include "simnet/swarm/programs.h"
 #include "simnet/swarm/tuning.h"
 #include "simnet/swarm/witness.h"
@@ -145,7 +146,8 @@ static void start_node(struct swarm_node *n, enum node_begin begin, const struct
     uint32_t number = sim_host_number(n->host);
     log_init(&n->log, on_event, log_now_ms, n);
     static const char *const seeds[] = {SIM_DOMAIN};
-    char zone[SWARM_ZONE_SIZE] = "";
+    char zone[SWARM_ZONE_SIZE] = "", machine[MEMBER_HOST_SIZE];
+    machines_name(w, number, machine);
     if (w->zones > 0) {
         snprintf(zone, sizeof(zone), "zone-%u", number % w->zones);
     }
@@ -162,6 +164,7 @@ static void start_node(struct swarm_node *n, enum node_begin begin, const struct
         .seed_count = sizeof(seeds) / sizeof(seeds[0]),
         .local = "socket",
         .zone = zone,
+        .host = machine,
         .capacity = w->capacity,
         .begin = begin,
         .join = n->ticket.host_count > 0 ? &n->ticket : NULL,
@@ -371,6 +374,7 @@ void swarm_init(struct swarm *w, const struct swarm_options *options) {
                         .intake_bytes = options->intake_bytes,
                         .list_chunks = options->list_chunks,
                         .zones = options->zones,
+                        .machines = options->odd ? machines_draw(options->seed, options->nodes) : options->machines,
                         .odd = options->odd};
     w->sim = sim_new(&so, &program);
     w->nodes = calloc(w->count, sizeof(*w->nodes));
@@ -596,6 +600,7 @@ static void compare_tables(struct swarm *w, uint32_t i) {
 }
 
 void swarm_check(struct swarm *w) {
+    machines_check_gate(w);
     for (uint32_t i = 0; i < w->count; i++) {
         if (w->nodes[i].ready) {
             node_invariant(w->nodes[i].node);

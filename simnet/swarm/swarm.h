@@ -62,7 +62,8 @@ struct swarm {
     struct swarm_node *nodes; /* index number - 1 */
     uint32_t count;
     unsigned bits, replicas, zones;
-    uint8_t id[32]; /* of the swarm, once it is founded */
+    uint32_t machines; /* see machines.h */
+    uint8_t id[32];    /* of the swarm, once it is founded */
     uint64_t seed, capacity, settle_ms, scrub_ms, compare_ms, out_after_ms, join_after_ms;
     uint32_t intake_bytes, list_chunks;
     bool odd, read_lease;
@@ -91,6 +92,7 @@ struct swarm_options {
     uint32_t intake_bytes;  /* of streams of users, before they take turns; 0: as the tuning says */
     uint32_t list_chunks;   /* in one list of the chunks of a file; 0: as the tuning says */
     unsigned zones;         /* hosts stand in so many, in turn; 0: nobody knows where */
+    uint32_t machines;      /* hosts share so many machines, in turn; 0: nodes do not know their machines */
     uint32_t hidden;        /* nobody can connect to this host; 0: to all */
     bool near;              /* all hosts are on one local network */
     bool named;             /* a domain names them */

@@ -108,6 +108,10 @@ static struct client_message swarm_request(const struct user_request *q) {
         m.u.invite.expires_ms = q->lasts_ms > 0 ? q->lasts_ms : 3600 * 1000;
         m.u.invite.uses = q->uses;
         break;
+    case USER_REPLICAS:
+        m.kind = CLIENT_REPLICAS_SET;
+        m.u.replicas_set.count = q->replicas;
+        break;
     case USER_UPGRADE:
         m.kind = CLIENT_UPGRADE;
         m.u.upgrade.action = (uint8_t)q->upgrade;
@@ -301,7 +305,7 @@ static void take_list(struct user_call *c, const struct client_message *m, struc
     call_finish(c, 0, true);
 }
 
-static void take_upgrade(struct user_call *c, const struct client_message *m, struct rows_reader *rows) {
+static void take_success(struct user_call *c, const struct client_message *m, struct rows_reader *rows) {
     (void)m;
     (void)rows;
     call_finish(c, 0, true);
@@ -371,12 +375,17 @@ static void take_ticket(struct user_call *c, const struct client_message *m, str
     call_finish(c, 0, true);
 }
 
-static void (*const takes[CLIENT_KINDS])(struct user_call *, const struct client_message *, struct rows_reader *) = {
-    [CLIENT_RESULT] = take_result,      [CLIENT_HEAD] = take_head,
-    [CLIENT_DATA] = take_data,          [CLIENT_END] = take_end,
-    [CLIENT_LIST] = take_list,          [CLIENT_STAT_REPLY] = take_stat,
-    [CLIENT_TEXT] = take_ticket,        [CLIENT_UPGRADE_REPLY] = take_upgrade,
-    [CLIENT_STATUS_REPLY] = take_status};
+static void (*const takes[CLIENT_KINDS])(struct user_call *, const struct client_message *,
+                                         struct rows_reader *) = {[CLIENT_RESULT] = take_result,
+                                                                  [CLIENT_HEAD] = take_head,
+                                                                  [CLIENT_DATA] = take_data,
+                                                                  [CLIENT_END] = take_end,
+                                                                  [CLIENT_LIST] = take_list,
+                                                                  [CLIENT_STAT_REPLY] = take_stat,
+                                                                  [CLIENT_TEXT] = take_ticket,
+                                                                  [CLIENT_UPGRADE_REPLY] = take_success,
+                                                                  [CLIENT_REPLICAS_REPLY] = take_success,
+                                                                  [CLIENT_STATUS_REPLY] = take_status};
 
 static void on_received(void *ctx, const uint8_t *bytes, size_t size) {
     struct user_call *c = ctx;

@@ -25,6 +25,7 @@ enum user_kind {
     USER_COMPOSE,
     USER_RESTORE, /* the version `match` */
     USER_UPGRADE,
+    USER_REPLICAS,
     USER_BUCKET /* its settings: the name is that of any file in it */
 };
 
@@ -48,6 +49,7 @@ struct user_request {
     struct member_settings settings; /* MEMBER: SET */
     struct bucket_settings bucket;
     enum client_upgrade_action upgrade;
+    uint32_t replicas; /* REPLICAS */
     uint64_t timeout_us;
 };
 

@@ -1,0 +1,19 @@
+/* Several simulated hosts can stand for nodes on one machine. The rule for their replicas is checked here, without the
+ * node's placement code. */
+#ifndef SHOAL_MACHINES_H
+#define SHOAL_MACHINES_H
+
+#include "simnet/swarm/swarm.h"
+
+/* The number of machines of a seeded run; 0: the nodes do not know their machines. */
+uint32_t machines_draw(uint64_t seed, uint32_t hosts);
+/* The name that a host's node reports; "" if the swarm has no machines. */
+void machines_name(const struct swarm *w, uint32_t host, char out[MEMBER_HOST_SIZE]);
+/* The most voters of a configuration that share a machine. */
+uint32_t machines_most_voters(const struct swarm *w, const struct raft_config *c);
+/* False if fewer of the voters could share a machine, and the swarm's protocol version places by host. */
+bool machines_spread(const struct swarm *w, const struct raft_config *c);
+/* Fails the run if a node's table has a field that some member's program could not read (I16). */
+void machines_check_gate(struct swarm *w);
+
+#endif
