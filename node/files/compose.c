@@ -400,6 +400,7 @@ struct composing *files_compose_begin(struct files *f, const struct files_compos
                                                                  .attributes = params->attributes,
                                                                  .fence = params->fence,
                                                                  .hides_deduplication = params->hides_deduplication,
+                                                                 .key = params->key,
                                                                  .more = put_wants,
                                                                  .done = composed,
                                                                  .ctx = c});

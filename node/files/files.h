@@ -12,6 +12,7 @@
 #ifndef SHOAL_FILES_H
 #define SHOAL_FILES_H
 
+#include "node/groups/idempotency.h"
 #include "node/chunks/chunks.h"
 #include "node/txns/txns.h"
 
@@ -78,6 +79,7 @@ struct files_put_params {
     struct attributes attributes;
     struct fence fence;
     bool hides_deduplication; /* see struct chunk_writer; `before` of the result stays 0 */
+    struct idempotency_key key;
     void (*more)(void *ctx);
     files_done_cb *done;
     void *ctx;
@@ -137,6 +139,7 @@ struct files_change_params {
     enum name_condition condition; /* to remove: ANY or MATCH; to restore: ANY or ABSENT */
     struct version match;
     struct fence fence;
+    struct idempotency_key key;
     files_done_cb *done;
     void *ctx;
 };
@@ -161,6 +164,7 @@ struct files_compose_params {
     struct attributes attributes; /* COMPOSE */
     struct fence fence;           /* of both names */
     bool hides_deduplication;     /* as for a put */
+    struct idempotency_key key;   /* not for a move */
     files_done_cb *done;
     void *ctx;
 };

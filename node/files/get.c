@@ -327,6 +327,10 @@ static void read_on(struct files_get *g) {
         }
         return;
     }
+    if (g->paused) { /* it was paused while it waited for a slot, which it would never use */
+        place_leave(g);
+        let_next(g->files);
+    }
     give_back(g);
     int rc = g->recheck ? 0 : ask_ahead(g);
     if (rc && !next_slot(g)) {

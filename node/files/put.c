@@ -25,6 +25,9 @@ struct put_chunk {
  * NAMING ──▶ OVER  (any failure: OVER) */
 enum put_state { PUT_FILLING, PUT_DRAINING, PUT_CLOSING, PUT_ASKING, PUT_NAMING, PUT_OVER };
 
+/* What a retry has yet to find out about the attempt before it, when it is OVER. */
+enum put_lookup { LOOKUP_NOTHING, LOOKUP_OUTCOME, LOOKUP_SIZE };
+
 struct files_put {
     uint32_t magic;
     struct files *files;
@@ -37,6 +40,7 @@ struct files_put {
     struct version version;
     enum put_state state;
     bool abandoned, reported;
+    enum put_lookup lookup;
     uint32_t refs;   /* callbacks under way: freed at 0 when OVER */
     struct buf fill; /* the chunk being gathered, header included */
     size_t last;     /* bytes of it that are stored with the name */
@@ -56,7 +60,6 @@ struct files_put {
     size_t storing;       /* and bytes of them */
     struct walk stored;   /* those that are to be referenced; */
     uint32_t referencing; /* commands for them that are not answered */
-    uint64_t seq;         /* of the name_put, 0: none */
     struct slow_version slow;
     struct timer timer; /* watches progress; OVER: reports */
     struct files_result result;
@@ -151,6 +154,12 @@ static void take_back(struct files_put *p) {
     }
 }
 
+/* The client may retry with the same key after one of these. */
+static bool is_transient(int status) {
+    return status == ERR_UNAVAILABLE || status == ERR_UNSURE || status == ERR_BUSY || status == ERR_CLOSED ||
+           status == ERR_TIMEOUT;
+}
+
 void put_fail(struct files_put *p, int status, const char *remedy) {
     if (p->state == PUT_OVER) {
         return;
@@ -159,6 +168,9 @@ void put_fail(struct files_put *p, int status, const char *remedy) {
         leave(p);
     } else if (p->state != PUT_NAMING) {
         take_back(p);
+    }
+    if (p->state != PUT_NAMING && p->params.key.retry && !is_transient(status)) {
+        p->lookup = LOOKUP_OUTCOME;
     }
     if (remedy) {
         files_fail(&p->result, status, p->params.verb, p->text, p->text_size, remedy);
@@ -183,12 +195,18 @@ static void put_answered(struct files_put *p, int status, bool raced, const stru
         return;
     }
     if (status) {
-        if (r->status && status != ERR_UNAVAILABLE) {
+        /* If the client has the result from another node, the group may have dropped it: this version may be live. */
+        bool forgotten = status == ERR_STALE && p->params.key.key != 0;
+        if (r->status && status != ERR_UNAVAILABLE && !forgotten) {
             take_back(p); /* refused for good: the version will never be */
         }
         put_fail(p, raced ? ERR_STALE : status, raced ? PUT_RACED : NULL);
         p->result.version = r->version;
     } else {
+        if (memcmp(&r->version, &p->version, sizeof(p->version)) != 0) {
+            take_back(p); /* another attempt with the same key was applied, so this version never will be */
+            p->lookup = LOOKUP_SIZE;
+        }
         p->result = (struct files_result){
             .version = r->version, .size = p->size, .before = p->before, .modified_ms = r->modified_ms};
         put_over(p);
@@ -199,7 +217,6 @@ static void put_answered(struct files_put *p, int status, bool raced, const stru
 static void put_named(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
     struct files_put *p = ctx;
     (void)config;
-    groups_sequence_done(p->files->params.groups, p->seq);
     put_answered(p, status, status == ERR_PRECONDITION && p->replaces, r);
 }
 
@@ -234,9 +251,7 @@ static void put_name(struct files_put *p) {
         txns_commit(p->files->params.txns, both, 2, put_moved, p);
         return;
     }
-    groups_sequence(g, &c);
-    p->seq = c.seq;
-    groups_command(g, groups_of(g, name_position(&p->name)), &c, FILES_TIMEOUT_MS, put_named, p);
+    groups_command_once(g, groups_of(g, name_position(&p->name)), &c, &p->params.key, FILES_TIMEOUT_MS, put_named, p);
 }
 
 static void put_has_room(void *ctx, const char *full) {
@@ -506,9 +521,62 @@ void put_replace(struct files_put *p, const struct version *match) {
     }
 }
 
+/* ---- the result of an earlier attempt ---------------------------------------------------------------------------- */
+
+static void lookup_done(struct files_put *p, enum put_lookup next) {
+    p->lookup = next;
+    timer_start(p->files->params.timers, &p->timer, clock_now_ms(p->files->params.clock));
+    put_unref(p);
+}
+
+/* If the version is already gone, the size of this attempt stands in for it. */
+static void size_found(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct files_put *p = ctx;
+    struct name_row row;
+    struct sequence chunks = {0};
+    (void)config;
+    if (status == 0 && sequence_of_answer(result, size, &chunks, &row) == 0) {
+        p->result.size = row.size;
+    }
+    sequence_release(&chunks);
+    lookup_done(p, LOOKUP_NOTHING);
+}
+
+static void outcome_found(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
+    struct files_put *p = ctx;
+    (void)config;
+    if (status == 0) {
+        p->result = (struct files_result){.version = r->version, .size = p->size, .modified_ms = r->modified_ms};
+    } else if (status != r->status) {
+        files_fail_at(p->files, &p->name, &p->result, ERR_UNAVAILABLE, p->params.verb, p->text, p->text_size);
+    }
+    lookup_done(p, status == 0 ? LOOKUP_SIZE : LOOKUP_NOTHING);
+}
+
+/* A retry may fail because of the attempt before it, which filled the bucket, for example. So it sends, with the same
+ * key, a removal whose condition cannot hold. The group returns the result of the earlier attempt, or else records the
+ * refusal, so that the earlier attempt can no longer be applied. */
+static void look_up(struct files_put *p) {
+    struct groups *g = p->files->params.groups;
+    uint32_t group = groups_of(g, name_position(&p->name));
+    p->refs++;
+    if (p->lookup == LOOKUP_SIZE) {
+        const struct query q = files_query_of(&p->name, &p->result.version);
+        groups_query(g, group, &q, FILES_TIMEOUT_MS, size_found, p);
+        return;
+    }
+    struct command c = {.kind = COMMAND_NAME_RM,
+                        .u.rm = {.name = p->name, .condition = CONDITION_MATCH, .match = p->version}};
+    groups_command_once(g, group, &c, &p->params.key, FILES_TIMEOUT_MS, outcome_found, p);
+}
+
 /* ---- begin, watch, report ---------------------------------------------------------------------------------------- */
 
 static void put_report(struct files_put *p) {
+    if (p->lookup != LOOKUP_NOTHING && !p->abandoned) {
+        look_up(p);
+        return;
+    }
     p->reported = true;
     if (!p->abandoned) {
         p->refs++;
@@ -629,8 +697,10 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
     }
     p->text_size = name_text(&p->name, p->text);
     p->writer.reference = (struct command){.kind = COMMAND_REF_ADD, .u.refs = {.version = p->version, .name = p->name}};
-    check_condition(p);
-    check_room(p);
+    if (!params->key.retry) { /* the earlier attempt may be what breaks the condition or fills the bucket */
+        check_condition(p);
+        check_room(p);
+    }
     return p;
 }
 

@@ -15,7 +15,6 @@ struct small {
     struct name name;
     char text[NAME_TEXT_MAX + 1];
     size_t text_size;
-    uint64_t seq;
     struct files_result result;
     files_done_cb *done;
     files_stat_cb *stat_done;
@@ -67,7 +66,6 @@ static void small_fail(struct small *s, int status, struct files_result *result)
 static void changed(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
     struct small *s = ctx;
     (void)config;
-    groups_sequence_done(s->files->params.groups, s->seq);
     if (status) {
         small_fail(s, status, &s->result);
     }
@@ -116,9 +114,7 @@ void files_change(struct files *f, const struct files_change_params *params) {
         return;
     }
     struct command c = command_of(s, params);
-    groups_sequence(g, &c);
-    s->seq = c.seq;
-    groups_command(g, groups_of(g, name_position(&s->name)), &c, FILES_TIMEOUT_MS, changed, s);
+    groups_command_once(g, groups_of(g, name_position(&s->name)), &c, &params->key, FILES_TIMEOUT_MS, changed, s);
 }
 
 /* ---- stat -------------------------------------------------------------------------------------------------------- */

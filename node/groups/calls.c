@@ -9,9 +9,12 @@
 #include <stdlib.h>
 
 #include "node/base/container.h"
+#include "node/groups/idempotency.h"
 #include "node/groups/internal.h"
 
 #define WAIT_BACKOFF_MAX_MS 160
+#define SHORT_SESSION_KEYS 1024 /* a session may end within so many keys without having swept as much as it left */
+#define SEQ_PER_KEY 8           /* a command sweeps the client table if its seq is a multiple of this */
 
 struct group_call {
     TAILQ_ENTRY(group_call) link;
@@ -21,6 +24,7 @@ struct group_call {
     enum peer_op op;
     struct buf body;
     uint64_t deadline_ms;
+    uint64_t seq; /* from groups_sequence, to be released at the end; 0: none */
     uint32_t backoff_ms;
     uint32_t attempts;
     uint32_t tried;      /* node asked last, */
@@ -47,6 +51,9 @@ static void call_finish(struct group_call *c, int status, const struct raft_conf
     timer_stop(g->params.timers, &c->timer);
     TAILQ_REMOVE(&g->calls, c, link);
     g->call_count--;
+    if (c->seq != 0) {
+        groups_sequence_done(g, c->seq);
+    }
     if (c->command_cb) {
         tell_result(c, status, config, result, size);
     } else {
@@ -259,13 +266,20 @@ void groups_propose(struct groups *g, uint32_t group, const struct buf *command,
     (void)call_begin(g, OP_PROPOSE, group, command, timeout_ms, cb, ctx);
 }
 
-void groups_command(struct groups *g, uint32_t group, const struct command *c, uint64_t timeout_ms,
-                    groups_command_cb *cb, void *ctx) {
+static struct group_call *command_begin(struct groups *g, uint32_t group, const struct command *c, uint64_t timeout_ms,
+                                        groups_command_cb *cb, void *ctx) {
     struct buf b;
     buf_init(&b, PEER_BODY_MAX);
     command_encode(c, &b);
-    call_begin(g, OP_PROPOSE, group, &b, timeout_ms, NULL, ctx)->command_cb = cb;
+    struct group_call *call = call_begin(g, OP_PROPOSE, group, &b, timeout_ms, NULL, ctx);
+    call->command_cb = cb;
     buf_release(&b);
+    return call;
+}
+
+void groups_command(struct groups *g, uint32_t group, const struct command *c, uint64_t timeout_ms,
+                    groups_command_cb *cb, void *ctx) {
+    (void)command_begin(g, group, c, timeout_ms, cb, ctx);
 }
 
 void groups_query(struct groups *g, uint32_t group, const struct query *query, uint64_t timeout_ms, groups_cb *cb,
@@ -346,4 +360,42 @@ void groups_sequence_done(struct groups *g, uint64_t seq) {
     HASH_DEL(g->open_seqs, s);
     TAILQ_REMOVE(&g->open_seq_order, s, link);
     free(s);
+}
+
+static bool adds_bytes(const struct command *c) {
+    struct buf b;
+    buf_init(&b, PEER_BODY_MAX);
+    command_encode(c, &b);
+    bool adds = !b.error && (command_traits(b.bytes, b.size) & COMMAND_ADDS_BYTES) != 0;
+    buf_release(&b);
+    return adds;
+}
+
+/* Every release applies these numbers alike (machine/clients.c), and a retry must get the same ones from any release.
+ *
+ * A session leaves a row in each group that it writes to, and only later commands sweep idle rows. So every command
+ * here looks at one row. The first commands of a session use an even client, which looks at four; but not a transaction
+ * that frees space, because a full disk refuses every transaction of an even client. */
+static void number_by_key(struct command *c, const struct idempotency_key *key) {
+    CHECK(key->floor <= key->key);
+    c->client = key->session | 3;
+    c->seq = key->key * SEQ_PER_KEY;
+    c->ack_below = key->floor * SEQ_PER_KEY;
+    if (key->key <= SHORT_SESSION_KEYS && (c->kind != COMMAND_SPACE_TXN || adds_bytes(c))) {
+        c->client--;
+    }
+}
+
+void groups_command_once(struct groups *g, uint32_t group, struct command *c, const struct idempotency_key *key,
+                         uint64_t timeout_ms, groups_command_cb *cb, void *ctx) {
+    if (key->key == 0) {
+        groups_sequence(g, c);
+        command_begin(g, group, c, timeout_ms, cb, ctx)->seq = c->seq;
+        return;
+    }
+    number_by_key(c, key);
+    struct group_call *call = command_begin(g, group, c, timeout_ms, cb, ctx);
+    if (key->retry && call->status == 0) {
+        say_again(call);
+    }
 }

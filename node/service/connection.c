@@ -1,7 +1,7 @@
 /* The life of a connection, and the plain protocol with one request at a time. */
-#include <sodium.h>
 #include <stdlib.h>
 
+#include "crypto/digest.h"
 #include "crypto/errors.h"
 #include "node/base/container.h"
 #include "node/service/connection_internal.h"
@@ -34,9 +34,10 @@ static void plain_cut_off(struct channel *channel) {
 
 /* The principal is part of the hash, so that no client can read or spoil the results of another. */
 static uint64_t session_number(const struct principal *p, const uint8_t session[MULTIPLEX_SESSION_SIZE]) {
-    uint8_t hash[crypto_generichash_BYTES_MIN];
-    CHECK(crypto_generichash(hash, sizeof(hash), session, MULTIPLEX_SESSION_SIZE, p->id, sizeof(p->id)) == 0);
-    return get_u64(hash) | (uint64_t)1 << 63;
+    const struct digest_part parts[] = {{p->id, sizeof(p->id)}, {session, MULTIPLEX_SESSION_SIZE}};
+    struct digest hash;
+    digest_of_parts(parts, 2, &hash);
+    return get_u64(hash.bytes);
 }
 
 static int plain_receive(struct connection *c, const struct client_message *m) {

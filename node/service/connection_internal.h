@@ -1,4 +1,4 @@
-/* The parts of a connection: connection.c calls streams.c, and both call output.c. */
+/* The parts of a connection: connection.c calls streams.c, which calls credit.c. All use output.c and admission.c. */
 #ifndef SHOAL_SERVICE_CONNECTION_INTERNAL_H
 #define SHOAL_SERVICE_CONNECTION_INTERNAL_H
 
@@ -14,6 +14,9 @@
 #define UNSENT_STOP_READING (2 * UNSENT_PAUSE) /* it is no longer read */
 #define UNSENT_CLOSE (16 * UNSENT_PAUSE)       /* it is closed */
 
+/* How far an upload is on its way to intake turns; see credit.c. */
+enum upload_stage { UPLOAD_SMALL, UPLOAD_QUEUED, UPLOAD_ON_TRIAL, UPLOAD_LARGE };
+
 enum stream_wait { STREAM_RUNS, STREAM_WAITS_FOR_SPACE, STREAM_WAITS_TO_START };
 
 /* One request of a multiplexed connection, or all requests in turn of a plain one. */
@@ -28,9 +31,12 @@ struct request_stream {
     uint64_t credit;    /* bytes of its body that the client may still send */
     uint64_t received;  /* bytes of its body */
     size_t body_max;    /* that of its operation */
-    bool reads_page;    /* it counts in the connection's `page_reads` */
+    uint32_t weight;    /* a measure of its largest response, if it is a read */
+    bool reading;       /* its weight counts in the connection's `reads` */
     bool cancelled;     /* it cannot be abandoned, so it keeps its charges until it ends */
     bool ended;         /* it is freed when the call that is using it returns */
+    enum upload_stage stage;
+    TAILQ_ENTRY(request_stream) queue_link;
     enum stream_wait wait;
     TAILQ_ENTRY(request_stream) wait_link;
     struct buf request; /* STREAM_WAITS_TO_START: its frame */
@@ -57,11 +63,15 @@ struct connection {
     uint64_t selected_in;            /* by the client; it may have ended */
     uint64_t selected_out;           /* by the node */
     uint64_t unreported;             /* this request has received DATA that the intake has not counted; 0: none */
-    uint32_t page_reads;             /* running requests whose response is a page of rows */
+    uint32_t reads;                  /* the total weight of the reads that are running */
     bool all_paused;                 /* its streams were paused, and none has resumed since */
     struct request_streams blocked;  /* STREAM_WAITS_FOR_SPACE */
     struct request_streams deferred; /* STREAM_WAITS_TO_START */
     struct timer timer;              /* resumes and starts those */
+    size_t unused_credit;            /* of its uploads, beyond their initial credit */
+    uint32_t trials;                 /* uploads that are UPLOAD_ON_TRIAL */
+    struct request_streams queued;   /* UPLOAD_QUEUED */
+    struct timer trial_timer;        /* runs while there are such */
 };
 
 /* output.c */
@@ -78,6 +88,17 @@ void streams_release(struct connection *c, bool discard);
 int streams_receive(struct connection *c, const struct client_message *m); /* ERR_PROTOCOL, ERR_NOMEM */
 void streams_read_done(struct connection *c);
 void streams_drained(struct connection *c);
+
+/* credit.c */
+void credit_init(struct connection *c);
+void credit_use(struct request_stream *s, size_t size);
+/* The DATA of one read has been delivered. */
+void credit_read_done(struct request_stream *s);
+/* Sends CREDIT if the stream is entitled to enough more. */
+void credit_grant(struct request_stream *s);
+/* The body is complete. */
+void credit_end(struct request_stream *s);
+void credit_release(struct request_stream *s);
 
 /* admission.c */
 /* The `admit` event of a stream's channel: charges the request to the connection. */

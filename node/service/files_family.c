@@ -48,6 +48,7 @@ static void put_begin(struct service_request *r, const struct client_message *m)
                                  .attributes = m->u.put.attributes,
                                  .fence = m->u.put.fence,
                                  .hides_deduplication = hides_deduplication(r),
+                                 .key = r->channel->key,
                                  .more = put_more,
                                  .done = put_stored,
                                  .ctx = r};
@@ -149,6 +150,7 @@ static void rm_begin(struct service_request *r, const struct client_message *m) 
                                                      .condition = (enum name_condition)m->u.put.condition,
                                                      .match = version_of(m->u.put.match),
                                                      .fence = m->u.put.fence,
+                                                     .key = r->channel->key,
                                                      .done = changed,
                                                      .ctx = r});
 }
@@ -169,6 +171,7 @@ static void restore_begin(struct service_request *r, const struct client_message
                                                      .name_size = m->u.get.name.size,
                                                      .condition = m->u.get.if_gone ? CONDITION_ABSENT : CONDITION_ANY,
                                                      .match = version_of(m->u.get.version),
+                                                     .key = r->channel->key,
                                                      .done = changed,
                                                      .ctx = r});
 }
@@ -181,6 +184,7 @@ static void copy_begin(struct service_request *r, const struct client_message *m
                                                              .condition = (enum name_condition)m->u.copy.condition,
                                                              .fence = m->u.copy.fence,
                                                              .hides_deduplication = hides_deduplication(r),
+                                                             .key = r->channel->key,
                                                              .done = changed,
                                                              .ctx = r});
     files_compose_names(c, m->u.copy.from.bytes, m->u.copy.from.size);
@@ -196,6 +200,7 @@ static void compose_begin(struct service_request *r, const struct client_message
                                                              .match = version_of(m->u.put.match),
                                                              .attributes = m->u.put.attributes,
                                                              .hides_deduplication = hides_deduplication(r),
+                                                             .key = r->channel->key,
                                                              .done = changed,
                                                              .ctx = r});
 }

@@ -72,6 +72,10 @@ void intake_heard(struct intake *i, struct intake_source *s, size_t held) {
     }
 }
 
+void intake_touch(const struct intake *i, struct intake_source *s) {
+    s->look = i->looks;
+}
+
 void intake_rest(struct intake *i, struct intake_source *s, bool rests) {
     if (s->state != INTAKE_NONE && rests != (s->state == INTAKE_RESTING)) {
         move(i, s, rests ? INTAKE_RESTING : INTAKE_WAITING);

@@ -60,6 +60,8 @@ void intake_enter(struct intake *i, struct intake_source *s);
 void intake_leave(struct intake *i, struct intake_source *s); /* fine when it is NONE */
 /* It has sent something, and this much of it is here. */
 void intake_heard(struct intake *i, struct intake_source *s, size_t held);
+/* It has sent something that is counted elsewhere, so it is not silent. */
+void intake_touch(const struct intake *i, struct intake_source *s);
 void intake_rest(struct intake *i, struct intake_source *s, bool rests);
 /* How many bytes of it may be read in one go; 0: none. */
 size_t intake_most(const struct intake_source *s);

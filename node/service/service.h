@@ -62,6 +62,7 @@ struct channel { /* embedded in its carrier */
     const struct channel_events *events;
     struct principal *principal;
     const char *caller;              /* its name in audit events */
+    struct idempotency_key key;      /* of its request */
     struct service_request *request; /* NULL: it may begin one */
     bool streams;                    /* more of the request's body is to come */
     bool skips_stream;               /* its last request was unknown, and may have a body */

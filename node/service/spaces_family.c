@@ -134,7 +134,7 @@ static void transacted(void *ctx, int status, const struct space_answer *a, stru
 
 static void transact_begin(struct service_request *r, const struct client_message *m) {
     if (makes_sense(r, m)) {
-        r->work = spaces_transact(r->node->spaces, m->u.space.name, m->u.space.once, transacted, r);
+        r->work = spaces_transact(r->node->spaces, m->u.space.name, m->u.space.once, &r->channel->key, transacted, r);
     }
 }
 

@@ -1,24 +1,20 @@
-/* The requests of a multiplexed connection (node/wire/multiplex.h): selection, cancellation and credit.
+/* The requests of a multiplexed connection (node/wire/multiplex.h): selection, cancellation and responses.
  *
  *   OPEN ─▶ opening ─request─▶ RUNS ─last response, CANCEL─▶ freed
  *              │               ▲  ▲
  *              └▶ WAITS_TO_START  └─▶ WAITS_FOR_SPACE
  *
  * A get or a watch without credit is paused until CREDIT arrives. One that has credit on a full connection waits for
- * space. A response with a page of rows cannot be paused, so only a few such requests run at a time. */
+ * space. Other responses cannot be paused, so only a limited number of reads run at a time. */
 #include <stdlib.h>
 
 #include "crypto/errors.h"
 #include "node/base/container.h"
 #include "node/service/connection_internal.h"
 
-#define MIB ((size_t)1024 * 1024)
-#define CREDIT_AHEAD (2 * MIB)      /* beyond its intake turn, so that an upload does not wait for a round trip */
-#define CREDIT_AHEAD_ALL (8 * MIB)  /* unused credit on the node, above which nobody gets credit ahead, */
-#define CREDIT_TURNS_ALL (24 * MIB) /* and above which a turn is granted in steps of the initial credit */
-#define CREDIT_STEP (MIB / 2)       /* a grant of this size is always worth a message */
-#define PAGE_READS_MAX 32           /* running on one connection */
-#define RESUME_BATCH 64             /* streams that resume in one turn of the loop */
+#define READS_MAX 256   /* the total weight of the reads that run on one connection */
+#define PAGE_WEIGHT 8   /* of a page of rows, against one value or one small file */
+#define RESUME_BATCH 64 /* streams that resume in one turn of the loop */
 
 static struct request_stream *stream_of(struct channel *channel) {
     return CONTAINER(channel, struct request_stream, channel);
@@ -46,7 +42,7 @@ static void stream_wait(struct request_stream *s, enum stream_wait wait) {
 }
 
 static bool can_start(const struct connection *c) {
-    return !TAILQ_EMPTY(&c->deferred) && c->page_reads < PAGE_READS_MAX;
+    return !TAILQ_EMPTY(&c->deferred) && c->reads < READS_MAX;
 }
 
 static void schedule(struct connection *c, uint64_t delay_ms) {
@@ -56,56 +52,12 @@ static void schedule(struct connection *c, uint64_t delay_ms) {
     }
 }
 
-/* ---- credit for request bodies ---------------------------------------------------------------------------------- */
-
-/* Credit cannot be taken back, so the node counts all that exceeds the initial credit until the client uses it. */
-static void set_credit(struct request_stream *s, uint64_t credit) {
-    size_t *all = &s->connection->clients->unused_credit;
-    *all -= s->credit > MULTIPLEX_INITIAL_CREDIT ? s->credit - MULTIPLEX_INITIAL_CREDIT : 0;
-    *all += credit > MULTIPLEX_INITIAL_CREDIT ? credit - MULTIPLEX_INITIAL_CREDIT : 0;
-    s->credit = credit;
-}
-
-/* A transaction gets credit for its largest size without an intake turn, if its connection can afford that. */
-static bool reserve_body(struct request_stream *s) {
-    struct account *a = &s->connection->account;
-    size_t *charge = &s->charges[RESOURCE_BODY_BYTES];
-    if (*charge < s->body_max && account_check(a, RESOURCE_BODY_BYTES, s->body_max - *charge) == ACCOUNT_FITS) {
-        account_charge(a, RESOURCE_BODY_BYTES, charge, s->body_max);
-    }
-    return *charge >= s->body_max;
-}
-
-static uint64_t credit_wanted(struct request_stream *s) {
-    const struct clients *all = s->connection->clients;
-    const struct intake_source *source = &s->channel.source;
-    if (s->received < s->body_max && reserve_body(s)) {
-        return s->body_max - s->received;
-    }
-    if (source->state != INTAKE_SENDING) {
-        return 0;
-    }
-    if (all->unused_credit > CREDIT_TURNS_ALL) {
-        return MULTIPLEX_INITIAL_CREDIT;
-    }
-    bool ahead = all->unused_credit < CREDIT_AHEAD_ALL && TAILQ_EMPTY(&all->intake.waiting);
-    uint64_t wanted = source->promised + (ahead ? CREDIT_AHEAD : 0);
-    return wanted > MULTIPLEX_INITIAL_CREDIT ? wanted : MULTIPLEX_INITIAL_CREDIT;
-}
-
-static void grant_credit(struct request_stream *s) {
-    if (s->channel.source.state == INTAKE_NONE || s->received < MULTIPLEX_INITIAL_CREDIT / 2) {
-        return;
-    }
-    uint64_t wanted = credit_wanted(s), more = wanted > s->credit ? wanted - s->credit : 0;
-    if (more > 0 && (more >= CREDIT_STEP || more >= s->credit)) {
-        set_credit(s, wanted);
-        const struct client_message m = {.kind = CLIENT_CREDIT, .u.control = {.id = s->id, .bytes = more}};
-        (void)output_send(s->connection, 0, &m, NULL, 0);
-    }
-}
-
 /* ---- the end of a stream ---------------------------------------------------------------------------------------- */
+
+static void read_done(struct request_stream *s) {
+    s->connection->reads -= s->reading ? s->weight : 0;
+    s->reading = false;
+}
 
 static void stream_end(struct request_stream *s) {
     struct connection *c = s->connection;
@@ -113,10 +65,10 @@ static void stream_end(struct request_stream *s) {
     s->ended = true;
     HASH_DEL(c->streams, s);
     stream_wait(s, STREAM_RUNS);
-    set_credit(s, 0);
+    credit_release(s);
     stream_release_charges(s);
     buf_release(&s->request);
-    c->page_reads -= s->reads_page;
+    read_done(s);
     if (c->in_use != s) {
         free(s);
     }
@@ -177,6 +129,9 @@ static void stream_respond(struct channel *channel, const struct client_message 
     }
     if (!channel->request) {
         stream_end(s);
+    } else if (s->reading) {
+        read_done(s);
+        schedule(c, 0);
     }
     if (!c->all_paused && output_is_full(c)) {
         pause_all(c);
@@ -185,7 +140,7 @@ static void stream_respond(struct channel *channel, const struct client_message 
 
 static void stream_read(struct channel *channel, size_t most) {
     if (most > 0) {
-        grant_credit(stream_of(channel));
+        credit_grant(stream_of(channel));
     }
 }
 
@@ -202,9 +157,9 @@ static void stream_resume(struct request_stream *s) {
     }
 }
 
-static int stream_start(struct request_stream *s, const struct client_message *m, bool reads_page) {
-    s->reads_page = reads_page;
-    s->connection->page_reads += reads_page;
+static int stream_start(struct request_stream *s, const struct client_message *m) {
+    s->reading = s->weight > 0;
+    s->connection->reads += s->weight;
     s->connection->all_paused = false;
     return stream_deliver(s, m);
 }
@@ -215,7 +170,7 @@ static void start_deferred(struct request_stream *s) {
     buf_init(&s->request, 0);
     stream_wait(s, STREAM_RUNS);
     CHECK(client_decode(frame.bytes + FRAME_PREFIX_SIZE, frame.size - FRAME_PREFIX_SIZE, &m, NULL) == 0);
-    CHECK(stream_start(s, &m, true) == 0);
+    CHECK(stream_start(s, &m) == 0);
     buf_release(&frame);
 }
 
@@ -235,9 +190,16 @@ static void streams_fire(struct timer *t) {
     streams_drained(CONTAINER(t, struct connection, timer));
 }
 
-static bool responds_with_page(const struct operation *op) {
-    enum client_kind response = client_answer(op->asked);
-    return !op->input && !op->drained && (client_schema(response)->rows || response == CLIENT_TEXT);
+/* A get counts until its first response, because an inline file is sent whether the get is paused or not. */
+static uint32_t read_weight(const struct operation *op, const struct client_message *m) {
+    if (!op || op->input || m->kind == CLIENT_WATCH) {
+        return 0;
+    }
+    if (m->kind == CLIENT_GET || (m->kind == CLIENT_KEYS && m->u.space.keys.span == SPACE_ONE)) {
+        return 1;
+    }
+    enum client_kind response = client_answer(m->kind);
+    return client_schema(response)->rows || response == CLIENT_TEXT ? PAGE_WEIGHT : 0;
 }
 
 /* Returns false if the request is not admitted, and so will be refused as soon as it starts. */
@@ -276,13 +238,17 @@ static int stream_open(struct connection *c, const struct client_message *m) {
     buf_init(&s->request, FRAME_PREFIX_SIZE + FRAME_MAX);
     channel_init(&s->channel, c->params.service, &events, c->params.principal, c->params.caller);
     s->channel.crowded = c->params.crowded;
+    if (open.key != 0 && client_request_is_keyed(m)) {
+        s->channel.key =
+            (struct idempotency_key){c->session, open.key, open.floor < open.key ? open.floor : open.key, open.retry};
+    }
     HASH_ADD(hh, c->streams, id, sizeof(s->id), s);
-    bool reads_page = op && responds_with_page(op);
-    bool must_wait = c->page_reads >= PAGE_READS_MAX || !TAILQ_EMPTY(&c->deferred) || output_is_full(c);
-    if (reads_page && must_wait && stream_defer(s, m)) {
+    s->weight = read_weight(op, m);
+    bool must_wait = c->reads >= READS_MAX || !TAILQ_EMPTY(&c->deferred) || output_is_full(c);
+    if (s->weight > 0 && must_wait && stream_defer(s, m)) {
         return 0;
     }
-    return stream_start(s, m, reads_page);
+    return stream_start(s, m);
 }
 
 /* ---- frames of the client --------------------------------------------------------------------------------------- */
@@ -291,8 +257,7 @@ void streams_read_done(struct connection *c) {
     struct request_stream *s = c->unreported ? stream_find(c, c->unreported) : NULL;
     c->unreported = 0;
     if (s) {
-        channel_read_done(&s->channel, 0);
-        grant_credit(s);
+        credit_read_done(s);
     }
 }
 
@@ -305,13 +270,10 @@ static int receive_body(struct connection *c, const struct client_message *m) {
     if (!s->channel.streams || size > s->credit) {
         return ERR_PROTOCOL;
     }
-    s->received += size;
-    set_credit(s, m->kind == CLIENT_DATA ? s->credit - size : 0);
+    credit_use(s, size);
     c->unreported = m->kind == CLIENT_DATA ? s->id : 0;
-    if (m->kind == CLIENT_END) { /* the intake counts the chunks of a put, but not a transaction that is running */
-        size_t most = s->body_max > 0 ? s->body_max : MULTIPLEX_INITIAL_CREDIT;
-        account_charge(&c->account, RESOURCE_BODY_BYTES, &s->charges[RESOURCE_BODY_BYTES],
-                       s->received < most ? s->received : most);
+    if (m->kind == CLIENT_END) {
+        credit_end(s);
     }
     return stream_deliver(s, m);
 }
@@ -342,7 +304,7 @@ int streams_receive(struct connection *c, const struct client_message *m) {
     }
     switch (m->kind) {
     case CLIENT_OPEN:
-        if (m->u.open.id <= c->opened) {
+        if (m->u.open.id <= c->opened || m->u.open.key > MULTIPLEX_KEY_MAX) {
             return ERR_PROTOCOL;
         }
         streams_read_done(c);
@@ -370,6 +332,7 @@ void streams_init(struct connection *c) {
     TAILQ_INIT(&c->blocked);
     TAILQ_INIT(&c->deferred);
     c->timer.fire = streams_fire;
+    credit_init(c);
 }
 
 void streams_release(struct connection *c, bool discard) {

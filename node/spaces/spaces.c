@@ -65,8 +65,9 @@ struct space_call {
     char name[SPACE_NAME_MAX]; /* of a transaction, */
     size_t name_size;
     struct buf steps; /* while they come, */
-    uint64_t once;    /* 0: the node's own numbers tell a repeat, */
-    uint64_t seq;     /* when it is under way */
+    uint64_t once;
+    struct idempotency_key key;
+    bool proposed;
     spaces_cb *cb;
     uint64_t age_ms; /* of a stale read */
     spaces_set_cb *set;
@@ -111,16 +112,15 @@ static void answer(struct space_call *c, int status, struct space_bytes encoded)
 static void transacted(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
     struct space_call *c = ctx;
     (void)config;
-    if (c->once == 0) {
-        groups_sequence_done(c->spaces->params.groups, c->seq);
-    }
     answer(c, status, result->answer);
 }
 
-struct space_call *spaces_transact(struct spaces *s, struct space_text space, uint64_t once, spaces_cb *cb, void *ctx) {
+struct space_call *spaces_transact(struct spaces *s, struct space_text space, uint64_t once,
+                                   const struct idempotency_key *key, spaces_cb *cb, void *ctx) {
     struct space_call *c = call_new(s, ctx);
     c->cb = cb;
     c->once = once;
+    c->key = *key;
     c->name_size = space.size;
     memcpy(c->name, space.bytes, space.size);
     return c;
@@ -162,18 +162,18 @@ int spaces_end_steps(struct space_call *call) {
     uint32_t group = spaces_group(s, c.u.space.name, &id);
     if (call->once) {
         number_once(call->once, &id, &c);
+        groups_command(s->params.groups, group, &c, SPACES_TIMEOUT_MS, transacted, call);
     } else {
-        groups_sequence(s->params.groups, &c);
+        groups_command_once(s->params.groups, group, &c, &call->key, SPACES_TIMEOUT_MS, transacted, call);
     }
-    call->seq = c.seq;
-    groups_command(s->params.groups, group, &c, SPACES_TIMEOUT_MS, transacted, call);
+    call->proposed = true;
     buf_release(&call->steps);
     return 0;
 }
 
 void spaces_forget(struct space_call *c) {
     c->cb = NULL;
-    if (c->seq == 0) {
+    if (!c->proposed) {
         call_free(c);
     }
 }

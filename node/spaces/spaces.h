@@ -5,6 +5,7 @@
 #ifndef SHOAL_SPACES_H
 #define SHOAL_SPACES_H
 
+#include "node/groups/idempotency.h"
 #include "node/txns/txns.h"
 
 struct spaces;
@@ -35,11 +36,12 @@ int spaces_renewed(struct spaces *s, uint32_t group, struct space_bytes leases);
  * may have been done, or may yet be. */
 typedef void spaces_cb(void *ctx, int status, const struct space_answer *answer, struct rows_reader *rows);
 
-/* A transaction: its encoded steps come in any number of parts. once: see client.h. ERR_INVALID: they are none, and
- * nothing was begun. After that, after its callback, or after spaces_forget, the handle is gone; what was begun goes
- * on. */
+/* A transaction: its encoded steps come in any number of parts. once: see client.h; it overrides `key`. ERR_INVALID:
+ * they are none, and nothing was begun. After that, after its callback, or after spaces_forget, the handle is gone;
+ * what was begun goes on. */
 struct space_call;
-struct space_call *spaces_transact(struct spaces *s, struct space_text space, uint64_t once, spaces_cb *cb, void *ctx);
+struct space_call *spaces_transact(struct spaces *s, struct space_text space, uint64_t once,
+                                   const struct idempotency_key *key, spaces_cb *cb, void *ctx);
 void spaces_add_steps(struct space_call *c, const uint8_t *bytes, size_t size);
 int spaces_end_steps(struct space_call *c);
 size_t spaces_steps_held(const struct space_call *c);
@@ -84,7 +86,7 @@ struct spaces_watch_params {
     void *ctx;
 };
 struct space_watch *spaces_watch(struct spaces *s, const struct spaces_watch_params *params);
-void spaces_watch_hold(struct space_watch *w, bool held); /* no more is asked for meanwhile */
+void spaces_watch_hold(struct space_watch *w, bool held); /* a held watch reads and reports nothing */
 void spaces_watch_end(struct space_watch *w);
 uint32_t spaces_watchers(const struct spaces *s, const struct digest *space); /* at this node; NULL: of all spaces */
 

@@ -180,7 +180,10 @@ static void answered(void *ctx, int status, const struct raft_config *config, co
     struct rows_reader rows;
     (void)config;
     int rc = status ? status : space_answer_decode((struct space_bytes){result, size}, &a, &rows);
-    if (rc != 0) {
+    if (w->held) { /* since it asked: the client has no space for the page, which is read again later */
+        w->elsewhere = w->by_leader;
+        w->again = true;
+    } else if (rc != 0) {
         tell(w, (struct space_answer){.status = ERR_UNAVAILABLE}, NULL);
         look_again(w->of, WATCH_RETRY_MS); /* which finds that it is not current */
     } else if (w->state == WATCH_LISTING) {

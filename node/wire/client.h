@@ -88,7 +88,7 @@
     X(CANCEL, NOTHING, "the client abandons a request")                                                               \
     X(CREDIT, NOTHING, "the receiver may send this many more bytes of a request")                                     \
     X(PING, NOTHING, "the client checks that the node is alive")                                                      \
-    X(PONG, NOTHING, "the response to PING; a node that has stopped reading also sends it by itself")                 \
+    X(PONG, NOTHING, "the response to PING")                                                                          \
     X(STATUS_DETAILS, STATUS_DETAILS_REPLY, "facts that explain the last STATUS_REPLY")                               \
     X(STATUS_DETAILS_REPLY, NOTHING, "the kinds are in facts.h; a client ignores unknown kinds")                      \
     X(VOUCH, RESULT, "confirms that the original of this copied data directory will never run again")                 \
@@ -440,5 +440,6 @@ const char *client_kind_name(enum client_kind kind);
 enum client_kind client_answer(enum client_kind question); /* NOTHING: it is none */
 /* Whether a node applies this request at most once for each key (multiplex.h). */
 bool client_kind_is_keyed(enum client_kind kind);
+bool client_request_is_keyed(const struct client_message *m); /* also a COPY that is not a move */
 
 #endif

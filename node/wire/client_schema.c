@@ -405,7 +405,12 @@ enum client_kind client_answer(enum client_kind question) {
 }
 
 bool client_kind_is_keyed(enum client_kind kind) {
-    return kind == CLIENT_PUT || kind == CLIENT_RM || kind == CLIENT_RESTORE || kind == CLIENT_TRANSACT;
+    return kind == CLIENT_PUT || kind == CLIENT_RM || kind == CLIENT_RESTORE || kind == CLIENT_TRANSACT ||
+           kind == CLIENT_COMPOSE;
+}
+
+bool client_request_is_keyed(const struct client_message *m) {
+    return client_kind_is_keyed(m->kind) || (m->kind == CLIENT_COPY && !m->u.copy.moves);
 }
 
 static size_t begin(const struct client_message *m, struct buf *out) {

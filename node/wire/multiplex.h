@@ -19,7 +19,8 @@
  *   response frame. It may finish the chunk or message that uses up the credit, and may always send the last response.
  *
  * A request with a `key` is applied at most once in its session, through whichever nodes it is sent (I5).
- * client_kind_is_keyed() lists the requests for which nodes guarantee that. */
+ * client_request_is_keyed() lists the requests for which nodes guarantee that. A retry returns the first result for a
+ * day. A retried PUT that fails early for a reason of its own may return that result, a success, before END. */
 #ifndef SHOAL_MULTIPLEX_H
 #define SHOAL_MULTIPLEX_H
 
@@ -28,6 +29,7 @@
 
 #define MULTIPLEX_SESSION_SIZE 16
 #define MULTIPLEX_INITIAL_CREDIT ((uint64_t)40 * 1024) /* an inline file needs no round trip for credit */
+#define MULTIPLEX_KEY_MAX (UINT64_MAX >> 4)
 
 struct multiplex_open {
     uint64_t id;

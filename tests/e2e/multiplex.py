@@ -1,7 +1,9 @@
 """Speaks the multiplexed socket protocol frame by frame, also as no library would: multiplex.py NODE_DIR CHECK..."""
 
 import collections
+import concurrent.futures
 import os
+import resource
 import socket
 import sys
 
@@ -19,7 +21,7 @@ class Connection:
     def __init__(self):
         self.socket = socket.socket(socket.AF_UNIX)
         self.socket.connect(sys.argv[1] + "/shoal.sock")
-        self.socket.settimeout(120)
+        self.socket.settimeout(60)
         self.input = self.socket.makefile("rb")
         self.opened = self.selected = self.pongs = 0
         self.responses = collections.defaultdict(collections.deque)
@@ -158,6 +160,102 @@ def check_violations():
         c = Connection()
         c.send(*frames)
         assert c.is_closed()
+
+
+def node_memory_mb():
+    with open(sys.argv[1] + ".pid") as pid, open(f"/proc/{pid.read().strip()}/status") as status:
+        return next(int(line.split()[1]) for line in status if line.startswith("RssAnon:")) * 1024 / 1e6
+
+
+def assert_memory():
+    print(f"private memory: {node_memory_mb():.0f} MB")
+    assert os.environ.get("SANITIZE") or node_memory_mb() < 100
+
+
+def await_value(c, request, value):
+    rows = []
+    while not any(row[2] == value for row in rows):
+        message = c.next(request)
+        assert message[0] == CHANGES, message
+        rows = message[-1]
+
+
+def watch_many(c, spaces, count):
+    requests = []
+    for i in range(count):
+        requests.append(c.open(watch(spaces[i % len(spaces)], "key"), window=UNKNOWN))
+        if i % 500 == 0:
+            c.ping()
+    return requests
+
+
+def check_watches():
+    c = Connection()
+    spaces = [f"watched-{i}" for i in range(10)]
+    requests = watch_many(c, spaces, 10_000)
+    for value in (b"first", b"second"):
+        for space in spaces:
+            c.set_keys(space, {"key": value})
+        for request in requests:
+            await_value(c, request, value)
+    assert_memory()
+
+
+def check_unread_responses():
+    """Without limits, the responses to each of the three connections would take more than 100 MB."""
+    worker, gets, pages, watches = (Connection() for _ in range(4))
+    body = os.urandom(2 * MIB)
+    worker.store("unread/file", body)
+    worker.set_keys("unread", {key: bytes(30_000) for key in "abcd"})
+    watched = watch_many(watches, ["unread"], 4000)
+    for _ in range(200):
+        gets.open(get("unread/file"))
+    listed = [pages.open([KEYS, "unread", 1, "", "", "", 0, 4, False]) for _ in range(1000)]
+    value = os.urandom(30_000)
+    worker.set_keys("unread", {"key": value})
+    for _ in range(10):
+        assert worker.download(worker.open(get("unread/file"))) == body
+    assert worker.next(worker.open([STATUS]))[0] == STATUS_REPLY
+    assert_memory()
+    assert all(pages.next(request)[:2] == [SPACE_REPLY, 0] for request in listed)
+    for request in watched:
+        await_value(watches, request, value)
+
+
+def check_upload_flood():
+    floods = [Connection() for _ in range(4)]
+    for c in floods:
+        for _ in range(1000):
+            c.open(put("flood/never"), [DATA, bytes(INITIAL_CREDIT)])
+        c.ping()
+        assert c.next(c.opened)[:2] == [RESULT, BUSY]
+    assert_memory()
+    worker = Connection()
+    assert worker.next(worker.open([STATUS]))[0] == STATUS_REPLY
+    worker.set_keys("flood", {key: bytes(30_000) for key in "abcd"})
+    worker.store("flood/file", os.urandom(3 * MIB))
+
+
+def check_crowd():
+    resource.setrlimit(resource.RLIMIT_NOFILE, (2048, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
+    idle = [Connection() for _ in range(1000)]
+    samples = []
+
+    def work(number):
+        c = Connection()
+        for size in (1000, 30_000, 1_200_000, 100_000):
+            body = os.urandom(size)
+            c.store(f"crowd/{number}", body)
+            assert c.download(c.open(get(f"crowd/{number}"))) == body
+            c.set_keys("crowd", {str(number): body[:100]})
+            samples.append(node_memory_mb())
+
+    with concurrent.futures.ThreadPoolExecutor(200) as pool:
+        list(pool.map(work, range(200)))
+    print(f"highest private memory: {max(samples):.0f} MB")
+    assert os.environ.get("SANITIZE") or max(samples) < 100
+    for c in idle:
+        c.ping()
 
 
 for check in sys.argv[2:]:
