@@ -4,7 +4,7 @@
 
 #include "crypto/errors.h"
 #include "node/base/container.h"
-#include "node/service/connection_internal.h"
+#include "node/service/streams_internal.h"
 
 #define OPERATOR_REQUESTS 4 /* a connection may have this many administrative requests beyond the node's limit */
 

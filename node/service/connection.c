@@ -4,7 +4,7 @@
 #include "crypto/digest.h"
 #include "crypto/errors.h"
 #include "node/base/container.h"
-#include "node/service/connection_internal.h"
+#include "node/service/streams_internal.h"
 
 /* ---- the plain protocol ----------------------------------------------------------------------------------------- */
 

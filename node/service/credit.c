@@ -6,7 +6,7 @@
  * (intake.h), and each turn is a grant of credit. The node cannot tell a client that waits for credit from one that has
  * stopped. So only a few uploads of a connection are on trial at a time, and a stopped client wastes few turns. */
 #include "node/base/container.h"
-#include "node/service/connection_internal.h"
+#include "node/service/streams_internal.h"
 
 #define TRIALS_MAX 4
 #define TRIAL_EVERY_MS 500 /* one more, because the client may be waiting for just that upload */

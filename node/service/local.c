@@ -8,7 +8,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/container.h"
-#include "node/service/connection.h"
+#include "node/service/connection_internal.h"
 
 #define KEPT_SHARE 8 /* of the places, one in so many is kept for whoever looks after the node, */
 #define KEPT_MAX 64  /* and no more than these */

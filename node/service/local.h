@@ -1,4 +1,4 @@
-/* The Unix socket: a transport for client connections (connection.h), and their slots. */
+/* The Unix socket: a transport for client connections (connection_internal.h), and their slots. */
 #ifndef SHOAL_SERVICE_LOCAL_H
 #define SHOAL_SERVICE_LOCAL_H
 

@@ -1,5 +1,5 @@
 /* The sending side of a connection, and the limits on responses that the client has not read. */
-#include "node/service/connection_internal.h"
+#include "node/service/streams_internal.h"
 
 #define SELECT_SIZE_MAX 16
 #define UNSENT_CLOSE_ALL (2 * UNSENT_CLOSE) /* on the node: any connection that is no longer read is closed */

@@ -7,7 +7,7 @@
 #include "crypto/errors.h"
 #include "node/base/container.h"
 #include "node/service/authorizer_internal.h"
-#include "node/service/connection.h"
+#include "node/service/connection_internal.h"
 #include "node/swarm/client_records.h"
 
 #define REMOTE_MAGIC 0x52454d4fu

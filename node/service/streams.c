@@ -10,7 +10,7 @@
 
 #include "crypto/errors.h"
 #include "node/base/container.h"
-#include "node/service/connection_internal.h"
+#include "node/service/streams_internal.h"
 
 #define READS_MAX 256   /* the total weight of the reads that run on one connection */
 #define PAGE_WEIGHT 8   /* of a page of rows, against one value or one small file */

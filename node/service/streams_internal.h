@@ -1,0 +1,108 @@
+/* The parts of a connection: connection.c calls streams.c, which calls credit.c. All use output.c and admission.c. */
+#ifndef SHOAL_SERVICE_STREAMS_INTERNAL_H
+#define SHOAL_SERVICE_STREAMS_INTERNAL_H
+
+#include "crypto/check.h"
+#define uthash_fatal(message) check_failed(message, __FILE__, __LINE__) /* out of memory */
+#include <uthash.h>
+
+#include "node/service/connection_internal.h"
+#include "node/service/operation_internal.h"
+#include "node/wire/client_reader.h"
+
+#define UNSENT_PAUSE ((size_t)4 * 1024 * 1024) /* on one connection: its gets and watches pause */
+#define UNSENT_STOP_READING (2 * UNSENT_PAUSE) /* it is no longer read */
+#define UNSENT_CLOSE (16 * UNSENT_PAUSE)       /* it is closed */
+
+/* How far an upload is on its way to intake turns; see credit.c. */
+enum upload_stage { UPLOAD_SMALL, UPLOAD_QUEUED, UPLOAD_ON_TRIAL, UPLOAD_LARGE };
+
+enum stream_wait { STREAM_RUNS, STREAM_WAITS_FOR_SPACE, STREAM_WAITS_TO_START };
+
+/* One request of a multiplexed connection, or all requests in turn of a plain one. */
+struct request_stream {
+    struct channel channel;
+    struct connection *connection;
+    uint64_t id; /* 0: the connection is plain */
+    UT_hash_handle hh;
+    size_t charges[RESOURCES];
+    uint64_t window;    /* bytes of responses that the client has allowed in total, */
+    uint64_t responded; /* and bytes that were sent */
+    uint64_t credit;    /* bytes of its body that the client may still send */
+    uint64_t received;  /* bytes of its body */
+    size_t body_max;    /* that of its operation */
+    uint32_t weight;    /* a measure of its largest response, if it is a read */
+    bool reading;       /* its weight counts in the connection's `reads` */
+    bool cancelled;     /* it cannot be abandoned, so it keeps its charges until it ends */
+    bool ended;         /* it is freed when the call that is using it returns */
+    enum upload_stage stage;
+    TAILQ_ENTRY(request_stream) queue_link;
+    enum stream_wait wait;
+    TAILQ_ENTRY(request_stream) wait_link;
+    struct buf request; /* STREAM_WAITS_TO_START: its frame */
+};
+TAILQ_HEAD(request_streams, request_stream);
+
+struct connection {
+    struct connection_params params;
+    LIST_ENTRY(connection) link; /* in its principal */
+    struct clients *clients;
+    struct client_reader reader;
+    struct account account;
+    size_t unsent; /* as last counted */
+    size_t most;   /* as last passed to transport->read */
+    bool closing;
+    bool multiplexed;
+    struct request_stream plain;
+
+    uint64_t session;                /* the client number of its idempotency keys */
+    struct request_stream *streams;  /* by id */
+    struct request_stream *in_use;   /* it must not be freed now */
+    struct multiplex_open opening;   /* id != 0: the next frame is the request */
+    uint64_t opened;                 /* the highest id */
+    uint64_t selected_in;            /* by the client; it may have ended */
+    uint64_t selected_out;           /* by the node */
+    uint64_t unreported;             /* this request has received DATA that the intake has not counted; 0: none */
+    uint32_t reads;                  /* the total weight of the reads that are running */
+    bool all_paused;                 /* its streams were paused, and none has resumed since */
+    struct request_streams blocked;  /* STREAM_WAITS_FOR_SPACE */
+    struct request_streams deferred; /* STREAM_WAITS_TO_START */
+    struct timer timer;              /* resumes and starts those */
+    size_t unused_credit;            /* of its uploads, beyond their initial credit */
+    uint32_t trials;                 /* uploads that are UPLOAD_ON_TRIAL */
+    struct request_streams queued;   /* UPLOAD_QUEUED */
+    struct timer trial_timer;        /* runs while there are such */
+};
+
+/* output.c */
+/* Sends a message of request `id`, or of none if that is 0. Returns the size of its frame. */
+size_t output_send(struct connection *c, uint64_t id, const struct client_message *m, const void *rows, uint32_t count);
+bool output_is_full(const struct connection *c);
+void output_count(struct connection *c, size_t unsent);
+void output_read(struct connection *c, size_t most);
+
+/* streams.c */
+void streams_init(struct connection *c);
+/* discard: as for connection_discard. */
+void streams_release(struct connection *c, bool discard);
+int streams_receive(struct connection *c, const struct client_message *m); /* ERR_PROTOCOL, ERR_NOMEM */
+void streams_read_done(struct connection *c);
+void streams_drained(struct connection *c);
+
+/* credit.c */
+void credit_init(struct connection *c);
+void credit_use(struct request_stream *s, size_t size);
+/* The DATA of one read has been delivered. */
+void credit_read_done(struct request_stream *s);
+/* Sends CREDIT if the stream is entitled to enough more. */
+void credit_grant(struct request_stream *s);
+/* The body is complete. */
+void credit_end(struct request_stream *s);
+void credit_release(struct request_stream *s);
+
+/* admission.c */
+/* The `admit` event of a stream's channel: charges the request to the connection. */
+int stream_admit(struct channel *channel, const struct client_message *m, char *why, size_t why_size);
+void stream_release_charges(struct request_stream *s);
+
+#endif
