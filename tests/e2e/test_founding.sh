@@ -134,7 +134,7 @@ ok "with its disk mounted the node is back"
 stop_node 2
 for part in log meta; do
     mv "$work/2/$part" "$work/away.$part"
-    unchanged "$work/2" 1 "$part/ is missing in $work/2: .*restore it.*ticket" "without $part/" node "$work/2"
+    unchanged "$work/2" 1 "$part/ is missing in $work/2: .*restore it.*--rebuild" "without $part/" node "$work/2"
     mkdir -m 700 "$work/2/$part"
     unchanged "$work/2" 1 "$part/ is missing" "with an empty $part/" node "$work/2"
     unchanged "$work/2" 1 "holds a node already" "nor is it founded in" "$SHOAL" init -d "$work/2"
