@@ -23,6 +23,16 @@ static uint64_t loaded(const char *dir, uint64_t given, int wanted) {
     return allowed;
 }
 
+static const char *corrupt_file(const char *dir) {
+    struct datadir d;
+    struct settings_history history;
+    uint64_t allowed = 0;
+    assert_int_equal(datadir_open(&d, dir, true), 0);
+    assert_int_equal(settings_load(&d, &(const struct node_options){0}, &history, &allowed), 0);
+    datadir_close(&d);
+    return history.corrupt_file;
+}
+
 static void keep(const char *dir, uint64_t allowed) {
     const struct member own = {.node = 3, .allowed = allowed};
     struct datadir d;
@@ -94,11 +104,12 @@ static void no_option_is_applied_after_release_361ed56_ran(void **state) {
     start(*state, "zone=cellar", "", COMMITS);
 }
 
-static void a_corrupt_options_file_is_refused(void **state) {
+static void a_corrupt_options_file_is_replaced(void **state) {
     static const char *const texts[] = {"", "zone=a\n", "given zone\n", "given \npending name=a\n", "given \nx\n"};
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         write_file(*state, "options", texts[i]);
-        (void)loaded(*state, 0, ERR_INVALID);
+        assert_string_equal(corrupt_file(*state), "options");
+        assert_null(corrupt_file(*state));
     }
 }
 
@@ -120,11 +131,12 @@ static void what_earlier_nodes_kept_is_read(void **state) {
     assert_int_equal(loaded(dir, 2 * GIB, 0), 0);
 }
 
-static void what_no_node_wrote_is_refused(void **state) {
+static void a_corrupt_settings_file_counts_as_missing(void **state) {
     static const char *const texts[] = {"zone", "capacity 5\n", "capacity much\n", "color green\n"};
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         write_down(*state, texts[i]);
-        (void)loaded(*state, 0, ERR_INVALID);
+        assert_int_equal(loaded(*state, GIB, 0), GIB);
+        assert_string_equal(corrupt_file(*state), "settings");
     }
 }
 
@@ -197,11 +209,11 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(what_is_given_counts_until_the_table_has_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(what_earlier_nodes_kept_is_read, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(what_no_node_wrote_is_refused, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_corrupt_settings_file_counts_as_missing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(only_a_changed_option_is_applied, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_uncommitted_change_survives_restarts, set_up, tear_down),
         cmocka_unit_test_setup_teardown(no_option_is_applied_after_release_361ed56_ran, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_corrupt_options_file_is_refused, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_corrupt_options_file_is_replaced, set_up, tear_down),
         cmocka_unit_test(options_that_come_too_late_are_told),
         cmocka_unit_test(settings_are_read),
         cmocka_unit_test(what_is_no_setting_is_refused),

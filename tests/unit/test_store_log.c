@@ -599,15 +599,15 @@ static void test_damage_before_the_end_is_reported(void **state) {
     put_one(p->store, TABLE_LOG, "second", "2");
     store_close(p->store);
     p->store = NULL;
-    for (int heads = 0; heads < 3; heads++) { /* of the segment; there are two */
+    for (int heads = 0; heads <= 3; heads++) { /* the segment's two headers, then the head of its first record */
         char dir[PATH_SIZE], file[2 * PATH_SIZE];
         copy_dir(p, dir);
         newest_file(dir, file, &last, &end);
         for (int i = 0; i < heads; i++) {
             damage(file, 20 + i * BLOCK / 2, 1);
         }
-        open_damaged(dir, heads < 2 ? 0 : 1, heads < 2 ? 0 : 2, &s);
-        expect_one(s, TABLE_LOG, "first", heads < 2 ? "1" : NULL);
+        open_damaged(dir, heads < 3 ? 0 : 1, heads < 3 ? 0 : 2, &s);
+        expect_one(s, TABLE_LOG, "first", heads < 3 ? "1" : NULL);
         store_close(s);
     }
     newest_file(p->dir, path, &last, &end);

@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
@@ -349,11 +350,28 @@ static void every_truncation_is_survived(void **state) {
     }
 }
 
+static void remove_store(const struct world *w) {
+    char path[SCRATCH_SIZE + 32];
+    (void)snprintf(path, sizeof(path), "%s/lock.mdb", w->directory);
+    assert_true(unlink(path) == 0 || errno == ENOENT);
+    assert_int_equal(unlink(w->file), 0);
+}
+
+static void a_deleted_data_file_is_reported(void **state) {
+    struct world *w = *state;
+    assert_int_equal(open_store(w), 0);
+    close_store(w);
+    assert_int_equal(unlink(w->file), 0);
+    assert_int_equal(open_store(w), 0);
+    assert_true(w->report.emptied);
+    close_store(w);
+}
+
 /* A power cut in the middle of making one: what is left of it is none of the next one's business. */
 static void one_that_was_begun_and_left_is_made_anew(void **state) {
     struct world *w = *state;
     char path[SCRATCH_SIZE + 32];
-    assert_int_equal(unlink(w->file), 0);
+    remove_store(w);
     for (size_t size = 0; size <= 2 * PAGE; size += 2000) {
         (void)snprintf(path, sizeof(path), "%s/new", w->directory);
         assert_int_equal(mkdir(path, 0700), 0);
@@ -370,7 +388,7 @@ static void one_that_was_begun_and_left_is_made_anew(void **state) {
         assert_int_equal(open_store(w), 0);
         assert_int_equal(check_rows(w), 0);
         close_store(w);
-        assert_int_equal(unlink(w->file), 0);
+        remove_store(w);
     }
 }
 
@@ -619,6 +637,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(pages_that_are_lost_are_missed, setup, teardown),
         cmocka_unit_test_setup_teardown(every_truncation_is_survived, setup, teardown),
         cmocka_unit_test_setup_teardown(one_that_was_begun_and_left_is_made_anew, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_deleted_data_file_is_reported, setup, teardown),
         cmocka_unit_test_setup_teardown(a_damaged_one_waits_for_room, setup, teardown),
         cmocka_unit_test_setup_teardown(one_that_began_empty_is_said_to_be_so_again, setup, teardown),
         cmocka_unit_test_setup_teardown(what_was_set_aside_outlives_the_next_damage, setup, teardown),
