@@ -424,6 +424,11 @@ bool address_choose(struct peer *peer, enum lane lane) {
         memcpy(out, peer->redial[LANE_CONTROL].addr, MEMBER_ADDR_SIZE);
         return true;
     }
+    /* Only the control lane searches. Both are dialled at once after a disconnection, and the second turn is stale. */
+    if (lane != LANE_CONTROL && count > 0 && !is_taken(peer, w->addrs[0])) {
+        memcpy(out, w->addrs[0], MEMBER_ADDR_SIZE);
+        return true;
+    }
     for (unsigned i = 0; i < 2 * count; i++) {
         unsigned turn = peer->tries++, other = 1 + turn / 2 % count;
         const char *addr = turn % 2 == 0 ? w->addrs[0] : other < count ? w->addrs[other] : stray(peer);

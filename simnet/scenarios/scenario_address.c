@@ -350,3 +350,35 @@ void scenario_join_called_back_again(struct script *s) {
     script_expect(s, drill_ready(d, 3, SOON_MS), "a node that nobody can dial is refused because of itself");
     drill_end(d);
 }
+
+/* Members that share no group have disconnected, and remember each other's old addresses. A get then opens both lanes
+ * at once, and the bulk lane must not wait for a timeout at an old address. */
+void scenario_readdressed_and_idle(struct script *s) {
+    enum { NODES = 12, FILES = 4, FILE_SIZE = 300000, IDLE_MS = 150000 };
+    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = NODES, .bits = 2});
+    char names[FILES][USER_NAME_SIZE];
+    uint32_t apart = 0;
+    for (uint32_t i = 0; i < FILES; i++) {
+        snprintf(names[i], sizeof(names[i]), "file %" PRIu32, i);
+        script_arose(s, drill_put(d, 1, names[i], FILE_SIZE) == 0, "a file is stored");
+    }
+    for (uint32_t node = 1; node <= NODES; node++) {
+        drill_readdress(d, node, ELSEWHERE + node);
+        drill_pass(d, FORGOTTEN_MS);
+    }
+    drill_pass(d, IDLE_MS);
+    for (uint32_t node = 1; node <= NODES && !s->failed; node++) {
+        const struct peers *peers = node_peers(swarm_node(&d->stage.swarm, node)->node);
+        struct peers_way way;
+        for (uint32_t other = 1; other <= NODES; other++) {
+            apart += peers_way_to(peers, other, &way) && way.apart;
+        }
+        for (uint32_t i = 0; i < FILES; i++) {
+            const struct drill_call *get = drill_ask(d, node, USER_GET, names[i], 0, CLIENT_ANY);
+            script_expect(s, drill_heard(d, get, NET_STALL_MS / 2), "a get at node %" PRIu32 " waits for a timeout",
+                          node);
+        }
+    }
+    script_arose(s, apart > 0, "members have disconnected");
+    drill_end(d);
+}

@@ -78,6 +78,7 @@
     X(minority_hour, "minority-hour", "a node alone for an hour, and its return")                                     \
     X(join_in_partition, "join-in-partition", "nodes that join while members are cut off")                            \
     X(readdressed, "readdressed", "I12, a node that comes back at another address")                                   \
+    X(readdressed_and_idle, "readdressed-and-idle", "a get from disconnected members that have old addresses")        \
     X(readdressed_before, "readdressed-before", "I12, a node that restarts while its old address is dialled")         \
     X(readdressed_live, "readdressed-live", "I12, nodes whose addresses change as they run, one after the other")     \
     X(readdressed_most, "readdressed-most", "I12, all nodes but one at new addresses after a power cut")              \
