@@ -592,10 +592,14 @@ static void compare_tables(struct swarm *w, uint32_t i) {
     const struct members *mine = node_members(w->nodes[i].node);
     for (uint32_t j = 0; j < i; j++) {
         const struct members *other = w->nodes[j].ready ? node_members(w->nodes[j].node) : NULL;
-        if (other && members_epoch(other) == members_epoch(mine) && !same_rows(other, mine)) {
+        if (!other || members_epoch(other) != members_epoch(mine)) {
+            continue;
+        }
+        if (!same_rows(other, mine)) {
             swarm_fail(w, "nodes %" PRIu32 " and %" PRIu32 " have other member tables of epoch %" PRIu64, j + 1, i + 1,
                        members_epoch(mine));
         }
+        return; /* all tables of this epoch are compared with this first one */
     }
 }
 
