@@ -238,6 +238,7 @@ const struct cli_command command_drain = {
              "NODE is a number or name from 'shoal status'; the default is the local node.\n\n"
              "Other nodes take over the node's data. The node then leaves the swarm permanently, and its process\n"
              "exits with status 0. It may be down during the drain if the other nodes have all its data.\n"
+             "The drain waits for another unreachable node only if no reachable node can take its place.\n"
              "Interrupting this command does not stop the drain.\n\n"
              "A drain is refused if no other node is up, or if the remaining nodes have too little free space. If\n"
              "fewer nodes remain than the configured number of replicas, the swarm keeps fewer replicas.\n",
