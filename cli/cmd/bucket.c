@@ -3,18 +3,17 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/buckets.h"
 #include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
 #include "crypto/errors.h"
-#include "node/wire/name.h"
+#include "cli/term/connect.h"
 
 enum { OPTION_JSON = 256 };
 
 struct bucket_command {
     struct cli_args args;
-    struct local local;
+    struct shoal *shoal;
     const char *bucket;
     bool json, any;
 };
@@ -23,32 +22,32 @@ struct bucket_command {
 
 struct bucket_setting {
     const char *key, *remedy;
-    int (*take)(const char *text, struct bucket_settings *s);
+    int (*take)(const char *text, struct shoal_bucket_settings *s);
 };
 
-static int take_versions(const char *text, struct bucket_settings *s) {
+static int take_versions(const char *text, struct shoal_bucket_settings *s) {
     uint64_t v;
-    int rc = parse_count(text, 0, BUCKET_VERSIONS_MAX, &v);
+    int rc = parse_count(text, 0, SHOAL_VERSIONS_MAX, &v);
     s->versions = rc == 0 ? (uint32_t)v : s->versions;
     return rc;
 }
 
-static int take_keep(const char *text, struct bucket_settings *s) {
+static int take_keep(const char *text, struct shoal_bucket_settings *s) {
     if (strcmp(text, "forever") == 0) {
-        s->lasts_ms = 0;
+        s->keep_ms = 0;
         return 0;
     }
     uint64_t ms = 0;
     int rc = parse_duration(text, &ms);
-    s->lasts_ms = rc == 0 ? ms : s->lasts_ms;
+    s->keep_ms = rc == 0 ? ms : s->keep_ms;
     return rc == 0 && ms == 0 ? ERR_INVALID : rc;
 }
 
-static int take_files(const char *text, struct bucket_settings *s) {
-    return parse_count(text, 0, INT64_MAX, &s->names_max);
+static int take_files(const char *text, struct shoal_bucket_settings *s) {
+    return parse_count(text, 0, INT64_MAX, &s->files_max);
 }
 
-static int take_size(const char *text, struct bucket_settings *s) {
+static int take_size(const char *text, struct shoal_bucket_settings *s) {
     return parse_size(text, &s->bytes_max);
 }
 
@@ -73,22 +72,22 @@ static const struct bucket_setting *setting_of(const char *text, const char **re
 
 /* Of a bucket that had neither setting: versions alone are kept for ever, a time alone is for as many as there may be.
  */
-static void complete(const struct bucket_command *c, struct bucket_settings *s) {
+static void complete(const struct bucket_command *c, struct shoal_bucket_settings *s) {
     bool versions = false, keep = false;
     for (int i = 2; i < c->args.operand_count; i++) {
         versions |= strncmp(c->args.operands[i], "versions=", 9) == 0;
         keep |= strncmp(c->args.operands[i], "keep=", 5) == 0;
     }
     if (keep && !versions) {
-        s->versions = BUCKET_VERSIONS_MAX;
+        s->versions = SHOAL_VERSIONS_MAX;
     }
     if (versions && !keep) {
-        s->lasts_ms = 0;
+        s->keep_ms = 0;
     }
 }
 
 static int check_settings(struct bucket_command *c) {
-    struct bucket_settings s = BUCKET_SETTINGS_DEFAULT;
+    struct shoal_bucket_settings s = SHOAL_BUCKET_DEFAULTS;
     for (int i = 2; i < c->args.operand_count; i++) {
         const char *value = NULL, *text = c->args.operands[i];
         const struct bucket_setting *setting = setting_of(text, &value);
@@ -108,9 +107,9 @@ static int check_settings(struct bucket_command *c) {
     return CLI_END;
 }
 
-static void take_settings(const struct bucket_command *c, struct bucket_settings *s) {
-    const struct bucket_settings usual = BUCKET_SETTINGS_DEFAULT;
-    bool unsaid = s->versions == usual.versions && s->lasts_ms == usual.lasts_ms;
+static void take_settings(const struct bucket_command *c, struct shoal_bucket_settings *s) {
+    const struct shoal_bucket_settings usual = SHOAL_BUCKET_DEFAULTS;
+    bool unsaid = s->versions == usual.versions && s->keep_ms == usual.keep_ms;
     for (int i = 2; i < c->args.operand_count; i++) {
         const char *value = NULL;
         (void)setting_of(c->args.operands[i], &value)->take(value, s);
@@ -122,54 +121,70 @@ static void take_settings(const struct bucket_command *c, struct bucket_settings
 
 /* ---- what there is ----------------------------------------------------------------------------------------------- */
 
-static void print_json(const struct client_bucket *b) {
-    const struct bucket_settings *s = &b->settings;
+static void print_json(const struct shoal_bucket *b) {
+    const struct shoal_bucket_settings *s = &b->settings;
     putchar('{');
-    format_json_pair(stdout, "name", b->name.bytes, b->name.size);
-    printf(",\"files\":%" PRIu64 ",\"size\":%" PRIu64 ",\"kept_versions\":%" PRIu64 ",\"kept_size\":%" PRIu64, b->names,
-           b->bytes, b->past, b->past_bytes);
+    format_json_pair(stdout, "name", b->name, strlen(b->name));
+    printf(",\"files\":%" PRIu64 ",\"size\":%" PRIu64 ",\"kept_versions\":%" PRIu64 ",\"kept_size\":%" PRIu64, b->files,
+           b->bytes, b->old_versions, b->old_bytes);
     printf(",\"versions\":%" PRIu32 ",\"keep_seconds\":%" PRIu64 ",\"files_max\":%" PRIu64 ",\"size_max\":%" PRIu64 "}",
-           s->versions, s->lasts_ms / 1000, s->names_max, s->bytes_max);
+           s->versions, s->keep_ms / 1000, s->files_max, s->bytes_max);
 }
 
-static void print_line(void *ctx, const struct client_bucket *b) {
-    struct bucket_command *c = ctx;
+static void print_line(struct bucket_command *c, const struct shoal_bucket *b) {
     if (c->json) {
         fputs(c->any ? ",\n " : "[", stdout);
         print_json(b);
     } else {
         char size[FORMAT_SIZE_MAX];
         format_size(b->bytes, size);
-        printf("%12" PRIu64 "  %10s  %.*s\n", b->names, size, (int)b->name.size, b->name.bytes);
+        printf("%12" PRIu64 "  %10s  %s\n", b->files, size, b->name);
     }
     c->any = true;
 }
 
 static int bucket_ls(struct bucket_command *c) {
-    int rc = buckets_run(&c->local, print_line, c);
-    if (rc == 0 && c->json) {
+    struct shoal_op *op = shoal_list_buckets(c->shoal, NULL);
+    const struct shoal_bucket *b;
+    int rc;
+    while ((rc = shoal_next_bucket(op, &b)) == 0) {
+        print_line(c, b);
+    }
+    if (rc == SHOAL_DONE && c->json) {
         puts(c->any ? "]" : "[]");
     }
-    return rc;
+    return cli_report(op, rc);
 }
 
-static void print_kept(const struct bucket_settings *s) {
+/* Returns an exit code. If `ret_exists` is NULL, a missing bucket is an error. The name lasts as long as the handle. */
+static int find(struct bucket_command *c, bool *ret_exists, struct shoal_bucket *out) {
+    struct shoal_op *op = shoal_list_buckets(c->shoal, c->bucket);
+    const struct shoal_bucket *b;
+    int rc = shoal_next_bucket(op, &b);
+    *out = rc == 0 ? *b : (struct shoal_bucket){.name = c->bucket, .settings = SHOAL_BUCKET_DEFAULTS};
+    if (ret_exists) {
+        *ret_exists = rc == 0;
+    }
+    return ret_exists && rc == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, rc);
+}
+
+static void print_kept(const struct shoal_bucket_settings *s) {
     char lasts[FORMAT_DURATION_MAX];
-    format_duration(s->lasts_ms, lasts);
+    format_duration(s->keep_ms, lasts);
     if (s->versions == 0) {
         puts("keeps     no old versions");
     } else {
         printf("keeps     the last %" PRIu32 " old version%s of a file, %s%s\n", s->versions,
-               s->versions == 1 ? "" : "s", s->lasts_ms ? "each for " : "forever", s->lasts_ms ? lasts : "");
+               s->versions == 1 ? "" : "s", s->keep_ms ? "each for " : "forever", s->keep_ms ? lasts : "");
     }
 }
 
 static int bucket_stat(struct bucket_command *c) {
-    struct client_bucket b;
+    struct shoal_bucket b;
     char size[FORMAT_SIZE_MAX], kept[FORMAT_SIZE_MAX], most[FORMAT_SIZE_MAX];
-    int rc = buckets_find(&c->local, c->bucket, &b);
-    if (rc != 0) {
-        return rc;
+    int exit_code = find(c, NULL, &b);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
     }
     if (c->json) {
         print_json(&b);
@@ -177,15 +192,15 @@ static int bucket_stat(struct bucket_command *c) {
         return 0;
     }
     format_size(b.bytes, size);
-    format_size(b.past_bytes, kept);
+    format_size(b.old_bytes, kept);
     format_size(b.settings.bytes_max, most);
-    printf("name      %.*s\nholds     %" PRIu64 " file%s, %s\nkept      %" PRIu64
+    printf("name      %s\nholds     %" PRIu64 " file%s, %s\nkept      %" PRIu64
            " version%s that %s replaced or removed, %s\n",
-           (int)b.name.size, b.name.bytes, b.names, b.names == 1 ? "" : "s", size, b.past, b.past == 1 ? "" : "s",
-           b.past == 1 ? "was" : "were", kept);
+           b.name, b.files, b.files == 1 ? "" : "s", size, b.old_versions, b.old_versions == 1 ? "" : "s",
+           b.old_versions == 1 ? "was" : "were", kept);
     print_kept(&b.settings);
-    if (b.settings.names_max > 0) {
-        printf("at most   %" PRIu64 " files\n", b.settings.names_max);
+    if (b.settings.files_max > 0) {
+        printf("at most   %" PRIu64 " files\n", b.settings.files_max);
     }
     if (b.settings.bytes_max > 0) {
         printf("at most   %s\n", most);
@@ -195,57 +210,50 @@ static int bucket_stat(struct bucket_command *c) {
 
 /* ---- what is changed --------------------------------------------------------------------------------------------- */
 
-static int send_settings(struct bucket_command *c, const struct bucket_settings *s) {
-    const struct client_message request = {.kind = CLIENT_BUCKET_SET,
-                                           .u.bucket = {.bucket = client_text_of(c->bucket), .settings = *s}};
-    struct client_message answer;
-    int rc = local_send(&c->local, &request);
-    return rc < 0 ? rc : local_expect(&c->local, CLIENT_RESULT, &answer, NULL);
+static int send_settings(struct bucket_command *c, const struct shoal_bucket_settings *s) {
+    return cli_finish(shoal_set_bucket(c->shoal, c->bucket, s));
 }
 
 static int refuse(struct bucket_command *c, int status, const char *why) {
-    (void)snprintf(c->local.error, sizeof(c->local.error), "bucket %s %s: %s", c->args.operands[0], c->bucket, why);
-    return status;
+    cli_error("bucket %s %s: %s", c->args.operands[0], c->bucket, why);
+    return cli_exit_of(status);
 }
 
-static int bucket_create(struct bucket_command *c) {
-    struct client_bucket b;
-    int rc = buckets_find(&c->local, c->bucket, &b);
-    if (rc == 0) {
-        return refuse(c, ERR_EXISTS, "the bucket already exists: change it with 'shoal bucket set'");
+static int change_settings(struct bucket_command *c, bool creates) {
+    struct shoal_bucket b;
+    bool exists;
+    int exit_code = find(c, &exists, &b);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
     }
-    if (rc != ERR_NOT_FOUND) {
-        return rc;
-    }
-    struct bucket_settings s = BUCKET_SETTINGS_DEFAULT;
-    take_settings(c, &s);
-    s.changed_ms = 1; /* the node says when */
-    return send_settings(c, &s);
-}
-
-static int bucket_set(struct bucket_command *c) {
-    struct client_bucket b;
-    int rc = buckets_find(&c->local, c->bucket, &b);
-    if (rc != 0) {
-        return rc == ERR_NOT_FOUND ? refuse(c, rc, "no such bucket: use 'shoal bucket create' with the same settings")
-                                   : rc;
+    if (exists == creates) {
+        return creates ? refuse(c, ERR_EXISTS, "the bucket already exists: change it with 'shoal bucket set'")
+                       : refuse(c, ERR_NOT_FOUND, "no such bucket: use 'shoal bucket create' with the same settings");
     }
     take_settings(c, &b.settings);
-    b.settings.changed_ms++; /* the node says when, but not before this */
     return send_settings(c, &b.settings);
 }
 
+static int bucket_create(struct bucket_command *c) {
+    return change_settings(c, true);
+}
+
+static int bucket_set(struct bucket_command *c) {
+    return change_settings(c, false);
+}
+
 static int bucket_rm(struct bucket_command *c) {
-    struct client_bucket b;
-    int rc = buckets_find(&c->local, c->bucket, &b);
-    if (rc != 0) {
-        return rc;
+    struct shoal_bucket b;
+    int exit_code = find(c, NULL, &b);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
     }
-    if (b.names > 0) {
+    if (b.files > 0) {
         return refuse(c, ERR_PRECONDITION, "there are files in it: remove them permanently with 'shoal rm -r --now'");
     }
-    return b.past > 0 ? refuse(c, ERR_PRECONDITION, "it holds kept versions: remove them with 'shoal rm -r --now'")
-                      : send_settings(c, &(const struct bucket_settings){0});
+    return b.old_versions > 0
+               ? refuse(c, ERR_PRECONDITION, "it holds kept versions: remove them with 'shoal rm -r --now'")
+               : send_settings(c, NULL);
 }
 
 static const struct bucket_verb {
@@ -268,13 +276,13 @@ static const struct bucket_verb *verb_of(const char *name) {
 }
 
 /* With or without its slash. */
-static int check_name(struct bucket_command *c, char name[NAME_BUCKET_MAX + 3]) {
-    struct name parsed;
+static int check_name(struct bucket_command *c, char name[SHOAL_BUCKET_MAX + 3]) {
     c->args.operands[1] += strncmp(c->args.operands[1], "s3://", strlen("s3://")) == 0 ? strlen("s3://") : 0;
     size_t size = strlen(c->args.operands[1]);
     size -= size > 0 && c->args.operands[1][size - 1] == '/';
-    int length = snprintf(name, NAME_BUCKET_MAX + 3, "%.*s/x", (int)size, c->args.operands[1]);
-    if (length > NAME_BUCKET_MAX + 2 || name_parse(name, (size_t)length, &parsed) != 0 || parsed.bucket_size != size) {
+    int length = snprintf(name, SHOAL_BUCKET_MAX + 3, "%.*s/x", (int)size, c->args.operands[1]);
+    if (length > SHOAL_BUCKET_MAX + 2 || shoal_check_name(name, (size_t)length, NULL) != 0 ||
+        strcspn(name, "/") != size) {
         return cli_refuse(&c->args, "bucket: '%.70s' is not a bucket name: use at most 63 of a-z, 0-9, '.' and '-'",
                           c->args.operands[1]);
     }
@@ -290,7 +298,7 @@ static int bucket_run(int argc, char **argv) {
                                         .argv = argv,
                                         .short_options = CLI_SHORT_OPTIONS,
                                         .long_options = options}};
-    char name[NAME_BUCKET_MAX + 3];
+    char name[SHOAL_BUCKET_MAX + 3];
     for (int option; (option = cli_next(&c.args)) != CLI_END; c.json = true) {
         if (option == CLI_STOP) {
             return c.args.exit;
@@ -308,10 +316,10 @@ static int bucket_run(int argc, char **argv) {
         (verb->most > 1 && check_name(&c, name) == CLI_STOP) || check_settings(&c) == CLI_STOP) {
         return c.args.exit;
     }
-    int rc = local_open(&c.local, command_bucket.name, c.args.dir, -1);
-    rc = rc ? rc : verb->run(&c);
-    int exit_code = rc ? local_complain(&c.local, rc) : cli_finish_output();
-    local_close(&c.local);
+    int exit_code = cli_connect(&c.args, NULL, -1, &c.shoal);
+    exit_code = exit_code ? exit_code : verb->run(&c);
+    exit_code = exit_code ? exit_code : cli_finish_output();
+    shoal_close(c.shoal);
     return exit_code;
 }
 

@@ -1,24 +1,25 @@
 /* shoal compose: stored files become one. The node does it all; no byte moves. */
-#include <stdio.h>
+#include <stdlib.h>
 
 #include "cli/term/command.h"
-#include "cli/local.h"
 #include "cli/term/meta_args.h"
 #include "cli/term/name_args.h"
 #include "crypto/check.h"
+#include "cli/term/connect.h"
 
 enum { OPTION_IF_ABSENT = 256, OPTION_META };
 
-static int compose_read(struct cli_args *args, struct metadata *meta, struct client_message *m) {
-    struct client_text part;
+static int compose_read(struct cli_args *args, struct metadata *meta, const char **ret_name,
+                        struct shoal_change_options *o) {
+    const char *part;
     for (int option; (option = cli_next(args)) != CLI_END;) {
         if (option == CLI_STOP || (option == OPTION_META && meta_add(args, meta, optarg) == CLI_STOP)) {
             return CLI_STOP;
         }
-        m->u.put.condition = option == OPTION_IF_ABSENT ? CLIENT_ABSENT : m->u.put.condition;
+        o->if_absent |= option == OPTION_IF_ABSENT;
     }
     if (cli_expect_operands(args, 2, args->argc) == CLI_STOP ||
-        names_check_file(args, args->operands[0], "give the whole name of the new file", &m->u.put.name) == CLI_STOP) {
+        names_check_file(args, args->operands[0], "give the whole name of the new file", ret_name) == CLI_STOP) {
         return CLI_STOP;
     }
     for (int i = 1; i < args->operand_count; i++) {
@@ -29,22 +30,24 @@ static int compose_read(struct cli_args *args, struct metadata *meta, struct cli
         }
     }
     names_warn_of_dots(args->operands[0]);
-    return meta_attach(args, meta, &m->u.put.attributes);
+    return meta_attach(args, meta, &o->attributes);
 }
 
-static int compose_ask(struct local *l, struct cli_args *args, const struct client_message *m) {
-    struct client_message answer;
-    int rc = local_send(l, m);
-    for (int i = 1; i < args->operand_count && rc == 0; i++) {
-        char stored[NAMES_TEXT_SIZE], line[CLIENT_NAME_MAX + 2];
-        struct client_text part;
-        CHECK(names_read_stored(args, args->operands[i], stored, &part) == CLI_END);
-        int size = snprintf(line, sizeof(line), "%.*s\n", (int)part.size, part.bytes);
-        rc = local_send(
-            l, &(const struct client_message){.kind = CLIENT_DATA, .u.data = {(const uint8_t *)line, (size_t)size}});
+static int compose_parts(struct cli_args *args, const char *name, const struct shoal_change_options *o) {
+    size_t count = (size_t)args->operand_count - 1;
+    char(*stored)[NAMES_TEXT_SIZE] = calloc(count, sizeof(*stored));
+    const char **parts = (const char **)calloc(count, sizeof(*parts));
+    struct shoal *s;
+    CHECK(stored && parts);
+    for (size_t i = 0; i < count; i++) {
+        CHECK(names_read_stored(args, args->operands[i + 1], stored[i], &parts[i]) == CLI_END);
     }
-    rc = rc ? rc : local_send(l, &(const struct client_message){.kind = CLIENT_END});
-    return rc < 0 ? rc : local_expect(l, CLIENT_RESULT, &answer, NULL);
+    int exit_code = cli_connect(args, NULL, -1, &s);
+    exit_code = exit_code ? exit_code : cli_finish(shoal_compose(s, name, parts, count, o));
+    shoal_close(s);
+    free((void *)parts);
+    free(stored);
+    return exit_code;
 }
 
 static int compose_run(int argc, char **argv) {
@@ -57,17 +60,10 @@ static int compose_run(int argc, char **argv) {
                             .argv = argv,
                             .short_options = CLI_SHORT_OPTIONS,
                             .long_options = options};
-    struct client_message m = {.kind = CLIENT_COMPOSE};
+    struct shoal_change_options o = {.size = sizeof(o)};
     struct metadata meta = {0};
-    struct local l;
-    if (compose_read(&args, &meta, &m) == CLI_STOP) {
-        meta_release(&meta);
-        return args.exit;
-    }
-    int rc = local_open(&l, command_compose.name, args.dir, -1);
-    rc = rc ? rc : compose_ask(&l, &args, &m);
-    int exit_code = rc ? local_complain(&l, rc) : CLI_DONE;
-    local_close(&l);
+    const char *name = NULL;
+    int exit_code = compose_read(&args, &meta, &name, &o) == CLI_STOP ? args.exit : compose_parts(&args, name, &o);
     meta_release(&meta);
     return exit_code;
 }

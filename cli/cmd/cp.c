@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/local.h"
 #include "cli/coord/lock_fence.h"
 #include "cli/term/name_args.h"
 #include "cli/term/parse.h"
@@ -10,17 +9,22 @@
 
 enum { OPTION_IF_ABSENT = 256, OPTION_FENCE };
 
+struct copy_request {
+    bool moves, if_absent;
+    struct name_fence fence;
+};
+
 static bool begins_with(const char *text, const char *start) {
     return strncmp(text, start, strlen(start)) == 0;
 }
 
-static int copy_tree(struct cli_args *args, struct tree_options *o, const struct client_message *copy) {
+static int copy_tree(struct cli_args *args, struct tree_options *o, const struct copy_request *copy) {
     char from[NAMES_TEXT_SIZE], to[NAMES_TEXT_SIZE];
-    if (copy->u.copy.fence.token > 0) {
+    if (copy->fence.token > 0) {
         (void)cli_refuse(args, "%s: --fence cannot be used with -r", o->command);
         return args->exit;
     }
-    if ((copy->u.copy.moves ? names_read_folder : names_find_folder)(args, args->operands[0], from) == CLI_STOP ||
+    if ((copy->moves ? names_read_folder : names_find_folder)(args, args->operands[0], from) == CLI_STOP ||
         names_read_folder(args, args->operands[1], to) == CLI_STOP) {
         return args->exit;
     }
@@ -32,17 +36,15 @@ static int copy_tree(struct cli_args *args, struct tree_options *o, const struct
         return args->exit;
     }
     names_warn_of_dots(to);
-    return tree_copy(o, from, to, copy->u.copy.condition == CLIENT_ABSENT);
+    return tree_copy(o, from, to, copy->if_absent);
 }
 
-static int copy_file(struct cli_args *args, struct client_message copy) {
-    struct client_message answer;
+static int copy_file(struct cli_args *args, const struct copy_request *copy) {
     char from[NAMES_TEXT_SIZE], to[2 * NAMES_TEXT_SIZE], folder[NAMES_TEXT_SIZE];
-    const char *given = args->operands[1], *base = "", *command = args->command->name;
-    struct local l;
-    int exit_code = CLI_DONE;
+    const char *given = args->operands[1], *base = "", *old_name, *new_name;
+    struct shoal *s;
     if (names_read(args, args->operands[0], from) == CLI_STOP ||
-        names_check_file(args, from, "give -r to include everything in it", &copy.u.copy.from) == CLI_STOP) {
+        names_check_file(args, from, "give -r to include everything in it", &old_name) == CLI_STOP) {
         return args->exit;
     }
     if (names_is_folder(given)) {
@@ -53,21 +55,23 @@ static int copy_file(struct cli_args *args, struct client_message copy) {
         (void)parse_base_name(from, &base); /* without one, the next check refuses the folder */
     }
     (void)snprintf(to, sizeof(to), "%s%s", given, base);
-    if (names_check_file(args, to, "give the whole new name", &copy.u.copy.to) == CLI_STOP) {
+    if (names_check_file(args, to, "give the whole new name", &new_name) == CLI_STOP) {
         return args->exit;
     }
     names_warn_of_dots(to);
-    /* A writer who is too late with one of the names is not to have changed the other. */
-    const struct client_message guard = {.kind = CLIENT_GUARD,
-                                         .u.put = {.name = copy.u.copy.from, .fence = copy.u.copy.fence}};
-    if (copy.u.copy.moves && guard.u.put.fence.token > 0) {
-        (void)local_call(&l, command, args->dir, &guard, CLIENT_RESULT, &answer, NULL, &exit_code);
-        local_close(&l);
+    const struct shoal_change_options options = {.size = sizeof(options),
+                                                 .if_absent = copy->if_absent,
+                                                 .fence_lock = copy->fence.token ? copy->fence.lock : NULL,
+                                                 .fence_token = copy->fence.token};
+    int exit_code = cli_connect(args, NULL, -1, &s);
+    /* A writer with a stale token for one of the names must not change the other. */
+    if (exit_code == CLI_DONE && copy->moves && options.fence_token > 0) {
+        exit_code = cli_finish(shoal_guard(s, old_name, options.fence_lock, options.fence_token));
     }
     if (exit_code == CLI_DONE) {
-        (void)local_call(&l, command, args->dir, &copy, CLIENT_RESULT, &answer, NULL, &exit_code);
-        local_close(&l);
+        exit_code = cli_finish((copy->moves ? shoal_move : shoal_copy)(s, old_name, new_name, &options));
     }
+    shoal_close(s);
     return exit_code;
 }
 
@@ -83,16 +87,16 @@ static int run(const struct cli_command *command, bool moves, int argc, char **a
                             .argv = argv,
                             .short_options = CLI_SHORT_OPTIONS TREE_SHORT_OPTIONS "r",
                             .long_options = options};
-    struct client_message copy = {.kind = CLIENT_COPY, .u.copy.moves = moves};
+    struct copy_request copy = {.moves = moves};
     struct tree_options tree;
     const char *fence = NULL;
     bool recursive = false;
     int rc = CLI_END;
     tree_options_init(&tree, &args, moves ? PLAN_MOVE : PLAN_COPY);
     for (int option; rc == CLI_END && (option = cli_next(&args)) != CLI_END;) {
-        rc = option == OPTION_FENCE ? names_check_fence(&args, optarg, &copy.u.copy.fence)
+        rc = option == OPTION_FENCE ? names_check_fence(&args, optarg, &copy.fence)
                                     : tree_options_read(&args, &tree, option);
-        copy.u.copy.condition = option == OPTION_IF_ABSENT ? CLIENT_ABSENT : copy.u.copy.condition;
+        copy.if_absent |= option == OPTION_IF_ABSENT;
         fence = option == OPTION_FENCE ? optarg : fence;
         recursive |= option == 'r';
     }
@@ -100,7 +104,7 @@ static int run(const struct cli_command *command, bool moves, int argc, char **a
     bool refused = rc == CLI_STOP || tree_options_finish(&args, &tree, recursive) == CLI_STOP ||
                    cli_expect_operands(&args, 2, 2) == CLI_STOP ||
                    (!recursive && lock_fence_verify(&args, fence) == CLI_STOP);
-    int exit_code = refused ? args.exit : recursive ? copy_tree(&args, &tree, &copy) : copy_file(&args, copy);
+    int exit_code = refused ? args.exit : recursive ? copy_tree(&args, &tree, &copy) : copy_file(&args, &copy);
     tree_options_release(&tree);
     return exit_code;
 }

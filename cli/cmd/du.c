@@ -4,9 +4,9 @@
 
 #include "cli/term/command.h"
 #include "cli/term/format.h"
-#include "cli/listing.h"
 #include "cli/term/name_args.h"
 #include "crypto/check.h"
+#include "cli/tree/past_listing.h"
 
 enum { OPTION_JSON = 256 };
 
@@ -17,8 +17,8 @@ struct sum {
 struct du {
     const char *prefix;
     bool json, any;
-    char folder[CLIENT_NAME_MAX]; /* which is being added up */
-    size_t folder_size;           /* 0: none is */
+    char folder[SHOAL_NAME_MAX]; /* which is being added up */
+    size_t folder_size;          /* 0: none is */
     struct sum now, all;
 };
 
@@ -45,13 +45,13 @@ static void end_folder(struct du *du) {
     du->now = (struct sum){0};
 }
 
-static bool add(void *ctx, const struct client_entry *e) {
+static bool add(void *ctx, const struct shoal_file *e) {
     struct du *du = ctx;
-    size_t size = listing_folder(du->prefix, e->name);
-    bool is_directory = e->name.bytes[e->name.size - 1] == '/';
-    if (size != du->folder_size || memcmp(du->folder, e->name.bytes, size) != 0) {
+    size_t size = names_folder_size(du->prefix, e->name);
+    bool is_directory = e->name[strlen(e->name) - 1] == '/';
+    if (size != du->folder_size || memcmp(du->folder, e->name, size) != 0) {
         end_folder(du);
-        memcpy(du->folder, e->name.bytes, size);
+        memcpy(du->folder, e->name, size);
         du->folder_size = size;
     }
     du->now.files += !is_directory;
@@ -86,11 +86,8 @@ static int du_run(int argc, char **argv) {
         (void)cli_refuse(&args, "du: use 'shoal bucket ls' for the sizes of all buckets");
         return args.exit;
     }
-    struct local l;
-    int rc = local_open(&l, command_du.name, args.dir, -1);
-    rc = rc ? rc : listing_run(&l, &(const struct listing_params){.prefix = du.prefix, .each = add, .ctx = &du});
-    int exit_code = rc ? local_complain(&l, rc) : CLI_DONE;
-    local_close(&l);
+    const struct listing_params listing = {.prefix = du.prefix, .each = add, .ctx = &du};
+    int exit_code = snapshot_list(&args, &listing, SNAPSHOT_NOW, NULL);
     if (exit_code == CLI_DONE) {
         end_folder(&du);
         print(&du, du.prefix, strlen(du.prefix), &du.all);

@@ -7,9 +7,7 @@
 #include <unistd.h>
 
 #include "cli/term/command.h"
-#include "cli/tree/digest_threads.h"
 #include "cli/term/interrupt.h"
-#include "cli/local.h"
 #include "cli/term/name_escape.h"
 #include "cli/term/name_args.h"
 #include "cli/tree/output.h"
@@ -17,7 +15,6 @@
 #include "cli/term/progress.h"
 #include "cli/tree/transfer.h"
 #include "crypto/check.h"
-#include "crypto/errors.h"
 
 #define PART_SIZE 4 /* bytes of a version that tell its part from that of another */
 
@@ -32,10 +29,10 @@ struct get {
     struct tree_options options;
     char stored[NAMES_TEXT_SIZE]; /* the name or folder in its stored form */
     char into[NAMES_TEXT_SIZE];   /* its last part, as a local name */
-    struct client_message request;
-    struct local local;
-    bool compares; /* the digest; of a range or a composed file only the node can do that */
-    struct digest_threads digest;
+    struct shoal_get_options request;
+    struct shoal *shoal;
+    struct shoal_op *op;
+    int interrupt_fd;
     struct output output;
     struct progress progress;
 };
@@ -59,8 +56,8 @@ static int get_read_range(struct cli_args *args, struct get *g) {
                           optarg);
     }
     g->partial = true;
-    g->request.u.get.offset = from;
-    g->request.u.get.length = to == UINT64_MAX - 1 ? CLIENT_SIZE_UNKNOWN : to - from + 1;
+    g->request.offset = from;
+    g->request.length = to == UINT64_MAX - 1 ? 0 : to - from + 1;
     return CLI_END;
 }
 
@@ -85,10 +82,8 @@ static int get_read_tree(struct cli_args *args, struct get *g) {
 }
 
 static int get_read_name(struct cli_args *args, struct get *g, const char *text, const char *remedy) {
-    g->name = g->stored;
-    return names_read(args, text, g->stored) == CLI_STOP
-               ? CLI_STOP
-               : names_check_file(args, g->stored, remedy, &g->request.u.get.name);
+    return names_read(args, text, g->stored) == CLI_STOP ? CLI_STOP
+                                                         : names_check_file(args, g->stored, remedy, &g->name);
 }
 
 static int get_read_options(struct cli_args *args, struct get *g) {
@@ -101,7 +96,7 @@ static int get_read_options(struct cli_args *args, struct get *g) {
         if (option == OPTION_RANGE && get_read_range(args, g) == CLI_STOP) {
             return CLI_STOP;
         }
-        if (option == OPTION_VERSION && names_check_version(args, optarg, g->request.u.get.version) == CLI_STOP) {
+        if (option == OPTION_VERSION && names_check_version(args, optarg, &g->request.version) == CLI_STOP) {
             return CLI_STOP;
         }
         versioned |= option == OPTION_VERSION;
@@ -136,109 +131,75 @@ static int get_read_options(struct cli_args *args, struct get *g) {
     return CLI_END;
 }
 
-/* Everything came: is it what was stored? */
-static int get_judge(struct get *g, bool matches) {
-    if (matches) {
-        return CLI_DONE;
-    }
+static int get_report(struct get *g, const struct shoal_op *op, int rc) {
     progress_clear(&g->progress);
-    if (g->had > 0) {
+    if (rc == SHOAL_ERR_CORRUPT && op == g->op) {
+        g->output.kept = false;
+    }
+    if (rc == SHOAL_ERR_CORRUPT && g->had > 0) {
         cli_error("get %s: the digest differs, probably because %s was changed; that file is removed, so retry",
                   g->name, g->output.part);
         return CLI_FAILED;
     }
-    cli_error("get %s: the received data is corrupt (its digest differs) and was discarded; retry, if necessary "
-              "through another node",
-              g->name);
-    return CLI_FAILED;
+    return rc == SHOAL_ERR_ABORTED ? CLI_FAILED : cli_report(op, rc);
 }
 
-/* Takes data until the end; 0 when all of it came and was written. */
-static int get_take(struct get *g, uint64_t size, int *ret_exit) {
-    uint64_t taken = 0;
-    for (;;) {
-        struct client_message m;
-        int rc = local_receive(&g->local, &m, NULL);
-        if (rc != 0) {
-            return rc;
-        }
-        if (m.kind == CLIENT_END) {
-            return taken == size ? 0 : local_broken(&g->local);
-        }
-        if (m.kind != CLIENT_DATA) {
-            return local_refused(&g->local, &m);
-        }
-        if (m.u.data.size > size - taken) {
-            return local_broken(&g->local);
-        }
-        if (output_write(&g->output, m.u.data.bytes, m.u.data.size) != 0) {
+static int get_take(struct get *g) {
+    const uint8_t *bytes;
+    size_t size;
+    int rc;
+    while ((rc = shoal_read(g->op, &bytes, &size)) == 0) {
+        if (output_write(&g->output, bytes, size) != 0) {
             progress_clear(&g->progress);
             cli_error("%s", g->output.error);
-            *ret_exit = CLI_FAILED;
-            return 0;
-        }
-        taken += m.u.data.size;
-        progress_add(&g->progress, m.u.data.size);
-        if (g->compares) {
-            digest_threads_add(&g->digest, m.u.data.bytes, m.u.data.size);
-        }
-    }
-}
-
-/* What came before is a part of what its digest is of. */
-static int get_add_part(struct get *g) {
-    uint8_t *bytes = malloc(CLIENT_DATA_MAX);
-    CHECK(bytes);
-    ssize_t got = 1;
-    for (uint64_t left = g->had; left > 0 && got > 0; left -= got > 0 ? (uint64_t)got : 0) {
-        if (interrupt_came(g->local.interrupt_fd)) {
-            free(bytes);
             return CLI_FAILED;
         }
-        got = read(g->output.fd, bytes, left < CLIENT_DATA_MAX ? (size_t)left : CLIENT_DATA_MAX);
+        progress_add(&g->progress, size);
+        if (interrupt_came(g->interrupt_fd)) {
+            return get_report(g, g->op, SHOAL_ERR_ABORTED);
+        }
+    }
+    return get_report(g, g->op, rc);
+}
+
+/* The digest also covers the bytes of the partial file. */
+static int get_add_part(struct get *g) {
+    uint8_t *bytes = malloc(UPLOAD_BLOCK);
+    int rc = 0;
+    CHECK(bytes);
+    ssize_t got = 1;
+    for (uint64_t left = g->had; left > 0 && got > 0 && rc == 0; left -= got > 0 ? (uint64_t)got : 0) {
+        got = read(g->output.fd, bytes, left < UPLOAD_BLOCK ? (size_t)left : UPLOAD_BLOCK);
         if (got > 0) {
-            digest_threads_add(&g->digest, bytes, (size_t)got);
+            rc = interrupt_came(g->interrupt_fd) ? SHOAL_ERR_ABORTED : shoal_get_have(g->op, bytes, (size_t)got);
         }
     }
     free(bytes);
     if (got > 0) {
-        return CLI_DONE;
+        return get_report(g, g->op, rc);
     }
     cli_error("%s: %s", g->output.part, got < 0 ? strerror(errno) : "the file was truncated; retry");
     return CLI_FAILED;
 }
 
-static int get_give_up(struct get *g) {
+static void get_give_up(struct get *g) {
     if (g->output.kept) {
         cli_error("get %s: the partial file is kept: continue with 'shoal get --resume'", g->name);
     }
     output_abandon(&g->output);
-    return CLI_FAILED;
 }
 
-/* size: of what is to come. */
-static int get_into_output(struct get *g, uint64_t size, const struct client_message *head,
-                           struct file_metadata *metadata) {
-    struct digest announced, actual;
-    memcpy(announced.bytes, head->u.head.digest, sizeof(announced.bytes));
-    g->compares = !g->partial && !head->u.head.composed;
-    g->output.sparse = head->u.head.attributes.mode & METADATA_SPARSE;
-    int exit_code = get_add_part(g);
+static int get_into_output(struct get *g, const struct shoal_file *stored, struct file_metadata *metadata) {
+    uint64_t size = stored->size - g->request.offset;
+    size = g->request.length > 0 && g->request.length < size ? g->request.length : size;
+    g->output.sparse = stored->attributes.mode & METADATA_SPARSE;
     progress_init(&g->progress, g->name, g->had + size);
     g->progress.moved = g->progress.before = g->had;
-    int rc = exit_code ? 0 : get_take(g, size, &exit_code);
-    digest_threads_end(&g->digest, &actual);
-    if (rc == 0 && exit_code == CLI_DONE) {
-        exit_code = get_judge(g, !g->compares || digest_equal(&actual, &announced));
-        g->output.kept = g->output.kept && exit_code == CLI_DONE;
-    }
-    progress_clear(&g->progress);
-    if (rc != 0 && rc != ERR_ABORTED) {
-        exit_code = local_complain(&g->local, rc);
-    }
-    if (rc != 0 || exit_code != CLI_DONE) {
-        int failed = get_give_up(g);
-        return exit_code ? exit_code : failed;
+    int exit_code = get_add_part(g);
+    exit_code = exit_code ? exit_code : get_take(g);
+    if (exit_code != CLI_DONE) {
+        get_give_up(g);
+        return exit_code;
     }
     struct metadata_failure failure = g->partial ? (struct metadata_failure){0} : output_restore(&g->output, metadata);
     if (output_commit(&g->output) != 0) {
@@ -249,7 +210,7 @@ static int get_into_output(struct get *g, uint64_t size, const struct client_mes
 }
 
 /* A file that is named after an escaped name gets its original name back. */
-static const char *get_local_path(struct get *g, const struct attributes *stored) {
+static const char *get_local_path(struct get *g, const struct shoal_attributes *stored) {
     bool is_default = g->path == g->base;
     if (stored->mode & METADATA_ESCAPED) {
         (void)snprintf(g->into, sizeof(g->into), "%s", g->base);
@@ -260,24 +221,23 @@ static const char *get_local_path(struct get *g, const struct attributes *stored
 }
 
 /* Of which version there may be a part, and how much of it: the rest is asked for. */
-static int get_find_part(struct get *g, const struct node_guard *guard, uint8_t ret_version[VERSION_SIZE]) {
-    struct client_message m = {.kind = CLIENT_STAT, .u.get = g->request.u.get}, answer;
+static int get_find_part(struct get *g, const struct node_guard *guard, struct shoal_version *ret_version) {
     char part[HEX_SIZE(PART_SIZE)];
-    int rc = local_send(&g->local, &m);
-    rc = rc < 0 ? rc : local_expect(&g->local, CLIENT_STAT_REPLY, &answer, NULL);
+    const struct shoal_file *stored;
+    struct shoal_op *op = shoal_stat(g->shoal, g->name, &g->request.version); /* freed with the handle */
+    int rc = shoal_file_info(op, &stored);
     if (rc != 0) {
-        return rc == ERR_ABORTED ? CLI_FAILED : local_complain(&g->local, rc);
+        return get_report(g, op, rc);
     }
-    memcpy(ret_version, answer.u.stat_reply.version, VERSION_SIZE);
-    hex_encode(ret_version, PART_SIZE, part);
-    uint64_t size = answer.u.stat_reply.size;
-    const char *path = get_local_path(g, &answer.u.stat_reply.attributes);
+    *ret_version = stored->version;
+    hex_encode(stored->version.bytes, PART_SIZE, part);
+    const char *path = get_local_path(g, &stored->attributes);
     if (output_resume(&g->output, path, g->base, guard, part, &g->had) != 0) {
         cli_error("%s", g->output.error);
         return CLI_FAILED;
     }
-    bool unsure = answer.u.stat_reply.composed; /* nothing would tell whether the part is what came */
-    if (g->had > size || unsure) {
+    bool unsure = stored->composed; /* nothing would tell whether the part is what came */
+    if (g->had > stored->size || unsure) {
         if (ftruncate(g->output.fd, 0) != 0) {
             cli_error("%s: %s", g->output.part, strerror(errno));
             return CLI_FAILED;
@@ -285,27 +245,29 @@ static int get_find_part(struct get *g, const struct node_guard *guard, uint8_t 
         g->had = 0;
         g->output.kept = !unsure;
     }
-    g->request.u.get.offset = g->had;
+    g->request.offset = g->had;
+    g->request.resume = true;
     return CLI_DONE;
 }
 
-static int get_open(struct get *g, const struct node_guard *guard, struct client_message *ret_head) {
-    uint8_t version[VERSION_SIZE];
-    int exit_code = g->resumes ? get_find_part(g, guard, version) : CLI_DONE;
+static int get_open(struct get *g, const struct node_guard *guard, const struct shoal_file **ret_stored) {
+    struct shoal_version version;
+    int exit_code = g->resumes ? get_find_part(g, guard, &version) : CLI_DONE;
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
-    int rc = local_send(&g->local, &g->request);
-    rc = rc < 0 ? rc : local_expect(&g->local, CLIENT_HEAD, ret_head, NULL);
+    g->request.size = sizeof(g->request);
+    g->op = shoal_get(g->shoal, g->name, &g->request);
+    int rc = shoal_file_info(g->op, ret_stored);
     if (rc != 0) {
-        return rc == ERR_ABORTED ? CLI_FAILED : local_complain(&g->local, rc);
+        return get_report(g, g->op, rc);
     }
-    if (g->resumes && memcmp(version, ret_head->u.head.version, sizeof(version)) != 0) {
+    if (g->resumes && memcmp(&version, &(*ret_stored)->version, sizeof(version)) != 0) {
         cli_error("get %s: the file was replaced just now; retry", g->name);
         g->output.kept = false;
         return CLI_FAILED;
     }
-    const char *path = g->resumes ? NULL : get_local_path(g, &ret_head->u.head.attributes);
+    const char *path = g->resumes ? NULL : get_local_path(g, &(*ret_stored)->attributes);
     if (path && output_open(&g->output, path, g->base, guard) != 0) {
         cli_error("%s", g->output.error);
         return CLI_FAILED;
@@ -313,27 +275,23 @@ static int get_open(struct get *g, const struct node_guard *guard, struct client
     return CLI_DONE;
 }
 
-static int get_transfer(struct get *g, const char *dir, int interrupt_fd) {
-    struct client_message head = {.kind = CLIENT_HEAD};
-    int rc = local_open(&g->local, command_get.name, dir, interrupt_fd);
-    if (rc != 0) {
-        return rc == ERR_ABORTED ? CLI_FAILED : local_complain(&g->local, rc);
-    }
+static int get_transfer(struct get *g, const struct cli_args *args) {
+    const struct shoal_file *stored = NULL;
+    struct file_metadata metadata;
     struct node_guard guard;
-    node_guard_init(&guard, dir);
+    node_guard_init(&guard, args->dir);
     g->output.fd = g->output.directory = -1;
-    int exit_code = get_open(g, &guard, &head);
-    if (exit_code != CLI_DONE) {
+    int exit_code = cli_connect(args, NULL, g->interrupt_fd, &g->shoal);
+    exit_code = exit_code ? exit_code : get_open(g, &guard, &stored);
+    if (exit_code == CLI_DONE) {
+        metadata_decode(&stored->attributes, &metadata);
+        (void)metadata_restrict(&metadata, false, &g->options.policy);
+        exit_code = get_into_output(g, stored, &metadata);
+        metadata_release(&metadata);
+    } else {
         output_abandon(&g->output);
-        return exit_code;
     }
-    uint64_t size = head.u.head.size - g->request.u.get.offset;
-    struct file_metadata metadata; /* copied now: the next message overwrites the head's attributes */
-    metadata_decode(&head.u.head.attributes, &metadata);
-    (void)metadata_restrict(&metadata, false, &g->options.policy);
-    size = size < g->request.u.get.length ? size : g->request.u.get.length;
-    exit_code = get_into_output(g, size, &head, &metadata);
-    metadata_release(&metadata);
+    shoal_close(g->shoal);
     return exit_code;
 }
 
@@ -352,7 +310,7 @@ static int get_run(int argc, char **argv) {
                             .argv = argv,
                             .short_options = CLI_SHORT_OPTIONS TREE_SHORT_OPTIONS "rx",
                             .long_options = options};
-    struct get g = {.request = {.kind = CLIENT_GET, .u.get.length = CLIENT_SIZE_UNKNOWN}, .local = {.fd = -1}};
+    struct get g = {0};
     int exit_code;
     tree_options_init(&g.options, &args, PLAN_RESTORE);
     if (get_read_options(&args, &g) == CLI_STOP) {
@@ -362,8 +320,8 @@ static int get_run(int argc, char **argv) {
     } else {
         struct interrupt interrupt;
         interrupt_open(&interrupt);
-        exit_code = get_transfer(&g, args.dir, interrupt.fd);
-        local_close(&g.local);
+        g.interrupt_fd = interrupt.fd;
+        exit_code = get_transfer(&g, &args);
         interrupt_close(&interrupt);
     }
     tree_options_release(&g.options);
@@ -383,12 +341,11 @@ static int cat_run(int argc, char **argv) {
         return args.exit;
     }
     for (int i = 0; i < args.operand_count; i++) {
-        struct get g = {.base = "", .path = "-", .request = {.kind = CLIENT_GET, .u.get.length = CLIENT_SIZE_UNKNOWN}};
+        struct get g = {.base = "", .path = "-", .interrupt_fd = -1};
         if (get_read_name(&args, &g, args.operands[i], "'shoal ls' lists its files") == CLI_STOP) {
             return args.exit;
         }
-        int failed = get_transfer(&g, args.dir, -1);
-        local_close(&g.local);
+        int failed = get_transfer(&g, &args);
         exit_code = exit_code ? exit_code : failed;
     }
     return exit_code;

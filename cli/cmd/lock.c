@@ -207,7 +207,7 @@ static int take_option(struct lock_command *t, int option) {
         l->others[l->other_count++] = optarg;
     }
     if (option == OPTION_GUARD) {
-        struct client_text name;
+        const char *name;
         if (t->guarded_count == GUARDED_MAX) {
             return cli_refuse(&t->args, "lock: --guard can be given at most %d times", GUARDED_MAX);
         }

@@ -3,19 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/buckets.h"
 #include "cli/term/command.h"
 #include "cli/term/format.h"
-#include "cli/listing.h"
-#include "cli/local.h"
 #include "cli/term/name_args.h"
 #include "cli/term/parse.h"
 #include "cli/tree/past_listing.h"
-#include "cli/versions.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
-#include "crypto/errors.h"
-#include "node/wire/name.h"
 
 enum { OPTION_JSON = 256, OPTION_DIGEST, OPTION_VERSIONS, OPTION_AT };
 
@@ -25,33 +19,32 @@ struct ls {
     bool details, digest, json, versions, human;
     uint64_t at_ms;
     bool any; /* an entry was printed */
-    struct local local;
     struct listing_params listing;
 };
 
 /* Of a folder only the name is known. */
-static bool is_folder(const struct ls *ls, const struct client_entry *e) {
-    return ls->listing.folders && e->name.bytes[e->name.size - 1] == '/';
+static bool is_folder(const struct ls *ls, const struct shoal_file *e) {
+    return ls->listing.options.folders && e->name[strlen(e->name) - 1] == '/';
 }
 
-static void ls_print_json(struct ls *ls, const struct client_entry *e, bool kept) {
+static void ls_print_json(struct ls *ls, const struct shoal_file *e) {
     char version[HEX_SIZE(VERSION_SIZE)], digest[HEX_SIZE(DIGEST_SIZE)], modified[FORMAT_TIME_MAX];
     fputs(ls->any ? ",\n {" : "[{", stdout);
-    format_json_pair(stdout, "name", e->name.bytes, e->name.size);
+    format_json_pair(stdout, "name", e->name, strlen(e->name));
     if (!is_folder(ls, e)) {
-        hex_encode(e->version, sizeof(e->version), version);
-        hex_encode(e->digest, sizeof(e->digest), digest);
+        hex_encode(e->version.bytes, sizeof(e->version.bytes), version);
+        hex_encode(e->digest.bytes, sizeof(e->digest.bytes), digest);
         format_time(e->modified_ms, modified);
         printf(",\"size\":%llu,\"modified\":\"%s\",\"version\":\"%s\",\"digest\":\"%s\"", (unsigned long long)e->size,
                modified, version, digest);
     }
     if (ls->versions) {
-        printf(",\"kept\":%s", kept ? "true" : "false");
+        printf(",\"kept\":%s", e->is_old ? "true" : "false");
     }
     putchar('}');
 }
 
-static void ls_print_text(const struct ls *ls, const struct client_entry *e, bool kept) {
+static void ls_print_text(const struct ls *ls, const struct shoal_file *e) {
     char version[HEX_SIZE(VERSION_SIZE)], digest[HEX_SIZE(DIGEST_SIZE)], modified[FORMAT_TIME_MAX] = "", size[24] = "";
     if (!is_folder(ls, e)) {
         format_time(e->modified_ms, modified);
@@ -60,7 +53,7 @@ static void ls_print_text(const struct ls *ls, const struct client_entry *e, boo
     if (!is_folder(ls, e) && ls->human) {
         format_size(e->size, size);
     }
-    hex_encode(e->digest, sizeof(e->digest), digest);
+    hex_encode(e->digest.bytes, sizeof(e->digest.bytes), digest);
     if (ls->details) {
         printf("%14s  %-20s  ", size, modified);
     }
@@ -68,47 +61,46 @@ static void ls_print_text(const struct ls *ls, const struct client_entry *e, boo
         printf("%*s  ", (int)sizeof(digest) - 1, is_folder(ls, e) ? "" : digest);
     }
     if (ls->versions) {
-        hex_encode(e->version, sizeof(e->version), version);
-        printf("%s  %s  ", version, kept ? "kept" : "    ");
+        hex_encode(e->version.bytes, sizeof(e->version.bytes), version);
+        printf("%s  %s  ", version, e->is_old ? "kept" : "    ");
     }
-    format_name(stdout, e->name.bytes, e->name.size);
+    format_name(stdout, e->name, strlen(e->name));
     putchar('\n');
 }
 
-static bool ls_each_version(void *ctx, const struct client_entry *e, bool kept) {
+static bool ls_each(void *ctx, const struct shoal_file *e) {
     struct ls *ls = ctx;
-    CHECK(e->name.size > 0);
+    CHECK(e->name[0] != '\0');
     if (ls->json) {
-        ls_print_json(ls, e, kept);
+        ls_print_json(ls, e);
     } else {
-        ls_print_text(ls, e, kept);
+        ls_print_text(ls, e);
     }
     ls->any = true;
     return true;
 }
 
-static bool ls_each(void *ctx, const struct client_entry *e) {
-    return ls_each_version(ctx, e, false);
-}
-
-static void ls_each_bucket(void *ctx, const struct client_bucket *b) {
-    char name[NAME_BUCKET_MAX + 2];
-    (void)snprintf(name, sizeof(name), "%.*s/", (int)b->name.size, b->name.bytes);
-    (void)ls_each(ctx, &(const struct client_entry){.name = client_text_of(name)});
-}
-
-static int ls_list(struct ls *ls, const char *dir) {
-    const char *prefix = ls->listing.prefix;
-    int exit_code = CLI_DONE;
-    if (ls->versions) {
-        exit_code = versions_run(command_ls.name, dir, prefix, ls_each_version, ls);
-    } else if (strcmp(prefix, "/") != 0) {
-        exit_code = snapshot_list(command_ls.name, dir, &ls->listing, ls->at_ms, NULL);
-    } else {
-        int rc = local_open(&ls->local, command_ls.name, dir, -1);
-        rc = rc ? rc : buckets_run(&ls->local, ls_each_bucket, ls);
-        exit_code = rc ? local_complain(&ls->local, rc) : CLI_DONE;
+static int ls_buckets(struct ls *ls, const struct cli_args *args) {
+    char name[SHOAL_BUCKET_MAX + 2];
+    const struct shoal_bucket *b;
+    struct shoal *s;
+    int rc, exit_code = cli_connect(args, NULL, -1, &s);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
     }
+    struct shoal_op *op = shoal_list_buckets(s, NULL);
+    while ((rc = shoal_next_bucket(op, &b)) == 0) {
+        (void)snprintf(name, sizeof(name), "%s/", b->name);
+        (void)ls_each(ls, &(const struct shoal_file){.name = name});
+    }
+    exit_code = cli_report(op, rc);
+    shoal_close(s);
+    return exit_code;
+}
+
+static int ls_list(struct ls *ls, const struct cli_args *args) {
+    int exit_code = strcmp(ls->listing.prefix, "/") == 0 ? ls_buckets(ls, args)
+                                                         : snapshot_list(args, &ls->listing, ls->at_ms, NULL);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
@@ -156,8 +148,7 @@ static int ls_run(int argc, char **argv) {
                             .long_options = options};
     char cluster[CLUSTER_MAX], prefix[NAMES_TEXT_SIZE];
     struct ls ls = {.at_ms = SNAPSHOT_NOW,
-                    .local = {.fd = -1},
-                    .listing = {.prefix = "", .folders = true, .each = ls_each, .ctx = &ls}};
+                    .listing = {.prefix = "", .options.folders = true, .each = ls_each, .ctx = &ls}};
     ls_rename_h(argc, argv, cluster);
     for (int option; (option = cli_next(&args)) != CLI_END;) {
         if (option == CLI_STOP || (option == OPTION_AT && snapshot_read_time(&args, optarg, &ls.at_ms) == CLI_STOP)) {
@@ -167,7 +158,7 @@ static int ls_run(int argc, char **argv) {
         ls.human |= option == 'H';
         ls.digest |= option == OPTION_DIGEST;
         ls.json |= option == OPTION_JSON;
-        ls.listing.folders &= option != 'r' && option != OPTION_VERSIONS;
+        ls.listing.options.folders &= option != 'r' && option != OPTION_VERSIONS;
         ls.versions |= option == OPTION_VERSIONS;
     }
     if (cli_expect_operands(&args, 0, 1) == CLI_STOP ||
@@ -176,15 +167,14 @@ static int ls_run(int argc, char **argv) {
     }
     ls.listing.prefix = prefix;
     bool buckets = strcmp(prefix, "/") == 0, past = ls.at_ms != SNAPSHOT_NOW;
-    ls.listing.folders |= buckets;
+    ls.listing.options.folders |= buckets;
     if (buckets + ls.versions + past > 1) {
         (void)cli_refuse(&args, buckets ? "ls: --versions and --at need a bucket: give BUCKET/"
                                         : "ls: --at cannot be used with --versions");
         return args.exit;
     }
-    int exit_code = ls_list(&ls, args.dir);
-    local_close(&ls.local);
-    return exit_code;
+    ls.listing.options.old_versions = ls.versions;
+    return ls_list(&ls, &args);
 }
 
 const struct cli_command command_ls = {

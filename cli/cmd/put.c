@@ -22,7 +22,9 @@
 enum { OPTION_IF_ABSENT = 256, OPTION_IF_VERSION, OPTION_META, OPTION_STDIN_FROM, OPTION_FENCE };
 
 struct put {
-    struct client_message request; /* what all files have in common */
+    struct shoal_change_options change; /* common to all files */
+    struct name_fence fence;
+    bool if_version;
     struct tree_options options;
     struct metadata meta;
     bool recursive, from_command;
@@ -38,11 +40,12 @@ static int put_set_condition(struct cli_args *args, struct put *p, int option) {
     if (option != OPTION_IF_ABSENT && option != OPTION_IF_VERSION) {
         return CLI_END;
     }
-    if (p->request.u.put.condition != CLIENT_ANY) {
+    if (p->change.if_absent || p->if_version) {
         return cli_refuse(args, "put: give only one of --if-absent and --if-version");
     }
-    p->request.u.put.condition = option == OPTION_IF_ABSENT ? CLIENT_ABSENT : CLIENT_MATCH;
-    return option == OPTION_IF_ABSENT ? CLI_END : names_check_version(args, optarg, p->request.u.put.match);
+    p->change.if_absent = option == OPTION_IF_ABSENT;
+    p->if_version = option == OPTION_IF_VERSION;
+    return option == OPTION_IF_ABSENT ? CLI_END : names_check_version(args, optarg, &p->change.if_version);
 }
 
 /* Appends the last part of the path to the folder in p->name. */
@@ -68,11 +71,11 @@ static int put_append_base(struct cli_args *args, struct put *p, const char *pat
 /* Sets p->name. A single directory is stored as the destination folder, and several are stored inside it. */
 static int put_set_name(struct cli_args *args, struct put *p, const char *path, bool is_tree) {
     const char *given = p->destination;
-    struct client_text checked;
+    const char *checked;
     p->is_escaped = false;
     if (given && !p->recursive && !names_is_folder(given)) {
         int rc = names_check(args, given, &checked);
-        (void)snprintf(p->name, sizeof(p->name), "%s", rc == CLI_END ? checked.bytes : "");
+        (void)snprintf(p->name, sizeof(p->name), "%s", rc == CLI_END ? checked : "");
         return rc;
     }
     (void)snprintf(p->name, sizeof(p->name), "%s", is_tree ? "default/" : "");
@@ -139,7 +142,7 @@ static int put_read_operands(struct cli_args *args, struct put *p) {
         return cli_refuse(args, "put: to store several files, end with a folder such as BUCKET/, not '%s'",
                           p->destination);
     }
-    if (count > 2 && p->request.u.put.condition == CLIENT_MATCH) {
+    if (count > 2 && p->if_version) {
         return cli_refuse(args, "put: --if-version applies to a single file");
     }
     return count > 2 ? put_check_sources(args, p) : CLI_END;
@@ -150,7 +153,7 @@ static int put_read_options(struct cli_args *args, struct put *p) {
     for (int option; (option = cli_next(args)) != CLI_END;) {
         if (tree_options_read(args, &p->options, option) == CLI_STOP ||
             put_set_condition(args, p, option) == CLI_STOP ||
-            (option == OPTION_FENCE && names_check_fence(args, optarg, &p->request.u.put.fence) == CLI_STOP) ||
+            (option == OPTION_FENCE && names_check_fence(args, optarg, &p->fence) == CLI_STOP) ||
             (option == OPTION_META && meta_add(args, &p->meta, optarg) == CLI_STOP)) {
             return CLI_STOP;
         }
@@ -158,20 +161,19 @@ static int put_read_options(struct cli_args *args, struct put *p) {
         p->recursive |= option == 'r';
         p->from_command |= option == OPTION_STDIN_FROM;
     }
-    if (p->recursive &&
-        (p->request.u.put.condition != CLIENT_ANY || p->from_command || p->request.u.put.fence.token > 0)) {
+    if (p->recursive && (p->change.if_absent || p->if_version || p->from_command || p->fence.token > 0)) {
         return cli_refuse(args, "put: -r cannot be used with --if-absent, --if-version, --fence or --stdin-from");
     }
     if (tree_options_finish(args, &p->options, p->recursive) == CLI_STOP || put_read_operands(args, p) == CLI_STOP ||
         lock_fence_verify(args, fence) == CLI_STOP) {
         return CLI_STOP;
     }
-    return meta_attach(args, &p->meta, &p->request.u.put.attributes);
+    return meta_attach(args, &p->meta, &p->change.attributes);
 }
 
 static void print_json(const struct put *p) {
     char version[HEX_SIZE(VERSION_SIZE)];
-    hex_encode(p->upload.version, sizeof(p->upload.version), version);
+    hex_encode(p->upload.version.bytes, sizeof(p->upload.version.bytes), version);
     putchar('{');
     format_json_pair(stdout, "name", p->name, strlen(p->name));
     printf(",\"version\":\"%s\",\"size\":%" PRIu64 ",\"already_stored\":%" PRIu64 "}\n", version, p->upload.size,
@@ -207,9 +209,14 @@ static int put_file(struct put *p, const char *path, char **command, const struc
     struct file_metadata metadata = {0};
     struct progress progress;
     struct upload *u = &p->upload;
-    *u = (struct upload){
-        .progress = &progress, .path = path, .command.argv = command, .metadata = &metadata, .request = p->request};
-    u->request.u.put.name = client_text_of(p->name);
+    *u = (struct upload){.progress = &progress,
+                         .path = path,
+                         .command.argv = command,
+                         .metadata = &metadata,
+                         .name = p->name,
+                         .options = p->change};
+    u->options.fence_lock = p->fence.token ? p->fence.lock : NULL;
+    u->options.fence_token = p->fence.token;
     int exit_code = link ? CLI_DONE : upload_open(u, &p->options.policy);
     if (link) {
         u->fd = -1;
@@ -217,20 +224,18 @@ static int put_file(struct put *p, const char *path, char **command, const struc
             metadata_read((struct metadata_file){.fd = -1, .path = path}, link, &p->options.policy, &metadata);
     }
     metadata.flags |= p->is_escaped ? METADATA_ESCAPED : 0;
-    progress_init(&progress, p->name, u->request.u.put.size);
+    progress_init(&progress, p->name, u->expected_size);
     if (exit_code == CLI_DONE && S_ISDIR(u->opened.st_mode)) {
         cli_error("%s is a directory: store it with 'shoal put -r'", path);
         exit_code = CLI_FAILED;
     }
     if (exit_code == CLI_DONE) {
-        struct local local;
-        int rc = local_open(&local, command_put.name, p->options.data_directory, -1);
-        u->block = malloc(LOCAL_BLOCK);
+        u->block = malloc(UPLOAD_BLOCK);
         CHECK(u->block);
-        u->local = &local;
-        exit_code = rc ? local_complain(&local, rc) : link ? put_link(u) : upload_run(u);
+        exit_code = cli_connect(p->options.args, NULL, -1, &u->shoal);
+        exit_code = exit_code ? exit_code : link ? put_link(u) : upload_run(u);
         progress_clear(&progress);
-        local_close(&local);
+        shoal_close(u->shoal);
         free(u->block);
     }
     upload_close(u);
@@ -270,7 +275,7 @@ static int put_sources(struct cli_args *args, struct put *p) {
             return args->exit;
         }
         names_warn_of_dots(p->name);
-        int status = is_tree        ? tree_store(&p->options, path, p->name, &p->request.u.put.attributes)
+        int status = is_tree        ? tree_store(&p->options, path, p->name, &p->change.attributes)
                      : p->recursive ? put_beside_trees(p, path)
                                     : put_file(p, path, p->from_command ? args->operands + 1 : NULL, NULL);
         exit_code = exit_code ? exit_code : status;
@@ -294,7 +299,7 @@ static int put_run(int argc, char **argv) {
                             .argv = argv,
                             .short_options = CLI_SHORT_OPTIONS TREE_SHORT_OPTIONS "rx",
                             .long_options = options};
-    struct put p = {.request = {.kind = CLIENT_PUT}};
+    struct put p = {0};
     tree_options_init(&p.options, &args, PLAN_STORE);
     int exit_code = put_read_options(&args, &p) == CLI_STOP ? args.exit : put_sources(&args, &p);
     tree_options_release(&p.options);

@@ -4,34 +4,8 @@
 #include "cli/tree/batch.h"
 #include "cli/coord/lock_fence.h"
 #include "cli/term/name_args.h"
-#include "crypto/check.h"
-#include "crypto/errors.h"
 
 enum { OPTION_NOW = 256, OPTION_VERSION, OPTION_FENCE };
-
-/* Goes on after a name that failed, as rm(1) does; the exit code is that of the first failure. `how` says all but the
- * name. */
-static int rm_names(struct cli_args *args, struct local *l, const struct client_message *how) {
-    int exit_code = CLI_DONE;
-    for (int i = 0; i < args->operand_count; i++) {
-        struct client_message request = *how, answer;
-        char stored[NAMES_TEXT_SIZE];
-        CHECK(names_read_stored(args, args->operands[i], stored, &request.u.put.name) == CLI_END);
-        int rc = local_send(l, &request);
-        if (rc >= 0) {
-            rc = local_expect(l, CLIENT_RESULT, &answer, NULL);
-        }
-        if (rc == 0) {
-            continue;
-        }
-        int failed = local_complain(l, rc);
-        exit_code = exit_code == CLI_DONE ? failed : exit_code;
-        if (!local_usable(l)) {
-            break;
-        }
-    }
-    return exit_code;
-}
 
 /* The entry of a folder may be removed by name, as in "ls -r | xargs rm", but users often expect more of that. */
 static void rm_warn_of_folders(struct cli_args *args) {
@@ -46,11 +20,11 @@ static void rm_warn_of_folders(struct cli_args *args) {
 
 /* What was stored under a name since it was listed is not what is to go. With --now, kept versions go with their name,
  * or, of one that is gone, one by one. */
-static bool rm_below(const void *ctx, const struct client_entry *e, bool first, bool gone, struct client_message *out) {
+static bool rm_below(const void *ctx, const struct shoal_file *e, bool first, bool gone,
+                     struct shoal_change_options *out) {
     const bool *now = ctx;
-    *out = (struct client_message){.kind = CLIENT_RM, .u.put.condition = CLIENT_MATCH};
-    memcpy(out->u.put.match, e->version, sizeof(out->u.put.match));
-    out->u.put.removal = gone ? CLIENT_RM_VERSION : *now ? CLIENT_RM_NOW : CLIENT_RM_KEPT;
+    *(gone ? &out->version : &out->if_version) = e->version;
+    out->purge = *now && !gone;
     return first || gone;
 }
 
@@ -67,13 +41,14 @@ static int rm_run(int argc, char **argv) {
                             .argv = argv,
                             .short_options = CLI_SHORT_OPTIONS "rn",
                             .long_options = options};
-    struct client_message how = {.kind = CLIENT_RM, .u.put.condition = CLIENT_ANY};
+    struct shoal_change_options how = {.size = sizeof(how)};
+    struct name_fence guard = {0};
     const char *fence = NULL;
     bool recursive = false, now = false, versioned = false, dry_run = false;
     for (int option; (option = cli_next(&args)) != CLI_END;) {
         if (option == CLI_STOP ||
-            (option == OPTION_VERSION && names_check_version(&args, optarg, how.u.put.match) == CLI_STOP) ||
-            (option == OPTION_FENCE && names_check_fence(&args, optarg, &how.u.put.fence) == CLI_STOP)) {
+            (option == OPTION_VERSION && names_check_version(&args, optarg, &how.version) == CLI_STOP) ||
+            (option == OPTION_FENCE && names_check_fence(&args, optarg, &guard) == CLI_STOP)) {
             return args.exit;
         }
         fence = option == OPTION_FENCE ? optarg : fence;
@@ -82,11 +57,10 @@ static int rm_run(int argc, char **argv) {
         now |= option == OPTION_NOW;
         versioned |= option == OPTION_VERSION;
     }
-    const char *conflict = how.u.put.fence.token > 0 && (recursive || versioned)
-                               ? "--fence cannot be used with -r or --version"
-                           : versioned && (recursive || now) ? "--version cannot be used with -r or --now"
-                           : dry_run && !recursive           ? "--dry-run requires -r"
-                                                             : NULL;
+    const char *conflict = guard.token > 0 && (recursive || versioned) ? "--fence cannot be used with -r or --version"
+                           : versioned && (recursive || now)           ? "--version cannot be used with -r or --now"
+                           : dry_run && !recursive                     ? "--dry-run requires -r"
+                                                                       : NULL;
     if (conflict) {
         (void)cli_refuse(&args, "rm: %s", conflict);
         return args.exit;
@@ -100,21 +74,14 @@ static int rm_run(int argc, char **argv) {
                                                              .done = "removed",
                                                              .dry_run = dry_run,
                                                              .versions = now,
+                                                             .change = shoal_remove,
                                                              .request = rm_below,
                                                              .ctx = &now});
     }
-    how.u.put.removal = versioned ? CLIENT_RM_VERSION : now ? CLIENT_RM_NOW : CLIENT_RM_KEPT;
-    for (int i = 0; i < args.operand_count; i++) {
-        struct client_text name;
-        char stored[NAMES_TEXT_SIZE];
-        if (names_read_stored(&args, args.operands[i], stored, &name) == CLI_STOP) {
-            return args.exit;
-        }
-    }
-    struct local l;
-    int rc = local_open(&l, command_rm.name, args.dir, -1);
-    int exit_code = rc != 0 ? local_complain(&l, rc) : rm_names(&args, &l, &how);
-    local_close(&l);
+    how.purge = now;
+    how.fence_lock = guard.token ? guard.lock : NULL;
+    how.fence_token = guard.token;
+    int exit_code = batch_run_operands(&args, shoal_remove, &how);
     if (!versioned && (exit_code == CLI_DONE || exit_code == CLI_NOT_FOUND)) {
         rm_warn_of_folders(&args);
     }

@@ -1,43 +1,40 @@
 /* shoal stat: all that is known of one stored file. */
 #include <stdbool.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include "cli/term/command.h"
 #include "cli/term/format.h"
-#include "cli/local.h"
-#include "cli/term/meta_args.h"
 #include "cli/term/name_args.h"
 #include "cli/term/parse.h"
 #include "cli/tree/metadata.h"
-#include "crypto/check.h"
 #include "crypto/digest.h"
-#include "crypto/errors.h"
+#include "cli/term/connect.h"
 
 #define MODE_SIZE 16
 
 enum { OPTION_JSON = 256, OPTION_VERSION };
 
-static void stat_print_replicas(const struct client_message *m, const char *separator) {
-    CHECK(m->u.stat_reply.replica_count <= ROUTE_NODES_MAX);
-    for (unsigned i = 0; i < m->u.stat_reply.replica_count; i++) {
-        printf("%s%u", i > 0 ? separator : "", m->u.stat_reply.replicas[i]);
+static void stat_print_replicas(const struct shoal_file *f, const char *separator) {
+    for (size_t i = 0; i < f->replica_count; i++) {
+        printf("%s%u", i > 0 ? separator : "", f->replicas[i]);
     }
 }
 
 /* What the file was where it came from; false: that is not known. */
-static bool stat_was(const struct attributes *a, char mode[MODE_SIZE], char changed[FORMAT_TIME_MAX]) {
-    int64_t ns = (int64_t)a->changed_ns; /* since 1970, or before */
+static bool stat_was(const struct shoal_attributes *a, char mode[MODE_SIZE], char changed[FORMAT_TIME_MAX]) {
+    int64_t ns = (int64_t)a->mtime_ns; /* since 1970, or before */
     (void)snprintf(mode, MODE_SIZE, "%04o", a->mode & 07777);
     format_date(ns / 1000000000 - (ns % 1000000000 < 0), changed);
     return a->mode != 0;
 }
 
-static const char *stat_type(const struct attributes *a) {
+static const char *stat_type(const struct shoal_attributes *a) {
     return S_ISLNK(a->mode) ? "link" : S_ISDIR(a->mode) ? "directory" : "file";
 }
 
-static void stat_print_owner(const struct attributes *a, bool json) {
+static void stat_print_owner(const struct shoal_attributes *a, bool json) {
     struct file_metadata m;
     metadata_decode(a, &m);
     if (m.flags & METADATA_OWNER) {
@@ -46,88 +43,94 @@ static void stat_print_owner(const struct attributes *a, bool json) {
     metadata_release(&m);
 }
 
-static void stat_print_attributes_json(const struct attributes *a) {
-    struct meta_reader r;
-    struct client_text key, value;
+static void stat_print_attributes_json(const struct shoal_file *f) {
+    const struct shoal_attributes *a = &f->attributes;
     char mode[MODE_SIZE], changed[FORMAT_TIME_MAX];
     if (stat_was(a, mode, changed)) {
         printf(",\"type\":\"%s\",\"mode\":\"%s\",\"changed\":\"%s\"", stat_type(a), mode, changed);
     }
     stat_print_owner(a, true);
     printf(",\"meta\":{");
-    const char *separator = "";
-    for (meta_read(&r, a); meta_next(&r, &key, &value); separator = ",") {
-        fputs(separator, stdout);
-        format_json(stdout, key.bytes, key.size);
+    for (size_t i = 0; i < f->meta_count; i++) {
+        fputs(i > 0 ? "," : "", stdout);
+        format_json(stdout, f->meta[i].key, strlen(f->meta[i].key));
         putchar(':');
-        format_json(stdout, value.bytes, value.size);
+        format_json(stdout, f->meta[i].value, strlen(f->meta[i].value));
     }
     putchar('}');
 }
 
-static void stat_print_attributes(const struct attributes *a) {
-    struct meta_reader r;
-    struct client_text key, value;
+static void stat_print_attributes(const struct shoal_file *f) {
+    const struct shoal_attributes *a = &f->attributes;
     char mode[MODE_SIZE], changed[FORMAT_TIME_MAX];
     if (stat_was(a, mode, changed)) {
         printf("source    a %s of mode %s, changed %s\n", stat_type(a), mode, changed);
     }
     stat_print_owner(a, false);
-    for (meta_read(&r, a); meta_next(&r, &key, &value);) {
+    for (size_t i = 0; i < f->meta_count; i++) {
         printf("meta      ");
-        format_name(stdout, key.bytes, key.size);
+        format_name(stdout, f->meta[i].key, strlen(f->meta[i].key));
         putchar('=');
-        format_name(stdout, value.bytes, value.size);
+        format_name(stdout, f->meta[i].value, strlen(f->meta[i].value));
         putchar('\n');
     }
 }
 
-static void stat_print_json(const struct client_message *m, const char *version, const char *modified) {
+static void stat_print_json(const struct shoal_file *f, const char *version, const char *modified) {
     char digest[HEX_SIZE(DIGEST_SIZE)];
-    hex_encode(m->u.stat_reply.digest, sizeof(m->u.stat_reply.digest), digest);
+    hex_encode(f->digest.bytes, sizeof(f->digest.bytes), digest);
     putchar('{');
-    format_json_pair(stdout, "name", m->u.stat_reply.name.bytes, m->u.stat_reply.name.size);
-    printf(",\"size\":%llu,\"modified\":\"%s\",\"version\":\"%s\"", (unsigned long long)m->u.stat_reply.size, modified,
-           version);
+    format_json_pair(stdout, "name", f->name, strlen(f->name));
+    printf(",\"size\":%llu,\"modified\":\"%s\",\"version\":\"%s\"", (unsigned long long)f->size, modified, version);
     printf(",\"digest\":\"%s\",\"composed\":%s,\"chunks\":%u,\"inline\":%s,\"arc\":%u", digest,
-           m->u.stat_reply.composed ? "true" : "false", m->u.stat_reply.chunks,
-           m->u.stat_reply.is_inline ? "true" : "false", m->u.stat_reply.arc);
-    if (m->u.stat_reply.leader != 0) {
-        printf(",\"leader\":%u", m->u.stat_reply.leader);
+           f->composed ? "true" : "false", f->chunks, f->is_inline ? "true" : "false", f->arc);
+    if (f->leader != 0) {
+        printf(",\"leader\":%u", f->leader);
     } else {
         printf(",\"leader\":null");
     }
     printf(",\"replicas\":[");
-    stat_print_replicas(m, ",");
-    printf("],\"chunk_replicas_min\":%u", m->u.stat_reply.chunk_replicas_min);
-    stat_print_attributes_json(&m->u.stat_reply.attributes);
+    stat_print_replicas(f, ",");
+    printf("],\"chunk_replicas_min\":%u", f->chunk_replicas_min);
+    stat_print_attributes_json(f);
     puts("}");
 }
 
-static void stat_print_text(const struct client_message *m, const char *version, const char *modified) {
+static void stat_print_text(const struct shoal_file *f, const char *version, const char *modified) {
     char size[FORMAT_SIZE_MAX], digest[HEX_SIZE(DIGEST_SIZE)];
-    format_size(m->u.stat_reply.size, size);
-    hex_encode(m->u.stat_reply.digest, sizeof(m->u.stat_reply.digest), digest);
+    format_size(f->size, size);
+    hex_encode(f->digest.bytes, sizeof(f->digest.bytes), digest);
     printf("name      ");
-    format_name(stdout, m->u.stat_reply.name.bytes, m->u.stat_reply.name.size);
-    printf("\nsize      %llu bytes (%s)\nmodified  %s\nversion   %s\ndigest    %s%s\n",
-           (unsigned long long)m->u.stat_reply.size, size, modified, version, digest,
-           m->u.stat_reply.composed ? " (composed: not what 'shoal digest' prints)" : "");
-    stat_print_attributes(&m->u.stat_reply.attributes);
-    if (m->u.stat_reply.is_inline) {
+    format_name(stdout, f->name, strlen(f->name));
+    printf("\nsize      %llu bytes (%s)\nmodified  %s\nversion   %s\ndigest    %s%s\n", (unsigned long long)f->size,
+           size, modified, version, digest, f->composed ? " (composed: not what 'shoal digest' prints)" : "");
+    stat_print_attributes(f);
+    if (f->is_inline) {
         printf("chunks    0 (stored with the name)\n");
     } else {
-        printf("chunks    %u%s, each kept by %u node%s or more\n", m->u.stat_reply.chunks,
-               m->u.stat_reply.composed ? " or more" : "", m->u.stat_reply.chunk_replicas_min,
-               m->u.stat_reply.chunk_replicas_min == 1 ? "" : "s");
+        printf("chunks    %u%s, each kept by %u node%s or more\n", f->chunks, f->composed ? " or more" : "",
+               f->chunk_replicas_min, f->chunk_replicas_min == 1 ? "" : "s");
     }
-    printf("arc       %u\nkept by   node%s ", m->u.stat_reply.arc, m->u.stat_reply.replica_count == 1 ? "" : "s");
-    stat_print_replicas(m, ", ");
-    if (m->u.stat_reply.leader != 0) {
-        printf("; led by node %u\n", m->u.stat_reply.leader);
+    printf("arc       %u\nkept by   node%s ", f->arc, f->replica_count == 1 ? "" : "s");
+    stat_print_replicas(f, ", ");
+    if (f->leader != 0) {
+        printf("; led by node %u\n", f->leader);
     } else {
         printf("; no leader is known\n");
     }
+}
+
+static int stat_print(struct shoal_op *op, bool json) {
+    char version[HEX_SIZE(VERSION_SIZE)], modified[FORMAT_TIME_MAX];
+    const struct shoal_file *f;
+    int rc = shoal_file_info(op, &f);
+    if (rc != 0) {
+        return cli_report(op, rc);
+    }
+    hex_encode(f->version.bytes, sizeof(f->version.bytes), version);
+    format_time(f->modified_ms, modified);
+    (json ? stat_print_json : stat_print_text)(f, version, modified);
+    return cli_finish_output();
 }
 
 static int stat_run(int argc, char **argv) {
@@ -140,34 +143,25 @@ static int stat_run(int argc, char **argv) {
                             .argv = argv,
                             .short_options = CLI_SHORT_OPTIONS,
                             .long_options = options};
-    struct client_message request = {.kind = CLIENT_STAT}, m;
+    struct shoal_version version = {0};
+    const char *name;
+    struct shoal *s;
     char stored[NAMES_TEXT_SIZE];
     bool json = false;
     for (int option; (option = cli_next(&args)) != CLI_END;) {
         if (option == CLI_STOP ||
-            (option == OPTION_VERSION && names_check_version(&args, optarg, request.u.get.version) == CLI_STOP)) {
+            (option == OPTION_VERSION && names_check_version(&args, optarg, &version) == CLI_STOP)) {
             return args.exit;
         }
         json |= option == OPTION_JSON;
     }
     if (cli_expect_operands(&args, 1, 1) == CLI_STOP ||
-        names_read_stored(&args, args.operands[0], stored, &request.u.get.name) == CLI_STOP) {
+        names_read_stored(&args, args.operands[0], stored, &name) == CLI_STOP) {
         return args.exit;
     }
-    struct local l;
-    int exit_code;
-    if (local_call(&l, command_stat.name, args.dir, &request, CLIENT_STAT_REPLY, &m, NULL, &exit_code) == 0) {
-        char version[HEX_SIZE(VERSION_SIZE)], modified[FORMAT_TIME_MAX];
-        hex_encode(m.u.stat_reply.version, sizeof(m.u.stat_reply.version), version);
-        format_time(m.u.stat_reply.modified_ms, modified);
-        if (json) {
-            stat_print_json(&m, version, modified);
-        } else {
-            stat_print_text(&m, version, modified);
-        }
-        exit_code = cli_finish_output();
-    }
-    local_close(&l);
+    int exit_code = cli_connect(&args, NULL, -1, &s);
+    exit_code = exit_code ? exit_code : stat_print(shoal_stat(s, name, &version), json);
+    shoal_close(s);
     return exit_code;
 }
 

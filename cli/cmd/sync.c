@@ -63,7 +63,7 @@ static int sync_run(int argc, char **argv) {
     } else if (o.plan.direction == PLAN_RESTORE) {
         exit_code = tree_restore(&o, folder, args.operands[0]);
     } else {
-        exit_code = tree_store(&o, args.operands[0], folder, &(const struct attributes){0});
+        exit_code = tree_store(&o, args.operands[0], folder, &(const struct shoal_attributes){0});
     }
     tree_options_release(&o);
     return exit_code;

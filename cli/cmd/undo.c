@@ -1,41 +1,15 @@
 /* shoal undo: what was replaced or removed comes back. */
 #include "cli/tree/batch.h"
 #include "cli/term/name_args.h"
-#include "crypto/check.h"
-#include "crypto/errors.h"
 
 enum { OPTION_VERSION = 256 };
 
-static int ask(struct local *l, const struct client_message *request) {
-    struct client_message answer;
-    int rc = local_send(l, request);
-    return rc < 0 ? rc : local_expect(l, CLIENT_RESULT, &answer, NULL);
-}
-
-static int undo_names(struct cli_args *args, const struct client_message *how) {
-    struct local l;
-    int exit_code = CLI_DONE, rc = local_open(&l, command_undo.name, args->dir, -1);
-    for (int i = 0; i < args->operand_count; i++) {
-        struct client_message request = *how;
-        char stored[NAMES_TEXT_SIZE];
-        CHECK(names_read_stored(args, args->operands[i], stored, &request.u.get.name) == CLI_END);
-        rc = rc ? rc : ask(&l, &request);
-        int failed = rc ? local_complain(&l, rc) : CLI_DONE;
-        exit_code = exit_code ? exit_code : failed;
-        if (rc != 0 && !local_usable(&l)) {
-            break;
-        }
-        rc = 0;
-    }
-    local_close(&l);
-    return exit_code;
-}
-
 /* The last version of each name that is gone, if nobody stores another one meanwhile. */
-static bool restore(const void *ctx, const struct client_entry *e, bool first, bool gone, struct client_message *out) {
+static bool restore(const void *ctx, const struct shoal_file *e, bool first, bool gone,
+                    struct shoal_change_options *out) {
     (void)ctx;
     (void)e;
-    *out = (struct client_message){.kind = CLIENT_RESTORE, .u.get.if_gone = true};
+    out->if_absent = true;
     return first && gone;
 }
 
@@ -49,11 +23,11 @@ static int undo_run(int argc, char **argv) {
                             .argv = argv,
                             .short_options = CLI_SHORT_OPTIONS "r",
                             .long_options = options};
-    struct client_message how = {.kind = CLIENT_RESTORE};
+    struct shoal_change_options how = {.size = sizeof(how)};
     bool recursive = false, versioned = false;
     for (int option; (option = cli_next(&args)) != CLI_END;) {
         if (option == CLI_STOP ||
-            (option == OPTION_VERSION && names_check_version(&args, optarg, how.u.get.version) == CLI_STOP)) {
+            (option == OPTION_VERSION && names_check_version(&args, optarg, &how.version) == CLI_STOP)) {
             return args.exit;
         }
         recursive |= option == 'r';
@@ -67,17 +41,12 @@ static int undo_run(int argc, char **argv) {
         return args.exit;
     }
     if (recursive) {
-        return batch_run(&args, &(const struct batch_params){
-                                    .verb = "restore", .done = "restored", .versions = true, .request = restore});
+        return batch_run(
+            &args,
+            &(const struct batch_params){
+                .verb = "restore", .done = "restored", .versions = true, .change = shoal_restore, .request = restore});
     }
-    for (int i = 0; i < args.operand_count; i++) {
-        struct client_text name;
-        char stored[NAMES_TEXT_SIZE];
-        if (names_read_stored(&args, args.operands[i], stored, &name) == CLI_STOP) {
-            return args.exit;
-        }
-    }
-    return undo_names(&args, &how);
+    return batch_run_operands(&args, shoal_restore, &how);
 }
 
 const struct cli_command command_undo = {

@@ -52,7 +52,6 @@ static int read_options(struct import_command *c) {
         c->report.verbose |= option == 'v';
         c->report.json |= option == OPTION_JSON;
     }
-    c->options.dir = c->args.dir;
     c->report.dry_run = c->options.dry_run;
     if (c->args.operand_count == 0) {
         return cli_refuse(&c->args, "import: give the data directories of the old nodes");
@@ -85,17 +84,16 @@ static bool is_importable(const char *dir) {
 
 /* Reading the old directories can take long, so a missing node is reported first. */
 static int find_node(struct import_command *c) {
-    struct local local;
-    int rc = local_open(&local, command_import.name, c->args.dir, -1);
-    int exit_code = CLI_DONE;
-    c->has_node = rc == 0;
+    struct shoal *s;
+    int exit_code = cli_connect(&c->args, &(const struct cli_connect_params){.lazy = c->options.dry_run}, -1, &s);
+    int rc = exit_code == CLI_DONE ? shoal_finish(shoal_connect(s)) : 0;
+    shoal_close(s);
+    c->has_node = exit_code == CLI_DONE && rc == 0;
     if (rc == ERR_UNREACHABLE && c->options.dry_run) {
         cli_error("import: no node is running in %s, so this dry run cannot check for existing names", c->args.dir);
-    } else if (rc != 0) {
-        exit_code = local_complain(&local, rc);
+        return CLI_DONE;
     }
-    local_close(&local);
-    return exit_code;
+    return exit_code ? exit_code : cli_report_last(rc);
 }
 
 static void corruption_found(void *ctx, const char *message) {
@@ -129,9 +127,9 @@ static bool has_stopped(struct import_command *c) {
     return stopped;
 }
 
-static void import_file(struct import_command *c, const struct old_file *file, struct local *local) {
+static void import_file(struct import_command *c, const struct old_file *file, struct shoal *shoal) {
     struct import_transfer t = {
-        .options = &c->options, .swarm = c->swarm, .file = file, .local = local, .progress = &c->progress};
+        .options = &c->options, .swarm = c->swarm, .file = file, .shoal = shoal, .progress = &c->progress};
     if (has_stopped(c)) {
         return;
     }
@@ -150,7 +148,7 @@ static int run_job(void *ctx, struct pool_worker *worker, void *data) {
     while (!job->file.is_inline && sem_wait(&c->large_transfers) != 0) {
         CHECK(errno == EINTR);
     }
-    import_file(c, &job->file, &worker->local);
+    import_file(c, &job->file, worker->shoal);
     CHECK(job->file.is_inline || sem_post(&c->large_transfers) == 0);
     free(job);
     return CLI_DONE; /* the report counts failures */
@@ -170,12 +168,7 @@ static bool submit_file(void *ctx, const struct old_file *file) {
 }
 
 static int import_files(struct import_command *c) {
-    const struct pool_params params = {.command = command_import.name,
-                                       .dir = c->args.dir,
-                                       .interrupt_fd = -1,
-                                       .work = run_job,
-                                       .drop = free,
-                                       .ctx = c};
+    const struct pool_params params = {.args = &c->args, .interrupt_fd = -1, .work = run_job, .drop = free, .ctx = c};
     CHECK(sem_init(&c->large_transfers, 0, LARGE_TRANSFERS_MAX) == 0 && pthread_mutex_init(&c->lock, NULL) == 0);
     import_report_begin(&c->report);
     pool_start(&c->workers, &params);

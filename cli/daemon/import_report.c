@@ -6,6 +6,7 @@
 #include <string.h>
 #include <uthash.h>
 
+#include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"

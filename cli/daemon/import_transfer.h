@@ -1,11 +1,12 @@
-/* Stores one file of an old swarm through the local node, and verifies it by reading it back. */
+/* Stores one file of an old swarm, and verifies it by reading it back. */
 #ifndef SHOAL_IMPORT_TRANSFER_H
 #define SHOAL_IMPORT_TRANSFER_H
 
 #include "cli/daemon/import/old_swarm.h"
-#include "cli/local.h"
 #include "cli/term/progress.h"
+#include "cli/lib/shoal.h"
 
+#define IMPORT_ERROR_SIZE 1024
 #define IMPORT_NAME_SIZE (OLD_BUCKET_MAX + 1 + OLD_KEY_MAX + 1)
 
 enum import_result {
@@ -18,7 +19,6 @@ enum import_result {
 };
 
 struct import_options {
-    const char *dir; /* of the local node */
     bool dry_run, overwrite;
 };
 
@@ -26,12 +26,12 @@ struct import_transfer {
     const struct import_options *options;
     const struct old_swarm *swarm;
     const struct old_file *file;
-    struct local *local; /* NULL in a dry run without a node */
+    struct shoal *shoal; /* NULL in a dry run without a node */
     struct progress *progress;
     /* Set by import_transfer_run(): */
     char old_name[IMPORT_NAME_SIZE], name[IMPORT_NAME_SIZE]; /* BUCKET/KEY, in the old swarm and in the new one */
     int status;                                              /* of IMPORT_FAILED: an error of errors.h */
-    char error[LOCAL_ERROR_MAX];                             /* of IMPORT_FAILED and IMPORT_CONFLICT */
+    char error[IMPORT_ERROR_SIZE];                           /* of IMPORT_FAILED and IMPORT_CONFLICT */
 };
 
 enum import_result import_transfer_run(struct import_transfer *t);

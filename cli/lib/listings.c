@@ -27,6 +27,7 @@ struct shoal_op *shoal_list(struct shoal *s, const char *prefix, const struct sh
         return lib_refuse(op, ERR_INVALID, "ls: " LIB_BAD_OPTIONS);
     }
     const struct client_list_params p = {.prefix = client_text_of(prefix ? prefix : ""),
+                                         .page_size = o.page_size < CLIENT_LIST_MAX ? o.page_size : 0,
                                          .folders = o.folders,
                                          .old_versions = o.old_versions,
                                          .end_times = o.end_times};

@@ -283,9 +283,10 @@ struct shoal_op *shoal_compose(struct shoal *s, const char *name, const char *co
 
 struct shoal_list_options {
     size_t size;
-    bool folders;      /* report each folder below the prefix once, instead of the files in it */
-    bool old_versions; /* follow each name with its old versions, newest first; not with `folders` */
-    bool end_times;    /* set their `ended_ms` */
+    bool folders;       /* report each folder below the prefix once, instead of the files in it */
+    bool old_versions;  /* follow each name with its old versions, newest first; not with `folders` */
+    bool end_times;     /* set their `ended_ms` */
+    uint32_t page_size; /* names in one request, at most 500; lower it to read only the first few */
 };
 /* Lists the names that begin with `prefix`, in one bucket and in order. The listing is not a snapshot. */
 struct shoal_op *shoal_list(struct shoal *s, const char *prefix, const struct shoal_list_options *options);
@@ -297,6 +298,7 @@ struct shoal_bucket_settings {
     uint64_t keep_ms;              /* how long; 0: for ever */
     uint64_t files_max, bytes_max; /* the quota; 0: none */
 };
+#define SHOAL_BUCKET_DEFAULTS ((struct shoal_bucket_settings){.versions = 1, .keep_ms = 3600000})
 struct shoal_bucket {
     const char *name;
     struct shoal_bucket_settings settings;

@@ -17,6 +17,14 @@ int cli_report(const struct shoal_op *op, int status) {
     return cli_exit_of(status);
 }
 
+int cli_report_last(int status) {
+    if (status >= 0) {
+        return CLI_DONE;
+    }
+    cli_error("%s", shoal_error());
+    return cli_exit_of(status);
+}
+
 int cli_finish(struct shoal_op *op) {
     int exit_code = cli_report(op, shoal_wait(op));
     shoal_op_free(op);

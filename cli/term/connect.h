@@ -22,6 +22,8 @@ int cli_connect(const struct cli_args *args, const struct cli_connect_params *pa
 /* Prints the error that a call with `op` has returned, and returns its exit code. A status that is no error prints
  * nothing and gives CLI_DONE. */
 int cli_report(const struct shoal_op *op, int status);
+/* The same for the result of shoal_finish. */
+int cli_report_last(int status);
 /* Waits for the operation, reports it and frees it. */
 int cli_finish(struct shoal_op *op);
 

@@ -4,16 +4,17 @@
 #include <string.h>
 
 #define KEY_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
-#define PAIRS_MAX (ATTRIBUTES_USER_MAX / 2)
 
 static bool meta_has(const struct metadata *m, const char *key, size_t key_size) {
-    struct meta_reader r = {.left = m->count};
-    struct client_text given, value;
-    cbor_reader_init(&r.r, m->pairs.bytes, m->pairs.size);
-    while (meta_next(&r, &given, &value)) {
-        if (given.size == key_size && memcmp(given.bytes, key, key_size) == 0) {
+    struct cbor_reader r;
+    size_t size = 0, value_size;
+    cbor_reader_init(&r, m->pairs.bytes, m->pairs.size);
+    for (uint32_t i = 0; i < m->count && !r.error; i++) {
+        const char *given = cbor_get_text(&r, SHOAL_ATTRIBUTES_MAX, &size);
+        if (!r.error && size == key_size && memcmp(given, key, key_size) == 0) {
             return true;
         }
+        (void)cbor_get_text(&r, SHOAL_ATTRIBUTES_MAX, &value_size);
     }
     return false;
 }
@@ -30,11 +31,11 @@ static const char *value_after(const char *key_end) {
 
 static int refuse_too_large(struct cli_args *args) {
     return cli_refuse(args, "%s: --meta: the keys and values take more than %d bytes in total; shorten them",
-                      args->command->name, ATTRIBUTES_USER_MAX);
+                      args->command->name, SHOAL_ATTRIBUTES_MAX);
 }
 
 int meta_add(struct cli_args *args, struct metadata *m, const char *pair) {
-    char key[ATTRIBUTES_USER_MAX];
+    char key[SHOAL_ATTRIBUTES_MAX];
     size_t key_size = strspn(pair, KEY_CHARACTERS);
     const char *value = value_after(pair + key_size);
     if (key_size == 0 || !value) {
@@ -49,8 +50,8 @@ int meta_add(struct cli_args *args, struct metadata *m, const char *pair) {
         key[i] = (char)tolower((unsigned char)pair[i]);
     }
     if (m->count == 0) {
-        buf_init(&m->pairs, ATTRIBUTES_USER_MAX);
-        buf_init(&m->whole, ATTRIBUTES_USER_MAX);
+        buf_init(&m->pairs, SHOAL_ATTRIBUTES_MAX);
+        buf_init(&m->whole, SHOAL_ATTRIBUTES_MAX);
     }
     if (meta_has(m, key, key_size)) {
         return cli_refuse(args, "%s: --meta sets the key '%.*s' twice; give each key once (case is ignored)",
@@ -62,7 +63,7 @@ int meta_add(struct cli_args *args, struct metadata *m, const char *pair) {
     return CLI_END;
 }
 
-int meta_attach(struct cli_args *args, struct metadata *m, struct attributes *out) {
+int meta_attach(struct cli_args *args, struct metadata *m, struct shoal_attributes *out) {
     if (m->count == 0) {
         return CLI_END;
     }
@@ -73,12 +74,13 @@ int meta_attach(struct cli_args *args, struct metadata *m, struct attributes *ou
     }
     out->user = m->whole.bytes;
     out->user_size = m->whole.size;
-    struct meta_reader r;
-    struct client_text key, value;
-    meta_read(&r, out);
-    while (meta_next(&r, &key, &value)) {
+    struct cbor_reader r;
+    size_t size;
+    cbor_reader_init(&r, m->pairs.bytes, m->pairs.size);
+    for (uint32_t i = 0; i < 2 * m->count; i++) {
+        (void)cbor_get_text(&r, SHOAL_ATTRIBUTES_MAX, &size);
     }
-    if (r.left > 0) {
+    if (r.error) {
         return cli_refuse(args, "%s: --meta: a value is not valid UTF-8; convert it, for example with iconv",
                           args->command->name);
     }
@@ -91,19 +93,4 @@ void meta_release(struct metadata *m) {
         buf_release(&m->whole);
     }
     m->count = 0;
-}
-
-void meta_read(struct meta_reader *r, const struct attributes *a) {
-    cbor_reader_init(&r->r, a->user, a->user_size);
-    r->left = a->user_size > 0 ? cbor_get_array(&r->r, 2 * PAIRS_MAX) / 2 : 0;
-}
-
-bool meta_next(struct meta_reader *r, struct client_text *ret_key, struct client_text *ret_value) {
-    if (r->left == 0 || r->r.error) {
-        return false;
-    }
-    ret_key->bytes = cbor_get_text(&r->r, ATTRIBUTES_USER_MAX, &ret_key->size);
-    ret_value->bytes = cbor_get_text(&r->r, ATTRIBUTES_USER_MAX, &ret_value->size);
-    r->left -= !r->r.error;
-    return !r->r.error;
 }

@@ -1,4 +1,4 @@
-/* User metadata of a file: key-value pairs, encoded as attributes.h describes. */
+/* User metadata of a file: key-value pairs, encoded as shoal.h describes. */
 #ifndef SHOAL_META_H
 #define SHOAL_META_H
 
@@ -6,7 +6,7 @@
 
 #include "cli/term/command.h"
 #include "node/base/codec.h"
-#include "node/wire/client.h"
+#include "cli/lib/shoal.h"
 
 struct metadata {
     uint32_t count;
@@ -17,14 +17,7 @@ struct metadata {
  * CLI_STOP. */
 int meta_add(struct cli_args *args, struct metadata *m, const char *pair);
 /* Points `out` to the added pairs, which are valid until meta_release. Returns as meta_add does. */
-int meta_attach(struct cli_args *args, struct metadata *m, struct attributes *out);
+int meta_attach(struct cli_args *args, struct metadata *m, struct shoal_attributes *out);
 void meta_release(struct metadata *m);
-
-struct meta_reader {
-    struct cbor_reader r;
-    uint64_t left; /* pairs */
-};
-void meta_read(struct meta_reader *r, const struct attributes *a);
-bool meta_next(struct meta_reader *r, struct client_text *ret_key, struct client_text *ret_value);
 
 #endif

@@ -4,12 +4,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/listing.h"
 #include "cli/term/name_escape.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/wire/name.h"
+#include "cli/term/connect.h"
 
 #define S3_SCHEME "s3://"
 #define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -47,22 +46,21 @@ bool names_is_folder(const char *text) {
 
 static int refuse_long(struct cli_args *args, const char *text) {
     (void)cli_refuse(args, "%s: name '%.40s...' is too long: a bucket has at most %d bytes, and a key %d",
-                     args->command->name, text, NAME_BUCKET_MAX, NAME_KEY_MAX);
+                     args->command->name, text, SHOAL_BUCKET_MAX, SHOAL_FILE_KEY_MAX);
     return CLI_STOP;
 }
 
-int names_check(struct cli_args *args, const char *text, struct client_text *ret_name) {
+int names_check(struct cli_args *args, const char *text, const char **ret_name) {
     CHECK(text && ret_name);
-    struct name name;
     bool is_bucket = names_is_folder(text) && !strchr(without_scheme(text), '/');
     text = without_scheme(text);
     size_t size = strlen(text);
     if (is_bucket) {
         return cli_refuse(args, "%s: 's3://%s' is a bucket: give s3://BUCKET/KEY", args->command->name, text);
     }
-    int rc = name_parse(text, size, &name);
+    int rc = shoal_check_name(text, size, NULL);
     if (rc == 0) {
-        *ret_name = (struct client_text){.bytes = text, .size = size};
+        *ret_name = text;
         return CLI_END;
     }
     if (rc == ERR_TOO_LARGE) {
@@ -72,7 +70,7 @@ int names_check(struct cli_args *args, const char *text, struct client_text *ret
                       names_broken_rule(text));
 }
 
-int names_check_file(struct cli_args *args, const char *text, const char *remedy, struct client_text *ret_name) {
+int names_check_file(struct cli_args *args, const char *text, const char *remedy, const char **ret_name) {
     if (names_is_folder(text)) {
         return cli_refuse(args, "%s: '%s' is a folder: %s", args->command->name, text, remedy);
     }
@@ -83,7 +81,7 @@ int names_read(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE
     const char *name = without_scheme(text);
     char raw[NAMES_TEXT_SIZE];
     bool needs_slash = names_is_folder(text) && !strchr(name, '/');
-    if (strlen(name) > CLIENT_NAME_MAX - 1u * needs_slash) {
+    if (strlen(name) > SHOAL_NAME_MAX - 1u * needs_slash) {
         return refuse_long(args, name);
     }
     (void)snprintf(raw, sizeof(raw), "%s%s", name, needs_slash ? "/" : "");
@@ -91,21 +89,19 @@ int names_read(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE
     if (!name_escape(raw, out, NAMES_TEXT_SIZE - 1)) {
         return refuse_long(args, name);
     }
-    struct name parsed;
-    if (!needs_slash && name_parse(name, strlen(name), &parsed) == 0) {
+    if (!needs_slash && shoal_check_name(name, strlen(name), NULL) == 0) {
         memcpy(out, name, strlen(name) + 1);
     }
     return CLI_END;
 }
 
-int names_read_stored(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE],
-                      struct client_text *ret_name) {
+int names_read_stored(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE], const char **ret_name) {
     return names_read(args, text, out) == CLI_STOP ? CLI_STOP : names_check(args, out, ret_name);
 }
 
 int names_read_folder(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]) {
     char below[NAMES_TEXT_SIZE + 1];
-    struct client_text checked;
+    const char *checked;
     if (names_read(args, text, out) == CLI_STOP) {
         return CLI_STOP;
     }
@@ -121,25 +117,22 @@ int names_read_folder(struct cli_args *args, const char *text, char out[NAMES_TE
 }
 
 /* Returns 1 if a name has the prefix, 0 if none has, or an error, which the listing that follows will report. */
-static int has_names(const struct cli_args *args, const char *prefix, bool kept) {
-    struct local l;
-    struct name_listing listing;
-    struct client_entry first;
-    int rc = local_open(&l, args->command->name, args->dir, -1);
-    if (rc == 0) {
-        listing_begin(&listing, &l, prefix, kept);
-        listing.request.u.ls.limit = 1;
-        rc = listing_next(&listing, &first);
+static int has_names(const struct cli_args *args, const char *prefix, bool with_old) {
+    const struct shoal_file *first;
+    struct shoal *s;
+    if (cli_connect(args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &s) != CLI_DONE) {
+        return ERR_UNREACHABLE;
     }
-    local_close(&l);
-    return rc == 0 ? 1 : rc == ERR_NOT_FOUND ? 0 : rc;
+    int rc = shoal_next_file(
+        shoal_list(s, prefix, SHOAL_OPTIONS(shoal_list_options, .old_versions = with_old, .page_size = 1)), &first);
+    shoal_close(s);
+    return rc == 0 ? 1 : rc == SHOAL_DONE ? 0 : rc;
 }
 
 static bool is_bucket_name(const char *word, size_t size) {
-    struct name name;
-    char text[NAME_BUCKET_MAX + sizeof("/x")];
-    return size <= NAME_BUCKET_MAX &&
-           name_parse(text, (size_t)snprintf(text, sizeof(text), "%.*s/x", (int)size, word), &name) == 0;
+    char text[SHOAL_BUCKET_MAX + sizeof("/x")];
+    return size <= SHOAL_BUCKET_MAX &&
+           shoal_check_name(text, (size_t)snprintf(text, sizeof(text), "%.*s/x", (int)size, word), NULL) == 0;
 }
 
 bool names_exist(const struct cli_args *args, const char *prefix) {
@@ -147,7 +140,7 @@ bool names_exist(const struct cli_args *args, const char *prefix) {
 }
 
 static bool is_in_use(const struct cli_args *args, const char *prefix) {
-    return names_exist(args, prefix) || has_names(args, prefix, true) == 1;
+    return has_names(args, prefix, true) == 1;
 }
 
 int names_find_folder(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]) {
@@ -161,25 +154,35 @@ int names_find_folder(struct cli_args *args, const char *text, char out[NAMES_TE
         return CLI_STOP;
     }
     (void)snprintf(out, NAMES_TEXT_SIZE, "%.*s/", (int)size, text);
-    if (!is_bucket_name(text, size) ||
-        (has_names(args, out, false) == 0 && has_names(args, out, true) == 0 && is_in_use(args, other))) {
+    if (!is_bucket_name(text, size) || (has_names(args, out, true) == 0 && is_in_use(args, other))) {
         memcpy(out, other, sizeof(other));
     }
     return CLI_END;
 }
 
 int names_find_prefix(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]) {
-    char bucket[NAME_BUCKET_MAX + 2];
+    char bucket[SHOAL_BUCKET_MAX + 2];
     if (names_read(args, text, out) == CLI_STOP) {
         return CLI_STOP;
     }
-    if (!strchr(out, '/') && is_bucket_name(out, strlen(out)) && has_names(args, out, false) == 0) {
-        (void)snprintf(bucket, sizeof(bucket), "%.*s/", NAME_BUCKET_MAX, out);
-        if (is_in_use(args, bucket) && has_names(args, out, true) == 0) {
+    if (!strchr(out, '/') && is_bucket_name(out, strlen(out)) && has_names(args, out, true) == 0) {
+        (void)snprintf(bucket, sizeof(bucket), "%.*s/", SHOAL_BUCKET_MAX, out);
+        if (is_in_use(args, bucket)) {
             memcpy(out, bucket, sizeof(bucket));
         }
     }
     return CLI_END;
+}
+
+/* Keys of the default bucket are listed with it only if they contain a slash. */
+static const char *key_of(const char *name) {
+    return strncmp(name, "default/", strlen("default/")) == 0 ? name + strlen("default/") : name;
+}
+
+size_t names_folder_size(const char *prefix, const char *name) {
+    size_t size = strlen(key_of(prefix));
+    const char *key = key_of(name), *slash = strlen(key) > size ? strchr(key + size, '/') : NULL;
+    return slash ? (size_t)(slash + 1 - name) : 0;
 }
 
 void names_warn_of_dots(const char *name) {
@@ -197,34 +200,32 @@ int names_complain_of_empty_folder(const char *command, const char *folder) {
     return CLI_NOT_FOUND;
 }
 
-int names_check_version(struct cli_args *args, const char *text, uint8_t ret_version[16]) {
+int names_check_version(struct cli_args *args, const char *text, struct shoal_version *ret_version) {
     CHECK(text);
-    static const uint8_t none[VERSION_SIZE]; /* on the wire, zeros mean that no version was given */
-    if (memcmp(ret_version, none, sizeof(none)) != 0) {
+    static const struct shoal_version none; /* zeros mean that no version was given */
+    if (memcmp(ret_version, &none, sizeof(none)) != 0) {
         return cli_refuse(args, "%s: give only one version", args->command->name);
     }
-    if (parse_version(text, ret_version) == 0 && memcmp(ret_version, none, sizeof(none)) != 0) {
+    if (parse_version(text, ret_version->bytes) == 0 && memcmp(ret_version, &none, sizeof(none)) != 0) {
         return CLI_END;
     }
     return cli_refuse(args, "%s: '%s' is not a version: give the 32 hex digits that 'shoal ls --versions' shows",
                       args->command->name, text);
 }
 
-int names_check_fence(struct cli_args *args, const char *text, struct fence *ret_fence) {
-    char space[SPACE_NAME_MAX + 1];
+int names_check_fence(struct cli_args *args, const char *text, struct name_fence *ret_fence) {
     const char *colon = strrchr(text, ':');
     if (ret_fence->token != 0) {
         return cli_refuse(args, "%s: give --fence only once: a name has one guard", args->command->name);
     }
     if (strcmp(text, "none") == 0) {
-        ret_fence->token = FENCE_NONE;
+        ret_fence->token = SHOAL_FENCE_NONE;
         return CLI_END;
     }
-    int size = colon ? snprintf(space, sizeof(space), "lock/%.*s", (int)(colon - text), text) : 0;
-    if (size <= 5 || size > SPACE_NAME_MAX || parse_count(colon + 1, 1, INT64_MAX, &ret_fence->token) != 0) {
+    int size = colon ? snprintf(ret_fence->lock, sizeof(ret_fence->lock), "%.*s", (int)(colon - text), text) : 0;
+    if (size <= 0 || size > NAMES_LOCK_MAX || parse_count(colon + 1, 1, INT64_MAX, &ret_fence->token) != 0) {
         return cli_refuse(args, "%s: '%s' is not LOCK:TOKEN: under 'shoal lock', use \"$SHOAL_LOCK:$SHOAL_FENCE\"",
                           args->command->name, text);
     }
-    space_id_of((struct space_text){space, (size_t)size}, &ret_fence->lock);
     return CLI_END;
 }

@@ -8,18 +8,25 @@
 #define SHOAL_NAMES_H
 
 #include "cli/term/command.h"
-#include "node/wire/client.h"
+#include "cli/lib/shoal.h"
 
-#define NAMES_TEXT_SIZE (CLIENT_NAME_MAX + 2)
+#define NAMES_TEXT_SIZE (SHOAL_NAME_MAX + 2)
+
+#define NAMES_LOCK_MAX 91 /* the name of its space has 96 bytes at most */
+
+struct name_fence {
+    char lock[NAMES_LOCK_MAX + 1];
+    uint64_t token; /* 0: none was given */
+};
 
 /* *ret_name points into `text`. */
-int names_check(struct cli_args *args, const char *text, struct client_text *ret_name);
+int names_check(struct cli_args *args, const char *text, const char **ret_name);
 /* The same, but refuses a folder. `remedy` ends that error message. */
-int names_check_file(struct cli_args *args, const char *text, const char *remedy, struct client_text *ret_name);
+int names_check_file(struct cli_args *args, const char *text, const char *remedy, const char **ret_name);
 /* Writes a name or prefix in its stored form: without "s3://", and with raw bytes escaped (name_escape.h). */
 int names_read(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]);
 /* The same for the whole name of something stored, which it also checks. *ret_name points into `out`. */
-int names_read_stored(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE], struct client_text *ret_name);
+int names_read_stored(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE], const char **ret_name);
 /* As names_read for a folder, which gets its final slash. */
 int names_read_folder(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]);
 /* The same for a folder that is only read. A single word that is no bucket with names in it may be a folder in bucket
@@ -31,13 +38,15 @@ int names_find_prefix(struct cli_args *args, const char *text, char out[NAMES_TE
 bool names_exist(const struct cli_args *args, const char *prefix);
 /* Returns true for a destination that ends in a slash or is "s3://BUCKET". */
 bool names_is_folder(const char *text);
+/* The size of the first folder of a listed name below the prefix, or 0 if it lies directly in the prefix. */
+size_t names_folder_size(const char *prefix, const char *name);
 /* Warns of a new name that get -r refuses because it leads out of its folder. */
 void names_warn_of_dots(const char *name);
 /* Prints the error and returns CLI_NOT_FOUND. */
 int names_complain_of_empty_folder(const char *command, const char *folder);
 /* Reads a version into an output that starts as zeros, and refuses a second one. */
-int names_check_version(struct cli_args *args, const char *text, uint8_t ret_version[16]);
+int names_check_version(struct cli_args *args, const char *text, struct shoal_version *ret_version);
 /* The same for --fence LOCK:TOKEN. */
-int names_check_fence(struct cli_args *args, const char *text, struct fence *ret_fence);
+int names_check_fence(struct cli_args *args, const char *text, struct name_fence *ret_fence);
 
 #endif

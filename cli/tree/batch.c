@@ -9,7 +9,6 @@
 #include "cli/term/format.h"
 #include "cli/term/name_args.h"
 #include "cli/tree/past_listing.h"
-#include "cli/tree/transfer.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
@@ -17,66 +16,58 @@ struct batch {
     const struct batch_params *params;
     char prefix[NAMES_TEXT_SIZE];
     struct worker_pool pool;
-    char last[CLIENT_NAME_MAX]; /* name; the first of its entries says whether it is gone */
-    size_t last_size;           /* 0: there was none yet */
+    char last[SHOAL_NAME_MAX + 1]; /* name, or "" at first; the first of its entries says whether it is gone */
     bool gone;
     atomic_ullong done; /* files, without the directories */
 };
 
 struct batch_job {
-    struct client_message request;
+    struct shoal_change_options options;
     bool is_directory;
-    char name[CLIENT_NAME_MAX + 1];
+    char name[SHOAL_NAME_MAX + 1];
 };
 
 static int work(void *ctx, struct pool_worker *w, void *job) {
     struct batch *b = ctx;
     struct batch_job *j = job;
-    int rc = transfer_request(&w->local, &j->request);
+    int rc = shoal_finish(b->params->change(w->shoal, j->name, &j->options));
     b->done += rc == 0 && !j->is_directory;
     free(j);
-    return rc == 0 || rc == ERR_NOT_FOUND || rc == ERR_PRECONDITION ? CLI_DONE : local_complain(&w->local, rc);
+    return rc == 0 || rc == ERR_NOT_FOUND || rc == ERR_PRECONDITION ? CLI_DONE : cli_report_last(rc);
 }
 
-static bool each(void *ctx, const struct client_entry *e, bool kept) {
+static bool each(void *ctx, const struct shoal_file *e) {
     struct batch *b = ctx;
-    struct client_message request;
-    bool first = b->last_size != e->name.size || memcmp(b->last, e->name.bytes, e->name.size) != 0;
+    struct shoal_change_options options = {.size = sizeof(options)};
+    bool first = strcmp(b->last, e->name) != 0;
     if (first) {
-        b->gone = kept;
-        b->last_size = e->name.size;
-        memcpy(b->last, e->name.bytes, e->name.size);
+        b->gone = e->is_old;
+        (void)snprintf(b->last, sizeof(b->last), "%s", e->name);
     }
-    if (!b->params->request(b->params->ctx, e, first, b->gone, &request)) {
+    if (!b->params->request(b->params->ctx, e, first, b->gone, &options)) {
+        return true;
+    }
+    if (b->params->dry_run) {
+        format_planned(b->params->verb, e->name);
         return true;
     }
     struct batch_job *j = calloc(1, sizeof(*j));
     CHECK(j);
-    j->request = request;
-    j->is_directory = e->name.bytes[e->name.size - 1] == '/';
-    memcpy(j->name, e->name.bytes, e->name.size);
-    *(j->request.kind == CLIENT_RM ? &j->request.u.put.name : &j->request.u.get.name) = client_text_of(j->name);
-    if (b->params->dry_run) {
-        format_planned(b->params->verb, j->name);
-        free(j);
-        return true;
-    }
+    j->options = options;
+    j->is_directory = e->name[strlen(e->name) - 1] == '/';
+    memcpy(j->name, b->last, sizeof(j->name));
     return pool_submit(&b->pool, j);
 }
 
-static bool each_name(void *ctx, const struct client_entry *e) {
-    return each(ctx, e, false);
-}
-
-static int list(struct batch *b, const char *command, const char *dir) {
-    const struct listing_params names = {.prefix = b->prefix, .each = each_name, .ctx = b};
-    return b->params->versions ? versions_run(command, dir, b->prefix, each, b)
-                               : snapshot_list(command, dir, &names, SNAPSHOT_NOW, NULL);
+static int list(struct batch *b, const struct cli_args *args) {
+    const struct listing_params names = {
+        .prefix = b->prefix, .options.old_versions = b->params->versions, .each = each, .ctx = b};
+    return snapshot_list(args, &names, SNAPSHOT_NOW, NULL);
 }
 
 static int summarize(const struct batch *b, const char *command, int exit_code) {
     unsigned long long failed = b->pool.failed;
-    if (exit_code == CLI_DONE && b->last_size == 0) {
+    if (exit_code == CLI_DONE && b->last[0] == '\0') {
         return names_complain_of_empty_folder(command, b->prefix);
     }
     if (!b->params->dry_run) {
@@ -96,10 +87,29 @@ int batch_run(struct cli_args *args, const struct batch_params *params) {
         return args->exit;
     }
     pool_start(&b->pool,
-               &(const struct pool_params){
-                   .command = command, .dir = args->dir, .interrupt_fd = -1, .work = work, .drop = free, .ctx = b});
-    int exit_code = list(b, command, args->dir), failed = pool_finish(&b->pool);
+               &(const struct pool_params){.args = args, .interrupt_fd = -1, .work = work, .drop = free, .ctx = b});
+    int exit_code = list(b, args), failed = pool_finish(&b->pool);
     exit_code = summarize(b, command, exit_code ? exit_code : failed);
     free(b);
+    return exit_code;
+}
+
+int batch_run_operands(struct cli_args *args, batch_change *change, const struct shoal_change_options *options) {
+    char stored[NAMES_TEXT_SIZE];
+    const char *name;
+    struct shoal *s;
+    for (int i = 0; i < args->operand_count; i++) {
+        if (names_read_stored(args, args->operands[i], stored, &name) == CLI_STOP) {
+            return args->exit;
+        }
+    }
+    int exit_code = cli_connect(args, NULL, -1, &s), rc = 0;
+    for (int i = 0; s && i < args->operand_count && rc != SHOAL_ERR_CLOSED && rc != SHOAL_ERR_TIMEOUT; i++) {
+        CHECK(names_read_stored(args, args->operands[i], stored, &name) == CLI_END);
+        rc = shoal_finish(change(s, name, options));
+        int failed = cli_report_last(rc);
+        exit_code = exit_code ? exit_code : failed;
+    }
+    shoal_close(s);
     return exit_code;
 }

@@ -2,21 +2,28 @@
 #ifndef SHOAL_BATCH_H
 #define SHOAL_BATCH_H
 
-#include "cli/term/command.h"
-#include "cli/versions.h"
+#include "cli/term/connect.h"
+
+/* shoal_remove or shoal_restore. */
+typedef struct shoal_op *batch_change(struct shoal *s, const char *name, const struct shoal_change_options *options);
 
 struct batch_params {
     const char *verb, *done; /* "remove" for a dry run, and "removed" for the summary */
     bool versions;           /* also call `request` for kept versions */
     bool dry_run;
-    /* Sets `out`, except for its name, or returns false to pass over the entry. `first`: this is the first entry of its
+    batch_change *change;
+    /* Sets the options of the change, or returns false to pass over the entry. `first`: this is the first entry of its
      * name. `gone`: the name has only kept versions. */
-    bool (*request)(const void *ctx, const struct client_entry *e, bool first, bool gone, struct client_message *out);
+    bool (*request)(const void *ctx, const struct shoal_file *e, bool first, bool gone,
+                    struct shoal_change_options *out);
     const void *ctx;
 };
 
 /* The folder is the first operand. A name that was removed or written since the listing is passed over. Prints errors,
  * also for an empty folder, and returns an exit code of cli.h. */
 int batch_run(struct cli_args *args, const struct batch_params *params);
+/* Applies the change to each operand, and continues after one that fails, as rm(1) does. Returns the exit code of the
+ * first failure. */
+int batch_run_operands(struct cli_args *args, batch_change *change, const struct shoal_change_options *options);
 
 #endif

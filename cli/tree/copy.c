@@ -8,7 +8,6 @@
 #include "cli/tree/transfer.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/wire/name.h"
 
 struct tree_copying {
     struct transfer transfer;
@@ -21,32 +20,27 @@ static int copy_entry(void *ctx, struct pool_worker *w, void *job) {
     struct transfer *t = &c->transfer;
     const struct tree_entry *e = ((struct plan_action *)job)->entry;
     char to[2 * REMOTE_NAME_SIZE];
-    struct name parsed;
     int size = snprintf(to, sizeof(to), "%s%s", t->to, e->name + strlen(t->from));
     if (strchr(to, '/')[1] == '\0') {
         return CLI_DONE; /* a bucket has no metadata */
     }
-    if (name_parse(to, (size_t)size, &parsed) != 0) {
+    if (shoal_check_name(to, (size_t)size, NULL) != 0) {
         return transfer_error(t, "", e->name, "its new name would be too long: a key has at most 1024 bytes");
     }
-    int rc = transfer_request(
-        &w->local,
-        &(const struct client_message){.kind = CLIENT_COPY,
-                                       .u.copy = {.from = client_text_of(e->name),
-                                                  .to = client_text_of(to),
-                                                  .moves = t->options->plan.direction == PLAN_MOVE && !e->is_directory,
-                                                  .condition = c->if_absent ? CLIENT_ABSENT : CLIENT_ANY}});
+    bool moves = t->options->plan.direction == PLAN_MOVE && !e->is_directory;
+    int rc = shoal_finish((moves ? shoal_move : shoal_copy)(
+        w->shoal, e->name, to, SHOAL_OPTIONS(shoal_change_options, .if_absent = c->if_absent)));
     if (rc == 0) {
         transfer_done(t, job);
     }
     bool is_settled = rc == 0 || rc == ERR_NOT_FOUND || (rc == ERR_PRECONDITION && e->is_directory);
-    return is_settled ? CLI_DONE : local_complain(&w->local, rc);
+    return is_settled ? CLI_DONE : cli_report_last(rc);
 }
 
 static int vacate_folder(void *ctx, struct pool_worker *w, void *job) {
-    (void)ctx;
-    int rc = transfer_remove_name(&w->local, ((struct plan_action *)job)->entry);
-    return rc == 0 || rc == ERR_NOT_FOUND || rc == ERR_PRECONDITION ? CLI_DONE : local_complain(&w->local, rc);
+    bool removed;
+    return transfer_remove_name(&((struct tree_copying *)ctx)->transfer, w->shoal, ((struct plan_action *)job)->entry,
+                                &removed);
 }
 
 int tree_copy(struct tree_options *o, const char *from, const char *to, bool if_absent) {

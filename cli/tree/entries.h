@@ -35,7 +35,7 @@ struct tree_entry {
 
     /* Stored entries. */
     char *name; /* owned; with its bucket */
-    uint8_t version[VERSION_SIZE];
+    struct shoal_version version;
     bool has_record;   /* the listing leaves out part of the metadata, see METADATA_RECORD */
     bool is_hard_link; /* its record will have METADATA_LINKED */
 

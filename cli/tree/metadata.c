@@ -17,11 +17,11 @@ void metadata_release(struct file_metadata *m) {
     m->xattrs_size = 0;
 }
 
-int metadata_encode(const struct file_metadata *m, const struct attributes *pairs, struct buf *space,
-                    struct attributes *out) {
+int metadata_encode(const struct file_metadata *m, const struct shoal_attributes *pairs, struct buf *space,
+                    struct shoal_attributes *out) {
     bool has_owner = m->flags & METADATA_OWNER, is_linked = m->flags & METADATA_LINKED;
-    *out = (struct attributes){
-        .mode = m->mode | m->flags, .changed_ns = m->mtime_ns, .user = pairs->user, .user_size = pairs->user_size};
+    *out = (struct shoal_attributes){
+        .mode = m->mode | m->flags, .mtime_ns = m->mtime_ns, .user = pairs->user, .user_size = pairs->user_size};
     if (!(has_owner && (m->uid != 0 || m->gid != 0)) && !is_linked && m->xattrs_size == 0) {
         return 0;
     }
@@ -43,19 +43,19 @@ int metadata_encode(const struct file_metadata *m, const struct attributes *pair
     return space->error;
 }
 
-static bool decode_record(const struct attributes *a, struct file_metadata *m) {
+static bool decode_record(const struct shoal_attributes *a, struct file_metadata *m) {
     struct cbor_reader r;
     size_t size = 0;
     cbor_reader_init(&r, a->user, a->user_size);
-    for (uint64_t texts = cbor_get_array(&r, ATTRIBUTES_USER_MAX); texts > 0; texts--) {
-        (void)cbor_get_text(&r, ATTRIBUTES_USER_MAX, &size);
+    for (uint64_t texts = cbor_get_array(&r, SHOAL_ATTRIBUTES_MAX); texts > 0; texts--) {
+        (void)cbor_get_text(&r, SHOAL_ATTRIBUTES_MAX, &size);
     }
-    cbor_require(&r, cbor_get_array(&r, ATTRIBUTES_USER_MAX) >= RECORD_FIELDS);
+    cbor_require(&r, cbor_get_array(&r, SHOAL_ATTRIBUTES_MAX) >= RECORD_FIELDS);
     m->uid = (uint32_t)cbor_get_uint(&r, UINT32_MAX - 1); /* to chown(2), -1 means "no change" */
     m->gid = (uint32_t)cbor_get_uint(&r, UINT32_MAX - 1);
     m->link_depth = (uint32_t)cbor_get_uint(&r, UINT32_MAX);
     cbor_get_fixed(&r, m->link_id, sizeof(m->link_id));
-    const uint8_t *xattrs = cbor_get_bytes(&r, ATTRIBUTES_USER_MAX, &size);
+    const uint8_t *xattrs = cbor_get_bytes(&r, SHOAL_ATTRIBUTES_MAX, &size);
     if (r.error == 0 && size > 0) {
         m->xattrs = malloc(size);
         CHECK(m->xattrs);
@@ -65,9 +65,9 @@ static bool decode_record(const struct attributes *a, struct file_metadata *m) {
     return r.error == 0;
 }
 
-void metadata_decode(const struct attributes *a, struct file_metadata *out) {
+void metadata_decode(const struct shoal_attributes *a, struct file_metadata *out) {
     *out = (struct file_metadata){
-        .mode = a->mode & MODE_BITS, .flags = a->mode & ~(MODE_BITS | METADATA_RECORD), .mtime_ns = a->changed_ns};
+        .mode = a->mode & MODE_BITS, .flags = a->mode & ~(MODE_BITS | METADATA_RECORD), .mtime_ns = a->mtime_ns};
     if (!(a->mode & METADATA_RECORD)) {
         out->flags &= ~(uint32_t)METADATA_LINKED;
     } else if (a->user_size == 0 || !decode_record(a, out)) {

@@ -15,7 +15,7 @@
 #include <time.h>
 
 #include "node/base/buf.h"
-#include "node/wire/attributes.h"
+#include "cli/lib/shoal.h"
 
 #define METADATA_LINK_ID_SIZE 16
 
@@ -58,11 +58,11 @@ struct metadata_xattr {
 
 void metadata_release(struct file_metadata *m);
 /* Sets `out` to the metadata and the user's pairs in `pairs`. It points into `space`, which the caller initializes with
- * a limit of ATTRIBUTES_USER_MAX. Returns ERR_TOO_LARGE if the record does not fit. */
-int metadata_encode(const struct file_metadata *m, const struct attributes *pairs, struct buf *space,
-                    struct attributes *out);
+ * a limit of SHOAL_ATTRIBUTES_MAX. Returns ERR_TOO_LARGE if the record does not fit. */
+int metadata_encode(const struct file_metadata *m, const struct shoal_attributes *pairs, struct buf *space,
+                    struct shoal_attributes *out);
 /* If the record is missing, as in a listing, or malformed, `out` has only what the mode and the time say. */
-void metadata_decode(const struct attributes *a, struct file_metadata *out);
+void metadata_decode(const struct shoal_attributes *a, struct file_metadata *out);
 /* Removes what the policy does not restore. The name decides whether an entry is a directory, whatever its mode claims.
  * Returns true if a privilege or an extended attribute was removed for which the user should get a notice. */
 bool metadata_restrict(struct file_metadata *m, bool is_directory, const struct metadata_policy *policy);

@@ -25,7 +25,7 @@ static int compare_names(const void *a, const void *b) {
 }
 
 static int append_xattr(struct metadata_file file, const char *name, struct buf *out) {
-    uint8_t value[ATTRIBUTES_USER_MAX], size_field[sizeof(uint16_t)];
+    uint8_t value[SHOAL_ATTRIBUTES_MAX], size_field[sizeof(uint16_t)];
     ssize_t size = file.fd >= 0 ? fgetxattr(file.fd, name, value, sizeof(value))
                                 : lgetxattr(file.path, name, value, sizeof(value));
     if (size < 0) {
@@ -54,7 +54,7 @@ static int read_xattrs(struct metadata_file file, const struct metadata_policy *
     qsort((void *)names, count, sizeof(names[0]), compare_names);
     struct buf all;
     int error = 0;
-    buf_init(&all, ATTRIBUTES_USER_MAX);
+    buf_init(&all, SHOAL_ATTRIBUTES_MAX);
     for (size_t i = 0; i < count && !error; i++) {
         error = append_xattr(file, names[i], &all);
     }

@@ -15,7 +15,7 @@
 
 void tree_options_init(struct tree_options *o, const struct cli_args *args, enum plan_direction direction) {
     *o = (struct tree_options){.command = args->command->name,
-                               .data_directory = args->dir,
+                               .args = args,
                                .plan = {.direction = direction, .max_delete = PLAN_NO_LIMIT},
                                .policy = metadata_default_policy(),
                                .at_ms = SNAPSHOT_NOW};

@@ -4,7 +4,6 @@
 
 #include "cli/term/command.h"
 #include "cli/tree/plan.h"
-#include "node/wire/client.h"
 
 enum tree_option {
     TREE_EXCLUDE = 512,
@@ -58,7 +57,8 @@ enum tree_option {
     "The first --include or --exclude that matches a path decides.\n"
 
 struct tree_options {
-    const char *command, *data_directory;
+    const struct cli_args *args;
+    const char *command;
     struct plan_options plan;
     struct filter filter;
     struct metadata_policy policy;

@@ -6,13 +6,10 @@
 #include <string.h>
 #include <time.h>
 
-#include "cli/buckets.h"
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
-#include "cli/versions.h"
 #include "crypto/check.h"
-#include "crypto/errors.h"
-#include "node/wire/name.h"
+#include "cli/term/name_args.h"
 
 #define TIME_TEXT_MAX 64
 
@@ -93,7 +90,7 @@ int snapshot_read_time(struct cli_args *args, const char *text, uint64_t *ret_ms
 /* ---- listing ----------------------------------------------------------------------------------------------------- */
 
 struct snapshot_version {
-    struct client_entry entry;
+    struct shoal_file entry;
     char *name; /* owned; the entry points to it */
 };
 
@@ -104,7 +101,7 @@ struct snapshot {
     uint32_t version_limit; /* of the bucket */
     bool is_incomplete;
     /* The name whose versions are being listed: */
-    char name[CLIENT_NAME_MAX + 1];
+    char name[SHOAL_NAME_MAX + 1];
     uint32_t kept_count;
     bool reaches_back; /* it is a directory, or one of its versions was stored by that time */
 };
@@ -121,15 +118,15 @@ static void finish_name(struct snapshot *s) {
     s->reaches_back = false;
 }
 
-static bool collect(void *ctx, const struct client_entry *e, bool kept) {
+static bool collect(void *ctx, const struct shoal_file *e) {
     struct snapshot *s = ctx;
-    if (listing_compare(e->name, client_text_of(s->name)) != 0) {
+    if (shoal_compare_names(e->name, s->name) != 0) {
         finish_name(s);
-        (void)snprintf(s->name, sizeof(s->name), "%.*s", (int)e->name.size, e->name.bytes);
+        (void)snprintf(s->name, sizeof(s->name), "%s", e->name);
     }
-    s->kept_count += kept;
-    s->reaches_back |= e->modified_ms <= s->at_ms || e->name.bytes[e->name.size - 1] == '/';
-    if (e->modified_ms > s->at_ms || (kept && e->ended_ms <= s->at_ms)) {
+    s->kept_count += e->is_old;
+    s->reaches_back |= e->modified_ms <= s->at_ms || e->name[strlen(e->name) - 1] == '/';
+    if (e->modified_ms > s->at_ms || (e->is_old && e->ended_ms <= s->at_ms)) {
         return true;
     }
     if (s->count == s->capacity) {
@@ -138,61 +135,86 @@ static bool collect(void *ctx, const struct client_entry *e, bool kept) {
         CHECK(s->versions);
     }
     struct snapshot_version *copy = &s->versions[s->count++];
-    *copy = (struct snapshot_version){.entry = *e, .name = strndup(e->name.bytes, e->name.size)};
+    *copy = (struct snapshot_version){.entry = *e, .name = strdup(e->name)};
     CHECK(copy->name);
-    copy->entry.name.bytes = copy->name;
-    copy->entry.attributes = (struct attributes){.mode = e->attributes.mode, .changed_ns = e->attributes.changed_ns};
+    copy->entry.name = copy->name;
+    copy->entry.is_old = false;
+    copy->entry.meta_count = 0;
+    copy->entry.attributes = (struct shoal_attributes){.mode = e->attributes.mode, .mtime_ns = e->attributes.mtime_ns};
     return true;
 }
 
 /* Newest first within a name. Two versions qualify if undo has brought back the older one since. */
 static int compare_versions(const void *left, const void *right) {
-    const struct client_entry *a = &((const struct snapshot_version *)left)->entry;
-    const struct client_entry *b = &((const struct snapshot_version *)right)->entry;
-    int order = listing_compare(a->name, b->name);
+    const struct shoal_file *a = &((const struct snapshot_version *)left)->entry;
+    const struct shoal_file *b = &((const struct snapshot_version *)right)->entry;
+    int order = shoal_compare_names(a->name, b->name);
     return order != 0 ? order : (a->modified_ms < b->modified_ms) - (a->modified_ms > b->modified_ms);
 }
 
 static void deliver(const struct snapshot *s, const struct listing_params *params) {
-    struct client_text last = {.bytes = "", .size = 0};
+    const char *last = "";
     for (size_t i = 0; i < s->count; i++) {
-        struct client_entry e = s->versions[i].entry;
-        size_t folder = params->folders ? listing_folder(params->prefix, e.name) : 0;
+        struct shoal_file e = s->versions[i].entry;
+        size_t folder = params->options.folders ? names_folder_size(params->prefix, e.name) : 0;
         if (folder > 0) {
-            e = (struct client_entry){.name = {.bytes = e.name.bytes, .size = folder}};
+            s->versions[i].name[folder] = '\0';
+            e = (struct shoal_file){.name = e.name, .is_folder = true};
         }
-        if (listing_compare(e.name, last) != 0 && !params->each(params->ctx, &e)) {
+        if (shoal_compare_names(e.name, last) != 0 && !params->each(params->ctx, &e)) {
             return;
         }
         last = e.name;
     }
 }
 
-/* Returns 0 or an error. A bucket that does not exist has no versions to miss. */
-static int read_retention(struct local *l, const char *prefix, struct snapshot *s) {
-    char name[NAME_BUCKET_MAX + 1], lasts[FORMAT_DURATION_MAX];
-    struct client_bucket bucket;
+static int list(struct shoal *shoal, const struct listing_params *params) {
+    struct shoal_list_options options = params->options;
+    const struct shoal_file *f;
+    int rc;
+    options.size = sizeof(options);
+    struct shoal_op *op = shoal_list(shoal, params->prefix, &options);
+    do {
+        rc = shoal_next_file(op, &f);
+    } while (rc == 0 && params->each(params->ctx, f));
+    int exit_code = cli_report(op, rc);
+    shoal_op_free(op);
+    return exit_code;
+}
+
+/* A bucket that does not exist has no versions to miss. A client may lack the right to read the settings. */
+static int read_retention(struct shoal *shoal, const char *prefix, struct snapshot *s) {
+    char name[SHOAL_BUCKET_MAX + 1], lasts[FORMAT_DURATION_MAX];
+    const struct shoal_bucket *bucket;
     const char *slash = strchr(prefix, '/');
-    (void)snprintf(name, sizeof(name), "%.*s", slash ? (int)(slash - prefix) : NAME_BUCKET_MAX,
+    (void)snprintf(name, sizeof(name), "%.*s", slash ? (int)(slash - prefix) : SHOAL_BUCKET_MAX,
                    slash ? prefix : "default");
-    int rc = buckets_find(l, name, &bucket);
+    struct shoal_op *op = shoal_list_buckets(shoal, name);
+    int rc = shoal_next_bucket(op, &bucket);
+    const struct shoal_bucket_settings settings = rc == 0 ? bucket->settings : (struct shoal_bucket_settings){0},
+                                       *b = &settings;
+    int exit_code =
+        rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_INVALID || rc == SHOAL_ERR_DENIED ? CLI_DONE : cli_report(op, rc);
+    shoal_op_free(op);
     if (rc != 0) {
-        return rc == ERR_NOT_FOUND || rc == ERR_INVALID ? 0 : rc;
+        return exit_code;
     }
-    const struct bucket_settings *b = &bucket.settings;
     s->version_limit = b->versions;
-    s->is_incomplete = b->versions == 0 || (b->lasts_ms > 0 && s->at_ms + b->lasts_ms < wall_ms());
+    s->is_incomplete = b->versions == 0 || (b->keep_ms > 0 && s->at_ms + b->keep_ms < wall_ms());
     if (s->is_incomplete) {
-        format_duration(b->lasts_ms, lasts);
+        format_duration(b->keep_ms, lasts);
         cli_error("warning: bucket %s keeps %u old version%s of a file%s%s, so files that have changed since that time "
                   "may be missing; see 'shoal help bucket'",
-                  name, b->versions, b->versions == 1 ? "" : "s", b->lasts_ms ? " for " : "", b->lasts_ms ? lasts : "");
+                  name, b->versions, b->versions == 1 ? "" : "s", b->keep_ms ? " for " : "", b->keep_ms ? lasts : "");
     }
     return 0;
 }
 
-static int list_past(const char *command, const char *dir, const struct listing_params *params, struct snapshot *s) {
-    int exit_code = versions_run_timed(command, dir, params->prefix, collect, s);
+static int list_past(struct shoal *shoal, const struct listing_params *params, struct snapshot *s) {
+    const struct listing_params versions = {
+        .prefix = params->prefix, .options = {.old_versions = true, .end_times = true}, .each = collect, .ctx = s};
+    int exit_code = read_retention(shoal, params->prefix, s);
+    exit_code = exit_code ? exit_code : list(shoal, &versions);
     if (exit_code == CLI_DONE) {
         finish_name(s);
     }
@@ -207,18 +229,15 @@ static int list_past(const char *command, const char *dir, const struct listing_
     return exit_code;
 }
 
-int snapshot_list(const char *command, const char *dir, const struct listing_params *params, uint64_t at_ms,
+int snapshot_list(const struct cli_args *args, const struct listing_params *params, uint64_t at_ms,
                   bool *ret_is_incomplete) {
     struct snapshot s = {.at_ms = at_ms, .version_limit = 1};
-    struct local l;
-    int rc = local_open(&l, command, dir, -1);
-    if (rc == 0) {
-        rc = at_ms == SNAPSHOT_NOW ? listing_run(&l, params) : read_retention(&l, params->prefix, &s);
+    struct shoal *shoal;
+    int exit_code = cli_connect(args, NULL, -1, &shoal);
+    if (exit_code == CLI_DONE) {
+        exit_code = at_ms == SNAPSHOT_NOW ? list(shoal, params) : list_past(shoal, params, &s);
     }
-    int exit_code = rc                      ? local_complain(&l, rc)
-                    : at_ms == SNAPSHOT_NOW ? CLI_DONE
-                                            : list_past(command, dir, params, &s);
-    local_close(&l);
+    shoal_close(shoal);
     if (ret_is_incomplete) {
         *ret_is_incomplete = s.is_incomplete;
     }

@@ -2,16 +2,23 @@
 #ifndef SHOAL_CLI_SNAPSHOT_H
 #define SHOAL_CLI_SNAPSHOT_H
 
-#include "cli/listing.h"
+#include "cli/term/connect.h"
 
 #define SNAPSHOT_NOW UINT64_MAX
+
+struct listing_params {
+    const char *prefix;
+    struct shoal_list_options options;
+    bool (*each)(void *ctx, const struct shoal_file *f); /* false ends the listing */
+    void *ctx;
+};
 
 /* Reads the value of --at as milliseconds since 1970. A time in whole seconds includes all of that second, so that the
  * times that ls prints can be used. Returns CLI_END, or refuses with CLI_STOP. */
 int snapshot_read_time(struct cli_args *args, const char *text, uint64_t *ret_ms);
-/* As listing_run, as of `at_ms` or SNAPSHOT_NOW. Prints errors and warnings, and returns an exit code of cli.h.
+/* Lists the names as of `at_ms` or SNAPSHOT_NOW. Prints errors and warnings, and returns an exit code of cli.h.
  * *ret_is_incomplete, unless NULL, tells whether the bucket's retention may have dropped a version of that time. */
-int snapshot_list(const char *command, const char *dir, const struct listing_params *params, uint64_t at_ms,
+int snapshot_list(const struct cli_args *args, const struct listing_params *params, uint64_t at_ms,
                   bool *ret_is_incomplete);
 
 #endif

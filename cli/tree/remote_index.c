@@ -10,8 +10,6 @@
 #include "cli/tree/worker_pool.h"
 #include "cli/tree/past_listing.h"
 #include "crypto/check.h"
-#include "crypto/errors.h"
-#include "node/wire/name.h"
 
 #define SUBSTITUTE_STEM_MAX 200 /* bytes of the original component */
 #define SUBSTITUTE_TAG_SIZE 4   /* bytes of a digest */
@@ -28,7 +26,7 @@ bool remote_name(const char *prefix, const struct tree_entry *e, char out[REMOTE
         out[size++] = '/';
         out[size] = '\0';
     }
-    return size - bucket_size <= NAME_KEY_MAX;
+    return size - bucket_size <= SHOAL_FILE_KEY_MAX;
 }
 
 /* ---- listing ----------------------------------------------------------------------------------------------------- */
@@ -57,12 +55,11 @@ static bool normalize(const char *name, char *out) {
     return outside == 0;
 }
 
-static bool add_entry(void *ctx, const struct client_entry *listed) {
+static bool add_entry(void *ctx, const struct shoal_file *listed) {
     const struct index_reader *r = ctx;
     char name[REMOTE_NAME_SIZE + sizeof("default/")], path[sizeof(name)];
-    bool has_bucket = memchr(listed->name.bytes, '/', listed->name.size) != NULL;
-    int size = snprintf(name, sizeof(name), "%s%.*s", has_bucket ? "" : "default/", (int)listed->name.size,
-                        listed->name.bytes);
+    bool has_bucket = strchr(listed->name, '/') != NULL;
+    int size = snprintf(name, sizeof(name), "%s%s", has_bucket ? "" : "default/", listed->name);
     if (strncmp(name, r->prefix, strlen(r->prefix)) != 0) {
         return true;
     }
@@ -84,10 +81,10 @@ static bool add_entry(void *ctx, const struct client_entry *listed) {
     e->has_digest = true;
     e->has_record = listed->attributes.mode & METADATA_RECORD;
     e->is_hard_link = listed->attributes.mode & METADATA_LINKED;
-    memcpy(e->version, listed->version, sizeof(e->version));
-    memcpy(e->digest.bytes, listed->digest, sizeof(e->digest.bytes));
+    e->version = listed->version;
+    memcpy(e->digest.bytes, listed->digest.bytes, sizeof(e->digest.bytes));
     metadata_decode(
-        &(const struct attributes){.mode = listed->attributes.mode, .changed_ns = listed->attributes.changed_ns},
+        &(const struct shoal_attributes){.mode = listed->attributes.mode, .mtime_ns = listed->attributes.mtime_ns},
         &e->metadata);
     return true;
 }
@@ -96,7 +93,7 @@ int remote_index_read(const struct tree_options *o, const char *prefix, struct t
     bool for_local_paths = o->plan.direction == PLAN_STORE || o->plan.direction == PLAN_RESTORE;
     struct index_reader r = {.prefix = prefix, .for_local_paths = for_local_paths, .entries = out};
     const struct listing_params params = {.prefix = prefix, .each = add_entry, .ctx = &r};
-    int exit_code = snapshot_list(o->command, o->data_directory, &params, o->at_ms, &out->is_incomplete);
+    int exit_code = snapshot_list(o->args, &params, o->at_ms, &out->is_incomplete);
     entries_finish(out);
     return exit_code;
 }
@@ -167,22 +164,22 @@ void remote_index_make_restorable(struct tree_entries *l) {
 /* A version that was replaced since the listing keeps its incomplete metadata, and so counts as changed. */
 static int load_record(void *ctx, struct pool_worker *w, void *job) {
     struct tree_entry *e = job;
-    struct client_message request = {.kind = CLIENT_STAT, .u.get.name = client_text_of(e->name)}, reply;
+    const struct shoal_file *f;
+    struct shoal_op *op = shoal_stat(w->shoal, e->name, &e->version);
+    int rc = shoal_file_info(op, &f);
     (void)ctx;
-    memcpy(request.u.get.version, e->version, sizeof(e->version));
-    int rc = local_send(&w->local, &request);
-    rc = rc < 0 ? rc : local_expect(&w->local, CLIENT_STAT_REPLY, &reply, NULL);
     if (rc == 0) {
-        metadata_decode(&reply.u.stat_reply.attributes, &e->metadata);
+        metadata_decode(&f->attributes, &e->metadata);
     }
-    return rc == 0 || rc == ERR_NOT_FOUND ? CLI_DONE : local_complain(&w->local, rc);
+    int exit_code = rc == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, rc);
+    shoal_op_free(op);
+    return exit_code;
 }
 
 int remote_index_load_records(const struct tree_options *o, struct tree_entries *l, const struct tree_entries *local) {
     struct worker_pool *pool = malloc(sizeof(*pool));
     CHECK(pool);
-    pool_start(pool, &(const struct pool_params){
-                         .command = o->command, .dir = o->data_directory, .interrupt_fd = -1, .work = load_record});
+    pool_start(pool, &(const struct pool_params){.args = o->args, .interrupt_fd = -1, .work = load_record});
     for (size_t i = 0; i < l->count; i++) {
         struct tree_entry *e = l->all[i];
         bool is_compared = o->plan.skip_unchanged && entries_find(local, e->path, e->is_directory);

@@ -4,7 +4,7 @@
 
 #include "cli/tree/options.h"
 
-#define REMOTE_NAME_SIZE (CLIENT_NAME_MAX + 2)
+#define REMOTE_NAME_SIZE (SHOAL_NAME_MAX + 2)
 
 /* Writes the name under which a local entry is stored below `prefix`. Returns false if it would be too long. */
 bool remote_name(const char *prefix, const struct tree_entry *e, char out[REMOTE_NAME_SIZE]);

@@ -267,7 +267,7 @@ static int read_destination(struct tree_restoring *r) {
     struct transfer *t = &r->transfer;
     struct tree_options *o = t->options;
     struct node_guard guard;
-    node_guard_init(&guard, o->data_directory);
+    node_guard_init(&guard, o->args->dir);
     int exit_code = open_root(r, &guard);
     struct scan_params scan = {.root = r->root,
                                .root_path = t->to,

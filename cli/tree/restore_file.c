@@ -7,8 +7,6 @@
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/restore_internal.h"
 #include "cli/tree/past_listing.h"
-#include "crypto/errors.h"
-#include "node/wire/file_digest.h"
 
 #define STAGE_TAG_SIZE 8 /* bytes of a digest */
 
@@ -16,6 +14,7 @@ struct file_restoring {
     struct tree_restoring *tree;
     struct tree_entry *entry;
     struct pool_worker *worker;
+    struct shoal_op *get;
     int parent;
     const char *base;
     struct temp_file temp; /* fd -1: the content is a link's target and goes into the worker's block */
@@ -41,47 +40,33 @@ static int fail(struct file_restoring *f, const char *cause) {
     return transfer_error(&f->tree->transfer, f->tree->transfer.to, f->entry->path, cause);
 }
 
-/* The response may be unfinished, in which case the pool opens a new connection. */
 static int fail_request(struct file_restoring *f, int rc) {
     progress_clear(&f->tree->transfer.progress);
-    return rc == ERR_ABORTED ? CLI_FAILED : local_complain(&f->worker->local, rc);
+    return rc == SHOAL_ERR_ABORTED ? CLI_FAILED : cli_report(f->get, rc);
 }
 
-/* `digest` is NULL for a composed file, which only the node can verify. */
-static int receive(struct file_restoring *f, uint64_t size, const struct digest *digest) {
-    struct local *l = &f->worker->local;
-    struct file_digester digester;
-    struct client_message m;
-    file_digester_init(&digester, size);
-    for (uint64_t taken = 0;; taken += m.u.data.size) {
-        int rc = local_receive(l, &m, NULL), error = 0;
-        if (rc == 0 && m.kind == CLIENT_END) {
-            bool matches = taken == size && (!digest || file_digester_matches(&digester, digest));
-            return matches ? CLI_DONE : fail(f, "the received data is corrupt (its digest differs); retry");
-        }
-        rc = rc                             ? rc
-             : m.kind != CLIENT_DATA        ? local_refused(l, &m)
-             : m.u.data.size > size - taken ? local_broken(l)
-                                            : 0;
-        if (rc != 0) {
-            return fail_request(f, rc);
-        }
-        file_digester_add(&digester, m.u.data.bytes, m.u.data.size);
+static int receive(struct file_restoring *f) {
+    const uint8_t *bytes;
+    size_t size;
+    int rc;
+    for (uint64_t taken = 0; (rc = shoal_read(f->get, &bytes, &size)) == 0; taken += size) {
+        int error = 0;
         if (f->temp.fd >= 0) {
-            error = file_write(f->temp.fd, m.u.data.bytes, m.u.data.size, f->metadata.flags & METADATA_SPARSE);
+            error = file_write(f->temp.fd, bytes, size, f->metadata.flags & METADATA_SPARSE);
         } else {
-            memcpy(f->worker->block + taken, m.u.data.bytes, m.u.data.size);
+            memcpy(f->worker->block + taken, bytes, size);
         }
         if (error) {
             return fail(f, strerror(error));
         }
-        progress_add(&f->tree->transfer.progress, m.u.data.size);
+        progress_add(&f->tree->transfer.progress, size);
     }
+    return rc == SHOAL_DONE ? CLI_DONE : fail_request(f, rc);
 }
 
-static int write_link(struct file_restoring *f, uint64_t size, const struct digest *digest) {
+static int write_link(struct file_restoring *f, uint64_t size) {
     char *target = (char *)f->worker->block, above[2 * PATH_MAX], path[PATH_MAX];
-    int exit_code = size < PATH_MAX ? receive(f, size, digest) : fail(f, "the target of the link is too long");
+    int exit_code = size < PATH_MAX ? receive(f) : fail(f, "the target of the link is too long");
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
@@ -101,11 +86,11 @@ static int write_link(struct file_restoring *f, uint64_t size, const struct dige
 }
 
 /* A file that replaces another is on the disk first. New files share one syncfs at the end. */
-static int write_file(struct file_restoring *f, uint64_t size, const struct digest *digest) {
+static int write_file(struct file_restoring *f, uint64_t size) {
     const struct tree_entry *replaced = f->entry->counterpart;
     bool keeps_mode = f->metadata.mode == 0 && replaced && S_ISREG(replaced->metadata.mode);
     int error = temp_file_open(&f->temp, f->parent, f->metadata.mode != 0 || keeps_mode ? 0600 : 0666);
-    int exit_code = error ? fail(f, strerror(error)) : receive(f, size, digest);
+    int exit_code = error ? fail(f, strerror(error)) : receive(f);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
@@ -127,27 +112,21 @@ static int write_file(struct file_restoring *f, uint64_t size, const struct dige
 /* The metadata comes with the content, so the two match even if the name was written since the listing. */
 static int fetch(struct file_restoring *f) {
     const struct tree_options *o = f->tree->transfer.options;
-    struct client_message head, get = {.kind = CLIENT_GET, .u.get.length = CLIENT_SIZE_UNKNOWN};
-    struct digest digest;
-    get.u.get.name = client_text_of(f->entry->name);
-    if (o->at_ms != SNAPSHOT_NOW) {
-        memcpy(get.u.get.version, f->entry->version, sizeof(get.u.get.version));
-    }
-    int rc = local_send(&f->worker->local, &get);
-    rc = rc < 0 ? rc : local_expect(&f->worker->local, CLIENT_HEAD, &head, NULL);
+    const struct shoal_version version = o->at_ms != SNAPSHOT_NOW ? f->entry->version : (struct shoal_version){0};
+    const struct shoal_file *stored;
+    f->get = shoal_get(f->worker->shoal, f->entry->name, SHOAL_OPTIONS(shoal_get_options, .version = version));
+    int rc = shoal_file_info(f->get, &stored);
     if (rc != 0) {
         return fail_request(f, rc);
     }
-    if (memcmp(head.u.head.version, f->entry->version, sizeof(f->entry->version)) != 0) {
+    if (memcmp(&stored->version, &f->entry->version, sizeof(stored->version)) != 0) {
         f->entry->blocked = true; /* its hard links were planned for another version */
     }
-    memcpy(digest.bytes, head.u.head.digest, sizeof(digest.bytes));
-    metadata_decode(&head.u.head.attributes, &f->metadata);
+    metadata_decode(&stored->attributes, &f->metadata);
     if (metadata_restrict(&f->metadata, false, &o->policy)) {
         f->tree->withheld = true;
     }
-    return (S_ISLNK(f->metadata.mode) ? write_link : write_file)(f, head.u.head.size,
-                                                                 head.u.head.composed ? NULL : &digest);
+    return (S_ISLNK(f->metadata.mode) ? write_link : write_file)(f, stored->size);
 }
 
 int restore_file(void *ctx, struct pool_worker *w, void *action) {
@@ -156,6 +135,7 @@ int restore_file(void *ctx, struct pool_worker *w, void *action) {
     f.parent = safe_open_parent(f.tree->root, restore_path(f.tree, f.entry, path), &f.base);
     f.temp = (struct temp_file){.directory = f.parent, .fd = -1};
     int exit_code = f.parent < 0 ? fail(&f, strerror(errno)) : fetch(&f);
+    shoal_op_free(f.get);
     temp_file_close(&f.temp);
     metadata_release(&f.metadata);
     if (f.parent >= 0) {

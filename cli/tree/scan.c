@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "cli/tree/digest_file.h"
-#include "cli/tree/digest_threads.h"
 #include "cli/term/interrupt.h"
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/remote_index.h"
@@ -130,7 +129,7 @@ static bool digest_entry(int root, struct tree_entry *e) {
         char target[PATH_MAX];
         ssize_t size = scan_read_link(root, e->path, target, sizeof(target));
         if (size >= 0) {
-            file_digest_inline((const uint8_t *)target, (size_t)size, &e->digest);
+            digest_bytes((const uint8_t *)target, (size_t)size, &e->digest);
         }
         return size >= 0;
     }

@@ -19,7 +19,7 @@
 
 struct tree_storing {
     struct transfer transfer;
-    const struct attributes *pairs; /* from --meta */
+    const struct shoal_attributes *pairs; /* from --meta */
     int root;
 };
 
@@ -36,7 +36,7 @@ static int store_file(struct tree_storing *s, struct tree_entry *e, struct uploa
             metadata_read_xattrs((struct metadata_file){.fd = u->fd}, &s->transfer.options->policy, &e->metadata);
     }
     e->metadata.mtime_ns = metadata_time_of(&u->opened.st_mtim);
-    e->size = u->request.u.put.size = (uint64_t)u->opened.st_size;
+    e->size = u->expected_size = (uint64_t)u->opened.st_size;
     return upload_run(u);
 }
 
@@ -62,7 +62,7 @@ static int store_entry(void *ctx, struct pool_worker *w, void *job) {
                          : name_has_escapes(name) ? METADATA_ESCAPED
                                                   : 0;
     (void)snprintf(path, sizeof(path), "%s/%s", t->from, e->path);
-    struct upload u = {.local = &w->local,
+    struct upload u = {.shoal = w->shoal,
                        .progress = &t->progress,
                        .block = w->block,
                        .path = path,
@@ -70,11 +70,11 @@ static int store_entry(void *ctx, struct pool_worker *w, void *job) {
                        .in_tree = true,
                        .metadata = &e->metadata,
                        .xattr_error = e->error,
-                       .request = {.kind = CLIENT_PUT, .u.put.attributes = *s->pairs}};
-    u.request.u.put.name = client_text_of(stored ? stored->name : name);
+                       .name = stored ? stored->name : name,
+                       .options.attributes = *s->pairs};
     /* A name that was stored literally may spell the same as this escaped one. It must not be overwritten. */
     bool may_collide = !stored && t->options->plan.skip_unchanged && (e->metadata.flags & METADATA_ESCAPED);
-    u.request.u.put.condition = may_collide ? CLIENT_ABSENT : CLIENT_ANY;
+    u.options.if_absent = may_collide;
     int exit_code = S_ISREG(e->metadata.mode) ? store_file(s, e, &u) : store_other(s, e, &u);
     upload_close(&u);
     t->already_stored += u.before;
@@ -87,15 +87,12 @@ static int store_entry(void *ctx, struct pool_worker *w, void *job) {
 /* A name that was written since the listing stays. */
 static int delete_entry(void *ctx, struct pool_worker *w, void *job) {
     struct tree_storing *s = ctx;
-    int rc = transfer_remove_name(&w->local, ((struct plan_action *)job)->entry);
-    if (rc == 0) {
+    bool removed;
+    int exit_code = transfer_remove_name(&s->transfer, w->shoal, ((struct plan_action *)job)->entry, &removed);
+    if (removed) {
         transfer_done(&s->transfer, job);
     }
-    if (rc == 0 || rc == ERR_NOT_FOUND || rc == ERR_PRECONDITION) {
-        return CLI_DONE;
-    }
-    progress_clear(&s->transfer.progress);
-    return local_complain(&w->local, rc);
+    return exit_code;
 }
 
 /* The swarm is listed first, so a file that is stored by another command during the scan is not deleted. */
@@ -112,7 +109,7 @@ static int read_listings(struct tree_storing *s) {
                                .defers_xattrs = !o->plan.skip_unchanged,
                                .one_file_system = o->one_file_system,
                                .interrupt_fd = -1};
-    node_guard_init(&guard, o->data_directory);
+    node_guard_init(&guard, o->args->dir);
     if (node_guard_encloses(&guard, s->root)) {
         return transfer_error(t, t->from, "", "belongs to the data directory of a Shoal node, which is never stored");
     }
@@ -143,7 +140,8 @@ static void report_incomplete(struct transfer *t) {
     }
 }
 
-int tree_store(struct tree_options *o, const char *directory, const char *folder, const struct attributes *pairs) {
+int tree_store(struct tree_options *o, const char *directory, const char *folder,
+               const struct shoal_attributes *pairs) {
     struct tree_storing *s = calloc(1, sizeof(*s));
     CHECK(s);
     struct transfer *t = &s->transfer;

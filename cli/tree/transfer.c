@@ -32,17 +32,14 @@ void transfer_release(struct transfer *t) {
     entries_release(&t->destination);
 }
 
-int transfer_request(struct local *l, const struct client_message *request) {
-    struct client_message response;
-    int rc = local_send(l, request);
-    return rc < 0 ? rc : local_expect(l, CLIENT_RESULT, &response, NULL);
-}
-
-int transfer_remove_name(struct local *l, const struct tree_entry *e) {
-    struct client_message m = {.kind = CLIENT_RM,
-                               .u.put = {.name = client_text_of(e->name), .condition = CLIENT_MATCH}};
-    memcpy(m.u.put.match, e->version, sizeof(e->version));
-    return transfer_request(l, &m);
+int transfer_remove_name(struct transfer *t, struct shoal *s, const struct tree_entry *e, bool *ret_removed) {
+    int rc = shoal_finish(shoal_remove(s, e->name, SHOAL_OPTIONS(shoal_change_options, .if_version = e->version)));
+    *ret_removed = rc == 0;
+    if (rc == 0 || rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION) {
+        return CLI_DONE;
+    }
+    progress_clear(&t->progress);
+    return cli_report_last(rc);
 }
 
 /* ---- messages ---------------------------------------------------------------------------------------------------- */
@@ -223,11 +220,8 @@ void transfer_run(struct transfer *t, unsigned kinds, transfer_work *work, void 
     if (t->gave_up != CLI_DONE) {
         return;
     }
-    pool_start(&t->pool, &(const struct pool_params){.command = t->options->command,
-                                                     .dir = t->options->data_directory,
-                                                     .interrupt_fd = t->interrupt_fd,
-                                                     .work = work,
-                                                     .ctx = ctx});
+    pool_start(&t->pool, &(const struct pool_params){
+                             .args = t->options->args, .interrupt_fd = t->interrupt_fd, .work = work, .ctx = ctx});
     for (size_t i = 0; i < t->plan.count; i++) {
         if ((kinds >> t->plan.actions[i].kind & 1) && !pool_submit(&t->pool, &t->plan.actions[i])) {
             break;

@@ -41,13 +41,12 @@ void transfer_done(struct transfer *t, const struct plan_action *a);
 int transfer_error(struct transfer *t, const char *root, const char *path, const char *cause);
 /* Prints the summary and returns the exit code of the command. */
 int transfer_finish(struct transfer *t);
-/* Sends a request whose response is a CLIENT_RESULT. Returns 0 or an error of errors.h. */
-int transfer_request(struct local *l, const struct client_message *request);
-/* Removes the listed version of a stored entry. ERR_PRECONDITION: the name has been written since. */
-int transfer_remove_name(struct local *l, const struct tree_entry *e);
+/* Removes the listed version of a stored entry. A name that has been removed or written since is no error. Prints
+ * errors and returns an exit code. */
+int transfer_remove_name(struct transfer *t, struct shoal *s, const struct tree_entry *e, bool *ret_removed);
 
 /* The commands. Each prints its errors and its summary, and returns an exit code of cli.h. */
-int tree_store(struct tree_options *o, const char *directory, const char *folder, const struct attributes *pairs);
+int tree_store(struct tree_options *o, const char *directory, const char *folder, const struct shoal_attributes *pairs);
 int tree_restore(struct tree_options *o, const char *folder, const char *directory);
 int tree_copy(struct tree_options *o, const char *from, const char *to, bool if_absent);
 

@@ -29,9 +29,9 @@ int upload_open(struct upload *u, const struct metadata_policy *policy) {
         cli_error("%s: %s", u->path, strerror(errno));
         return CLI_FAILED;
     }
-    u->request.u.put.size = CLIENT_SIZE_UNKNOWN;
+    u->expected_size = UINT64_MAX;
     if (S_ISREG(st->st_mode)) {
-        u->request.u.put.size = st->st_size > u->start ? (uint64_t)(st->st_size - u->start) : 0;
+        u->expected_size = st->st_size > u->start ? (uint64_t)(st->st_size - u->start) : 0;
         u->xattr_error = metadata_read((struct metadata_file){.fd = u->fd}, st, policy, u->metadata);
     }
     return CLI_DONE;
@@ -64,7 +64,7 @@ static uint64_t add_to_checksum(uint64_t sum, const uint8_t *bytes, size_t size)
 /* Reads a full block, or less if a pipe pauses: the node waits at most ten minutes for a message. Returns 0 or an
  * errno. */
 static int read_block(struct upload *u, struct upload_reader *r, size_t *ret_size) {
-    size_t size = 0, wanted = r->limit - r->total < LOCAL_BLOCK ? (size_t)(r->limit - r->total) : LOCAL_BLOCK;
+    size_t size = 0, wanted = r->limit - r->total < UPLOAD_BLOCK ? (size_t)(r->limit - r->total) : UPLOAD_BLOCK;
     struct pollfd input = {.fd = u->fd, .events = POLLIN};
     bool is_file = S_ISREG(u->opened.st_mode);
     while (size < wanted && !r->at_end) {
@@ -113,7 +113,7 @@ static const char *check_unchanged(struct upload *u, const struct upload_reader 
     if (fstat(u->fd, &st) != 0) {
         return strerror(errno);
     }
-    if (st.st_size > was->st_size && r->total == u->request.u.put.size && reads_the_same(u, r)) {
+    if (st.st_size > was->st_size && r->total == u->expected_size && reads_the_same(u, r)) {
         progress_clear(u->progress);
         cli_error("warning: %s grew while it was read; storing it as it was when opened", u->path);
         return NULL;
@@ -132,13 +132,14 @@ static uint64_t read_limit(const struct upload *u) {
     uint8_t byte;
     bool is_generated = S_ISREG(u->opened.st_mode) && u->opened.st_size == 0 &&
                         pread(u->fd, &byte, sizeof(byte), 0) != 0 && fstat(u->fd, &st) == 0 && st.st_size == 0;
-    return !is_generated ? u->request.u.put.size : u->in_tree ? GENERATED_FILE_MAX : UINT64_MAX;
+    return !is_generated ? u->expected_size : u->in_tree ? GENERATED_FILE_MAX : UINT64_MAX;
 }
 
 /* ---- sending ----------------------------------------------------------------------------------------------------- */
 
-/* Returns 0, LOCAL_ANSWERED or an error of the connection. Sets *ret_exit if the input could not be read. */
-static int send_content(struct upload *u, int *ret_exit) {
+/* Returns a status of libshoal. Sets *ret_exit if the input could not be read. *shown counts the bytes that the
+ * progress line includes, which a second pass does not add again. */
+static int send_content(struct upload *u, struct shoal_op *op, uint64_t *shown, int *ret_exit) {
     struct upload_reader r = {.limit = read_limit(u)};
     while (!r.at_end) {
         size_t size = 0;
@@ -154,17 +155,16 @@ static int send_content(struct upload *u, int *ret_exit) {
             *ret_exit = CLI_FAILED;
             return 0;
         }
-        const struct client_message m = {.kind = CLIENT_DATA, .u.data = {.bytes = u->block, .size = size}};
-        if (r.at_end && size > 0) {
-            local_queue(u->local, &m);
-        }
-        int rc = r.at_end ? 0 : local_send(u->local, &m);
+        int rc = r.at_end && size == 0 ? 0 : shoal_write(op, u->block, size, NULL);
         if (rc != 0) {
             return rc;
         }
-        progress_add(u->progress, size);
+        if (r.total > *shown) {
+            progress_add(u->progress, r.total - *shown);
+            *shown = r.total;
+        }
     }
-    return local_send(u->local, &(const struct client_message){.kind = CLIENT_END});
+    return shoal_write_end(op);
 }
 
 void upload_complain_of_xattrs(const char *path, int error) {
@@ -172,70 +172,84 @@ void upload_complain_of_xattrs(const char *path, int error) {
               error == E2BIG ? "with --meta they may have at most 2000 bytes" : strerror(error));
 }
 
-/* The request leaves with the first block, unless that may take long to come. *ret_sent is the result of sending. */
-static int send_request(struct upload *u, bool is_stream, int *ret_sent) {
-    struct client_message m = u->request;
-    struct buf space;
-    buf_init(&space, ATTRIBUTES_USER_MAX);
-    int rc = metadata_encode(u->metadata, &u->request.u.put.attributes, &space, &m.u.put.attributes);
+/* Combines the metadata with the user's pairs. The attributes of `out` point into `space`. */
+static int encode_options(struct upload *u, struct buf *space, struct shoal_change_options *out) {
+    *out = u->options;
+    out->size = sizeof(*out);
+    buf_init(space, SHOAL_ATTRIBUTES_MAX);
+    int rc = metadata_encode(u->metadata, &u->options.attributes, space, &out->attributes);
     if (rc != 0 && u->metadata->xattrs_size > 0) {
         metadata_release(u->metadata);
         u->metadata->flags |= METADATA_NO_XATTRS;
         u->xattr_error = E2BIG;
-        rc = metadata_encode(u->metadata, &u->request.u.put.attributes, &space, &m.u.put.attributes);
+        rc = metadata_encode(u->metadata, &u->options.attributes, space, &out->attributes);
     }
-    if (rc == 0 && is_stream) {
-        *ret_sent = local_send(u->local, &m);
-    } else if (rc == 0) {
-        local_queue(u->local, &m);
-    } else {
+    if (rc != 0) {
+        buf_release(space);
         cli_error("%s: --meta leaves no space for the owner or hard links: shorten it, or use --no-owners", u->path);
     }
-    buf_release(&space);
     return rc == 0 ? CLI_DONE : CLI_FAILED;
 }
 
-/* `rc` is the result of sending. After an early refusal the node still expects the rest of the content, and would take
- * the next request on this connection for a protocol error, so the connection is closed. */
-static int await_result(struct upload *u, int rc) {
-    struct client_message result;
-    bool is_early = rc == LOCAL_ANSWERED;
-    rc = rc < 0 ? rc : local_expect(u->local, CLIENT_RESULT, &result, NULL);
-    rc = rc == 0 && is_early ? local_broken(u->local) : rc;
-    if (rc != 0) {
+static int report_result(struct upload *u, const struct shoal_op *op, int rc, const struct shoal_file *stored) {
+    if (rc != 0 || u->xattr_error) {
         progress_clear(u->progress);
-        int exit_code = local_complain(u->local, rc);
-        if (is_early) {
-            local_close(u->local);
-        }
-        return exit_code;
     }
-    memcpy(u->version, result.u.result.version, sizeof(u->version));
-    u->size = result.u.result.size;
-    u->before = result.u.result.before;
+    if (rc != 0) {
+        return cli_report(op, rc);
+    }
+    u->version = stored->version;
+    u->size = stored->size;
+    u->before = stored->deduplicated;
     if (u->xattr_error) {
-        progress_clear(u->progress);
         upload_complain_of_xattrs(u->path, u->xattr_error);
     }
     return u->xattr_error ? CLI_FAILED : CLI_DONE;
 }
 
-int upload_run(struct upload *u) {
-    int rc = 0, exit_code = send_request(u, !S_ISREG(u->opened.st_mode), &rc);
-    if (exit_code == CLI_DONE && rc == 0) {
-        rc = send_content(u, &exit_code);
+/* The request for a pipe leaves at once, so that a refusal need not wait for the first block. */
+static int send_all(struct upload *u, struct shoal_op *op) {
+    const struct shoal_file *stored = NULL;
+    uint64_t shown = 0;
+    int exit_code = CLI_DONE, rc = S_ISREG(u->opened.st_mode) ? 0 : shoal_write(op, NULL, 0, NULL);
+    while (rc == 0 && exit_code == CLI_DONE && !stored) {
+        rc = send_content(u, op, &shown, &exit_code);
+        rc = rc || exit_code ? rc : shoal_file_info(op, &stored);
+        if (rc == SHOAL_REWIND && lseek(u->fd, u->start, SEEK_SET) != u->start) {
+            cli_error("%s: cannot read it again for another node: %s", u->path, strerror(errno));
+            exit_code = CLI_FAILED;
+        }
+        rc = rc == SHOAL_REWIND ? 0 : rc;
     }
-    return exit_code == CLI_DONE ? await_result(u, rc) : exit_code;
+    return exit_code ? exit_code : report_result(u, op, rc, stored);
+}
+
+int upload_run(struct upload *u) {
+    struct shoal_change_options options;
+    struct buf space;
+    if (encode_options(u, &space, &options) != CLI_DONE) {
+        return CLI_FAILED;
+    }
+    options.rewindable = S_ISREG(u->opened.st_mode);
+    options.expected_size = options.rewindable ? u->expected_size : 0;
+    struct shoal_op *op = shoal_put(u->shoal, u->name, &options);
+    buf_release(&space);
+    int exit_code = send_all(u, op);
+    shoal_op_free(op);
+    return exit_code;
 }
 
 int upload_block(struct upload *u, size_t size) {
-    u->request.u.put.size = size;
-    int rc = 0, exit_code = send_request(u, false, &rc);
-    if (exit_code != CLI_DONE) {
-        return exit_code;
+    struct shoal_change_options options;
+    const struct shoal_file *stored = NULL;
+    struct buf space;
+    if (encode_options(u, &space, &options) != CLI_DONE) {
+        return CLI_FAILED;
     }
-    if (size > 0) {
-        local_queue(u->local, &(const struct client_message){.kind = CLIENT_DATA, .u.data = {u->block, size}});
-    }
-    return await_result(u, local_send(u->local, &(const struct client_message){.kind = CLIENT_END}));
+    struct shoal_op *op = shoal_put_bytes(u->shoal, u->name, u->block, size, &options);
+    buf_release(&space);
+    int rc = shoal_file_info(op, &stored);
+    int exit_code = report_result(u, op, rc, stored);
+    shoal_op_free(op);
+    return exit_code;
 }

@@ -5,16 +5,15 @@
 
 #include <sys/stat.h>
 
-#include "cli/local.h"
-#include "cli/term/parse.h"
 #include "cli/tree/piped_input.h"
 #include "cli/term/progress.h"
 #include "cli/tree/metadata.h"
+#include "cli/tree/worker_pool.h"
 
 struct upload {
-    struct local *local;
+    struct shoal *shoal;
     struct progress *progress;
-    uint8_t *block; /* LOCAL_BLOCK */
+    uint8_t *block; /* UPLOAD_BLOCK */
     const char *path;
     struct piped command; /* whose output is stored, in place of a path */
     int fd;
@@ -23,9 +22,11 @@ struct upload {
     bool in_tree;                   /* the user did not name this file, so reading it is always bounded */
     struct file_metadata *metadata; /* all zeros if the input is not a file */
     int xattr_error;                /* from metadata_read */
-    struct client_message request;  /* a PUT, with the user's pairs as its attributes */
+    const char *name;
+    uint64_t expected_size;              /* or UINT64_MAX */
+    struct shoal_change_options options; /* the condition, the fence, and the user's pairs as attributes */
     /* Set once the file is stored: */
-    uint8_t version[VERSION_SIZE];
+    struct shoal_version version;
     uint64_t size, before; /* its bytes, and how many of them were stored already */
 };
 

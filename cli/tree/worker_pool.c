@@ -2,15 +2,11 @@
 
 #include <stdlib.h>
 #include <sys/resource.h>
-#include <sys/socket.h>
 
 #include "cli/term/interrupt.h"
 #include "crypto/check.h"
-#include "crypto/errors.h"
 
-/* One worker for so many file descriptors. A worker needs four, and half of the node's are for all its clients. */
-#define OWN_DESCRIPTORS 6
-#define NODE_DESCRIPTORS 16
+#define DESCRIPTORS_PER_WORKER 6 /* for its files, and for a connection of its own to a node of an older release */
 
 /* NULL: there is nothing more to do. */
 static void *take(struct worker_pool *c) {
@@ -41,22 +37,17 @@ static bool has_given_up(struct worker_pool *c) {
     return gave_up;
 }
 
-/* A request that was not answered to its end leaves a connection that is of no use for the next. */
-static bool has_node(struct pool_worker *w) {
+/* After a failed job: if no node accepts a connection any more, the other jobs are not tried. */
+static void check_connection(struct pool_worker *w) {
     struct worker_pool *c = w->pool;
-    if (local_usable(&w->local)) {
-        return true;
+    int rc = shoal_finish(shoal_connect(w->shoal));
+    pthread_mutex_lock(&c->lock);
+    c->failed++;
+    if (rc != 0 && c->gave_up == CLI_DONE) {
+        cli_error("%s", shoal_error());
+        c->gave_up = cli_exit_of(rc);
     }
-    local_close(&w->local);
-    int rc = local_open(&w->local, c->params.command, c->params.dir, c->params.interrupt_fd);
-    if (rc != 0) {
-        pthread_mutex_lock(&c->lock);
-        if (c->gave_up == CLI_DONE) {
-            c->gave_up = local_complain(&w->local, rc);
-        }
-        pthread_mutex_unlock(&c->lock);
-    }
-    return rc == 0;
+    pthread_mutex_unlock(&c->lock);
 }
 
 static void drop(const struct worker_pool *c, void *job) {
@@ -70,65 +61,51 @@ static void *worker_main(void *arg) {
     struct worker_pool *c = w->pool;
     void *job;
     while ((job = take(c)) != NULL) {
-        if (has_given_up(c) || !has_node(w)) {
+        if (has_given_up(c)) {
             drop(c, job);
         } else if (c->params.work(c->params.ctx, w, job) != CLI_DONE && !interrupt_came(c->params.interrupt_fd)) {
-            pthread_mutex_lock(&c->lock);
-            c->failed++;
-            pthread_mutex_unlock(&c->lock);
+            check_connection(w);
         }
     }
     return NULL;
 }
 
-static void fit_descriptors(struct worker_pool *c, pid_t process, uint32_t per_worker) {
-    struct rlimit files;
-    if (prlimit(process, RLIMIT_NOFILE, NULL, &files) == 0 && files.rlim_cur / per_worker < c->workers_max) {
-        c->workers_max = 1 + (uint32_t)(files.rlim_cur / per_worker);
-    }
-}
-
-/* If there is no node, the first worker says so. */
-static void fit_node(struct worker_pool *c) {
-    struct local l;
-    struct ucred node;
-    socklen_t size = sizeof(node);
-    if (local_open(&l, c->params.command, c->params.dir, -1) == 0 &&
-        getsockopt(l.fd, SOL_SOCKET, SO_PEERCRED, &node, &size) == 0) {
-        fit_descriptors(c, node.pid, NODE_DESCRIPTORS);
-    }
-    local_close(&l);
-}
-
 void pool_start(struct worker_pool *c, const struct pool_params *params) {
     *c = (struct worker_pool){.params = *params, .workers_max = POOL_WORKERS};
+    struct rlimit files;
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur / DESCRIPTORS_PER_WORKER < POOL_WORKERS) {
+        c->workers_max = 1 + (uint32_t)(files.rlim_cur / DESCRIPTORS_PER_WORKER);
+    }
     CHECK(pthread_mutex_init(&c->lock, NULL) == 0);
     CHECK(pthread_cond_init(&c->has_job, NULL) == 0 && pthread_cond_init(&c->has_space, NULL) == 0);
 }
 
-static void add_worker(struct worker_pool *c) {
+static bool owns_handle(uint32_t worker) {
+    return worker % POOL_WORKERS_PER_HANDLE == 0;
+}
+
+/* Only the first worker is needed, so only its failure is reported. */
+static int add_worker(struct worker_pool *c) {
+    const struct cli_connect_params connect = {.lazy = c->worker_count > 0, .quiet = c->worker_count > 0};
     struct pool_worker *w = &c->workers[c->worker_count];
-    *w = (struct pool_worker){.pool = c, .local.fd = -1, .block = malloc(LOCAL_BLOCK)};
-    client_side_init(&w->local.side);
-    buf_init(&w->local.out, 0);
-    if (w->block && pthread_create(&w->thread, NULL, worker_main, w) == 0) {
+    bool owns = owns_handle(c->worker_count);
+    *w = (struct pool_worker){.pool = c, .shoal = owns ? NULL : w[-1].shoal, .block = malloc(UPLOAD_BLOCK)};
+    int exit_code = owns ? cli_connect(c->params.args, &connect, c->params.interrupt_fd, &w->shoal) : CLI_DONE;
+    if (exit_code == CLI_DONE && w->block && pthread_create(&w->thread, NULL, worker_main, w) == 0) {
         c->worker_count++;
-    } else {
-        free(w->block);
-        c->workers_max = c->worker_count; /* fewer will do */
+        return CLI_DONE;
     }
-    CHECK(c->worker_count > 0);
+    shoal_close(owns ? w->shoal : NULL);
+    free(w->block);
+    c->workers_max = c->worker_count;
+    CHECK(c->worker_count > 0 || exit_code != CLI_DONE);
+    return c->worker_count > 0 ? CLI_DONE : exit_code;
 }
 
 bool pool_submit(struct worker_pool *c, void *job) {
-    if (c->worker_count == 0) {
-        fit_descriptors(c, 0, OWN_DESCRIPTORS);
-        fit_node(c);
-    }
-    if (c->worker_count < c->workers_max) {
-        add_worker(c);
-    }
+    int exit_code = c->worker_count < c->workers_max ? add_worker(c) : CLI_DONE;
     pthread_mutex_lock(&c->lock);
+    c->gave_up = c->gave_up ? c->gave_up : exit_code;
     while (c->count == POOL_QUEUE && c->gave_up == CLI_DONE) {
         pthread_cond_wait(&c->has_space, &c->lock);
     }
@@ -151,7 +128,9 @@ int pool_finish(struct worker_pool *c) {
     pthread_mutex_unlock(&c->lock);
     for (uint32_t i = 0; i < c->worker_count; i++) {
         CHECK(pthread_join(c->workers[i].thread, NULL) == 0);
-        local_close(&c->workers[i].local);
+    }
+    for (uint32_t i = 0; i < c->worker_count; i++) {
+        shoal_close(owns_handle(i) ? c->workers[i].shoal : NULL);
         free(c->workers[i].block);
     }
     bool gave_up = has_given_up(c); /* an interrupt may have ended the last job */

@@ -1,25 +1,25 @@
-/* Threads that take jobs from a bounded queue. Each has its own connection to the node. */
+/* Threads that take jobs from a bounded queue. They share a few handles of libshoal. */
 #ifndef SHOAL_WORKER_POOL_H
 #define SHOAL_WORKER_POOL_H
 
 #include <pthread.h>
-
-#include "cli/local.h"
+#include "cli/term/connect.h"
 
 #define POOL_WORKERS 192 /* at most: the more files are in flight, the more of them share one sync */
+#define POOL_WORKERS_PER_HANDLE 24
 #define POOL_QUEUE 1024
+#define UPLOAD_BLOCK ((size_t)128 * 1024) /* of a file in one read: it stays in the processor's cache */
 
 struct pool_worker {
     struct worker_pool *pool;
     pthread_t thread;
-    struct local local;
-    uint8_t *block; /* LOCAL_BLOCK */
+    struct shoal *shoal;
+    uint8_t *block; /* UPLOAD_BLOCK */
 };
 
 struct pool_params {
-    const char *command; /* its name */
-    const char *dir;     /* of the node */
-    int interrupt_fd;    /* as in struct local */
+    const struct cli_args *args;
+    int interrupt_fd; /* as for cli_connect */
     /* Runs a job and prints its errors. Returns an exit code of cli.h. */
     int (*work)(void *ctx, struct pool_worker *w, void *job);
     void (*drop)(void *job); /* receives each job that is not run; may be NULL */

@@ -8,7 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cli/local.h"
+#include "cli/lib/shoal.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
@@ -28,33 +28,19 @@ static uint64_t now_ns(void) {
 
 /* 0 and the digest, or an error. */
 static int read_file(const char *dir, const char *name, struct digest *ret_digest) {
-    struct local l;
-    struct client_message m = {
-        .kind = CLIENT_GET,
-        .u.get = {.name = {.bytes = name, .size = strlen(name)}, .length = CLIENT_SIZE_UNKNOWN},
-    };
-    struct buf content;
-    buf_init(&content, CLIENT_DATA_MAX);
-    int rc = local_open(&l, "get", dir, -1);
-    if (rc == 0) {
-        rc = local_send(&l, &m);
+    struct shoal *s;
+    struct digest_state state;
+    const uint8_t *bytes;
+    size_t size;
+    int rc = shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = &dir, .dir_count = 1), &s);
+    struct shoal_op *get = shoal_get(s, name, NULL);
+    digest_begin(&state);
+    while (rc == 0 && (rc = shoal_read(get, &bytes, &size)) == 0) {
+        digest_add(&state, bytes, size);
     }
-    if (rc >= 0) {
-        rc = local_expect(&l, CLIENT_HEAD, &m, NULL);
-    }
-    while (rc == 0 && (rc = local_receive(&l, &m, NULL)) == 0 && m.kind == CLIENT_DATA) {
-        buf_append(&content, m.u.data.bytes, m.u.data.size);
-    }
-    if (rc == 0 && m.kind != CLIENT_END) {
-        rc = local_refused(&l, &m);
-    }
-    rc = rc != 0 ? rc : content.error;
-    if (rc == 0) {
-        digest_of(content.bytes, content.size, ret_digest);
-    }
-    local_close(&l);
-    buf_release(&content);
-    return rc;
+    digest_end(&state, ret_digest);
+    shoal_close(s);
+    return rc == SHOAL_DONE ? 0 : rc;
 }
 
 static void read_one(const char *dir, unsigned client, const char *name) {

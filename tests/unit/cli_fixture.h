@@ -94,12 +94,25 @@ static inline int finish(struct fixture *f) {
 
 /* --- playing the node ------------------------------------------------------------------------------------------- */
 
+static inline bool begins_with_multiplex(int fd) {
+    uint8_t head[PREFIX_SIZE + 3];
+    return recv(fd, head, sizeof(head), MSG_PEEK) == sizeof(head) && head[PREFIX_SIZE + 1] == 0x18 &&
+           head[PREFIX_SIZE + 2] == CLIENT_MULTIPLEX;
+}
+
+/* The test plays a node of release 0.1.0, which closes the connection when a client asks for multiplexing. */
 static inline void accept_command(struct fixture *f) {
     struct timeval limit = {.tv_sec = 5};
     setsockopt(f->listener, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
-    f->fd = accept(f->listener, NULL, NULL);
-    assert_true(f->fd >= 0);
-    setsockopt(f->fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
+    for (;;) {
+        f->fd = accept(f->listener, NULL, NULL);
+        assert_true(f->fd >= 0);
+        setsockopt(f->fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
+        if (!begins_with_multiplex(f->fd)) {
+            return;
+        }
+        close(f->fd);
+    }
 }
 
 static inline void read_exactly(struct fixture *f, size_t size) {

@@ -105,19 +105,21 @@ static void a_record_is_hidden_from_the_pairs_and_useless_when_cut(void **state)
     uint8_t xattrs[] = "user.a\0\0\1x";
     const struct metadata_policy trusting = {.owners = true, .xattrs = true, .setuid = true};
     struct file_metadata read, m = {.mode = S_IFREG | 06755, .flags = METADATA_OWNER, .uid = 7, .gid = 8};
-    struct attributes a;
+    struct shoal_attributes a;
     struct buf space;
-    struct meta_reader reader;
-    struct client_text key, value;
+    struct cbor_reader reader;
+    size_t size;
     (void)state;
     m.xattrs = xattrs;
     m.xattrs_size = sizeof(xattrs) - 1;
-    buf_init(&space, ATTRIBUTES_USER_MAX);
-    assert_int_equal(metadata_encode(&m, &(struct attributes){.user = pairs, .user_size = sizeof(pairs)}, &space, &a),
-                     0);
-    meta_read(&reader, &a);
-    assert_true(meta_next(&reader, &key, &value));
-    assert_false(meta_next(&reader, &key, &value));
+    buf_init(&space, SHOAL_ATTRIBUTES_MAX);
+    assert_int_equal(
+        metadata_encode(&m, &(struct shoal_attributes){.user = pairs, .user_size = sizeof(pairs)}, &space, &a), 0);
+    cbor_reader_init(&reader, a.user, a.user_size);
+    assert_int_equal(cbor_get_array(&reader, 2), 2);
+    assert_non_null(cbor_get_text(&reader, SHOAL_ATTRIBUTES_MAX, &size));
+    assert_non_null(cbor_get_text(&reader, SHOAL_ATTRIBUTES_MAX, &size));
+    assert_int_equal(reader.error, 0);
     metadata_decode(&a, &read);
     assert_true(read.uid == 7 && read.gid == 8 && metadata_has_xattr(&read, "user.a"));
     metadata_release(&read);

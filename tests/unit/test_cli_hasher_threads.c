@@ -3,24 +3,30 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 #include <cmocka.h>
 
-#include "cli/tree/digest_threads.h"
-#include "node/store/chunks.h"
+#include "cli/lib/shoal.h"
+#include "node/base/buf.h"
+#include "node/wire/file_digest.h"
+
+#define DIGEST_THREADS 4
 
 static void assert_same_digest(uint64_t size) {
     uint8_t piece[10007] = {0};
-    struct digest_threads threads = {0};
+    struct shoal_hasher *threads = shoal_hasher_new();
+    struct shoal_digest result;
     struct file_digester alone;
     struct digest digest;
     file_digester_init(&alone, size);
     for (uint64_t at = 0; at < size; at += sizeof(piece)) {
         size_t take = size - at < sizeof(piece) ? size - at : sizeof(piece);
         put_u64(piece, at);
-        digest_threads_add(&threads, piece, take);
+        shoal_hasher_add(threads, piece, take);
         file_digester_add(&alone, piece, take);
     }
-    digest_threads_end(&threads, &digest);
+    assert_int_equal(shoal_hasher_finish(threads, &result), 0);
+    memcpy(digest.bytes, result.bytes, sizeof(digest.bytes));
     assert_true(file_digester_matches(&alone, &digest));
 }
 
