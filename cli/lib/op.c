@@ -145,6 +145,16 @@ static int wait_for(struct shoal_op *op, lib_attempt *attempt, void *arg) {
     return rc == CLIENT_PENDING && w.interrupted ? lib_fail(op, ERR_ABORTED, "interrupted") : rc;
 }
 
+/* The caller may stay away for long, so output must not remain behind unless another thread is there to send it. */
+static void drain(struct shoal *s) {
+    struct lib_waiter w;
+    lib_waiter_init(&w, true);
+    while (!s->poller && TAILQ_EMPTY(&s->sleepers) && !w.interrupted && lib_sockets_are_full(s)) {
+        lib_waiter_block(s, &w, CLIENT_NEVER);
+    }
+    lib_waiter_release(s, &w);
+}
+
 static int take(struct shoal_op *op, const struct lib_family *family, lib_attempt *attempt, void *arg, bool corked) {
     if (!op || !op->core) {
         return op ? op->status : ERR_NOMEM;
@@ -163,6 +173,9 @@ static int take(struct shoal_op *op, const struct lib_family *family, lib_attemp
     }
     if (client_unsent(s->core) >= CORK_SIZE || (!in_callback && !(corked && rc == 0))) {
         lib_flush(s);
+    }
+    if (corked && rc == 0 && op->wait_ms == SHOAL_FOREVER) {
+        drain(s);
     }
     op->status = rc < 0 && !op->error && op->core->status >= 0 ? rc : op->status;
     pthread_mutex_unlock(&s->mutex);

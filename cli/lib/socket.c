@@ -227,6 +227,16 @@ void lib_socket_ready(struct shoal *s, struct lib_socket *k, uint32_t epoll_even
     }
 }
 
+bool lib_sockets_are_full(const struct shoal *s) {
+    const struct lib_socket *k;
+    LIST_FOREACH(k, &s->sockets, link) {
+        if (k->writes) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- closing ---------------------------------------------------------------------------------------------------- */
 
 /* A forked child may hold the descriptor too, so closing it alone would neither end the connection nor its events. */

@@ -104,7 +104,10 @@ static void take_head(struct client_get *g, const struct client_message *m) {
 static void get_step(struct client_op *op) {
     struct client_get *g = (struct client_get *)op;
     const struct client_message *m;
-    if (g->call->status < 0) {
+    if (g->call->status == ERR_NOT_FOUND && g->has_head) {
+        client_op_fail(op, ERR_STALE, "get %.*s: the file was replaced or removed during the download; retry",
+                       (int)g->request.u.get.name.size, g->name);
+    } else if (g->call->status < 0) {
         client_op_fail_as(op, g->call);
     } else if (client_call_needs_restart(g->call)) {
         client_call_restart(g->call, &g->request);

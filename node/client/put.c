@@ -63,10 +63,11 @@ static void put_step(struct client_op *op) {
     }
 }
 
-/* Returns 0 if the caller may write. The step handles every other state of the call. */
+/* Returns 0 if the caller may write. The step handles every other state of the call. A retry may succeed before
+ * its end, if an earlier attempt has stored the file; the rest of the content is then discarded. */
 static int caller_state(struct client_put *p) {
     if (p->op.status != CLIENT_PENDING || p->ended) {
-        return p->op.status < 0 ? p->op.status : ERR_INVALID;
+        return p->op.status < 0 || !p->ended ? p->op.status : ERR_INVALID;
     }
     if (p->rewind_due) {
         p->rewind_due = false;
@@ -88,7 +89,8 @@ int client_put_write(struct client_op *op, const uint8_t *bytes, size_t size, si
     struct client_put *p = (struct client_put *)op;
     *ret_size = 0;
     int rc = caller_state(p);
-    if (rc != 0) {
+    if (rc != 0 || op->status == 0) {
+        *ret_size = rc == 0 ? size : 0;
         return rc;
     }
     if (client_call_write(p->call, bytes, size, ret_size) != 0) {
