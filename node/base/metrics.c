@@ -151,7 +151,6 @@ static void say_series(struct buf *out, const struct metric *row, const char *by
 static void say_row(struct buf *out, const struct metrics *m, const struct metric *row) {
     static const char *const types[] = {"counter", "gauge", "histogram"};
     unsigned seconds = labels[row->second].values, count = labels[row->first].values * seconds;
-    bool sparse = row->first == LABEL_RESULT || row->second == LABEL_RESULT;
     struct buf by;
     buf_init(&by, LABELS_MAX);
     say(out, "# HELP %s %s\n# TYPE %s %s\n", row->name, row->help, row->name, types[row->type]);
@@ -161,7 +160,7 @@ static void say_row(struct buf *out, const struct metrics *m, const struct metri
         bool known = say_label(&by, m, row->first, i / seconds) && say_label(&by, m, row->second, i % seconds);
         buf_append(&by, "", 1);
         out->error = by.error;
-        if (known && !by.error && !(sparse && *(const uint64_t *)value == 0)) {
+        if (known && !by.error) {
             say_series(out, row, (const char *)by.bytes, value);
         }
     }

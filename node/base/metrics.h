@@ -16,6 +16,7 @@
 /* X(type, name, label, label, help). Each row is a field of this name, with a value for every value of its labels. In
  * the text the name begins with shoal_, and ends as its type wants it. Units are part of the name. */
 #define METRICS(X)                                                                                                   \
+    X(GAUGE, start_time_seconds, NONE, NONE, "Time at which this node started, in seconds since the Unix epoch.")    \
     X(COUNTER, operations, OPERATION, RESULT, "Client requests completed, by operation and result.")                 \
     X(DURATION, operation_duration, OPERATION, NONE, "Time from a client request to the end of its response.")       \
     X(GAUGE, operations_waiting, NONE, NONE, "Client requests in progress.")                                         \

@@ -99,6 +99,7 @@ void look_at_members(struct node *n) {
 }
 
 void look_init(struct node *n) {
+    n->metrics.start_time_seconds = clock_wall_ms(n->params.clock) / 1000;
     monitor_init(&n->monitor, n->params.log, count_copies, n);
     n->look.fire = look_fire;
 }

@@ -95,7 +95,7 @@ static void the_text_says_what_was_counted(void **state) {
     has_line(text, "# TYPE shoal_operations_total counter");
     has_line(text, "shoal_operations_total{operation=\"get\",result=\"ok\"} 4");
     has_line(text, "shoal_operations_total{operation=\"get\",result=\"not_found\"} 1");
-    assert_null(strstr(text, "result=\"busy\""));
+    has_line(text, "shoal_operations_total{operation=\"get\",result=\"busy\"} 0");
     has_line(text, "# TYPE shoal_operation_duration_seconds histogram");
     has_line(text, "shoal_operation_duration_seconds_bucket{operation=\"get\",le=\"0.000016\"} 0");
     has_line(text, "shoal_operation_duration_seconds_bucket{operation=\"get\",le=\"0.000032\"} 1");
