@@ -30,7 +30,6 @@
 #define DEPTH_MAX 32
 #define PAGE_MIN 512
 #define PAGE_MAX 65536
-#define PAGE_USUAL 4096 /* when the first page does not say */
 #define FREE_TREE 0
 #define MAIN_TREE 1
 #define LOOKS_PER_CLOCK 64
@@ -551,13 +550,29 @@ static bool read_meta(struct look *l, uint64_t number, uint64_t offset, struct m
     return fault == NULL;
 }
 
+/* Without the first meta page, the second one is searched at every page size. It records its own offset. */
+static uint32_t find_page_size(const struct look *l) {
+    uint8_t bytes[PAGE_HEAD + sizeof(struct meta)];
+    struct meta meta;
+    for (uint32_t size = PAGE_MIN; size <= PAGE_MAX; size *= 2) {
+        if (file_read(l->fd, bytes, sizeof(bytes), size)) {
+            const struct page_head h = head_of(bytes);
+            memcpy(&meta, bytes + PAGE_HEAD, sizeof(meta));
+            if (!meta_fault(&h, &meta, 1) && meta.trees[FREE_TREE].pad == size) {
+                return size;
+            }
+        }
+    }
+    return PAGE_MIN;
+}
+
 /* The newer of the two. Both must be whole, and one the successor of the other; where that is not so, what is there may
  * be of an earlier transaction, and is better than nothing. */
 static bool read_metas(struct look *l, struct meta *out) {
     struct meta metas[METAS];
     bool whole[METAS];
     whole[0] = read_meta(l, 0, 0, &metas[0]);
-    l->page_size = whole[0] ? metas[0].trees[FREE_TREE].pad : PAGE_USUAL;
+    l->page_size = whole[0] ? metas[0].trees[FREE_TREE].pad : find_page_size(l);
     whole[1] = read_meta(l, 1, l->page_size, &metas[1]);
     if (whole[1] && metas[1].trees[FREE_TREE].pad != l->page_size) {
         damaged(l, l->page_size, "the two meta pages have different page sizes");
