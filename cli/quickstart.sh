@@ -18,7 +18,7 @@ if [ ${#dir} -gt 90 ]; then
 	dir=${TMPDIR:-/tmp}/shoal-quickstart
 fi
 stop="sh $here/cli/quickstart.sh stop"
-packages="gcc libc6-dev cmake ninja-build pkg-config libsodium-dev libuv1-dev liblmdb-dev libisal-dev libcbor-dev libjansson-dev libbsd-dev libcurl4-openssl-dev
+packages="gcc libc6-dev cmake ninja-build pkg-config libsodium-dev libuv1-dev liblmdb-dev libisal-dev libc-ares-dev libcbor-dev libjansson-dev libbsd-dev libcurl4-openssl-dev
 uthash-dev"
 
 say() {

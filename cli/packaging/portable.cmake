@@ -39,7 +39,7 @@ add_executable(shoal-portable EXCLUDE_FROM_ALL cli/main.c)
 add_dependencies(shoal-portable ${portable_targets})
 list(TRANSFORM portable_targets REPLACE "(.+)" "$<TARGET_FILE:\\1>" OUTPUT_VARIABLE portable_archives)
 target_link_libraries(shoal-portable PRIVATE shoal_options -Wl,--start-group ${portable_archives} ${portable_libraries}
-                      -Wl,--end-group Threads::Threads resolv m ${CMAKE_DL_LIBS})
+                      -Wl,--end-group Threads::Threads m ${CMAKE_DL_LIBS})
 set_target_properties(shoal-portable PROPERTIES OUTPUT_NAME shoal RUNTIME_OUTPUT_DIRECTORY ${packaging_out}/portable
                       INSTALL_RPATH "$ORIGIN/../lib/shoal" BUILD_WITH_INSTALL_RPATH ON)
 install(TARGETS shoal-portable RUNTIME DESTINATION bin COMPONENT portable EXCLUDE_FROM_ALL)

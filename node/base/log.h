@@ -23,6 +23,7 @@ enum log_level { LOG_ERROR, LOG_WARNING, LOG_INFO };
     X(GUEST, WARNING, 1, "guest")               /* somebody wanted to join, and was refused */                \
     X(HEARD, WARNING, LOG_LINES, "heard")       /* a member is not, or is again */                            \
     X(RELAY, INFO, LOG_LINES, "relay")          /* NAT was detected, or the path to a member has changed */   \
+    X(DNS, WARNING, 4, "dns")                   /* a lookup of SRV records failed */                          \
     X(QUORUM, ERROR, LOG_LINES, "quorum")       /* arcs have none, or have it again */                        \
     X(USERS, WARNING, LOG_LINES, "users")       /* what they asked for failed */                              \
     X(LEADERS, INFO, LOG_LINES, "leaders")      /* how many came and went */                                  \

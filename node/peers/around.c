@@ -74,6 +74,15 @@ static void found(void *ctx, const char *addr) {
     }
 }
 
+static void lookup_failed(void *ctx, const char *name, const char *cause) {
+    const struct peers *p = ctx;
+    if (!p->stopped) {
+        log_event(p->params.log, LOG_DNS, NULL,
+                  "cannot look up the SRV records of %s: %s; check the records, --peer and /etc/resolv.conf", name,
+                  cause);
+    }
+}
+
 static void ask_domains(struct peers *p) {
     uint64_t now = clock_now_ms(p->params.clock);
     const char *domain;
@@ -82,7 +91,7 @@ static void ask_domains(struct peers *p) {
     }
     p->asked_ms = now;
     for (size_t i = 0; (domain = address_domain(p, &i)) != NULL;) {
-        net_find(p->params.net, domain, found, p);
+        net_find(p->params.net, domain, found, lookup_failed, p);
     }
 }
 

@@ -50,13 +50,15 @@ int net_address(struct net *n, bool stay, char *ret_addr, size_t size);
 /* Starts connecting to a PEER address; names are resolved off the loop. The caller gives it an owner at once.
  * ERR_INVALID for text that is no address, ERR_BUSY when NET_CONNS_MAX are open, ERR_NOMEM. */
 int net_connect(struct net *n, const char *addr, struct net_conn **ret_conn);
-/* Asks for the nodes that a domain names, off the loop: `found` is called later for each address, "host:port", or
- * never. */
+/* Looks up the SRV records of a domain, off the loop. `found` is called later for each address, "host:port". If there
+ * is none, `not_found` gets the DNS name and the cause. A call does nothing while the same domain is being looked up.
+ */
 typedef void net_found_cb(void *ctx, const char *addr);
-void net_find(struct net *n, const char *domain, net_found_cb *found, void *ctx);
+typedef void net_not_found_cb(void *ctx, const char *name, const char *cause);
+void net_find(struct net *n, const char *domain, net_found_cb *found, net_not_found_cb *not_found, void *ctx);
 /* Datagrams to whoever listens on the local network, for those who have lost each other: some are lost, the own are
  * heard, and anybody may send one. Where there is no such network, nothing is heard. net_hear_around comes
- * first; who calls it last is told. */
+ * first; who calls it last is told. Only the network of the PEER listener is used, so that must exist before. */
 typedef void net_around_cb(void *ctx, const uint8_t *bytes, size_t size);
 void net_hear_around(struct net *n, net_around_cb *heard, void *ctx);
 void net_tell_around(struct net *n, const uint8_t *bytes, size_t size); /* at most NET_AROUND_MAX */

@@ -119,6 +119,11 @@ void net_share_local(struct net *n, gid_t group) {
     n->local_group = group;
 }
 
+void net_disable_discovery(struct net *n) {
+    CHECK(n->magic == NET_MAGIC && !n->around.cb);
+    n->around.disabled = true;
+}
+
 void net_shut(struct net *n) {
     CHECK(n->magic == NET_MAGIC && !n->shut);
     n->shut = true;

@@ -32,7 +32,8 @@ static bool label_valid(const char *label, size_t size) {
     return true;
 }
 
-/* A name whose last label is all digits could only be a mistyped IPv4 address. */
+/* A name whose last label is all digits could only be a mistyped IPv4 address. A trailing dot marks an absolute name.
+ */
 static bool name_valid(const char *host) {
     const char *label = host;
     for (;;) {
@@ -40,7 +41,7 @@ static bool name_valid(const char *host) {
         if (!label_valid(label, size)) {
             return false;
         }
-        if (label[size] == '\0') {
+        if (label[size] == '\0' || label[size + 1] == '\0') {
             return strspn(label, "0123456789") != size;
         }
         label += size + 1;

@@ -1,8 +1,13 @@
-/* Where the nodes are that a domain names: the records of its service shoal (RFC 2782), _shoal._tcp.DOMAIN. The nodes
- * of a swarm are equal, so priorities and weights count for nothing. */
+/* Looks up the nodes of a domain: the SRV records (RFC 2782) of _shoal._tcp.DOMAIN. The nodes of a swarm are equal, so
+ * priorities and weights are ignored.
+ *
+ * c-ares sends the query with EDNS0 and repeats it over TCP if the response is truncated. The C library can do both
+ * too, but its TCP queries have no timeout. */
+#define CARES_NO_DEPRECATED /* the replacements need a newer c-ares than Debian 12 has */
+#include <ares.h>
 #include <arpa/nameser.h>
-#include <netinet/in.h>
-#include <resolv.h>
+#include <poll.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,82 +17,115 @@
 #include "node/uv/net_internal.h"
 
 #define SERVICE "_shoal._tcp."
-#define FOUND_MAX 64 /* records that are looked at */
-#define PORT_AT 4    /* after priority and weight, 16 bits each */
-#define TARGET_AT 6
-#define ANSWER_SECONDS 2 /* of each server; a node that stops waits for it */
+#define FOUND_MAX 64           /* records that are used */
+#define SERVER_TIMEOUT_MS 2000 /* for each name server, in the first round */
+#define ROUNDS 2
+#define POLL_MS 100 /* between checks for timeouts and for a shutdown */
 
 struct net_lookup {
     uv_work_t work;
     LIST_ENTRY(net_lookup) link;
     struct net *net;
     net_found_cb *found;
+    net_not_found_cb *not_found;
     void *ctx;
+    atomic_bool cancelled;
+    bool finished;
+    int status; /* of c-ares */
     size_t count;
     char name[sizeof(SERVICE) + NET_HOST_SIZE];
     char addrs[FOUND_MAX][NET_ADDR_SIZE];
-    uint8_t answer[NS_MAXMSG];
 };
 
-/* A target "." says that the service is not to be had there. */
-static bool read_record(const struct net_lookup *l, size_t size, const ns_rr *record, char out[NET_ADDR_SIZE]) {
-    const uint8_t *data = ns_rr_rdata(*record);
-    char host[NET_HOST_SIZE];
+static const char *domain_of(const struct net_lookup *l) {
+    return l->name + strlen(SERVICE);
+}
+
+/* The target "." means that the domain does not offer the service. It is no valid host, so it is skipped. */
+static void response_received(void *ctx, int status, int timeouts, unsigned char *bytes, int size) {
+    struct net_lookup *l = ctx;
+    struct ares_srv_reply *records = NULL;
     struct net_addr addr;
-    if (ns_rr_type(*record) != ns_t_srv || ns_rr_rdlen(*record) <= TARGET_AT ||
-        dn_expand(l->answer, l->answer + size, data + TARGET_AT, host, sizeof(host)) < 0) {
-        return false;
+    (void)timeouts;
+    l->finished = true;
+    l->status = status == ARES_SUCCESS ? ares_parse_srv_reply(bytes, size, &records) : status;
+    for (const struct ares_srv_reply *r = records; r && l->count < FOUND_MAX; r = r->next) {
+        (void)snprintf(l->addrs[l->count], NET_ADDR_SIZE, "%s:%u", r->host, r->port);
+        l->count += net_addr_parse(l->addrs[l->count], &addr) == 0 && addr.port_number != 0;
     }
-    (void)snprintf(out, NET_ADDR_SIZE, "%s:%u", host, (unsigned)ns_get16(data + PORT_AT));
-    return net_addr_parse(out, &addr) == 0 && addr.port_number != 0;
+    ares_free_data(records);
 }
 
-static void read_answer(struct net_lookup *l, size_t size) {
-    ns_msg message;
-    ns_rr record;
-    if (ns_initparse(l->answer, (int)size, &message) != 0) {
-        return;
-    }
-    for (int i = 0; i < ns_msg_count(message, ns_s_an) && l->count < FOUND_MAX; i++) {
-        if (ns_parserr(&message, ns_s_an, i, &record) != 0) {
-            return;
+static void poll_sockets(ares_channel channel) {
+    ares_socket_t sockets[ARES_GETSOCK_MAXNUM];
+    struct pollfd fds[ARES_GETSOCK_MAXNUM];
+    unsigned bits = (unsigned)ares_getsock(channel, sockets, ARES_GETSOCK_MAXNUM);
+    nfds_t count = 0;
+    for (unsigned i = 0; i < ARES_GETSOCK_MAXNUM; i++) {
+        int events = (bits >> i & 1 ? POLLIN : 0) | (bits >> (ARES_GETSOCK_MAXNUM + i) & 1 ? POLLOUT : 0);
+        if (events != 0) {
+            fds[count++] = (struct pollfd){.fd = sockets[i], .events = (short)events};
         }
-        l->count += read_record(l, size, &record, l->addrs[l->count]);
     }
+    (void)poll(fds, count, POLL_MS);
+    for (nfds_t i = 0; i < count; i++) {
+        ares_process_fd(channel, fds[i].revents & ~POLLOUT ? fds[i].fd : ARES_SOCKET_BAD,
+                        fds[i].revents & POLLOUT ? fds[i].fd : ARES_SOCKET_BAD);
+    }
+    ares_process_fd(channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
 }
 
-static void look_up(uv_work_t *work) {
+/* Runs on libuv's pool. A new channel reads resolv.conf again. */
+static void lookup_run(uv_work_t *work) {
     struct net_lookup *l = CONTAINER(work, struct net_lookup, work);
-    struct __res_state resolver = {0};
-    if (res_ninit(&resolver) != 0) {
+    struct ares_options options = {.flags = ARES_FLAG_EDNS, .timeout = SERVER_TIMEOUT_MS, .tries = ROUNDS};
+    ares_channel channel;
+    l->status = ares_init_options(&channel, &options, ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES);
+    if (l->status != ARES_SUCCESS) {
         return;
     }
-    resolver.options |= RES_IGNTC; /* some of many will do, and what asks again by TCP may wait for ever */
-    resolver.retrans = ANSWER_SECONDS;
-    resolver.retry = 1; /* it is asked again soon */
-    int size = res_nquery(&resolver, l->name, ns_c_in, ns_t_srv, l->answer, sizeof(l->answer));
-    res_nclose(&resolver);
-    if (size > 0 && (size_t)size <= sizeof(l->answer)) {
-        read_answer(l, (size_t)size);
+    ares_query(channel, l->name, ns_c_in, ns_t_srv, response_received, l);
+    while (!l->finished && !atomic_load(&l->cancelled)) {
+        poll_sockets(channel);
+    }
+    ares_destroy(channel);
+}
+
+static const char *failure_text(int status) {
+    switch (status) {
+    case ARES_SUCCESS:
+        return "no record has a usable host and port";
+    case ARES_ENOTFOUND:
+    case ARES_ENODATA:
+        return "there are no such records";
+    case ARES_ETIMEOUT:
+        return "no name server responded before the timeout";
+    case ARES_ECONNREFUSED:
+        return "the name servers are unreachable, or refused the query";
+    default:
+        return ares_strerror(status);
     }
 }
 
-static void looked_up(uv_work_t *work, int status) {
+static void lookup_finished(uv_work_t *work, int status) {
     struct net_lookup *l = CONTAINER(work, struct net_lookup, work);
-    (void)status; /* one that was cancelled has found nothing */
+    (void)status; /* only a shutdown cancels a lookup */
     for (size_t i = 0; i < l->count && !l->net->shut; i++) {
         l->found(l->ctx, l->addrs[i]);
+    }
+    if (l->count == 0 && !l->net->shut) {
+        l->not_found(l->ctx, l->name, failure_text(l->status));
     }
     LIST_REMOVE(l, link);
     free(l);
 }
 
-void net_find(struct net *n, const char *domain, net_found_cb *found, void *ctx) {
-    CHECK(n->magic == NET_MAGIC && !n->shut && found);
+void net_find(struct net *n, const char *domain, net_found_cb *found, net_not_found_cb *not_found, void *ctx) {
+    CHECK(n->magic == NET_MAGIC && !n->shut && found && not_found);
     struct net_lookup *l;
     LIST_FOREACH(l, &n->lookups, link) {
-        if (strcmp(l->name + sizeof(SERVICE) - 1, domain) == 0) {
-            return; /* it is being asked */
+        if (strcmp(domain_of(l), domain) == 0) {
+            return;
         }
     }
     l = calloc(1, sizeof(*l));
@@ -96,9 +134,11 @@ void net_find(struct net *n, const char *domain, net_found_cb *found, void *ctx)
     }
     l->net = n;
     l->found = found;
+    l->not_found = not_found;
     l->ctx = ctx;
     int size = snprintf(l->name, sizeof(l->name), SERVICE "%s", domain);
-    if (size < 0 || (size_t)size >= sizeof(l->name) || uv_queue_work(n->loop, &l->work, look_up, looked_up) != 0) {
+    if (size < 0 || (size_t)size >= sizeof(l->name) ||
+        uv_queue_work(n->loop, &l->work, lookup_run, lookup_finished) != 0) {
         free(l);
         return;
     }
@@ -108,6 +148,7 @@ void net_find(struct net *n, const char *domain, net_found_cb *found, void *ctx)
 void net_find_shut(struct net *n) {
     struct net_lookup *l;
     LIST_FOREACH(l, &n->lookups, link) {
-        (void)uv_cancel((uv_req_t *)&l->work); /* unless it is under way */
+        atomic_store(&l->cancelled, true);
+        (void)uv_cancel((uv_req_t *)&l->work);
     }
 }

@@ -116,7 +116,9 @@ struct net_listener {
 struct net_around {
     uv_udp_t sockets[2];
     bool open[2];
-    uv_timer_t timer; /* interfaces come later */
+    bool disabled;
+    struct net_addr listen; /* of the PEER listener */
+    uv_timer_t timer;       /* interfaces come later */
     net_around_cb *cb;
     void *ctx;
     uint8_t heard[NET_AROUND_MAX + 1], said[NET_AROUND_MAX];

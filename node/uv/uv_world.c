@@ -123,6 +123,11 @@ void uv_world_share_local(struct uv_world *w, gid_t group) {
     net_share_local(w->net, group);
 }
 
+void uv_world_disable_discovery(struct uv_world *w) {
+    CHECK(w->net);
+    net_disable_discovery(w->net);
+}
+
 void uv_world_run(struct uv_world *w) {
     CHECK(w->loop && w->net);
     while (!w->stopping) {

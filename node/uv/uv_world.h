@@ -30,6 +30,8 @@ int uv_world_init(struct uv_world *w);
 void uv_world_limit(struct uv_world *w, unsigned conns_max, unsigned locals_max);
 /* Lets members of `group` connect to Unix sockets, which otherwise admit only their owner. Call before listening. */
 void uv_world_share_local(struct uv_world *w, gid_t group);
+/* Opens no UDP socket for discovery on the local network. Call before the node starts. */
+void uv_world_disable_discovery(struct uv_world *w);
 /* Call `stop` on the loop at the first SIGTERM or SIGINT; a second one ends the process at once, with the exit code
  * a shell gives to a process that died of the signal. ERR_NOMEM, ERR_IO. Once per world. */
 int uv_world_on_signal(struct uv_world *w, void (*stop)(void *ctx), void *ctx);

@@ -75,9 +75,9 @@ void net_tell_around(struct net *n, const uint8_t *bytes, size_t size) {
 }
 
 /* Whoever keeps the records knows where each host is. */
-void net_find(struct net *n, const char *domain, net_found_cb *found, void *ctx) {
+void net_find(struct net *n, const char *domain, net_found_cb *found, net_not_found_cb *not_found, void *ctx) {
     struct sim *s = n->sim;
-    CHECK(n->host && found);
+    CHECK(n->host && found && not_found);
     n->found = found;
     n->found_ctx = ctx;
     for (uint32_t i = 0; s->named && strcmp(domain, SIM_DOMAIN) == 0 && !n->dead && i < s->host_count; i++) {

@@ -58,7 +58,7 @@ static void garbage_is_refused(void **state) {
                                         "-host:1",
                                         "a..b:1",
                                         ".a:1",
-                                        "a.:1",
+                                        "a..:1",
                                         "1.2.3:1",
                                         "1.2.3.4.5:1",
                                         "256.1.1.1:1",
