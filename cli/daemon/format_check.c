@@ -58,7 +58,8 @@ static void find_formats(const char *dir, struct format_findings *out) {
         if (join_path(dir, name, path)) {
             store_formats_read(path, &f);
         }
-        add_finding(out, (struct format_finding){name, "store", f.store, STORE_FORMAT, IMPORT_STORE_FORMAT});
+        unsigned current = env == DISK_CHUNKS && f.store >= STORE_FORMAT_SPAN ? STORE_FORMAT_SPAN : STORE_FORMAT;
+        add_finding(out, (struct format_finding){name, "store", f.store, current, IMPORT_STORE_FORMAT});
         add_finding(out, (struct format_finding){name, "journal", f.journal, JOURNAL_FORMAT, IMPORT_JOURNAL_FORMAT});
         out->foreign_lmdb = f.foreign_lmdb ? name : out->foreign_lmdb;
     }

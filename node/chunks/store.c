@@ -88,8 +88,9 @@ static void arrival_write(struct arrival *a);
 static void write_done(struct disk_op *op, int status) {
     struct arrival *a = arrival_of(op), *next;
     struct chunks *c = a->chunks;
-    CHECK(status == 0);
-    arrival_finish(a, a->bytes || a->before ? 0 : ERR_NOT_FOUND);
+    CHECK(status == 0 || status == ERR_NO_SPACE);
+    c->params.metrics->disk_refusals[DISK_CHUNKS] += status == ERR_NO_SPACE;
+    arrival_finish(a, status != 0 || a->bytes || a->before ? status : ERR_NOT_FOUND);
     for (a = TAILQ_FIRST(&c->arrivals); a && !c->stopped; a = next) {
         next = TAILQ_NEXT(a, link);
         if (a->state == ARRIVAL_CROWDED) {
@@ -102,7 +103,7 @@ bool store_chunk_room(const struct chunks *c, uint64_t size) {
     return disk_has_room(c->params.disk, DISK_CHUNKS, size);
 }
 
-/* What is queued does not show in the sizes that the disk knows, and a write that then fails is fatal. What would fit
+/* What is queued does not show in the sizes that the disk knows, and must not use up the reserve. What would fit
  * without it waits for it: it may turn out to take the place of something that was removed. */
 static void arrival_write(struct arrival *a) {
     struct chunks *c = a->chunks;
@@ -119,7 +120,7 @@ static void arrival_write(struct arrival *a) {
     c->writing_bytes += a->size;
     timer_stop(c->params.timers, &a->timer);
     sweep_spare(c, &a->digest);
-    a->op = (struct disk_op){.run = write_run, .done = write_done};
+    a->op = (struct disk_op){.run = write_run, .done = write_done, .refusable = a->bytes != NULL};
     disk_write(c->params.disk, DISK_CHUNKS, &a->op);
 }
 

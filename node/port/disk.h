@@ -18,6 +18,7 @@
 #ifndef SHOAL_DISK_H
 #define SHOAL_DISK_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct disk;
@@ -42,6 +43,9 @@ struct disk_op {
     void (*ran)(struct disk_op *op);
     /* On the loop. status is what run returned (reads, work). */
     void (*done)(struct disk_op *op, int status);
+    /* Writes to DISK_CHUNKS: if the disk turns out to be full, `done` gets ERR_NO_SPACE and nothing was stored. The
+     * other writes of that transaction are then run again without it, so `run` must be repeatable there. */
+    bool refusable;
     /* For the implementation. */
     struct disk_op *next, *next_ran;
     struct disk *disk;
@@ -92,6 +96,8 @@ int disk_has_room(const struct disk *d, enum disk_env env, uint64_t size);
 /* From here on so many bytes may be used, and no more: 0: all that the file system has. Returns how many that is. More
  * than was allowed when the disk was opened may have to wait for the next opening, in part. */
 uint64_t disk_allow(struct disk *d, uint64_t allowed_bytes);
+/* Lets DISK_CHUNKS grow beyond the file size limit, in a layout that needs FEATURE_CHUNK_FILES. */
+void disk_allow_chunk_files(struct disk *d);
 /* It does not take one more chunk: 1 or 0. */
 int disk_full(const struct disk *d);
 int disk_scarce(const struct disk *d); /* it will not take many more: room_scarce() */

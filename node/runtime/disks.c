@@ -10,7 +10,7 @@ static void note_full(struct node *n) {
     bool full = disk_full(n->params.disk);
     if (full && !n->disks.full) {
         log_event(n->params.log, LOG_DISK, NULL,
-                  "disk full, or capacity limit reached, at %" PRIu64
+                  "disk full, or capacity, quota or file size limit reached, at %" PRIu64
                   " MiB used: this node accepts no more chunks, and its replicas may become incomplete; free some "
                   "space, raise the capacity with 'shoal set', or add a node",
                   disk_used_bytes(n->params.disk) >> 20);
@@ -77,6 +77,9 @@ static void note_slow(struct node *n) {
 }
 
 void disks_look(struct node *n) {
+    if (groups_has_feature(n->groups, FEATURE_CHUNK_FILES)) {
+        disk_allow_chunk_files(n->params.disk);
+    }
     note_full(n);
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         note_hung(n, env);

@@ -105,10 +105,17 @@ static bool gather(struct holes *h, MDB_cursor *cursor, size_t oldest, struct pa
 }
 
 /* What it has cost, in pages. Holes stay in the list, so most runs are holes already: to look at one counts as one. */
-static size_t punch(int fd, struct page_run run, size_t page_size) {
-    off_t from = (off_t)(run.first * page_size), size = (off_t)(run.count * page_size);
-    off_t data = lseek(fd, from, SEEK_DATA); /* LMDB sets the offset anew before each write */
-    if (data < 0 || data >= from + size || fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, from, size) != 0) {
+static size_t punch(struct holes *h, int fd, struct page_run run, size_t page_size) {
+    off_t from = (off_t)(run.first * page_size), end = from + (off_t)(run.count * page_size);
+    /* LMDB sets the offset anew before each write. */
+    off_t data = h->kind == HOLES_SLOW_SEEK ? from : lseek(fd, from, SEEK_DATA);
+    if (data < 0 || data >= end) {
+        return 1;
+    }
+    if (h->kind == HOLES_WHOLE_EXTENTS) {
+        extents_note_punch(&h->extents, fd, (uint64_t)data, (uint64_t)end);
+    }
+    if (fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, from, end - from) != 0) {
         return 1;
     }
     return run.count > PUNCH_PAGES ? run.count : PUNCH_PAGES;
@@ -122,7 +129,7 @@ static int by_first(const void *a, const void *b) {
 /* Each small commit frees a few pages, next to those of the commits around it: together they make one hole. None may be
  * passed over as too few. LMDB takes the pages that have been free for longest, so each commit also fills a part of an
  * old hole, and the file would get all its blocks back. */
-static size_t punch_all(int fd, struct page_runs *runs, size_t page_size) {
+static size_t punch_all(struct holes *h, int fd, struct page_runs *runs, size_t page_size) {
     size_t cost = 0;
     qsort(runs->all, runs->count, sizeof(runs->all[0]), by_first);
     for (size_t i = 0; i < runs->count;) {
@@ -130,7 +137,7 @@ static size_t punch_all(int fd, struct page_runs *runs, size_t page_size) {
         while (i < runs->count && runs->all[i].first == run.first + run.count) {
             run.count += runs->all[i++].count;
         }
-        cost += punch(fd, run, page_size);
+        cost += punch(h, fd, run, page_size);
     }
     return cost;
 }
@@ -138,7 +145,9 @@ static size_t punch_all(int fd, struct page_runs *runs, size_t page_size) {
 /* Everything was looked at, or all but what somebody still reads. If nothing came of it, the file system may be one
  * without holes. */
 static void pass_over(struct holes *h, bool all) {
-    *h = (struct holes){.rests = all && !h->gained ? RESTS : 0, .damaged = h->damaged};
+    h->rests = all && !h->gained ? RESTS : 0;
+    h->after = h->within = 0;
+    h->gained = false;
 }
 
 bool holes_punch(MDB_env *env, struct holes *h, uint64_t most) {
@@ -159,7 +168,7 @@ bool holes_punch(MDB_env *env, struct holes *h, uint64_t most) {
     bool all = oldest + 1 == mdb_txn_id(txn); /* but for those of the last commit: nobody sees what is free */
     bool more = mdb_cursor_open(txn, FREE_LIST, &cursor) == 0;
     if (more) {
-        for (size_t cost = 0; more && cost < pages; cost += punch_all(fd, &runs, stat.ms_psize)) {
+        for (size_t cost = 0; more && cost < pages; cost += punch_all(h, fd, &runs, stat.ms_psize)) {
             runs.count = 0;
             runs.pages_left = pages - cost;
             more = gather(h, cursor, oldest, &runs);
@@ -172,4 +181,18 @@ bool holes_punch(MDB_env *env, struct holes *h, uint64_t most) {
         pass_over(h, all);
     }
     return more;
+}
+
+bool holes_free_extents(MDB_env *env, struct holes *h) {
+    mdb_filehandle_t fd;
+    return mdb_env_get_fd(env, &fd) == 0 && extents_rewrite(&h->extents, fd);
+}
+
+enum file_system_holes holes_kind(MDB_env *env) {
+    mdb_filehandle_t fd;
+    return mdb_env_get_fd(env, &fd) == 0 ? file_system_holes(fd) : HOLES_PLAIN;
+}
+
+void holes_release(struct holes *h) {
+    extents_release(&h->extents);
 }

@@ -35,6 +35,11 @@
 /* What was logged before the names stopped is applied after it: a transaction of the state and a file of the journal
  * find their room between the level of the names and that of the logs, so that removals go on afterwards. */
 #define TXN_RESERVE_SHARE 8
+#define FILE_MARGIN (2 * TXN_CHUNKS)
+#define FILE_MARGIN_SHARE 32
+#define SPARE_KEPT (64 * MIB)
+#define SPARE_KEPT_SHARE 10
+#define RETURNED_MAX (32 * MIB)
 
 static uint64_t least(uint64_t a, uint64_t b) {
     return a < b ? a : b;
@@ -108,6 +113,15 @@ void room_maps(uint64_t capacity, uint64_t address_bytes, struct room_maps *out)
 
 uint64_t room_map_holds(uint64_t map_bytes) {
     return map_bytes / 5 * 4;
+}
+
+uint64_t room_file_holds(uint64_t limit_bytes) {
+    return limit_bytes - least(limit_bytes / 2, FILE_MARGIN + limit_bytes / FILE_MARGIN_SHARE);
+}
+
+uint64_t room_to_return(uint64_t used_bytes, uint64_t spare_bytes, bool all) {
+    uint64_t kept = used_bytes / SPARE_KEPT_SHARE > SPARE_KEPT ? used_bytes / SPARE_KEPT_SHARE : SPARE_KEPT;
+    return least(above(spare_bytes, all ? 0 : kept), RETURNED_MAX);
 }
 
 bool room_for(const struct room *r, enum room_use use, uint64_t size) {

@@ -21,7 +21,7 @@ enum room_use { ROOM_LOGS, ROOM_NAMES, ROOM_CHUNKS, ROOM_USES };
 
 struct room {
     uint64_t capacity;         /* room_capacity() */
-    uint64_t free_bytes;       /* of the file system */
+    uint64_t free_bytes;       /* of the file system that holds the use in question */
     uint64_t used_bytes;       /* by all the node's files that hold something */
     uint64_t spare[ROOM_USES]; /* inside the files of this use: held, and used by nothing */
     uint64_t held[ROOM_USES];  /* of used_bytes, what this use has */
@@ -38,6 +38,12 @@ struct room_maps {
 void room_maps(uint64_t capacity, uint64_t address_bytes, struct room_maps *out);
 /* What may be kept in a map. */
 uint64_t room_map_holds(uint64_t map_bytes);
+
+/* The rows that fit into a file of at most `limit_bytes`, with a margin for one more transaction and for deletions. */
+uint64_t room_file_holds(uint64_t limit_bytes);
+/* The spare bytes of a store to return to the file system in the next step. Some stay for later writes, unless `all`.
+ */
+uint64_t room_to_return(uint64_t used_bytes, uint64_t spare_bytes, bool all);
 
 /* What the user allows (0: everything), as far as the file system has so much. */
 uint64_t room_capacity(uint64_t allowed, uint64_t file_system_bytes);

@@ -12,12 +12,14 @@
 #define STORE_DATA_NAME "data.mdb"
 #define STORE_LOST_NAME "lost"       /* empty; rows are missing until store_settle */
 #define STORE_SUSPECT_NAME "suspect" /* empty; store_suspect makes it */
+#define STORE_FILES_MAX 16           /* LMDB files of one store; see store_open_span() */
 
 struct store;
 
 struct store_options {
     const char *path;       /* a directory: opened, or made (mode 0700) */
     uint64_t map_size;      /* the most it can ever hold */
+    uint64_t file_limit;    /* the largest size of one file, in bytes; 0: unknown */
     uint64_t patience_ms;   /* for looking at what is there before it is used; 0: as long as it takes; */
     uint64_t rested_ms;     /* the same, of what was closed in order: what was damaged since is found as it is read */
     bool bulk;              /* values are large and seldom read: what is appended does not stay in the page cache */
@@ -30,12 +32,20 @@ struct store_options {
  * for that, set aside; the opening succeeds, and *report (NULL: nobody reads it) tells. ERR_IO, ERR_NO_SPACE,
  * ERR_VERSION, ERR_CORRUPT, ERR_IN_USE (another process has the directory open). */
 int store_open_lmdb(const struct store_options *options, struct store_report *report, struct store **ret_store);
-/* The same with a write-ahead log in front, in files of segment_bytes each: a commit is one write and one flush, where
- * LMDB's takes two, one after the other, and a write for every page. TABLE_LOG is kept in the log alone, so that what
- * is put there must be deleted before long. Transactions follow one another: at no time is a write transaction open
- * beside any other; the store may pass from thread to thread in between. Records that are damaged or missing are
- * reported, and everything else is there. ERR_NO_SPACE, with a report: what is beside the log is damaged, and there is
- * no room to copy it. Errors as above. */
+/* The same for a bulk store whose CHUNKS table may span several files of at most options->file_limit bytes each. A
+ * store with one file has the layout of store_open_lmdb(), which refuses a store with more (ERR_VERSION). Only each
+ * chunk is atomic, and not a transaction or a reader's snapshot as a whole; store_span.c has the rules. */
+int store_open_span(const struct store_options *options, struct store_report *report, struct store **ret_store);
+/* Lets the store add files, which older releases cannot read. Any thread may call this and the next function. */
+void store_span_allow_files(struct store *s);
+/* The bytes that the file size limit lets the store hold now; 0 if that limit is above its map size. */
+uint64_t store_span_limit_bytes(const struct store *s);
+/* store_open_lmdb() with a write-ahead log in front, in files of segment_bytes each: a commit is one write and one
+ * flush, where LMDB's takes two, one after the other, and a write for every page. TABLE_LOG is kept in the log alone,
+ * so that what is put there must be deleted before long. Transactions follow one another: at no time is a write
+ * transaction open beside any other; the store may pass from thread to thread in between. Records that are damaged or
+ * missing are reported, and everything else is there. ERR_NO_SPACE, with a report: what is beside the log is damaged,
+ * and there is no room to copy it. Errors as above. */
 int store_open_log(const struct store_options *options, struct store_report *report, struct store **ret_store);
 /* The in-memory twin: an ordered map with the same semantics, including abort. For one thread; aborts the process when
  * memory runs out, or when a second write transaction is begun before the first has ended. */

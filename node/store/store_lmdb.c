@@ -14,6 +14,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/store/file_system.h"
 #include "node/store/format.h"
 #include "node/store/heap_internal.h"
 #include "node/store/holes_internal.h"
@@ -21,17 +22,16 @@
 #include "node/store/lmdb_env_internal.h"
 #include "node/store/map_read_internal.h"
 #include "node/store/patience_internal.h"
+#include "node/store/room.h"
 #include "node/store/store_impl.h"
 
 #define PATH_SIZE 4096
 #define LARGE_MIN 4081 /* lies in several pages, of which only the first is looked at when it is opened */
-#define SPARE_KEPT ((uint64_t)64 << 20)     /* is not given back, */
-#define SPARE_PART 10                       /* nor is a tenth of what is used, */
-#define GIVEN_BACK_MAX ((uint64_t)32 << 20) /* nor more than that at once */
-#define CACHED_TAIL ((uint64_t)16 << 20)    /* the end of a bulk store leaves the page cache in steps of this size */
-#define READ_AHEAD_ROWS 17                  /* as many as a chunk has */
+#define CACHED_TAIL ((uint64_t)16 << 20) /* the end of a bulk store leaves the page cache in steps of this size */
+#define READ_AHEAD_ROWS 17               /* as many as a chunk has */
 #define LOCK_NAME "exclusive.lock"
 #define FORMAT_VALUE STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT)
+#define FORMAT_VALUE_SPAN STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_SPAN)
 
 struct lmdb_store {
     struct store base;
@@ -41,6 +41,8 @@ struct lmdb_store {
     int lock_fd;
     bool rests; /* says so when it is closed */
     bool bulk;
+    bool may_span; /* the caller knows STORE_FORMAT_SPAN */
+    unsigned recorded_files;
     uint64_t evicted_bytes; /* of a bulk store: up to this offset nothing is left to evict */
     MDB_dbi tables[TABLE_COUNT];
     struct heap heap;
@@ -67,6 +69,10 @@ static MDB_val to_val(struct slice s) {
         void *out;
     } bytes = {.in = s.bytes};
     return (MDB_val){.mv_size = s.size, .mv_data = bytes.out};
+}
+
+static MDB_val text_val(const char *text) {
+    return to_val((struct slice){(const uint8_t *)text, strlen(text)});
 }
 
 static uint64_t file_bytes(const struct lmdb_store *s) {
@@ -238,6 +244,7 @@ static int lmdb_txn_commit(struct txn *base) {
     close_cursors(t);
     if (rc == 0) {
         rc = mdb_txn_commit(t->txn);
+        rc = rc == EIO && !file_system_accepts_writes(t->store->path) ? ENOSPC : rc; /* LMDB's name for a short write */
     } else {
         mdb_txn_abort(t->txn);
     }
@@ -336,25 +343,24 @@ static uint64_t lmdb_store_spare_bytes(const struct store *base) {
     return look_at_used(s, &used) && file > used ? file - used : 0;
 }
 
-/* Some is kept for the next writes, which then need not ask for blocks. */
+/* A reader that was killed, such as mdb_dump, keeps its slot, and with it every page that was freed since. */
 static bool lmdb_store_give_back(struct store *base, bool all) {
     struct lmdb_store *s = (struct lmdb_store *)base;
     uint64_t used, spare = lmdb_store_spare_bytes(base);
+    (void)mdb_reader_check(s->env, NULL);
     if (!look_at_used(s, &used)) {
         return false;
     }
-    uint64_t kept = used / SPARE_PART > SPARE_KEPT ? used / SPARE_PART : SPARE_KEPT;
+    uint64_t bytes = room_to_return(used, spare, all);
     if (all) {
-        kept = 0;
         s->holes.rests = 0;
     }
     bool damaged = s->holes.damaged;
-    bool more =
-        spare > kept && holes_punch(s->env, &s->holes, spare - kept < GIVEN_BACK_MAX ? spare - kept : GIVEN_BACK_MAX);
+    bool more = bytes > 0 && holes_punch(s->env, &s->holes, bytes);
     if (s->holes.damaged && !damaged) {
         lmdb_env_suspect(s->path);
     }
-    return more;
+    return more || holes_free_extents(s->env, &s->holes);
 }
 
 static uint64_t lmdb_store_map_bytes(const struct store *base) {
@@ -371,6 +377,7 @@ static void lmdb_store_close(struct store *base) {
     if (s->env) {
         mdb_env_close(s->env);
     }
+    holes_release(&s->holes);
     if (s->rests) {
         lmdb_env_rest(s->path);
     }
@@ -444,20 +451,66 @@ static int write_format(MDB_txn *txn, MDB_val *key, MDB_val *value) {
     return lmdb_env_error(rc);
 }
 
+static bool is_text(MDB_val value, const char *text) {
+    return value.mv_size == strlen(text) && memcmp(value.mv_data, text, value.mv_size) == 0;
+}
+
+/* A corrupt count is ignored: the caller also looks for the files themselves. */
+static unsigned read_file_count(MDB_txn *txn, MDB_dbi dbi) {
+    MDB_val key = text_val(STORE_FILES_KEY), value;
+    unsigned count = mdb_get(txn, dbi, &key, &value) == 0 && value.mv_size == 1 ? *(uint8_t *)value.mv_data : 1;
+    return count >= 1 && count <= STORE_FILES_MAX ? count : 1;
+}
+
 /* A new environment gets the format record; any other must have it. */
-static int check_format(MDB_txn *txn) {
+static int check_format(struct lmdb_store *s, MDB_txn *txn) {
     MDB_dbi dbi;
-    MDB_val key = to_val((struct slice){(const uint8_t *)STORE_FORMAT_KEY, strlen(STORE_FORMAT_KEY)});
-    MDB_val wanted = to_val((struct slice){(const uint8_t *)FORMAT_VALUE, strlen(FORMAT_VALUE)});
-    MDB_val found;
+    MDB_val key = text_val(STORE_FORMAT_KEY), wanted = text_val(FORMAT_VALUE), found;
+    s->recorded_files = 1;
     int rc = mdb_dbi_open(txn, STORE_FORMAT_TABLE, 0, &dbi);
-    if (rc == 0) {
-        rc = mdb_get(txn, dbi, &key, &found);
-        bool same =
-            rc == 0 && found.mv_size == wanted.mv_size && memcmp(found.mv_data, wanted.mv_data, wanted.mv_size) == 0;
-        return rc == MDB_NOTFOUND || (rc == 0 && !same) ? ERR_VERSION : lmdb_env_error(rc);
+    if (rc != 0) {
+        return rc == MDB_NOTFOUND ? write_format(txn, &key, &wanted) : lmdb_env_error(rc);
     }
-    return rc == MDB_NOTFOUND ? write_format(txn, &key, &wanted) : lmdb_env_error(rc);
+    rc = mdb_get(txn, dbi, &key, &found);
+    if (rc == 0 && s->may_span && is_text(found, FORMAT_VALUE_SPAN)) {
+        s->recorded_files = read_file_count(txn, dbi);
+        return 0;
+    }
+    return rc == MDB_NOTFOUND || (rc == 0 && !is_text(found, FORMAT_VALUE)) ? ERR_VERSION : lmdb_env_error(rc);
+}
+
+unsigned store_lmdb_recorded_files(const struct store *base) {
+    CHECK(base->ops == &lmdb_store_ops);
+    return ((const struct lmdb_store *)base)->recorded_files;
+}
+
+int store_lmdb_record_files(struct store *base, unsigned count) {
+    struct lmdb_store *s = (struct lmdb_store *)base;
+    uint8_t byte = (uint8_t)count;
+    MDB_val format_key = text_val(STORE_FORMAT_KEY), format = text_val(FORMAT_VALUE_SPAN);
+    MDB_val files_key = text_val(STORE_FILES_KEY), files = {sizeof(byte), &byte};
+    MDB_txn *txn;
+    MDB_dbi dbi;
+    CHECK(base->ops == &lmdb_store_ops && s->may_span && count > 1 && count <= STORE_FILES_MAX);
+    int rc = mdb_txn_begin(s->env, NULL, 0, &txn);
+    if (rc != 0) {
+        return lmdb_env_error(rc);
+    }
+    rc = mdb_dbi_open(txn, STORE_FORMAT_TABLE, 0, &dbi);
+    rc = rc ? rc : mdb_put(txn, dbi, &format_key, &format, 0);
+    rc = rc ? rc : mdb_put(txn, dbi, &files_key, &files, 0);
+    if (rc != 0) {
+        mdb_txn_abort(txn);
+        return lmdb_env_error(rc);
+    }
+    rc = mdb_txn_commit(txn);
+    s->recorded_files = rc == 0 ? count : s->recorded_files;
+    return lmdb_env_error(rc);
+}
+
+uint64_t store_lmdb_file_bytes(const struct store *base) {
+    CHECK(base->ops == &lmdb_store_ops);
+    return file_bytes((const struct lmdb_store *)base);
 }
 
 static int open_tables(struct lmdb_store *s, bool recount) {
@@ -467,7 +520,7 @@ static int open_tables(struct lmdb_store *s, bool recount) {
     if (rc != 0) {
         return rc;
     }
-    rc = check_format(txn);
+    rc = check_format(s, txn);
     for (size_t i = 0; i < TABLE_COUNT && rc == 0; i++) {
         rc = lmdb_env_error(mdb_dbi_open(txn, txn_table_name(i), MDB_CREATE, &s->tables[i]));
     }
@@ -505,8 +558,8 @@ static void on_assertion(MDB_env *env, const char *message) {
     }
 }
 
-static int open_store(const struct lmdb_env_options *options, unsigned flags, struct store_report *report,
-                      struct store **ret_store) {
+static int open_store(const struct lmdb_env_options *options, unsigned flags, bool may_span,
+                      struct store_report *report, struct store **ret_store) {
     bool suspect = false;
     CHECK(options->map_size > 0);
     int rc = make_directory(options->path);
@@ -516,6 +569,7 @@ static int open_store(const struct lmdb_env_options *options, unsigned flags, st
     }
     s->base.ops = &lmdb_store_ops;
     s->lock_fd = -1;
+    s->may_span = may_span;
     int length = snprintf(s->path, sizeof(s->path), "%s", options->path);
     rc = length < 0 || (size_t)length >= sizeof(s->path) ? ERR_INVALID : 0;
     rc = rc ? rc : lock_directory(options->path, &s->lock_fd);
@@ -523,6 +577,7 @@ static int open_store(const struct lmdb_env_options *options, unsigned flags, st
     rc = rc ? rc : lmdb_env_use(options->path);
     rc = rc ? rc : lmdb_env_open(options->path, options->map_size, flags, &s->env);
     rc = rc ? rc : lmdb_env_error(mdb_env_set_assert(s->env, on_assertion));
+    s->holes.kind = rc ? HOLES_PLAIN : holes_kind(s->env);
     s->map = rc ? NULL : map_base(s->env);
     rc = rc ? rc : open_tables(s, suspect);
     if (rc == 0 && options->patience_ns > 0) {
@@ -541,7 +596,21 @@ static int open_store(const struct lmdb_env_options *options, unsigned flags, st
     return 0;
 }
 
-int store_open_lmdb(const struct store_options *options, struct store_report *report, struct store **ret_store) {
+/* The kernel refuses every write beyond the limit, even inside the file. Not even a deletion could be committed. */
+static int check_file_limit(const struct store_options *options, struct store_report *report) {
+    char name[PATH_SIZE];
+    struct stat st;
+    (void)snprintf(name, sizeof(name), "%s/" STORE_DATA_NAME, options->path);
+    if (options->file_limit == 0 || stat(name, &st) != 0 || (uint64_t)st.st_size <= options->file_limit) {
+        return 0;
+    }
+    (void)snprintf(report->text, sizeof(report->text),
+                   "%.200s is larger than the file size limit; raise the limit with ulimit -f", name);
+    return ERR_NO_SPACE;
+}
+
+static int open_shared(const struct store_options *options, bool may_span, struct store_report *report,
+                       struct store **ret_store) {
     struct store_report unseen = {.text = ""};
     const struct lmdb_env_options env = {.path = options->path,
                                          .map_size = options->map_size,
@@ -549,8 +618,10 @@ int store_open_lmdb(const struct store_options *options, struct store_report *re
                                          .rested_ns = options->rested_ms * UINT64_C(1000000),
                                          .exact_runs = options->bulk,
                                          .fill = fill};
+    report = report ? report : &unseen;
+    int rc = check_file_limit(options, report);
     /* Only the tree is read through the map, and in a bulk store its pages lie far apart. */
-    int rc = open_store(&env, options->bulk ? MDB_NORDAHEAD : 0, report ? report : &unseen, ret_store);
+    rc = rc ? rc : open_store(&env, options->bulk ? MDB_NORDAHEAD : 0, may_span, report, ret_store);
     if (rc == 0) {
         struct lmdb_store *s = (struct lmdb_store *)*ret_store;
         s->bulk = options->bulk;
@@ -559,13 +630,21 @@ int store_open_lmdb(const struct store_options *options, struct store_report *re
     return rc;
 }
 
+int store_open_lmdb(const struct store_options *options, struct store_report *report, struct store **ret_store) {
+    return open_shared(options, false, report, ret_store);
+}
+
+int store_open_lmdb_file(const struct store_options *options, struct store_report *report, struct store **ret_store) {
+    return open_shared(options, true, report, ret_store);
+}
+
 /* LMDB's lock is one between threads and processes: the former are the caller's matter, the latter exclusive.lock's.
  * What is read may have been left in the kernel's memory by a process that was killed; the caller takes it for durable.
  */
 int store_open_lmdb_alone(const struct store_options *options, struct store_report *report, struct store **ret_store) {
     const struct lmdb_env_options env = {
         .path = options->path, .map_size = options->map_size, .irreplaceable = true, .fill = fill};
-    int rc = open_store(&env, MDB_NOLOCK, report, ret_store);
+    int rc = open_store(&env, MDB_NOLOCK, false, report, ret_store);
     if (rc == 0) {
         rc = lmdb_env_error(mdb_env_sync(((struct lmdb_store *)*ret_store)->env, 1));
         if (rc != 0) {

@@ -1,6 +1,8 @@
 /* The port: opening, closing, what the loop is told, and what there is room for. */
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "node/uv/address_space_internal.h"
 #include "node/uv/birthmark_internal.h"
@@ -9,13 +11,31 @@
 /* How long a start may look at the structure of the chunks' environment, which may be as large as the disk: what it did
  * not come to is found when it is used. The others are looked at as a whole. */
 #define LOOK_AT_CHUNKS_MS 200
-#define LOOK_AT_RESTED_MS 1000 /* names, after a stop in order: ten million of them would take some seconds */
+#define LOOK_AT_RESTED_MS 1000       /* names, after a stop in order: ten million of them would take some seconds */
+#define FILE_LIMIT_LEAST (16u << 20) /* two files of the journal, or four transactions of chunks */
 
 static enum room_use use_of(enum disk_env env) {
     static const enum room_use uses[DISK_ENVS] = {
         [DISK_LOG] = ROOM_LOGS, [DISK_META] = ROOM_NAMES, [DISK_CHUNKS] = ROOM_CHUNKS};
     CHECK(env < DISK_ENVS);
     return uses[env];
+}
+
+static const char *const store_names[DISK_ENVS] = {[DISK_LOG] = "log", [DISK_META] = "meta", [DISK_CHUNKS] = "chunks"};
+
+static bool store_path(const char *dir, enum disk_env env, char out[PATH_SIZE]) {
+    return (size_t)snprintf(out, PATH_SIZE, "%s/%s", dir, store_names[env]) < PATH_SIZE;
+}
+
+uint64_t uv_disk_total_bytes(const char *dir) {
+    char chunks[PATH_SIZE];
+    uint64_t bytes = store_path(dir, DISK_CHUNKS, chunks) ? file_system_space(chunks).total_bytes : 0;
+    return bytes > 0 ? bytes : file_system_space(dir).total_bytes;
+}
+
+const char *uv_disk_network_file_system(const struct disk *d, enum disk_env env) {
+    CHECK(env < DISK_ENVS);
+    return file_system_network_name(d->writers[env].dir);
 }
 
 uint64_t disk_used_bytes(const struct disk *d) {
@@ -26,26 +46,33 @@ uint64_t disk_used_bytes(const struct disk *d) {
     return used;
 }
 
-static struct room room_now(const struct disk *d) {
-    struct room room = {
-        .capacity = d->capacity, .free_bytes = atomic_load(&d->free_bytes), .used_bytes = disk_used_bytes(d)};
-    for (size_t env = 0; env < DISK_ENVS; env++) {
-        enum room_use use = use_of((enum disk_env)env);
-        room.spare[use] = atomic_load(&d->writers[env].spare_bytes);
-        room.held[use] = atomic_load(&d->writers[env].used_bytes);
-        room.most[use] = d->maps.cut ? room_map_holds(d->maps.bytes[use]) : 0;
-    }
+/* The bytes that a store may hold because of the address space and the file size limit; 0: neither limits it. */
+static uint64_t most_bytes(const struct disk *d, enum disk_env env) {
+    uint64_t mapped = d->maps.cut ? room_map_holds(d->maps.bytes[use_of(env)]) : 0;
+    uint64_t in_files =
+        env == DISK_CHUNKS ? store_span_limit_bytes(d->stores[env]) : room_file_holds(d->writers[env].file_limit);
+    return mapped == 0 || (in_files > 0 && in_files < mapped) ? in_files : mapped;
+}
+
+/* Valid only for the use of `env`, because each store may have a file system of its own. */
+static struct room room_of(const struct disk *d, enum disk_env env) {
+    const struct writer *w = &d->writers[env];
+    enum room_use use = use_of(env);
+    struct room room = {.capacity = d->capacity, .free_bytes = writer_free_bytes(w), .used_bytes = disk_used_bytes(d)};
+    room.spare[use] = atomic_load(&w->spare_bytes);
+    room.held[use] = atomic_load(&w->used_bytes);
+    room.most[use] = most_bytes(d, env);
     return room;
 }
 
 int disk_has_room(const struct disk *d, enum disk_env env, uint64_t size) {
-    const struct room room = room_now(d);
+    const struct room room = room_of(d, env);
     bool lost = disk_lost(d, DISK_LOG) || disk_lost(d, DISK_META) || disk_lost(d, env);
     return !lost && room_for(&room, use_of(env), size);
 }
 
 uint64_t disk_allow(struct disk *d, uint64_t allowed_bytes) {
-    uint64_t whole = file_system_bytes(d->dir, true), most = room_map_holds(d->maps.bytes[ROOM_CHUNKS]);
+    uint64_t whole = uv_disk_total_bytes(d->dir), most = room_map_holds(d->maps.bytes[ROOM_CHUNKS]);
     uint64_t capacity = room_capacity(allowed_bytes, whole);
     if (whole > 0) { /* else the directory cannot be looked at */
         d->capacity = capacity < most ? capacity : most;
@@ -53,13 +80,23 @@ uint64_t disk_allow(struct disk *d, uint64_t allowed_bytes) {
     return d->capacity;
 }
 
+void disk_allow_chunk_files(struct disk *d) {
+    store_span_allow_files(d->stores[DISK_CHUNKS]);
+}
+
+/* On a shared file system the chunks stop first. On a separate one, a store that is full stops their references. */
+static bool is_full_apart(const struct disk *d, enum disk_env env) {
+    const struct room room = room_of(d, env);
+    return d->writers[env].device != d->writers[DISK_CHUNKS].device && !room_for(&room, use_of(env), 0);
+}
+
 int disk_full(const struct disk *d) {
-    const struct room room = room_now(d);
-    return room_full(&room);
+    const struct room room = room_of(d, DISK_CHUNKS);
+    return room_full(&room) || is_full_apart(d, DISK_META) || is_full_apart(d, DISK_LOG);
 }
 
 int disk_scarce(const struct disk *d) {
-    const struct room room = room_now(d);
+    const struct room room = room_of(d, DISK_CHUNKS);
     return room_scarce(&room);
 }
 
@@ -105,7 +142,7 @@ bool uv_disk_cut(const struct disk *d, uint64_t *ret_names, uint64_t *ret_chunks
 void disk_measure(struct disk *d, struct metrics *out) {
     out->disk_capacity_bytes = d->capacity;
     out->disk_used_bytes = disk_used_bytes(d);
-    out->disk_free_bytes = atomic_load(&d->free_bytes);
+    out->disk_free_bytes = writer_free_bytes(&d->writers[DISK_CHUNKS]);
     for (size_t env = 0; env < DISK_ENVS; env++) {
         struct writer *w = &d->writers[env];
         out->disk_operations_waiting[env] = d->waits[env].under_way;
@@ -142,11 +179,11 @@ static void disk_free(struct disk *d) {
         store_close(d->stores[env]);
         uv_cond_destroy(&d->writers[env].wake);
         uv_mutex_destroy(&d->writers[env].mutex);
+        uv_mutex_destroy(&d->writers[env].free_mutex);
     }
     uv_cond_destroy(&d->pool_wake);
     uv_mutex_destroy(&d->pool_mutex);
     uv_mutex_destroy(&d->finished_mutex);
-    uv_mutex_destroy(&d->free_mutex);
     free(d);
 }
 
@@ -224,6 +261,27 @@ static int share_address_space(struct disk *d) {
     return d->maps.cut && given < ROOM_MAPS_LEAST ? ERR_NOMEM : 0;
 }
 
+/* The directory of a store may be a mount point or a symbolic link, and does not exist in a new node. */
+static int locate_stores(struct disk *d) {
+    for (enum disk_env env = 0; env < DISK_ENVS; env++) {
+        struct writer *w = &d->writers[env];
+        struct stat st;
+        if (!store_path(d->dir, env, w->dir)) {
+            return ERR_INVALID;
+        }
+        const char *existing = stat(w->dir, &st) == 0 ? w->dir : d->dir;
+        w->device = file_system_space(existing).device;
+        w->file_limit = file_system_file_limit(existing);
+        if (w->file_limit < FILE_LIMIT_LEAST) {
+            d->opening = env;
+            (void)snprintf(d->reports[env].text, sizeof(d->reports[env].text),
+                           "the file size limit is below %u MiB; raise it with ulimit -f", FILE_LIMIT_LEAST >> 20);
+            return ERR_NO_SPACE;
+        }
+    }
+    return 0;
+}
+
 struct opening {
     struct disk *disk;
     enum disk_env env;
@@ -232,23 +290,19 @@ struct opening {
 };
 
 static void open_store(void *arg) {
-    static const char *const names[DISK_ENVS] = {[DISK_LOG] = "log", [DISK_META] = "meta", [DISK_CHUNKS] = "chunks"};
+    static int (*const openers[DISK_ENVS])(const struct store_options *, struct store_report *, struct store **) = {
+        [DISK_LOG] = store_open_log, [DISK_META] = store_open_lmdb, [DISK_CHUNKS] = store_open_span};
     struct opening *o = arg;
     struct disk *d = o->disk;
-    char path[PATH_SIZE];
-    int length = snprintf(path, sizeof(path), "%s/%s", d->dir, names[o->env]);
-    if (length < 0 || (size_t)length >= sizeof(path)) {
-        o->status = ERR_INVALID;
-        return;
-    }
-    const struct store_options options = {.path = path,
+    const struct writer *w = &d->writers[o->env];
+    const struct store_options options = {.path = w->dir,
                                           .map_size = d->maps.bytes[use_of(o->env)],
+                                          .file_limit = w->file_limit,
                                           .patience_ms = o->env == DISK_CHUNKS ? LOOK_AT_CHUNKS_MS : 0,
                                           .rested_ms = o->env == DISK_META ? LOOK_AT_RESTED_MS : 0,
                                           .bulk = o->env == DISK_CHUNKS,
                                           .segment_bytes = room_segment(d->capacity)};
-    o->status = o->env == DISK_LOG ? store_open_log(&options, &d->reports[o->env], &d->stores[o->env])
-                                   : store_open_lmdb(&options, &d->reports[o->env], &d->stores[o->env]);
+    o->status = openers[o->env](&options, &d->reports[o->env], &d->stores[o->env]);
 }
 
 /* All at once: each reads all that it has to look at, and a start waits for the slowest. */
@@ -301,7 +355,6 @@ static int start_threads(struct disk *d, unsigned pool_threads) {
 /* Mutexes and conditions cannot fail to be made on the systems this runs on, so this either works or aborts. */
 static void init_shared(struct disk *d) {
     d->told.by_ran = true;
-    CHECK(uv_mutex_init(&d->free_mutex) == 0);
     CHECK(uv_mutex_init(&d->finished_mutex) == 0);
     CHECK(uv_mutex_init(&d->pool_mutex) == 0);
     CHECK(uv_cond_init(&d->pool_wake) == 0);
@@ -313,6 +366,7 @@ static void init_shared(struct disk *d) {
         w->capacity = d->capacity;
         w->txn_bytes_max = room_txn(d->capacity, use_of(w->env));
         CHECK(uv_mutex_init(&w->mutex) == 0);
+        CHECK(uv_mutex_init(&w->free_mutex) == 0);
         CHECK(uv_cond_init(&w->wake) == 0);
         d->lanes[env].has_store = true;
         d->lanes[env].env = (enum disk_env)env;
@@ -345,10 +399,12 @@ int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct 
     d->loop = loop;
     d->pool_threads = pool_threads;
     d->async.data = d;
-    uint64_t whole = file_system_bytes(d->dir, true);
+    uint64_t whole = uv_disk_total_bytes(d->dir);
     d->capacity = room_capacity(options->capacity, whole);
     init_shared(d);
-    int rc = share_address_space(d);
+    (void)signal(SIGXFSZ, SIG_IGN);
+    int rc = locate_stores(d);
+    rc = rc ? rc : share_address_space(d);
     rc = rc ? rc : open_stores(d);
     rc = rc ? rc : start_threads(d, pool_threads);
     if (rc != 0 && options->reason) {

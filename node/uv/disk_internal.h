@@ -20,6 +20,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/metrics.h"
+#include "node/store/file_system.h"
 #include "node/store/room.h"
 #include "node/store/store.h"
 #include "node/uv/uv_disk.h"
@@ -39,6 +40,9 @@ struct writer {
     enum disk_env env;
     uint64_t capacity;      /* constant: that of the disk when it was opened */
     uint64_t txn_bytes_max; /* constant */
+    uint64_t file_limit;    /* constant */
+    uint64_t device;        /* constant */
+    char dir[PATH_SIZE];    /* constant */
     uv_thread_t thread;
     uv_mutex_t mutex;
     uv_cond_t wake;
@@ -51,14 +55,18 @@ struct writer {
     } commits; /* mutex */
     _Atomic uint64_t used_bytes;
     _Atomic uint64_t spare_bytes;
-    atomic_bool lost; /* files of the store are not in their place */
+    _Atomic uint64_t free_bytes; /* of its file system */
+    uv_mutex_t free_mutex; /* that of the first writer on a device guards changes to the free_bytes of all on it */
+    atomic_bool refusing;  /* the file system refused a write, whatever free space it reports */
+    atomic_bool lost;      /* files of the store are not in their place */
     /* The writer thread alone: */
-    uint64_t refreshed_ns, gave_back_ns;
+    uint64_t refreshed_ns, gave_back_ns, probed_ns;
     bool gives_more; /* back to the file system, soon */
     uint64_t committed_ns;
     uint64_t gather_ns;      /* how long to pause after the last commit */
     struct txn *txn;         /* open; or NULL */
     bool holds_plain;        /* the transaction */
+    bool refuses;            /* refusable operations fail without being run */
     bool hurried;            /* hurry, as last seen */
     uint64_t due_ns;         /* when the first of `waiting` has waited long enough */
     struct op_queue run;     /* not told yet; by_ran */
@@ -104,8 +112,6 @@ struct disk {
     _Atomic uint64_t log_position;
     struct writer writers[DISK_ENVS];
     size_t writers_started;
-    _Atomic uint64_t free_bytes; /* of the file system */
-    uv_mutex_t free_mutex;       /* for who changes it */
 
     uv_thread_t pool[UV_DISK_POOL_THREADS_MAX];
     size_t pool_started;
@@ -148,7 +154,7 @@ void disk_finish(struct disk *d, struct op_queue *told, struct op_queue *finishe
 void disk_fail(struct disk *d, int status);
 
 /* disk_writer.c */
-uint64_t file_system_bytes(const char *dir, bool total);
+uint64_t writer_free_bytes(const struct writer *w);
 void writer_refresh(struct writer *w); /* looks at the sizes of the environment */
 void writer_main(void *writer);
 void writer_hurry(struct writer *w, bool stop); /* commits without company; or ends */

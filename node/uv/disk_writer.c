@@ -1,5 +1,4 @@
 /* The writers: a thread for each environment, which commits what it is asked for in as few transactions as it may. */
-#include <sys/statvfs.h>
 #include <time.h>
 
 #include "node/uv/disk_internal.h"
@@ -8,6 +7,7 @@
 #define NS_PER_US 1000u
 #define REFRESH_BUSY_NS 100000000u /* between looks at the sizes while writes go on */
 #define REFRESH_IDLE_NS 1000000000u
+#define PROBE_NS 1000000000u     /* between tests of a file system that has refused a write */
 #define GIVE_BACK_NS 1000000000u /* between two times that spare room goes back to the file system */
 #define GIVE_MORE_NS 50000000u   /* the same while there is more of it */
 /* After so many operations a writer tells the loop what has run, however many more it has at hand. */
@@ -23,19 +23,28 @@ static size_t batch_max(enum disk_env env) {
     return env == DISK_CHUNKS ? 256 : 4096;
 }
 
-uint64_t file_system_bytes(const char *dir, bool total) {
-    struct statvfs fs;
-    if (statvfs(dir, &fs) != 0) {
-        return 0; /* no room, rather than all of it */
-    }
-    return (uint64_t)(total ? fs.f_blocks : fs.f_bavail) * fs.f_frsize;
+uint64_t writer_free_bytes(const struct writer *w) {
+    return atomic_load(&w->refusing) ? 0 : atomic_load(&w->free_bytes);
 }
 
-/* Under a lock, so that no older look replaces a newer one. */
-static void refresh_free(struct disk *d) {
-    uv_mutex_lock(&d->free_mutex);
-    atomic_store(&d->free_bytes, file_system_bytes(d->dir, false));
-    uv_mutex_unlock(&d->free_mutex);
+/* Updates every store on the writer's file system. The lock keeps an older measurement from replacing a newer one. A
+ * file system that hangs must not block the writers of another, so each has its own lock. */
+static void refresh_free(struct writer *w) {
+    struct writer *all = w->disk->writers, *first = all;
+    while (first->device != w->device) {
+        first++;
+    }
+    uv_mutex_lock(&first->free_mutex);
+    struct file_system_space space = file_system_space(w->dir);
+    if (space.total_bytes == 0) {
+        space = file_system_space(w->disk->dir); /* the store's directory was deleted, which disk_lost() reports */
+    }
+    for (struct writer *other = first; other < all + DISK_ENVS; other++) {
+        if (other->device == w->device) {
+            atomic_store(&other->free_bytes, space.free_bytes);
+        }
+    }
+    uv_mutex_unlock(&first->free_mutex);
 }
 
 void writer_refresh(struct writer *w) {
@@ -44,7 +53,11 @@ void writer_refresh(struct writer *w) {
     atomic_store(&w->lost, !store_in_place(d->stores[w->env]));
     atomic_store(&w->used_bytes, store_used_bytes(d->stores[w->env]));
     atomic_store(&w->spare_bytes, store_spare_bytes(d->stores[w->env]));
-    refresh_free(d);
+    refresh_free(w);
+    if (atomic_load(&w->refusing) && w->refreshed_ns - w->probed_ns >= PROBE_NS) {
+        w->probed_ns = w->refreshed_ns;
+        atomic_store(&w->refusing, !file_system_accepts_writes(w->dir));
+    }
 }
 
 /* ---- the thread ---- */
@@ -106,8 +119,7 @@ static int writer_commit(struct writer *w) {
     w->txn = NULL;
     int rc = store_commit(txn);
     if (rc != 0) {
-        /* LMDB calls a write that was cut short an input/output error. */
-        return rc == ERR_IO && file_system_bytes(w->disk->dir, false) == 0 ? ERR_NO_SPACE : rc;
+        return rc;
     }
     w->holds_plain = false;
     w->waiting_count = 0;
@@ -119,7 +131,7 @@ static int writer_commit(struct writer *w) {
     if (w->env == DISK_CHUNKS) {
         writer_refresh(w); /* what the loop counted as on its way must show before it hears that it is there */
     } else {
-        refresh_free(w->disk);
+        refresh_free(w);
     }
     disk_finish(w->disk, &w->run, &w->waiting);
     return 0;
@@ -168,8 +180,8 @@ static int writer_run(struct writer *w, struct disk_op *op) {
         if (op->kind == OP_WRITE && !w->holds_plain) {
             writer_tell(w); /* what comes before it need not wait for it */
         }
-        op->status = 0;
-        rc = writer_run_write(w, op);
+        op->status = w->refuses && op->refusable ? ERR_NO_SPACE : 0;
+        rc = op->status == 0 ? writer_run_write(w, op) : 0;
     }
     ops_push(&w->run, op);
     return rc;
@@ -207,17 +219,53 @@ static int writer_run_all(struct writer *w, struct op_queue *ops) {
     return rc ? rc : writer_settle(w, true);
 }
 
+/* Takes back the operations of the failed transaction, and runs them again ahead of `ops`. */
+static int writer_retry(struct writer *w, struct op_queue *ops, bool refuse) {
+    struct op_queue again = {0};
+    struct disk_op *op;
+    if (w->txn) {
+        store_abort(w->txn);
+        w->txn = NULL;
+    }
+    w->holds_plain = false;
+    while ((op = ops_pop(&w->run)) != NULL) {
+        ops_push(&again, op);
+    }
+    ops_append(&again, ops);
+    *ops = again;
+    w->refuses = refuse;
+    int rc = writer_run_all(w, ops);
+    w->refuses = false;
+    return rc;
+}
+
+/* A transaction of chunks did not fit. It may fit into another file; otherwise it goes on without its new chunks. Lazy
+ * operations cannot be repeated, because their results are already known to the loop. */
+static int writer_recover(struct writer *w, struct op_queue *ops) {
+    if (w->env != DISK_CHUNKS || w->waiting_count > 0) {
+        return ERR_NO_SPACE;
+    }
+    int rc = writer_retry(w, ops, false);
+    if (rc != ERR_NO_SPACE || w->waiting_count > 0) {
+        return rc;
+    }
+    w->probed_ns = uv_hrtime();
+    atomic_store(&w->refusing, true);
+    return writer_retry(w, ops, true);
+}
+
 void writer_main(void *writer) {
     struct writer *w = writer;
     struct op_queue ops;
     int rc = 0;
     while (rc == 0 && writer_take(w, &ops)) {
         rc = writer_run_all(w, &ops);
+        rc = rc == ERR_NO_SPACE ? writer_recover(w, &ops) : rc;
         if (rc == 0 && uv_hrtime() - w->refreshed_ns >= REFRESH_BUSY_NS) {
             writer_refresh(w);
         }
         if (rc == 0 && !w->txn && uv_hrtime() - w->gave_back_ns >= (w->gives_more ? GIVE_MORE_NS : GIVE_BACK_NS)) {
-            bool all = w->env == DISK_CHUNKS && room_needs_spare(w->capacity, atomic_load(&w->disk->free_bytes));
+            bool all = w->env == DISK_CHUNKS && room_needs_spare(w->capacity, writer_free_bytes(w));
             w->gives_more = store_give_back(w->disk->stores[w->env], all);
             w->gave_back_ns = uv_hrtime();
         }

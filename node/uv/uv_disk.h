@@ -21,8 +21,14 @@ struct uv_disk_options {
 #define UV_DISK_POOL_THREADS 4
 #define UV_DISK_POOL_THREADS_MAX 32
 
-/* Opens the environments and starts the threads. Errors as for store_open_lmdb; ERR_NOMEM, also when there is next to
- * no address space. The loop must run once more also after an error, to let go of what was begun. */
+/* The size of the file system that holds the chunks of the node in `dir`, or will hold them; 0 if it is unknown. */
+uint64_t uv_disk_total_bytes(const char *dir);
+/* The name of the network file system that holds an environment, or NULL. */
+const char *uv_disk_network_file_system(const struct disk *d, enum disk_env env);
+
+/* Opens the environments and starts the threads. The process ignores SIGXFSZ from here on. Errors as for
+ * store_open_lmdb; ERR_NOMEM, also when there is next to no address space. The loop must run once more also after an
+ * error, to let go of what was begun. */
 int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct disk **ret_disk);
 /* Finishes what is queued, without waiting for company, also what is queued by `done` callbacks meanwhile, ends the
  * threads, closes the environments, then calls `closed` on the loop; the disk is gone then. After a failure nothing is

@@ -19,6 +19,7 @@
 #define FEATURES(X)                                        \
     X(VERSION_CHECKS, 7, "checking the versions of peers") \
     X(PAST_TIMES, 7, "reading files as of a past time")    \
+    X(CHUNK_FILES, 8, "storing chunks in several files")   \
     X(RELAYS, 8, "relaying between nodes behind NAT")      \
     X(HOSTS, 8, "placement by host")                       \
     X(REPLICA_COUNT, 8, "changing the replica count")      \

@@ -6,6 +6,7 @@
 #include "simnet/faults/faults_internal.h"
 #include "simnet/swarm/copies.h"
 #include "simnet/swarm/rot.h"
+#include "simnet/world/disk_space.h"
 #include "simnet/world/sim.h"
 
 #define FAULT_HANG_US_MAX (15 * SIM_SECOND)
@@ -14,6 +15,8 @@
 #define FAULT_LEVELS 4  /* of room.h: where chunks, their files, names and logs stop */
 #define FAULT_TO_THE_LAST 150000
 #define FAULT_BY_OTHERS 700000
+#define FAULT_PINNED 300000
+#define FAULT_NO_HOLES 300000
 #define FAULT_LITTLE (2u << 20)
 #define FAULT_ALLOWED (24u << 20)
 /* What a node may have on its way to the disk when others fill it: with less than this left it may end. */
@@ -157,9 +160,12 @@ void begin_full_disk(struct plan_fault *f) {
     uint64_t left = by_others ? (to_the_last ? 0 : level) + prng_below(&f->prng, FAULT_LITTLE)
                               : prng_below(&f->prng, FAULT_ALLOWED);
     f->everywhere = prng_chance(&f->prng, 400000);
+    bool pinned = prng_chance(&f->prng, FAULT_PINNED), no_holes = prng_chance(&f->prng, FAULT_NO_HOLES);
     w->low_on_disk = true;
     for (uint32_t host = 1; host <= w->count; host++) {
         if (f->everywhere || host == f->host) {
+            sim_disk_pin_pages(plan_host(f->plan, host), pinned);
+            sim_disk_refuse_holes(plan_host(f->plan, host), no_holes);
             set_room(f, host, by_others, left);
         }
     }
@@ -169,6 +175,7 @@ void begin_full_disk(struct plan_fault *f) {
         plan_say(f, "node %" PRIu32, f->host);
     }
     plan_say(f, by_others ? ", others leave %" PRIu64 " bytes" : ", %" PRIu64 " bytes more are allowed", left);
+    plan_say(f, "%s%s", pinned ? ", a reader pins freed pages" : "", no_holes ? ", no holes" : "");
 }
 
 static bool has_full_disk(const struct plan *p, uint32_t host) {
@@ -185,6 +192,8 @@ void fault_end_full(struct plan_fault *f) {
     struct plan *p = f->plan;
     for (uint32_t host = 1; host <= p->swarm->count; host++) {
         if ((f->everywhere || host == f->host) && !has_full_disk(p, host)) {
+            sim_disk_pin_pages(plan_host(p, host), false);
+            sim_disk_refuse_holes(plan_host(p, host), false);
             sim_disk_fill(plan_host(p, host), SIM_DISK_EMPTY);
             sim_disk_allow(plan_host(p, host), SIM_DISK_EMPTY);
             swarm_node(p->swarm, host)->cramped = false;

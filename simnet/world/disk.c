@@ -35,7 +35,6 @@
 #define SIM_READ_JITTER_US 60
 #define SIM_WORK_US 5
 #define SIM_WORK_JITTER_US 100
-#define SIM_PIECES 3        /* that free space is in when it is scattered */
 #define SIM_OPS_MAX 1000000 /* queued at once: more means that nobody bounds them */
 
 enum sim_op_kind { OP_WRITE, OP_LAZY, OP_LAZY_RAN, OP_LATEST, OP_JOB };
@@ -56,6 +55,7 @@ struct sim_writer {
     struct sim_op_queue batch;   /* being run, or run and committed */
     struct txn *txn;             /* open: holds what ran lazily; or NULL */
     struct sim_op_queue waiting; /* for its commit */
+    bool refuses;                /* refusable operations fail without being run */
     bool due;                    /* the hold is over */
     uint64_t begun_us;           /* what the state says */
     uint64_t owed_us;            /* by the last commit: it took longer, for what it deleted */
@@ -99,6 +99,7 @@ struct disk {
     struct job_queue spare;
     LIST_HEAD(, disk_view) views;
     size_t view_count;
+    struct event punch; /* makes holes of spare pages */
     struct store_report reports[DISK_ENVS];
     bool settling[DISK_ENVS];           /* the next commit ends the report */
     struct sim_op_queue abandoned;      /* of a dead disk: what was under way, and what is asked for since */
@@ -135,14 +136,6 @@ void sim_stores_close(struct sim_host *h) {
     }
 }
 
-uint64_t sim_disk_free_bytes(const struct sim_host *h) {
-    uint64_t taken = h->others_bytes;
-    for (int env = 0; env < DISK_ENVS; env++) {
-        taken += h->file_bytes[env];
-    }
-    return taken < h->sim->options.capacity_bytes ? h->sim->options.capacity_bytes - taken : 0;
-}
-
 static enum room_use use_of(enum disk_env env) {
     CHECK(env < DISK_ENVS);
     return env == DISK_LOG ? ROOM_LOGS : env == DISK_META ? ROOM_NAMES : ROOM_CHUNKS;
@@ -154,23 +147,26 @@ static struct room_maps maps_of(const struct sim_host *h) {
     return maps;
 }
 
-static uint64_t spare_bytes(const struct sim_host *h, enum disk_env env) {
-    uint64_t used = store_used_bytes(h->stores[env]);
-    return h->file_bytes[env] > used ? h->file_bytes[env] - used : 0;
+static uint64_t capacity_of(const struct disk *d) {
+    const struct sim_host *h = d->host;
+    return room_capacity(d->allowed_bytes, room_capacity(h->allowed_bytes, h->sim->options.capacity_bytes));
 }
 
-/* What a transaction writes lies beside what was there before until it is committed; then that is room for others. The
- * journal is not mapped. */
-static int file_grow(struct sim_host *h, enum disk_env env, uint64_t txn_bytes) {
-    const struct room_maps maps = maps_of(h);
-    bool apart = env == DISK_CHUNKS && h->scattered && txn_bytes > spare_bytes(h, env) / SIM_PIECES;
-    uint64_t wanted = (apart ? h->file_bytes[env] : store_used_bytes(h->stores[env])) + txn_bytes;
-    uint64_t more = wanted > h->file_bytes[env] ? wanted - h->file_bytes[env] : 0;
-    if (more > sim_disk_free_bytes(h) || (env != DISK_LOG && wanted > maps.bytes[use_of(env)])) {
-        return ERR_NO_SPACE;
+static void punch_later(struct disk *d) {
+    struct sim_host *h = d->host;
+    for (enum disk_env env = 0; env < DISK_ENVS && !d->dead && d->punch.slot == 0; env++) {
+        if (sim_space_returnable_bytes(h, env, capacity_of(d)) > 0) {
+            events_add(&h->sim->events, &d->punch, h->sim->now_us + SIM_SECOND);
+        }
     }
-    h->file_bytes[env] += more;
-    return 0;
+}
+
+static void punch_fire(struct event *e) {
+    struct disk *d = CONTAINER(e, struct disk, punch);
+    for (enum disk_env env = 0; env < DISK_ENVS; env++) {
+        d->host->file_bytes[env] -= sim_space_returnable_bytes(d->host, env, capacity_of(d));
+    }
+    punch_later(d);
 }
 
 /* What a store knows of its losses lies in its files, and is copied with them. */
@@ -375,7 +371,7 @@ static void writer_abort(struct sim_writer *w) {
 static int writer_run_batch(struct sim_writer *w) {
     int rc = 0;
     for (struct disk_op *op = w->batch.first; op && rc == 0; op = op->next) {
-        rc = writer_run(w, op);
+        rc = w->refuses && op->refusable ? 0 : writer_run(w, op);
     }
     if (rc != 0) {
         writer_abort(w);
@@ -395,7 +391,8 @@ static int writer_commit(struct sim_writer *w) {
         rc = ERR_IO;
     }
     uint64_t bytes = store_txn_bytes(w->txn);
-    rc = rc ? rc : file_grow(h, w->env, bytes);
+    uint64_t map_bytes = w->env == DISK_LOG ? UINT64_MAX : maps_of(h).bytes[use_of(w->env)]; /* the journal has none */
+    rc = rc ? rc : sim_space_allocate(h, w->env, bytes, map_bytes);
     if (rc != 0) {
         writer_abort(w);
         return rc;
@@ -406,6 +403,8 @@ static int writer_commit(struct sim_writer *w) {
     CHECK(store_commit(txn) == 0);
     uint64_t used = store_used_bytes(h->stores[w->env]);
     w->owed_us = w->env == DISK_CHUNKS && most > used ? (most - used) * SIM_FREED_US / CHUNK_PIECE : 0;
+    sim_space_freed(h, w->env, most > used ? most - used : 0);
+    punch_later(w->disk);
     durations_add(&w->took, h->sim->now_us - w->begun_us);
     w->bytes += bytes;
     if (w->env == DISK_LOG) {
@@ -416,6 +415,19 @@ static int writer_commit(struct sim_writer *w) {
         memset(&h->reports[w->env], 0, sizeof(h->reports[w->env]));
     }
     return 0;
+}
+
+/* A transaction of chunks did not fit, and goes on without its new chunks. */
+static int writer_commit_rest(struct sim_writer *w) {
+    bool others = false;
+    for (struct disk_op *op = w->batch.first; op; op = op->next) {
+        op->status = ERR_NO_SPACE;
+        others = others || (op->kind != OP_LATEST && !op->refusable);
+    }
+    w->refuses = true;
+    int rc = others ? writer_commit(w) : writer_run_batch(w);
+    w->refuses = false;
+    return rc;
 }
 
 static void disk_break(struct disk *d, int status) {
@@ -482,6 +494,9 @@ static void writer_fire(struct event *e) {
     }
     bool commits = w->state == WRITER_COMMITTING;
     int rc = commits ? writer_commit(w) : writer_run_batch(w);
+    if (rc == ERR_NO_SPACE && commits && w->env == DISK_CHUNKS && w->waiting.count == 0) {
+        rc = writer_commit_rest(w);
+    }
     if (rc != 0) {
         disk_break(d, rc);
         return;
@@ -687,14 +702,13 @@ uint64_t disk_used_bytes(const struct disk *d) {
     return d->used_bytes;
 }
 
-static uint64_t capacity_of(const struct disk *d) {
-    const struct sim_host *h = d->host;
-    return room_capacity(d->allowed_bytes, room_capacity(h->allowed_bytes, h->sim->options.capacity_bytes));
-}
-
 uint64_t disk_allow(struct disk *d, uint64_t allowed_bytes) {
     d->allowed_bytes = allowed_bytes;
     return capacity_of(d);
+}
+
+void disk_allow_chunk_files(struct disk *d) {
+    (void)d; /* simulated files have no size limit */
 }
 
 static struct room room_now(const struct disk *d) {
@@ -703,7 +717,7 @@ static struct room room_now(const struct disk *d) {
     const struct room_maps maps = maps_of(h);
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         enum room_use use = use_of(env);
-        room.spare[use] = spare_bytes(h, env);
+        room.spare[use] = sim_space_spare_bytes(h, env);
         room.held[use] = store_used_bytes(h->stores[env]);
         room.most[use] = maps.cut ? room_map_holds(maps.bytes[use]) : 0;
     }
@@ -794,6 +808,9 @@ struct disk *sim_disk_new(struct sim_host *h) {
         d->workers[i].disk = d;
         sim_event_init(&d->workers[i].finish, worker_fire, h->number);
     }
+    memset(h->pinned_bytes, 0, sizeof(h->pinned_bytes));
+    sim_event_init(&d->punch, punch_fire, h->number);
+    punch_later(d);
     refresh_used(d);
     return d;
 }
@@ -841,6 +858,7 @@ static void jobs_free(struct disk *d) {
 void sim_disk_kill(struct disk *d) {
     CHECK(!d->dead);
     d->dead = true;
+    events_cancel(&d->host->sim->events, &d->punch);
     for (int env = 0; env < DISK_ENVS; env++) {
         writer_kill(&d->writers[env]);
     }
@@ -900,25 +918,9 @@ void sim_disk_fill(struct sim_host *h, uint64_t left_bytes) {
     h->others_bytes = 0;
     uint64_t free_bytes = sim_disk_free_bytes(h);
     h->others_bytes = free_bytes > left_bytes ? free_bytes - left_bytes : 0;
-}
-
-void sim_disk_allow(struct sim_host *h, uint64_t more_bytes) {
-    sim_happened(h->sim, SIM_FAULT, h->number, more_bytes, "allow", 5);
-    h->allowed_bytes = 0;
-    for (int env = 0; env < DISK_ENVS && more_bytes != SIM_DISK_EMPTY; env++) {
-        h->allowed_bytes += store_used_bytes(h->stores[env]);
+    if (h->up) {
+        punch_later(h->disk);
     }
-    h->allowed_bytes += more_bytes != SIM_DISK_EMPTY ? more_bytes : 0;
-}
-
-void sim_disk_map(struct sim_host *h, uint64_t address_bytes) {
-    sim_happened(h->sim, SIM_FAULT, h->number, address_bytes, "map", 3);
-    h->address_bytes = address_bytes != SIM_DISK_EMPTY ? address_bytes : 0;
-}
-
-void sim_disk_scatter(struct sim_host *h) {
-    sim_happened(h->sim, SIM_FAULT, h->number, 0, "scatter", 7);
-    h->scattered = true;
 }
 
 void sim_disk_fail_commit(struct sim_host *h, enum disk_env env) {
@@ -937,7 +939,7 @@ void sim_disk_repair(struct sim_host *h) {
     h->others_bytes = 0;
     h->allowed_bytes = 0;
     h->address_bytes = 0;
-    h->scattered = false;
+    h->scattered = h->pins_pages = h->refuses_holes = false;
     h->misread_millionths = 0;
     h->page.broken = h->page.suspected; /* a start mends what a writer has met; otherwise the page is whole again */
 }

@@ -105,11 +105,13 @@ struct sim_host {
     bool made[DISK_ENVS]; /* it was opened once, and not lost since */
     uint32_t slow_factor[DISK_ENVS];
     uint64_t hung_until_us[DISK_ENVS];
-    uint64_t file_bytes[DISK_ENVS]; /* of the file system: files do not shrink */
-    uint64_t others_bytes;          /* of the file system, taken by others than the node */
-    uint64_t allowed_bytes;         /* to the node; 0: all */
-    uint64_t address_bytes;         /* for its files; 0: as much as it wants */
-    bool scattered;                 /* what is free inside the files of chunks */
+    uint64_t file_bytes[DISK_ENVS];   /* of the file system, without holes */
+    uint64_t pinned_bytes[DISK_ENVS]; /* of these: freed, but not usable yet */
+    bool pins_pages, refuses_holes;   /* see disk_space.h */
+    uint64_t others_bytes;            /* of the file system, taken by others than the node */
+    uint64_t allowed_bytes;           /* to the node; 0: all */
+    uint64_t address_bytes;           /* for its files; 0: as much as it wants */
+    bool scattered;                   /* what is free inside the files of chunks */
     bool fail_commit[DISK_ENVS];
     struct store_report reports[DISK_ENVS]; /* that the next start finds */
     struct sim_page {
@@ -198,5 +200,13 @@ struct net_conn *sim_net_connect_local(struct net *n, struct sim_host *to);
 /* The end of the world. */
 void sim_client_kill_all(struct sim *s);
 void sim_driver_end_all(struct sim *s);
+
+/* disk_space.c */
+uint64_t sim_space_spare_bytes(const struct sim_host *h, enum disk_env env);
+/* Grows the file for a transaction. ERR_NO_SPACE: the disk or the map is too small. */
+int sim_space_allocate(struct sim_host *h, enum disk_env env, uint64_t txn_bytes, uint64_t map_bytes);
+void sim_space_freed(struct sim_host *h, enum disk_env env, uint64_t freed_bytes); /* by a commit */
+/* The bytes that become holes in the next step. */
+uint64_t sim_space_returnable_bytes(const struct sim_host *h, enum disk_env env, uint64_t capacity);
 
 #endif

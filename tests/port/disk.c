@@ -513,6 +513,33 @@ static void who_asks_for_room_first_fills_the_disk_and_harms_nothing(void **stat
     free(b);
 }
 
+static void write_ended(struct disk_op *op, int status) {
+    op->status = status;
+    op->done = NULL;
+}
+
+static void a_refusable_write_that_does_not_fit_fails_alone(void **state) {
+    struct fixture *f = *state;
+    struct probe *b = probes_new(f, 4 * WORLD_CAPACITY / PIECE, run_write);
+    uint32_t stored = 0;
+    for (;; stored++) {
+        assert_true(stored < 4 * WORLD_CAPACITY / PIECE);
+        struct disk_op *op = &b[stored].op;
+        b[stored].size = PIECE;
+        op->refusable = true;
+        op->done = write_ended;
+        write_plain(f, DISK_CHUNKS, &b[stored]);
+        WORLD_WAIT(f->w, !op->done || f->failures > 0);
+        assert_int_equal(f->failures, 0);
+        if (op->status != 0) {
+            break;
+        }
+    }
+    assert_int_equal(b[stored].op.status, ERR_NO_SPACE);
+    assert_int_equal(count_rows(f, DISK_CHUNKS), stored);
+    free(b);
+}
+
 static void who_does_not_ask_ends_the_disk_and_keeps_what_was_done(void **state) {
     struct fixture *f = *state;
     struct probe *b = probes_new(f, 4 * WORLD_CAPACITY / PIECE, run_write);
@@ -562,6 +589,7 @@ static const struct CMUnitTest tests[] = {
     TEST(what_commits_cost_and_what_waits_is_measured),
     TEST(what_may_be_used_changes_while_it_is_open),
     TEST(who_asks_for_room_first_fills_the_disk_and_harms_nothing),
+    TEST(a_refusable_write_that_does_not_fit_fails_alone),
     TEST(who_does_not_ask_ends_the_disk_and_keeps_what_was_done),
     TEST(a_disk_at_rest_is_whole_and_in_its_place),
 };

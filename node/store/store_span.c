@@ -1,0 +1,423 @@
+/* One store of chunks in several LMDB environments, for a disk that is larger than the largest file.
+ *
+ * File 0 is the environment in the store's directory, and file N the one in its subdirectory "N". Each is an ordinary
+ * store that is checked and repaired by itself. File 0 holds all tables but CHUNKS, and records the number of files.
+ * A row of CHUNKS may be in any file, so a read tries them in turn.
+ *
+ * A transaction puts all its chunks into one file, its target, and deletes rows wherever they are. It commits the
+ * target last. After a crash, each chunk is therefore whole or absent, and never in two files; but the deletions of an
+ * unacknowledged transaction may be durable without its puts. */
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/store/room.h"
+#include "node/store/store_impl.h"
+
+#define PATH_SIZE 4096
+#define MAP_STEP 65536 /* a multiple of every page size */
+#define MAP_LEAST ((uint64_t)1 << 20)
+#define REUSE_SHARE 8 /* a file that refused a write is used again when this share of its rows is deleted */
+
+struct span_file {
+    struct store *store;
+    uint64_t usable_bytes;
+    _Atomic uint64_t refused_at_bytes; /* its used bytes when it refused a write; 0: it has not */
+};
+
+struct span_store {
+    struct store base;
+    char path[PATH_SIZE];
+    struct store_options options;
+    atomic_bool may_grow;
+    atomic_uint count; /* only the writer raises it, after it has filled in the file */
+    struct span_file files[STORE_FILES_MAX];
+};
+
+struct span_txn {
+    struct txn base;
+    struct span_store *store;
+    unsigned target;
+    struct txn *txns[STORE_FILES_MAX]; /* begun when first needed */
+};
+
+/* ---- files ---- */
+
+/* The files share the address space that the caller gave to the store. 0: none is left for this one. */
+static uint64_t map_bytes_of(const struct span_store *s, unsigned index) {
+    uint64_t left = s->options.map_size, limit = s->options.file_limit / MAP_STEP * MAP_STEP;
+    for (unsigned i = 0; i < index; i++) {
+        left -= left < limit ? left : limit;
+    }
+    return left < limit ? left : limit;
+}
+
+static int path_of(const struct span_store *s, unsigned index, const char *name, char out[PATH_SIZE]) {
+    int size = index == 0 ? snprintf(out, PATH_SIZE, "%s%s", s->path, name)
+                          : snprintf(out, PATH_SIZE, "%s/%u%s", s->path, index, name);
+    return size < 0 || size >= PATH_SIZE ? ERR_INVALID : 0;
+}
+
+static bool file_exists(const struct span_store *s, unsigned index) {
+    char path[PATH_SIZE];
+    return path_of(s, index, "/" STORE_DATA_NAME, path) == 0 && access(path, F_OK) == 0;
+}
+
+/* Opens or creates the file after the last. Its map ends at the limit, so LMDB refuses a write before the kernel does.
+ */
+static int open_next(struct span_store *s, struct store_report *report) {
+    unsigned index = atomic_load(&s->count);
+    char path[PATH_SIZE];
+    struct store_options options = s->options;
+    CHECK(index < STORE_FILES_MAX);
+    uint64_t map_bytes = map_bytes_of(s, index);
+    options.path = path;
+    options.map_size = map_bytes > MAP_LEAST ? map_bytes : MAP_LEAST;
+    s->files[index].usable_bytes = room_file_holds(map_bytes);
+    int rc = path_of(s, index, "", path);
+    return rc ? rc : store_open_lmdb_file(&options, report, &s->files[index].store);
+}
+
+/* The new file is durable before file 0 records it, and recorded before it gets a row. */
+static int add_file(struct span_store *s) {
+    unsigned index = atomic_load(&s->count);
+    int rc = open_next(s, NULL);
+    if (rc != 0) {
+        return rc;
+    }
+    rc = store_lmdb_record_files(s->files[0].store, index + 1);
+    if (rc != 0) {
+        store_close(s->files[index].store);
+        return rc;
+    }
+    atomic_store(&s->count, index + 1);
+    return 0;
+}
+
+static unsigned files_allowed(const struct span_store *s) {
+    unsigned count = atomic_load(&s->count);
+    while (atomic_load(&s->may_grow) && count < STORE_FILES_MAX && map_bytes_of(s, count) >= MAP_LEAST) {
+        count++;
+    }
+    return count;
+}
+
+/* A file can be full below its usable size, when its free pages are too scattered for large values. */
+static bool has_space(struct span_file *f) {
+    uint64_t used = store_used_bytes(f->store), refused_at = atomic_load(&f->refused_at_bytes);
+    if (used <= refused_at - refused_at / REUSE_SHARE) {
+        refused_at = 0;
+        atomic_store(&f->refused_at_bytes, 0);
+    }
+    return refused_at == 0 && used < f->usable_bytes;
+}
+
+/* If no file has space and none can be added, the last one may still take the write, or refuses it. */
+static unsigned choose_target(struct span_store *s) {
+    unsigned count = atomic_load(&s->count), allowed = files_allowed(s);
+    for (unsigned i = 0; i < count && allowed > 1; i++) {
+        if (has_space(&s->files[i])) {
+            return i;
+        }
+    }
+    return count < allowed && add_file(s) == 0 ? count : count - 1;
+}
+
+/* ---- transactions ---- */
+
+static struct span_txn *span_txn_of(struct txn *t) {
+    return (struct span_txn *)t;
+}
+
+static unsigned files_of(const struct span_txn *t, enum txn_table table) {
+    return table == TABLE_CHUNKS ? atomic_load(&t->store->count) : 1;
+}
+
+static int begin_in(struct span_txn *t, unsigned index) {
+    return t->txns[index] ? 0 : store_begin(t->store->files[index].store, t->base.write, &t->txns[index]);
+}
+
+/* A full disk must not make the store add files, so only a file that is near its limit counts as full. */
+static int note_result(const struct span_txn *t, unsigned index, int rc) {
+    struct span_file *f = &t->store->files[index];
+    if (rc == ERR_NO_SPACE && store_lmdb_file_bytes(f->store) >= f->usable_bytes) {
+        atomic_store(&f->refused_at_bytes, store_used_bytes(f->store));
+    }
+    return rc;
+}
+
+static int span_txn_get(struct txn *base, enum txn_table table, struct slice key, struct slice *ret_stored) {
+    struct span_txn *t = span_txn_of(base);
+    int rc = ERR_NOT_FOUND;
+    for (unsigned i = 0; i < files_of(t, table) && rc == ERR_NOT_FOUND; i++) {
+        rc = begin_in(t, i);
+        rc = rc ? rc : txn_get_stored(t->txns[i], table, key, ret_stored);
+    }
+    return rc;
+}
+
+/* Deletes the row in all files but `kept`. */
+static int delete_except(struct span_txn *t, enum txn_table table, struct slice key, unsigned kept) {
+    uint8_t copy[TXN_KEY_MAX]; /* the key may point into a page that the first deletion changes */
+    int result = ERR_NOT_FOUND;
+    memcpy(copy, key.bytes, key.size);
+    for (unsigned i = 0; i < files_of(t, table); i++) {
+        int rc = i == kept ? ERR_NOT_FOUND : begin_in(t, i);
+        rc = rc ? rc : txn_del(t->txns[i], table, (struct slice){copy, key.size});
+        if (rc != 0 && rc != ERR_NOT_FOUND) {
+            return rc;
+        }
+        result = rc == 0 ? 0 : result;
+    }
+    return result;
+}
+
+static int span_txn_del(struct txn *base, enum txn_table table, struct slice key) {
+    return delete_except(span_txn_of(base), table, key, STORE_FILES_MAX);
+}
+
+static int span_txn_put(struct txn *base, enum txn_table table, struct slice key, struct slice value,
+                        struct slice sum) {
+    struct span_txn *t = span_txn_of(base);
+    unsigned index = table == TABLE_CHUNKS ? t->target : 0;
+    int rc = delete_except(t, table, key, index);
+    rc = rc == 0 || rc == ERR_NOT_FOUND ? begin_in(t, index) : rc;
+    return rc ? rc : note_result(t, index, txn_put_stored(t->txns[index], table, key, value, sum));
+}
+
+static bool sorts_before(struct slice a, struct slice b) {
+    int order = memcmp(a.bytes, b.bytes, a.size < b.size ? a.size : b.size);
+    return order != 0 ? order < 0 : a.size < b.size;
+}
+
+static int span_txn_seek(struct txn *base, enum txn_table table, struct slice key, struct slice *ret_key,
+                         struct slice *ret_stored) {
+    struct span_txn *t = span_txn_of(base);
+    struct txn *first = NULL;
+    struct slice lowest = {0}, found;
+    for (unsigned i = 0; i < files_of(t, table); i++) {
+        int rc = begin_in(t, i);
+        rc = rc ? rc : txn_seek_stored(t->txns[i], table, key, &found, NULL);
+        if (rc != 0 && rc != ERR_NOT_FOUND) {
+            return rc;
+        }
+        if (rc == 0 && (!first || sorts_before(found, lowest))) {
+            first = t->txns[i];
+            lowest = found;
+        }
+    }
+    *ret_key = lowest;
+    if (!first) {
+        return ERR_NOT_FOUND;
+    }
+    return ret_stored ? txn_seek_stored(first, table, key, ret_key, ret_stored) : 0;
+}
+
+static void span_txn_abort(struct txn *base) {
+    struct span_txn *t = span_txn_of(base);
+    for (unsigned i = 0; i < STORE_FILES_MAX; i++) {
+        if (t->txns[i]) {
+            store_abort(t->txns[i]);
+        }
+    }
+    free(t);
+}
+
+static int commit_in(struct span_txn *t, unsigned index) {
+    struct txn *txn = t->txns[index];
+    t->txns[index] = NULL;
+    return txn ? store_commit(txn) : 0;
+}
+
+/* LMDB writes and syncs nothing for a file that was only read. */
+static int span_txn_commit(struct txn *base) {
+    struct span_txn *t = span_txn_of(base);
+    int rc = 0;
+    for (unsigned i = 0; i < STORE_FILES_MAX && rc == 0; i++) {
+        rc = i == t->target ? 0 : commit_in(t, i);
+    }
+    rc = rc ? rc : note_result(t, t->target, commit_in(t, t->target));
+    span_txn_abort(base);
+    return rc;
+}
+
+static void span_txn_forget(struct txn *base) {
+    struct span_txn *t = span_txn_of(base);
+    for (unsigned i = 0; i < STORE_FILES_MAX; i++) {
+        if (t->txns[i]) {
+            txn_forget(t->txns[i]);
+        }
+    }
+}
+
+static const struct txn_ops span_txn_ops = {
+    .get = span_txn_get,
+    .put = span_txn_put,
+    .del = span_txn_del,
+    .seek = span_txn_seek,
+    .commit = span_txn_commit,
+    .abort = span_txn_abort,
+    .forget = span_txn_forget,
+};
+
+/* ---- the store ---- */
+
+static int span_begin(struct store *base, bool write, struct txn **ret_txn) {
+    struct span_store *s = (struct span_store *)base;
+    struct span_txn *t = calloc(1, sizeof(*t));
+    if (!t) {
+        return ERR_NOMEM;
+    }
+    t->base = (struct txn){.ops = &span_txn_ops, .write = write};
+    t->store = s;
+    t->target = write ? choose_target(s) : 0;
+    int rc = begin_in(t, 0);
+    if (rc != 0) {
+        free(t);
+        return rc;
+    }
+    *ret_txn = &t->base;
+    return 0;
+}
+
+static uint64_t sum_of(const struct store *base, uint64_t (*bytes)(const struct store *s)) {
+    const struct span_store *s = (const struct span_store *)base;
+    uint64_t sum = 0;
+    for (unsigned i = 0; i < atomic_load(&s->count); i++) {
+        sum += bytes(s->files[i].store);
+    }
+    return sum;
+}
+
+static void for_each(struct store *base, void (*act)(struct store *s)) {
+    struct span_store *s = (struct span_store *)base;
+    for (unsigned i = 0; i < atomic_load(&s->count); i++) {
+        act(s->files[i].store);
+    }
+}
+
+static uint64_t span_used_bytes(const struct store *base) {
+    return sum_of(base, store_used_bytes);
+}
+
+static uint64_t span_spare_bytes(const struct store *base) {
+    return sum_of(base, store_spare_bytes);
+}
+
+static uint64_t span_map_bytes(const struct store *base) {
+    return sum_of(base, store_map_bytes);
+}
+
+static bool span_give_back(struct store *base, bool all) {
+    struct span_store *s = (struct span_store *)base;
+    bool more = false;
+    for (unsigned i = 0; i < atomic_load(&s->count); i++) {
+        more = store_give_back(s->files[i].store, all) || more;
+    }
+    return more;
+}
+
+static void span_settle(struct store *base) {
+    for_each(base, store_settle);
+}
+
+static void span_suspect(struct store *base) {
+    for_each(base, store_suspect);
+}
+
+static bool span_in_place(const struct store *base) {
+    const struct span_store *s = (const struct span_store *)base;
+    bool in_place = true;
+    for (unsigned i = 0; i < atomic_load(&s->count); i++) {
+        in_place = in_place && store_in_place(s->files[i].store);
+    }
+    return in_place;
+}
+
+static void span_close(struct store *base) {
+    for_each(base, store_close);
+    free(base);
+}
+
+static const struct store_ops span_ops = {
+    .begin = span_begin,
+    .close = span_close,
+    .used_bytes = span_used_bytes,
+    .spare_bytes = span_spare_bytes,
+    .map_bytes = span_map_bytes,
+    .give_back = span_give_back,
+    .settle = span_settle,
+    .suspect = span_suspect,
+    .in_place = span_in_place,
+};
+
+void store_span_allow_files(struct store *base) {
+    CHECK(base->ops == &span_ops);
+    atomic_store(&((struct span_store *)base)->may_grow, true);
+}
+
+uint64_t store_span_limit_bytes(const struct store *base) {
+    const struct span_store *s = (const struct span_store *)base;
+    uint64_t sum = 0;
+    CHECK(base->ops == &span_ops);
+    for (unsigned i = 0, allowed = files_allowed(s); i < allowed; i++) {
+        uint64_t refused_at = atomic_load(&s->files[i].refused_at_bytes);
+        sum += refused_at > 0 ? refused_at - refused_at / REUSE_SHARE : room_file_holds(map_bytes_of(s, i));
+    }
+    return s->options.file_limit < s->options.map_size ? sum : 0;
+}
+
+/* ---- opening ---- */
+
+static void report_missing(const struct span_store *s, unsigned index, struct store_report *report) {
+    const struct slice none = {0};
+    char path[PATH_SIZE];
+    if (path_of(s, index, "/" STORE_DATA_NAME, path) == 0) {
+        store_report_set(report, path, 0, "the file is missing, and was replaced by an empty one");
+    }
+    store_report_lost(report, TABLE_CHUNKS, none, none);
+}
+
+/* The record may be too low: file 0 was emptied, or a crash interrupted add_file(). */
+static int open_others(struct span_store *s, struct store_report *report) {
+    unsigned recorded = store_lmdb_recorded_files(s->files[0].store), wanted = recorded;
+    int rc = 0;
+    for (unsigned i = recorded; i < STORE_FILES_MAX; i++) {
+        wanted = file_exists(s, i) ? i + 1 : wanted;
+    }
+    for (unsigned i = 1; i < wanted && rc == 0; i++) {
+        if (!file_exists(s, i)) {
+            report_missing(s, i, report);
+        }
+        rc = open_next(s, report);
+        atomic_store(&s->count, rc == 0 ? i + 1 : i);
+    }
+    return rc == 0 && wanted > recorded ? store_lmdb_record_files(s->files[0].store, wanted) : rc;
+}
+
+int store_open_span(const struct store_options *options, struct store_report *report, struct store **ret_store) {
+    CHECK(options->bulk && options->file_limit > 0 && report);
+    struct span_store *s = calloc(1, sizeof(*s));
+    if (!s) {
+        return ERR_NOMEM;
+    }
+    s->base.ops = &span_ops;
+    s->options = *options;
+    s->options.path = s->path;
+    int rc = (size_t)snprintf(s->path, sizeof(s->path), "%s", options->path) < sizeof(s->path) ? 0 : ERR_INVALID;
+    rc = rc ? rc : open_next(s, report);
+    if (rc == 0) {
+        atomic_store(&s->count, 1);
+        rc = open_others(s, report);
+    }
+    if (rc != 0) {
+        span_close(&s->base);
+        return rc;
+    }
+    *ret_store = &s->base;
+    return 0;
+}

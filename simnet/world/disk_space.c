@@ -1,0 +1,92 @@
+/* The blocks that the simulated stores hold in their file system.
+ *
+ * As in LMDB, a transaction writes new pages beside the old ones, and the pages that it frees become usable only after
+ * the next commit. Until then they are pinned: they count as spare, but a write that relies on them grows the file.
+ * Once a second, spare pages that are not pinned become holes, by the rules of node/store/room.h. The journal reuses
+ * its files, and has neither pinned pages nor holes. */
+#include "simnet/world/disk_space.h"
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/store/room.h"
+#include "node/store/store.h"
+#include "simnet/world/internal.h"
+
+#define SCATTERED_PIECES 3 /* into which scattered free space is divided */
+
+uint64_t sim_disk_free_bytes(const struct sim_host *h) {
+    uint64_t taken = h->others_bytes;
+    for (int env = 0; env < DISK_ENVS; env++) {
+        taken += h->file_bytes[env];
+    }
+    return taken < h->sim->options.capacity_bytes ? h->sim->options.capacity_bytes - taken : 0;
+}
+
+uint64_t sim_space_spare_bytes(const struct sim_host *h, enum disk_env env) {
+    uint64_t used = store_used_bytes(h->stores[env]);
+    return h->file_bytes[env] > used ? h->file_bytes[env] - used : 0;
+}
+
+static uint64_t usable_spare_bytes(const struct sim_host *h, enum disk_env env) {
+    uint64_t spare = sim_space_spare_bytes(h, env);
+    return spare > h->pinned_bytes[env] ? spare - h->pinned_bytes[env] : 0;
+}
+
+int sim_space_allocate(struct sim_host *h, enum disk_env env, uint64_t txn_bytes, uint64_t map_bytes) {
+    uint64_t usable = usable_spare_bytes(h, env), used = store_used_bytes(h->stores[env]);
+    if (env == DISK_CHUNKS && h->scattered && txn_bytes > usable / SCATTERED_PIECES) {
+        usable = 0;
+    }
+    uint64_t held = h->file_bytes[env] > used ? h->file_bytes[env] : used;
+    uint64_t wanted = held + (txn_bytes > usable ? txn_bytes - usable : 0), more = wanted - h->file_bytes[env];
+    if (more > sim_disk_free_bytes(h) || (more > 0 && wanted > map_bytes)) {
+        return ERR_NO_SPACE;
+    }
+    h->file_bytes[env] = wanted;
+    return 0;
+}
+
+void sim_space_freed(struct sim_host *h, enum disk_env env, uint64_t freed_bytes) {
+    if (env != DISK_LOG) {
+        h->pinned_bytes[env] = freed_bytes + (h->pins_pages ? h->pinned_bytes[env] : 0);
+    }
+}
+
+uint64_t sim_space_returnable_bytes(const struct sim_host *h, enum disk_env env, uint64_t capacity) {
+    bool all = env == DISK_CHUNKS && room_needs_spare(capacity, sim_disk_free_bytes(h));
+    uint64_t wanted = room_to_return(store_used_bytes(h->stores[env]), sim_space_spare_bytes(h, env), all);
+    uint64_t usable = env == DISK_LOG || h->refuses_holes ? 0 : usable_spare_bytes(h, env);
+    return wanted < usable ? wanted : usable;
+}
+
+void sim_disk_pin_pages(struct sim_host *h, bool pinned) {
+    sim_happened(h->sim, SIM_FAULT, h->number, pinned, "pin", 3);
+    h->pins_pages = pinned;
+    for (int env = 0; env < DISK_ENVS && !pinned; env++) {
+        h->pinned_bytes[env] = 0;
+    }
+}
+
+void sim_disk_refuse_holes(struct sim_host *h, bool refused) {
+    sim_happened(h->sim, SIM_FAULT, h->number, refused, "no holes", 8);
+    h->refuses_holes = refused;
+}
+
+void sim_disk_allow(struct sim_host *h, uint64_t more_bytes) {
+    sim_happened(h->sim, SIM_FAULT, h->number, more_bytes, "allow", 5);
+    h->allowed_bytes = 0;
+    for (int env = 0; env < DISK_ENVS && more_bytes != SIM_DISK_EMPTY; env++) {
+        h->allowed_bytes += store_used_bytes(h->stores[env]);
+    }
+    h->allowed_bytes += more_bytes != SIM_DISK_EMPTY ? more_bytes : 0;
+}
+
+void sim_disk_map(struct sim_host *h, uint64_t address_bytes) {
+    sim_happened(h->sim, SIM_FAULT, h->number, address_bytes, "map", 3);
+    h->address_bytes = address_bytes != SIM_DISK_EMPTY ? address_bytes : 0;
+}
+
+void sim_disk_scatter(struct sim_host *h) {
+    sim_happened(h->sim, SIM_FAULT, h->number, 0, "scatter", 7);
+    h->scattered = true;
+}

@@ -1,0 +1,14 @@
+/* Faults in the way that a simulated store holds and returns disk space. disk_space.c describes the model. */
+#ifndef SHOAL_SIM_DISK_SPACE_H
+#define SHOAL_SIM_DISK_SPACE_H
+
+#include <stdbool.h>
+
+struct sim_host;
+
+/* A reader keeps an old snapshot open: pages that are freed meanwhile count as spare, but cannot be used or punched. */
+void sim_disk_pin_pages(struct sim_host *h, bool pinned);
+/* The file system cannot punch holes, so spare pages stay in their files. */
+void sim_disk_refuse_holes(struct sim_host *h, bool refused);
+
+#endif
