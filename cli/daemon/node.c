@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <sysexits.h>
 #include <time.h>
 #include <unistd.h>
@@ -20,6 +19,7 @@
 #include "cli/daemon/log_line.h"
 #include "cli/daemon/node_options.h"
 #include "cli/daemon/notify.h"
+#include "cli/daemon/resolver.h"
 #include "cli/coord/registration.h"
 #include "cli/daemon/machine_id.h"
 #include "cli/daemon/member_settings.h"
@@ -296,6 +296,9 @@ static int host_open_world(struct host *h) {
     if (rc == 0) {
         uv_world_limit(&h->world, h->files.conns, h->files.clients);
     }
+    if (rc == 0 && h->options.no_discovery) {
+        uv_world_disable_discovery(&h->world);
+    }
     if (rc == 0 && h->options.shared) {
         uv_world_share_local(&h->world, h->options.group);
     }
@@ -328,11 +331,18 @@ static void host_tell_damage(struct host *h, const struct store_report *r) {
     }
 }
 
-static int host_open_disk(struct host *h) {
-    struct statvfs fs;
-    if (statvfs(h->dir.path, &fs) == 0) {
-        h->capacity = room_capacity(h->allowed, (uint64_t)fs.f_blocks * fs.f_frsize);
+static void host_warn_if_remote(struct host *h, enum disk_env env) {
+    const char *type = uv_disk_network_file_system(h->disk, env);
+    if (type) {
+        log_event_as(&h->log, LOG_DISK, LOG_WARNING, NULL,
+                     "%s/ is on %s, a network file system: LMDB needs local locks and memory maps, and its data can "
+                     "become corrupt there; move the directory to a local disk or a block device",
+                     parts_env_name(env), type);
     }
+}
+
+static int host_open_disk(struct host *h) {
+    h->capacity = room_capacity(h->allowed, uv_disk_total_bytes(h->dir.path));
     char reason[STORE_REPORT_TEXT] = "";
     const struct uv_disk_options options = {
         .dir = h->dir.path, .capacity = h->capacity, .reason = reason, .reason_size = sizeof(reason)};
@@ -344,6 +354,7 @@ static int host_open_disk(struct host *h) {
     }
     host_tell_cut(h);
     for (int env = 0; env < DISK_ENVS; env++) {
+        host_warn_if_remote(h, env);
         host_tell_damage(h, disk_report(h->disk, env));
     }
     return 0;
@@ -470,6 +481,7 @@ static int node_run(int argc, char **argv) {
     }
     registration_restore_later(args.dir);
     umask(077);
+    resolver_shorten_timeout();
     if (host_open(h, args.dir) == 0) {
         uv_world_run(&h->world);
     } else {
@@ -500,6 +512,8 @@ const struct cli_command command_node = {
              "                         only if this node and the others know no current address of each other\n"
              "                         and share no LAN. A domain without a port is looked up as _shoal._tcp\n"
              "                         SRV records.\n"
+             "  --discovery on|off     Look for other members by UDP multicast on the network of --listen while\n"
+             "                         there is no quorum (default: on). A loopback address turns it off.\n"
              "  --join TICKET          Join the swarm in which 'shoal invite' printed TICKET; '-' reads standard\n"
              "                         input. Repeat it to retry a failed join. A member uses it only to find its\n"
              "                         swarm again after the members that it knew were replaced.\n"

@@ -27,13 +27,22 @@ static const char *read_listen(struct node_options *o, const char *value) {
     return NULL;
 }
 
+/* Older releases cannot parse an address whose host name ends in a dot. */
+static void set_advertise(struct node_options *o, const char *address) {
+    memcpy(o->advertise, address, strlen(address) + 1);
+    char *dot = strstr(o->advertise, ".:");
+    if (dot) {
+        memmove(dot, dot + 1, strlen(dot));
+    }
+}
+
 static const char *read_advertise(struct node_options *o, const char *value) {
     struct net_addr addr;
     bool usable = net_addr_parse(value, &addr) == 0 && addr.port_number != 0 && !net_addr_is_wildcard(&addr);
     if (strlen(value) >= sizeof(o->advertise) || !(usable || strcmp(value, MEMBER_ADDR_NONE) == 0)) {
         return "expected the HOST:PORT at which other nodes reach this node, or none for a node behind NAT";
     }
-    memcpy(o->advertise, value, strlen(value) + 1);
+    set_advertise(o, value);
     return NULL;
 }
 
@@ -152,6 +161,11 @@ static const char *read_upgrade(struct node_options *o, const char *value) {
     return o->hold_upgrade || strcmp(value, "auto") == 0 ? NULL : "use auto or hold";
 }
 
+static const char *read_discovery(struct node_options *o, const char *value) {
+    o->no_discovery = strcmp(value, "off") == 0;
+    return o->no_discovery || strcmp(value, "on") == 0 ? NULL : "expected on or off";
+}
+
 static const char *read_log(struct node_options *o, const char *value) {
     o->json = strcmp(value, "json") == 0;
     return o->json || strcmp(value, "text") == 0 ? NULL : "expected text or json";
@@ -205,6 +219,7 @@ static const struct option_row {
     {"listen", read_listen, 0},
     {"advertise", read_advertise, 0},
     {"peer", read_peer, ROW_REPEATS},
+    {"discovery", read_discovery, 0},
     {"join", read_join, ROW_SECRET | ROW_NOT_IN_FILE},
     {"join-file", read_join_file, 0},
     {"name", read_name, 0},
@@ -332,7 +347,7 @@ static int read_option(struct cli_args *args, struct node_options *o, const stru
 static void advertise_name(struct node_options *o) {
     struct net_addr addr;
     if (o->advertise[0] == '\0' && net_addr_parse(o->listen, &addr) == 0 && !addr.numeric && addr.port_number != 0) {
-        memcpy(o->advertise, o->listen, sizeof(o->advertise));
+        set_advertise(o, o->listen);
     }
 }
 

@@ -25,6 +25,7 @@ struct node_options {
     bool rebuild;          /* a missing log/ or meta/ is lost, and not on an unmounted disk */
     uint64_t out_after_ms; /* 0: never */
     bool lease_reads;
+    bool no_discovery;
     bool json;    /* the format of the log */
     bool service; /* a service manager runs the node */
     bool shared;  /* members of `group` may connect to the local socket */

@@ -1,0 +1,142 @@
+#!/bin/sh
+# Chunks beyond the file size limit: they span several files, which survive power cuts and the loss of one file.
+#
+#   POWER_CUTS   the number of cuts (default 6)
+#   SEED         selects the unsynced writes that a cut keeps (default 1)
+. "$(dirname "$0")/lib.sh"
+
+program=$SHOAL
+seed=$((${SEED:-1} * 1000))
+random_file "$work/pool" 3100000
+
+# Only the nodes get the limit of 16 MiB.
+cat >"$work/limited" <<END
+#!/bin/sh
+[ "\$1" != node ] || ulimit -f 32768
+exec "$program" "\$@"
+END
+chmod +x "$work/limited"
+SHOAL=$work/limited
+
+# Each file begins elsewhere in the pool, so that no two share a chunk.
+content() { # I
+    tail -c +$(($1 + 1)) "$work/pool" >"$work/file"
+}
+
+store() { # N I
+    content "$2"
+    put "$1" "$work/file" "f/$2" 2>"$work/stderr"
+}
+
+check() { # N I...
+    local node=$1 i
+    shift
+    for i; do
+        content "$i"
+        must_be_same "$node" "f/$i" "$work/file"
+    done
+}
+
+files_of() { # N
+    find "$work/$1/chunks" -name data.mdb | wc -l
+}
+
+# --- the fixture of store format 4 ----------------------------------------------------------------------------------
+
+mkdir "$work/3"
+tar -xJf "$e2e/../compat/store4/chunk_files.tar.xz" -C "$work/3"
+SHOAL=$program start 3
+for i in 1 2 3 4 5 6 7; do
+    yes "file $i" | head -c 3000000 >"$work/file"
+    must_be_same 3 "f/$i" "$work/file"
+done
+[ "$(files_of 3)" -eq 3 ] || fail "the fixture has $(files_of 3) files"
+stop_node 3
+ok "a stored directory with three chunk files opens whole, also without a limit"
+
+# --- a swarm at protocol 7 ------------------------------------------------------------------------------------------
+
+mkdir "$work/old"
+tar -xJf "$e2e/../compat/0.2.0/founded.tar.xz" -C "$work/old"
+mv "$(dirname "$(find "$work/old" -name chunks)")" "$work/1"
+start 1 --upgrade hold
+count=0
+while store 1 "$count"; do
+    count=$((count + 1))
+    [ "$count" -lt 20 ] || fail "the limit never applies"
+done
+grep -q 'disk full' "$work/stderr" && [ "$count" -gt 0 ] || fail "after $count files: $(cat "$work/stderr")"
+[ "$(files_of 1)" -eq 1 ] && ! grep -q 'shoal store 4' "$work/1/chunks/data.mdb" || fail "the layout changed too early"
+kill_nodes 1
+start 1
+check 1 0
+ok "before the upgrade, the limit means a full disk"
+
+shoal 1 upgrade resume >/dev/null || fail "the upgrade cannot be resumed"
+for i in $(seq "$count" 11); do
+    wait_for 60 "file $i is stored" store 1 "$i"
+done
+[ "$(files_of 1)" -ge 3 ] || fail "36 MB are in $(files_of 1) files"
+grep -q 'shoal store 4' "$work/1/chunks/data.mdb" || fail "the format is not raised"
+kill_nodes 1
+start 1
+# shellcheck disable=SC2046 # a list
+check 1 $(seq 0 11)
+ok "after the upgrade, the chunks span $(files_of 1) files"
+
+stop_node 1
+rm -r "$work/1/chunks/1"
+start 1
+grep -q 'chunks/1/data.mdb .* the file is missing' "$work/1.log" || fail "a missing file is not reported"
+check 1 0 11
+stop_node 1
+ok "a missing file is reported, and the others stay in use"
+
+# --- power cuts -----------------------------------------------------------------------------------------------------
+
+[ -z "${SANITIZE:-}" ] || exit 0 # a sanitizer must be loaded before the recorder
+
+# A real limit would also apply to the recorder's log.
+launch_recorded() { # WHERE
+    export LD_PRELOAD="$TOOLS/cut_record.so $TOOLS/libother_storage.so" FILE_LIMIT=$((16 << 20))
+    export CUT_ROOT="$work/2" CUT_LOG="$work/2.cut" CUT_KILL="$1"
+    SHOAL=$program launch 2
+    unset LD_PRELOAD CUT_ROOT CUT_LOG CUT_KILL
+}
+
+# The node dies at a change of a file that is being added, or of an older one in which it deletes. It is the only
+# replica, so nothing can repair a loss.
+"$SHOAL" init -d "$work/2" --arcs 4 --replicas 1 >/dev/null || fail "init fails"
+next=0 acknowledged='' cuts=0
+while [ "$cuts" -lt "${POWER_CUTS:-6}" ]; do
+    seed=$((seed + 1))
+    files=$(files_of 2)
+    case $((cuts % 3)) in
+    0) where="chunks/$files/:$((seed * 7 % 12 + 1))" ;;
+    1) where="chunks/$files/data.mdb:$((seed * 7 % 30 + 1))" ;;
+    2) where="chunks/data.mdb:$((seed * 7 % 10 + 5))" ;;
+    esac
+    launch_recorded "$where"
+    until_true 60 ready_or_gone 2
+    while running "$(pid_of 2)"; do
+        [ "$next" -lt 60 ] || fail "the node does not die at $where"
+        ! store 2 "$next" || acknowledged="$acknowledged $next"
+        next=$((next + 1))
+        if [ $((cuts % 3)) -eq 2 ]; then
+            # shellcheck disable=SC2086 # a list
+            set -- $acknowledged
+            shoal 2 rm --now "f/$1" >/dev/null 2>&1
+            shift
+            acknowledged=$*
+        fi
+    done
+    wait "$(pid_of 2)" 2>/dev/null
+    "$TOOLS/cut_crash" "$work/2.cut" "$work/2" "$seed" >"$work/cut.out" || fail "seed $seed: the cut failed"
+    start 2
+    # shellcheck disable=SC2086 # a list
+    check 2 $acknowledged
+    ! grep 'is corrupt' "$work/2.log" || fail "seed $seed: a cut at $where left corruption"
+    stop_node 2
+    cuts=$((cuts + 1))
+    ok "cut at $where: $(files_of 2) files hold all $(echo "$acknowledged" | wc -w) acknowledged puts"
+done
