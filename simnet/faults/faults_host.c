@@ -258,13 +258,22 @@ void begin_drain(struct plan_fault *f) {
     }
 }
 
-/* Never below the count at the founding, on which the other faults rely. */
+static void lower_replicas(struct plan_fault *f) {
+    errands_replicas(&f->plan->errands, f->host, f->plan->swarm->replicas);
+    plan_say(f, "back to %u", f->plan->swarm->replicas);
+    plan_publish(f);
+}
+
+/* Raises the count, and mostly lowers it again as the fault ends. It never falls below the count at the founding, on
+ * which the other faults rely. */
 void begin_replicas(struct plan_fault *f) {
     struct plan *p = f->plan;
     uint32_t least = p->swarm->replicas, staying = count_staying(p);
     uint32_t most = staying < PLACEMENT_REPLICAS_MAX ? staying : PLACEMENT_REPLICAS_MAX;
-    uint32_t replicas =
-        most > least && prng_chance(&f->prng, 600000) ? (uint32_t)prng_range(&f->prng, least + 1, most) : least;
+    uint32_t replicas = most > least ? (uint32_t)prng_range(&f->prng, least + 1, most) : least;
+    if (replicas > least && prng_chance(&f->prng, 750000)) {
+        fault_step_after(f, lower_replicas, f->until_us - sim_now_us(fault_sim(f)) - 1);
+    }
     f->until_us = 0;
     errands_replicas(&p->errands, f->host, replicas);
     plan_say(f, "%" PRIu32, replicas);
