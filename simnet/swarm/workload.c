@@ -345,6 +345,7 @@ static void ask(struct worker *w) {
     struct sim *s = l->swarm->sim;
     uint32_t host = 1 + (uint32_t)prng_below(&w->prng, l->swarm->count);
     draw_request(w);
+    w->request.failover = prng_below(&w->prng, 2) ? 1 + (uint32_t)prng_below(&w->prng, l->swarm->count) : 0;
     if (!history_room(l->history, w->name)) {
         return;
     }

@@ -8,43 +8,43 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/container.h"
-#include "node/client/client_side.h"
+#include "node/client/files.h"
 #include "simnet/world/content.h"
-#include "simnet/world/internal.h"
+#include "simnet/world/driver.h"
 
-#define USER_SEND_MAX (64u << 20)
+#define WRITE_SIZE ((size_t)64 * 1024)
 
 struct user_call {
     struct sim *sim;
-    struct sim_client *client; /* NULL once it is gone */
+    struct sim_driver *driver;
+    struct client_op *op;
     struct user_request request;
+    struct user_request current; /* the same, or one piece of it, or the composition of its pieces */
     struct user_result result;
-    struct client_side side;
     struct content_reader content;
     struct event timeout;
-    struct event next; /* block of a put that comes slowly */
-    uint64_t sent;     /* bytes of its content */
-    uint32_t pieces;   /* that are stored */
+    struct event next;  /* block of a put that comes slowly */
+    uint64_t sent, due; /* bytes of its content: written, and available so far */
+    bool ended;
+    uint32_t pieces; /* that are stored */
     user_done *done;
     void *ctx;
-    struct digest digest; /* that the head announced, */
-    bool composed;        /* and that it does not follow from the bytes */
-    bool finished;
+    const struct client_message *head;
 };
 
+static void call_free(struct user_call *c) {
+    sim_cancel(c->sim, &c->timeout);
+    sim_cancel(c->sim, &c->next);
+    free(c);
+}
+
+/* Frees the call. */
 static void call_finish(struct user_call *c, int status, bool answered) {
-    if (c->finished) {
-        return;
-    }
-    c->finished = true;
     c->result.status = status;
     c->result.answered = answered;
-    events_cancel(&c->sim->events, &c->timeout);
-    events_cancel(&c->sim->events, &c->next);
+    sim_driver_free(c->driver);
     c->done(c->ctx, &c->result);
-    if (c->client) {
-        sim_client_close(c->client);
-    }
+    call_free(c);
 }
 
 static void call_broken(struct user_call *c, const char *what) {
@@ -53,43 +53,14 @@ static void call_broken(struct user_call *c, const char *what) {
     call_finish(c, ERR_PROTOCOL, true);
 }
 
-/* ---- asking ------------------------------------------------------------------------------------------------------ */
-
-static void begin_put(struct client_side *side, const struct user_request *q, struct buf *out) {
-    struct client_message m = {.kind = CLIENT_PUT};
-    m.u.put.name = client_text_of(q->name);
-    m.u.put.condition = (uint8_t)q->condition;
-    memcpy(m.u.put.match, q->match, sizeof(m.u.put.match));
-    m.u.put.size = q->content % 3 == 0 ? CLIENT_SIZE_UNKNOWN : q->size;
-    client_ask(side, &m, out);
+static void call_failed(struct user_call *c) {
+    int status = c->op->status;
+    snprintf(c->result.message, sizeof(c->result.message), "%s", client_op_error(c->op));
+    c->result.broken = status == ERR_PROTOCOL || strstr(c->result.message, "its digest differs");
+    call_finish(c, status, status != ERR_CLOSED && status != ERR_TIMEOUT && status != ERR_UNREACHABLE);
 }
 
-/* The next block from *offset on, or the end; false: that was it. */
-static bool go_on_with_put(struct client_side *side, const struct user_request *q, uint64_t *offset, struct buf *out) {
-    size_t part = q->size - *offset < USER_BLOCK ? (size_t)(q->size - *offset) : USER_BLOCK;
-    if (part == 0) {
-        client_ask(side, &(struct client_message){.kind = CLIENT_END}, out);
-        return false;
-    }
-    uint8_t *block = malloc(USER_BLOCK);
-    CHECK(block);
-    content_fill(q->content, q->from + *offset, block, part);
-    client_ask(side, &(struct client_message){.kind = CLIENT_DATA, .u.data = {.bytes = block, .size = part}}, out);
-    free(block);
-    *offset += part;
-    return true;
-}
-
-static void ask_compose(struct client_side *side, const struct user_request *q, struct buf *out) {
-    struct client_message m = {.kind = CLIENT_COMPOSE};
-    m.u.put.name = client_text_of(q->name);
-    m.u.put.condition = (uint8_t)q->condition;
-    memcpy(m.u.put.match, q->match, sizeof(m.u.put.match));
-    client_ask(side, &m, out);
-    m = (struct client_message){.kind = CLIENT_DATA, .u.data = {(const uint8_t *)q->after, strlen(q->after)}};
-    client_ask(side, &m, out);
-    client_ask(side, &(struct client_message){.kind = CLIENT_END}, out);
-}
+/* ---- requests ---------------------------------------------------------------------------------------------------- */
 
 static struct client_text bucket_of(const char *name) {
     const char *slash = strchr(name, '/');
@@ -128,26 +99,25 @@ static struct client_message swarm_request(const struct user_request *q) {
     return m;
 }
 
-static void ask(struct client_side *side, const struct user_request *q, struct buf *out) {
+static struct client_message file_request(const struct user_request *q) {
     struct client_message m;
     memset(&m, 0, sizeof(m));
     switch (q->kind) {
     case USER_PUT:
-        begin_put(side, q, out);
-        for (uint64_t offset = 0; q->gap_us == 0 && go_on_with_put(side, q, &offset, out);) {
-        }
-        return;
-    case USER_GET:
-        m.kind = CLIENT_GET;
-        m.u.get.name = client_text_of(q->name);
-        m.u.get.length = CLIENT_SIZE_UNKNOWN;
-        break;
+    case USER_COMPOSE:
     case USER_REMOVE:
-        m.kind = CLIENT_RM;
+        m.kind = q->kind == USER_PUT ? CLIENT_PUT : q->kind == USER_COMPOSE ? CLIENT_COMPOSE : CLIENT_RM;
         m.u.put.name = client_text_of(q->name);
         m.u.put.condition = (uint8_t)q->condition;
         memcpy(m.u.put.match, q->match, sizeof(m.u.put.match));
+        m.u.put.size = q->content % 3 == 0 ? CLIENT_SIZE_UNKNOWN : q->size;
         m.u.put.removal = q->now ? CLIENT_RM_NOW : CLIENT_RM_KEPT;
+        break;
+    case USER_GET:
+    case USER_STAT:
+        m.kind = q->kind == USER_GET ? CLIENT_GET : CLIENT_STAT;
+        m.u.get.name = client_text_of(q->name);
+        m.u.get.length = CLIENT_SIZE_UNKNOWN;
         break;
     case USER_RESTORE:
         m.kind = CLIENT_RESTORE;
@@ -167,37 +137,23 @@ static void ask(struct client_side *side, const struct user_request *q, struct b
         m.u.copy.moves = q->kind == USER_MOVE;
         m.u.copy.condition = (uint8_t)q->condition;
         break;
-    case USER_COMPOSE:
-        ask_compose(side, q, out);
-        return;
     case USER_LIST:
         m.kind = CLIENT_LS;
         m.u.ls.prefix = client_text_of(q->name);
         m.u.ls.after = client_text_of(q->after);
         m.u.ls.limit = q->limit;
         break;
-    case USER_STAT:
-        m.kind = CLIENT_STAT;
-        m.u.get.name = client_text_of(q->name);
-        break;
     default:
-        m = swarm_request(q);
+        m.kind = CLIENT_NOTHING;
     }
-    client_ask(side, &m, out);
-}
-
-static void send_out(struct user_call *c, struct buf *out) {
-    CHECK(out->error == 0);
-    CHECK(c->client);
-    (void)sim_client_send(c->client, out->bytes, out->size); /* closed already: `closed` follows */
-    buf_release(out);
+    return m;
 }
 
 static void name_piece(const struct user_request *q, uint32_t piece, char out[USER_NAME_SIZE]) {
     snprintf(out, USER_NAME_SIZE, "pieces/%016" PRIx64 ".%" PRIu32 ".%" PRIu32, q->content, q->pieces, piece);
 }
 
-/* What is asked next: for a file in pieces one after the other, and then for all of it. */
+/* A file in pieces is stored one piece after the other, and then composed. */
 static struct user_request next_request(const struct user_call *c) {
     struct user_request q = c->request;
     if (q.pieces == 0) {
@@ -221,33 +177,44 @@ static struct user_request next_request(const struct user_call *c) {
     return q;
 }
 
-static void on_next(struct event *e) {
-    struct user_call *c = CONTAINER(e, struct user_call, next);
-    struct buf out;
-    buf_init(&out, USER_SEND_MAX);
-    if (go_on_with_put(&c->side, &c->request, &c->sent, &out)) {
-        sim_at(c->sim, &c->next, sim_now_us(c->sim) + c->request.gap_us);
-    }
-    send_out(c, &out);
-}
-
-static void ask_next(struct user_call *c) {
-    const struct user_request q = next_request(c);
-    struct buf out;
-    buf_init(&out, USER_SEND_MAX);
-    ask(&c->side, &q, &out);
-    send_out(c, &out);
-}
-
-static void on_connected(void *ctx) {
-    struct user_call *c = ctx;
-    ask_next(c);
-    if (c->request.kind == USER_PUT && c->request.gap_us > 0) {
-        sim_at(c->sim, &c->next, sim_now_us(c->sim) + c->request.gap_us);
+static struct client_op *start_op(struct client *client, const struct user_request *q) {
+    char parts[USER_NAME_SIZE];
+    struct client_message m = file_request(q);
+    switch (m.kind) {
+    case CLIENT_PUT:
+        return client_put(client, NULL, &m, q->content % 2 == 0 || q->size > CLIENT_PUT_KEPT_MAX);
+    case CLIENT_GET:
+        return client_get(client, NULL, &(const struct client_get_params){.request = &m});
+    case CLIENT_COMPOSE:
+        memcpy(parts, q->after, sizeof(parts));
+        return client_file_request(client, NULL, &m,
+                                   &(const struct buf){.bytes = (uint8_t *)parts, .size = strlen(parts)});
+    case CLIENT_LS:
+        return client_call(client, NULL, &(const struct client_call_params){.request = &m, .verb = "ls"});
+    case CLIENT_NOTHING:
+        m = swarm_request(q);
+        return client_call(
+            client, NULL,
+            &(const struct client_call_params){.request = &m, .verb = "admin", .effect = CLIENT_EFFECT_ONCE});
+    default:
+        return client_file_request(client, NULL, &m, NULL);
     }
 }
 
-/* ---- the answer -------------------------------------------------------------------------------------------------- */
+static void start_next(struct user_call *c) {
+    c->current = next_request(c);
+    c->sent = 0;
+    c->due = c->current.gap_us > 0 ? 0 : UINT64_MAX;
+    c->ended = false;
+    client_op_free(c->op);
+    c->op = start_op(sim_driver_client(c->driver), &c->current);
+    CHECK(c->op);
+    if (c->current.kind == USER_PUT && c->current.gap_us > 0) {
+        sim_at(c->sim, &c->next, sim_now_us(c->sim) + c->current.gap_us);
+    }
+}
+
+/* ---- responses --------------------------------------------------------------------------------------------------- */
 
 static void copy_text(char *out, size_t capacity, const struct client_text *text) {
     snprintf(out, capacity, "%.*s", (int)(text->size < capacity ? text->size : capacity - 1), text->bytes);
@@ -264,25 +231,17 @@ static bool in_future(struct user_call *c, uint64_t modified_ms) {
 
 static void take_result(struct user_call *c, const struct client_message *m, struct rows_reader *rows) {
     (void)rows;
-    if (m->u.result.status == 0 && in_future(c, m->u.result.modified_ms)) {
+    if (in_future(c, m->u.result.modified_ms)) {
         return;
     }
-    if (m->u.result.status == 0 && c->pieces < c->request.pieces) {
+    if (c->pieces < c->request.pieces) {
         c->pieces++;
-        ask_next(c);
+        start_next(c);
         return;
     }
-    copy_text(c->result.message, sizeof(c->result.message), &m->u.result.message);
     memcpy(c->result.version, m->u.result.version, sizeof(c->result.version));
     c->result.size = m->u.result.size;
-    enum user_kind kind = c->request.kind;
-    bool says_done = kind == USER_PUT || kind == USER_REMOVE || kind == USER_MEMBER || kind == USER_MOVE ||
-                     kind == USER_COPY || kind == USER_COMPOSE || kind == USER_RESTORE || kind == USER_BUCKET;
-    if (m->u.result.status == 0 && !says_done) {
-        call_broken(c, "a result of 0 where an answer was due");
-    } else {
-        call_finish(c, m->u.result.status, true);
-    }
+    call_finish(c, 0, true);
 }
 
 static void take_list(struct user_call *c, const struct client_message *m, struct rows_reader *rows) {
@@ -326,42 +285,6 @@ static void take_status(struct user_call *c, const struct client_message *m, str
     call_finish(c, 0, true);
 }
 
-static void take_data(struct user_call *c, const struct client_message *m, struct rows_reader *rows) {
-    (void)rows;
-    content_reader_add(&c->content, m->u.data.bytes, m->u.data.size);
-}
-
-static void take_end(struct user_call *c, const struct client_message *m, struct rows_reader *rows) {
-    (void)m;
-    (void)rows;
-    c->result.content = content_reader_finish(&c->content);
-    if (c->content.torn) {
-        call_broken(c, "the bytes that were read are torn");
-        sim_note(c->sim, "torn: %" PRIu64 " of %" PRIu64 " bytes, first wrong one at %" PRIu64, c->content.got,
-                 c->content.size, c->content.torn_at);
-        return;
-    }
-    struct digest actual;
-    content_digest(c->content.number, c->content.size, &actual);
-    if (c->composed || digest_equal(&actual, &c->digest)) {
-        call_finish(c, 0, true);
-    } else {
-        call_broken(c, "the digest that was announced is not that of the bytes");
-    }
-}
-
-static void take_head(struct user_call *c, const struct client_message *m, struct rows_reader *rows) {
-    (void)rows;
-    if (in_future(c, m->u.head.modified_ms)) {
-        return;
-    }
-    c->result.size = m->u.head.size;
-    memcpy(c->result.version, m->u.head.version, sizeof(c->result.version));
-    memcpy(c->digest.bytes, m->u.head.digest, sizeof(c->digest.bytes));
-    c->composed = m->u.head.composed;
-    content_reader_init(&c->content, m->u.head.size);
-}
-
 static void take_stat(struct user_call *c, const struct client_message *m, struct rows_reader *rows) {
     (void)rows;
     c->result.size = m->u.stat_reply.size;
@@ -375,68 +298,155 @@ static void take_ticket(struct user_call *c, const struct client_message *m, str
     call_finish(c, 0, true);
 }
 
-static void (*const takes[CLIENT_KINDS])(struct user_call *, const struct client_message *,
-                                         struct rows_reader *) = {[CLIENT_RESULT] = take_result,
-                                                                  [CLIENT_HEAD] = take_head,
-                                                                  [CLIENT_DATA] = take_data,
-                                                                  [CLIENT_END] = take_end,
-                                                                  [CLIENT_LIST] = take_list,
-                                                                  [CLIENT_STAT_REPLY] = take_stat,
-                                                                  [CLIENT_TEXT] = take_ticket,
-                                                                  [CLIENT_UPGRADE_REPLY] = take_success,
-                                                                  [CLIENT_REPLICAS_REPLY] = take_success,
-                                                                  [CLIENT_STATUS_REPLY] = take_status};
+static void (*const takes[CLIENT_KINDS])(struct user_call *, const struct client_message *, struct rows_reader *) = {
+    [CLIENT_RESULT] = take_result,         [CLIENT_LIST] = take_list,
+    [CLIENT_STAT_REPLY] = take_stat,       [CLIENT_TEXT] = take_ticket,
+    [CLIENT_UPGRADE_REPLY] = take_success, [CLIENT_REPLICAS_REPLY] = take_success,
+    [CLIENT_STATUS_REPLY] = take_status};
 
-static void on_received(void *ctx, const uint8_t *bytes, size_t size) {
-    struct user_call *c = ctx;
-    while (size > 0 && !c->finished) {
-        struct client_message m;
-        struct rows_reader rows;
-        size_t part;
-        uint8_t *room = client_room(&c->side, &part);
-        CHECK(room);
-        part = part < size ? part : size;
-        memcpy(room, bytes, part);
-        client_received(&c->side, part);
-        bytes += part;
-        size -= part;
-        int rc = 0;
-        while (!c->finished && (rc = client_next(&c->side, &m, &rows)) == 0) {
-            CHECK(takes[m.kind]); /* what answers a question of a user */
-            takes[m.kind](c, &m, &rows);
-        }
-        if (rc == ERR_PROTOCOL) {
-            call_broken(c, "an answer of the wrong form");
-        }
+static void advance_call(struct user_call *c) {
+    const struct client_message *m;
+    struct rows_reader rows;
+    if (client_call_next(c->op, &m, &rows) == 0) {
+        CHECK(takes[m->kind]);
+        takes[m->kind](c, m, &rows);
     }
 }
 
-static void on_closed(void *ctx, int status) {
-    struct user_call *c = ctx;
-    c->client = NULL;
-    call_finish(c, status == 0 ? ERR_CLOSED : status, false);
-    client_side_release(&c->side);
-    free(c);
+/* ---- streams ----------------------------------------------------------------------------------------------------- */
+
+/* Returns as client_put_write. */
+static int write_content(struct user_call *c) {
+    const struct user_request *q = &c->current;
+    uint64_t until = c->due < q->size ? c->due : q->size;
+    uint8_t *block = malloc(WRITE_SIZE);
+    int rc = 0;
+    CHECK(block);
+    while (rc == 0 && c->sent < until) {
+        size_t size = until - c->sent < WRITE_SIZE ? (size_t)(until - c->sent) : WRITE_SIZE, written;
+        content_fill(q->content, q->from + c->sent, block, size);
+        rc = client_put_write(c->op, block, size, &written);
+        c->sent += written;
+    }
+    free(block);
+    if (rc == 0 && c->due >= q->size + USER_BLOCK) {
+        rc = client_put_end(c->op);
+        c->ended = rc == 0;
+    }
+    return rc;
 }
 
-static void on_timeout(struct event *e) {
+static void advance_put(struct user_call *c) {
+    const struct client_message *m;
+    int rc;
+    do {
+        rc = c->ended ? 0 : write_content(c);
+        rc = rc ? rc : client_put_result(c->op, &m);
+        if (rc == CLIENT_RESTART) {
+            c->sent = 0;
+            c->ended = false;
+        }
+    } while (rc == CLIENT_RESTART);
+    if (rc == 0) {
+        take_result(c, m, NULL);
+    }
+}
+
+static void block_due(struct event *e) {
+    struct user_call *c = CONTAINER(e, struct user_call, next);
+    c->due += USER_BLOCK;
+    if (c->due < c->current.size + USER_BLOCK) {
+        sim_at(c->sim, &c->next, sim_now_us(c->sim) + c->current.gap_us);
+    }
+    (void)sim_driver_client(c->driver);
+    advance_put(c);
+}
+
+/* The client has verified the digest. This check shares no code with it. */
+static void check_content(struct user_call *c) {
+    struct digest actual;
+    c->result.content = content_reader_finish(&c->content);
+    if (c->content.torn) {
+        sim_note(c->sim, "torn: %" PRIu64 " of %" PRIu64 " bytes, first wrong one at %" PRIu64, c->content.got,
+                 c->content.size, c->content.torn_at);
+        call_broken(c, "the bytes that were read are torn");
+        return;
+    }
+    content_digest(c->content.number, c->content.size, &actual);
+    if (c->head->u.head.composed || memcmp(actual.bytes, c->head->u.head.digest, sizeof(actual.bytes)) == 0) {
+        call_finish(c, 0, true);
+    } else {
+        call_broken(c, "the digest that was announced is not that of the bytes");
+    }
+}
+
+static void advance_get(struct user_call *c) {
+    const struct client_message *head;
+    const uint8_t *bytes;
+    size_t size;
+    int rc;
+    if (!c->head && client_get_head(c->op, &head) == 0) {
+        if (in_future(c, head->u.head.modified_ms)) {
+            return;
+        }
+        c->head = head;
+        c->result.size = head->u.head.size;
+        memcpy(c->result.version, head->u.head.version, sizeof(c->result.version));
+        content_reader_init(&c->content, head->u.head.size);
+    }
+    while ((rc = client_get_read(c->op, &bytes, &size)) == 0) {
+        content_reader_add(&c->content, bytes, size);
+    }
+    if (rc == CLIENT_DONE) {
+        check_content(c);
+    }
+}
+
+/* ---- the call ---------------------------------------------------------------------------------------------------- */
+
+static void op_ready(void *ctx, struct client_op *op) {
+    struct user_call *c = ctx;
+    CHECK(op == c->op);
+    if (op->status < 0) {
+        call_failed(c);
+    } else if (c->current.kind == USER_PUT) {
+        advance_put(c);
+    } else if (c->current.kind == USER_GET) {
+        advance_get(c);
+    } else {
+        advance_call(c);
+    }
+}
+
+static void timed_out(struct event *e) {
     call_finish(CONTAINER(e, struct user_call, timeout), ERR_TIMEOUT, false);
+}
+
+static void world_ended(void *ctx) {
+    struct user_call *c = ctx;
+    c->driver = NULL;
+    call_finish(c, ERR_CLOSED, false);
 }
 
 void user_call(struct sim_host *h, const struct user_request *request, user_done *done, void *ctx) {
     CHECK(request->timeout_us > 0);
     CHECK(request->limit <= USER_LIST_MAX);
+    const uint32_t hosts[] = {sim_host_number(h), request->failover};
     struct user_call *c = calloc(1, sizeof(*c));
     CHECK(c);
     c->sim = sim_host_sim(h);
     c->request = *request;
     c->done = done;
     c->ctx = ctx;
-    client_side_init(&c->side);
-    sim_event_init(&c->timeout, on_timeout, 0);
-    sim_event_init(&c->next, on_next, 0);
-    const struct sim_client_events events = {
-        .connected = on_connected, .received = on_received, .closed = on_closed, .ctx = c};
-    c->client = sim_client_open(h, &events);
+    c->driver =
+        sim_driver_new(c->sim, &(const struct sim_driver_params){.hosts = hosts,
+                                                                 .host_count = request->failover ? 2 : 1,
+                                                                 .retry_ms = request->failover ? CLIENT_RETRY_MS : 0,
+                                                                 .ready = op_ready,
+                                                                 .ended = world_ended,
+                                                                 .ctx = c});
+    sim_event_init(&c->timeout, timed_out, 0);
+    sim_event_init(&c->next, block_due, 0);
     sim_at(c->sim, &c->timeout, sim_now_us(c->sim) + request->timeout_us);
+    start_next(c);
 }

@@ -1,5 +1,4 @@
-/* One request of a simulated user to the node of a host, through the local client protocol, over a connection of its
- * own. */
+/* One request of a simulated user to the node of a host, through a client (node/client) of its own. */
 #ifndef SHOAL_USER_H
 #define SHOAL_USER_H
 
@@ -9,7 +8,7 @@
 
 #define USER_NAME_SIZE 128
 #define USER_LIST_MAX 64
-#define USER_BLOCK (256 * 1024) /* of content in one DATA message */
+#define USER_BLOCK (256 * 1024) /* of content that a slow put gets at once */
 
 enum user_kind {
     USER_PUT,
@@ -50,6 +49,7 @@ struct user_request {
     struct bucket_settings bucket;
     enum client_upgrade_action upgrade;
     uint32_t replicas; /* REPLICAS */
+    uint32_t failover; /* a second host that the client may use; 0: none */
     uint64_t timeout_us;
 };
 
