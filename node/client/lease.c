@@ -57,6 +57,7 @@ struct lease_renewal {
     enum renewal_state state;
     struct lease_target target;
     struct client_timeouts timeouts;
+    int missing_key_status;
     struct client_op *request;
 };
 
@@ -83,8 +84,8 @@ static void check_key(struct lease_renewal *r) {
     } else if (rc < 0) {
         client_op_fail_as(&r->op, r->request);
     } else {
-        client_op_fail(&r->op, ERR_NOT_FOUND, "%s: another client removed or replaced the key %s", r->target.space,
-                       r->target.key);
+        client_op_fail(&r->op, r->missing_key_status, "%s: another client removed or replaced the key %s",
+                       r->target.space, r->target.key);
     }
 }
 
@@ -109,8 +110,10 @@ struct client_op *client_lease_renew(struct client *c, struct client_op *parent,
         const struct client_call_params p = {.request = &m,
                                              .verb = "renew",
                                              .silence_ms = params->timeouts.silence_ms,
-                                             .failover_ms = params->timeouts.failover_ms};
+                                             .failover_ms = params->timeouts.failover_ms,
+                                             .retry_ms = params->timeouts.retry_ms};
         r->timeouts = params->timeouts;
+        r->missing_key_status = params->ends_with_key ? ERR_EXPIRED : ERR_NOT_FOUND;
         (void)client_op_replace(&r->op, &r->request, client_call(c, &r->op, &p));
     }
     return r ? &r->op : NULL;
@@ -174,7 +177,8 @@ static void keeper_step(struct client_op *op) {
         renewal_ended(k, now_ms);
     }
     if (op->status == CLIENT_PENDING && !k->renewal && now_ms >= k->due_ms) {
-        const struct client_renew_params p = {k->target.space, k->target.lease, k->target.key, timeouts};
+        const struct client_renew_params p = {
+            .space = k->target.space, .lease = k->target.lease, .key = k->target.key, .timeouts = timeouts};
         k->sent_ms = now_ms;
         (void)client_op_replace(op, &k->renewal, client_lease_renew(op->client, op, &p));
     }

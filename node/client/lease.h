@@ -9,7 +9,8 @@
 struct client_renew_params {
     const char *space;
     uint64_t lease;
-    const char *key; /* unless NULL, ERR_NOT_FOUND if this key is gone or has another lease */
+    const char *key;    /* unless NULL, ERR_NOT_FOUND if this key is gone or has another lease */
+    bool ends_with_key; /* ERR_EXPIRED instead of that error */
     struct client_timeouts timeouts;
 };
 

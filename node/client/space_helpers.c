@@ -19,6 +19,14 @@ bool client_space_name(struct client_op *op, const char *prefix, const char *nam
     return true;
 }
 
+struct client_joined_name client_join_name(const char *prefix, const char *name) {
+    struct client_joined_name joined = {""};
+    if (name && name[0] != '\0') {
+        (void)snprintf(joined.text, sizeof(joined.text), "%s%s", prefix, name);
+    }
+    return joined;
+}
+
 static struct space_text copy_text(struct space_text text, char *out) {
     if (text.size > 0) {
         memcpy(out, text.bytes, text.size);

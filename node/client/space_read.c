@@ -19,7 +19,8 @@ static void request_page(struct space_pages *p) {
     const struct client_call_params params = {.request = &p->request,
                                               .verb = p->verb,
                                               .silence_ms = p->timeouts.silence_ms,
-                                              .failover_ms = p->timeouts.failover_ms};
+                                              .failover_ms = p->timeouts.failover_ms,
+                                              .retry_ms = p->timeouts.retry_ms};
     p->page = NULL;
     (void)client_op_replace(&p->op, &p->call, client_call(p->op.client, &p->op, &params));
 }

@@ -29,7 +29,8 @@ static void send_steps(struct client_txn *t) {
                                          .body = &t->steps,
                                          .reports_unsure = t->effect != CLIENT_EFFECT_NONE,
                                          .silence_ms = t->timeouts.silence_ms,
-                                         .failover_ms = t->timeouts.failover_ms};
+                                         .failover_ms = t->timeouts.failover_ms,
+                                         .retry_ms = t->timeouts.retry_ms};
     (void)client_op_replace(&t->op, &t->call, client_call(t->op.client, &t->op, &p));
 }
 

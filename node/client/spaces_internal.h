@@ -19,6 +19,16 @@ bool client_space_name(struct client_op *op, const char *prefix, const char *nam
 bool client_range_init(struct client_op *op, const char *space, const struct space_keys *keys,
                        struct client_range *out);
 
+/* The same for the key of an instance's record in CLIENT_SERVICE_RECORDS. */
+bool client_service_record_key(struct client_op *op, const char *name, const char *address,
+                               char out[SPACE_KEY_MAX + 1]);
+
+/* A prefix and a name, for an operation that checks it. A name that is cut short here is still too long. */
+struct client_joined_name {
+    char text[2 * CLIENT_SPACE_SIZE];
+};
+struct client_joined_name client_join_name(const char *prefix, const char *name);
+
 /* Frees the child in *slot and puts `child` there. Fails the operation and returns false if `child` is NULL. */
 bool client_op_replace(struct client_op *op, struct client_op **slot, struct client_op *child);
 /* Returns true if the child has succeeded. If it has failed, so does the operation. */
