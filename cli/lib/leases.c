@@ -28,19 +28,20 @@ static int keep_alive_state(const struct client_op *core, struct client_lease *o
 }
 
 struct shoal_op *shoal_lease_keep_alive(struct shoal *s, const char *space, uint64_t lease, uint64_t ttl_ms) {
+    static const struct lib_holder_type type = {.state = keep_alive_state};
     const struct client_keep_alive_params p = {.space = space, .lease = lease, .ttl_ms = ttl_ms};
     struct shoal_op *op = lib_begin(s, &lib_holder_family);
     if (!op) {
         return NULL;
     }
-    ((struct lib_holder *)op)->state = keep_alive_state;
+    ((struct lib_holder *)op)->type = &type;
     return lib_renewing_started(op, client_lease_keep_alive(s->core, NULL, &p));
 }
 
 static int take_state(struct shoal_op *op, void *ret_lease) {
     struct lib_holder *h = (struct lib_holder *)op;
     struct client_lease l;
-    int rc = h->state(op->core, &l);
+    int rc = h->type->state(op->core, &l);
     if (rc == 0) {
         h->lease = (struct shoal_lease){
             .id = l.id, .renewed_at_ms = l.renewed_ms, .expires_at_ms = l.until_ms, .overdue = l.overdue};

@@ -3,7 +3,7 @@
 #define SHOAL_LIB_SPACES_INTERNAL_H
 
 #include "cli/lib/internal.h"
-#include "node/client/lease.h"
+#include "node/client/lock.h"
 
 /* ---- keys.c ---- */
 
@@ -23,15 +23,28 @@ lib_attempt lib_txn_take_key;
 
 /* ---- leases.c ---- */
 
-/* The first member of the operations that shoal_lease_state accepts. */
-struct lib_holder {
-    struct shoal_op op;
+struct lib_holder_type {
     /* Returns 0, CLIENT_PENDING, CLIENT_DONE or an error. */
     int (*state)(const struct client_op *core, struct client_lease *out);
+    void (*unlock)(struct client_op *core); /* optional, as is the next; both may be called again */
+    void (*disown)(struct client_op *core);
+};
+
+/* An operation that shoal_lease_state accepts: a keep-alive, a lock or a job. */
+struct lib_holder {
+    struct shoal_op op;
+    const struct lib_holder_type *type;
     struct shoal_lease lease;
+    struct shoal_job job;
+    bool settles; /* shoal_job_finish was called */
 };
 extern const struct lib_family lib_holder_family;
 /* As lib_started. It also makes sure that the core runs in the background. */
 struct shoal_op *lib_renewing_started(struct shoal_op *op, struct client_op *core);
+
+/* ---- locks.c ---- */
+
+/* Returns `given`, or if that is NULL, the host name and process ID in `out`. */
+const char *lib_holder_name(const char *given, char out[CLIENT_HOLDER_MAX + 1]);
 
 #endif

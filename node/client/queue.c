@@ -49,13 +49,13 @@ struct client_op *client_queue_push(struct client *c, struct client_op *parent, 
         {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = key, .value = {reserve, sizeof(reserve)}},
         {.when = SPACE_THEN, .kind = SPACE_LINE_UP, .keys.key = items, .value = value},
         {.when = SPACE_ELSE, .kind = SPACE_LINE_UP, .keys.key = items, .value = value}};
-    struct client_joined_name space = client_join_name(QUEUE_SPACES, name);
+    struct client_joined_name space = client_join_name(CLIENT_QUEUE_SPACES, name);
     return client_txn(c, parent,
                       &(const struct client_txn_params){.space = space.text, .steps = steps, .count = 4, .id = id});
 }
 
 struct client_op *client_queue_list(struct client *c, struct client_op *parent, const char *name, bool failed) {
-    struct client_joined_name space = client_join_name(QUEUE_SPACES, name);
+    struct client_joined_name space = client_join_name(CLIENT_QUEUE_SPACES, name);
     const struct client_keys_params p = {.space = space.text,
                                          .keys = client_prefix(failed ? QUEUE_FAILED : QUEUE_ITEMS),
                                          .missing = CLIENT_KEYS_NEED_NOTHING};
@@ -215,7 +215,7 @@ struct client_op *client_queue_settle(struct client *c, struct client_op *parent
     e->outcome = outcome;
     if (receipt == 0 || outcome >= CLIENT_JOB_OUTCOMES || retry_delay_ms > (uint64_t)LEASE_MOST_MS) {
         client_op_fail(&e->op, ERR_INVALID, "queue: invalid receipt or outcome, or a retry delay above 24 hours");
-    } else if (client_space_name(&e->op, QUEUE_SPACES, name, e->claim.space)) {
+    } else if (client_space_name(&e->op, CLIENT_QUEUE_SPACES, name, e->claim.space)) {
         const struct client_keys_params p = {
             .space = e->claim.space, .keys = client_prefix(QUEUE_CLAIMS), .missing = CLIENT_KEYS_NEED_NOTHING};
         enter(e, CLAIM_FINDING, client_keys(c, &e->op, &p));

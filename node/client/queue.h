@@ -8,6 +8,8 @@
 
 #include "node/client/lock.h"
 
+#define CLIENT_QUEUE_SPACES "queue/"
+
 /* The result is that of client_txn. `id` may be NULL. */
 struct client_op *client_queue_push(struct client *c, struct client_op *parent, const char *name,
                                     struct space_bytes value, const char *id);

@@ -6,7 +6,6 @@
 #include "node/client/spaces_internal.h"
 
 /* Clients of every release share these keys, so they cannot change. Each prefix is followed by a position. */
-#define QUEUE_SPACES "queue/"
 #define QUEUE_ITEMS "item/"
 #define QUEUE_CLAIMS "taken/"
 #define QUEUE_TRIES "tried/"

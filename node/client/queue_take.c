@@ -328,7 +328,8 @@ struct client_op *client_queue_take(struct client *c, struct client_op *parent,
         client_op_fail(&t->op, ERR_INVALID, "queue: no tries, a retry delay above 24 hours, or a holder above %d bytes",
                        CLIENT_HOLDER_MAX);
     }
-    if (t->op.status == CLIENT_PENDING && client_space_name(&t->op, QUEUE_SPACES, params->name, t->claim.space)) {
+    if (t->op.status == CLIENT_PENDING &&
+        client_space_name(&t->op, CLIENT_QUEUE_SPACES, params->name, t->claim.space)) {
         read_claims(t);
     }
     return &t->op;

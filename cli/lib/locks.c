@@ -1,0 +1,144 @@
+/* Locks, semaphores, elections and barriers. */
+#include <stdio.h>
+#include <unistd.h>
+
+#include "cli/lib/spaces_internal.h"
+#include "crypto/errors.h"
+
+_Static_assert(SHOAL_HOLDER_MAX == CLIENT_HOLDER_MAX && SHOAL_LIMIT_MAX == CLIENT_LOCK_LIMIT_MAX &&
+                   SHOAL_GUARDS_MAX == CLIENT_GUARDS_MAX && SHOAL_TTL_DEFAULT_MS == CLIENT_TTL_MS &&
+                   (int)SHOAL_KIND_BARRIER == CLIENT_BARRIER,
+               "the public limits and kinds are those of the core");
+
+const char *lib_holder_name(const char *given, char out[CLIENT_HOLDER_MAX + 1]) {
+    char host[CLIENT_HOLDER_MAX / 2] = "";
+    (void)gethostname(host, sizeof(host) - 1);
+    (void)snprintf(out, CLIENT_HOLDER_MAX + 1, "%s, process %ld", host, (long)getpid());
+    return given ? given : out;
+}
+
+static const struct lib_holder_type lock_type = {
+    .state = client_lock_state, .unlock = client_lock_unlock, .disown = client_lock_disown};
+
+static bool has_guards(const struct shoal_lock_options *o) {
+    bool valid = o->guard_count <= SHOAL_GUARDS_MAX && (o->guards || o->guard_count == 0);
+    for (size_t i = 0; valid && i < o->guard_count; i++) {
+        valid = o->guards[i] != NULL;
+    }
+    return valid;
+}
+
+static struct shoal_op *join(struct shoal *s, struct client_lock_params p, const struct shoal_lock_options *options) {
+    struct shoal_lock_options o;
+    char holder[CLIENT_HOLDER_MAX + 1];
+    struct shoal_op *op = lib_begin(s, &lib_holder_family);
+    if (!op || !lib_options(options, &o, sizeof(o))) {
+        return op ? lib_refuse(op, ERR_INVALID, "lock: " LIB_BAD_OPTIONS) : NULL;
+    }
+    if (!has_guards(&o)) {
+        return lib_refuse(op, ERR_INVALID, "lock: `guards` takes at most %d names, and no NULL", SHOAL_GUARDS_MAX);
+    }
+    p.holder = lib_holder_name(o.holder, holder);
+    p.ttl_ms = o.ttl_ms ? o.ttl_ms : SHOAL_TTL_DEFAULT_MS;
+    p.shared = o.shared;
+    p.guards = o.guards;
+    p.guard_count = (uint32_t)o.guard_count;
+    p.token = o.token;
+    ((struct lib_holder *)op)->type = &lock_type;
+    return lib_renewing_started(op, client_lock(s->core, NULL, &p));
+}
+
+struct shoal_op *shoal_lock(struct shoal *s, const char *name, uint64_t wait_ms, const struct shoal_lock_options *o) {
+    return join(s, (struct client_lock_params){.kind = CLIENT_LOCK, .name = name, .wait_ms = wait_ms}, o);
+}
+
+struct shoal_op *shoal_semaphore(struct shoal *s, const char *name, uint32_t limit, uint64_t wait_ms,
+                                 const struct shoal_lock_options *o) {
+    return join(
+        s, (struct client_lock_params){.kind = CLIENT_SEMAPHORE, .name = name, .limit = limit, .wait_ms = wait_ms}, o);
+}
+
+struct shoal_op *shoal_elect(struct shoal *s, const char *name, uint64_t wait_ms, const struct shoal_lock_options *o) {
+    return join(s, (struct client_lock_params){.kind = CLIENT_ELECTION, .name = name, .wait_ms = wait_ms}, o);
+}
+
+struct shoal_op *shoal_barrier(struct shoal *s, const char *name, uint32_t parties, uint64_t wait_ms,
+                               const struct shoal_lock_options *o) {
+    return join(
+        s, (struct client_lock_params){.kind = CLIENT_BARRIER, .name = name, .limit = parties, .wait_ms = wait_ms}, o);
+}
+
+static int try_unlock(struct shoal_op *op, void *arg) {
+    const struct lib_holder_type *type = ((struct lib_holder *)op)->type;
+    (void)arg;
+    if (!type->unlock) {
+        return lib_fail(op, ERR_INVALID, "the operation is no lock or job; free it instead");
+    }
+    type->unlock(op->core);
+    return op->core->status;
+}
+
+int shoal_unlock(struct shoal_op *op) {
+    return lib_wait(op, &lib_holder_family, try_unlock, NULL);
+}
+
+static int try_disown(struct shoal_op *op, void *arg) {
+    const struct lib_holder_type *type = ((struct lib_holder *)op)->type;
+    (void)arg;
+    if (type->disown) {
+        type->disown(op->core);
+    }
+    return op->core->status == CLIENT_PENDING ? lib_fail(op, ERR_INVALID, "the operation is no held lock")
+                                              : op->core->status;
+}
+
+int shoal_disown(struct shoal_op *op) {
+    return lib_wait(op, &lib_holder_family, try_disown, NULL);
+}
+
+struct shoal_op *shoal_lock_renew(struct shoal *s, const char *name, uint64_t token) {
+    struct shoal_op *op = lib_begin(s, &lib_plain_family);
+    return op ? lib_started(op, client_lock_renew(s->core, NULL, name, token)) : NULL;
+}
+
+struct shoal_op *shoal_lock_release(struct shoal *s, const char *name, uint64_t token) {
+    struct shoal_op *op = lib_begin(s, &lib_plain_family);
+    return op ? lib_started(op, client_lock_release(s->core, NULL, name, token)) : NULL;
+}
+
+/* ---- listing ---------------------------------------------------------------------------------------------------- */
+
+struct lib_lock_list {
+    struct shoal_op op;
+    struct shoal_lock_entry entry;
+};
+static const struct lib_family lock_list_family = {.size = sizeof(struct lib_lock_list)};
+
+struct shoal_op *shoal_lock_list(struct shoal *s, int kind, const char *name) {
+    struct shoal_op *op = lib_begin(s, &lock_list_family);
+    if (op && (kind < 0 || kind >= CLIENT_LOCK_KINDS)) {
+        return lib_refuse(op, ERR_INVALID, "lock ls: %d is no enum shoal_lock_kind", kind);
+    }
+    return op ? lib_started(op, client_lock_list(s->core, NULL, (enum client_lock_kind)kind, name)) : NULL;
+}
+
+static int take_entry(struct shoal_op *op, void *ret_entry) {
+    struct lib_lock_list *l = (struct lib_lock_list *)op;
+    struct client_lock_entry e;
+    int rc = client_lock_list_next(op->core, &e);
+    rc = rc ? rc : lib_scratch_reset(op, e.holder.size + 1);
+    if (rc == 0) {
+        l->entry = (struct shoal_lock_entry){.name = e.name,
+                                             .holder = lib_scratch_text(op, e.holder.bytes, e.holder.size),
+                                             .holder_size = e.holder.size,
+                                             .token = e.token,
+                                             .holds = e.holds,
+                                             .shared = e.shared};
+        *(const struct shoal_lock_entry **)ret_entry = &l->entry;
+    }
+    return rc;
+}
+
+int shoal_lock_next(struct shoal_op *op, const struct shoal_lock_entry **ret_entry) {
+    return lib_wait(op, &lock_list_family, take_entry, ret_entry);
+}

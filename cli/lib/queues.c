@@ -1,0 +1,122 @@
+/* Work queues. */
+#include <stdio.h>
+
+#include "cli/lib/spaces_internal.h"
+#include "crypto/errors.h"
+#include "node/client/queue.h"
+
+#define TRIES_DEFAULT 5
+
+_Static_assert((int)SHOAL_JOB_FAILED == CLIENT_JOB_FAILED && (int)SHOAL_JOB_ABANDONED == CLIENT_JOB_ABANDONED,
+               "the public outcomes are those of the core");
+
+struct shoal_op *shoal_queue_push(struct shoal *s, const char *name, const void *value, size_t size, const char *id) {
+    char space[SPACE_NAME_MAX + 1];
+    struct shoal_op *op = lib_begin(s, &lib_txn_family);
+    (void)snprintf(space, sizeof(space), CLIENT_QUEUE_SPACES "%s", name ? name : "");
+    return op ? lib_txn_started(op, space,
+                                client_queue_push(s->core, NULL, name, (struct space_bytes){value, size}, id))
+              : NULL;
+}
+
+struct shoal_op *shoal_queue_list(struct shoal *s, const char *name, const struct shoal_queue_options *options) {
+    struct shoal_queue_options o;
+    struct shoal_op *op = lib_begin(s, &lib_keys_family);
+    if (!op || !lib_options(options, &o, sizeof(o))) {
+        return op ? lib_refuse(op, ERR_INVALID, "queue: " LIB_BAD_OPTIONS) : NULL;
+    }
+    return lib_started(op, client_queue_list(s->core, NULL, name, o.failed));
+}
+
+static void abandon(struct client_op *take) {
+    client_job_settle(take, CLIENT_JOB_ABANDONED);
+}
+
+static const struct lib_holder_type job_type = {.state = client_job_state, .unlock = abandon};
+
+static struct shoal_op *take_value(struct shoal *s, const char *name, uint64_t wait_ms, bool pops,
+                                   const struct shoal_queue_options *options) {
+    struct shoal_queue_options o;
+    char holder[CLIENT_HOLDER_MAX + 1];
+    struct shoal_op *op = lib_begin(s, &lib_holder_family);
+    if (!op || !lib_options(options, &o, sizeof(o))) {
+        return op ? lib_refuse(op, ERR_INVALID, "queue: " LIB_BAD_OPTIONS) : NULL;
+    }
+    const enum client_take_mode pop = o.failed ? CLIENT_TAKE_POP_FAILED : CLIENT_TAKE_POP;
+    const enum client_take_mode claim = o.by_receipt ? CLIENT_TAKE_RECEIPT : CLIENT_TAKE_HOLD;
+    const struct client_take_params p = {.name = name,
+                                         .mode = pops ? pop : claim,
+                                         .wait_ms = wait_ms,
+                                         .holder = lib_holder_name(o.holder, holder),
+                                         .ttl_ms = o.ttl_ms ? o.ttl_ms : SHOAL_TTL_DEFAULT_MS,
+                                         .tries_max = o.tries ? o.tries : TRIES_DEFAULT,
+                                         .retry_delay_ms = o.retry_delay_ms};
+    ((struct lib_holder *)op)->type = &job_type;
+    return (p.mode == CLIENT_TAKE_HOLD ? lib_renewing_started : lib_started)(op, client_queue_take(s->core, NULL, &p));
+}
+
+struct shoal_op *shoal_queue_pop(struct shoal *s, const char *name, uint64_t wait_ms,
+                                 const struct shoal_queue_options *o) {
+    return take_value(s, name, wait_ms, true, o);
+}
+
+struct shoal_op *shoal_queue_take(struct shoal *s, const char *name, uint64_t wait_ms,
+                                  const struct shoal_queue_options *o) {
+    return take_value(s, name, wait_ms, false, o);
+}
+
+static int check_job(struct shoal_op *op) {
+    return ((struct lib_holder *)op)->type == &job_type ? 0 : lib_fail(op, ERR_INVALID, "the operation is no job");
+}
+
+static int take_job(struct shoal_op *op, void *ret_job) {
+    struct lib_holder *h = (struct lib_holder *)op;
+    int rc = check_job(op);
+    const struct client_job *job = rc ? NULL : client_queue_job(op->core);
+    if (!job || op->core->status < 0) {
+        return rc ? rc : op->core->status;
+    }
+    if (!h->job.value) {
+        if (lib_scratch_reset(op, job->value.size + 1) != 0) {
+            return ERR_NOMEM;
+        }
+        h->job = (struct shoal_job){.space = job->space,
+                                    .key = job->key,
+                                    .value = lib_scratch_text(op, job->value.bytes, job->value.size),
+                                    .value_size = job->value.size,
+                                    .receipt = job->receipt,
+                                    .tries = job->tries};
+    }
+    *(const struct shoal_job **)ret_job = &h->job;
+    return 0;
+}
+
+int shoal_queue_job(struct shoal_op *op, const struct shoal_job **ret_job) {
+    return lib_wait(op, &lib_holder_family, take_job, ret_job);
+}
+
+/* A job that was taken by receipt has finished without being settled, so 0 would be a false success. */
+static int try_finish(struct shoal_op *op, void *arg) {
+    struct lib_holder *h = (struct lib_holder *)op;
+    const int outcome = *(const int *)arg;
+    int rc = check_job(op);
+    if (rc == 0 && (outcome < 0 || outcome >= CLIENT_JOB_OUTCOMES || (op->core->status == 0 && !h->settles))) {
+        rc = lib_fail(op, ERR_INVALID, "queue: the outcome is invalid, or the job is not held");
+    }
+    if (rc == 0) {
+        h->settles = true;
+        client_job_settle(op->core, (enum client_job_outcome)outcome);
+    }
+    return rc ? rc : op->core->status;
+}
+
+int shoal_job_finish(struct shoal_op *op, int outcome) {
+    return lib_wait(op, &lib_holder_family, try_finish, &outcome);
+}
+
+struct shoal_op *shoal_queue_settle(struct shoal *s, const char *name, uint64_t receipt, int outcome,
+                                    uint64_t retry_delay_ms) {
+    const enum client_job_outcome known = outcome < 0 ? CLIENT_JOB_OUTCOMES : (enum client_job_outcome)outcome;
+    struct shoal_op *op = lib_begin(s, &lib_plain_family);
+    return op ? lib_started(op, client_queue_settle(s->core, NULL, name, receipt, known, retry_delay_ms)) : NULL;
+}
