@@ -277,6 +277,10 @@
     X(upgrade_restored, "upgrade-restored",                                                                           \
       "I16, a directory from before the upgrade, with the old and the new program")                                   \
     X(crowd, "crowd", "I13, I14, programs that send half of a file and fall silent, beside one that works")           \
+    X(retried, "retried", "I5, I6, requests with an idempotency key that are retried through another node")           \
+    X(retry_overtakes, "retry-overtakes", "I5, I6, a put whose node learns the result only after the client's retry") \
+    X(short_sessions, "short-sessions", "I13, the results of sessions that have ended are dropped after a day")       \
+    X(greedy, "greedy", "I13, I14, connections that open all they can and read nothing, beside one that works")       \
     X(idle_burst, "idle-burst", "I14, idle clients that take every connection slot just before a put")                \
     X(deaf, "deaf", "I13, programs that ask for a file and read nothing, beside one that does")                       \
     X(pipelines, "pipelines", "I13, programs that send the next file without waiting for their answer")

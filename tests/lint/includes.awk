@@ -57,7 +57,7 @@ BEGIN {
     allow("tests/unit", "node/uv simnet cli")
     allow("tests/sim", "simnet tests/unit")
     allow("tests/port", "node/uv simnet/world tests/unit")
-    allow("tests/fuzz", "node/runtime tests/unit")
+    allow("tests/fuzz", "simnet/scenarios tests/unit")
     allow("tests/e2e", "cli node/uv simnet")
     allow("tests/e2e/powercut", "")
     allow("tests/e2e/preload", "")
