@@ -17,7 +17,7 @@
 #include "node/store/store.h"
 
 #define IDENTITY_TEMP "identity.new"
-#define LOCK_NAME "lock"
+#define LOCK_NAME DATADIR_LOCK_NAME
 #define PID_TEXT_MAX 16
 #define ENTRY_MAX 64 /* "chunks/data.mdb", and the like */
 

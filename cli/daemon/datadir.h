@@ -9,6 +9,8 @@
 #include "crypto/identity.h"
 #include "node/runtime/parts.h"
 
+#define DATADIR_LOCK_NAME "lock"
+#define DATADIR_RESCUE_NAME "rescue.tmp" /* exists until `shoal rescue --from` has finished */
 #define DATADIR_ERROR_MAX (PATH_MAX + 256)
 
 struct datadir {

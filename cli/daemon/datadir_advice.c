@@ -1,6 +1,7 @@
 #include "cli/daemon/datadir_advice.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 #include "cli/daemon/format_check.h"
 #include "cli/daemon/datadir.h"
@@ -73,6 +74,16 @@ static void taken(const struct parts *seen, const char *dir, char *out, size_t s
     }
 }
 
+static void unfounded(const char *dir, char *out, size_t size) {
+    char marker[PATH_MAX];
+    if ((size_t)snprintf(marker, sizeof(marker), "%s/" DATADIR_RESCUE_NAME, dir) < sizeof(marker) &&
+        access(marker, F_OK) == 0) {
+        snprintf(out, size, "the rescue into %s was interrupted: repeat the command 'shoal rescue --from'", dir);
+    } else {
+        snprintf(out, size, "the creation of a swarm in %s was interrupted: run 'shoal init -d %s' again", dir, dir);
+    }
+}
+
 void advice_refused(const struct parts *seen, enum parts_verdict verdict, const char *dir, char *out, size_t size) {
     switch (verdict) {
     case PARTS_NOTHING:
@@ -85,7 +96,7 @@ void advice_refused(const struct parts *seen, enum parts_verdict verdict, const 
         lacking(seen, dir, out, size);
         break;
     case PARTS_UNFOUNDED:
-        snprintf(out, size, "the creation of a swarm in %s was interrupted: run 'shoal init -d %s' again", dir, dir);
+        unfounded(dir, out, size);
         break;
     case PARTS_UNJOINED:
         snprintf(out, size,

@@ -8,6 +8,7 @@
 #include "cli/daemon/datadir_advice.h"
 #include "cli/term/command.h"
 #include "cli/daemon/datadir.h"
+#include "cli/daemon/rescue_internal.h"
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
@@ -22,7 +23,7 @@
 #define RESCUE_WHY_MAX (CLI_DIR_MAX + 512)
 #define RESCUE_SWARM_SHOWN 6 /* bytes of its id that are enough for a person */
 
-enum { OPTION_PEER = 256, OPTION_ALONE, OPTION_EMPTY_ARCS, OPTION_YES };
+enum { OPTION_PEER = 256, OPTION_ALONE, OPTION_FROM, OPTION_EMPTY_ARCS, OPTION_YES };
 
 struct rescue_peer {
     uint32_t node;
@@ -34,13 +35,15 @@ struct rescue_run {
     struct rescue_peer peers[RESCUE_PEERS_MAX];
     size_t peer_count;
     bool alone, empty_arcs, yes;
+    struct rescue_from_options from;
     struct datadir dir;
     struct uv_world world;
     struct disk *disk;
     struct rescue *rescue;
     bool has_world;
-    bool over; /* what was begun last */
-    int status;
+    struct rescue_watch watch;
+    bool *lost_arcs;
+    struct file_audit *audit;
 };
 
 /* --- options ---------------------------------------------------------------------------------------------------- */
@@ -66,11 +69,21 @@ static int read_peer(struct rescue_run *r) {
     return CLI_END;
 }
 
+static int add_source(struct rescue_run *r, const char *path) {
+    if (r->from.source_count == MERGE_SOURCES_MAX) {
+        return cli_refuse(&r->args, "--from %s: too many directories: give at most %d", path, MERGE_SOURCES_MAX);
+    }
+    r->from.sources[r->from.source_count++] = path;
+    return CLI_END;
+}
+
 static int read_option(struct rescue_run *r, int option) {
     switch (option) {
     case OPTION_ALONE:
         r->alone = true;
         return CLI_END;
+    case OPTION_FROM:
+        return add_source(r, optarg);
     case OPTION_EMPTY_ARCS:
         r->empty_arcs = true;
         return CLI_END;
@@ -87,6 +100,7 @@ static int read_options(struct rescue_run *r) {
     static const struct option options[] = {CLI_LONG_OPTIONS,
                                             {"peer", required_argument, NULL, OPTION_PEER},
                                             {"alone", no_argument, NULL, OPTION_ALONE},
+                                            {"from", required_argument, NULL, OPTION_FROM},
                                             {"empty-arcs", no_argument, NULL, OPTION_EMPTY_ARCS},
                                             {"yes", no_argument, NULL, OPTION_YES},
                                             {0}};
@@ -100,10 +114,18 @@ static int read_options(struct rescue_run *r) {
     if (r->alone && r->peer_count > 0) {
         return cli_refuse(&r->args, "--alone and --peer cannot be combined: --alone abandons all other nodes");
     }
-    if ((r->yes || r->empty_arcs) && !r->alone) {
-        return cli_refuse(&r->args, "--yes and --empty-arcs require --alone");
+    bool merges = r->from.source_count > 0;
+    if (merges && (r->alone || r->peer_count > 0)) {
+        return cli_refuse(&r->args, "--from cannot be combined with --alone or --peer: it creates a new node");
     }
-    return cli_expect_operands(&r->args, 0, 0);
+    if ((r->yes || r->empty_arcs) && !r->alone && !merges) {
+        return cli_refuse(&r->args, "--yes and --empty-arcs require --alone or --from");
+    }
+    int rc = cli_expect_operands(&r->args, 0, merges ? INT_MAX : 0);
+    for (int i = 0; rc == CLI_END && i < r->args.operand_count; i++) {
+        rc = add_source(r, r->args.operands[i]);
+    }
+    return rc;
 }
 
 /* --- the directory ---------------------------------------------------------------------------------------------- */
@@ -155,26 +177,11 @@ static void print_corruption(const struct rescue_run *r) {
     }
 }
 
-static void on_step_done(void *ctx, int status) {
-    struct rescue_run *r = ctx;
-    CHECK(!r->over);
-    r->over = true;
-    r->status = status;
-    uv_world_stop(&r->world);
-}
-
-static int wait_for_step(struct rescue_run *r) {
-    while (!r->over) {
-        uv_world_run(&r->world);
-    }
-    r->over = false;
-    return r->status;
-}
-
 static int read_disk(struct rescue_run *r) {
-    const struct rescue_params params = {.disk = r->disk, .random = r->world.random, .done = on_step_done, .ctx = r};
+    const struct rescue_params params = {
+        .disk = r->disk, .random = r->world.random, .done = rescue_watch_events(&r->watch).done, .ctx = &r->watch};
     int rc = rescue_new(&params, &r->rescue);
-    rc = rc != 0 ? rc : wait_for_step(r);
+    rc = rc != 0 ? rc : rescue_watch_wait(&r->watch);
     if (rc != 0) {
         cli_error("%s: cannot read the node's member table: %s; check the disk, or use the directory of another node",
                   r->dir.path, err_text(rc));
@@ -182,23 +189,15 @@ static int read_disk(struct rescue_run *r) {
     return rc;
 }
 
-static void on_disk_closed(void *ctx) {
-    struct rescue_run *r = ctx;
-    r->disk = NULL;
-    uv_world_stop(&r->world);
-}
-
 static void close_all(struct rescue_run *r) {
-    if (r->disk) {
-        uv_disk_close(r->disk, on_disk_closed, r);
-    }
-    while (r->disk) {
-        uv_world_run(&r->world);
-    }
+    rescue_close_disk(&r->world, &r->disk);
     if (r->has_world) {
         uv_world_release(&r->world);
     }
     rescue_free(r->rescue);
+    file_audit_free(r->audit);
+    free(r->lost_arcs);
+    rescue_watch_release(&r->watch);
     datadir_close(&r->dir);
 }
 
@@ -216,7 +215,7 @@ static int seek_peers(struct rescue_run *r) {
         }
     }
     rescue_write(r->rescue);
-    int rc = wait_for_step(r);
+    int rc = rescue_watch_wait(&r->watch);
     if (rc != 0) {
         cli_error("%s: cannot store the addresses: %s; fix the cause and retry", r->dir.path, err_text(rc));
         return rc;
@@ -236,25 +235,17 @@ static int seek_peers(struct rescue_run *r) {
 
 /* --- without them ----------------------------------------------------------------------------------------------- */
 
-/* "3, 7-9" */
-static void print_lost_arcs(const struct rescue_run *r, uint32_t arcs) {
-    const char *before = "";
-    for (uint32_t first = 0; first < arcs; first++) {
-        uint32_t last = first;
-        if (rescue_has_arc(r->rescue, first)) {
-            continue;
-        }
-        while (last + 1 < arcs && !rescue_has_arc(r->rescue, last + 1)) {
-            last++;
-        }
-        printf("%s%" PRIu32, before, first);
-        if (last > first) {
-            printf("-%" PRIu32, last);
-        }
-        before = ", ";
-        first = last;
-    }
-    printf("\n");
+/* Reads the files and, with AUDIT_RECORD, lists the unreadable ones for `shoal status`. */
+static int audit_files(struct rescue_run *r, const struct rescue_swarm *swarm, enum file_audit_mode mode) {
+    const struct file_audit_params params = {.disk = r->disk,
+                                             .mode = mode,
+                                             .bits = (unsigned)__builtin_ctz(swarm->arcs),
+                                             .lost_arcs = r->lost_arcs,
+                                             .events = rescue_watch_events(&r->watch)};
+    file_audit_free(r->audit);
+    r->audit = NULL;
+    int rc = file_audit_new(&params, &r->audit);
+    return rc != 0 ? rc : rescue_watch_wait(&r->watch);
 }
 
 static void print_loss(const struct rescue_run *r, const struct rescue_swarm *swarm, const struct rescue_loss *loss) {
@@ -271,10 +262,7 @@ static void print_loss(const struct rescue_run *r, const struct rescue_swarm *sw
         }
     }
     printf("arcs on this disk:     %" PRIu32 " of %" PRIu32 "\n", swarm->arcs - loss->arcs, swarm->arcs);
-    if (loss->arcs > 0) {
-        printf("arcs that are lost:    ");
-        print_lost_arcs(r, swarm->arcs);
-    }
+    rescue_print_arcs("arcs that are lost:    ", r->lost_arcs, swarm->arcs);
     printf("newest change:         %s\n", newest);
     printf("last log entry:        %" PRIu64 " (root group), %" PRIu64 " to %" PRIu64 " (arcs)\n", loss->root_last,
            loss->arc_lasts[0], loss->arc_lasts[1]);
@@ -292,6 +280,11 @@ static int go_alone(struct rescue_run *r) {
                   r->dir.path);
         return ERR_REFUSED;
     }
+    r->lost_arcs = calloc(swarm.arcs, sizeof(bool));
+    CHECK(r->lost_arcs);
+    for (uint32_t arc = 0; arc < swarm.arcs; arc++) {
+        r->lost_arcs[arc] = !rescue_has_arc(r->rescue, arc);
+    }
     print_loss(r, &swarm, &loss);
     if (loss.stateless > 0) {
         cli_error("%s: the state of %" PRIu32
@@ -299,17 +292,27 @@ static int go_alone(struct rescue_run *r) {
                   r->dir.path, loss.stateless);
         return ERR_DAMAGED;
     }
+    int rc = audit_files(r, &swarm, AUDIT_INSPECT);
+    if (rc == 0) {
+        rescue_print_files(&r->watch, file_audit_readable(r->audit));
+    } else {
+        printf("cannot list the unreadable files: %s\n", err_text(rc));
+    }
     if (!r->yes || (loss.arcs > 0 && !r->empty_arcs)) {
         cli_error("nothing was changed; if the other nodes are permanently lost and none is running, repeat the "
                   "command with %s",
                   loss.arcs > 0 ? "--empty-arcs --yes, which recreates the lost arcs empty" : "--yes");
         return ERR_REFUSED;
     }
-    int rc = rescue_alone(r->rescue);
-    rc = rc != 0 ? rc : wait_for_step(r);
+    (void)fflush(stdout);
+    rc = rescue_alone(r->rescue);
+    rc = rc != 0 ? rc : rescue_watch_wait(&r->watch);
     if (rc != 0) {
         cli_error("%s: cannot rescue the node: %s; fix the cause and retry", r->dir.path, err_text(rc));
         return rc;
+    }
+    if (r->watch.counts[FILE_UNREADABLE] > 0 && (rc = audit_files(r, &swarm, AUDIT_RECORD)) != 0) {
+        printf("cannot store the list of unreadable files, so 'shoal status' will not show them: %s\n", err_text(rc));
     }
     printf("done: start the node as a new swarm with 'shoal node -d %s'.\n"
            "Add other machines with empty directories and new tickets. Never start their old directories again.\n",
@@ -361,6 +364,14 @@ static int rescue_main(int argc, char **argv) {
         goto done;
     }
     umask(077);
+    if (r->from.source_count > 0) {
+        r->from.target = r->args.dir;
+        r->from.empty_arcs = r->empty_arcs;
+        r->from.yes = r->yes;
+        exit_code = rescue_from(&r->from) != 0 ? CLI_FAILED : cli_finish_output();
+        goto done;
+    }
+    rescue_watch_init(&r->watch, &r->world, -1);
     int rc = open_dir(r);
     rc = rc != 0 ? rc : open_disk(r);
     rc = rc != 0 ? rc : read_disk(r);
@@ -386,14 +397,18 @@ const struct cli_command command_rescue = {
     .summary = "inspect a stopped node, or recover from changed addresses or a lost quorum",
     .usage = "  shoal rescue [-d DIR]\n"
              "  shoal rescue [-d DIR] --peer NODE=HOST:PORT...\n"
+             "  shoal rescue [-d DIR] --from OLD_DIR... [--empty-arcs] [--yes]\n"
              "  shoal rescue [-d DIR] --alone [--empty-arcs] [--yes]\n\n"
-             "  -d, --data DIR         Use the stopped node with this data directory.\n"
+             "  -d, --data DIR         Use the stopped node with this data directory. With --from, create the new\n"
+             "                         node there.\n"
              "  --peer NODE=HOST:PORT  Try this address first for node number NODE, from the next start on.\n"
              "                         Repeat the option for each node.\n"
+             "  --from OLD_DIR         Build the first node of a new swarm from up to 64 data directories of the\n"
+             "                         old one. They are only read.\n"
              "  --alone                Abandon all other nodes and continue as a new swarm with this node's data.\n"
-             "                         Without --yes, only print what would be lost, and exit with status 1.\n"
-             "  --empty-arcs           With --alone, recreate arcs that have no replica on this node as empty.\n"
-             "  --yes                  Confirm --alone. This cannot be undone.\n"
+             "  --empty-arcs           Recreate arcs of which no replica is left as empty.\n"
+             "  --yes                  Confirm --from or --alone. Without it, only list what would be lost, and\n"
+             "                         exit with status 1. A rescue with --alone cannot be undone.\n"
              "\n"
              "Without options, print the node's swarm and member table, and change nothing. Each row shows a\n"
              "member's state, whether it votes in the root group (which stores the member table), and its known\n"
@@ -402,10 +417,16 @@ const struct cli_command command_rescue = {
              "Use --peer if all nodes changed address while they were down. It is enough to give the addresses to\n"
              "one node, which passes them on. NODE may be a member that joined while this node was down.\n"
              "\n"
-             "Use --alone only if a majority of the nodes is permanently lost, never during a network outage.\n"
-             "Changes that reached only the other nodes are lost. Rescue only one node: the one with the most arcs\n"
-             "and the newest change. Afterwards, add machines with empty directories, and never start the old\n"
-             "directories again. See 'When a majority is lost' in the manual page operations.md.\n",
+             "Use --from or --alone only if a majority of the nodes is permanently lost, or if all directories\n"
+             "were restored from copies made at different times; never during a network outage. Afterwards, add\n"
+             "machines with empty directories, and never start the old directories again.\n"
+             "\n"
+             "--from takes each arc from its newest copy, and each chunk from any directory that has it. DIR needs\n"
+             "space for one copy of all data. If the command is interrupted, repeat it. Without --yes it needs\n"
+             "space for the names and small files in $TMPDIR, or else /var/tmp.\n"
+             "\n"
+             "--alone works in place, and loses the changes that reached only the other nodes. Use it on one node\n"
+             "only. See 'When a majority is lost' in the manual page operations.md.\n",
     .opens_dir = true,
     .run = rescue_main,
 };

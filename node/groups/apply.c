@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "node/groups/internal.h"
+#include "node/groups/stopped.h"
 
 struct apply_op {
     struct disk_op op;
@@ -54,6 +55,20 @@ static int apply_entry(struct txn *t, struct apply_op *a, const struct raft_entr
     at.stamp_ms = a->row.stamp_ms;
     return machine_apply(t, &a->arc, at, (struct machine_place){e->index, e->term}, e->data + head, e->size - head,
                          &a->results, &a->effects);
+}
+
+int groups_replay(struct txn *t, const struct machine_arc *arc, const struct groups_row *row) {
+    struct apply_op a = {.arc = *arc, .row = row->applied, .alone = true};
+    int rc = 0;
+    buf_init(&a.results, APPLY_RESULTS_MAX);
+    for (uint64_t i = 0; rc == 0 && i < row->last - row->applied.index; i++) {
+        buf_clear(&a.results);
+        a.effects.count = 0;
+        rc = apply_entry(t, &a, row->unapplied[i]);
+    }
+    buf_release(&a.results);
+    machine_effects_release(&a.effects);
+    return rc;
 }
 
 /* The entries before stand. What this one has done is as if it had not been: who lacks the state applies nothing, and

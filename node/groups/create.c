@@ -67,3 +67,35 @@ int groups_replace_logs(struct txn *t, unsigned bits, uint32_t self, const struc
     }
     return rc;
 }
+
+static struct raft_config adopted_config(uint32_t self, const struct groups_row *row) {
+    struct raft_config c = first_config(self, row->config.next_id > row->next_id ? row->config.next_id : row->next_id);
+    c.index = row->last;
+    return c;
+}
+
+int groups_adopt_state(struct txn *t, uint32_t group, uint32_t self, const struct groups_row *row) {
+    if (!row) {
+        return put_state(t, group, self, 1);
+    }
+    struct applied_row applied = {.index = row->last,
+                                  .term = row->last_term,
+                                  .stamp_ms = row->stamp_ms,
+                                  .wall_ms = row->wall_ms,
+                                  .config = adopted_config(self, row)};
+    applied.replica = applied.config.replicas[0].id;
+    return applied_row_put(t, group, &applied);
+}
+
+int groups_adopt_log(struct txn *t, uint32_t group, uint32_t self, const struct groups_row *row) {
+    if (!row) {
+        return put_log(t, group, self, 1);
+    }
+    struct hard_row hard = {.hard = {.term = row->last_term},
+                            .base_index = row->last,
+                            .base_term = row->last_term,
+                            .config = adopted_config(self, row)};
+    hard.replica = hard.config.replicas[0].id;
+    hard.tombstone = hard.replica - 1;
+    return hard_row_put(t, group, &hard);
+}

@@ -315,14 +315,22 @@ static void describe(const struct load_row *row, struct groups_row *out) {
     *out = (struct groups_row){.replica = row->hard.replica,
                                .last = row->hard.base_index + row->count,
                                .wall_ms = row->applied.wall_ms,
-                               .config = row->hard.config};
+                               .config = row->hard.config,
+                               .last_term = row->hard.base_term,
+                               .stamp_ms = row->applied.stamp_ms,
+                               .applied = row->applied};
+    if (out->last > row->applied.index) {
+        out->unapplied = row->entries + (row->applied.index - row->hard.base_index);
+    }
     for (size_t i = 0; i < row->count; i++) {
         const struct raft_entry *e = row->entries[i];
+        out->last_term = e ? e->term : out->last_term;
         if (e && e->kind == RAFT_ENTRY_CONFIG && raft_config_decode(e->data, e->size, e->index, &later) == 0) {
             out->config = later;
         } else if (e && e->kind == RAFT_ENTRY_COMMAND) {
             (void)stamp_read(e, &at);
             out->wall_ms = at.wall_ms > out->wall_ms ? at.wall_ms : out->wall_ms;
+            out->stamp_ms = stamp_follows(out->stamp_ms, at.stamp_ms) ? at.stamp_ms : out->stamp_ms;
         }
     }
 }

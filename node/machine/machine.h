@@ -115,6 +115,8 @@ void machine_cursor_init(struct machine_cursor *c);
 /* Appends the next rows to out until about max_bytes; c->done after the last one. */
 int machine_export(struct txn *t, const struct machine_arc *arc, struct machine_cursor *c, size_t max_bytes,
                    struct buf *out);
+/* Moves the cursor past the row at which machine_export returned ERR_DAMAGED. */
+int machine_export_skip(struct txn *t, const struct machine_arc *arc, struct machine_cursor *c);
 /* Puts a piece from a peer into the STAGE table of `group`; rows outside the arc or malformed: ERR_PROTOCOL, nothing
  * written is ever installed. */
 int machine_stage(struct txn *t, uint32_t group, const struct machine_arc *arc, const uint8_t *piece, size_t size);

@@ -107,6 +107,15 @@ int machine_export(struct txn *t, const struct machine_arc *arc, struct machine_
     return 0;
 }
 
+int machine_export_skip(struct txn *t, const struct machine_arc *arc, struct machine_cursor *c) {
+    struct slice key = {0}, value;
+    int rc = cursor_next(t, arc, c, &key, &value);
+    if (rc == ERR_DAMAGED) {
+        cursor_take(c, key);
+    }
+    return rc == ERR_DAMAGED || rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
 int machine_digest_some(struct txn *t, const struct machine_arc *arc, struct machine_cursor *c, size_t max_bytes,
                         struct digest *sum) {
     struct slice key, value;

@@ -82,6 +82,13 @@ int rescue_row_put(struct txn *t, const struct rescue_row *row);
 int rescue_row_get(struct txn *t, struct rescue_row *out);
 int rescue_row_del(struct txn *t);
 
+/* rescue.c: more of a stopped node, for merge.c */
+struct groups_row;
+struct rescue;
+const struct swarm_row *rescue_swarm_row(const struct rescue *r);
+const struct groups_row *rescue_group(const struct rescue *r, uint32_t group);
+uint32_t rescue_last_node(const struct rescue *r); /* the highest member number that it knows of */
+
 /* alone.c: the first start after a rescue */
 void alone_begin(struct node *n);   /* before groups_start; */
 void alone_started(struct node *n); /* when that has begun all groups */

@@ -15,7 +15,8 @@ struct rescue {
     struct swarm_row row;
     struct stored *stored;
     struct groups_row *groups; /* all of them */
-    struct rescue_row alone;   /* being written */
+    uint32_t group_count;
+    struct rescue_row alone; /* being written */
 };
 
 static void tell(struct rescue *r, int status) {
@@ -32,14 +33,41 @@ static void on_disk_failed(void *ctx, int status) {
 
 /* ---- read -------------------------------------------------------------------------------------------------------- */
 
+static uint64_t unapplied_count(const struct groups_row *row) {
+    return row->last - row->applied.index;
+}
+
+static int keep_group(struct rescue *r, const struct groups_row *row) {
+    struct raft_entry **entries = calloc(unapplied_count(row) + 1, sizeof(*entries));
+    if (!entries) {
+        return ERR_NOMEM;
+    }
+    for (uint64_t i = 0; i < unapplied_count(row); i++) {
+        entries[i] = raft_entry_ref(row->unapplied[i]);
+    }
+    r->groups[r->group_count] = *row;
+    r->groups[r->group_count++].unapplied = entries;
+    return 0;
+}
+
+static void free_groups(struct rescue *r) {
+    for (const struct groups_row *row = r->groups; r->group_count > 0; row++, r->group_count--) {
+        for (uint64_t i = 0; i < unapplied_count(row); i++) {
+            raft_entry_unref(row->unapplied[i]);
+        }
+        free(row->unapplied);
+    }
+    free(r->groups);
+}
+
 static void groups_known(void *ctx, int status, const struct groups_row *rows, uint32_t count) {
     struct rescue *r = ctx;
     if (!status) {
         r->groups = malloc(count * sizeof(*rows));
         status = r->groups ? 0 : ERR_NOMEM;
     }
-    if (!status) {
-        memcpy(r->groups, rows, count * sizeof(*rows));
+    for (uint32_t i = 0; !status && i < count; i++) {
+        status = keep_group(r, &rows[i]);
     }
     tell(r, status);
 }
@@ -80,7 +108,7 @@ void rescue_stop(struct rescue *r) {
 void rescue_free(struct rescue *r) {
     if (r) {
         stored_free(r->stored);
-        free(r->groups);
+        free_groups(r);
         free(r);
     }
 }
@@ -96,6 +124,15 @@ void rescue_swarm(const struct rescue *r, struct rescue_swarm *out) {
 
 const struct members *rescue_members(const struct rescue *r) {
     return stored_members(r->stored);
+}
+
+const struct swarm_row *rescue_swarm_row(const struct rescue *r) {
+    return &r->row;
+}
+
+const struct groups_row *rescue_group(const struct rescue *r, uint32_t group) {
+    CHECK(group < r->group_count);
+    return &r->groups[group];
 }
 
 const struct whereabouts *rescue_place(const struct rescue *r, uint32_t node) {
@@ -138,8 +175,7 @@ bool rescue_has_arc(const struct rescue *r, uint32_t arc) {
     return r->groups[arc + 1].replica != 0;
 }
 
-/* The highest number that is known here to have been given out. */
-static uint32_t last_node(const struct rescue *r) {
+uint32_t rescue_last_node(const struct rescue *r) {
     const struct members *members = rescue_members(r);
     size_t count = members_count(members);
     uint32_t last = count > 0 ? members_at(members, count - 1)->node : r->row.self;
@@ -211,7 +247,7 @@ int rescue_alone(struct rescue *r) {
     if (loss.stateless > 0) {
         return ERR_DAMAGED; /* nobody would be left to give it back */
     }
-    r->alone = (struct rescue_row){.others = loss.others, .arcs = loss.arcs, .next_node = last_node(r) + 1};
+    r->alone = (struct rescue_row){.others = loss.others, .arcs = loss.arcs, .next_node = rescue_last_node(r) + 1};
     memcpy(r->alone.swarm, r->row.settings.swarm, sizeof(r->alone.swarm));
     random_fill(r->params.random, r->row.settings.swarm, sizeof(r->row.settings.swarm));
     r->op = (struct disk_op){.run = empty_run, .done = emptied};

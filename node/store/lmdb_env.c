@@ -507,3 +507,15 @@ int lmdb_env_prepare(const struct lmdb_env_options *options, struct store_report
     }
     return rc;
 }
+
+int lmdb_env_inspect(const struct lmdb_env_options *options, struct store_report *report) {
+    char data[PATH_SIZE];
+    bool readable = false;
+    CHECK(options->patience_ns == 0 && options->rested_ns == 0);
+    int rc = join(data, options->path, STORE_DATA_NAME);
+    rc = rc ? rc : look(options, data, report, &readable);
+    if (rc == 0) {
+        report_noted(options->path, report);
+    }
+    return rc;
+}

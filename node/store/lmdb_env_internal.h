@@ -55,5 +55,7 @@ int lmdb_env_sync_directory(const char *path);
 /* Sees to it that there is an environment to open. *ret_suspect: it was found damaged, now or while it was in use, and
  * what its tables say of each other may be wrong. Errors of ours. */
 int lmdb_env_prepare(const struct lmdb_env_options *options, struct store_report *report, bool *ret_suspect);
+/* Checks the whole structure and changes nothing. ERR_NOT_FOUND: there is no environment; ERR_CORRUPT. */
+int lmdb_env_inspect(const struct lmdb_env_options *options, struct store_report *report);
 
 #endif

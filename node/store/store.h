@@ -17,12 +17,15 @@
 struct store;
 
 struct store_options {
-    const char *path;       /* a directory: opened, or made (mode 0700) */
-    uint64_t map_size;      /* the most it can ever hold */
-    uint64_t file_limit;    /* the largest size of one file, in bytes; 0: unknown */
-    uint64_t patience_ms;   /* for looking at what is there before it is used; 0: as long as it takes; */
-    uint64_t rested_ms;     /* the same, of what was closed in order: what was damaged since is found as it is read */
-    bool bulk;              /* values are large and seldom read: what is appended does not stay in the page cache */
+    const char *path;     /* a directory: opened, or made (mode 0700) */
+    uint64_t map_size;    /* the most it can ever hold */
+    uint64_t file_limit;  /* the largest size of one file, in bytes; 0: unknown */
+    uint64_t patience_ms; /* for looking at what is there before it is used; 0: as long as it takes; */
+    uint64_t rested_ms;   /* the same, of what was closed in order: what was damaged since is found as it is read */
+    bool bulk;            /* values are large and seldom read: what is appended does not stay in the page cache */
+    /* Not for store_open_log: nothing in the directory is written, locked or repaired, and no other process may write
+     * there. A corrupt structure is ERR_CORRUPT, and a missing store ERR_NOT_FOUND. */
+    bool read_only;
     uint32_t segment_bytes; /* of the files of a write-ahead log */
 };
 

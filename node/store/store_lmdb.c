@@ -416,6 +416,13 @@ static const struct store_ops lmdb_store_ops = {
     .in_place = lmdb_store_in_place,
 };
 
+static const struct store_ops read_only_ops = {
+    .begin = lmdb_store_begin,
+    .close = lmdb_store_close,
+    .used_bytes = lmdb_store_used_bytes,
+    .map_bytes = lmdb_store_map_bytes,
+};
+
 /* flock belongs to the open file, so this keeps out other processes as well as a second opening by this one; the
  * kernel gives it back however the process ends. */
 static int lock_directory(const char *path, int *ret_fd) {
@@ -480,7 +487,7 @@ static int check_format(struct lmdb_store *s, MDB_txn *txn) {
 }
 
 unsigned store_lmdb_recorded_files(const struct store *base) {
-    CHECK(base->ops == &lmdb_store_ops);
+    CHECK(base->ops == &lmdb_store_ops || base->ops == &read_only_ops);
     return ((const struct lmdb_store *)base)->recorded_files;
 }
 
@@ -516,7 +523,7 @@ uint64_t store_lmdb_file_bytes(const struct store *base) {
 static int open_tables(struct lmdb_store *s, bool recount) {
     struct map_read read = {.env = s->env, .base = s->map};
     MDB_txn *txn = NULL;
-    int rc = lmdb_env_error(mdb_txn_begin(s->env, NULL, 0, &txn));
+    int rc = lmdb_env_error(mdb_txn_begin(s->env, NULL, s->base.ops == &read_only_ops ? MDB_RDONLY : 0, &txn));
     if (rc != 0) {
         return rc;
     }
@@ -596,6 +603,29 @@ static int open_store(const struct lmdb_env_options *options, unsigned flags, bo
     return 0;
 }
 
+static int open_read_only(const struct store_options *options, bool may_span, struct store_report *report,
+                          struct store **ret_store) {
+    const struct lmdb_env_options env = {.path = options->path, .exact_runs = options->bulk};
+    struct lmdb_store *s = calloc(1, sizeof(*s));
+    if (!s) {
+        return ERR_NOMEM;
+    }
+    s->base.ops = &read_only_ops;
+    s->lock_fd = -1;
+    s->may_span = may_span;
+    s->bulk = options->bulk;
+    int rc = lmdb_env_inspect(&env, report);
+    rc = rc ? rc : lmdb_env_open(options->path, options->map_size, MDB_RDONLY | MDB_NOLOCK, &s->env);
+    s->map = rc ? NULL : map_base(s->env);
+    rc = rc ? rc : open_tables(s, false);
+    if (rc != 0) {
+        lmdb_store_close(&s->base);
+        return rc;
+    }
+    *ret_store = &s->base;
+    return 0;
+}
+
 /* The kernel refuses every write beyond the limit, even inside the file. Not even a deletion could be committed. */
 static int check_file_limit(const struct store_options *options, struct store_report *report) {
     char name[PATH_SIZE];
@@ -612,6 +642,9 @@ static int check_file_limit(const struct store_options *options, struct store_re
 static int open_shared(const struct store_options *options, bool may_span, struct store_report *report,
                        struct store **ret_store) {
     struct store_report unseen = {.text = ""};
+    if (options->read_only) {
+        return open_read_only(options, may_span, report ? report : &unseen, ret_store);
+    }
     const struct lmdb_env_options env = {.path = options->path,
                                          .map_size = options->map_size,
                                          .patience_ns = options->patience_ms * UINT64_C(1000000),

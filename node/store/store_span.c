@@ -396,7 +396,8 @@ static int open_others(struct span_store *s, struct store_report *report) {
         rc = open_next(s, report);
         atomic_store(&s->count, rc == 0 ? i + 1 : i);
     }
-    return rc == 0 && wanted > recorded ? store_lmdb_record_files(s->files[0].store, wanted) : rc;
+    return rc == 0 && wanted > recorded && !s->options.read_only ? store_lmdb_record_files(s->files[0].store, wanted)
+                                                                 : rc;
 }
 
 int store_open_span(const struct store_options *options, struct store_report *report, struct store **ret_store) {

@@ -65,3 +65,9 @@ int stored_put_only(struct txn *t, const struct stored *s, uint32_t node) {
     row.changed = epoch + STORED_EPOCH_STEP;
     return table_replace(t, table, &row, row.changed);
 }
+
+int stored_put_first(struct txn *t, const struct member *self) {
+    struct member row = *self;
+    row.changed += STORED_EPOCH_STEP;
+    return table_put_rows(t, row.changed, &row, 1);
+}

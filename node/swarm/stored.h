@@ -25,5 +25,7 @@ int stored_put_places(struct txn *t, const struct stored *s);
 /* This member is up, and nobody else is known any more, by a table that is newer than any that this node can have
  * missed. ERR_NOT_FOUND: it is no member, or gone itself. */
 int stored_put_only(struct txn *t, const struct stored *s, uint32_t node);
+/* On an empty disk: a table with this row alone, far newer than the table of epoch self->changed. */
+int stored_put_first(struct txn *t, const struct member *self);
 
 #endif

@@ -1,6 +1,6 @@
 /* Checks the listed files a page at a time, and deletes the row of each file whose lost version is no longer current.
  * A node without such rows reads the table once, at its start. */
-#include "node/swarm/unreadable_internal.h"
+#include "node/swarm/unreadable.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,6 +2,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include "node/uv/address_space_internal.h"
@@ -271,7 +272,7 @@ static int locate_stores(struct disk *d) {
         }
         const char *existing = stat(w->dir, &st) == 0 ? w->dir : d->dir;
         w->device = file_system_space(existing).device;
-        w->file_limit = file_system_file_limit(existing);
+        w->file_limit = d->read_only[env] ? INT64_MAX : file_system_file_limit(existing); /* The probe writes. */
         if (w->file_limit < FILE_LIMIT_LEAST) {
             d->opening = env;
             (void)snprintf(d->reports[env].text, sizeof(d->reports[env].text),
@@ -301,6 +302,7 @@ static void open_store(void *arg) {
                                           .patience_ms = o->env == DISK_CHUNKS ? LOOK_AT_CHUNKS_MS : 0,
                                           .rested_ms = o->env == DISK_META ? LOOK_AT_RESTED_MS : 0,
                                           .bulk = o->env == DISK_CHUNKS,
+                                          .read_only = d->read_only[o->env],
                                           .segment_bytes = room_segment(d->capacity)};
     o->status = openers[o->env](&options, &d->reports[o->env], &d->stores[o->env]);
 }
@@ -397,6 +399,7 @@ int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct 
         return ERR_INVALID;
     }
     d->loop = loop;
+    memcpy(d->read_only, options->read_only, sizeof(d->read_only));
     d->pool_threads = pool_threads;
     d->async.data = d;
     uint64_t whole = uv_disk_total_bytes(d->dir);
@@ -407,12 +410,19 @@ int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct 
     rc = rc ? rc : share_address_space(d);
     rc = rc ? rc : open_stores(d);
     rc = rc ? rc : start_threads(d, pool_threads);
+    if (rc != 0 && options->ret_failed) {
+        *options->ret_failed = d->opening;
+    }
     if (rc != 0 && options->reason) {
         (void)snprintf(options->reason, options->reason_size, "%s", d->reports[d->opening].text);
     }
     if (rc != 0) {
         /* The loop must run once more before the handle, and with it d, can go. */
         stop_threads(d);
+        for (size_t env = 0; env < DISK_ENVS; env++) {
+            store_close(d->stores[env]); /* The caller may retry at once. */
+            d->stores[env] = NULL;
+        }
         uv_close((uv_handle_t *)&d->async, on_async_closed);
         return rc;
     }

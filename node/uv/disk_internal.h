@@ -107,6 +107,7 @@ struct disk {
     uint64_t capacity;
     struct room_maps maps;
     struct store *stores[DISK_ENVS];
+    bool read_only[DISK_ENVS];
     struct store_report reports[DISK_ENVS]; /* of their openings */
     enum disk_env opening;
     _Atomic uint64_t log_position;

@@ -16,6 +16,9 @@ struct uv_disk_options {
     unsigned pool_threads; /* 0: UV_DISK_POOL_THREADS */
     char *reason;          /* gets what keeps an environment from being opened, when more is known than the error */
     size_t reason_size;
+    enum disk_env *ret_failed; /* may be NULL; gets the environment that could not be opened */
+    /* By environment, except DISK_LOG: it is opened as store_options.read_only says, and must get no writes. */
+    bool read_only[DISK_ENVS];
 };
 
 #define UV_DISK_POOL_THREADS 4

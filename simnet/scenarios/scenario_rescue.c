@@ -133,3 +133,62 @@ void scenario_rescued_damaged(struct script *s) {
     join_anew(d, 3, 1);
     drill_end(d);
 }
+
+static int vouch(struct drill *d, uint32_t node) {
+    return question_status(ask_message(d, node, &(const struct client_message){.kind = CLIENT_VOUCH}));
+}
+
+/* An outdated copy cannot be vouched for, and a current one serves only after the vouch. */
+void scenario_copy_vouched(struct script *s) {
+    struct drill *d = drill_new(s, &three);
+    struct sim_copy *outdated = drill_copy(d, 2);
+    drill_crash(d, 3, SIM_CRASH_POWER);
+    script_arose(s, drill_put(d, 1, "before", CHUNKY) == 0, "a file is stored");
+    drill_pass(d, SOON_MS);
+    drill_crash(d, 2, SIM_CRASH_PROCESS);
+    drill_move(d, 2);
+    drill_start(d, 2);
+    const struct drill_call *put = drill_ask(d, 1, USER_PUT, "waits", 100, CLIENT_ANY);
+    script_expect(s, !drill_heard(d, put, SOON_MS) || put->result.status != 0, "an unconfirmed copy acknowledges");
+    script_expect(s, vouch(d, 2) == 0, "a current copy cannot be vouched for");
+    script_expect(s, drill_put(d, 1, "after", CHUNKY) == 0, "a copy does not serve after the vouch");
+    drill_crash(d, 2, SIM_CRASH_PROCESS);
+    drill_start(d, 2);
+    script_expect(s, drill_get(d, 1, "after") == 0, "a restart undoes the vouch");
+    drill_crash(d, 1, SIM_CRASH_PROCESS);
+    drill_crash(d, 2, SIM_CRASH_PROCESS);
+    drill_put_back(d, 2, outdated, SIM_ENVS_ALL);
+    drill_start(d, 1);
+    drill_start(d, 2);
+    drill_pass(d, SOON_MS);
+    script_expect(s, s->failed || vouch(d, 2) == ERR_REFUSED, "an outdated copy is vouched for");
+    sim_copy_free(outdated);
+    drill_end(d);
+}
+
+static bool has_guest(const void *ctx) {
+    const struct members *table = node_members(((const struct swarm_node *)ctx)->node);
+    return members_count(table) == 2 && members_at(table, 1)->state == MEMBER_JOINING;
+}
+
+/* Only the leader of the root group could remove the guest, so waiting for the guest would never end. */
+void scenario_copy_guest(struct script *s) {
+    struct drill *d =
+        drill_new(s, &(const struct drill_options){.nodes = 2, .founders = 1, .bits = 3, .join_after_ms = 3 * SOON_MS});
+    drill_invite(d, 2, 1, 0);
+    drill_start(d, 2);
+    script_arose(s, drill_until(d, SOON_MS, has_guest, swarm_node(&d->stage.swarm, 1)), "a guest is admitted");
+    drill_crash(d, 2, SIM_CRASH_POWER);
+    drill_pass(d, 1000);
+    drill_crash(d, 1, SIM_CRASH_PROCESS);
+    drill_move(d, 1);
+    drill_start(d, 1);
+    script_expect(s, drill_ready(d, 1, SOON_MS), "the moved node does not start");
+    script_expect(s, drill_put(d, 1, "file", CHUNKY) == 0, "a copy waits for a member that never came up");
+    drill_pass(d, (uint64_t)6 * SOON_MS);
+    if (!s->failed) {
+        swarm_reborn(&d->stage.swarm, 2);
+    }
+    drill_join(d, 2, 1);
+    drill_end(d);
+}

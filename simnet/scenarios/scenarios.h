@@ -255,6 +255,9 @@
     X(rescued_return, "rescued-return", "the same, and one of the two is not lost after all")                         \
     X(rescued_damaged, "rescued-damaged", "the same, and a copy of the third, with records lost, is all there is")    \
     X(rescued_cut, "rescued-cut", "the same, with power cuts while it begins to")                                     \
+    X(copy_vouched, "copy-vouched", "I9, a moved directory serves without a dead member only after a vouch")          \
+    X(copy_guest, "copy-guest", "a moved directory, and a member that was admitted but never came up")                \
+    X(rescued_copies, "rescued-copies", "I15, a rescue from five copies of different ages, with power cuts")          \
     X(scrub_chunks, "scrub-chunks", "I8, chunks that rot and that nobody reads")                                      \
     X(scrub_page, "scrub-page", "I8, a broken page in the tree of a store that is too large to check at a start")     \
     X(scrub_rows, "scrub-rows", "I8, rows that rot and that nobody reads")                                            \

@@ -1,0 +1,272 @@
+/* shoal rescue --from: builds the first node of a new swarm from several data directories of an old one.
+ *
+ * The target has the key of an unfinished founding until everything is durable, so no node starts from half a rescue. A
+ * repeated command rebuilds log/ and meta/, and keeps the chunks that were copied. A dry run does the same work in a
+ * temporary directory, without copying chunks. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/daemon/datadir.h"
+#include "cli/daemon/rescue_internal.h"
+#include "cli/term/command.h"
+#include "cli/term/format.h"
+#include "cli/term/interrupt.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/store/store_report.h"
+#include "node/uv/uv_disk.h"
+
+#define SUBPATH_MAX (PATH_MAX + 64)
+
+struct merge_run {
+    const struct rescue_from_options *options;
+    struct uv_world world;
+    struct interrupt interrupt;
+    struct rescue_watch watch;
+    struct datadir dir; /* the target; not open in a dry run */
+    struct identity identity;
+    char scratch[PATH_MAX + 32]; /* "": there is none yet */
+    struct rescue_source sources[MERGE_SOURCES_MAX];
+    uint32_t sources_opened;
+    struct disk *target;
+    bool may_hold_chunks; /* this run or an earlier one has begun to copy them */
+    struct merge *merge;
+};
+
+/* ---- directories ------------------------------------------------------------------------------------------------- */
+
+static int refuse_target(const struct merge_run *r) {
+    cli_error("%s already holds a node or a part of one; give a new or empty directory with -d", r->options->target);
+    return ERR_EXISTS;
+}
+
+static int cannot_create(const char *path) {
+    cli_error("cannot create %s: %s; fix the cause and retry", path, strerror(errno));
+    return ERR_IO;
+}
+
+static int load_or_create_identity(struct merge_run *r, bool exists) {
+    uint8_t seed[IDENTITY_SEED_SIZE];
+    random_fill(r->world.random, seed, sizeof(seed));
+    int rc = exists ? datadir_load_identity(&r->dir, PARTS_KEY_FOUNDING, &r->identity)
+                    : datadir_create_identity(&r->dir, PARTS_KEY_FOUNDING, seed, &r->identity);
+    if (rc != 0) {
+        cli_error("%s", r->dir.error);
+    }
+    return rc;
+}
+
+static int empty_store(const struct merge_run *r, enum disk_env env) {
+    char path[SUBPATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s/%s/", r->dir.path, parts_env_name(env));
+    return rescue_empty_directory(path);
+}
+
+static int open_target(struct merge_run *r) {
+    struct parts seen;
+    int rc = datadir_open(&r->dir, r->options->target, true);
+    if (rc != 0) {
+        cli_error("%s", r->dir.error);
+        return rc;
+    }
+    datadir_look(&r->dir, &seen);
+    enum parts_verdict verdict = parts_judge(&seen, PARTS_FOUND);
+    if (verdict != PARTS_MAKE && verdict != PARTS_REMAKE) {
+        return refuse_target(r);
+    }
+    r->may_hold_chunks = seen.env[DISK_CHUNKS];
+    rc = load_or_create_identity(r, seen.key == PARTS_KEY_FOUNDING);
+    rc = rc ? rc : empty_store(r, DISK_LOG);
+    rc = rc ? rc : empty_store(r, DISK_META);
+    if (rc != 0) {
+        return rc;
+    }
+    (void)snprintf(r->scratch, sizeof(r->scratch), "%s/" DATADIR_RESCUE_NAME, r->dir.path);
+    return mkdir(r->scratch, 0700) == 0 || errno == EEXIST ? rescue_empty_directory(r->scratch)
+                                                           : cannot_create(r->scratch);
+}
+
+static int make_temporary(struct merge_run *r) {
+    const char *parent = getenv("TMPDIR");
+    (void)snprintf(r->scratch, sizeof(r->scratch), "%s/shoal-rescue.XXXXXX", parent && parent[0] ? parent : "/var/tmp");
+    int rc = mkdtemp(r->scratch) ? 0 : cannot_create(r->scratch);
+    if (rc != 0) {
+        r->scratch[0] = '\0';
+    }
+    return rc;
+}
+
+static int open_sources(struct merge_run *r) {
+    int rc = 0;
+    while (rc == 0 && r->sources_opened < r->options->source_count) {
+        uint32_t i = r->sources_opened;
+        char path[SUBPATH_MAX];
+        (void)snprintf(path, sizeof(path), "%s/%" PRIu32, r->scratch, i + 1);
+        if (mkdir(path, 0700) != 0) {
+            return cannot_create(path);
+        }
+        rc = rescue_source_open(&r->sources[r->sources_opened++], &r->world, r->options->sources[i], path);
+    }
+    return rc;
+}
+
+/* ---- the report -------------------------------------------------------------------------------------------------- */
+
+static void print_sources(const struct merge_run *r, const struct merge_report *report) {
+    printf(" node   arcs   used  newest change         directory\n");
+    for (uint32_t i = 0; i < r->options->source_count; i++) {
+        const struct merge_source *s = &report->sources[i];
+        char newest[FORMAT_TIME_MAX] = "never";
+        if (s->newest_ms > 0) {
+            format_time(s->newest_ms, newest);
+        }
+        printf("%5" PRIu32 "  %5" PRIu32 "  %5" PRIu32 "  %-20s  %s\n", s->swarm.self, s->arcs, s->arcs_used, newest,
+               r->sources[i].path);
+    }
+    for (uint32_t i = 0; i < r->options->source_count; i++) {
+        for (enum disk_env env = 0; env < DISK_ENVS; env++) {
+            const char *text = disk_report(r->sources[i].disk, env)->text;
+            if (text[0] != '\0') {
+                printf("damage in %s: %s\n", r->sources[i].path, text);
+            }
+        }
+    }
+}
+
+static void print_report(const struct merge_run *r) {
+    const struct merge_report *report = merge_report(r->merge);
+    print_sources(r, report);
+    printf("arcs on these disks:   %" PRIu32 " of %" PRIu32 "\n", report->arcs - report->lost_count, report->arcs);
+    rescue_print_arcs("arcs that are lost:    ", report->lost_arcs, report->arcs);
+    rescue_print_arcs("arcs that may lack rows, because their newest copy is corrupt: ", report->corrupt_arcs,
+                      report->arcs);
+    rescue_print_files(&r->watch, report->readable);
+    printf("Each arc comes from its newest copy. Changes that reached none of these directories are lost.\n");
+    (void)fflush(stdout);
+}
+
+/* ---- the steps --------------------------------------------------------------------------------------------------- */
+
+static int complain(const struct merge_run *r, int rc) {
+    uint32_t source = r->merge ? merge_report(r->merge)->failed_source : r->options->source_count;
+    if (rc == ERR_ABORTED) {
+        cli_error("the rescue was interrupted, and the source directories are unchanged; repeat the command");
+    } else if (source < r->options->source_count && rc == ERR_EXISTS) {
+        cli_error("%s and %s belong to different swarms; leave one of them out", r->sources[0].path,
+                  r->sources[source].path);
+    } else if (source < r->options->source_count) {
+        cli_error("--from %s: cannot read the node's data: %s; check the disk, or leave this directory out",
+                  r->sources[source].path, err_text(rc));
+    } else {
+        cli_error("cannot write to %s: %s; the source directories are unchanged, so fix the cause and retry",
+                  r->options->yes ? r->dir.path : r->scratch, err_text(rc));
+    }
+    return rc;
+}
+
+static int read_sources(struct merge_run *r) {
+    struct merge_params params = {
+        .source_count = r->sources_opened, .random = r->world.random, .events = rescue_watch_events(&r->watch)};
+    for (uint32_t i = 0; i < r->sources_opened; i++) {
+        params.sources[i] = r->sources[i].disk;
+    }
+    int rc = merge_new(&params, &r->merge);
+    return rc ? rc : rescue_watch_wait(&r->watch);
+}
+
+static int merge_sources(struct merge_run *r) {
+    const struct uv_disk_options options = {.dir = r->options->yes ? r->dir.path : r->scratch};
+    int rc = read_sources(r);
+    rc = rc ? rc : uv_disk_open(r->world.loop, &options, &r->target);
+    if (rc != 0) {
+        return complain(r, rc);
+    }
+    bool has_losses = merge_report(r->merge)->lost_count > 0;
+    bool is_confirmed = r->options->yes && (r->options->empty_arcs || !has_losses);
+    r->may_hold_chunks = r->may_hold_chunks || is_confirmed;
+    merge_build(r->merge, r->target, !is_confirmed);
+    if ((rc = rescue_watch_wait(&r->watch)) != 0) {
+        return complain(r, rc);
+    }
+    print_report(r);
+    if (!is_confirmed) {
+        cli_error("nothing was changed; if no node of the old swarm will run again, repeat the command with %s",
+                  has_losses ? "more directories, or with --empty-arcs --yes, which recreates the lost arcs empty"
+                             : "--yes");
+        return ERR_REFUSED;
+    }
+    rc = merge_commit(r->merge, &r->identity);
+    rc = rc ? rc : rescue_watch_wait(&r->watch);
+    return rc ? complain(r, rc) : 0;
+}
+
+static void close_disks(struct merge_run *r) {
+    if (r->merge) {
+        merge_stop(r->merge);
+    }
+    rescue_close_disk(&r->world, &r->target);
+    for (uint32_t i = 0; i < r->sources_opened; i++) {
+        rescue_source_close(&r->sources[i], &r->world);
+    }
+    merge_free(r->merge);
+}
+
+/* A target without copied chunks has nothing to resume, and is left empty. Otherwise the empty scratch directory marks
+ * the rescue as interrupted. */
+static int finish_target(struct merge_run *r, int status) {
+    bool is_resumable = status != 0 && r->may_hold_chunks;
+    int rc = 0;
+    (void)rescue_empty_directory(r->scratch);
+    if (r->options->yes && !is_resumable) {
+        rc = status == 0 ? datadir_finish(&r->dir, PARTS_KEY_FOUNDING) : datadir_clear(&r->dir);
+    }
+    if (rc != 0) {
+        cli_error("%s", r->dir.error);
+    } else if (!is_resumable) {
+        (void)rmdir(r->scratch);
+    }
+    return status ? status : rc;
+}
+
+static int run_merge(struct merge_run *r) {
+    if (datadir_is_node(r->options->target) && !r->options->yes) {
+        return refuse_target(r);
+    }
+    int rc = r->options->yes ? open_target(r) : make_temporary(r);
+    rc = rc ? rc : open_sources(r);
+    rc = rc ? rc : merge_sources(r);
+    close_disks(r);
+    return r->scratch[0] != '\0' ? finish_target(r, rc) : rc;
+}
+
+int rescue_from(const struct rescue_from_options *options) {
+    struct merge_run *r = calloc(1, sizeof(*r));
+    CHECK(r && options->source_count > 0);
+    r->options = options;
+    r->dir.fd = r->dir.lock_fd = -1;
+    interrupt_open(&r->interrupt);
+    rescue_watch_init(&r->watch, &r->world, r->interrupt.fd);
+    int rc = uv_world_init(&r->world);
+    if (rc != 0) {
+        cli_error("cannot start the event loop: %s", err_text(rc));
+    } else {
+        rc = run_merge(r);
+        uv_world_release(&r->world);
+    }
+    if (rc == 0) {
+        printf("done: start the node as a new swarm with 'shoal node -d %s'.\n"
+               "Add other machines with empty directories and new tickets. Never start the old directories again.\n",
+               r->dir.path);
+    }
+    identity_release(&r->identity);
+    datadir_close(&r->dir);
+    rescue_watch_release(&r->watch);
+    interrupt_close(&r->interrupt);
+    free(r);
+    return rc;
+}

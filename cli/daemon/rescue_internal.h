@@ -1,0 +1,58 @@
+/* The parts of `shoal rescue`. Functions print their own errors. A file calls only those above it here. */
+#ifndef SHOAL_CLI_RESCUE_INTERNAL_H
+#define SHOAL_CLI_RESCUE_INTERNAL_H
+
+#include <limits.h>
+
+#include "cli/term/progress.h"
+#include "node/runtime/merge.h"
+#include "node/uv/uv_world.h"
+
+/* ---- rescue_source.c: opens another node's data directory without changing it ---- */
+
+struct rescue_source {
+    const char *path;
+    int lock_fd; /* a shared lock, which keeps its node from starting; -1: none */
+    struct disk *disk;
+};
+
+/* `scratch` is a new directory, for copies of the stores that cannot be opened read-only. Close it in any case. */
+int rescue_source_open(struct rescue_source *s, struct uv_world *world, const char *path, const char *scratch);
+void rescue_source_close(struct rescue_source *s, struct uv_world *world);
+/* Closes *disk, if it is open, and waits for that. */
+void rescue_close_disk(struct uv_world *world, struct disk **disk);
+/* Removes all that is in a directory, without following links. A missing directory is no error. */
+int rescue_empty_directory(const char *path);
+
+/* ---- rescue_watch.c: waits for the steps of a rescue, and lists its losses ---- */
+
+struct rescue_watch {
+    struct uv_world *world;
+    int interrupt_fd; /* -1: none */
+    struct progress progress;
+    bool is_done;
+    int status;
+    void *names[FILE_LOSSES]; /* trees of tsearch(3) */
+    uint64_t counts[FILE_LOSSES];
+};
+
+void rescue_watch_init(struct rescue_watch *w, struct uv_world *world, int interrupt_fd);
+void rescue_watch_release(struct rescue_watch *w);
+struct file_audit_events rescue_watch_events(struct rescue_watch *w);
+/* Runs the loop until the `done` event, and returns its status. */
+int rescue_watch_wait(struct rescue_watch *w);
+void rescue_print_files(const struct rescue_watch *w, uint64_t readable);
+/* Prints the label and the marked arcs, as in "3, 7-9", unless none is marked. */
+void rescue_print_arcs(const char *label, const bool *marked, uint32_t arcs);
+
+/* ---- rescue_from.c: the option --from ---- */
+
+struct rescue_from_options {
+    const char *target;
+    const char *sources[MERGE_SOURCES_MAX];
+    uint32_t source_count;
+    bool empty_arcs, yes;
+};
+int rescue_from(const struct rescue_from_options *options);
+
+#endif

@@ -1,0 +1,184 @@
+/* Opening a store replays its write-ahead log and repairs its structure, and both write. A source is therefore opened
+ * through a scratch directory. That has a copy of log/, which is small, and links to meta/ and chunks/, which are
+ * opened read-only. If one of those needs repair, it is copied too. */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/sendfile.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/daemon/datadir.h"
+#include "cli/daemon/format_check.h"
+#include "cli/daemon/rescue_internal.h"
+#include "cli/term/command.h"
+#include "crypto/errors.h"
+#include "node/store/store.h"
+#include "node/uv/uv_disk.h"
+
+#define COPY_STEP_BYTES (64u << 20)
+#define COPY_DEPTH_MAX 4
+#define WALK_DESCRIPTORS 8
+
+/* ---- files ------------------------------------------------------------------------------------------------------- */
+
+/* Functions of this section return 0 or an errno value. */
+static int join(char out[PATH_MAX], const char *dir, const char *name) {
+    return (size_t)snprintf(out, PATH_MAX, "%s/%s", dir, name) < PATH_MAX ? 0 : ENAMETOOLONG;
+}
+
+static int copy_file(const char *from, const char *to) {
+    int in = open(from, O_RDONLY | O_CLOEXEC);
+    int out = in < 0 ? -1 : open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    ssize_t sent = out < 0 ? -1 : 1;
+    while (sent > 0) {
+        sent = sendfile(out, in, NULL, COPY_STEP_BYTES);
+    }
+    int error = sent < 0 ? errno : 0;
+    if (in >= 0) {
+        close(in);
+    }
+    return out >= 0 && close(out) != 0 && error == 0 ? errno : error;
+}
+
+static int copy_directory(const char *from, const char *to, int depth) { /* NOLINT(misc-no-recursion): it has a limit */
+    DIR *list = mkdir(to, 0700) == 0 ? opendir(from) : NULL;
+    int error = list ? 0 : errno;
+    for (const struct dirent *entry; list && error == 0 && (entry = readdir(list));) {
+        char source[PATH_MAX], copy[PATH_MAX];
+        struct stat st = {0};
+        if (entry->d_name[0] == '.' || strcmp(entry->d_name, "lost+found") == 0) {
+            continue;
+        }
+        error = join(source, from, entry->d_name);
+        error = error ? error : join(copy, to, entry->d_name);
+        error = error || stat(source, &st) == 0 ? error : errno;
+        if (error == 0 && S_ISREG(st.st_mode)) {
+            error = copy_file(source, copy);
+        } else if (error == 0 && S_ISDIR(st.st_mode) && depth < COPY_DEPTH_MAX) {
+            error = copy_directory(source, copy, depth + 1);
+        }
+    }
+    if (list) {
+        closedir(list);
+    }
+    return error;
+}
+
+static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *at) {
+    (void)st;
+    (void)type;
+    return at->level == 0 ? 0 : remove(path);
+}
+
+int rescue_empty_directory(const char *path) {
+    if (nftw(path, remove_entry, WALK_DESCRIPTORS, FTW_DEPTH | FTW_PHYS) == 0 || errno == ENOENT) {
+        return 0;
+    }
+    cli_error("cannot empty %s: %s; remove its content and retry", path, strerror(errno));
+    return ERR_IO;
+}
+
+/* ---- the source -------------------------------------------------------------------------------------------------- */
+
+static bool has_store(const char *path, enum disk_env env) {
+    char store[PATH_MAX], data[PATH_MAX];
+    return join(store, path, parts_env_name(env)) == 0 && join(data, store, STORE_DATA_NAME) == 0 &&
+           (access(data, F_OK) == 0 || (errno != ENOENT && errno != ENOTDIR));
+}
+
+static int check_source(struct rescue_source *s) {
+    char why[DATADIR_ERROR_MAX], lock[PATH_MAX];
+    if (compatibility_check_library(why, sizeof(why)) != 0 ||
+        compatibility_of_directory(s->path, why, sizeof(why)) != COMPATIBILITY_CURRENT) {
+        cli_error("%s", why);
+        return ERR_VERSION;
+    }
+    if (!has_store(s->path, DISK_LOG)) {
+        cli_error("--from %s: not a data directory, or its log/ is missing; check the path, or leave it out", s->path);
+        return ERR_NOT_FOUND;
+    }
+    s->lock_fd = join(lock, s->path, DATADIR_LOCK_NAME) == 0 ? open(lock, O_RDONLY | O_CLOEXEC) : -1;
+    if (s->lock_fd >= 0 && flock(s->lock_fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+        cli_error("--from %s: a node is running there; stop it first", s->path);
+        return ERR_IN_USE;
+    }
+    return 0;
+}
+
+/* Puts a link to the store, or a copy of it, into the scratch directory. */
+static int mirror_store(const struct rescue_source *s, const char *scratch, enum disk_env env, bool copies) {
+    char store[PATH_MAX], real[PATH_MAX], mirror[PATH_MAX];
+    int error = join(store, s->path, parts_env_name(env));
+    error = error ? error : join(mirror, scratch, parts_env_name(env));
+    error = error || realpath(store, real) ? error : errno;
+    if (error == 0 && copies) {
+        (void)unlink(mirror);
+        error = copy_directory(real, mirror, 0);
+    } else if (error == 0 && symlink(real, mirror) != 0) {
+        error = errno;
+    }
+    if (error != 0) {
+        cli_error("cannot copy %s to %s: %s; fix the cause and retry, or leave this directory out", store, scratch,
+                  strerror(error));
+    }
+    return error != 0 ? ERR_IO : 0;
+}
+
+/* A store that the source lacks starts empty in the scratch directory. */
+int rescue_source_open(struct rescue_source *s, struct uv_world *world, const char *path, const char *scratch) {
+    char reason[STORE_REPORT_TEXT] = "";
+    enum disk_env failed = DISK_LOG;
+    struct uv_disk_options options = {
+        .dir = scratch, .pool_threads = 1, .reason = reason, .reason_size = sizeof(reason), .ret_failed = &failed};
+    *s = (struct rescue_source){.path = path, .lock_fd = -1};
+    int rc = check_source(s);
+    for (enum disk_env env = 0; rc == 0 && env < DISK_ENVS; env++) {
+        options.read_only[env] = env != DISK_LOG && has_store(path, env);
+        rc = has_store(path, env) ? mirror_store(s, scratch, env, env == DISK_LOG) : 0;
+    }
+    while (rc == 0 && (rc = uv_disk_open(world->loop, &options, &s->disk)) != 0) {
+        if (!options.read_only[failed]) {
+            cli_error("--from %s: cannot open %s/: %s%s%s; fix the cause and retry, or leave this directory out", path,
+                      parts_env_name(failed), err_text(rc), reason[0] != '\0' ? ": " : "", reason);
+            break;
+        }
+        printf("%s/%s needs repair: working on a copy of it\n", path, parts_env_name(failed));
+        options.read_only[failed] = false;
+        rc = mirror_store(s, scratch, failed, true);
+    }
+    return rc;
+}
+
+struct disk_closing {
+    struct uv_world *world;
+    struct disk **disk;
+};
+
+static void disk_closed(void *ctx) {
+    const struct disk_closing *closing = ctx;
+    *closing->disk = NULL;
+    uv_world_stop(closing->world);
+}
+
+void rescue_close_disk(struct uv_world *world, struct disk **disk) {
+    struct disk_closing closing = {.world = world, .disk = disk};
+    if (*disk) {
+        uv_disk_close(*disk, disk_closed, &closing);
+    }
+    while (*disk) {
+        uv_world_run(world);
+    }
+}
+
+void rescue_source_close(struct rescue_source *s, struct uv_world *world) {
+    rescue_close_disk(world, &s->disk);
+    if (s->lock_fd >= 0) {
+        close(s->lock_fd);
+    }
+}

@@ -1,0 +1,131 @@
+#include "node/machine/salvage.h"
+
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/wire/name.h"
+#include "node/machine/rows_internal.h"
+#include "node/machine/space_internal.h"
+
+#define REF_KEY_SIZE (DIGEST_SIZE + VERSION_SIZE)
+
+/* Corrupt rows are skipped. */
+static int next_row(struct txn *t, enum txn_table table, struct salvage_cursor *c, struct slice *ret_value) {
+    int rc = ERR_DAMAGED;
+    while (rc == ERR_DAMAGED) {
+        struct slice after = {c->key, c->key_size}, key = {0};
+        rc = c->key_size > 0 ? txn_next(t, table, after, &key, ret_value) : txn_seek(t, table, after, &key, ret_value);
+        if (rc == 0 || rc == ERR_DAMAGED) {
+            CHECK(key.size > 0 && key.size <= sizeof(c->key));
+            memcpy(c->key, key.bytes, key.size);
+            c->key_size = key.size;
+        }
+    }
+    return rc;
+}
+
+static bool decode_file(const struct salvage_cursor *c, struct slice value, struct salvage_file *out) {
+    const size_t bucket_at = sizeof(uint64_t) + 1; /* after the position and the bucket's length */
+    struct name_row row;
+    out->name = (struct name){0};
+    if (c->key_size <= bucket_at || c->key_size <= bucket_at + c->key[bucket_at - 1] ||
+        name_row_decode(value.bytes, value.size, out->chunks, &row) != 0 ||
+        name_set_bucket(&out->name, (const char *)c->key + bucket_at, c->key[bucket_at - 1]) != 0 ||
+        name_set_key(&out->name, row.key, row.key_size) != 0) {
+        return false;
+    }
+    out->version = row.version;
+    out->is_current = !c->in_past;
+    out->chunk_count = row.is_inline ? 0 : row.chunk_count;
+    return true;
+}
+
+int salvage_next_file(struct txn *t, struct salvage_cursor *cursor, struct salvage_file *out) {
+    for (;;) {
+        struct slice value;
+        int rc = next_row(t, cursor->in_past ? TABLE_PAST : TABLE_NAMES, cursor, &value);
+        if (rc == ERR_NOT_FOUND && !cursor->in_past) {
+            *cursor = (struct salvage_cursor){.in_past = true};
+        } else if (rc != 0 || decode_file(cursor, value, out)) {
+            return rc;
+        }
+    }
+}
+
+static int next_ref(struct txn *t, struct salvage_cursor *cursor, struct ref_value *out) {
+    for (;;) {
+        struct slice value;
+        int rc = next_row(t, TABLE_REFS, cursor, &value);
+        if (rc != 0 || (cursor->key_size == REF_KEY_SIZE && ref_value_decode(value, out) == 0)) {
+            return rc;
+        }
+    }
+}
+
+int salvage_next_ref(struct txn *t, struct salvage_cursor *cursor, struct salvage_ref *out) {
+    struct ref_value value;
+    int rc = next_ref(t, cursor, &value);
+    if (rc == 0) {
+        memcpy(out->digest.bytes, cursor->key, DIGEST_SIZE);
+        memcpy(out->version.bytes, cursor->key + DIGEST_SIZE, VERSION_SIZE);
+        out->name = value.name;
+        out->is_pending = value.pending;
+    }
+    return rc;
+}
+
+static int put_ref(struct txn *t, struct slice key, const struct ref_value *value) {
+    struct buf row;
+    buf_init(&row, MACHINE_ROW_MAX);
+    ref_value_encode(value, &row);
+    int rc = row.error ? row.error : txn_put(t, TABLE_REFS, key, (struct slice){row.bytes, row.size});
+    buf_release(&row);
+    return rc;
+}
+
+int salvage_doubt_refs(struct txn *t, const struct machine_arc *arc) {
+    struct salvage_cursor cursor = {.key_size = sizeof(arc->first)};
+    struct ref_value value;
+    int rc = 0;
+    put_u64(cursor.key, arc->first);
+    while (!arc->root && rc == 0 && (rc = next_ref(t, &cursor, &value)) == 0 &&
+           machine_arc_holds(arc, get_u64(cursor.key))) {
+        value.pending = true;
+        rc = put_ref(t, (struct slice){cursor.key, cursor.key_size}, &value);
+    }
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+int salvage_put_ref(struct txn *t, const struct salvage_ref *ref, uint32_t size_bytes) {
+    struct row_key key;
+    row_key_ref(&ref->digest, &ref->version, &key);
+    return put_ref(t, row_key_slice(&key), &(struct ref_value){.size = size_bytes, .name = ref->name});
+}
+
+int salvage_delete_ref(struct txn *t, const struct salvage_ref *ref) {
+    struct row_key key;
+    row_key_ref(&ref->digest, &ref->version, &key);
+    int rc = txn_del(t, TABLE_REFS, row_key_slice(&key));
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+int salvage_raise_number(struct txn *t, const struct machine_arc *arc, uint32_t *number) {
+    struct row_key key, last;
+    struct root_value root;
+    struct slice value;
+    uint64_t found = 0;
+    if (arc->root) {
+        row_key_root(ROOT_SETTINGS, NULL, 0, &key);
+    } else {
+        machine_range(arc, &key, &last);
+    }
+    int rc = txn_get(t, arc->root ? TABLE_ROOT : TABLE_SPACES, row_key_slice(&key), &value);
+    if (rc == 0 && arc->root) {
+        found = root_value_decode(value, &root) == 0 ? root.next_node : 0;
+    } else if (rc == 0 && space_era_decode(value, &found) != 0) {
+        found = 0;
+    }
+    *number = found > *number ? (uint32_t)found : *number;
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}

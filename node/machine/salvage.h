@@ -1,0 +1,41 @@
+/* Direct access to the state of a node that does not run, for `shoal rescue`. None of this goes through a log. */
+#ifndef SHOAL_MACHINE_SALVAGE_H
+#define SHOAL_MACHINE_SALVAGE_H
+
+#include "node/machine/machine.h"
+
+/* A position among the rows of all arcs. All zeros is the beginning. */
+struct salvage_cursor {
+    bool in_past; /* of files: in the old versions, which follow the current ones */
+    uint8_t key[TXN_KEY_MAX];
+    size_t key_size;
+};
+
+struct salvage_file {
+    struct name name;
+    struct version version;
+    bool is_current;
+    uint32_t chunk_count; /* 0: its content is in the row */
+    struct chunk_ref chunks[COMMAND_CHUNKS_MAX];
+};
+
+struct salvage_ref {
+    struct digest digest;
+    struct version version;
+    struct name name;
+    bool is_pending;
+};
+
+/* Each reads the next intact row and moves the cursor to it. ERR_NOT_FOUND after the last one. */
+int salvage_next_file(struct txn *t, struct salvage_cursor *cursor, struct salvage_file *out);
+int salvage_next_ref(struct txn *t, struct salvage_cursor *cursor, struct salvage_ref *out);
+
+/* Makes every reference of the arc pending, so that its leader checks it against the file's group. */
+int salvage_doubt_refs(struct txn *t, const struct machine_arc *arc);
+/* Writes a confirmed reference. size_bytes is that of the chunk's own content. */
+int salvage_put_ref(struct txn *t, const struct salvage_ref *ref, uint32_t size_bytes);
+int salvage_delete_ref(struct txn *t, const struct salvage_ref *ref);
+/* Raises *number to the next member number of the root group, or to the era of an arc (space_era.c). */
+int salvage_raise_number(struct txn *t, const struct machine_arc *arc, uint32_t *number);
+
+#endif

@@ -1,0 +1,369 @@
+/* One disk operation is pending at a time. Writes are collected in a batch, whose chunks become durable before its
+ * rows.
+ *
+ *   read a file ──▶ for each chunk, depth first: look on the disk, then on each source ──▶ next file
+ *   then: read a reference that no file has confirmed ──▶ look for its chunk ──▶ keep or delete it ──▶ next reference
+ */
+#include "node/runtime/file_audit.h"
+
+#include <stdlib.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "dht/ring.h"
+#include "node/base/container.h"
+#include "node/machine/chunk_list.h"
+#include "node/machine/salvage.h"
+#include "node/store/chunks.h"
+#include "node/swarm/unreadable.h"
+
+#define BATCH_CHANGES 256
+#define BATCH_BYTES (16u << 20)
+#define SCAN_ROWS 1024 /* that one read passes over */
+
+enum change_kind { CHANGE_KEEP_CHUNK, CHANGE_PUT_REF, CHANGE_DELETE_REF, CHANGE_UNREADABLE };
+
+struct audit_change {
+    enum change_kind kind;
+    struct salvage_ref ref;
+    size_t size;     /* of the stored chunk */
+    uint8_t *stored; /* owned; NULL: nothing is copied */
+};
+
+struct audit_level {
+    struct chunk_ref chunks[COMMAND_CHUNKS_MAX];
+    uint32_t count, next;
+};
+
+struct file_audit {
+    struct disk_op op;
+    struct file_audit_params params;
+    void (*next)(struct file_audit *a, int status); /* continues after the pending operation */
+    bool is_stopped;
+    bool in_refs; /* all files are done */
+    uint64_t readable;
+    struct salvage_cursor cursor;
+    bool has_row; /* the last scan ended at a row that needs work */
+    struct salvage_file file;
+    bool is_incomplete; /* the file lacks a chunk */
+    struct audit_level levels[CHUNK_LISTS_MAX + 1];
+    uint32_t depth;
+    /* The chunk that is looked for: */
+    struct salvage_ref ref;
+    bool needs_bytes;
+    uint32_t disks_tried;
+    uint8_t *stored;
+    size_t size;
+    struct audit_change batch[BATCH_CHANGES];
+    uint32_t batch_count;
+    size_t batch_bytes;
+};
+
+static struct file_audit *audit_of(struct disk_op *op) {
+    return CONTAINER(op, struct file_audit, op);
+}
+
+static bool is_merged(const struct file_audit *a) {
+    return a->params.mode == AUDIT_PREVIEW || a->params.mode == AUDIT_GATHER;
+}
+
+static bool is_arc_lost(const struct file_audit *a, uint64_t position) {
+    return a->params.lost_arcs[ring_arc(position, a->params.bits)];
+}
+
+static void finish(struct file_audit *a, int status) {
+    a->is_stopped = true;
+    a->params.events.done(a->params.events.ctx, status);
+}
+
+static void op_done(struct disk_op *op, int status) {
+    struct file_audit *a = audit_of(op);
+    if (!a->is_stopped) {
+        a->next(a, status);
+    }
+}
+
+static struct disk_op *prepare(struct file_audit *a, int (*run)(struct txn *t, struct disk_op *op),
+                               void (*next)(struct file_audit *a, int status)) {
+    a->op = (struct disk_op){.run = run, .done = op_done};
+    a->next = next;
+    return &a->op;
+}
+
+static void advance(struct file_audit *a);
+
+/* ---- writing ----------------------------------------------------------------------------------------------------- */
+
+/* Takes over the chunk that was read if `copies`. */
+static void add_change(struct file_audit *a, enum change_kind kind, bool copies) {
+    bool records = a->params.mode == AUDIT_RECORD && kind == CHANGE_UNREADABLE;
+    if (!is_merged(a) && !records) {
+        return;
+    }
+    CHECK(a->batch_count < BATCH_CHANGES);
+    struct audit_change *change = &a->batch[a->batch_count++];
+    *change = (struct audit_change){.kind = kind, .ref = a->ref, .size = a->size};
+    if (copies && a->params.mode == AUDIT_GATHER) {
+        uint8_t *fitted = realloc(a->stored, a->size);
+        change->stored = fitted ? fitted : a->stored;
+        a->stored = NULL;
+        a->batch_bytes += a->size;
+    }
+}
+
+static void clear_batch(struct file_audit *a) {
+    while (a->batch_count > 0) {
+        free(a->batch[--a->batch_count].stored);
+    }
+    a->batch_bytes = 0;
+}
+
+static int write_chunks(struct txn *t, struct disk_op *op) {
+    const struct file_audit *a = audit_of(op);
+    int rc = 0;
+    for (const struct audit_change *c = a->batch; rc == 0 && c < a->batch + a->batch_count; c++) {
+        rc = c->stored ? chunk_put(t, &c->ref.digest, c->stored, c->size) : 0;
+    }
+    return rc;
+}
+
+static int write_rows(struct txn *t, struct disk_op *op) {
+    const struct file_audit *a = audit_of(op);
+    int rc = 0;
+    for (const struct audit_change *c = a->batch; rc == 0 && c < a->batch + a->batch_count; c++) {
+        if (c->kind == CHANGE_PUT_REF) {
+            rc = salvage_put_ref(t, &c->ref, (uint32_t)(c->size - CHUNK_HEADER_SIZE));
+        } else if (c->kind == CHANGE_DELETE_REF) {
+            rc = salvage_delete_ref(t, &c->ref);
+        } else if (c->kind == CHANGE_UNREADABLE) {
+            rc = unreadable_put(t, &c->ref.name, &c->ref.version);
+        }
+    }
+    return rc;
+}
+
+static void rows_durable(struct file_audit *a, int status) {
+    clear_batch(a);
+    if (status != 0) {
+        finish(a, status);
+    } else {
+        advance(a);
+    }
+}
+
+static void chunks_durable(struct file_audit *a, int status) {
+    if (status != 0) {
+        finish(a, status);
+    } else {
+        disk_write(a->params.disk, DISK_META, prepare(a, write_rows, rows_durable));
+    }
+}
+
+static void flush(struct file_audit *a) {
+    if (a->batch_bytes == 0) {
+        chunks_durable(a, 0);
+    } else if (disk_has_room(a->params.disk, DISK_CHUNKS, a->batch_bytes)) {
+        disk_write(a->params.disk, DISK_CHUNKS, prepare(a, write_chunks, chunks_durable));
+    } else {
+        finish(a, ERR_NO_SPACE);
+    }
+}
+
+/* ---- one chunk --------------------------------------------------------------------------------------------------- */
+
+static int read_chunk(struct txn *t, struct disk_op *op) {
+    struct file_audit *a = audit_of(op);
+    struct digest actual;
+    a->size = 0;
+    if (!a->needs_bytes) {
+        return chunk_has(t, &a->ref.digest);
+    }
+    int rc = chunk_get(t, &a->ref.digest, a->stored, CHUNK_STORED_MAX, &a->size);
+    if (rc != 0) {
+        return rc;
+    }
+    digest_of(a->stored, a->size, &actual);
+    return a->size >= CHUNK_HEADER_SIZE && digest_equal(&actual, &a->ref.digest) ? 0 : ERR_CORRUPT;
+}
+
+static void file_chunk_found(struct file_audit *a, bool is_elsewhere) {
+    const struct audit_level *level = &a->levels[a->depth - 1];
+    const struct chunk_ref *chunk = &level->chunks[level->next - 1];
+    if (chunk_ref_is_list(chunk)) {
+        struct audit_level *below = &a->levels[a->depth];
+        if (a->depth <= CHUNK_LISTS_MAX &&
+            chunk_list_decode(chunk, a->stored, a->size, below->chunks, &below->count) == 0) {
+            below->next = 0;
+            a->depth++;
+        } else {
+            a->is_incomplete = true;
+        }
+    }
+    add_change(a, CHANGE_PUT_REF, is_elsewhere);
+}
+
+static void look_on_next_disk(struct file_audit *a);
+
+/* A copy that cannot be read counts as missing, and another disk may have the chunk. */
+static void chunk_read(struct file_audit *a, int status) {
+    if (status == ERR_NOMEM || status == ERR_ABORTED) {
+        finish(a, status);
+        return;
+    }
+    if (status != 0 && a->disks_tried <= a->params.source_count) {
+        look_on_next_disk(a);
+        return;
+    }
+    if (!a->params.events.progress(a->params.events.ctx, status == 0 ? a->size : 0)) {
+        finish(a, ERR_ABORTED);
+        return;
+    }
+    if (a->in_refs) {
+        add_change(a, status == 0 ? CHANGE_KEEP_CHUNK : CHANGE_DELETE_REF, status == 0 && a->disks_tried > 1);
+    } else if (status == 0 && (is_merged(a) || !is_arc_lost(a, ring_position(&a->ref.digest)))) {
+        file_chunk_found(a, a->disks_tried > 1);
+    } else {
+        a->is_incomplete = true;
+    }
+    advance(a);
+}
+
+static void look_on_next_disk(struct file_audit *a) {
+    struct disk *disk = a->disks_tried == 0 ? a->params.disk : a->params.sources[a->disks_tried - 1];
+    a->disks_tried++;
+    disk_read(disk, DISK_CHUNKS, prepare(a, read_chunk, chunk_read));
+}
+
+static void look_for_chunk(struct file_audit *a, bool is_list) {
+    a->needs_bytes = is_list || is_merged(a);
+    a->disks_tried = 0;
+    a->stored = a->stored ? a->stored : malloc(CHUNK_STORED_MAX);
+    if (a->stored) {
+        look_on_next_disk(a);
+    } else {
+        finish(a, ERR_NOMEM);
+    }
+}
+
+/* ---- files and references ---------------------------------------------------------------------------------------- */
+
+/* A node's own disk may still have rows of a replica that was removed from it. */
+static int scan_files(struct txn *t, struct disk_op *op) {
+    struct file_audit *a = audit_of(op);
+    int rc = 0;
+    a->has_row = false;
+    for (uint32_t i = 0; i < SCAN_ROWS && !a->has_row && (rc = salvage_next_file(t, &a->cursor, &a->file)) == 0; i++) {
+        if (!is_arc_lost(a, name_position(&a->file.name))) {
+            a->has_row = a->file.chunk_count > 0;
+            a->readable += !a->has_row && a->file.is_current;
+        }
+    }
+    return rc;
+}
+
+static int scan_refs(struct txn *t, struct disk_op *op) {
+    struct file_audit *a = audit_of(op);
+    int rc = 0;
+    a->has_row = false;
+    for (uint32_t i = 0; i < SCAN_ROWS && !a->has_row && (rc = salvage_next_ref(t, &a->cursor, &a->ref)) == 0; i++) {
+        a->has_row = is_arc_lost(a, name_position(&a->ref.name)) || (is_merged(a) && a->ref.is_pending);
+    }
+    return rc;
+}
+
+static void begin_file(struct file_audit *a) {
+    struct audit_level *top = &a->levels[0];
+    top->next = 0;
+    for (top->count = 0; top->count < a->file.chunk_count; top->count++) {
+        top->chunks[top->count] = a->file.chunks[top->count];
+    }
+    a->depth = 1;
+    a->is_incomplete = false;
+    a->ref = (struct salvage_ref){.version = a->file.version, .name = a->file.name};
+}
+
+static void end_file(struct file_audit *a) {
+    if (!a->is_incomplete) {
+        a->readable += a->file.is_current;
+    } else if (a->file.is_current) {
+        a->params.events.lost(a->params.events.ctx, FILE_UNREADABLE, &a->file.name);
+        add_change(a, CHANGE_UNREADABLE, false);
+    } else {
+        a->params.events.lost(a->params.events.ctx, FILE_VERSION_UNREADABLE, &a->file.name);
+    }
+}
+
+static void row_read(struct file_audit *a, int status) {
+    if ((status != 0 && status != ERR_NOT_FOUND) || !a->params.events.progress(a->params.events.ctx, 0)) {
+        finish(a, status != 0 && status != ERR_NOT_FOUND ? status : ERR_ABORTED);
+    } else if (status == ERR_NOT_FOUND && a->batch_count > 0) {
+        flush(a); /* The scan is repeated, and ends again. */
+    } else if (status == ERR_NOT_FOUND && a->in_refs) {
+        finish(a, 0);
+    } else if (status == ERR_NOT_FOUND) {
+        a->in_refs = true;
+        a->cursor = (struct salvage_cursor){0};
+        advance(a);
+    } else if (!a->has_row) {
+        advance(a);
+    } else if (!a->in_refs) {
+        begin_file(a);
+        advance(a);
+    } else if (is_arc_lost(a, name_position(&a->ref.name))) {
+        a->params.events.lost(a->params.events.ctx, FILE_NAME_LOST, &a->ref.name);
+        add_change(a, CHANGE_DELETE_REF, false);
+        advance(a);
+    } else {
+        look_for_chunk(a, false); /* A prepared transaction may still store this version. */
+    }
+}
+
+static void advance(struct file_audit *a) {
+    if (a->batch_count + 2 > BATCH_CHANGES || a->batch_bytes >= BATCH_BYTES) {
+        flush(a);
+        return;
+    }
+    while (a->depth > 0) {
+        struct audit_level *level = &a->levels[a->depth - 1];
+        if (level->next < level->count) {
+            const struct chunk_ref *chunk = &level->chunks[level->next++];
+            a->ref.digest = chunk->digest;
+            look_for_chunk(a, chunk_ref_is_list(chunk));
+            return;
+        }
+        if (--a->depth == 0) {
+            end_file(a);
+        }
+    }
+    disk_read(a->params.disk, DISK_META, prepare(a, a->in_refs ? scan_refs : scan_files, row_read));
+}
+
+/* ---- life -------------------------------------------------------------------------------------------------------- */
+
+int file_audit_new(const struct file_audit_params *params, struct file_audit **ret_audit) {
+    CHECK(params->events.lost && params->events.progress && params->events.done && params->lost_arcs);
+    struct file_audit *a = calloc(1, sizeof(*a));
+    if (!a) {
+        return ERR_NOMEM;
+    }
+    a->params = *params;
+    advance(a);
+    *ret_audit = a;
+    return 0;
+}
+
+void file_audit_stop(struct file_audit *a) {
+    a->is_stopped = true;
+}
+
+void file_audit_free(struct file_audit *a) {
+    if (a) {
+        clear_batch(a);
+        free(a->stored);
+        free(a);
+    }
+}
+
+uint64_t file_audit_readable(const struct file_audit *a) {
+    return a->readable;
+}

@@ -1,0 +1,55 @@
+/* Finds the files of a stopped node that cannot be read, and gathers their chunks from other disks.
+ *
+ * The arcs of a merged disk (merge.h) are copies of different ages, so its references do not match its files. The audit
+ * therefore follows the files. It confirms a reference for each chunk that some disk has, and deletes the references to
+ * chunks that no disk has, because those would keep their arcs from ever moving to another node. */
+#ifndef SHOAL_FILE_AUDIT_H
+#define SHOAL_FILE_AUDIT_H
+
+#include <stdbool.h>
+
+#include "node/wire/name.h"
+#include "node/port/disk.h"
+
+enum file_loss {
+    FILE_UNREADABLE,         /* the current version lacks a chunk */
+    FILE_VERSION_UNREADABLE, /* a kept version lacks one */
+    FILE_NAME_LOST, /* its name was in a lost arc, and only references mention it; may be reported repeatedly */
+    FILE_LOSSES
+};
+
+enum file_audit_mode {
+    AUDIT_INSPECT, /* of a node's own disk: writes nothing */
+    AUDIT_RECORD,  /* the same, and lists the unreadable files for `shoal status` (node/swarm/unreadable.h) */
+    AUDIT_PREVIEW, /* of a merged disk: as AUDIT_GATHER, but copies no chunks */
+    AUDIT_GATHER   /* of a merged disk: copies the chunks, repairs the references, and lists the unreadable files */
+};
+
+struct file_audit_events {
+    void (*lost)(void *ctx, enum file_loss kind, const struct name *name);
+    /* After each step, with the chunk bytes that it has read. False ends the audit with ERR_ABORTED. */
+    bool (*progress)(void *ctx, uint64_t size_bytes);
+    void (*done)(void *ctx, int status); /* once, never from inside file_audit_new */
+    void *ctx;
+};
+
+struct file_audit_params {
+    struct disk *disk;
+    enum file_audit_mode mode;
+    struct disk *const *sources; /* only read; none for a node's own disk */
+    uint32_t source_count;
+    unsigned bits;
+    const bool *lost_arcs; /* 2^bits */
+    struct file_audit_events events;
+};
+
+struct file_audit;
+/* The arrays stay the caller's until `done`. */
+int file_audit_new(const struct file_audit_params *params, struct file_audit **ret_audit);
+/* No event follows. Free it after the disks are closed. */
+void file_audit_stop(struct file_audit *a);
+void file_audit_free(struct file_audit *a); /* NULL is fine */
+/* How many files have a readable current version. */
+uint64_t file_audit_readable(const struct file_audit *a);
+
+#endif

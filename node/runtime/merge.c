@@ -1,0 +1,436 @@
+#include "node/runtime/merge.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/base/container.h"
+#include "node/groups/stopped.h"
+#include "node/machine/salvage.h"
+#include "node/runtime/internal.h"
+#include "node/store/store_report.h"
+#include "node/swarm/stored.h"
+
+#define NO_SOURCE UINT32_MAX
+
+struct merge {
+    struct disk_op op;
+    void (*next)(struct merge *m); /* continues after the pending operation has succeeded */
+    struct merge_params params;
+    struct merge_report report;
+    bool is_stopped, is_preview;
+    struct rescue *nodes[MERGE_SOURCES_MAX];
+    uint32_t nodes_read;
+    struct disk *target;
+    struct swarm_row swarm;
+    uint32_t *chosen; /* by group: the source, or NO_SOURCE */
+    /* The group that is being copied: */
+    uint32_t group;
+    struct machine_cursor cursor;
+    struct buf piece;
+    bool has_skipped;   /* a corrupt row */
+    uint32_t next_node; /* above all member numbers and eras so far */
+    struct file_audit *audit;
+    /* The rows of the commit: */
+    struct member self;
+    struct part_row part;
+    struct rescue_row rescued;
+};
+
+static struct merge *merge_of(struct disk_op *op) {
+    return CONTAINER(op, struct merge, op);
+}
+
+static void finish_step(void *ctx, int status) {
+    struct merge *m = ctx;
+    if (!m->is_stopped) {
+        if (status != 0) {
+            merge_stop(m);
+        }
+        m->params.events.done(m->params.events.ctx, status);
+    }
+}
+
+static void op_done(struct disk_op *op, int status) {
+    struct merge *m = merge_of(op);
+    if (status != 0) {
+        finish_step(m, status);
+    } else if (!m->is_stopped) {
+        m->next(m);
+    }
+}
+
+static struct disk_op *prepare(struct merge *m, int (*run)(struct txn *t, struct disk_op *op),
+                               void (*next)(struct merge *m)) {
+    m->op = (struct disk_op){.run = run, .done = op_done};
+    m->next = next;
+    return &m->op;
+}
+
+/* ---- choosing ---------------------------------------------------------------------------------------------------- */
+
+static bool has_copy(const struct merge *m, uint32_t source, uint32_t group) {
+    const struct groups_row *row = rescue_group(m->nodes[source], group);
+    return row->replica != 0 && !row->stateless;
+}
+
+/* Raft §5.4.1. Positive: a's log is more up-to-date than b's. */
+static int compare_logs(const struct merge *m, uint32_t a, uint32_t b, uint32_t group) {
+    const struct groups_row *x = rescue_group(m->nodes[a], group), *y = rescue_group(m->nodes[b], group);
+    if (x->last_term != y->last_term) {
+        return x->last_term > y->last_term ? 1 : -1;
+    }
+    return (x->last > y->last) - (x->last < y->last);
+}
+
+/* Rows may be missing or wrong in a way that reading them does not show. */
+static bool is_suspect(const struct merge *m, uint32_t source, uint32_t group) {
+    const struct store_report *state = disk_report(m->params.sources[source], DISK_META);
+    return state->range_count > 0 || state->more || rescue_group(m->nodes[source], group)->applied.lack != RAFT_WHOLE;
+}
+
+static uint32_t choose_source(const struct merge *m, uint32_t group) {
+    uint32_t best = NO_SOURCE;
+    for (uint32_t i = 0; i < m->params.source_count; i++) {
+        if (has_copy(m, i, group)) {
+            int order = best == NO_SOURCE ? 1 : compare_logs(m, i, best, group);
+            bool is_sounder = order == 0 && is_suspect(m, best, group) && !is_suspect(m, i, group);
+            best = order > 0 || is_sounder ? i : best;
+        }
+    }
+    return best;
+}
+
+/* The next source whose copy is as new as the chosen one, and not suspect. */
+static uint32_t next_equal_source(const struct merge *m, uint32_t group) {
+    for (uint32_t i = m->chosen[group] + 1; i < m->params.source_count; i++) {
+        if (has_copy(m, i, group) && compare_logs(m, i, m->chosen[group], group) == 0 && !is_suspect(m, i, group)) {
+            return i;
+        }
+    }
+    return NO_SOURCE;
+}
+
+static int plan(struct merge *m) {
+    struct merge_report *report = &m->report;
+    report->failed_source = m->params.source_count;
+    report->arcs = 1u << m->swarm.settings.bits;
+    report->lost_arcs = calloc(report->arcs, sizeof(bool));
+    report->corrupt_arcs = calloc(report->arcs, sizeof(bool));
+    m->chosen = calloc(report->arcs + 1, sizeof(*m->chosen));
+    if (!report->lost_arcs || !report->corrupt_arcs || !m->chosen) {
+        return ERR_NOMEM;
+    }
+    m->chosen[GROUPS_ROOT] = choose_source(m, GROUPS_ROOT);
+    for (uint32_t arc = 0; arc < report->arcs; arc++) {
+        uint32_t source = m->chosen[arc + 1] = choose_source(m, arc + 1);
+        report->lost_arcs[arc] = source == NO_SOURCE;
+        report->lost_count += source == NO_SOURCE;
+        for (uint32_t i = 0; i < m->params.source_count; i++) {
+            report->sources[i].arcs += has_copy(m, i, arc + 1);
+            report->sources[i].arcs_used += i == source;
+        }
+    }
+    return 0;
+}
+
+static int take_source(struct merge *m, uint32_t source) {
+    const struct rescue *node = m->nodes[source];
+    const struct swarm_settings *settings = &rescue_swarm_row(node)->settings;
+    struct rescue_loss loss;
+    if (source == 0) {
+        m->swarm.settings = *settings;
+    }
+    if (memcmp(settings->swarm, m->swarm.settings.swarm, SWARM_ID_SIZE) != 0 ||
+        settings->bits != m->swarm.settings.bits) {
+        return ERR_EXISTS;
+    }
+    if (settings->protocol > m->swarm.settings.protocol) {
+        m->swarm.settings.protocol = settings->protocol;
+    }
+    m->next_node = rescue_last_node(node) < m->next_node ? m->next_node : rescue_last_node(node) + 1;
+    rescue_swarm(node, &m->report.sources[source].swarm);
+    rescue_loss(node, &loss);
+    m->report.sources[source].newest_ms = loss.newest_ms;
+    return 0;
+}
+
+static int read_next_source(struct merge *m);
+
+static void source_read(void *ctx, int status) {
+    struct merge *m = ctx;
+    int rc = status != 0 ? status : take_source(m, m->nodes_read);
+    if (rc == 0 && ++m->nodes_read < m->params.source_count) {
+        rc = read_next_source(m);
+        if (rc == 0) {
+            return;
+        }
+    }
+    finish_step(m, rc != 0 ? rc : plan(m));
+}
+
+static int read_next_source(struct merge *m) {
+    const struct rescue_params params = {
+        .disk = m->params.sources[m->nodes_read], .random = m->params.random, .done = source_read, .ctx = m};
+    m->report.failed_source = m->nodes_read;
+    return rescue_new(&params, &m->nodes[m->nodes_read]);
+}
+
+/* ---- copying the groups ------------------------------------------------------------------------------------------ */
+
+static struct machine_arc arc_of(const struct merge *m) {
+    struct machine_arc arc = {.root = m->group == GROUPS_ROOT};
+    if (!arc.root) {
+        ring_arc_range(m->group - 1, m->swarm.settings.bits, &arc.first, &arc.last);
+    }
+    return arc;
+}
+
+/* NULL: no source has the group. */
+static const struct groups_row *chosen_row(const struct merge *m, uint32_t group) {
+    return m->chosen[group] == NO_SOURCE ? NULL : rescue_group(m->nodes[m->chosen[group]], group);
+}
+
+static int export_piece(struct txn *t, struct disk_op *op) {
+    struct merge *m = merge_of(op);
+    const struct machine_arc arc = arc_of(m);
+    buf_clear(&m->piece);
+    int rc = machine_export(t, &arc, &m->cursor, MACHINE_PIECE_MAX, &m->piece);
+    if (rc == ERR_DAMAGED) {
+        m->has_skipped = true;
+        rc = machine_export_skip(t, &arc, &m->cursor);
+    }
+    return rc;
+}
+
+static int import_piece(struct txn *t, struct disk_op *op) {
+    struct merge *m = merge_of(op);
+    const struct machine_arc arc = arc_of(m);
+    int rc = machine_stage(t, m->group, &arc, m->piece.bytes, m->piece.size);
+    if (rc != 0 || !m->cursor.done) {
+        return rc;
+    }
+    rc = machine_install(t, m->group, &arc);
+    rc = rc ? rc : groups_replay(t, &arc, chosen_row(m, m->group));
+    rc = rc ? rc : salvage_doubt_refs(t, &arc);
+    return rc ? rc : salvage_raise_number(t, &arc, &m->next_node);
+}
+
+static int clear_stage(struct txn *t, struct disk_op *op) {
+    return machine_stage_clear(t, merge_of(op)->group);
+}
+
+static void begin_group(struct merge *m);
+static void read_piece(struct merge *m);
+
+static void piece_stored(struct merge *m) {
+    if (!m->params.events.progress(m->params.events.ctx, m->piece.size)) {
+        finish_step(m, ERR_ABORTED);
+    } else if (!m->cursor.done) {
+        read_piece(m);
+    } else {
+        if (m->group != GROUPS_ROOT && (m->has_skipped || is_suspect(m, m->chosen[m->group], m->group))) {
+            m->report.corrupt_arcs[m->group - 1] = true;
+            m->report.corrupt_count++;
+        }
+        m->group++;
+        begin_group(m);
+    }
+}
+
+static void piece_read(struct merge *m) {
+    uint32_t other = m->has_skipped ? next_equal_source(m, m->group) : NO_SOURCE;
+    m->report.failed_source = m->params.source_count;
+    if (other == NO_SOURCE) {
+        disk_write(m->target, DISK_META, prepare(m, import_piece, piece_stored));
+        return;
+    }
+    m->report.sources[m->chosen[m->group]].arcs_used -= m->group != GROUPS_ROOT;
+    m->report.sources[other].arcs_used += m->group != GROUPS_ROOT;
+    m->chosen[m->group] = other;
+    disk_write(m->target, DISK_META, prepare(m, clear_stage, begin_group));
+}
+
+static void read_piece(struct merge *m) {
+    m->report.failed_source = m->chosen[m->group];
+    disk_read(m->params.sources[m->chosen[m->group]], DISK_META, prepare(m, export_piece, piece_read));
+}
+
+/* ---- auditing the files ------------------------------------------------------------------------------------------ */
+
+static void file_lost(void *ctx, enum file_loss kind, const struct name *name) {
+    const struct merge *m = ctx;
+    m->params.events.lost(m->params.events.ctx, kind, name);
+}
+
+static bool audit_progress(void *ctx, uint64_t size_bytes) {
+    const struct merge *m = ctx;
+    return m->params.events.progress(m->params.events.ctx, size_bytes);
+}
+
+static void files_audited(void *ctx, int status) {
+    struct merge *m = ctx;
+    m->report.readable = file_audit_readable(m->audit);
+    finish_step(m, status);
+}
+
+static void begin_audit(struct merge *m) {
+    const struct file_audit_params params = {
+        .disk = m->target,
+        .mode = m->is_preview ? AUDIT_PREVIEW : AUDIT_GATHER,
+        .sources = m->params.sources,
+        .source_count = m->params.source_count,
+        .bits = m->swarm.settings.bits,
+        .lost_arcs = m->report.lost_arcs,
+        .events = {.lost = file_lost, .progress = audit_progress, .done = files_audited, .ctx = m}};
+    int rc = file_audit_new(&params, &m->audit);
+    if (rc != 0) {
+        finish_step(m, rc);
+    }
+}
+
+static void begin_group(struct merge *m) {
+    while (m->group <= m->report.arcs && m->chosen[m->group] == NO_SOURCE) {
+        m->group++;
+    }
+    if (m->group > m->report.arcs) {
+        begin_audit(m);
+        return;
+    }
+    machine_cursor_init(&m->cursor);
+    m->has_skipped = false;
+    read_piece(m);
+}
+
+void merge_build(struct merge *m, struct disk *target, bool is_preview) {
+    CHECK(m->chosen && !m->target && !m->is_stopped);
+    m->target = target;
+    m->is_preview = is_preview;
+    disk_on_failed(target, finish_step, m);
+    if (protocol_from_field(m->swarm.settings.protocol) >= feature_version(FEATURE_CHUNK_FILES)) {
+        disk_allow_chunk_files(target);
+    }
+    begin_group(m);
+}
+
+/* ---- committing -------------------------------------------------------------------------------------------------- */
+
+static int commit_chunks(struct txn *t, struct disk_op *op) {
+    return part_row_put(t, &merge_of(op)->part);
+}
+
+static int commit_state(struct txn *t, struct disk_op *op) {
+    const struct merge *m = merge_of(op);
+    int rc = part_row_put(t, &m->part);
+    for (uint32_t group = 0; rc == 0 && group <= m->report.arcs; group++) {
+        rc = groups_adopt_state(t, group, m->self.node, chosen_row(m, group));
+    }
+    return rc;
+}
+
+static int commit_log(struct txn *t, struct disk_op *op) {
+    const struct merge *m = merge_of(op);
+    int rc = part_row_put(t, &m->part);
+    for (uint32_t group = 0; rc == 0 && group <= m->report.arcs; group++) {
+        rc = groups_adopt_log(t, group, m->self.node, chosen_row(m, group));
+    }
+    rc = rc ? rc : upgrade_row_put(t, &(struct upgrade_row){.active = protocol_from_field(m->swarm.settings.protocol)});
+    rc = rc ? rc : stored_put_first(t, &m->self);
+    rc = rc ? rc : rescue_row_put(t, &m->rescued);
+    return rc ? rc : swarm_row_put(t, &m->swarm);
+}
+
+static void log_durable(struct merge *m) {
+    finish_step(m, 0);
+}
+
+static void state_durable(struct merge *m) {
+    disk_write(m->target, DISK_LOG, prepare(m, commit_log, log_durable));
+}
+
+static void chunks_durable(struct merge *m) {
+    disk_write(m->target, DISK_META, prepare(m, commit_state, state_durable));
+}
+
+/* The node replaces the address and the capacity at its first start. */
+static void describe_self(struct merge *m, const struct identity *identity) {
+    const struct members *table = rescue_members(m->nodes[0]);
+    for (uint32_t i = 1; i < m->params.source_count; i++) {
+        const struct members *other = rescue_members(m->nodes[i]);
+        table = members_epoch(other) > members_epoch(table) ? other : table;
+    }
+    m->self = (struct member){.node = m->next_node,
+                              .state = MEMBER_UP,
+                              .capacity = 1,
+                              .changed = members_epoch(table),
+                              .addr = "127.0.0.1:0",
+                              .replicas = members_replicas(table, 0)};
+    memcpy(m->self.id, identity->public_key, sizeof(m->self.id));
+    memcpy(m->self.dh, identity->dh_public, sizeof(m->self.dh));
+    m->rescued = (struct rescue_row){.arcs = m->report.lost_count, .next_node = m->self.node + 1};
+    for (size_t i = 0; i < members_count(table); i++) {
+        m->rescued.others += members_at(table, i)->state != MEMBER_GONE;
+    }
+}
+
+int merge_commit(struct merge *m, const struct identity *identity) {
+    CHECK(m->audit && !m->is_preview && !m->is_stopped);
+    if (m->next_node > MEMBERS_MAX) {
+        return ERR_TOO_LARGE;
+    }
+    describe_self(m, identity);
+    m->swarm.self = m->self.node;
+    memcpy(m->rescued.swarm, m->swarm.settings.swarm, SWARM_ID_SIZE);
+    random_fill(m->params.random, m->swarm.settings.swarm, SWARM_ID_SIZE);
+    m->part.generation = generation_draw(m->params.random);
+    memcpy(m->part.id, identity->public_key, sizeof(m->part.id));
+    disk_write(m->target, DISK_CHUNKS, prepare(m, commit_chunks, chunks_durable));
+    return 0;
+}
+
+/* ---- life -------------------------------------------------------------------------------------------------------- */
+
+int merge_new(const struct merge_params *params, struct merge **ret_merge) {
+    CHECK(params->source_count > 0 && params->source_count <= MERGE_SOURCES_MAX);
+    struct merge *m = calloc(1, sizeof(*m));
+    if (!m) {
+        return ERR_NOMEM;
+    }
+    m->params = *params;
+    buf_init(&m->piece, (size_t)2 * MACHINE_PIECE_MAX);
+    int rc = read_next_source(m);
+    if (rc != 0) {
+        merge_free(m);
+        return rc;
+    }
+    *ret_merge = m;
+    return 0;
+}
+
+const struct merge_report *merge_report(const struct merge *m) {
+    return &m->report;
+}
+
+void merge_stop(struct merge *m) {
+    m->is_stopped = true;
+    for (uint32_t i = 0; i < m->params.source_count && m->nodes[i]; i++) {
+        rescue_stop(m->nodes[i]);
+    }
+    if (m->audit) {
+        file_audit_stop(m->audit);
+    }
+}
+
+void merge_free(struct merge *m) {
+    if (!m) {
+        return;
+    }
+    for (uint32_t i = 0; i < m->params.source_count; i++) {
+        rescue_free(m->nodes[i]);
+    }
+    file_audit_free(m->audit);
+    buf_release(&m->piece);
+    free(m->report.lost_arcs);
+    free(m->report.corrupt_arcs);
+    free(m->chosen);
+    free(m);
+}

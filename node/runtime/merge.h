@@ -1,0 +1,53 @@
+/* Builds one node of a new swarm from the disks of several stopped nodes of an old one. The disks may be copies of
+ * different ages, and they are only read.
+ *
+ * Each group comes from the replica with the most up-to-date log (Raft §5.4.1), which has every entry that was
+ * committed on any of the others. Its whole log is applied, committed or not. The new node has a new identity and
+ * member number, and its first start completes the rescue as after rescue_alone (alone.c).
+ *
+ *   merge_new: read the sources ──▶ merge_build: copy the groups, audit the files ──▶ merge_commit */
+#ifndef SHOAL_MERGE_H
+#define SHOAL_MERGE_H
+
+#include "crypto/identity.h"
+#include "node/runtime/file_audit.h"
+#include "node/runtime/rescue.h"
+
+#define MERGE_SOURCES_MAX 64
+
+struct merge_params {
+    struct disk *sources[MERGE_SOURCES_MAX];
+    uint32_t source_count;
+    struct random *random;
+    struct file_audit_events events; /* `done` is called once after each of the three steps */
+};
+
+struct merge_source {
+    struct rescue_swarm swarm;
+    uint64_t newest_ms;       /* the time of its newest change, since 1970; 0: it has none */
+    uint32_t arcs, arcs_used; /* that it has, and of which it has the chosen copy */
+};
+
+struct merge_report {
+    struct merge_source sources[MERGE_SOURCES_MAX];
+    uint32_t failed_source; /* the source that caused an error; source_count: none did */
+    uint32_t arcs, lost_count, corrupt_count;
+    bool *lost_arcs;    /* no source has them */
+    bool *corrupt_arcs; /* their newest copy lacks rows; final after merge_build */
+    uint64_t readable;  /* files, after merge_build */
+};
+
+struct merge;
+/* `done` gets ERR_EXISTS if a source belongs to another swarm than the first, or the errors of rescue_new. */
+int merge_new(const struct merge_params *params, struct merge **ret_merge);
+/* The target's DISK_LOG and DISK_META must be empty. Chunks that an interrupted merge left there are reused. With
+ * is_preview no chunks are copied, and the merge cannot be committed. */
+void merge_build(struct merge *m, struct disk *target, bool is_preview);
+/* The last transaction makes the target a node. ERR_TOO_LARGE, without `done`: no member number is left. */
+int merge_commit(struct merge *m, const struct identity *identity);
+const struct merge_report *merge_report(const struct merge *m);
+/* No event follows. Free it after the disks are closed. */
+void merge_stop(struct merge *m);
+void merge_free(struct merge *m); /* NULL is fine */
+
+#endif

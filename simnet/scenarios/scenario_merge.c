@@ -1,0 +1,223 @@
+/* A swarm is rescued from copies of its five disks that were taken at different times (`shoal rescue --from`). The
+ * merge runs in a world of its own, which has one host for each copy and one for the target. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "crypto/errors.h"
+#include "node/runtime/merge.h"
+#include "simnet/scenarios/asking.h"
+#include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/witness.h"
+
+#define NODES 5
+#define TARGET (NODES + 1)
+#define FILES 16
+#define FILE_BYTES 100000            /* not inline */
+#define MANY_CHUNKS_BYTES (5u << 20) /* with LIST_CHUNKS, a tree */
+#define LIST_CHUNKS 4
+#define REPLACED "merge/replaced"
+#define REPLICATED_MS 50 /* an entry has reached all logs, and its state is not durable yet */
+#define SOON_MS 20000
+#define SETTLE_MS 20000
+#define SETTLED_MS 150000 /* every pending reference is confirmed or dropped */
+#define CUT_STEP_EVENTS 37
+#define CAPACITY_BYTES ((uint64_t)1 << 32)
+
+/* ---- the merge --------------------------------------------------------------------------------------------------- */
+
+struct workshop {
+    struct sim *sim;
+    struct sim_ports ports[TARGET + 1];
+    struct merge *merge;
+    bool is_done;
+    int status;
+    uint32_t lost;
+};
+
+static void host_booted(void *ctx, struct sim_host *h, const struct sim_ports *ports) {
+    struct workshop *w = ctx;
+    w->ports[sim_host_number(h)] = *ports;
+    sim_disk_make(h);
+}
+
+static void host_died(void *ctx, struct sim_host *h) {
+    (void)ctx;
+    sim_host_abandon_ops(h);
+}
+
+static void file_lost(void *ctx, enum file_loss kind, const struct name *name) {
+    (void)name;
+    ((struct workshop *)ctx)->lost += kind == FILE_UNREADABLE;
+}
+
+static bool progress_made(void *ctx, uint64_t size_bytes) {
+    (void)ctx;
+    (void)size_bytes;
+    return true;
+}
+
+static void step_done(void *ctx, int status) {
+    struct workshop *w = ctx;
+    w->is_done = true;
+    w->status = status;
+}
+
+/* False: the step failed, or used up the events. */
+static bool run_step(struct workshop *w, uint64_t *events_left) {
+    w->is_done = false;
+    while (!w->is_done && *events_left > 0 && sim_step(w->sim, SIM_FOREVER)) {
+        --*events_left;
+    }
+    return w->is_done && w->status == 0;
+}
+
+/* Cuts the power after so many events. */
+static bool attempt_merge(struct workshop *w, const struct identity *identity, uint64_t events) {
+    struct merge_params params = {
+        .source_count = NODES, .events = {.lost = file_lost, .progress = progress_made, .done = step_done, .ctx = w}};
+    sim_disk_lose(sim_host(w->sim, TARGET), DISK_LOG);
+    sim_disk_lose(sim_host(w->sim, TARGET), DISK_META);
+    for (uint32_t host = 1; host <= TARGET; host++) {
+        sim_host_start(sim_host(w->sim, host));
+        params.sources[host - 1] = w->ports[host].disk;
+    }
+    params.random = w->ports[TARGET].random;
+    w->lost = 0;
+    CHECK(merge_new(&params, &w->merge) == 0);
+    bool is_complete = run_step(w, &events);
+    if (is_complete) {
+        merge_build(w->merge, w->ports[TARGET].disk, false);
+        is_complete = run_step(w, &events) && merge_commit(w->merge, identity) == 0 && run_step(w, &events);
+    }
+    merge_stop(w->merge);
+    for (uint32_t host = 1; host <= TARGET; host++) {
+        sim_host_crash(sim_host(w->sim, host), SIM_CRASH_POWER);
+    }
+    merge_free(w->merge);
+    return is_complete;
+}
+
+/* Each attempt gets further than the one before. Returns the target's disks. */
+static struct sim_copy *merge_copies(struct script *s, struct sim_copy *const *copies,
+                                     const struct identity *identity) {
+    struct workshop w = {0};
+    uint32_t cuts = 0;
+    w.sim = sim_new(&(const struct sim_options){.seed = s->seed, .hosts = TARGET, .capacity_bytes = CAPACITY_BYTES},
+                    &(const struct sim_program){.boot = host_booted, .dead = host_died, .ctx = &w});
+    for (uint32_t i = 0; i < NODES; i++) {
+        sim_disk_put_back(sim_host(w.sim, i + 1), copies[i], SIM_ENVS_ALL);
+    }
+    while (w.status == 0 && !attempt_merge(&w, identity, (uint64_t)(cuts + 1) * CUT_STEP_EVENTS)) {
+        cuts++;
+    }
+    script_expect(s, w.status == 0, "the merge fails: %s", err_name(w.status));
+    script_expect(s, w.lost == 0, "the merge loses %" PRIu32 " files whose chunks are on the disks", w.lost);
+    script_arose(s, cuts > 1, "the merge is interrupted");
+    struct sim_copy *merged = sim_disk_copy(sim_host(w.sim, TARGET));
+    sim_free(w.sim);
+    return merged;
+}
+
+/* The ledgers begin again, as the new swarm's groups have no history in common with the old ones. */
+static void start_merged(struct drill *d, struct sim_copy *const *copies) {
+    struct swarm *swarm = &d->stage.swarm;
+    const struct witness old = *swarm->witness;
+    for (uint32_t node = 1; node <= NODES; node++) {
+        swarm_reborn(swarm, node);
+    }
+    witness_release(swarm->witness);
+    witness_init(swarm->witness, swarm, swarm->bits);
+    swarm->witness->promoted = old.promoted;
+    swarm->witness->ctx = old.ctx;
+    struct sim_copy *merged = merge_copies(d->script, copies, &swarm_node(swarm, 1)->identity);
+    sim_disk_put_back(drill_host(d, 1), merged, SIM_ENVS_ALL);
+    sim_copy_free(merged);
+    swarm_node(swarm, 1)->key = PARTS_KEY_WHOLE;
+    drill_start(d, 1);
+    script_expect(d->script, drill_ready(d, 1, SOON_MS), "the merged node does not start");
+}
+
+/* ---- the swarm --------------------------------------------------------------------------------------------------- */
+
+static void each_file(struct drill *d, bool stores, uint32_t first, uint32_t end) {
+    for (uint32_t i = first; i < end; i++) {
+        char name[USER_NAME_SIZE];
+        (void)snprintf(name, sizeof(name), "file %" PRIu32, i);
+        int rc = stores ? drill_put(d, 1, name, FILE_BYTES + i) : drill_get(d, 1, name);
+        script_expect(d->script, rc == 0, "%s cannot be %s: %s", name, stores ? "stored" : "read", err_name(rc));
+    }
+}
+
+/* This name goes back in time, so its requests stay out of the history. */
+static void request_replaced(struct drill *d, enum user_kind kind, uint64_t content) {
+    const struct user_request request = {
+        .kind = kind, .name = REPLACED, .content = content, .size = MANY_CHUNKS_BYTES, .now = true};
+    struct drill_aside *a = drill_alloc(d, sizeof(*a));
+    if (!d->script->failed) {
+        drill_aside(d, 1, &request, a);
+        drill_await(d, a);
+        script_expect(d->script, a->result.status == 0 && !a->result.broken, "a request for " REPLACED " fails: %s",
+                      err_name(a->result.status));
+    }
+}
+
+/* The three replicas of the name REPLACED come first. */
+static void choose_order(struct drill *d, uint32_t order[NODES]) {
+    uint32_t early = 0, late = NODES, group = drill_group(d, REPLACED);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        order[drill_info(d, node, group).here ? early++ : --late] = node;
+    }
+    script_arose(d->script, early == 3, "the name has three replicas");
+}
+
+/* Every arc has a replica among the last three copies, so all files are on the disks. The newest copy of REPLACED's
+ * name is older than its replacement, whereas newer copies of its chunks' arcs have dropped it and reference the new
+ * one. */
+void scenario_rescued_copies(struct script *s) {
+    struct drill *d = drill_new(
+        s, &(const struct drill_options){
+               .nodes = NODES, .bits = 4, .settle_ms = SETTLE_MS, .list_chunks = LIST_CHUNKS, .unique = true});
+    struct sim_copy *copies[NODES] = {0};
+    uint32_t order[NODES];
+    uint64_t revision = 0;
+    each_file(d, true, 0, FILES / 2);
+    request_replaced(d, USER_PUT, 1);
+    drill_pass(d, SOON_MS);
+    choose_order(d, order);
+    copies[0] = drill_copy(d, order[0]);
+    copies[1] = drill_copy(d, order[1]);
+    each_file(d, true, FILES / 2, FILES);
+    drill_pass(d, REPLICATED_MS);
+    copies[2] = drill_copy(d, order[2]);
+    request_replaced(d, USER_REMOVE, 0);
+    request_replaced(d, USER_PUT, 2);
+    drill_pass(d, SETTLED_MS);
+    copies[3] = drill_copy(d, order[3]);
+    copies[4] = drill_copy(d, order[4]);
+    for (uint32_t i = 0; i < FILES; i++) {
+        revision = ask_put(d, 1, "tokens", "key", "lost");
+    }
+    for (uint32_t node = 1; node <= NODES; node++) {
+        drill_crash(d, node, SIM_CRASH_POWER);
+    }
+    if (!s->failed) {
+        start_merged(d, copies);
+    }
+    script_expect(s, ask_put(d, 1, "tokens", "key", "new") > revision, "a revision is used again after a rescue");
+    for (uint32_t node = 2; node <= NODES; node++) {
+        drill_join(d, node, 1);
+    }
+    drill_pass(d, SETTLED_MS);
+    each_file(d, false, 0, FILES);
+    request_replaced(d, USER_GET, 0);
+    request_replaced(d, USER_REMOVE, 0);
+    drill_pass(d, SETTLED_MS);
+    size_t references = 0;
+    for (uint32_t i = 0; i < NODES; i++) {
+        references += drill_rows(d, i + 1, DISK_META, TABLE_REFS);
+        sim_copy_free(copies[i]);
+    }
+    script_expect(s, references == (size_t)3 * FILES, "%zu references are left for %d files", references, FILES);
+    drill_end(d);
+}
