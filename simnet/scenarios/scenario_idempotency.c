@@ -14,19 +14,19 @@
 #define PAUSE_MS ((uint64_t)25 * 60 * 60 * 1000)
 
 /* One session with connections to two nodes. */
-struct session {
+struct retrying_session {
     struct script *script;
     struct raw_client *first, *second;
 };
 
-static struct session session_open(struct drill *d, uint32_t first, uint32_t second) {
-    struct session x = {.script = d->script, .first = raw_connect(d, first, 1)};
+static struct retrying_session session_open(struct drill *d, uint32_t first, uint32_t second) {
+    struct retrying_session x = {.script = d->script, .first = raw_connect(d, first, 1)};
     x.second = raw_connect(d, second, 1);
     x.second->next.retry = true;
     return x;
 }
 
-static void next_key(struct session *x) {
+static void next_key(struct retrying_session *x) {
     x->second->next.key = x->second->next.floor = x->first->next.floor = ++x->first->next.key;
 }
 
@@ -44,13 +44,13 @@ static void expect_same(const struct raw_request *first, struct raw_request *ret
                   "the retry of %s does not return the first result: %s", what, err_name(status));
 }
 
-static void repeat_message(struct session *x, const struct client_message *m, const char *what) {
+static void repeat_message(struct retrying_session *x, const struct client_message *m, const char *what) {
     next_key(x);
     const struct raw_request *first = succeeds(raw_open(x->first, m));
     expect_same(first, raw_open(x->second, m), what);
 }
 
-static void repeat_put(struct session *x, const char *name, enum client_condition condition, size_t size) {
+static void repeat_put(struct retrying_session *x, const char *name, enum client_condition condition, size_t size) {
     next_key(x);
     const struct raw_request *first = succeeds(raw_put(x->first, name, condition, size, size));
     expect_same(first, raw_put(x->second, name, condition, size, size), "a put");
@@ -69,7 +69,7 @@ static struct raw_request *append_to_itself(struct raw_client *c, const char *na
 
 void scenario_retried(struct script *s) {
     struct drill *d = ask_drill(s, 3);
-    struct session x = session_open(d, 1, 2);
+    struct retrying_session x = session_open(d, 1, 2);
     struct raw_client *other = raw_connect(d, 3, 2);
     const struct client_message remove = {.kind = CLIENT_RM, .u.put.name = client_text_of("keys/large")};
     const struct client_message copy = {.kind = CLIENT_COPY,
@@ -122,7 +122,7 @@ static bool has_name(const void *ctx) {
 void scenario_retry_overtakes(struct script *s) {
     struct drill *d = ask_drill(s, 3);
     uint32_t leader = drill_leader(d, drill_group(d, "keys/file")), slow = drill_other(d, leader, 0);
-    struct session x = session_open(d, slow, leader);
+    struct retrying_session x = session_open(d, slow, leader);
     const struct named named = {d, leader};
     drill_far(d, slow, true);
     next_key(&x);
