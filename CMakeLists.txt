@@ -58,7 +58,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ
   if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 12)
     set(fortify 3)
   endif()
-  target_compile_options(shoal_options INTERFACE -fPIE -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=${fortify})
+  target_compile_options(shoal_options INTERFACE -fPIC -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=${fortify})
   foreach(flag -fstack-clash-protection -fcf-protection=full -mbranch-protection=standard)
     string(MAKE_C_IDENTIFIER "SHOAL_HAS${flag}" has)
     check_c_compiler_flag(${flag} ${has})
@@ -130,6 +130,7 @@ target_link_libraries(shoal PRIVATE shoal_cli shoal_options)
 add_custom_target(product ALL)
 add_dependencies(product shoal)
 include(cli/reference/reference.cmake)
+include(cli/lib/export/library.cmake)
 
 include(cli/packaging/install.cmake)
 

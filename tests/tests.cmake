@@ -109,7 +109,7 @@ if(TARGET shoal)
     set(labels e2e)
     if(name MATCHES "^e2e_(slow_.*|damaged_stores|large_file|power_cuts|space)$")
       list(APPEND labels slow)
-    elseif(name MATCHES "_(bench|damaged_state|full_disk|growth|hostile|lives|race|scrub)$")
+    elseif(name MATCHES "_(bench|damaged_state|full_disk|growth|hostile|library|lives|race|scrub)$")
       list(APPEND labels threads) # together they reach what threads share
     endif()
     set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 900 SKIP_RETURN_CODE 77

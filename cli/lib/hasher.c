@@ -6,6 +6,7 @@
 #include "cli/lib/files_internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/identity.h"
 
 #define HASHER_THREADS 4 /* each holds one chunk in memory */
 
@@ -45,7 +46,7 @@ static void slot_collect(struct shoal_hasher *h, struct hasher_slot *s) {
 }
 
 struct shoal_hasher *shoal_hasher_new(void) {
-    return calloc(1, sizeof(struct shoal_hasher));
+    return crypto_init() == 0 ? calloc(1, sizeof(struct shoal_hasher)) : NULL;
 }
 
 void shoal_hasher_add(struct shoal_hasher *h, const void *bytes, size_t size) {

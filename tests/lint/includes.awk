@@ -42,6 +42,7 @@ BEGIN {
     allow("node/uv", "node/runtime node/store node/port")
     allow("cli/daemon/import", "node/store dht")
     allow("cli/lib", "node/client")
+    allow("cli/lib/export", "crypto")
     allow("cli/proc", "crypto")
     commands = "cli cli/term cli/tree cli/coord cli/status cli/bench cli/daemon cli/cmd"
     count = split(commands, folders)
