@@ -680,6 +680,16 @@ static void pause_fire(struct timer *t) {
 
 /* ---- from outside ----------------------------------------------------------------------------------------------- */
 
+/* Writers send chunks only to voters, so a learner that waited for one would only delay its promotion. */
+static bool receives_writes(const struct chunks *c, uint32_t group) {
+    const struct route *route = groups_route(c->params.groups, group);
+    bool votes = route->count == 0;
+    for (uint8_t i = 0; i < route->count; i++) {
+        votes = votes || route->nodes[i] == groups_self(c->params.groups);
+    }
+    return votes;
+}
+
 void repair_referenced(struct chunks *c, uint32_t group, uint64_t index, const struct digest *digest) {
     struct repair *r = c->repair;
     struct repair_group *g = group_of(r, group);
@@ -690,7 +700,7 @@ void repair_referenced(struct chunks *c, uint32_t group, uint64_t index, const s
         item_renew(it, index);
     } else if (r->item_count < c->params.tuning.repair_items) {
         it = item_new(r, group, index, digest);
-        it->graces = REPAIR_GRACES;
+        it->graces = receives_writes(c, group) ? REPAIR_GRACES : 1;
         it->received_at_first = bulk_received(r);
         item_grace(it);
     } else {
