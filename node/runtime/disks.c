@@ -53,9 +53,9 @@ static void note_lost(struct node *n, enum disk_env env) {
     } else {
         log_event(n->params.log, LOG_DISK, NULL,
                   "%s/ was deleted or replaced while the node was running: it acknowledges nothing more, and loses the "
-                  "open files when it stops. Copy out any file that has no other replica, then join again with an "
-                  "empty directory and a new ticket, and run 'shoal remove %" PRIu32 "'",
-                  parts_env_name(env), n->swarm.self);
+                  "open files when it stops. Copy out any file that has no other replica, then restart the node with "
+                  "'shoal node --rebuild'",
+                  parts_env_name(env));
     }
 }
 
