@@ -1,5 +1,6 @@
 #!/bin/sh
 # The UDP sockets for discovery follow --listen and --discovery.
+# shellcheck shell=dash disable=SC2015 # the last command of such a list ends the test
 . "$(dirname "$0")/isolated.sh"
 . "$(dirname "$0")/lib.sh"
 
@@ -8,7 +9,7 @@ ip link add lan type veth peer name other && ip link set lan up && ip link set o
     ip address add 10.8.0.1/24 dev other || skip 'veth interfaces cannot be made'
 
 binds() { # EXPECTED OPTION...
-    local expected=$1 bound
+    local expected="$1" bound
     shift
     start 1 "$@"
     bound=$(ss -Huln4 | awk '{ print $4 }')

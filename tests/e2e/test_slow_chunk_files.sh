@@ -3,6 +3,7 @@
 #
 #   POWER_CUTS   the number of cuts (default 6)
 #   SEED         selects the unsynced writes that a cut keeps (default 1)
+# shellcheck shell=dash disable=SC2015 # the last command of such a list ends the test
 . "$(dirname "$0")/lib.sh"
 
 program=$SHOAL
@@ -29,7 +30,7 @@ store() { # N I
 }
 
 check() { # N I...
-    local node=$1 i
+    local node="$1" i
     shift
     for i; do
         content "$i"

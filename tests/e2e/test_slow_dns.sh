@@ -1,5 +1,6 @@
 #!/bin/sh
 # Name servers that are silent or stall, and SRV responses that need EDNS0 or TCP.
+# shellcheck shell=dash disable=SC2015 # the last command of such a list ends the test
 . "$(dirname "$0")/isolated.sh"
 . "$(dirname "$0")/lib.sh"
 

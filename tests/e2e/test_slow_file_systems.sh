@@ -1,5 +1,6 @@
 #!/bin/sh
 # Chunks on a mount of their own, and the return of free space on btrfs and on an imitation of ZFS.
+# shellcheck shell=dash disable=SC2015 # the last command of such a list ends the test
 . "$(dirname "$0")/isolated.sh"
 . "$(dirname "$0")/lib.sh"
 

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Storage that a preloaded library imitates: large pages, NFS and quotas. Also the metrics of a new node, and a reader of
 # the LMDB file that was killed.
+# shellcheck shell=dash disable=SC2015 # the last command of such a list ends the test
 . "$(dirname "$0")/lib.sh"
 
 [ -z "${SANITIZE:-}" ] || skip 'a sanitizer must be loaded first'
