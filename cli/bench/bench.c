@@ -5,11 +5,9 @@
 #include <sys/epoll.h>
 #include <sys/random.h>
 #include <sys/signalfd.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "cli/bench/internal.h"
-#include "cli/local.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
@@ -69,13 +67,13 @@ static void interrupted(struct bench *b) {
 
 static void turn(struct bench *b) {
     struct epoll_event events[EVENTS_MAX];
-    int count = epoll_wait(b->epoll, events, EVENTS_MAX, TICK_MS);
+    int count = epoll_wait(b->epoll, events, EVENTS_MAX, bench_handles_flush(b) ? 0 : TICK_MS);
     b->now_ns = bench_clock_ns();
     for (int i = 0; i < count && b->fatal == 0; i++) {
         if (!events[i].data.ptr) {
             interrupted(b);
         } else {
-            bench_client_ready(events[i].data.ptr, events[i].events);
+            (void)shoal_run(events[i].data.ptr, 0);
         }
     }
     if (b->now_ns >= b->tick_ns && b->fatal == 0) {
@@ -150,16 +148,9 @@ static int watch_interrupt(const struct bench *b) {
 }
 
 static void init_content(struct bench *b) {
-    struct buf end;
     for (size_t i = 0; i < b->params->size; i++) {
         b->content[i] = (uint8_t)(bench_random(b) >> 56);
     }
-    buf_init(&end, BENCH_TAIL_MAX);
-    client_encode(&(struct client_message){.kind = CLIENT_END}, &end);
-    CHECK(end.error == 0);
-    memcpy(b->tail, end.bytes, end.size);
-    b->tail_size = end.size;
-    buf_release(&end);
 }
 
 static int bench_init(struct bench *b, const struct bench_params *params, struct bench_result *out) {
@@ -168,7 +159,8 @@ static int bench_init(struct bench *b, const struct bench_params *params, struct
     b->content = malloc(params->size);
     b->leases = params->mode == BENCH_LEASE ? calloc(params->keys, sizeof(*b->leases)) : NULL;
     b->released_ns = calloc(params->clients, sizeof(*b->released_ns));
-    if (!b->clients || !b->released_ns || !b->content || (params->mode == BENCH_LEASE && !b->leases)) {
+    if (!b->clients || !b->released_ns || !b->content || (params->mode == BENCH_LEASE && !b->leases) ||
+        bench_handles_init(b) != 0) {
         return ERR_NOMEM;
     }
     if (b->epoll < 0 || watch_interrupt(b) != 0 || getrandom(&b->random, sizeof(b->random), 0) != sizeof(b->random)) {
@@ -176,11 +168,6 @@ static int bench_init(struct bench *b, const struct bench_params *params, struct
     }
     snprintf(out->prefix, sizeof(out->prefix), "bench/%08x/", (unsigned)(bench_random(b) >> 32));
     init_content(b);
-    for (uint32_t i = 0; i < params->dir_count; i++) {
-        b->nodes[i].sun_family = AF_UNIX;
-        int size = snprintf(b->nodes[i].sun_path, sizeof(b->nodes[i].sun_path), "%s/" LOCAL_SOCKET, params->dirs[i]);
-        CHECK(size > 0 && (size_t)size < sizeof(b->nodes[i].sun_path));
-    }
     for (uint32_t i = 0; i < params->clients; i++) {
         bench_client_init(&b->clients[i], b, i);
     }
@@ -193,11 +180,7 @@ static int bench_init(struct bench *b, const struct bench_params *params, struct
 }
 
 static void bench_release(struct bench *b) {
-    for (uint32_t i = 0; i < b->params->clients && b->clients; i++) {
-        if (b->clients[i].magic != 0) {
-            bench_client_release(&b->clients[i]);
-        }
-    }
+    bench_handles_release(b);
     if (b->epoll >= 0) {
         close(b->epoll);
     }

@@ -1,5 +1,4 @@
-/* Many clients against running nodes: each has a connection to a node's local socket and one operation under way at a
- * time. One thread; nothing is allocated once it runs, and an operation costs about one system call each way.
+/* Many clients against running nodes, each with one operation in progress, on one thread.
  *
  * Writes are puts of files `size` bytes long, no two alike: a stamp that is never used again, then bytes that all of a
  * run have in common, so that a file that is read is checked byte for byte without a digest. Their names are
@@ -13,13 +12,13 @@
 #include <stdio.h>
 
 #include "cli/bench/histogram.h"
-#include "node/wire/client.h"
+#include "cli/term/connect.h"
 
 #define BENCH_NODES_MAX 64
 #define BENCH_CLIENTS_MAX 12000
 #define BENCH_KEYS_MAX 100000000
 #define BENCH_SIZE_MIN 16 /* the stamp */
-#define BENCH_SIZE_MAX CLIENT_DATA_MAX
+#define BENCH_SIZE_MAX (1024 * 1024)
 #define BENCH_PREFIX_SIZE 24 /* "bench/" and 8 hex digits, and a slash */
 
 enum bench_mode {
@@ -40,7 +39,8 @@ const char *bench_mode_name(enum bench_mode mode);
 
 struct bench_params {
     enum bench_mode mode;
-    const char *dirs[BENCH_NODES_MAX]; /* data directories: clients are spread over them in turn */
+    const struct cli_args *args;
+    const char *dirs[BENCH_NODES_MAX]; /* clients are spread over them in turn; NULL: the swarm that `args` selects */
     uint32_t dir_count;
     uint32_t clients, keys, size;
     uint32_t spaces;           /* over which the keys, or the watchers, are spread; 0: as the mode has it */
@@ -59,11 +59,14 @@ struct bench_result {
     uint64_t elapsed_ns;
     struct histogram latency; /* ns; of every operation begun in that time that succeeded */
     bool interrupted;
-    char prefix[BENCH_PREFIX_SIZE];     /* of all names, with its slash */
-    char error[CLIENT_MESSAGE_MAX + 1]; /* the last one */
-    int status;                         /* of that error */
+    char prefix[BENCH_PREFIX_SIZE]; /* of all names, with its slash */
+    char error[1024];               /* the last one */
+    int status;                     /* of that error */
 };
 
+/* Opens a handle to one of the nodes, as cli_connect does. */
+int bench_connect(const struct bench_params *p, uint32_t node, const struct cli_connect_params *how,
+                  struct shoal **ret_handle);
 /* 0; ERR_ABORTED when it was interrupted before the measurement began (the signal is left pending); or why there is no
  * result, with one line in error. Every dir must have been found to be a node's. */
 int bench_run(const struct bench_params *params, struct bench_result *out);

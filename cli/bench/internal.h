@@ -1,19 +1,14 @@
-/* What the files of the benchmark share: bench_plan.c decides what is done when, bench_client.c does it, bench.c is
- * the loop. */
+/* Shared by the files of the benchmark: schedule.c decides what is done when, clients.c and workloads.c do it, and
+ * bench.c is the loop. */
 #ifndef SHOAL_BENCH_INTERNAL_H
 #define SHOAL_BENCH_INTERNAL_H
 
-#include <sys/un.h>
-
 #include "cli/bench/bench.h"
-#include "cli/lock.h"
-#include "node/client/client_side.h"
 
 #define BENCH_MAGIC 0x62656e63u
 #define BENCH_STAMP_SIZE 16
-#define BENCH_DIGITS 8        /* of a key's number, with leading zeros: all requests of a kind have one length */
-#define BENCH_REQUEST_MAX 192 /* bytes of a request before the content */
-#define BENCH_TAIL_MAX 16
+#define BENCH_DIGITS 8   /* of a key's number, with leading zeros */
+#define BENCH_RENEWALS 3 /* within the time of a lease, as the library does it */
 #define BENCH_NS_PER_MS 1000000ull
 
 /*   PARKED ──start──▶ BUSY ──answer──▶ BUSY with the next operation, or PARKED when there is none
@@ -21,20 +16,6 @@
  *     │                └─ failed, lost ─▶ RESTING ──a moment──▶ BUSY
  *     └───────────────────────────────────────┘ the run is over                                          */
 enum bench_client_state { BENCH_PARKED, BENCH_BUSY, BENCH_RESTING };
-
-/* The parts of one operation on a lock, as in turn.c.
- *
- *   JOINS ──▶ LOOKS ◀──▶ WAITS
- *     │         └─ nobody is before it ─▶ LEAVES
- *     └─ the line was empty ────────────────┘     */
-enum bench_lock_part { BENCH_JOINS, BENCH_LOOKS, BENCH_WAITS, BENCH_LEAVES };
-
-/* A request whose number is written in place. */
-struct bench_request {
-    uint8_t bytes[BENCH_REQUEST_MAX];
-    size_t size;
-    size_t digits; /* where the number stands */
-};
 
 struct bench;
 
@@ -48,35 +29,20 @@ struct bench_client {
     uint64_t strayed_ns;
     uint64_t wake_ns; /* RESTING: until then */
     uint64_t due_ns;  /* its next operation begins no sooner */
-    int fd;           /* -1: not connected */
-    bool blocked;     /* waits for room to send */
-    struct client_side side;
+    uint32_t skipped; /* nodes that refused its connection */
 
     /* The operation. */
+    struct shoal_op *op;
     bool writes;
     uint32_t key;
     uint64_t call_ns;
-    size_t sent;
     uint8_t stamp[BENCH_STAMP_SIZE]; /* of what is written, or was read */
     uint64_t stamps;                 /* how many were given out */
     size_t got;                      /* bytes of content */
-    int status;
-    bool refill; /* the operation was to fill its key, and has failed */
-
-    struct bench_request put, get;
-
-    /* Of spaces. */
-    struct buf request;
-    struct rows_reader rows;    /* of the message that is read */
-    uint64_t revision;          /* of the last answer, */
-    uint64_t sum;               /* and what the number is since then */
-    uint64_t token;             /* of the lock that it has, or waits for */
-    char before[LOCK_KEY_SIZE]; /* the place of whoever has to leave the line first; "": nobody */
-    enum bench_lock_part part;
-    bool first;   /* the line was empty */
-    bool more;    /* the line has another page */
-    bool watches; /* it is told what happens, until it hangs up */
-    bool told;    /* what it waited for */
+    bool refill;                     /* the operation was to fill its key, and has failed */
+    uint64_t sum;                    /* of a counter */
+    bool releases;                   /* it has held its lock */
+    bool watches;                    /* the operation has no end */
 };
 
 enum bench_phase { BENCH_FILLING, BENCH_MEASURING, BENCH_DRAINING };
@@ -86,7 +52,8 @@ struct bench {
     struct bench_result *result;
     enum bench_phase phase;
     int epoll;
-    struct sockaddr_un nodes[BENCH_NODES_MAX];
+    struct shoal **handles;
+    uint32_t handle_count;
     struct bench_client *clients;
     uint32_t busy; /* clients */
     uint64_t random;
@@ -100,16 +67,18 @@ struct bench {
     bool terminal, shown;
     int fatal;        /* what was read was never written: the run is over */
     uint8_t *content; /* size; the stamp is put in to digest it */
-    uint8_t tail[BENCH_TAIL_MAX];
-    size_t tail_size;
 };
 
-/* ---- bench_history.c ---- */
+static inline uint32_t bench_client_index(const struct bench_client *c) {
+    return (uint32_t)(c - c->bench->clients);
+}
+
+/* ---- history.c ---- */
 
 /* One line: an operation of c that ends with this result at now_ns. */
 void bench_history_write(const struct bench *b, const struct bench_client *c, const char *result);
 
-/* ---- bench_plan.c ---- */
+/* ---- schedule.c ---- */
 
 uint64_t bench_clock_ns(void);
 uint64_t bench_random(struct bench *b);
@@ -117,25 +86,31 @@ uint64_t bench_random(struct bench *b);
 bool bench_pick(struct bench *b, struct bench_client *c);
 /* The operation of c has ended with this result, at now_ns. */
 void bench_ended(struct bench *b, struct bench_client *c, const char *result);
+/* Ends the run without a result. */
+void bench_abort(struct bench *b, int status, const char *message);
 
-/* ---- bench_spaces.c ---- */
+/* ---- handles.c ---- */
 
-bool bench_is_of_spaces(const struct bench *b);
-/* What is to be sent next for the operation, into c->request. */
-void bench_space_ask(struct bench_client *c);
-/* Of an answer, and of what is told to one that watches. */
-void bench_space_take(struct bench_client *c, const struct client_message *m);
-/* It is answered: whether the operation has another part. */
-bool bench_space_goes_on(struct bench_client *c);
+int bench_handles_init(struct bench *b);
+void bench_handles_release(struct bench *b);
+/* NULL if it cannot be opened. */
+struct shoal *bench_handle(struct bench *b, uint32_t node, uint32_t client);
+/* Sends the queued requests. Returns true if a handle had work, which may have produced more. */
+bool bench_handles_flush(struct bench *b);
 
-/* ---- bench_client.c ---- */
+/* ---- workloads.c ---- */
+
+struct bench_workload {
+    struct shoal_op *(*start)(struct bench_client *c, struct shoal *s);
+    int (*advance)(struct bench_client *c); /* returns SHOAL_PENDING, an error, or any other status for success */
+};
+const struct bench_workload *bench_workload(enum bench_mode mode);
+
+/* ---- clients.c ---- */
 
 void bench_client_init(struct bench_client *c, struct bench *b, uint32_t number);
-void bench_client_release(struct bench_client *c);
 /* Begins an operation, if there is one. The client is not busy. */
 void bench_client_start(struct bench_client *c);
-/* Something happened on its connection: the events of epoll. */
-void bench_client_ready(struct bench_client *c, uint32_t events);
 /* Time has passed. */
 void bench_client_tick(struct bench_client *c);
 /* Gives up what is under way. */

@@ -3,11 +3,9 @@
 #include <time.h>
 
 #include "cli/bench/internal.h"
-#include "cli/spaces.h"
 #include "crypto/check.h"
 
 #define NS_PER_SECOND 1000000000ull
-#define NS_PER_MS 1000000
 #define EXPIRY_LOOK_NS 100000000 /* between two looks whether all leases are gone */
 
 uint64_t bench_clock_ns(void) {
@@ -68,8 +66,7 @@ void bench_ended(struct bench *b, struct bench_client *c, const char *result) {
     bool looks = b->params->mode == BENCH_EXPIRY && c == b->clients;
     c->due_ns = c->call_ns + (looks ? EXPIRY_LOOK_NS : b->params->every_ns);
     if (b->params->mode == BENCH_LEASE && b->params->every_ns) { /* as holders of locks do it */
-        c->due_ns = spaces_renewal_due_ms(c->call_ns / NS_PER_MS, SPACES_RENEWALS * b->params->every_ns / NS_PER_MS) *
-                    NS_PER_MS;
+        c->due_ns = (c->call_ns / b->params->every_ns + 1) * b->params->every_ns;
     }
     if (!done) {
         r->errors++;
@@ -79,4 +76,9 @@ void bench_ended(struct bench *b, struct bench_client *c, const char *result) {
         histogram_add(&r->latency, b->now_ns - c->call_ns);
         r->operations += b->now_ns <= b->deadline_ns;
     }
+}
+
+void bench_abort(struct bench *b, int status, const char *message) {
+    b->fatal = b->result->status = status;
+    (void)snprintf(b->result->error, sizeof(b->result->error), "%s", message);
 }

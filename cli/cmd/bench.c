@@ -7,7 +7,6 @@
 #include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
-#include "cli/local.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -152,7 +151,7 @@ static const char *bench_refusal(const struct bench_options *o) {
     if (p->mode == BENCH_LEASE && p->keys > LEASE_KEYS) {
         return "lease takes at most 100000 --keys, because each lease lasts a minute";
     }
-    if (p->mode == BENCH_EXPIRY && p->keys > SPACE_LEASES_MAX) {
+    if (p->mode == BENCH_EXPIRY && p->keys > SHOAL_LEASES_MAX) {
         return "expiry takes at most 10000 --keys, the limit of leases in a space";
     }
     if ((p->mode == BENCH_WATCH || p->mode == BENCH_EXPIRY) && p->clients < 2) {
@@ -176,9 +175,10 @@ static int bench_read_options(struct cli_args *args, struct bench_options *o) {
         return cli_refuse(args, "bench: %s", refusal);
     }
     p->spaces = p->mode == BENCH_EXPIRY ? 1 : p->spaces;
-    /* The default directory is for those who name no node at all. */
+    p->args = args;
+    /* The default swarm is used only if no node is named. */
     if (args->dir_given || o->node_count == 0) {
-        p->dirs[p->dir_count++] = args->dir;
+        p->dirs[p->dir_count++] = NULL;
     }
     for (uint32_t i = 0; i < o->node_count; i++) {
         p->dirs[p->dir_count++] = o->nodes[i];
@@ -279,12 +279,9 @@ static int bench_report(const struct bench_options *o, const struct bench_result
 static int bench_find_nodes(const struct bench_params *p) {
     int exit_code = CLI_DONE;
     for (uint32_t i = 0; i < p->dir_count && exit_code == CLI_DONE; i++) {
-        struct local l;
-        int rc = local_open(&l, command_bench.name, p->dirs[i], -1);
-        if (rc != 0) {
-            exit_code = local_complain(&l, rc);
-        }
-        local_close(&l);
+        struct shoal *s;
+        exit_code = bench_connect(p, i, NULL, &s);
+        shoal_close(s);
     }
     return exit_code;
 }
@@ -321,16 +318,16 @@ static int bench_close_history(struct bench_options *o) {
 
 /* Clients go on at another node, so a run has failed only when none is left. */
 static int bench_check_nodes_left(const struct bench_params *p) {
-    int rc = ERR_UNREACHABLE;
-    for (uint32_t i = 0; i < p->dir_count && rc != 0; i++) {
-        struct local l;
-        rc = local_open(&l, command_bench.name, p->dirs[i], -1);
-        local_close(&l);
+    int exit_code = CLI_UNAVAILABLE;
+    for (uint32_t i = 0; i < p->dir_count && exit_code != CLI_DONE; i++) {
+        struct shoal *s;
+        exit_code = bench_connect(p, i, &(const struct cli_connect_params){.quiet = true}, &s);
+        shoal_close(s);
     }
-    if (rc != 0) {
+    if (exit_code != CLI_DONE) {
         cli_error("bench: all nodes became unreachable during the run, so the figures are too low; check their logs");
     }
-    return cli_exit_of(rc);
+    return exit_code;
 }
 
 static int bench_measure(struct bench_options *o, struct bench_result *r) {
@@ -399,7 +396,7 @@ const struct cli_command command_bench = {
              "              [--timeout TIME] [--history FILE] [--json] WORKLOAD\n\n"
              "  --node DIR      Also use this node on the same machine; clients are spread over all nodes.\n"
              "  --size SIZE     Set the size of each file, from 16B to 1MiB (default 4KiB).\n"
-             "  --clients N     Run N connections, each with one operation in progress (default 64).\n"
+             "  --clients N     Run N clients, each with one operation in progress (default 64).\n"
              "  --seconds N     Run for N seconds (default 10).\n"
              "  --keys N        Use N names (default 10000).\n"
              "  --spaces N      Spread the keys (txn, lease) or the watchers (watch) over N spaces.\n"

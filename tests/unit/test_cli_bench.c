@@ -21,6 +21,7 @@
 #include "crypto/errors.h"
 #include "node/base/buf.h"
 #include "node/wire/client.h"
+#include "node/wire/file_digest.h"
 #include "node/wire/frame.h"
 #include "tests/unit/cli_child.h"
 #include "tests/unit/child_process.h"
@@ -168,7 +169,11 @@ static void get(struct conn *c, const char *name) {
         f = f == n->files ? f + 1 : n->files;
     }
     /* In pieces, cut where the stamp at the front is not yet whole. */
-    answer(c, &(struct client_message){.kind = CLIENT_HEAD, .u.head.size = FILE_SIZE});
+    struct client_message head = {.kind = CLIENT_HEAD, .u.head.size = FILE_SIZE};
+    struct digest digest;
+    file_digest_inline(f->content, FILE_SIZE, &digest);
+    memcpy(head.u.head.digest, digest.bytes, sizeof(digest.bytes));
+    answer(c, &head);
     answer(c, &(struct client_message){.kind = CLIENT_DATA, .u.data = {.bytes = f->content, .size = 7}});
     answer(c,
            &(struct client_message){.kind = CLIENT_DATA, .u.data = {.bytes = f->content + 7, .size = FILE_SIZE - 7}});
@@ -180,6 +185,10 @@ static int take_frame(void *ctx, const uint8_t *frame, size_t size) {
     struct client_message m;
     char name[64];
     assert_int_equal(client_decode(frame, size, &m, NULL), 0);
+    if (m.kind == CLIENT_MULTIPLEX) { /* as release 0.1.0, which gives each client a connection of its own */
+        c->node->accepted--;
+        return ERR_CLOSED;
+    }
     if (c->node->silent) {
         return 0;
     }
