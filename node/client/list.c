@@ -3,7 +3,7 @@
 
 #include "crypto/errors.h"
 #include "node/client/files.h"
-#include "node/client/pager.h"
+#include "node/client/pager_internal.h"
 #include "node/wire/name.h"
 
 #define DEFAULT_BUCKET "default/"

@@ -1,4 +1,4 @@
-#include "node/client/pager.h"
+#include "node/client/pager_internal.h"
 
 #include "crypto/errors.h"
 

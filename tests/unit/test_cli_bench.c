@@ -426,6 +426,7 @@ static void a_node_that_is_gone_is_left_for_the_next(void **state) {
     start(f, (const char *const[]){"write", "--node", f->nodes[1].dir, "--clients", "1", "--seconds", "1", "--json",
                                    NULL});
     while (f->nodes[0].dying > 0) {
+        serve(&f->nodes[1]);
         serve(&f->nodes[0]);
     }
     node_close(&f->nodes[0]);
