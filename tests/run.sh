@@ -27,7 +27,7 @@ build_packages='gcc libc6-dev binutils cmake ninja-build pkg-config libsodium-de
     libc-ares-dev libcbor-dev libjansson-dev libbsd-dev libcurl4-openssl-dev uthash-dev libcmocka-dev'
 test_packages='btrfs-progs e2fsprogs openssl ca-certificates python3-cbor2 xz-utils jq python3 rsync attr acl iproute2 dnsmasq-base lmdb-utils zsh fish mandoc'
 lint_packages='clang-format shellcheck'
-slow_packages='faketime python3-prometheus-client git debootstrap systemd-container procps dpkg-dev file python3-venv'
+slow_packages='nftables faketime python3-prometheus-client git debootstrap systemd-container procps dpkg-dev file python3-venv'
 
 say() {
     printf '%s\n' "$*"

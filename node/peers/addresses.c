@@ -71,9 +71,8 @@ static void leave_behind(struct peer *peer) {
     }
 }
 
-void peers_set_addr(struct peers *p, const char *addr) {
+static void announce(struct peers *p, const char *addr, bool moved) {
     struct peer *peer;
-    bool moved = p->reached;
     CHECK(p->known && strlen(addr) < sizeof(p->own.addr));
     if (strcmp(p->own.addr, addr) == 0) {
         return;
@@ -81,7 +80,7 @@ void peers_set_addr(struct peers *p, const char *addr) {
     memset(p->own.addr, 0, sizeof(p->own.addr));
     memcpy(p->own.addr, addr, strlen(addr));
     p->own.life = 0;
-    p->reached = false;
+    p->reached = p->reached_from_nat = false;
     for (peer = p->peers; peer; peer = peer->hh.next) {
         struct link *l = peer->out[LANE_CONTROL];
         if (moved) {
@@ -92,13 +91,30 @@ void peers_set_addr(struct peers *p, const char *addr) {
     }
 }
 
+void peers_set_addr(struct peers *p, const char *addr) {
+    p->concealed[0] = '\0';
+    announce(p, addr, p->reached || (address_unlisted(p) && !address_none(p)));
+}
+
+void address_conceal(struct peers *p, bool conceal) {
+    if (conceal && !address_none(p)) {
+        memcpy(p->concealed, p->own.addr, sizeof(p->concealed));
+        announce(p, MEMBER_ADDR_NONE, false);
+    } else if (!conceal && p->concealed[0] != '\0') {
+        announce(p, p->concealed, false);
+        p->concealed[0] = '\0';
+    }
+}
+
 int met_frame(struct link *l, const uint8_t *frame, size_t size) {
     struct peers *p = l->peers;
     struct peer_met met;
     if (peer_met_decode(frame, size, &met)) {
         return ERR_PROTOCOL;
     }
-    p->reached = p->reached || strcmp(met.addr, p->own.addr) == 0;
+    if (strcmp(met.addr, p->own.addr) == 0) {
+        *(address_behind_nat(peer_find(p, l->node)) ? &p->reached_from_nat : &p->reached) = true;
+    }
     return 0;
 }
 
@@ -106,12 +122,25 @@ bool address_none(const struct peers *p) {
     return strcmp(p->own.addr, MEMBER_ADDR_NONE) == 0;
 }
 
+bool address_unlisted(const struct peers *p) {
+    const struct member *row = p->members ? members_find(p->members, p->self) : NULL;
+    return row && member_behind_nat(row);
+}
+
+bool address_behind_nat(const struct peer *peer) {
+    return strcmp(peer->addr, MEMBER_ADDR_NONE) == 0 || strcmp(peer->at->is.addrs[0], MEMBER_ADDR_NONE) == 0;
+}
+
+/* A neighbour behind the same NAT does not prove that the address is of use to the other members. */
 bool peers_reached(const struct peers *p) {
-    bool alone = true;
+    bool alone = true, all_behind_nat = true;
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
         alone = alone && peer->gone;
+        all_behind_nat = all_behind_nat && (peer->gone || address_behind_nat(peer));
     }
-    return p->reached || alone || address_none(p);
+    bool neighbours_count = all_behind_nat || !address_unlisted(p);
+    return p->reached || (p->reached_from_nat && neighbours_count) || alone ||
+           (address_none(p) && p->concealed[0] == '\0');
 }
 
 /* ---- what is known of the others --------------------------------------------------------------------------------- */
@@ -196,9 +225,13 @@ void address_listed(struct peer *peer, const char *addr) {
     }
 }
 
-void address_met(struct peer *peer) {
+void address_found(struct peer *peer, const char *addr) {
     peer->tries = 0;
-    put_first(peer->peers, peer->at, peer->redial[LANE_CONTROL].addr);
+    put_first(peer->peers, peer->at, addr);
+}
+
+void address_met(struct peer *peer) {
+    address_found(peer, peer->redial[LANE_CONTROL].addr);
 }
 
 /* ---- heard ------------------------------------------------------------------------------------------------------- */
@@ -207,15 +240,18 @@ static bool is_newer(const struct peer_address *a, const struct peer_address *th
     return a->life != than->life ? a->life > than->life : a->count > than->count;
 }
 
-/* Whoever has moved left its connections behind. */
+/* Whoever has moved left its connections behind. A session on another path does not depend on the peer's address, and
+ * is replaced when a probe finds the peer at the new one (path.c). */
 static void follow(struct peer *peer) {
     struct peers *p = peer->peers;
     peer->tries = 0;
     peer->mistaken = false;
+    peer->path.probe_pause_ms = 0;
     for (int lane = 0; lane < LANES; lane++) {
         struct redial *rd = &peer->redial[lane];
         struct link *l = peer->out[lane];
-        if (l && strcmp(rd->addr, peer->at->is.addrs[0]) != 0) {
+        bool stays = l && l->path != PATH_DIRECT && peers_has_feature(p, FEATURE_RELAYS);
+        if (l && !stays && strcmp(rd->addr, peer->at->is.addrs[0]) != 0) {
             rd->backoff_ms = PEERS_REDIAL_MIN_MS;
             link_close(l, NULL);
         } else if (!l && rd->timer.slot) {
@@ -233,7 +269,7 @@ static bool is_findable(const struct peer *peer, const struct peer_address *a) {
  * nobody answers takes seconds. */
 static bool is_back(const struct peer *peer, const struct peer_address *a) {
     const struct link *l = peer->out[LANE_CONTROL];
-    bool reached = l && (l->state == LINK_OPEN || l->called_back);
+    bool reached = l && (l->state == LINK_OPEN || l->path == PATH_CALLBACK);
     return !reached && strcmp(a->addr, peer->at->is.addrs[0]) == 0 && strcmp(a->addr, MEMBER_ADDR_NONE) != 0;
 }
 
@@ -344,7 +380,7 @@ static bool is_taken(const struct peer *peer, const char *addr) {
     }
     for (const struct peer *other = p->peers; peer->mistaken && other; other = other->hh.next) {
         const struct link *l = other->out[LANE_CONTROL];
-        bool reached = other != peer && l && l->state == LINK_OPEN && !l->called_back;
+        bool reached = other != peer && l && l->state == LINK_OPEN && l->path == PATH_DIRECT;
         if (reached && strcmp(other->redial[LANE_CONTROL].addr, addr) == 0) {
             return true;
         }
@@ -412,6 +448,22 @@ static const char *stray(struct peer *peer) {
     return NULL;
 }
 
+/* A peer that announces no address is not dialled where it once was. Without a majority it is still searched for: it
+ * may have become the only reachable node, at an address from --peer. */
+bool address_guess(struct peer *peer, char out[MEMBER_ADDR_SIZE]) {
+    const struct whereabouts *w = &peer->at->is;
+    unsigned count = strcmp(w->addrs[0], MEMBER_ADDR_NONE) == 0 ? 1 : count_of(w);
+    for (unsigned i = 0; i < 2 * count; i++) {
+        unsigned turn = peer->tries++, other = 1 + turn / 2 % count;
+        const char *addr = turn % 2 == 0 ? w->addrs[0] : other < count ? w->addrs[other] : stray(peer);
+        if (addr && strcmp(addr, MEMBER_ADDR_NONE) != 0 && !is_taken(peer, addr)) {
+            memcpy(out, addr, strlen(addr) + 1);
+            return true;
+        }
+    }
+    return false;
+}
+
 bool address_choose(struct peer *peer, enum lane lane) {
     const struct whereabouts *w = &peer->at->is;
     const struct link *control = peer->out[LANE_CONTROL];
@@ -429,15 +481,7 @@ bool address_choose(struct peer *peer, enum lane lane) {
         memcpy(out, w->addrs[0], MEMBER_ADDR_SIZE);
         return true;
     }
-    for (unsigned i = 0; i < 2 * count; i++) {
-        unsigned turn = peer->tries++, other = 1 + turn / 2 % count;
-        const char *addr = turn % 2 == 0 ? w->addrs[0] : other < count ? w->addrs[other] : stray(peer);
-        if (addr && !is_taken(peer, addr)) {
-            memcpy(out, addr, strlen(addr) + 1);
-            return true;
-        }
-    }
-    return false;
+    return address_guess(peer, out);
 }
 
 bool peers_way_to(const struct peers *p, uint32_t node, struct peers_way *out) {
@@ -450,6 +494,8 @@ bool peers_way_to(const struct peers *p, uint32_t node, struct peers_way *out) {
                               .tried = peer->redial[LANE_CONTROL].addr,
                               .dialling = l && l->state != LINK_OPEN,
                               .open = l && l->state == LINK_OPEN,
+                              .path = l ? l->path : PATH_DIRECT,
+                              .relay = l ? l->relay : 0,
                               .apart = peer->distant,
                               .heard = peer->alive,
                               .silent_ms =

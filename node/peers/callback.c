@@ -24,20 +24,12 @@ static int offer_opened(struct link *l, const struct hello *hello, const uint8_t
     return 0;
 }
 
-static int offer_frame(struct link *l, enum peer_kind kind, const uint8_t *frame, size_t size) {
-    (void)l;
-    (void)kind;
-    (void)frame;
-    (void)size;
-    return ERR_PROTOCOL;
-}
-
 static void offer_closed(struct link *l, int status) {
     (void)status;
     peer_find(l->peers, l->node)->offers[l->lane].link = NULL;
 }
 
-static const struct link_events offer_events = {.opened = offer_opened, .frame = offer_frame, .closed = offer_closed};
+static const struct link_events offer_events = {.opened = offer_opened, .closed = offer_closed};
 
 static void offer(struct peer *peer, enum lane lane, const char *addr) {
     struct offer *o = &peer->offers[lane];
@@ -48,6 +40,7 @@ static void offer(struct peer *peer, enum lane lane, const char *addr) {
     l->node = peer->node;
     memcpy(l->called, peer->dh, sizeof(l->called));
     l->role = LINK_OFFERED;
+    l->path = PATH_CALLBACK;
     l->lane = lane;
     o->link = l;
 }
@@ -85,15 +78,56 @@ static void offer_beside(struct peer *peer, enum lane lane, uint64_t now) {
     }
 }
 
+/* For how long the peer has failed to connect to this node, although this node reaches it directly. */
+static uint64_t uncalled_ms(struct peer *peer, uint64_t now) {
+    const struct link *in = peer->in[LANE_CONTROL], *out = peer->out[LANE_CONTROL];
+    if (!out || out->state != LINK_OPEN || out->path != PATH_DIRECT || (in && in->path != PATH_RELAYED)) {
+        peer->uncalled_since_ms = 0;
+        return 0;
+    }
+    peer->uncalled_since_ms = peer->uncalled_since_ms ? peer->uncalled_since_ms : now;
+    return now - peer->uncalled_since_ms;
+}
+
+/* Before FEATURE_RELAYS, peers dial any announced address and accept no offer meanwhile. A node behind NAT therefore
+ * withdraws a local address that has proved useless. */
+static void conceal_useless_address(struct peers *p, uint64_t waited_ms) {
+    if (peers_has_feature(p, FEATURE_RELAYS)) {
+        address_conceal(p, false);
+    } else if (waited_ms >= PEERS_DETOUR_MS && address_unlisted(p) && !p->reached) {
+        address_conceal(p, true);
+    }
+}
+
+static bool needs_offers(const struct peer *peer, uint64_t waited_ms) {
+    const struct peers *p = peer->peers;
+    const struct link *in = peer->in[LANE_CONTROL], *out = peer->out[LANE_CONTROL];
+    if (peer->distant || (out && out->path != PATH_DIRECT) || (address_behind_nat(peer) && !peer->path.direct_works)) {
+        return false;
+    }
+    if (address_none(p)) {
+        return true;
+    }
+    if (in && in->path != PATH_RELAYED) {
+        return in->path == PATH_CALLBACK;
+    }
+    return peers_has_feature(p, FEATURE_RELAYS) && (address_unlisted(p) || waited_ms >= p->params.detour_ms);
+}
+
 /* Where the other one was met last, or says that it is. Also to whoever refuses this node, because it has forgotten
  * promises: only what it hears can tell it what to do. */
 void callback_offer(struct peer *peer) {
     uint64_t now = clock_now_ms(peer->peers->params.clock);
+    uint64_t waited_ms = uncalled_ms(peer, now);
+    conceal_useless_address(peer->peers, waited_ms);
+    if (!needs_offers(peer, waited_ms)) {
+        return;
+    }
     for (int lane = 0; lane < LANES; lane++) {
         struct offer *o = &peer->offers[lane];
         if (peer->in[lane] && is_stale(peer, peer->in[lane], now)) {
             link_close(peer->in[lane], NULL);
-        } else if (peer->in[lane]) {
+        } else if (peer->in[lane] && peer->in[lane]->path != PATH_RELAYED) {
             o->pause_ms = PEERS_REDIAL_MIN_MS;
             offer_beside(peer, (enum lane)lane, now);
         } else if (o->link && o->beside) {
@@ -109,20 +143,25 @@ void callback_offer(struct peer *peer) {
 
 /* ---- there ------------------------------------------------------------------------------------------------------- */
 
+static bool is_dead_callback(const struct peer *peer, const struct link *out) {
+    return out->path == PATH_CALLBACK && out->state == LINK_OPEN && !peers_alive(peer->peers, peer->node) &&
+           clock_now_ms(peer->peers->params.clock) >= out->opened_ms + PEERS_SETTLED_MS;
+}
+
 int callback_take(struct link *l, struct peer *peer, enum lane lane) {
     const struct link *out = peer ? peer->out[lane] : NULL;
     if (!peer || peer->gone) {
         return ERR_AUTH;
     }
-    if (out) { /* it is reached already, or being dialled where it was; or it does not hear what is said there any more
-                */
-        if (out->called_back && out->state == LINK_OPEN &&
-            clock_now_ms(l->peers->params.clock) >= out->opened_ms + PEERS_SETTLED_MS &&
-            !peers_alive(l->peers, peer->node)) {
-            link_close(peer->out[lane], NULL);
-        }
+    if (out && (out->path == PATH_RELAYED || is_dead_callback(peer, out))) {
+        link_close(peer->out[lane], NULL); /* the peer's next offer takes its place */
+    }
+    bool relays = peers_has_feature(l->peers, FEATURE_RELAYS);
+    if (out || (relays && peer->path.direct_works)) {
+        link_close(l, NULL);
         return ERR_CLOSED;
     }
+    l->path = PATH_CALLBACK;
     l->node = peer->node;
     l->lane = lane;
     memcpy(l->called, peer->dh, sizeof(l->called));

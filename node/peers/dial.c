@@ -1,6 +1,4 @@
 /* Keeping sessions to the members: the control lane always, the bulk lane once somebody needs it. */
-#include <string.h>
-
 #include "node/base/container.h"
 #include "node/peers/internal.h"
 
@@ -21,15 +19,11 @@ void dial(struct peer *peer, enum lane lane) {
         return;
     }
     timer_stop(peer->peers->params.timers, &peer->redial[lane].timer);
-    if (!address_choose(peer, lane) ||
-        link_dial(peer->peers, peer->redial[lane].addr, peer->peers->session_events, &l)) {
+    if (path_dial(peer, lane, &l)) {
         dial_later(peer, lane);
         return;
     }
     l->node = peer->node;
-    memcpy(l->called, peer->dh, sizeof(l->called));
-    l->role = LINK_MEMBER;
-    l->lane = lane;
     peer->out[lane] = l;
 }
 
@@ -44,7 +38,7 @@ void redial_fire(struct timer *t) {
 void dial_rest(struct peer *peer) {
     struct link *l = peer->out[LANE_BULK];
     bool waits = !TAILQ_EMPTY(&peer->requests) || peer->call_count > 0;
-    if (l && l->state == LINK_OPEN && !l->called_back && !waits) {
+    if (l && l->state == LINK_OPEN && l->path != PATH_CALLBACK && !waits) {
         uint64_t used_ms = l->sent_ms > l->opened_ms ? l->sent_ms : l->opened_ms;
         if (clock_now_ms(peer->peers->params.clock) >= used_ms + peer->peers->params.unused_ms) {
             link_close(l, NULL);

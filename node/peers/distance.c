@@ -7,8 +7,6 @@
  *
  * Whoever hears no majority of those that it needs relies on nobody's word, and calls all. What `status` shows of this
  * node elsewhere is something to say, too: told within seconds, to a few at a time. */
-#include <string.h>
-
 #include "node/peers/internal.h"
 
 #define NEWS_USED_BYTES (16ull * 1024 * 1024) /* more or less, and a part of what it was: */
@@ -55,12 +53,18 @@ static bool is_busy(const struct peer *peer) {
     return !TAILQ_EMPTY(&peer->requests) || peer->call_count > 0 || peer->out[LANE_BULK] || peer->in[LANE_BULK];
 }
 
+/* One of the two could not dial the other again. Either end can open a circuit. */
+static bool needs_callback(const struct peer *peer) {
+    const struct link *in = peer->in[LANE_CONTROL], *out = peer->out[LANE_CONTROL];
+    return (in && in->path == PATH_CALLBACK) || (out && out->path == PATH_CALLBACK);
+}
+
 /* One of the two cannot be dialled, or it is not what it is to be, or does not know this node's life. */
 static bool is_special(const struct peer *peer) {
     const struct peers *p = peer->peers;
     const struct member *row = members_find(p->members, peer->node);
     bool settled = row && (row->state == MEMBER_UP || row->state == MEMBER_DRAINING);
-    return !settled || !peer->noted || address_none(p) || strcmp(peer->addr, MEMBER_ADDR_NONE) == 0;
+    return !settled || !peer->noted || needs_callback(peer);
 }
 
 void distance_end(struct peer *peer) {

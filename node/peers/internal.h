@@ -22,7 +22,8 @@
 #define REPLY_ON_CONTROL_MAX 4096 /* bytes of a bulk answer that may take the control lane */
 
 /* LINK_GONE: a member that is gone, LINK_REFUSED: one whose life is not the one that counts. They are told so.
- * LINK_OFFERED: dialled for the other end to call back on it (callback.c). */
+ * LINK_OFFERED: dialled for the other end to call back on it (callback.c).
+ * LINK_CIRCUIT: between a relay and one end of a circuit. LINK_TRIAL: dialled to find a direct path (path.c). */
 /* Accepted: a STRANGER has not knocked yet (crypto/knock.h); whoever has is KNOCKED until its key is known. */
 enum link_role {
     LINK_STRANGER,
@@ -34,7 +35,9 @@ enum link_role {
     LINK_REFUSED,
     LINK_PROBING,
     LINK_PROOF, /* requests a proof of the member table from an unknown node (proofs.c) */
-    LINK_OFFERED
+    LINK_OFFERED,
+    LINK_CIRCUIT,
+    LINK_TRIAL
 };
 
 /* One connection.
@@ -42,8 +45,10 @@ enum link_role {
  *   dialled:  CONNECTING ──connected──▶ HANDSHAKE ──keys match──▶ OPEN ──▶ CLOSING
  *   accepted:                           HANDSHAKE ──known key───▶ OPEN ──▶ CLOSING        (any failure: CLOSING)
  *   offered:  as dialled, but instead of OPEN it is in HANDSHAKE again, with its ends exchanged: now as accepted here,
- *             and as dialled there */
-enum link_state { LINK_CONNECTING, LINK_HANDSHAKE, LINK_OPEN, LINK_CLOSING };
+ *             and as dialled there
+ *   circuit:  HANDSHAKE ──▶ RAW, where the link has no session. The relay's links stay there; the caller's goes on to
+ *             the HANDSHAKE with the callee */
+enum link_state { LINK_CONNECTING, LINK_HANDSHAKE, LINK_OPEN, LINK_RAW, LINK_CLOSING };
 
 struct link {
     uint32_t magic;
@@ -54,8 +59,10 @@ struct link {
     uint8_t called[32]; /* dialled: whose key must answer */
     uint64_t serial;    /* never reused: how a guest's call finds its way back */
     bool dialled;
-    bool turns;         /* its ends are about to be exchanged, */
-    bool called_back;   /* or were: it is dialled over a connection that the other end made */
+    bool turns; /* its ends are about to be exchanged */
+    enum peers_path path;
+    uint32_t relay;     /* PATH_RELAYED: the member in between */
+    uint64_t circuit;   /* the callee's end of a circuit: the relay's id for it */
     bool asked;         /* a guest: its one question came */
     bool opened;        /* was OPEN once */
     uint64_t opened_ms; /* when */
@@ -83,8 +90,11 @@ TAILQ_HEAD(link_list, link);
 struct link_events {
     /* The other end has proven that it holds the key (X25519), and said who it is. Calls link_open_as, or fails. */
     int (*opened)(struct link *l, const struct hello *hello, const uint8_t *key);
-    int (*frame)(struct link *l, enum peer_kind kind, const uint8_t *frame, size_t size);
-    void (*closed)(struct link *l, int status); /* it is freed next */
+    int (*frame)(struct link *l, enum peer_kind kind, const uint8_t *frame, size_t size); /* NULL: it never opens */
+    void (*closed)(struct link *l, int status);                                           /* it is freed next */
+    /* In LINK_RAW: bytes have arrived (an error closes the link); all queued bytes have left (may be NULL). */
+    int (*raw)(struct link *l, const uint8_t *bytes, size_t size);
+    void (*drained)(struct link *l);
 };
 
 /* One of our requests.
@@ -138,6 +148,19 @@ struct peer {
         uint64_t beside_ms; /* when the next one is made beside a session that there is */
         bool beside, again; /* the last one was so; and the first of a pair */
     } offers[LANES];
+    uint64_t uncalled_since_ms; /* this node has reached it since then, and it has not reached this node; 0: not so */
+    struct peer_path {
+        bool direct_works;         /* the last attempt to dial it succeeded */
+        uint64_t failing_since_ms; /* it has been running without a direct session since then; 0: not so */
+        uint32_t relay_failures;   /* circuits to it that have failed in a row */
+        uint32_t logged_relay;
+        struct link *probe; /* in progress; NULL: none */
+        char probe_addr[MEMBER_ADDR_SIZE];
+        uint64_t probed_ms;
+        uint32_t probe_pause_ms;
+    } path;
+    uint32_t circuit_count;    /* that this node relays at its request */
+    uint32_t relay_loans;      /* buffers from the relay's pool that hold bytes for it */
     struct peer_address other; /* place that it has signed, and not in the life that is heard; life 0: none is known */
     uint64_t needs;            /* the last time that this node was told whom it needs, it was among them: p->needs */
     uint64_t used_ms;          /* something else than pings was said, last */
@@ -230,8 +253,10 @@ struct peers {
     uint32_t named_next;                       /* and where the next of it goes */
     uint32_t around_heard;                     /* datagrams since that second began: */
     uint64_t around_second_ms;
-    struct peer_address own; /* addr "": not known; life: when it was signed last */
-    bool reached;            /* somebody has met this node at its address */
+    struct peer_address own;          /* addr "": not known; life: when it was signed last */
+    bool reached;                     /* a member that has an address has met this node at its own */
+    char concealed[MEMBER_ADDR_SIZE]; /* the local address while this node announces none instead; else "" */
+    bool reached_from_nat;            /* a member behind NAT has, perhaps from the same local network */
     const struct members *members;
     struct peer *peers; /* by node */
     struct link_list links;
@@ -245,7 +270,9 @@ struct peers {
     uint64_t next_request;
     TAILQ_HEAD(, sent_call) calls;
     uint32_t call_count;
-    size_t relayed; /* bytes of questions that were passed on and not answered yet */
+    size_t relayed;           /* bytes of questions that were passed on and not answered yet */
+    struct circuit *circuits; /* that this node relays, by id */
+    uint32_t relay_loans;     /* buffers taken from the relay's pool */
     struct timer flush, pinging;
     uint64_t needs;        /* how often this node was told whom it needs */
     uint64_t used_ms;      /* something else than pings was said to anybody, or has happened, last */
@@ -281,6 +308,8 @@ uint32_t peer_extra_ms(const struct peer *peer);    /* how much longer because i
 void peer_note_pause(uint32_t *late_ms, uint64_t pause_ms, uint32_t usual_ms); /* between two pings */
 void peers_stir(struct peers *p);                                              /* something goes on: no rest */
 void peer_used(struct peer *peer);                                             /* with this one */
+/* Whether a member that holds `own` of a shared limit, of which `all` is in use, may take `more`. */
+bool peer_has_share(size_t own, size_t all, size_t more, size_t most);
 void peer_heard(struct peer *peer);
 void peer_pinged(struct peer *peer, const struct peer_ping *ping);
 void peer_suspected(struct peer *peer);
@@ -290,6 +319,7 @@ void peer_silence_fire(struct timer *t);
 void reach_note(const struct peers *p, struct peer_ping *out); /* whom this node does not hear */
 bool reach_deaf(const struct peer *peer);                      /* it is heard, and does not hear us */
 bool reach_missed(const struct peers *p, uint32_t node);       /* somebody who is heard does not hear it */
+bool reach_misses(const struct peer *peer, uint32_t node);     /* its last ping lists the node as unreachable */
 bool reach_may_pass(enum peer_op op);
 uint32_t reach_through(const struct peers *p, uint32_t node); /* whom to ask instead; 0: nobody */
 
@@ -316,6 +346,11 @@ bool link_seals_apart(const struct link *l, size_t body_size);
 void link_send_body(struct link *l, size_t mark, const uint8_t *body, size_t size);
 /* From `opened`, instead of link_open_as: whoever dialled is called now, on the same connection. */
 void link_turn(struct link *l, const struct link_events *events);
+/* From `opened`, instead of link_open_as: the session ends, and `events` get the connection's bytes as they are. The
+ * link closes after PEERS_CIRCUIT_SETUP_MS unless its timer is stopped. */
+void link_go_raw(struct link *l, const struct link_events *events);
+/* Starts the handshake of a member's session with l->called on a dialled link in LINK_RAW. */
+int link_dial_again(struct link *l, const struct link_events *events);
 void link_flush_fire(struct timer *t);
 void link_free(struct link *l);
 
@@ -336,12 +371,17 @@ unsigned whereabouts_find(const struct whereabouts *w, const char *addr);
 
 /* addresses.c */
 struct located *located_of(struct peers *p, uint32_t node);
-void address_listed(struct peer *peer, const char *addr); /* the member table has it there */
-bool address_choose(struct peer *peer, enum lane lane);   /* into redial[lane].addr; false: nowhere */
-void address_met(struct peer *peer);                      /* where the control lane was dialled last */
-bool address_none(const struct peers *p);                 /* nobody can dial this node */
-void address_say(struct link *l);                         /* ours, on a control session that we dialled */
-void addresses_say(struct peer *to);                      /* the others', as far as it may not know them */
+void address_listed(struct peer *peer, const char *addr);          /* the member table has it there */
+bool address_choose(struct peer *peer, enum lane lane);            /* into redial[lane].addr; false: nowhere */
+void address_met(struct peer *peer);                               /* where the control lane was dialled last */
+bool address_guess(struct peer *peer, char out[MEMBER_ADDR_SIZE]); /* the next one to probe; false: none now */
+void address_found(struct peer *peer, const char *addr);           /* a probe has met it there */
+void address_conceal(struct peers *p, bool conceal); /* announces none instead of the local address, or ends that */
+bool address_behind_nat(const struct peer *peer);    /* by the member table, or by its own announcement */
+bool address_none(const struct peers *p);            /* this node announces that it cannot be dialled */
+bool address_unlisted(const struct peers *p);        /* the member table has no address for this node */
+void address_say(struct link *l);                    /* ours, on a control session that we dialled */
+void addresses_say(struct peer *to);                 /* the others', as far as it may not know them */
 /* What somebody says of a member; l: who, as far as that is known. */
 int address_heard(struct peers *p, const struct link *l, const uint8_t *frame, size_t size);
 const char *address_domain(struct peers *p, size_t *at); /* the next among the seeds, from *at on; NULL: no more */
@@ -359,6 +399,24 @@ void around_look(struct peers *p); /* with every ping */
 /* callback.c */
 void callback_offer(struct peer *peer); /* connections, for lanes on which it does not speak to us */
 int callback_take(struct link *l, struct peer *peer, enum lane lane);
+
+/* circuit.c */
+/* Dials the relay; the caller sets the link's node. The link continues as a dialled session to that node. */
+int circuit_dial(struct peer *relay, enum lane lane, struct link **ret_link);
+int circuit_frame(struct link *l, const uint8_t *frame, size_t size); /* a relay's invitation */
+
+/* relay.c */
+int relay_accept(struct link *l, struct peer *peer, const struct hello *hello); /* HELLO_CIRCUIT, from `opened` */
+void relay_tick(struct peers *p);                                               /* with every ping */
+void relay_measure(const struct peers *p);
+void relay_release(struct peers *p);
+
+/* path.c */
+/* Starts a session on the best path; the caller sets the link's node. ERR_UNREACHABLE: there is none to dial now. */
+int path_dial(struct peer *peer, enum lane lane, struct link **ret_link);
+void path_opened(struct peer *peer, const struct link *l); /* of the control session that this node dialled */
+void path_closed(struct peer *peer, const struct link *l);
+void path_tick(struct peer *peer); /* with every ping */
 
 /* dial.c */
 void dial(struct peer *peer, enum lane lane);

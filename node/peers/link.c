@@ -10,7 +10,7 @@ static const struct net_handler link_handler;
 static void link_fire(struct timer *t) {
     struct link *l = CONTAINER(t, struct link, timer);
     bool told = l->role == LINK_GONE || l->role == LINK_REFUSED || l->role == LINK_PROOF;
-    link_close(l, l->dialled || told ? NULL : "handshake timeout");
+    link_close(l, l->dialled || told || l->role == LINK_CIRCUIT ? NULL : "handshake timeout");
 }
 
 static struct link *link_new(struct peers *p, struct net_conn *c, bool dialled, const struct link_events *events) {
@@ -36,7 +36,7 @@ static struct link *link_new(struct peers *p, struct net_conn *c, bool dialled, 
 
 /* What an accepted link is counted in, as long as it is no member's. NULL: nothing. */
 static uint32_t *place_of(struct link *l) {
-    if (l->dialled || l->role == LINK_MEMBER) {
+    if (l->dialled || l->role == LINK_MEMBER || l->role == LINK_CIRCUIT) {
         return NULL;
     }
     return l->role == LINK_STRANGER ? &l->peers->strangers : &l->peers->knocked;
@@ -184,18 +184,33 @@ static const uint8_t *swarm_of(const struct link *l) {
     return l->role == LINK_JOINING ? l->peers->joining.swarm : l->peers->swarm;
 }
 
+static enum hello_role hello_role_of(const struct link *l) {
+    switch (l->role) {
+    case LINK_JOINING:
+    case LINK_PROOF:
+        return HELLO_GUEST;
+    case LINK_OFFERED:
+        return HELLO_OFFER;
+    case LINK_CIRCUIT:
+        return HELLO_CIRCUIT;
+    case LINK_TRIAL:
+        return HELLO_TRIAL;
+    default:
+        return HELLO_MEMBER;
+    }
+}
+
 static int new_session(struct link *l) {
     struct peers *p = l->peers;
     const struct prologue prologue = prologue_of(swarm_of(l));
-    bool guest = l->role == LINK_JOINING || l->role == LINK_PROOF;
-    struct hello hello = {.role = guest                     ? HELLO_GUEST
-                                  : l->role == LINK_OFFERED ? HELLO_OFFER
-                                                            : HELLO_MEMBER,
-                          .lane = l->lane};
+    struct hello hello = {.role = hello_role_of(l), .lane = l->lane};
     struct buf b;
     memcpy(hello.id, p->params.identity->public_key, sizeof(hello.id));
     if (hello.role == HELLO_MEMBER) {
         hello.claim = p->claim;
+    } else if (hello.role == HELLO_CIRCUIT) {
+        hello.callee = l->node;
+        hello.circuit = l->circuit;
     }
     versions_fill_hello(l, &hello);
     buf_init(&b, SESSION_HELLO_MAX);
@@ -255,17 +270,37 @@ void link_turn(struct link *l, const struct link_events *events) {
     l->turns = true;
 }
 
+void link_go_raw(struct link *l, const struct link_events *events) {
+    struct peers *p = l->peers;
+    CHECK(l->state == LINK_HANDSHAKE && events->raw);
+    play(l, LINK_CIRCUIT);
+    l->events = events;
+    l->state = LINK_RAW;
+    timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_CIRCUIT_SETUP_MS);
+}
+
+/* A circuit is two connections long, and so is each round trip of this handshake. */
+int link_dial_again(struct link *l, const struct link_events *events) {
+    struct peers *p = l->peers;
+    CHECK(l->state == LINK_RAW && l->dialled && !l->session);
+    play(l, LINK_MEMBER);
+    l->events = events;
+    l->state = LINK_HANDSHAKE;
+    timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_CIRCUIT_SETUP_MS);
+    return dial_session(l);
+}
+
 /* Once nobody is inside its session any more. */
 static int turn(struct link *l) {
     struct peers *p = l->peers;
     play(l, LINK_MEMBER); /* which counts for nobody, on either end */
     l->turns = false;
     l->dialled = !l->dialled;
-    l->called_back = l->dialled;
     l->first_size = 0;
     session_free(l->session);
     l->session = NULL;
-    timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_HANDSHAKE_MS);
+    uint64_t timeout_ms = l->path == PATH_RELAYED ? PEERS_CIRCUIT_SETUP_MS : PEERS_HANDSHAKE_MS;
+    timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + timeout_ms);
     if (l->dialled) {
         return dial_session(l);
     }
@@ -360,6 +395,12 @@ static void link_received(void *owner, struct net_conn *c, const uint8_t *bytes,
     if (l->peers->stopped) {
         return;
     }
+    if (l->state == LINK_RAW) {
+        if (l->events->raw(l, bytes, size)) {
+            link_close(l, NULL);
+        }
+        return;
+    }
     if (l->state != LINK_HANDSHAKE && l->state != LINK_OPEN) {
         return;
     }
@@ -374,6 +415,10 @@ static void link_received(void *owner, struct net_conn *c, const uint8_t *bytes,
     }
     if (!rc && l->session && taken < size) {
         rc = session_receive(l->session, bytes + taken, size - taken, &cb);
+    }
+    if (l->state == LINK_RAW) {
+        session_free(l->session);
+        l->session = NULL;
     }
     if (l->turns) { /* whatever came behind it: its owner is another one already */
         int turned = turn(l);
@@ -438,6 +483,15 @@ static void link_connected(void *owner, struct net_conn *c) {
     }
 }
 
+static void link_drained(void *owner, struct net_conn *c) {
+    struct link *l = owner;
+    (void)c;
+    CHECK(l->magic == LINK_MAGIC);
+    if (l->state == LINK_RAW && l->events->drained) {
+        l->events->drained(l);
+    }
+}
+
 static void link_closed(void *owner, struct net_conn *c, int status) {
     struct link *l = owner;
     (void)c;
@@ -447,4 +501,4 @@ static void link_closed(void *owner, struct net_conn *c, int status) {
 }
 
 static const struct net_handler link_handler = {
-    .connected = link_connected, .received = link_received, .closed = link_closed};
+    .connected = link_connected, .received = link_received, .drained = link_drained, .closed = link_closed};

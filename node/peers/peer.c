@@ -14,6 +14,12 @@ struct peer *peer_find(const struct peers *p, uint32_t node) {
     return peer;
 }
 
+/* Fair use of a shared limit: a member holds at most as much as remains free, so the next one finds as much (the
+ * dynamic threshold of Choudhury and Hahne, 1998). */
+bool peer_has_share(size_t own, size_t all, size_t more, size_t most) {
+    return own + more <= most - all;
+}
+
 static void lapse(struct peer *peer, bool stayed) {
     struct peers *p = peer->peers;
     bool news = peer->alive || (peer->stayed && !stayed); /* who was silent and nothing else is waited for */

@@ -57,13 +57,13 @@ static void ping_fire(struct timer *t) {
             renew_dead(peer);
         }
         dial_rest(peer);
-        if (address_none(p)) {
-            callback_offer(peer);
-        }
+        path_tick(peer);
+        callback_offer(peer);
         uint32_t extra_ms = peer->alive && !peer->distant ? peer_extra_ms(peer) : 0;
         p->extra_ms = extra_ms > p->extra_ms ? extra_ms : p->extra_ms;
     }
     pass_on(p);
+    relay_tick(p);
     around_look(p);
     watch_tick(p);
     p->said = ping;
@@ -80,6 +80,7 @@ int peers_new(const struct peers_params *params, struct peers **ret_peers) {
         p->params.strangers_max = PEERS_STRANGERS_MAX;
     }
     p->params.unused_ms = params->unused_ms ? params->unused_ms : PEERS_UNUSED_MS;
+    p->params.detour_ms = params->detour_ms ? params->detour_ms : PEERS_DETOUR_MS;
     p->params.protocol_newest = params->protocol_newest ? params->protocol_newest : PROTOCOL_NEWEST;
     p->protocol_active = PROTOCOL_BASE;
     p->pause_ms = PEERS_PING_MS;
@@ -114,6 +115,7 @@ void peers_free(struct peers *p) {
         return;
     }
     requests_release(p);
+    relay_release(p);
     while (!TAILQ_EMPTY(&p->links)) {
         link_free(TAILQ_FIRST(&p->links));
     }
@@ -230,8 +232,12 @@ void peers_measure(struct peers *p) {
     struct metrics *m = p->params.metrics;
     m->peer_requests_waiting = HASH_COUNT(p->requests);
     m->peer_calls_waiting = p->call_count;
+    relay_measure(p);
     m->members = m->members_heard = p->known;
+    m->members_relayed = 0;
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
+        const struct link *l = peer->out[LANE_CONTROL];
+        m->members_relayed += l && l->state == LINK_OPEN && l->path == PATH_RELAYED;
         m->members += !peer->gone;
         m->members_heard += !peer->gone && peers_alive(p, peer->node);
     }

@@ -37,6 +37,13 @@
 #define PEERS_REQUESTS_MAX 65536                    /* of ours, unanswered */
 /* Of others', unanswered by us; of one at most as many as there is room for beside them. Beyond: ERR_BUSY. */
 #define PEERS_CALLS_MAX 16384
+#define PEERS_DETOUR_MS 3000 /* for which a running peer cannot be dialled before another path is taken */
+#define PEERS_CIRCUIT_SETUP_MS (2 * PEERS_HANDSHAKE_MS) /* for the callee to be invited and to dial the relay */
+#define PEERS_CIRCUITS_MAX 2048                         /* that one node relays */
+/* Bytes that a relay queues: what one direction of a circuit may always queue, its most, and the sum of all. */
+#define PEERS_RELAY_BUFFER_MIN (4 * 1024)
+#define PEERS_RELAY_BUFFER_MAX (256 * 1024)
+#define PEERS_RELAY_BYTES_MAX (32 * 1024 * 1024)
 
 struct peers;
 
@@ -99,6 +106,7 @@ struct peers_params {
     bool aesgcm;              /* this node's processor has what it needs; each session uses it if the peer's has, too */
     uint32_t strangers_max;   /* 0: PEERS_STRANGERS_MAX, and no more than that */
     uint32_t unused_ms;       /* after which a connection that nobody needs is closed; 0: PEERS_UNUSED_MS */
+    uint32_t detour_ms;       /* 0: PEERS_DETOUR_MS */
     uint32_t protocol_newest; /* 0: PROTOCOL_NEWEST */
     struct peers_events events;
 };
@@ -138,12 +146,16 @@ bool peers_take_whereabouts(struct peers *p, uint32_t *ret_node, struct whereabo
  * which is asked then. The last PEERS_ADDRS are kept, on the disk as well: as the whereabouts of this node, which needs
  * none. */
 void peers_add_seed(struct peers *p, const char *addr);
+/* How a session is connected; see path.c. */
+enum peers_path { PATH_DIRECT, PATH_CALLBACK, PATH_RELAYED };
 /* How this node does with another: what is known, what was tried, and what came of it. */
 struct peers_way {
     const struct whereabouts *is;
     const char *tried; /* dialled last; "": nowhere yet */
     bool dialling, open;
-    bool apart; /* neither needs the other */
+    enum peers_path path; /* of the control session that is dialling or open */
+    uint32_t relay;       /* PATH_RELAYED: the member in between */
+    bool apart;           /* neither needs the other */
     bool heard;
     uint64_t silent_ms; /* heard so long ago; UINT64_MAX: never */
 };

@@ -37,6 +37,10 @@ static bool names(const struct peer_ping *ping, uint32_t node) {
     return false;
 }
 
+bool reach_misses(const struct peer *peer, uint32_t node) {
+    return names(&peer->ping, node);
+}
+
 /* Whoever has a full list may have left out others. */
 static bool hears(const struct peer *peer, uint32_t node) {
     return !names(&peer->ping, node) && peer->ping.unheard_count < PEER_UNHEARD_MAX;

@@ -10,12 +10,6 @@
 #define RELAY_BYTES_MAX (32 * 1024 * 1024)
 #define RELAY_COSTS (32 * 1024) /* each, besides its bytes */
 
-/* What all members share, none may take up: each has at most as much of it as is free, so that whoever comes next finds
- * as much (the dynamic threshold of Choudhury and Hahne, 1998). */
-static bool has_share(size_t own, size_t all, size_t more, size_t most) {
-    return own + more <= most - all;
-}
-
 /* ---- ours ------------------------------------------------------------------------------------------------------- */
 
 static void request_detach(struct request *r) {
@@ -62,7 +56,7 @@ static int send_on(struct link *l, struct request *r, const struct buf *body) {
 
 static struct sent_call *call_new(struct peers *p, uint32_t from, enum lane lane, uint64_t id) {
     struct peer *peer = peer_find(p, from); /* NULL: ourselves, or a guest, and there are few of those */
-    bool room = has_share(peer ? peer->call_count : 0, p->call_count, 1, PEERS_CALLS_MAX);
+    bool room = peer_has_share(peer ? peer->call_count : 0, p->call_count, 1, PEERS_CALLS_MAX);
     struct sent_call *c = room ? calloc(1, sizeof(*c)) : NULL;
     if (c) {
         c->peer = peer;
@@ -346,7 +340,7 @@ static void relay(struct peers *p, struct sent_call *c, const uint8_t *body, siz
         return;
     }
     size_t size_held = relay.body_size + RELAY_COSTS;
-    if (!c->peer || !has_share(c->peer->relayed, p->relayed, size_held, RELAY_BYTES_MAX)) {
+    if (!c->peer || !peer_has_share(c->peer->relayed, p->relayed, size_held, RELAY_BYTES_MAX)) {
         peers_reply(call, ERR_BUSY, NULL, 0);
         return;
     }

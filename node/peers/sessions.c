@@ -92,7 +92,8 @@ static int dialled_opened(struct link *l, const uint8_t *key) {
         /* The other side learns at once that we are here, and where that is. */
         struct peer_ping ping = {0};
         struct peer_met met = {0};
-        if (!l->called_back) {
+        path_opened(peer, l);
+        if (l->path == PATH_DIRECT) {
             memcpy(met.addr, peer->redial[LANE_CONTROL].addr, strlen(peer->redial[LANE_CONTROL].addr));
             peer_met_frame(&met, &l->out);
             address_met(peer);
@@ -133,6 +134,13 @@ static int session_opened(struct link *l, const struct hello *hello, const uint8
     }
     if (m && hello->role == HELLO_OFFER) {
         return callback_take(l, peer, hello->lane);
+    }
+    if (m && hello->role == HELLO_CIRCUIT) {
+        return relay_accept(l, peer, hello);
+    }
+    if (hello->role == HELLO_TRIAL) {
+        link_close(l, NULL); /* the other end has seen this node's key, and needs no more */
+        return ERR_CLOSED;
     }
     return m ? accept_member(l, m, hello) : proofs_accept_unlisted(l, hello);
 }
@@ -235,6 +243,7 @@ static const struct {
     [PEER_ADDRESS] = {.member = address_frame, .refused = address_frame},
     [PEER_MET] = {.member = met_frame},
     [PEER_OUTDATED] = {.called = outdated_frame},
+    [PEER_CIRCUIT] = {.member = circuit_frame},
 };
 
 static int session_frame(struct link *l, enum peer_kind kind, const uint8_t *frame, size_t size) {
@@ -267,7 +276,7 @@ static void session_closed(struct link *l, int status) {
     }
     CHECK(peer->out[l->lane] == l);
     peer->out[l->lane] = NULL;
-    if (l->session && !l->opened && !l->called_back) {
+    if (l->session && !l->opened && l->path == PATH_DIRECT) {
         peer->mistaken = true; /* somebody listens there who hangs up on whoever looks for another */
     }
     requests_lost(peer, l->lane, l->opened ? ERR_CLOSED : ERR_UNREACHABLE);
@@ -276,6 +285,7 @@ static void session_closed(struct link *l, int status) {
         peer->redial[l->lane].backoff_ms = PEERS_REDIAL_MIN_MS;
     }
     if (l->lane == LANE_CONTROL) {
+        path_closed(peer, l);
         if (l->opened) {
             l->peers->params.events.lost(l->peers->params.events.ctx, peer->node);
         }

@@ -22,7 +22,8 @@ bool peers_has_feature(const struct peers *p, enum feature feature) {
 void versions_fill_hello(const struct link *l, struct hello *hello) {
     const struct peers *p = l->peers;
     const struct peer *peer = l->node ? peer_find(p, l->node) : NULL;
-    if (l->dialled && peer && (peers_has_feature(p, FEATURE_VERSION_CHECKS) || peer->wants_versions)) {
+    bool to_member = l->dialled && (peer || l->role == LINK_CIRCUIT);
+    if (to_member && (peers_has_feature(p, FEATURE_VERSION_CHECKS) || (peer && peer->wants_versions))) {
         hello->protocol_newest = p->params.protocol_newest;
         hello->protocol_active = p->protocol_active;
     }

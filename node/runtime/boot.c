@@ -250,7 +250,7 @@ static void boot_decided(struct node *n, const struct boot_load *l) {
             memset(guest.name, 0, sizeof(guest.name)); /* once it is a member, any that is free will do */
         }
         n->state = NODE_JOINING;
-        roster_join(n->roster, &n->ticket, &guest);
+        roster_join(n->roster, &n->ticket, &guest, n->watched);
     } else {
         n->swarm = *row;
         if (n->params.join) {

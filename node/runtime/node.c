@@ -40,6 +40,7 @@ void node_tuning_default(struct node_tuning *out) {
                     .protocol_newest = PROTOCOL_NEWEST,
                     .finalize_after_ms = 10 * 1000},
         .service = {.intake_bytes = 8 * 1024 * 1024},
+        .detour_ms = PEERS_DETOUR_MS,
         .unused_ms = PEERS_UNUSED_MS};
 }
 
@@ -357,6 +358,7 @@ static int make_peers(struct node *n) {
                               .aesgcm = np->aesgcm,
                               .strangers_max = np->strangers_max,
                               .unused_ms = np->tuning.unused_ms,
+                              .detour_ms = np->tuning.detour_ms,
                               .protocol_newest = np->tuning.members.protocol_newest,
                               .events = {.ping = on_ping,
                                          .raft = on_raft,

@@ -16,6 +16,7 @@ struct node_tuning {
     struct members_tuning members;
     struct service_tuning service;
     uint32_t unused_ms; /* after which a connection that nobody needs is closed */
+    uint32_t detour_ms; /* for which a running peer cannot be dialled before a callback or a relay is used */
 };
 void node_tuning_default(struct node_tuning *out);
 /* Leaders answer reads by themselves while a quorum heard them recently: needs clocks that run equally fast, within

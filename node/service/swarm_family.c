@@ -52,7 +52,7 @@ static void vouch_begin(struct service_request *r, const struct client_message *
 
 static void peers_begin(struct service_request *r, const struct client_message *question) {
     struct client_peer *rows = calloc(CLIENT_LIST_MAX, sizeof(*rows));
-    struct client_message m = {.kind = CLIENT_PEERS_REPLY};
+    struct client_message m = {.kind = client_answer(question->kind)};
     uint32_t count = 0;
     if (!rows) {
         request_refuse(r, ERR_NOMEM, err_text(ERR_NOMEM));
@@ -151,6 +151,7 @@ static const struct operation operations[] = {
     {.asked = CLIENT_STATUS_DETAILS, .name = "status_details", .begin = status_details_begin},
     {.asked = CLIENT_VOUCH, .name = "vouch", .begin = vouch_begin},
     {.asked = CLIENT_PEERS, .name = "peers", .begin = peers_begin},
+    {.asked = CLIENT_PEER_PATHS, .name = "peers", .begin = peers_begin},
     {.asked = CLIENT_METRICS, .name = "metrics", .begin = metrics_begin},
     {.asked = CLIENT_SCRUB, .name = "scrub", .begin = scrub_begin},
     {.asked = CLIENT_INVITE, .name = "invite", .begin = invite_begin},

@@ -5,14 +5,14 @@
  *
  * The ticket is read first (linearizably, so that one that was just made is found): what a guest has made up costs a
  * round trip, and no entry of the root's log. The command checks it again, with everything else. Whoever cannot be
- * reached would be a member that nobody hears, and his ticket be used up. One that says so itself calls all others, and
- * is called back (peers/callback.c); of two such neither would hear the other. */
+ * reached would be a member that nobody hears, and his ticket be used up. A guest behind NAT gives no address, and is
+ * admitted without being dialled; before FEATURE_RELAYS, only one such guest is (nat.c). */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/base/container.h"
-#include "node/swarm/internal.h"
+#include "node/swarm/nat_internal.h"
 
 /* ---- a guest wants in ------------------------------------------------------------------------------------------- */
 
@@ -115,32 +115,17 @@ static void admission_met(struct peers_probe *probe, int status) {
     admission_finish(a, status ? status : ERR_UNAVAILABLE, NULL);
 }
 
-static bool is_called_back(const struct member *row) {
-    return strcmp(row->addr, MEMBER_ADDR_NONE) == 0;
-}
-
-/* The guest itself may be a member already: one that never heard the answer asks again. */
-static bool another_is_called_back(const struct roster *r, const struct member *guest) {
-    for (size_t i = 0; i < members_count(r->members); i++) {
-        const struct member *row = members_at(r->members, i);
-        bool itself = memcmp(row->id, guest->id, sizeof(row->id)) == 0;
-        if (row->state != MEMBER_GONE && !itself && is_called_back(row)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void admission_reach(struct admission *a) {
     const struct roster *r = a->roster;
     const struct member *row = &a->command.u.join.row;
-    if (!is_called_back(row)) {
+    if (!member_behind_nat(row)) {
         peers_probe(r->params.peers, &a->probe, row, admission_met);
-    } else if (!another_is_called_back(r, row)) {
+    } else if (nat_conflict(r, row->id) == 0) {
         groups_command(r->params.groups, GROUPS_ROOT, &a->command, ROSTER_ROOT_MS, admission_answer, a);
     } else {
         log_event(r->params.log, LOG_GUEST, NULL,
-                  "refused a join request: the new node is behind NAT (--advertise none), and only one member may be");
+                  "refused a join request: the new node is behind NAT, and only one member may be until the swarm is "
+                  "upgraded; see 'shoal upgrade'");
         admission_finish(a, ERR_NOT_THERE, NULL);
     }
 }

@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "node/base/container.h"
-#include "node/swarm/internal.h"
+#include "node/swarm/nat_internal.h"
 
 #define CHANGE_ATTEMPTS_MAX 4
 #define CHANGE_CENSUSES_MAX 10 /* a group that is just electing has a leader soon */
@@ -332,6 +332,19 @@ static void decide_replicas(struct change *c) {
     }
 }
 
+/* Finishes the change if it would take away the only relay. */
+static bool refuse_only_relay(struct change *c) {
+    bool takes_away = c->action == CLIENT_MAY_STOP || goals[c->action] == MEMBER_DRAINING;
+    uint32_t dependants = takes_away ? nat_dependants(c->roster, c->target) : 0;
+    if (dependants > 0) {
+        finish(c, ERR_REFUSED,
+               "node %" PRIu32 " is the only relay, and %" PRIu32 " nodes behind NAT cannot reach each other without "
+               "it; start or add another reachable node first",
+               c->target, dependants);
+    }
+    return dependants > 0;
+}
+
 static void decide(struct change *c) {
     const struct member *row = members_find(c->roster->members, c->target);
     if (!row) {
@@ -339,6 +352,9 @@ static void decide(struct change *c) {
         return;
     }
     c->row = *row;
+    if (row->state == MEMBER_UP && refuse_only_relay(c)) {
+        return;
+    }
     bool drained = c->action == CLIENT_DRAIN && row->state == MEMBER_GONE;
     if (c->replicas.count > 0) {
         decide_replicas(c);

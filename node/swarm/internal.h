@@ -131,6 +131,8 @@ struct roster {
         int status;
         uint32_t active;  /* the protocol version in the response; 0: this start was no join */
         bool base_format; /* that host runs 361ed56, which rejects a request with a version */
+        bool detect_nat;  /* the operator has chosen no address, so an unreachable one is no error */
+        bool behind_nat;  /* no host could dial this node, which now joins without an address */
     } joining;
     struct place_row *places; /* where the others are, as loaded, until it is handed over */
     size_t place_count, place_capacity;

@@ -69,7 +69,10 @@ static void add_host(struct ticket *t, const uint8_t id[32], const char *addr) {
 static void add_hosts(struct roster *r, struct ticket *t) {
     size_t count = members_count(r->members);
     size_t first = count > 0 ? random_u64(r->params.random) % count : 0;
-    add_host(t, r->own.id, r->own.addr);
+    const struct member *own = members_find(r->members, r->swarm.self);
+    if (!own || !member_behind_nat(own)) {
+        add_host(t, r->own.id, r->own.addr);
+    }
     for (size_t i = 0; i < count; i++) {
         const struct member *m = members_at(r->members, (first + i) % count);
         if (m->node != r->swarm.self && m->state == MEMBER_UP && peers_alive(r->params.peers, m->node)) {

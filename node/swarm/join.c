@@ -10,6 +10,10 @@ static void prove(void *ctx, const uint8_t handshake[32], struct join_request *o
     memcpy(out->ticket, r->joining.ticket->id, sizeof(out->ticket));
     ticket_prove(r->joining.ticket->secret, handshake, out->proof);
     out->row = r->own;
+    if (r->joining.behind_nat) {
+        memset(out->row.addr, 0, sizeof(out->row.addr));
+        memcpy(out->row.addr, MEMBER_ADDR_NONE, sizeof(MEMBER_ADDR_NONE));
+    }
     out->protocol_newest = r->joining.base_format ? 0 : protocol_to_field(r->upgrade.own.newest);
 }
 
@@ -79,6 +83,35 @@ static int take_reply(struct roster *r, const struct join_reply *reply) {
     return words_take_delta(r, 0, reply->members, reply->members_size);
 }
 
+/* The node keeps announcing its local address, so that peers find a direct path if one appears. */
+static void join_behind_nat(struct roster *r) {
+    log_event_as(r->params.log, LOG_RELAY, LOG_WARNING, NULL,
+                 "no member can connect to this node at %s; continuing as a node behind NAT, which opens all "
+                 "connections itself and may need a relay. For direct connections, open or forward the port",
+                 r->own.addr);
+    r->joining.behind_nat = true;
+    r->joining.host = r->joining.said = 0;
+    r->joining.status = 0;
+    join_next(r);
+}
+
+static void join_unreachable(struct roster *r) {
+    if (r->joining.behind_nat || member_behind_nat(&r->own)) {
+        report_failed(r->params.report, ERR_NOT_THERE,
+                      "cannot join: only one member may be behind NAT until the swarm is upgraded to release 0.3.0 or "
+                      "later; upgrade it, or forward a port to this node and pass --advertise HOST:PORT. The ticket is "
+                      "still valid");
+    } else if (r->joining.detect_nat) {
+        join_behind_nat(r);
+    } else {
+        report_failed(r->params.report, ERR_NOT_THERE,
+                      "cannot join through %s: this node is unreachable from there at %s; open the port in the "
+                      "firewall, pass a reachable address with --advertise HOST:PORT, or use --advertise none behind "
+                      "NAT. The ticket is still valid",
+                      r->joining.ticket->hosts[r->joining.said].addr, r->own.addr);
+    }
+}
+
 static void joined(void *ctx, int status, const uint8_t *body, size_t size) {
     struct roster *r = ctx;
     struct join_reply reply = {0};
@@ -108,19 +141,8 @@ static void joined(void *ctx, int status, const uint8_t *body, size_t size) {
         join_expired(r);
         return;
     }
-    if (rc == ERR_NOT_THERE && strcmp(r->own.addr, MEMBER_ADDR_NONE) == 0) {
-        report_failed(
-            r->params.report, rc,
-            "cannot join: only one member may be behind NAT (--advertise none), because two could not connect to each "
-            "other; forward a port to this node and pass --advertise HOST:PORT. The ticket is still valid");
-        return;
-    }
     if (rc == ERR_NOT_THERE) {
-        report_failed(r->params.report, rc,
-                      "cannot join through %s: this node is unreachable from there at %s; open the port in the "
-                      "firewall, pass a reachable address with --advertise HOST:PORT, or use --advertise none behind "
-                      "NAT. The ticket is still valid",
-                      r->joining.ticket->hosts[r->joining.said].addr, r->own.addr);
+        join_unreachable(r);
         return;
     }
     if (rc) {
@@ -136,8 +158,9 @@ static void join_next(struct roster *r) {
     peers_join(r->params.peers, r->joining.ticket->swarm, host->addr, host->id, prove, JOIN_ANSWER_MS, joined, r);
 }
 
-void roster_join(struct roster *r, const struct ticket *ticket, const struct member *own) {
+void roster_join(struct roster *r, const struct ticket *ticket, const struct member *own, bool detect_nat) {
     r->own = *own;
+    r->joining.detect_nat = detect_nat;
     r->joining.ticket = ticket;
     if (ticket->host_count == 0) {
         report_failed(r->params.report, ERR_INVALID,

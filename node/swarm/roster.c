@@ -5,7 +5,7 @@
 
 #include "node/base/container.h"
 #include "node/store/store_report.h"
-#include "node/swarm/internal.h"
+#include "node/swarm/nat_internal.h"
 
 #define ROSTER_ANNOUNCE_MS 500 /* between attempts to announce ourselves */
 
@@ -46,7 +46,7 @@ static void change_answer(void *ctx, int status, const struct raft_config *confi
 static void announce_fire(struct timer *t) {
     struct roster *r = CONTAINER(t, struct roster, announce);
     struct command c = {.kind = COMMAND_MEMBER_SET, .u.member = settings_wanted(r)};
-    if (r->state != ROSTER_RUNNING || r->gone || r->announcing) {
+    if (r->state != ROSTER_RUNNING || r->gone || r->announcing || !nat_check_own(r)) {
         return;
     }
     if (settings_change_due(r, &c)) {
@@ -147,6 +147,9 @@ int roster_start(struct roster *r, const struct swarm_row *swarm, const struct m
     }
     r->state = ROSTER_STARTING;
     upgrade_start(r);
+    if (!nat_check_own(r)) {
+        return ERR_REFUSED;
+    }
     peers_set_swarm(r->params.peers, swarm->settings.swarm, swarm->self);
     peers_set_addr(r->params.peers, r->own.addr);
     whereabouts_hand_over(r);

@@ -77,7 +77,8 @@ int roster_load_spare(struct txn *t, struct roster *r);
 void roster_loaded(struct roster *r); /* afterwards, on the loop */
 /* Asks those whom the ticket names to let this node in; it stays the caller's until `admitted`. What of `own` is not
  * known yet, the swarm gives. */
-void roster_join(struct roster *r, const struct ticket *ticket, const struct member *own);
+/* detect_nat: if no host can dial own->addr, join as a node behind NAT instead of failing. */
+void roster_join(struct roster *r, const struct ticket *ticket, const struct member *own, bool detect_nat);
 /* A member was started with a ticket. If it cannot confirm a newer table, it takes one from the ticket's hosts. */
 void roster_offer_ticket(struct roster *r, const struct ticket *ticket);
 /* A life of this node begins; `begun` follows when that is durable. */

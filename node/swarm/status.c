@@ -115,11 +115,16 @@ int roster_status(struct roster *r, struct client_message *out, struct client_me
 }
 
 static void fill_way(const struct member *m, const struct peers_way *way, struct client_peer *row) {
+    static const uint8_t paths[] = {[PATH_DIRECT] = CLIENT_PATH_DIRECT,
+                                    [PATH_CALLBACK] = CLIENT_PATH_CALLBACK,
+                                    [PATH_RELAYED] = CLIENT_PATH_RELAYED};
     *row = (struct client_peer){.node = m->node,
                                 .way = way->open       ? CLIENT_CONNECTED
                                        : way->dialling ? CLIENT_DIALLED
                                        : way->apart    ? CLIENT_APART
                                                        : CLIENT_AWAY,
+                                .path = way->open ? paths[way->path] : CLIENT_PATH_NONE,
+                                .relay = way->open ? way->relay : 0,
                                 .heard = way->heard,
                                 .silent_ms = way->silent_ms};
     memcpy(row->name, m->name, sizeof(row->name));

@@ -3,6 +3,7 @@
 
 #include "simnet/faults/faults_internal.h"
 #include "simnet/swarm/copies.h"
+#include "simnet/swarm/nat.h"
 #include "simnet/world/sim.h"
 
 #define FAULT_PAUSE_US_MAX (10 * SIM_SECOND)
@@ -242,7 +243,7 @@ void begin_drain(struct plan_fault *f) {
     struct plan *p = f->plan;
     struct swarm_node *n = swarm_node(p->swarm, f->host);
     bool member = swarm_present(p->swarm, f->host) && n->number != 0;
-    bool spared = count_staying(p) > p->swarm->replicas && !swarm_has_twins(p->swarm);
+    bool spared = count_staying(p) > p->swarm->replicas && !swarm_has_twins(p->swarm) && !nat_needs(p->swarm, f->host);
     bool stays = prng_chance(&f->prng, 300000);
     f->until_us = 0;
     if (member && n->leaving && stays) {
@@ -303,7 +304,7 @@ static bool may_lose(struct plan *p, uint32_t number) {
 /* Waits for a moment in which the others have everything. */
 static void lose_disk(struct plan_fault *f) {
     struct plan *p = f->plan;
-    if (!may_lose(p, f->host)) {
+    if (!may_lose(p, f->host) || nat_needs(p->swarm, f->host)) {
         fault_step_after(f, lose_disk, FAULT_LOSE_AGAIN_US);
         return;
     }

@@ -19,6 +19,7 @@ void fault_step_after(struct plan_fault *f, void (*step)(struct plan_fault *f), 
 /* ---- when it ends, but for what others still do ------------------------------------------------------------------ */
 
 void fault_unblock(struct plan_fault *f);
+void fault_end_nat(struct plan_fault *f);
 void fault_set_links(struct plan *p);
 void fault_set_pace(struct plan *p);
 void fault_set_speed(struct plan *p);

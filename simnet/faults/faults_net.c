@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "simnet/faults/faults_internal.h"
+#include "simnet/swarm/nat.h"
 #include "simnet/world/sim.h"
 
 #define FAULT_GARBLING 200000 /* millionths of the lossy links garble too */
@@ -217,6 +218,26 @@ void begin_forget(struct plan_fault *f) {
     uint32_t count = sim_host_forget(plan_host(f->plan, f->host), share);
     plan_say(f, "%" PRIu32 " connections of node %" PRIu32 " carry nothing any more", count, f->host);
     f->until_us = 0;
+}
+
+/* A laptop is taken to another network, or a firewall is switched on. Its connections do not survive that. A swarm that
+ * may be below protocol 8 is spared: a node that joins meanwhile would count as its one node behind NAT. */
+void begin_nat(struct plan_fault *f) {
+    struct sim_host *h = plan_host(f->plan, f->host);
+    uint32_t router = 1 + (uint32_t)prng_below(&f->prng, NAT_ROUTERS);
+    if (f->plan->swarm->mixed) {
+        plan_say(f, "not in a swarm that is being upgraded");
+        return;
+    }
+    sim_host_set_router(h, router);
+    (void)sim_host_forget(h, PRNG_MILLION);
+    plan_say(f, "node %" PRIu32 " is behind router %" PRIu32, f->host, router);
+}
+
+void fault_end_nat(struct plan_fault *f) {
+    if (!f->skipped) {
+        sim_host_set_router(plan_host(f->plan, f->host), swarm_node(f->plan->swarm, f->host)->router);
+    }
 }
 
 /* ---- addresses --------------------------------------------------------------------------------------------------- */

@@ -61,7 +61,8 @@
     X(STARVE, starve, "starve", 3)          /* gets too little of its processor */                       \
     X(TURNOVER, turnover, "turnover", 1)    /* members are replaced while one is down */                 \
     X(PAGE, page, "page", 2)                /* of the tree of chunks is broken */                        \
-    X(REPLICAS, replicas, "replicas", 5)    /* the replica count is changed */
+    X(REPLICAS, replicas, "replicas", 5)    /* the replica count is changed */                           \
+    X(NAT, nat, "nat", 3)                   /* a host is behind another router, or behind none */
 
 enum plan_kind {
 #define PLAN_FAULT_ENUM(id, function, name, weight) PLAN_##id,

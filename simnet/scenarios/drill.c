@@ -58,6 +58,8 @@ struct drill *drill_new(struct script *s, const struct drill_options *o) {
                                      .out_after_ms = o->out_after_ms,
                                      .join_after_ms = o->join_after_ms,
                                      .hidden = o->hidden,
+                                     .behind_nat = o->behind_nat,
+                                     .no_detours = !o->detours,
                                      .near = o->near,
                                      .named = o->named,
                                      .read_lease = o->read_lease,

@@ -15,6 +15,8 @@ struct drill_options {
     uint64_t settle_ms, scrub_ms, out_after_ms, join_after_ms; /* 0: as usual */
     uint32_t machines;                                         /* as in struct swarm_options */
     uint32_t hidden;                                           /* nobody can connect to this node */
+    uint64_t behind_nat;                                       /* bit n: node n is behind a NAT router of its own */
+    bool detours;                                              /* callbacks and relays replace a path that is cut */
     bool near;                                                 /* all are on one local network */
     bool named;                                                /* a domain names them */
     bool read_lease;                                           /* leaders may answer reads by their lease */

@@ -318,6 +318,7 @@ void scenario_join_unreachable(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .founders = 3});
     struct swarm_node *guest = swarm_node(&d->stage.swarm, 4);
     hide(d, 4, 5);
+    guest->advertise = sim_host_addr(guest->host); /* without the option it would join as a node behind NAT */
     drill_invite(d, 4, 1, 0);
     guest->newcomer = true; /* it may end without having joined */
     drill_start(d, 4);
@@ -340,7 +341,9 @@ static bool third_is_member(const void *ctx) {
 
 /* It is a member, and does not know: the answer was on its way. */
 void scenario_join_called_back_again(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .founders = 2, .bits = 1, .hidden = 3});
+    struct drill *d = drill_new(
+        s, &(const struct drill_options){
+               .nodes = 3, .founders = 2, .bits = 1, .hidden = 3, .protocol_cap = feature_version(FEATURE_RELAYS) - 1});
     drill_join(d, 3, 1);
     script_arose(s, drill_until(d, SOON_MS, third_is_member, d), "the newcomer is a member");
     script_arose(s, s->failed || !swarm_node(&d->stage.swarm, 3)->ready, "it has not heard that it is one");

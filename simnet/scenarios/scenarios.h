@@ -194,6 +194,16 @@
     X(old_copy_doubted, "old-copy-doubted", "I9, an old copy started at once, which a paused node hears much later")  \
     X(old_table, "old-table", "I9, an old copy that has never heard of those who lead by now")                        \
     X(old_snapshot, "old-snapshot", "I9, the same of a machine that was running when it was copied")                  \
+    X(relay_star, "relay-star", "one reachable node and four behind NAT")                                             \
+    X(relay_old_copy, "relay-old-copy", "I9, a node that has lost writes recovers through a relay")                   \
+    X(relay_fails, "relay-fails", "the relay in use loses power, or crashes")                                         \
+    X(relay_unusable, "relay-unusable", "the callee cannot dial the relay that the caller prefers")                   \
+    X(relay_direct_appears, "relay-direct-appears", "I12, a shared LAN and an open port replace a relay")             \
+    X(relay_detour, "relay-detour", "a broken path and a firewall between nodes that have addresses")                 \
+    X(relay_slow_receiver, "relay-slow-receiver", "I14, bulk data for a narrow link does not delay pings")            \
+    X(relay_before_upgrade, "relay-before-upgrade", "I16, one node behind NAT until protocol 8")                      \
+    X(circuit_forged, "circuit-forged", "an outsider, a hasty caller and a false callee dial a relay")                \
+    X(circuit_buffers, "circuit-buffers", "I13, stalled circuits stay within the limit and lose nothing")             \
     X(old_copy_hidden, "old-copy-hidden", "I9, an old copy that nobody can dial, when another member has moved")      \
     X(old_copy_gone, "old-copy-gone", "I12, an old copy that nobody can dial, and the original after it")             \
     X(old_copy_of_two, "old-copy-of-two", "I9, an old copy that knows none of its replicas, beside one voter")        \

@@ -186,7 +186,7 @@ static bool is_located(const struct swarm_node *by, const struct swarm_node *n) 
 static bool others_are_located(const struct swarm *w, uint32_t host) {
     for (uint32_t i = 0; i < w->count; i++) {
         const struct swarm_node *n = &w->nodes[i];
-        bool located = !n->ready || i + 1 == host || sim_host_hidden(n->host);
+        bool located = !n->ready || i + 1 == host || sim_host_hidden(n->host) || n->router != 0;
         uint32_t others = 0;
         for (uint32_t j = 0; j < w->count && !located; j++) {
             bool other = j != i && j + 1 != host && w->nodes[j].ready;

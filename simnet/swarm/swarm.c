@@ -12,6 +12,7 @@
 #include "node/base/container.h"
 #include "simnet/swarm/forger.h"
 #include "simnet/swarm/machines.h"
+#include "simnet/swarm/nat.h"
 #include "simnet/swarm/programs.h"
 #include "simnet/swarm/tuning.h"
 #include "simnet/swarm/witness.h"
@@ -125,6 +126,7 @@ static void tune(const struct swarm *w, uint32_t host, struct node_tuning *t) {
     if (w->read_lease) {
         node_tuning_lease(t);
     }
+    t->detour_ms = w->no_detours ? UINT32_MAX : t->detour_ms;
     t->files.settle_ms = w->settle_ms != 0 ? w->settle_ms : t->files.settle_ms;
     t->members.join_after_ms = w->join_after_ms != 0 ? w->join_after_ms : t->members.join_after_ms;
     t->chunks.scrub_period_ms = w->scrub_ms != 0 ? w->scrub_ms : t->chunks.scrub_period_ms;
@@ -159,7 +161,7 @@ static void start_node(struct swarm_node *n, enum node_begin begin, const struct
         .identity = &n->identity,
         .aesgcm = tuning_aes(w->seed, number) && noise_aesgcm_available(),
         .listen = sim_host_addr(n->host),
-        .advertise = sim_host_hidden(n->host) ? MEMBER_ADDR_NONE : NULL,
+        .advertise = n->advertise,
         .seeds = seeds,
         .seed_count = sizeof(seeds) / sizeof(seeds[0]),
         .local = "socket",
@@ -392,15 +394,12 @@ void swarm_init(struct swarm *w, const struct swarm_options *options) {
     }
     w->read_lease = options->read_lease;
     programs_init(w, options);
-    uint32_t hidden = options->odd ? tuning_hidden(options->seed, w->count) : options->hidden;
+    nat_init(w, options);
     if (options->odd ? tuning_near(options->seed) : options->near) {
         sim_set_near(w->sim);
     }
     if (options->odd ? tuning_named(options->seed) : options->named) {
         sim_set_named(w->sim);
-    }
-    if (hidden > 0) {
-        sim_host_hide(swarm_node(w, hidden)->host);
     }
 }
 

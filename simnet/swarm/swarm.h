@@ -49,6 +49,8 @@ struct swarm_node {
     uint32_t protocol_required; /* the highest version that its directory has begun to require */
     bool removed;               /* some node has seen it gone in the member table */
     bool wants_ticket;          /* it has logged that it needs an operator's consent to rejoin */
+    const char *advertise;      /* its option --advertise; NULL: none is given */
+    uint32_t router;            /* that its host is behind while no fault says otherwise; 0: none */
     bool newcomer;              /* it joins while things break: it may end when it does not get through */
 };
 
@@ -66,7 +68,7 @@ struct swarm {
     uint8_t id[32];    /* of the swarm, once it is founded */
     uint64_t seed, capacity, settle_ms, scrub_ms, compare_ms, out_after_ms, join_after_ms;
     uint32_t intake_bytes, list_chunks;
-    bool odd, read_lease;
+    bool odd, read_lease, no_detours;
     bool founded;
     bool mixed; /* restarts upgrade and roll back nodes, as the seed draws */
     struct prng programs;
@@ -94,6 +96,8 @@ struct swarm_options {
     unsigned zones;         /* hosts stand in so many, in turn; 0: nobody knows where */
     uint32_t machines;      /* hosts share so many machines, in turn; 0: nodes do not know their machines */
     uint32_t hidden;        /* nobody can connect to this host; 0: to all */
+    uint64_t behind_nat;    /* bit n: host n is behind a NAT router of its own */
+    bool no_detours;        /* a broken path between two nodes that have addresses stays broken */
     bool near;              /* all hosts are on one local network */
     bool named;             /* a domain names them */
     bool read_lease;        /* leaders may answer reads by their lease */

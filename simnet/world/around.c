@@ -70,7 +70,9 @@ void net_tell_around(struct net *n, const uint8_t *bytes, size_t size) {
     struct sim *s = n->sim;
     CHECK(n->heard_around && size <= NET_AROUND_MAX);
     for (uint32_t to = 1; s->near && !n->dead && n->host->place != 0 && to <= s->host_count; to++) {
-        send_datagram(s, n->host->number, to, DELAY_US, bytes, size);
+        if (s->hosts[to - 1].router == n->host->router) {
+            send_datagram(s, n->host->number, to, DELAY_US, bytes, size);
+        }
     }
 }
 

@@ -89,7 +89,8 @@ struct sim_host {
     char addr[SIM_ADDR_SIZE];
     bool up;
     bool hidden;
-    bool powered; /* down but powered: the kernel answers for the dead process */
+    uint32_t router; /* see sim_host_set_router */
+    bool powered;    /* down but powered: the kernel answers for the dead process */
     uint64_t paused_until_us;
     uint32_t slowness;      /* of its processor; 1: what is done takes no time */
     uint64_t busy_until_us; /* with what is done already */

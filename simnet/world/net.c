@@ -315,6 +315,19 @@ bool sim_host_hidden(const struct sim_host *h) {
     return h->hidden;
 }
 
+void sim_host_set_router(struct sim_host *h, uint32_t router) {
+    sim_happened(h->sim, SIM_FAULT, h->number, router, "router", 6);
+    h->router = router;
+}
+
+uint32_t sim_host_router(const struct sim_host *h) {
+    return h->router;
+}
+
+static bool admits(const struct sim_host *to, const struct sim_host *from) {
+    return !to->hidden && (to->router == 0 || to->router == from->router);
+}
+
 void sim_host_readdress(struct sim_host *h, uint32_t place, uint16_t port) {
     CHECK(place == h->place || host_at(h->sim, place) == 0);
     CHECK(port == 0 || !h->up);
@@ -379,7 +392,7 @@ int net_connect(struct net *n, const char *addr, struct net_conn **ret_conn) {
     uint32_t place = place_by_name(host), to = host_at(n->sim, place);
     uint32_t instead = to == 0 ? 0 : sim_path(n->sim, n->host->number, to)->instead;
     to = instead != 0 ? instead : to;
-    to = to != 0 && n->sim->hosts[to - 1].hidden ? 0 : to;
+    to = to != 0 && admits(&n->sim->hosts[to - 1], n->host) ? to : 0;
     struct stream *st = stream_new(n, NET_PEER, to == 0 ? n->host->number : to, (uint16_t)port);
     struct net_conn *c = &st->ends[0];
     snprintf(c->name, sizeof(c->name), "%s", addr);

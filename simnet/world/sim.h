@@ -153,6 +153,10 @@ void sim_set_named(struct sim *s); /* SIM_DOMAIN names all hosts, where they are
 /* Nobody can connect to it from now on: a router lets nothing in. */
 void sim_host_hide(struct sim_host *h);
 bool sim_host_hidden(const struct sim_host *h);
+/* The host is behind this NAT router from now on: only hosts behind the same one can connect to it or send it
+ * datagrams. 0: it is behind none. Open connections stay. */
+void sim_host_set_router(struct sim_host *h, uint32_t router);
+uint32_t sim_host_router(const struct sim_host *h);
 uint32_t sim_host_place(const struct sim_host *h); /* a host is at the place of its number first */
 /* The environments, to look into or to damage between events. They outlive crashes. */
 struct store *sim_host_store(struct sim_host *h, enum disk_env env);

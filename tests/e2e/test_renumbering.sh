@@ -164,5 +164,7 @@ plug_in 4 && renumber 4 10.77.0.34 || fail "no network"
 wait_for 15 "an address for the ticket" listed_at 3 1 10.77.0.31
 ticket=$("$SHOAL" invite -d "$work/3") || fail "it cannot invite"
 launch 4 $unreachable --join "$ticket"
-wait_for 15 "the refusal" grep -q 'only one member may be behind NAT' "$work/4.log"
-ok "of two such nodes the second is refused"
+await 4
+await_healthy 4 4
+must_be_same 4 large "$work/large"
+ok "a second such node joins"

@@ -345,7 +345,7 @@ static void metrics_prints_what_the_node_says(void **state) {
     assert_string_equal(f->out, text);
 }
 
-static void answer_peers(struct fixture *f) {
+static void answer_peers(struct fixture *f, enum client_kind kind) {
     const struct client_peer rows[] = {
         {.node = 2,
          .name = "attic",
@@ -353,13 +353,15 @@ static void answer_peers(struct fixture *f) {
          .heard = true,
          .tried = "b:1",
          .listed = "b:1",
-         .known = {"b:1"}},
+         .known = {"b:1"},
+         .path = CLIENT_PATH_RELAYED,
+         .relay = 4},
         {.node = 3, .silent_ms = 7000, .tried = "c:2", .listed = "c:1", .said = "c:2", .known = {"c:2", "c:1"}}};
     struct buf b;
     accept_command(f);
     for (uint32_t i = 0; i < 2; i++) {
-        const struct client_message m = {.kind = CLIENT_PEERS_REPLY, .u.list.more = i == 0};
-        assert_int_equal(receive(f, CLIENT_PEERS)->u.peers.after, 2 * i);
+        const struct client_message m = {.kind = client_answer(kind), .u.list.more = i == 0};
+        assert_int_equal(receive(f, kind)->u.peers.after, 2 * i);
         buf_init(&b, FRAME_MAX);
         client_encode_rows(&m, &rows[i], 1, &b);
         send_buf(f, &b);
@@ -369,17 +371,18 @@ static void answer_peers(struct fixture *f) {
 static void peers_shows_what_was_tried_page_after_page(void **state) {
     struct fixture *f = *state;
     START(f, &command_peers);
-    answer_peers(f);
+    answer_peers(f, CLIENT_PEER_PATHS);
     assert_int_equal(finish(f), CLI_DONE);
-    assert_non_null(strstr(f->out, "    2  attic         yes          connected  b:1\n"));
+    assert_non_null(strstr(f->out, "    2  attic         yes          connected  b:1; relayed through node 4\n"));
     assert_non_null(
         strstr(f->out, "    3  -             7 s ago      nobody     c:2; also c:1; the member table lists c:1\n"));
     START(f, &command_peers, "--json");
-    answer_peers(f);
+    answer_peers(f, CLIENT_PEER_PATHS);
     assert_int_equal(finish(f), CLI_DONE);
+    assert_non_null(strstr(f->out, "\"known\":[\"b:1\"],\"path\":\"relayed\",\"relay\":4}"));
     assert_non_null(strstr(
         f->out, "{\"node\":3,\"name\":\"\",\"heard\":false,\"silent_ms\":7000,\"way\":\"nobody\",\"tried\":\"c:2\","
-                "\"listed\":\"c:1\",\"said\":\"c:2\",\"known\":[\"c:2\",\"c:1\"]}]"));
+                "\"listed\":\"c:1\",\"said\":\"c:2\",\"known\":[\"c:2\",\"c:1\"],\"path\":null,\"relay\":null}]"));
 }
 
 static void answer_stat(struct fixture *f) {

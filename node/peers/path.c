@@ -1,0 +1,208 @@
+/* Chooses the path of this node's sessions to a peer. In order of preference:
+ *
+ *   DIRECT     this node dials the peer
+ *   CALLBACK   the peer dials this node and hands over the connection (callback.c)
+ *   RELAYED    both dial a third member (circuit.c)
+ *
+ * The direct path is given up at once for a peer behind NAT, and for any other peer when dialling has failed for a
+ * while although the peer is evidently running. From then on, probes beside the working path look for a direct one. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "node/peers/internal.h"
+
+#define PROBE_PAUSE_MIN_MS 1000
+#define PROBE_PAUSE_MAX_MS 30000
+
+static bool is_open(const struct link *l, enum peers_path path) {
+    return l && l->state == LINK_OPEN && l->path == path;
+}
+
+static bool direct_is_given_up(const struct peer *peer) {
+    const struct peers *p = peer->peers;
+    uint64_t failing_ms = peer->path.failing_since_ms ? clock_now_ms(p->params.clock) - peer->path.failing_since_ms : 0;
+    return peers_has_feature(p, FEATURE_RELAYS) && !peer->path.direct_works &&
+           (address_behind_nat(peer) || failing_ms >= p->params.detour_ms);
+}
+
+/* ---- relays ------------------------------------------------------------------------------------------------------ */
+
+/* A relay lists a connected node as unreachable while that sends no pings, or is refused because it has lost writes.
+ * Such a node needs responses from other members to recover. */
+static bool relay_reaches(const struct peer *relay, const struct peer *to) {
+    const struct link *in = to->in[LANE_CONTROL];
+    return !reach_misses(relay, to->node) || peers_behind(to->peers, to->node) ||
+           (in && in->relay == relay->node && !to->alive);
+}
+
+static bool can_relay(const struct peer *relay, const struct peer *to) {
+    return relay != to && relay->alive && !relay->distant && relay->path.direct_works && relay_reaches(relay, to);
+}
+
+/* A relay behind NAT serves only its own network, so it comes after all others. */
+static uint32_t count_relays(const struct peer *to, bool behind_nat) {
+    uint32_t count = 0;
+    for (const struct peer *relay = to->peers->peers; relay; relay = relay->hh.next) {
+        count += can_relay(relay, to) && address_behind_nat(relay) == behind_nat;
+    }
+    return count;
+}
+
+static uint32_t relay_count(const struct peer *to) {
+    return count_relays(to, false) + count_relays(to, true);
+}
+
+/* The pairs of nodes spread over the relays, and each failed attempt moves on to the next relay. NULL: there is none.
+ */
+static struct peer *choose_relay(const struct peer *to) {
+    uint32_t reachable = count_relays(to, false), count = relay_count(to);
+    uint32_t turn = count > 0 ? to->path.relay_failures % count : 0;
+    bool behind_nat = turn >= reachable;
+    uint32_t skip = behind_nat ? turn - reachable : (to->peers->self + to->node + turn) % reachable;
+    for (struct peer *relay = to->peers->peers; relay; relay = relay->hh.next) {
+        if (can_relay(relay, to) && address_behind_nat(relay) == behind_nat && skip-- == 0) {
+            return relay;
+        }
+    }
+    return NULL;
+}
+
+/* A relay that has lost power or hangs closes no connection, and the kernel would take seconds to notice. */
+static bool relay_has_failed(const struct peer *peer) {
+    const struct link *l = peer->out[LANE_CONTROL];
+    return l && l->path == PATH_RELAYED && !can_relay(peer_find(peer->peers, l->relay), peer) &&
+           !peers_alive(peer->peers, peer->node) && relay_count(peer) > 0;
+}
+
+/* ---- dialling ---------------------------------------------------------------------------------------------------- */
+
+static int dial_direct(struct peer *peer, enum lane lane, struct link **ret_link) {
+    struct peers *p = peer->peers;
+    int rc = address_choose(peer, lane) ? link_dial(p, peer->redial[lane].addr, p->session_events, ret_link)
+                                        : ERR_UNREACHABLE;
+    if (rc) {
+        peer->path.direct_works = false;
+        return rc;
+    }
+    memcpy((*ret_link)->called, peer->dh, sizeof(peer->dh));
+    (*ret_link)->role = LINK_MEMBER;
+    (*ret_link)->lane = lane;
+    return 0;
+}
+
+int path_dial(struct peer *peer, enum lane lane, struct link **ret_link) {
+    const struct link *control = peer->out[LANE_CONTROL];
+    if (is_open(control, PATH_RELAYED)) {
+        return circuit_dial(peer_find(peer->peers, control->relay), lane, ret_link);
+    }
+    if (!is_open(control, PATH_CALLBACK) && !direct_is_given_up(peer)) {
+        return dial_direct(peer, lane, ret_link);
+    }
+    bool will_call = is_open(control, PATH_CALLBACK) || is_open(peer->in[LANE_CONTROL], PATH_DIRECT);
+    struct peer *relay = will_call ? NULL : choose_relay(peer);
+    return relay ? circuit_dial(relay, lane, ret_link) : ERR_UNREACHABLE;
+}
+
+void path_opened(struct peer *peer, const struct link *l) {
+    struct log *log = peer->peers->params.log;
+    if (l->path == PATH_DIRECT) {
+        peer->path.direct_works = true;
+        peer->path.failing_since_ms = 0;
+        peer->path.probe_pause_ms = 0;
+    }
+    if (l->relay != 0 && l->relay != peer->path.logged_relay) {
+        log_event(log, LOG_RELAY, LOG_FIELDS({"node", peer->node}, {"relay", l->relay}),
+                  "node %" PRIu32 " cannot be reached directly; relaying through node %" PRIu32, peer->node, l->relay);
+    } else if (l->relay != peer->path.logged_relay) {
+        log_event(log, LOG_RELAY, LOG_FIELDS({"node", peer->node}), "node %" PRIu32 " is reached without a relay now",
+                  peer->node);
+    }
+    peer->path.logged_relay = l->relay;
+}
+
+void path_closed(struct peer *peer, const struct link *l) {
+    bool settled = l->opened && clock_now_ms(peer->peers->params.clock) >= l->opened_ms + PEERS_SETTLED_MS;
+    if (l->path == PATH_DIRECT && !l->opened) {
+        peer->path.direct_works = false;
+    } else if (l->path == PATH_RELAYED) {
+        peer->path.relay_failures = settled ? 0 : peer->path.relay_failures + 1;
+    }
+}
+
+/* ---- looking for a direct path ----------------------------------------------------------------------------------- */
+
+static void redial_now(struct peer *peer) {
+    struct redial *rd = &peer->redial[LANE_CONTROL];
+    rd->backoff_ms = PEERS_REDIAL_MIN_MS;
+    if (rd->timer.slot) {
+        timer_start(peer->peers->params.timers, &rd->timer, clock_now_ms(peer->peers->params.clock));
+    }
+}
+
+/* The peer's key is at the probed address, so the sessions move there. */
+static int direct_probe_opened(struct link *l, const struct hello *hello, const uint8_t *key) {
+    struct peer *peer = peer_find(l->peers, l->node);
+    (void)hello;
+    if (memcmp(peer->dh, key, sizeof(peer->dh)) != 0) {
+        return ERR_AUTH;
+    }
+    link_close(l, NULL);
+    if (!direct_is_given_up(peer)) {
+        return 0;
+    }
+    peer->path.direct_works = true;
+    address_found(peer, peer->path.probe_addr);
+    for (int lane = 0; lane < LANES; lane++) {
+        if (peer->out[lane]) {
+            link_close(peer->out[lane], NULL);
+        }
+    }
+    redial_now(peer);
+    return 0;
+}
+
+static void direct_probe_closed(struct link *l, int status) {
+    (void)status;
+    peer_find(l->peers, l->node)->path.probe = NULL;
+}
+
+static const struct link_events direct_probe_events = {.opened = direct_probe_opened, .closed = direct_probe_closed};
+
+/* Without a majority, the search is as urgent as redialling. */
+static void probe_direct(struct peer *peer, uint64_t now) {
+    struct peer_path *path = &peer->path;
+    uint32_t most_ms = address_majority(peer->peers) ? PROBE_PAUSE_MAX_MS : PROBE_PAUSE_MIN_MS;
+    path->probe_pause_ms = path->probe_pause_ms < most_ms ? path->probe_pause_ms : most_ms;
+    if (path->probe || now < path->probed_ms + path->probe_pause_ms || !address_guess(peer, path->probe_addr)) {
+        return;
+    }
+    path->probed_ms = now;
+    path->probe_pause_ms = 2 * path->probe_pause_ms + PROBE_PAUSE_MIN_MS;
+    if (link_dial(peer->peers, path->probe_addr, &direct_probe_events, &path->probe) == 0) {
+        path->probe->role = LINK_TRIAL;
+        path->probe->node = peer->node;
+        memcpy(path->probe->called, peer->dh, sizeof(peer->dh));
+    }
+}
+
+void path_tick(struct peer *peer) {
+    struct peer_path *path = &peer->path;
+    uint64_t now = clock_now_ms(peer->peers->params.clock);
+    if (peer->gone || peer->distant || is_open(peer->out[LANE_CONTROL], PATH_DIRECT) ||
+        !peers_has_feature(peer->peers, FEATURE_RELAYS)) {
+        return;
+    }
+    bool running = peer->alive || relay_count(peer) > 0;
+    if (!running) {
+        path->failing_since_ms = 0;
+    } else if (path->failing_since_ms == 0) {
+        path->failing_since_ms = now;
+        redial_now(peer);
+    }
+    if (relay_has_failed(peer)) {
+        link_close(peer->out[LANE_CONTROL], NULL);
+    }
+    if (direct_is_given_up(peer)) {
+        probe_direct(peer, now);
+    }
+}

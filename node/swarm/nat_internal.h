@@ -1,0 +1,15 @@
+/* Rules of the member table for nodes behind NAT. How such nodes connect is the subject of node/peers/path.c. */
+#ifndef SHOAL_SWARM_NAT_INTERNAL_H
+#define SHOAL_SWARM_NAT_INTERNAL_H
+
+#include "node/swarm/internal.h"
+
+/* Before FEATURE_RELAYS, only one member may be behind NAT. Returns the member that keeps the node with this key from
+ * becoming one, or 0. */
+uint32_t nat_conflict(const struct roster *r, const uint8_t id[32]);
+/* Ends this node if its own address has such a conflict, and returns false then. */
+bool nat_check_own(struct roster *r);
+/* The number of members behind NAT that have no other running relay than this node; 0 if there are fewer than two. */
+uint32_t nat_dependants(const struct roster *r, uint32_t node);
+
+#endif

@@ -1,0 +1,14 @@
+/* Which hosts of a simulated swarm are behind NAT. The first host never is. */
+#ifndef SHOAL_SIM_NAT_H
+#define SHOAL_SIM_NAT_H
+
+#include "simnet/swarm/swarm.h"
+
+#define NAT_ROUTERS 4 /* that a seed puts hosts behind: few, so that some hosts share one */
+
+/* Puts hosts behind routers, as the options say or the seed draws. Call it after programs_init. */
+void nat_init(struct swarm *w, const struct swarm_options *options);
+/* Whether the swarm may depend on this host as its only relay, so that no fault may take it away permanently. */
+bool nat_needs(const struct swarm *w, uint32_t host);
+
+#endif
