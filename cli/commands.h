@@ -10,6 +10,10 @@
     COMMAND(init) \
     COMMAND(node) \
     COMMAND(invite) \
+    TOPIC("Use a swarm without a node") \
+    COMMAND(login) \
+    COMMAND(logout) \
+    COMMAND(client) \
     TOPIC("Store files") \
     COMMAND(put) \
     COMMAND(get) \

@@ -56,6 +56,9 @@ int local_open(struct local *l, const char *command, const char *dir, int interr
     buf_init(&l->out, 2 * FRAME_MAX);
     _Static_assert(sizeof(sa.sun_path) == LOCAL_PATH_SIZE, "unix(7)");
     int size = snprintf(sa.sun_path, sizeof(sa.sun_path), "%s/" LOCAL_SOCKET, dir);
+    if (dir[0] == '\0') {
+        return local_fail(l, ERR_INVALID, "%s needs a node on this machine; use -d DIR", command);
+    }
     if (size < 0 || (size_t)size >= sizeof(sa.sun_path)) {
         return local_fail(l, ERR_INVALID, "%s: the path is too long for a Unix socket; use a shorter one", dir);
     }

@@ -16,19 +16,31 @@ static const struct cli_command *command_for(const char *word) {
         return &command_version;
     }
     if (word[0] == '-') {
-        cli_error("option %s must come after the command; only -d and --data may precede it; see: shoal help", word);
+        cli_error("option %s must come after the command; only -d and -s may precede it; see: shoal help", word);
         return NULL;
     }
     return help_find_command(word);
 }
 
-/* Returns the index of the first word after the -d and --data options. It exceeds argc if the last one has no value. */
+/* Whether the word is -d or -s, either `alone` or with its value attached. */
+static bool is_location(const char *word, bool alone) {
+    static const char *const spellings[][2] = {
+        {"-d", "-d"}, {"-s", "-s"}, {"--data", "--data="}, {"--swarm", "--swarm="}};
+    bool found = false;
+    for (size_t i = 0; i < sizeof(spellings) / sizeof(spellings[0]); i++) {
+        found |=
+            alone ? strcmp(word, spellings[i][0]) == 0 : strncmp(word, spellings[i][1], strlen(spellings[i][1])) == 0;
+    }
+    return found;
+}
+
+/* Returns the index of the first word after the -d and -s options. It exceeds argc if the last one has no value. */
 static int skip_data_options(int argc, char **argv) {
     int at = 1;
     while (at < argc) {
-        if (strcmp(argv[at], "-d") == 0 || strcmp(argv[at], "--data") == 0) {
+        if (is_location(argv[at], true)) {
             at += 2;
-        } else if (strncmp(argv[at], "-d", strlen("-d")) == 0 || strncmp(argv[at], "--data=", strlen("--data=")) == 0) {
+        } else if (is_location(argv[at], false)) {
             at++;
         } else {
             break;

@@ -1,55 +1,90 @@
-/* shoal invite: tickets that let nodes join: made, listed, revoked. */
-#include <stdbool.h>
+/* shoal invite: creates, lists and revokes the tickets with which nodes join and clients log in. */
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/term/command.h"
+#include "cli/term/client_print.h"
+#include "cli/term/connect.h"
 #include "cli/term/format.h"
-#include "cli/local.h"
 #include "cli/term/parse.h"
-#include "crypto/digest.h"
-#include "crypto/errors.h"
 
-enum { OPTION_EXPIRES = 256, OPTION_USES, OPTION_LIST, OPTION_REVOKE, OPTION_JSON };
+enum {
+    OPTION_EXPIRES = 256,
+    OPTION_USES,
+    OPTION_LIST,
+    OPTION_REVOKE,
+    OPTION_JSON,
+    OPTION_CLIENT,
+    OPTION_NAME,
+    OPTION_ALLOW,
+    OPTION_PREFIX,
+    OPTION_VALID_FOR
+};
 
-#define EXPIRES_DEFAULT_MS 3600000ull
-#define EXPIRES_MAX_MS (30ull * 86400000ull)
+#define DAY_MS ((uint64_t)86400000)
+#define EXPIRES_MAX_MS (30 * DAY_MS)
+#define VALID_FOR_MAX_MS (3650 * DAY_MS)
 #define USES_MAX 10000
-#define ID_LEAST 4 /* digits that name a ticket, if no other begins with them */
-#define ID_HEX HEX_SIZE(TICKET_ID_SIZE)
+#define PREFIXES_MAX 256
+#define ID_DIGITS 32
+#define ID_DIGITS_MIN 4 /* that select a ticket, if no other id begins with them */
 
 struct invite {
-    struct client_message request;
-    bool list, json, makes;
-    const char *revoke; /* an id, or how it begins */
-    struct local local;
-    /* what --revoke looks for */
-    uint8_t found[TICKET_ID_SIZE];
-    unsigned matches;
-    bool first; /* of --json */
+    struct shoal_invite_options ticket;
+    const char *prefixes[PREFIXES_MAX];
+    bool list, json, creates, limits_client;
+    const char *revoke; /* an id, or its beginning */
 };
 
 static bool is_id(const char *text) {
     size_t size = strlen(text);
-    return size >= ID_LEAST && size < ID_HEX && strspn(text, "0123456789abcdef") == size;
+    return size >= ID_DIGITS_MIN && size <= ID_DIGITS && strspn(text, "0123456789abcdef") == size;
+}
+
+static int read_client_option(struct cli_args *args, struct invite *i, int option) {
+    struct shoal_invite_options *t = &i->ticket;
+    i->limits_client = true;
+    switch (option) {
+    case OPTION_NAME:
+        t->client_name = optarg;
+        return CLI_END;
+    case OPTION_ALLOW:
+        for (t->access = SHOAL_ACCESS_READ; t->access <= SHOAL_ACCESS_ADMIN; t->access++) {
+            if (strcmp(optarg, shoal_access_name(t->access)) == 0) {
+                return CLI_END;
+            }
+        }
+        return cli_refuse(args, "--allow %s: expected read, write or admin", optarg);
+    case OPTION_PREFIX:
+        if (t->prefix_count == PREFIXES_MAX) {
+            return cli_refuse(args, "too many prefixes: give at most %d", PREFIXES_MAX);
+        }
+        i->prefixes[t->prefix_count++] = optarg;
+        return CLI_END;
+    default:
+        if (parse_duration(optarg, &t->client_lifetime_ms) != 0 || t->client_lifetime_ms < 1000 ||
+            t->client_lifetime_ms > VALID_FOR_MAX_MS) {
+            return cli_refuse(args, "--valid-for %s: expected a duration from 1s to 10 years, such as 12h or 90d",
+                              optarg);
+        }
+        return CLI_END;
+    }
 }
 
 static int invite_read_option(struct cli_args *args, struct invite *i, int option) {
     uint64_t v;
+    i->creates |= option != OPTION_LIST && option != OPTION_REVOKE && option != OPTION_JSON;
     switch (option) {
     case OPTION_EXPIRES:
-        i->makes = true;
         if (parse_duration(optarg, &v) != 0 || v < 1000 || v > EXPIRES_MAX_MS) {
             return cli_refuse(args, "--expires %s: expected a duration from 1s to 30d, such as 30m, 1h or 7d", optarg);
         }
-        i->request.u.invite.expires_ms = v;
+        i->ticket.lifetime_ms = v;
         return CLI_END;
     case OPTION_USES:
-        i->makes = true;
         if (parse_count(optarg, 1, USES_MAX, &v) != 0) {
             return cli_refuse(args, "--uses %s: expected a number from 1 to %d", optarg, USES_MAX);
         }
-        i->request.u.invite.uses = (uint32_t)v;
+        i->ticket.uses = (uint32_t)v;
         return CLI_END;
     case OPTION_REVOKE:
         i->revoke = optarg;
@@ -62,120 +97,102 @@ static int invite_read_option(struct cli_args *args, struct invite *i, int optio
     case OPTION_JSON:
         i->json = true;
         return CLI_END;
-    default:
+    case OPTION_LIST:
         i->list = true;
         return CLI_END;
+    case OPTION_CLIENT:
+        i->ticket.client = true;
+        return CLI_END;
+    default:
+        return read_client_option(args, i, option);
     }
 }
 
-static void invite_print(struct invite *i, const struct client_ticket *t) {
-    char id[ID_HEX], made[FORMAT_TIME_MAX], expires[FORMAT_TIME_MAX];
-    hex_encode(t->id, sizeof(t->id), id);
-    format_time(t->made_ms, made);
+static void print_ticket(const struct shoal_ticket *t, bool json) {
+    char made[FORMAT_TIME_MAX], expires[FORMAT_TIME_MAX];
+    format_time(t->created_ms, made);
     format_time(t->expires_ms, expires);
-    if (i->json) {
-        printf("%s{\"id\":\"%s\",\"by\":%u,", i->first ? "" : ",", id, t->by);
-        format_json_pair(stdout, "by_name", t->by_name, strlen(t->by_name));
-        printf(",\"made\":\"%s\",\"expires\":\"%s\",\"uses\":%u,\"over\":%s}", made, expires, t->uses,
-               t->over ? "true" : "false");
-    } else {
-        printf("%s  %7u  %-12s  %s  %s  %9u%s\n", id, t->by, t->by_name[0] != '\0' ? t->by_name : "-", made, expires,
-               t->uses, t->over ? "  over" : "");
+    if (!json) {
+        printf("%s  %7u  %-12s  %s  %s  %9u%s%s%s\n", t->id, t->node, t->node_name[0] != '\0' ? t->node_name : "-",
+               made, expires, t->uses, t->usable ? "" : "  over", t->client ? "  client:" : "",
+               t->client ? shoal_access_name(t->client->access) : "");
+        return;
     }
-    i->first = false;
+    printf("{\"id\":\"%s\",\"by\":%u,", t->id, t->node);
+    format_json_pair(stdout, "by_name", t->node_name, strlen(t->node_name));
+    printf(",\"made\":\"%s\",\"expires\":\"%s\",\"uses\":%u,\"over\":%s", made, expires, t->uses,
+           t->usable ? "false" : "true");
+    if (t->client) {
+        fputs(",\"client\":{", stdout);
+        client_print_rights_json(t->client);
+        putchar('}');
+    }
+    putchar('}');
 }
 
-static void invite_match(struct invite *i, const struct client_ticket *t) {
-    char id[ID_HEX];
-    hex_encode(t->id, sizeof(t->id), id);
-    if (strncmp(id, i->revoke, strlen(i->revoke)) == 0) {
-        memcpy(i->found, t->id, sizeof(i->found));
-        i->matches++;
-    }
-}
-
-/* Every ticket, page by page. */
-static int invite_walk(struct invite *i, void (*each)(struct invite *i, const struct client_ticket *t)) {
-    struct client_message request = {.kind = CLIENT_TICKETS, .u.tickets.from_start = true}, m;
-    do {
-        struct rows_reader rows;
-        struct client_ticket t;
-        int rc = local_send(&i->local, &request);
-        if (rc >= 0) {
-            rc = local_expect(&i->local, CLIENT_TICKETS_REPLY, &m, &rows);
-        }
-        if (rc != 0) {
-            return rc;
-        }
-        if (m.u.list.more && rows.left == 0) {
-            return local_broken(&i->local);
-        }
-        while ((rc = rows_next(&rows, &t)) == 0) {
-            each(i, &t);
-            memcpy(request.u.tickets.id, t.id, sizeof(t.id));
-        }
-        if (rc != ERR_NOT_FOUND) {
-            return local_broken(&i->local);
-        }
-        request.u.tickets.from_start = false;
-    } while (m.u.list.more);
-    return 0;
-}
-
-static int invite_do_list(struct invite *i) {
-    if (i->json) {
-        putchar('[');
-    } else {
-        puts("id                                made by  name          made                  expires               "
-             "uses left");
-    }
-    int rc = invite_walk(i, invite_print);
-    if (rc != 0) {
-        return local_complain(&i->local, rc);
-    }
-    if (i->json) {
-        puts("]");
-    }
-    return cli_finish_output();
-}
-
-static int invite_do_revoke(struct invite *i) {
-    struct client_message request = {.kind = CLIENT_REVOKE}, m;
-    char id[ID_HEX];
-    int rc = invite_walk(i, invite_match);
-    if (rc != 0) {
-        return local_complain(&i->local, rc);
-    }
-    if (i->matches != 1) {
-        cli_error(i->matches == 0 ? "invite: no ticket %s exists; see 'shoal invite --list'"
-                                  : "invite: more than one ticket id starts with %s; give more digits",
-                  i->revoke);
-        return i->matches == 0 ? CLI_NOT_FOUND : CLI_FAILED;
-    }
-    memcpy(request.u.tickets.id, i->found, sizeof(i->found));
-    rc = local_send(&i->local, &request);
+static int list_tickets(struct shoal *s, bool json) {
+    const struct shoal_ticket *t;
+    struct shoal_op *op = shoal_list_tickets(s);
+    int rc = shoal_next_ticket(op, &t);
     if (rc >= 0) {
-        rc = local_expect(&i->local, CLIENT_RESULT, &m, NULL);
+        fputs(json ? "["
+                   : "id                                made by  name          made                  expires           "
+                     "    "
+                     "uses left\n",
+              stdout);
     }
-    if (rc != 0) {
-        return local_complain(&i->local, rc);
+    for (bool first = true; rc == 0; rc = shoal_next_ticket(op, &t), first = false) {
+        fputs(json && !first ? "," : "", stdout);
+        print_ticket(t, json);
     }
-    hex_encode(i->found, sizeof(i->found), id);
-    printf("ticket %s is revoked\n", id);
-    return cli_finish_output();
+    fputs(json && rc >= 0 ? "]\n" : "", stdout);
+    return cli_report(op, rc);
 }
 
-static int invite_do_make(struct invite *i) {
-    struct client_message m;
-    int rc = local_send(&i->local, &i->request);
-    if (rc >= 0) {
-        rc = local_expect(&i->local, CLIENT_TEXT, &m, NULL);
+static int revoke_ticket(struct shoal *s, const char *start) {
+    const struct shoal_ticket *t;
+    struct shoal_op *op = shoal_list_tickets(s);
+    char id[ID_DIGITS + 1];
+    unsigned matches = 0;
+    int rc;
+    while ((rc = shoal_next_ticket(op, &t)) == 0) {
+        if (strncmp(t->id, start, strlen(start)) == 0) {
+            (void)snprintf(id, sizeof(id), "%s", t->id);
+            matches++;
+        }
     }
+    if (rc < 0) {
+        return cli_report(op, rc);
+    }
+    if (matches != 1) {
+        cli_error(matches == 0 ? "invite: no ticket %s exists; see 'shoal invite --list'"
+                               : "invite: more than one ticket id starts with %s; give more digits",
+                  start);
+        return matches == 0 ? CLI_NOT_FOUND : CLI_FAILED;
+    }
+    int exit_code = cli_finish(shoal_revoke_ticket(s, id));
+    if (exit_code == CLI_DONE) {
+        printf("ticket %s is revoked\n", id);
+    }
+    return exit_code;
+}
+
+static int create_ticket(struct shoal *s, const struct invite *i) {
+    const char *ticket;
+    struct shoal_op *op = shoal_invite(s, &i->ticket);
+    int rc = shoal_invite_result(op, &ticket);
     if (rc != 0) {
-        return local_complain(&i->local, rc);
+        int exit_code = cli_report(op, rc);
+        return rc == SHOAL_ERR_INVALID ? CLI_USAGE : exit_code;
     }
-    printf("%.*s\n", (int)m.u.text.size, m.u.text.bytes);
-    return cli_finish_output();
+    for (size_t k = 0; k < i->ticket.prefix_count; k++) {
+        if (!strchr(i->prefixes[k], '/')) {
+            cli_error("note: the prefix '%s' selects names in the default bucket; for a whole bucket, write '%s/'",
+                      i->prefixes[k], i->prefixes[k]);
+        }
+    }
+    puts(ticket);
+    return CLI_DONE;
 }
 
 static int invite_read(struct cli_args *args, struct invite *i) {
@@ -187,9 +204,13 @@ static int invite_read(struct cli_args *args, struct invite *i) {
     if (cli_expect_operands(args, 0, 0) == CLI_STOP) {
         return CLI_STOP;
     }
-    if (i->list + (i->revoke != NULL) + i->makes > 1 || (i->json && !i->list)) {
+    if (i->list + (i->revoke != NULL) + i->creates > 1 || (i->json && !i->list)) {
         return cli_refuse(
             args, "--list, --revoke and the options for a new ticket exclude each other, and --json needs --list");
+    }
+    if (i->limits_client && !i->ticket.client) {
+        return cli_refuse(args,
+                          "--name, --allow, --prefix and --valid-for need --client, because a node has all rights");
     }
     return CLI_END;
 }
@@ -201,45 +222,55 @@ static int invite_run(int argc, char **argv) {
                                             {"list", no_argument, NULL, OPTION_LIST},
                                             {"revoke", required_argument, NULL, OPTION_REVOKE},
                                             {"json", no_argument, NULL, OPTION_JSON},
+                                            {"client", no_argument, NULL, OPTION_CLIENT},
+                                            {"name", required_argument, NULL, OPTION_NAME},
+                                            {"allow", required_argument, NULL, OPTION_ALLOW},
+                                            {"prefix", required_argument, NULL, OPTION_PREFIX},
+                                            {"valid-for", required_argument, NULL, OPTION_VALID_FOR},
                                             {0}};
     struct cli_args args = {.command = &command_invite,
                             .argc = argc,
                             .argv = argv,
                             .short_options = CLI_SHORT_OPTIONS,
                             .long_options = options};
-    struct invite i = {.request = {.kind = CLIENT_INVITE, .u.invite = {.expires_ms = EXPIRES_DEFAULT_MS, .uses = 1}},
-                       .first = true};
+    struct invite i = {.ticket = {.size = sizeof(i.ticket), .prefixes = i.prefixes}};
+    struct shoal *s;
     if (invite_read(&args, &i) == CLI_STOP) {
         return args.exit;
     }
-    int rc = local_open(&i.local, command_invite.name, args.dir, -1);
-    int exit_code;
-    if (rc != 0) {
-        exit_code = local_complain(&i.local, rc);
-    } else if (i.list) {
-        exit_code = invite_do_list(&i);
-    } else {
-        exit_code = i.revoke ? invite_do_revoke(&i) : invite_do_make(&i);
+    int exit_code = cli_connect(&args, NULL, -1, &s);
+    if (exit_code == CLI_DONE) {
+        exit_code = i.list ? list_tickets(s, i.json) : i.revoke ? revoke_ticket(s, i.revoke) : create_ticket(s, &i);
     }
-    local_close(&i.local);
-    return exit_code;
+    shoal_close(s);
+    return exit_code ? exit_code : cli_finish_output();
 }
 
 const struct cli_command command_invite = {
     .name = "invite",
-    .summary = "create, list or revoke tickets for joining the swarm",
+    .summary = "create, list or revoke tickets for new nodes and remote clients",
     .usage = "  shoal invite [-d DIR] [--expires TIME] [--uses N]\n"
+             "  shoal invite [-d DIR] --client [--name NAME] [--allow read|write|admin] [--prefix PREFIX]...\n"
              "  shoal invite [-d DIR] --list [--json]\n"
              "  shoal invite [-d DIR] --revoke ID\n\n"
-             "  --expires TIME  Set the ticket's lifetime, from 1s to 30d (default 1h).\n"
-             "  --uses N        Let N nodes join with the ticket (default 1).\n"
-             "  --list          List all tickets. 'over' marks those that can no longer be used.\n"
-             "  --json          With --list, print [{id, by, by_name, made, expires, uses, over}].\n"
-             "  --revoke ID     Revoke a ticket. A unique prefix of at least 4 digits is enough.\n"
-             "  -d, --data DIR  Use the node with this data directory.\n\n"
+             "  --expires TIME            Set the ticket's lifetime, from 1s to 30d (default 1h).\n"
+             "  --uses N                  Let N nodes or clients use the ticket (default 1).\n"
+             "  --client                  Create a ticket for 'shoal login' instead of one for a node.\n"
+             "  --name NAME               Name the client. Further uses of the ticket add a suffix.\n"
+             "  --allow read|write|admin  Grant the client this class of operations (default write).\n"
+             "  --prefix PREFIX           Limit the client to names with this prefix, such as 'app/'. It covers\n"
+             "                            files, spaces, locks and queues, and can be repeated.\n"
+             "  --valid-for TIME          End the client's access this long after its login (default never).\n"
+             "  --list                    List all tickets. 'over' marks those that can no longer be used.\n"
+             "  --json                    With --list, print [{id, by, by_name, made, expires, uses, over}].\n"
+             "                            A client ticket also has client: {name, access, prefixes}.\n"
+             "  --revoke ID               Revoke a ticket. A unique prefix of at least 4 digits is enough.\n"
+             "  -d, --data DIR            Use the node with this data directory.\n\n"
              "Prints a new ticket. Anyone who has the ticket can join the swarm, so treat it like a password. It\n"
              "lists up to five members, and any of them can admit the new node. A node that is admitted but does\n"
              "not come up within an hour needs a new ticket and an empty directory. 'shoal remove' revokes the\n"
-             "tickets that the removed node created.\n",
+             "tickets that the removed node created.\n\n"
+             "A client ticket admits no node. Revoking it does not affect the clients that have already logged\n"
+             "in; see 'shoal client revoke'.\n",
     .run = invite_run,
 };

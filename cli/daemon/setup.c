@@ -385,4 +385,5 @@ const struct cli_command command_setup = {
              "\n"
              "Root and members of group 'shoal' can then run every command without -d.\n",
     .run = setup_main,
+    .local_only = true,
 };

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/lib/credentials_internal.h"
 #include "cli/lib/internal.h"
 #include "cli/lib/system_dir.h"
 #include "crypto/errors.h"
@@ -19,30 +20,86 @@ static int set_dir(struct client_endpoint *e, const char *dir) {
     return 0;
 }
 
-static int set_default_dir(struct client_endpoint *e) {
-    char socket[CLIENT_ENDPOINT_SIZE + sizeof("/" NODE_SOCKET_NAME)];
-    const char *dir = secure_getenv("SHOAL_DATA"), *home = secure_getenv("HOME");
-    if (dir && dir[0] != '\0') {
-        return set_dir(e, dir);
-    }
-    int size = home && home[0] != '\0' ? snprintf(e->address, sizeof(e->address), "%s/.local/share/shoal", home) : -1;
-    bool has_home = size > 0 && (size_t)size < sizeof(e->address);
-    (void)snprintf(socket, sizeof(socket), "%s/" NODE_SOCKET_NAME, e->address);
-    if ((has_home && access(socket, F_OK) == 0) || system_node_find(e->address, sizeof(e->address)) || has_home) {
-        return 0;
-    }
-    return lib_set_error(ERR_INVALID, "cannot determine the data directory; set SHOAL_DATA");
+static const char *variable(const char *name) {
+    const char *value = secure_getenv(name);
+    return value && value[0] != '\0' ? value : NULL;
 }
 
-int lib_endpoints(const struct shoal_open_options *options, struct client_endpoint out[CLIENT_ENDPOINTS_MAX],
-                  uint32_t *ret_count) {
+bool shoal_environment_is_remote(void) {
+    return variable("SHOAL_SWARM") || variable("SHOAL_CREDENTIALS") || variable("SHOAL_CREDENTIALS_FILE");
+}
+
+static bool has_entry(const char *dir, const char *name) {
+    char path[CLIENT_ENDPOINT_SIZE + NAME_MAX];
+    (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
+    return access(path, F_OK) == 0;
+}
+
+static int find_only_login(struct lib_target *out) {
+    char names[CLIENT_ERROR_MAX / 2];
+    size_t count = login_list(names, sizeof(names));
+    if (count == 0) {
+        return lib_set_error(ERR_INVALID, "there is no login; create one with 'shoal login TICKET'");
+    }
+    return count == 1
+               ? login_load(names, out)
+               : lib_set_error(ERR_INVALID, "there are several logins; choose one with -s or $SHOAL_SWARM: %s", names);
+}
+
+static int find_remote(struct lib_target *out) {
+    if (variable("SHOAL_SWARM")) {
+        return login_load(variable("SHOAL_SWARM"), out);
+    }
+    if (variable("SHOAL_CREDENTIALS")) {
+        return credentials_parse(variable("SHOAL_CREDENTIALS"), "$SHOAL_CREDENTIALS", out);
+    }
+    return variable("SHOAL_CREDENTIALS_FILE") ? credentials_read_file(variable("SHOAL_CREDENTIALS_FILE"), false, out)
+                                              : find_only_login(out);
+}
+
+/* A local node that is merely stopped still counts, so that its requests never go to another swarm. */
+static int find_default(struct lib_target *out) {
+    char dir[CLIENT_ENDPOINT_SIZE], names[1];
+    const char *home = variable("HOME");
+    int size = home ? snprintf(dir, sizeof(dir), "%s/.local/share/shoal", home) : -1;
+    bool has_home = size > 0 && (size_t)size < sizeof(dir);
+    bool has_node = (has_home && has_entry(dir, NODE_SOCKET_NAME)) || system_node_find(dir, sizeof(dir)) ||
+                    (has_home && has_entry(dir, "identity"));
+    if (!has_node && login_list(names, sizeof(names)) > 0) {
+        return find_only_login(out);
+    }
+    if (!has_node && !has_home) {
+        return lib_set_error(ERR_INVALID, "cannot determine the data directory; set SHOAL_DATA");
+    }
+    return set_dir(&out->endpoints[out->endpoint_count++], dir);
+}
+
+static int find_dirs(const struct shoal_open_options *o, struct lib_target *out) {
     int rc = 0;
-    if (options->dir_count > CLIENT_ENDPOINTS_MAX) {
+    if (o->dir_count > CLIENT_ENDPOINTS_MAX) {
         return lib_set_error(ERR_TOO_LARGE, "a handle may have at most %d nodes", CLIENT_ENDPOINTS_MAX);
     }
-    for (size_t i = 0; i < options->dir_count && rc == 0; i++) {
-        rc = set_dir(&out[i], options->dirs ? options->dirs[i] : NULL);
+    for (size_t i = 0; i < o->dir_count && rc == 0; i++) {
+        rc = set_dir(&out->endpoints[out->endpoint_count++], o->dirs ? o->dirs[i] : NULL);
     }
-    *ret_count = options->dir_count > 0 ? (uint32_t)options->dir_count : 1;
-    return options->dir_count > 0 ? rc : set_default_dir(&out[0]);
+    return rc;
+}
+
+int lib_find_target(const struct shoal_open_options *o, struct lib_target *out) {
+    if ((o->dir_count > 0) + (o->swarm != NULL) + (o->credentials != NULL) > 1 || (o->dir_count > 0 && o->remote)) {
+        return lib_set_error(ERR_INVALID, "shoal_open: set only one of `dirs`, `swarm` and `credentials`");
+    }
+    if (o->dir_count > 0) {
+        return find_dirs(o, out);
+    }
+    if (o->swarm) {
+        return login_load(o->swarm, out);
+    }
+    if (o->credentials) {
+        return credentials_parse(o->credentials, "shoal_open", out);
+    }
+    if (!o->remote && variable("SHOAL_DATA")) {
+        return set_dir(&out->endpoints[out->endpoint_count++], variable("SHOAL_DATA"));
+    }
+    return o->remote || shoal_environment_is_remote() ? find_remote(out) : find_default(out);
 }

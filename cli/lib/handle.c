@@ -7,6 +7,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "cli/lib/credentials_internal.h"
 #include "cli/lib/internal.h"
 #include "crypto/errors.h"
 #include "node/client/call.h"
@@ -62,29 +63,21 @@ static int open_descriptors(struct shoal *s) {
     return epoll_ctl(s->epoll_fd, EPOLL_CTL_ADD, s->wake_fd, &e) == 0 ? 0 : system_failed("epoll_ctl");
 }
 
-static int open_core(struct shoal *s, const struct shoal_open_options *o) {
-    struct client_endpoint *endpoints = calloc(CLIENT_ENDPOINTS_MAX, sizeof(*endpoints));
-    struct client_params p = {.endpoints = endpoints, .now_ms = shoal_now_ms()};
-    int rc = endpoints ? lib_endpoints(o, endpoints, &p.endpoint_count) : ERR_NOMEM;
-    if (rc == 0 && getentropy(p.seed, sizeof(p.seed)) != 0) {
-        rc = system_failed("getentropy");
-    }
-    if (rc == 0) {
-        bool is_alone = p.endpoint_count == 1 && !endpoints[0].remote;
-        p.retry_ms = o->retry_ms || is_alone ? o->retry_ms : CLIENT_RETRY_MS;
-        rc = client_new(&p, &s->core);
-    }
+static int open_core(struct shoal *s, const struct shoal_open_options *o, const struct lib_target *target) {
+    bool is_alone = target->endpoint_count == 1 && !target->remote;
+    struct client_params p = {.endpoints = target->endpoints,
+                              .endpoint_count = target->endpoint_count,
+                              .retry_ms = o->retry_ms || is_alone ? o->retry_ms : CLIENT_RETRY_MS,
+                              .credentials = target->remote ? &target->credentials : NULL,
+                              .aesgcm = target->remote && noise_aesgcm_available(),
+                              .now_ms = shoal_now_ms()};
+    int rc = getentropy(p.seed, sizeof(p.seed)) != 0 ? system_failed("getentropy") : client_new(&p, &s->core);
     explicit_bzero(p.seed, sizeof(p.seed));
-    free(endpoints);
+    memcpy(s->login, target->login, sizeof(s->login));
     return rc;
 }
 
-int shoal_open(const struct shoal_open_options *options, struct shoal **ret_handle) {
-    struct shoal_open_options o;
-    *ret_handle = NULL;
-    if (!lib_options(options, &o, sizeof(o))) {
-        return lib_set_error(ERR_INVALID, "shoal_open: " LIB_BAD_OPTIONS);
-    }
+int lib_open(const struct shoal_open_options *o, const struct lib_target *target, struct shoal **ret_handle) {
     struct shoal *s = malloc(sizeof(*s));
     if (!s) {
         return lib_set_error(ERR_NOMEM, "%s", err_text(ERR_NOMEM));
@@ -94,17 +87,40 @@ int shoal_open(const struct shoal_open_options *options, struct shoal **ret_hand
                         .wake_fd = -1,
                         .interrupt_fd = -1,
                         .received = malloc(LIB_RECEIVE_SIZE),
-                        .no_thread = o.no_thread};
+                        .no_thread = o->no_thread};
     TAILQ_INIT(&s->due);
     TAILQ_INIT(&s->sleepers);
     int rc = s->received ? open_descriptors(s) : ERR_NOMEM;
-    rc = rc ? rc : open_core(s, &o);
+    rc = rc ? rc : open_core(s, o, target);
     if (rc != 0) {
         shoal_close(s);
         return rc == ERR_NOMEM ? lib_set_error(rc, "%s", err_text(rc)) : rc;
     }
     *ret_handle = s;
     return 0;
+}
+
+void lib_target_free(struct lib_target *target) {
+    if (target) {
+        explicit_bzero(&target->credentials, sizeof(target->credentials));
+        free(target);
+    }
+}
+
+int shoal_open(const struct shoal_open_options *options, struct shoal **ret_handle) {
+    struct shoal_open_options o;
+    *ret_handle = NULL;
+    if (!lib_options(options, &o, sizeof(o))) {
+        return lib_set_error(ERR_INVALID, "shoal_open: " LIB_BAD_OPTIONS);
+    }
+    if (crypto_init() != 0) {
+        return lib_set_error(ERR_IO, "cannot initialize libsodium");
+    }
+    struct lib_target *target = calloc(1, sizeof(*target));
+    int rc = target ? lib_find_target(&o, target) : lib_set_error(ERR_NOMEM, "%s", err_text(ERR_NOMEM));
+    rc = rc ? rc : lib_open(&o, target, ret_handle);
+    lib_target_free(target);
+    return rc;
 }
 
 /* The last flush sends the requests that the freed operations leave behind, such as the release of a lock. */

@@ -32,6 +32,8 @@ struct lib_loop_driver {
 struct shoal {
     pthread_mutex_t mutex;
     struct client *core;
+    char login[ACCESS_NAME_SIZE]; /* the stored login that it uses, or "" */
+    uint64_t stored_revision;     /* of that login's endpoints */
     LIST_HEAD(, shoal_op) ops;
     TAILQ_HEAD(, shoal_op) due; /* operations whose callback is to be run */
     size_t due_count, callback_count;
@@ -140,11 +142,5 @@ void lib_socket_ready(struct shoal *s, struct lib_socket *socket, uint32_t epoll
 bool lib_sockets_are_full(const struct shoal *s);
 /* Frees the closed sockets, and with `all` also closes and frees the others. */
 void lib_sockets_free(struct shoal *s, bool all);
-
-/* ---- endpoints.c ---- */
-
-/* Finds the nodes that the options select. Sets the thread's error message on failure. */
-int lib_endpoints(const struct shoal_open_options *options, struct client_endpoint out[CLIENT_ENDPOINTS_MAX],
-                  uint32_t *ret_count);
 
 #endif

@@ -6,6 +6,7 @@
 #include <sys/eventfd.h>
 #include <time.h>
 
+#include "cli/lib/credentials_internal.h"
 #include "cli/lib/internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -120,6 +121,7 @@ void lib_flush(struct shoal *s) {
             lib_wake_op(out.op->owner);
         }
     }
+    lib_store_endpoints(s);
     if (s->poller && client_next_tick_ms(s->core) < s->poll_until_ms) {
         s->poll_until_ms = 0;
         wake(s, s->poller);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/lib/shoal.h"
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
 #include "cli/daemon/system_node.h"
@@ -79,32 +80,91 @@ int cli_finish_output(void) {
     return CLI_FAILED;
 }
 
-void cli_print_usage(const struct cli_command *command) {
-    printf("shoal %s: %s\n\n%s", command->name, command->summary, command->usage);
-    puts(command->opens_dir
-             ? "\nWithout -d, DIR is $SHOAL_DATA, or else ~/.local/share/shoal."
-             : "\nWithout -d, DIR is $SHOAL_DATA, else ~/.local/share/shoal if it holds a node, else the system node.");
+static bool takes_swarm(const struct cli_command *command) {
+    return !command->opens_dir && !command->local_only;
 }
 
-static int cli_default_dir(struct cli_args *args) {
+/* Adds the line of -s above that of -d, with the same alignment. */
+static void print_options_with_swarm(const char *usage) {
+    static const char data[] = "\n  -d, --data DIR", swarm[] = "\n  -s, --swarm NAME  ";
+    const char *line = strstr(usage, data);
+    if (line) {
+        int column = (int)(strlen(data) + strspn(line + strlen(data), " "));
+        printf("%.*s%-*sUse the swarm of this login.", (int)(line - usage), usage, column, swarm);
+    }
+    fputs(line ? line : usage, stdout);
+}
+
+void cli_print_usage(const struct cli_command *command) {
+    printf("shoal %s: %s\n\n", command->name, command->summary);
+    if (takes_swarm(command)) {
+        print_options_with_swarm(command->usage);
+    } else {
+        fputs(command->usage, stdout);
+    }
+    if (command->opens_dir) {
+        puts("\nWithout -d, DIR is $SHOAL_DATA, or else ~/.local/share/shoal.");
+    } else if (!command->manages_logins) {
+        puts("\nWithout -d, DIR is $SHOAL_DATA, else ~/.local/share/shoal if it holds a node, else the system node.");
+    }
+}
+
+/* Follows the order of shoal_open_options. libshoal finds the login. */
+static int cli_choose_swarm(struct cli_args *args) {
     const char *dir = getenv("SHOAL_DATA");
     const char *home = getenv("HOME");
+    bool has_variable = dir && dir[0] != '\0';
+    bool may_be_remote = takes_swarm(args->command) && !has_variable;
+    if (args->swarm && args->dir_given) {
+        return cli_refuse(args, "%s: -d and -s exclude each other", args->command->name);
+    }
     if (args->dir[0] != '\0') {
         return CLI_END;
     }
+    args->remote = args->swarm || args->command->manages_logins || (may_be_remote && shoal_environment_is_remote());
+    if (args->remote) {
+        return CLI_END;
+    }
     int size = -1;
-    if (dir && dir[0] != '\0') {
+    if (has_variable) {
         size = snprintf(args->dir, sizeof(args->dir), "%s", dir);
     } else if (home && home[0] != '\0') {
         size = snprintf(args->dir, sizeof(args->dir), "%s/.local/share/shoal", home);
     }
     bool usable = size > 0 && (size_t)size < sizeof(args->dir);
-    bool own = (dir && dir[0] != '\0') || args->command->opens_dir || (usable && system_node_dir_used(args->dir));
-    if ((!own && system_node_find(args->dir, sizeof(args->dir))) || usable) {
+    bool own = has_variable || args->command->opens_dir || (usable && system_node_dir_used(args->dir));
+    if (own ? usable : system_node_find(args->dir, sizeof(args->dir))) {
+        return CLI_END;
+    }
+    args->remote = may_be_remote && shoal_login_names(NULL, 0) > 0;
+    if (args->remote) {
+        args->dir[0] = '\0';
+    }
+    if (args->remote || usable) {
         return CLI_END;
     }
     return cli_refuse(args, "%s: cannot determine the data directory; use -d DIR or set SHOAL_DATA",
                       args->command->name);
+}
+
+/* `code` is 'd' or 's', and optarg is its value. */
+static int cli_read_location(struct cli_args *args, int code) {
+    if (code == 's' ? !takes_swarm(args->command) : args->command->manages_logins) {
+        const char *word = args->argv[optind - 1 - (optarg == args->argv[optind - 1])];
+        bool is_long = strncmp(word, "--", 2) == 0;
+        return cli_refuse(args, "%s: unknown option %s", args->command->name,
+                          code == 's' ? (is_long ? "--swarm" : "-s") : (is_long ? "--data" : "-d"));
+    }
+    if (code == 's') {
+        args->swarm = optarg;
+        return CLI_END;
+    }
+    args->dir_given = true;
+    int size = snprintf(args->dir, sizeof(args->dir), "%s", optarg);
+    if (size <= 0 || (size_t)size >= sizeof(args->dir)) {
+        return cli_refuse(args, "option -d needs a path of 1 to %zu bytes", sizeof(args->dir) - 1);
+    }
+    return CLI_END;
 }
 
 static int cli_bad_option(struct cli_args *args, int code) {
@@ -133,15 +193,13 @@ int cli_next(struct cli_args *args) {
         if (code == -1) {
             args->operand_count = args->argc - optind;
             args->operands = args->argv + optind;
-            return cli_default_dir(args);
+            return cli_choose_swarm(args);
         }
-        if (code != 'd') {
+        if (code != 'd' && code != 's') {
             return code;
         }
-        args->dir_given = true;
-        int size = snprintf(args->dir, sizeof(args->dir), "%s", optarg);
-        if (size <= 0 || (size_t)size >= sizeof(args->dir)) {
-            return cli_refuse(args, "option -d needs a path of 1 to %zu bytes", sizeof(args->dir) - 1);
+        if (cli_read_location(args, code) == CLI_STOP) {
+            return CLI_STOP;
         }
     }
 }

@@ -26,18 +26,20 @@ struct cli_command {
     const char *summary; /* for `shoal help` */
     const char *usage;   /* for `shoal help NAME`: whole lines */
     int (*run)(int argc, char **argv);
-    bool opens_dir; /* it opens the data directory itself, so it never defaults to the system node */
+    bool opens_dir;      /* it opens the data directory itself, so it never defaults to the system node */
+    bool local_only;     /* it has no -s; implied by `opens_dir` */
+    bool manages_logins; /* it has no -d */
 };
 
 #define CLI_SKIP_TOPIC(heading)
 #define CLI_DECLARE_COMMAND(name) extern const struct cli_command command_##name;
 CLI_COMMANDS(CLI_SKIP_TOPIC, CLI_DECLARE_COMMAND)
 
-/* Reading a command's options. -d and -h are read here; a command adds its own. */
-#define CLI_SHORT_OPTIONS ":d:h"
-#define CLI_LONG_OPTIONS                      \
-    {"data", required_argument, NULL, 'd'}, { \
-        "help", no_argument, NULL, 'h'        \
+/* Reading a command's options. -d, -s and -h are read here; a command adds its own. */
+#define CLI_SHORT_OPTIONS ":d:s:h"
+#define CLI_LONG_OPTIONS                                                               \
+    {"data", required_argument, NULL, 'd'}, {"swarm", required_argument, NULL, 's'}, { \
+        "help", no_argument, NULL, 'h'                                                 \
     }
 #define CLI_END (-1)  /* no more options: args->operands and operand_count are set */
 #define CLI_STOP (-2) /* the command is over: return args->exit */
@@ -50,6 +52,8 @@ struct cli_args {
     const struct option *long_options;
     char dir[CLI_DIR_MAX]; /* of the node: -d, $SHOAL_DATA, ~/.local/share/shoal */
     bool dir_given;        /* by -d */
+    const char *swarm;     /* the login that -s names, or NULL */
+    bool remote;           /* the command uses a remote swarm, and `dir` is empty */
     int operand_count;
     char **operands;
     int exit;

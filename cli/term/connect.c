@@ -31,11 +31,11 @@ int cli_finish(struct shoal_op *op) {
     return exit_code;
 }
 
-/* The program knows more about a data directory than the library does. */
+/* The program knows more about a data directory than the library does. `dir` is NULL for a remote swarm. */
 static void explain_failure(const char *dir, int status) {
     char advice[ADVICE_SIZE];
-    bool stopped = status == SHOAL_ERR_UNREACHABLE;
-    if ((stopped || status == SHOAL_ERR_REFUSED) &&
+    bool stopped = dir && status == SHOAL_ERR_UNREACHABLE;
+    if ((stopped || (dir && status == SHOAL_ERR_REFUSED)) &&
         system_node_explain(dir, stopped ? ECONNREFUSED : EACCES, advice, sizeof(advice))) {
         cli_error("%s", advice);
     } else if (stopped) {
@@ -54,14 +54,16 @@ int cli_connect(const struct cli_args *args, const struct cli_connect_params *pa
     for (size_t i = 0; i < p.failover_count; i++) {
         dirs[i + 1] = p.failover_dirs[i];
     }
-    int rc = shoal_open(
-        SHOAL_OPTIONS(shoal_open_options, .dirs = dirs, .dir_count = p.failover_count + 1, .no_thread = p.no_thread),
-        ret_handle);
+    /* A remote client knows all nodes of its swarm. */
+    int rc =
+        shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = dirs, .dir_count = args->remote ? 0 : p.failover_count + 1,
+                                 .no_thread = p.no_thread, .swarm = args->swarm, .remote = args->remote),
+                   ret_handle);
     rc = rc ? rc : shoal_set_interrupt(*ret_handle, interrupt_fd);
     rc = rc || p.lazy ? rc : shoal_finish(shoal_connect(*ret_handle));
     if (rc != 0) {
         if (!p.quiet) {
-            explain_failure(dirs[p.failover_count], rc);
+            explain_failure(args->remote ? NULL : dirs[p.failover_count], rc);
         }
         shoal_close(*ret_handle);
         *ret_handle = NULL;

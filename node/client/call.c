@@ -13,6 +13,7 @@
 #define SUBJECT_SIZE 256
 #define ATTEMPTS_MIN 3 /* before `retry_ms` ends the retries, if there are that many nodes */
 #define BACKOFF_MS 100 /* after each round over all nodes; it doubles */
+#define TURNED_AWAY_ROUNDS 6
 #define DOUBLINGS_MAX 4
 
 /*  ATTEMPTING ──failure──▶ RESTARTING ──client_call_restart──▶ BACKING_OFF ──▶ ATTEMPTING
@@ -109,9 +110,13 @@ static bool may_repeat(const struct client_call *call) {
     return call->params.effect != CLIENT_EFFECT_ONCE || !call->sent || call->deduplicated;
 }
 
-/* A client that has never reached a node is probably misconfigured, so it tries each node only once. */
+/* A client that has never reached a node is probably misconfigured, so it tries each node only once. A remote
+ * node that turns it away may only have too many handshakes, and gets a few more attempts. */
 static bool has_attempts_left(const struct client_call *call) {
     const struct client *c = call->op.client;
+    if (!c->has_connected && c->was_turned_away) {
+        return call->failures < TURNED_AWAY_ROUNDS * c->node_count;
+    }
     if (!c->has_connected || retry_ms(call) == 0) {
         return call->failures < c->node_count;
     }

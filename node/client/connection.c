@@ -6,6 +6,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/container.h"
+#include "node/client/remote_internal.h"
 
 #define OUT_MAX ((size_t)256 * 1024 * 1024)      /* of unsent requests; streams stop much earlier */
 #define OUT_KEPT ((size_t)2 * 1024 * 1024)       /* an emptied buffer above this size is freed */
@@ -316,6 +317,11 @@ static int finish_negotiation(struct client_conn *conn, const struct client_mess
 /* Takes the frame. */
 static int handle_frame(struct client_conn *conn, struct client_frame *frame) {
     enum client_kind kind = frame->message.kind;
+    if (conn->session && (kind == CLIENT_ACCESS || !conn->session->admitted)) {
+        int rc = kind == CLIENT_ACCESS ? client_session_access(conn, frame) : ERR_PROTOCOL;
+        client_frame_free(conn->client, frame);
+        return rc;
+    }
     bool is_control = !conn->plain && (kind == CLIENT_SELECT || kind == CLIENT_CREDIT || kind == CLIENT_PONG);
     if (conn->state == CLIENT_CONN_READY && !is_control) {
         return queue_response(conn, frame);
@@ -326,13 +332,9 @@ static int handle_frame(struct client_conn *conn, struct client_frame *frame) {
     return rc;
 }
 
-static void bytes_received(struct client_conn *conn, const uint8_t *bytes, size_t size) {
+static int plaintext_received(void *ctx, const uint8_t *bytes, size_t size) {
+    struct client_conn *conn = ctx;
     struct client *c = conn->client;
-    conn->received_ms = c->now_ms;
-    if (conn->pinged_ms != 0) {
-        c->slow_nodes = c->now_ms - conn->pinged_ms < LIVENESS_MS ? 0 : c->slow_nodes;
-        ping_later(conn);
-    }
     while (size > 0 && conn->state != CLIENT_CONN_CLOSING) {
         struct client_frame *frame;
         int rc = frame_assembler_add(&conn->in, c, &bytes, &size, &frame);
@@ -341,10 +343,26 @@ static void bytes_received(struct client_conn *conn, const uint8_t *bytes, size_
             client_conn_fail(conn, rc, NULL);
         }
     }
+    return 0;
+}
+
+static void bytes_received(struct client_conn *conn, const uint8_t *bytes, size_t size) {
+    struct client *c = conn->client;
+    conn->received_ms = c->now_ms;
+    if (conn->pinged_ms != 0) {
+        c->slow_nodes = c->now_ms - conn->pinged_ms < LIVENESS_MS ? 0 : c->slow_nodes;
+        ping_later(conn);
+    }
+    if (conn->session) {
+        client_session_receive(conn, bytes, size, plaintext_received);
+        mark_output(conn);
+    } else {
+        (void)plaintext_received(conn, bytes, size);
+    }
 }
 
 uint8_t *client_conn_buffer(struct client_conn *conn, size_t *ret_size) {
-    return frame_assembler_buffer(&conn->in, ret_size);
+    return conn->session ? NULL : frame_assembler_buffer(&conn->in, ret_size);
 }
 
 /* ---- events and outputs ----------------------------------------------------------------------------------------- */
@@ -359,12 +377,25 @@ static void socket_connected(struct client_conn *conn) {
     conn->state = CLIENT_CONN_NEGOTIATING;
     memcpy(m.u.multiplex.session, conn->client->session, sizeof(m.u.multiplex.session));
     client_conn_send(conn, &m);
+    if (conn->client->remote) {
+        client_session_start(conn);
+    }
+}
+
+static void socket_sent(struct client_conn *conn, size_t size) {
+    bytes_sent(conn, conn->session ? client_session_sent(conn->session, size) : size);
+    if (conn->session) {
+        conn->socket_full = conn->session->wire.size > 0;
+        mark_output(conn);
+    }
 }
 
 static void socket_failed(struct client_conn *conn, int status, const char *message) {
     CHECK(status < 0);
     if (conn->state == CLIENT_CONN_NEGOTIATING && !conn->client->nodes[conn->node].endpoint.remote) {
         fall_back_to_plain(conn);
+    } else if (conn->session) {
+        client_session_closed(conn, status, message);
     } else {
         client_conn_fail(conn, status, message);
     }
@@ -383,7 +414,7 @@ void client_conn_handle(struct client_conn *conn, const struct client_event *eve
         bytes_received(conn, event->bytes, event->size);
         break;
     case CLIENT_EVENT_SENT:
-        bytes_sent(conn, event->size);
+        socket_sent(conn, event->size);
         break;
     case CLIENT_EVENT_WRITABLE:
         conn->socket_full = false;
@@ -414,14 +445,18 @@ static bool output_of(struct client_conn *conn, struct client_output *out) {
         out->reads = conn->driver_reads = conn->reads;
         return true;
     }
-    if (conn->socket_full || conn->out_sent == conn->out.size) {
+    if (conn->socket_full) {
         return false;
     }
-    conn->socket_full = true; /* until SENT reports otherwise */
+    if (conn->session) {
+        out->bytes = client_session_output(conn, &out->size);
+    } else if (conn->out_sent < conn->out.size) {
+        out->bytes = conn->out.bytes + conn->out_sent;
+        out->size = conn->out.size - conn->out_sent;
+    }
+    conn->socket_full = out->bytes != NULL; /* until SENT reports otherwise */
     out->kind = CLIENT_OUTPUT_SEND;
-    out->bytes = conn->out.bytes + conn->out_sent;
-    out->size = conn->out.size - conn->out_sent;
-    return true;
+    return out->bytes != NULL;
 }
 
 bool client_conns_next_output(struct client *c, struct client_output *out) {
@@ -435,6 +470,8 @@ bool client_conns_next_output(struct client *c, struct client_output *out) {
             }
         } else if (output_of(conn, out)) {
             return true;
+        } else if (conn->state == CLIENT_CONN_CLOSING) {
+            next = conn; /* encryption has failed */
         } else {
             TAILQ_REMOVE(&c->outputs, conn, output_link);
             conn->has_output = false;
@@ -489,6 +526,7 @@ void client_conn_free(struct client_conn *conn) {
     timer_stop(&c->timers, &conn->timer);
     c->timers_reserved--;
     client_frame_free(c, conn->in.frame);
+    client_session_free(conn->session);
     buf_release(&conn->out);
     free(conn->open);
     free(conn);

@@ -50,6 +50,7 @@ struct client_conn {
     uint32_t node;
     bool plain;
     void *socket;
+    struct client_session *session; /* of a remote connection, once its socket has connected */
     LIST_ENTRY(client_conn) link;
     TAILQ_ENTRY(client_conn) output_link;
     bool has_output;

@@ -5,20 +5,29 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/client/connection_internal.h"
+#include "node/client/remote_internal.h"
 
 int client_new(const struct client_params *params, struct client **ret_client) {
     CHECK(params->endpoint_count > 0 && params->endpoint_count <= CLIENT_ENDPOINTS_MAX);
     struct client *c = calloc(1, sizeof(*c));
-    struct client_node *nodes = calloc(params->endpoint_count, sizeof(*nodes));
-    if (!c || !nodes) {
+    struct client_node *nodes =
+        calloc(params->credentials ? CLIENT_ENDPOINTS_MAX : params->endpoint_count, sizeof(*nodes));
+    struct client_remote *remote = params->credentials ? calloc(1, sizeof(*remote)) : NULL;
+    if (!c || !nodes || (params->credentials && !remote)) {
+        free(remote);
         free(c);
         free(nodes);
         return ERR_NOMEM;
     }
     for (uint32_t i = 0; i < params->endpoint_count; i++) {
+        CHECK(params->endpoints[i].remote == (remote != NULL));
         nodes[i].endpoint = params->endpoints[i];
     }
+    if (remote) {
+        remote->credentials = *params->credentials;
+    }
+    c->remote = remote;
+    c->aesgcm = params->aesgcm;
     c->nodes = nodes;
     c->node_count = params->endpoint_count;
     c->now_ms = params->now_ms;
@@ -48,6 +57,10 @@ void client_free(struct client *c) {
         free(c->spare[--c->spare_count]);
     }
     timers_release(&c->timers);
+    if (c->remote) {
+        explicit_bzero(c->remote, sizeof(*c->remote));
+    }
+    free(c->remote);
     free(c->nodes);
     explicit_bzero(c, sizeof(*c));
     free(c);

@@ -16,12 +16,14 @@
 
 struct client;
 struct client_conn;
+struct client_credentials;
 struct client_op;
 
 /* One way to reach a node. */
 struct client_endpoint {
     char address[CLIENT_ENDPOINT_SIZE]; /* a data directory, or HOST:PORT if `remote`; only the driver interprets it */
     bool remote;
+    uint8_t id[IDENTITY_PUBLIC_SIZE]; /* `remote`: the member whose key must be there */
 };
 
 struct client_params {
@@ -29,6 +31,8 @@ struct client_params {
     uint32_t endpoint_count;                 /* 1 to CLIENT_ENDPOINTS_MAX */
     uint8_t seed[32];                        /* secret random bytes; the core derives all its randomness from them */
     uint64_t retry_ms; /* how long a request is retried after its first failure; 0: one attempt on each node */
+    const struct client_credentials *credentials; /* copied; NULL if and only if the endpoints are local */
+    bool aesgcm;                                  /* noise_aesgcm_available() */
     uint64_t now_ms;
 };
 

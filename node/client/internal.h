@@ -20,6 +20,10 @@ struct client {
     uint64_t draws; /* of random numbers */
     uint8_t session[MULTIPLEX_SESSION_SIZE];
 
+    struct client_remote *remote; /* NULL for a local client */
+    bool aesgcm;
+    bool was_turned_away; /* a remote node closed a connection before the handshake */
+
     struct client_node *nodes;
     uint32_t node_count;
     uint32_t current;    /* the node that gets new requests */

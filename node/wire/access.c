@@ -181,10 +181,10 @@ void access_txn_ids_prefix(const struct access_rights *rights, char out[ACCESS_T
     char hex[HEX_SIZE(TXN_IDS_DIGEST_SIZE)];
     struct digest d;
     if (rights->prefixes[0] == '\0') {
-        (void)snprintf(out, ACCESS_TXN_IDS_SIZE, "txn-id/");
+        (void)snprintf(out, ACCESS_TXN_IDS_SIZE, ACCESS_TXN_IDS);
         return;
     }
     digest_of(rights->prefixes, strlen(rights->prefixes), &d);
     hex_encode(d.bytes, TXN_IDS_DIGEST_SIZE, hex);
-    (void)snprintf(out, ACCESS_TXN_IDS_SIZE, "txn-id/%s/", hex);
+    (void)snprintf(out, ACCESS_TXN_IDS_SIZE, ACCESS_TXN_IDS "%s/", hex);
 }

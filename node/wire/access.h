@@ -100,6 +100,7 @@ bool access_covers(const struct access_rights *rights, const char *name, size_t 
 bool access_prefix_within(struct access_prefix prefix, const char *listed, size_t size);
 
 /* Writes the prefix of the spaces that record transaction ids. Clients share them only if their prefixes are equal. */
+#define ACCESS_TXN_IDS "txn-id/" /* for a client without prefixes */
 #define ACCESS_TXN_IDS_SIZE 32
 void access_txn_ids_prefix(const struct access_rights *rights, char out[ACCESS_TXN_IDS_SIZE]);
 

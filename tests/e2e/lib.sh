@@ -9,7 +9,7 @@
 # shellcheck shell=dash # that is: POSIX with "local"
 set -u
 export LC_ALL=C
-unset SHOAL_DATA NOTIFY_SOCKET
+unset SHOAL_DATA SHOAL_SWARM SHOAL_CREDENTIALS SHOAL_CREDENTIALS_FILE NOTIFY_SOCKET
 # What a sanitizer finds must not look like an exit status of the program.
 export ASAN_OPTIONS="${ASAN_OPTIONS:-}:exitcode=99" UBSAN_OPTIONS="${UBSAN_OPTIONS:-}:exitcode=99"
 export TSAN_OPTIONS="${TSAN_OPTIONS:-}:exitcode=99" LSAN_OPTIONS="${LSAN_OPTIONS:-}:exitcode=99"

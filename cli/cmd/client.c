@@ -1,0 +1,113 @@
+/* shoal client: lists, shows and revokes remote clients. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/term/client_print.h"
+#include "cli/term/connect.h"
+#include "cli/term/format.h"
+
+enum { OPTION_JSON = 256 };
+
+static void print_row(const struct shoal_client *c) {
+    char created[FORMAT_TIME_MAX], expires[FORMAT_TIME_MAX];
+    format_time(c->created_ms, created);
+    format_time(c->expires_ms, expires);
+    printf("%-24s  %-6s  %s  %-20s  ", c->name, shoal_access_name(c->access), created,
+           c->expires_ms == 0 ? "never" : expires);
+    client_print_prefixes(c);
+    putchar('\n');
+}
+
+static int list_clients(struct shoal *s, bool json) {
+    const struct shoal_client *c;
+    struct shoal_op *op = shoal_list_clients(s);
+    int rc = shoal_next_client(op, &c);
+    if (rc >= 0) {
+        fputs(json ? "[" : "name                      access  created               expires               prefixes\n",
+              stdout);
+    }
+    for (bool first = true; rc == 0; rc = shoal_next_client(op, &c), first = false) {
+        fputs(json && !first ? "," : "", stdout);
+        (json ? client_print_json : print_row)(c);
+    }
+    fputs(json && rc >= 0 ? "]\n" : "", stdout);
+    return cli_report(op, rc);
+}
+
+static int show_client(struct shoal *s, const char *name, bool json) {
+    const struct shoal_client *c;
+    struct shoal_op *op = shoal_list_clients(s);
+    int rc;
+    do {
+        rc = shoal_next_client(op, &c);
+    } while (rc == 0 && strcmp(c->name, name) != 0);
+    if (rc == SHOAL_DONE) {
+        cli_error("client show: there is no client named %s; see 'shoal client ls'", name);
+        return CLI_NOT_FOUND;
+    }
+    if (rc == 0) {
+        (json ? client_print_json : client_print_fields)(c);
+        fputs(json ? "\n" : "", stdout);
+    }
+    return cli_report(op, rc);
+}
+
+static int revoke_client(struct shoal *s, const char *name, bool json) {
+    int exit_code = cli_finish(shoal_revoke_client(s, name));
+    if (exit_code == CLI_DONE) {
+        printf(json ? "{\"name\":\"%s\",\"revoked\":true}\n"
+                    : "client %s is revoked; all nodes disconnect it within 5 s\n",
+               name);
+    }
+    return exit_code;
+}
+
+static int client_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS, {"json", no_argument, NULL, OPTION_JSON}, {0}};
+    struct cli_args args = {.command = &command_client,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS,
+                            .long_options = options};
+    struct shoal *s;
+    bool json = false;
+    int option;
+    while ((option = cli_next(&args)) == OPTION_JSON) {
+        json = true;
+    }
+    if (option == CLI_STOP) {
+        return args.exit;
+    }
+    const char *verb = args.operand_count > 0 ? args.operands[0] : "";
+    bool lists = strcmp(verb, "ls") == 0, shows = strcmp(verb, "show") == 0;
+    if (!lists && !shows && strcmp(verb, "revoke") != 0) {
+        (void)cli_refuse(&args, "client: expected ls, show or revoke");
+        return args.exit;
+    }
+    if (cli_expect_operands(&args, lists ? 1 : 2, lists ? 1 : 2) == CLI_STOP) {
+        return args.exit;
+    }
+    int exit_code = cli_connect(&args, NULL, -1, &s);
+    if (exit_code == CLI_DONE) {
+        exit_code = lists ? list_clients(s, json) : (shows ? show_client : revoke_client)(s, args.operands[1], json);
+    }
+    shoal_close(s);
+    return exit_code ? exit_code : cli_finish_output();
+}
+
+const struct cli_command command_client = {
+    .name = "client",
+    .summary = "list, show or revoke remote clients",
+    .usage = "  shoal client [-d DIR] ls [--json]\n"
+             "  shoal client [-d DIR] show [--json] NAME\n"
+             "  shoal client [-d DIR] revoke [--json] NAME\n\n"
+             "  --json          Print {name, access, prefixes, key, created_by, created, ticket, expires}, or\n"
+             "                  an array of these for ls. For revoke, print {name, revoked}.\n"
+             "  -d, --data DIR  Use the node with this data directory.\n\n"
+             "A remote client has logged in with a ticket from 'shoal invite --client'. These commands need admin\n"
+             "access.\n\n"
+             "After 'revoke', every node disconnects the client within 5 seconds, including its watches and\n"
+             "transfers. The ticket that it used and the tickets that it created are revoked too. Clients that\n"
+             "have already logged in with those tickets remain; 'show' prints each client's creator.\n",
+    .run = client_run,
+};

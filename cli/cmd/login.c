@@ -1,0 +1,228 @@
+/* shoal login and shoal logout: the logins of this user to remote swarms. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/term/client_print.h"
+#include "cli/term/connect.h"
+#include "cli/term/pasted_ticket.h"
+
+enum { OPTION_AS = 256, OPTION_PRINT, OPTION_STATUS, OPTION_JSON, OPTION_FORGET };
+
+#define NAMES_SIZE 512
+
+struct login_request {
+    const char *name;
+    bool prints, shows_status, json;
+};
+
+static int report_failure(int status) {
+    cli_error("%s", shoal_error());
+    return cli_exit_of(status);
+}
+
+/* Without an operand, the ticket comes from standard input, where other users cannot see it. */
+static int read_ticket(struct cli_args *args, char out[TICKET_TEXT_MAX]) {
+    struct ticket ticket;
+    char *text = args->operand_count > 0 && strcmp(args->operands[0], "-") != 0 ? args->operands[0] : NULL;
+    if (!text && isatty(STDIN_FILENO)) {
+        fputs("Paste the ticket from 'shoal invite --client': ", stderr);
+    }
+    enum pasted_ticket_result result =
+        text ? pasted_ticket_parse(text, &ticket) : pasted_ticket_read(STDIN_FILENO, &ticket);
+    if (text) {
+        explicit_bzero(text, strlen(text));
+    }
+    if (result == PASTED_TICKET_OK && ticket_encode(&ticket, out, TICKET_TEXT_MAX) == 0) {
+        ticket_release(&ticket);
+        return CLI_END;
+    }
+    return cli_refuse(
+        args, "login: %s",
+        result == PASTED_TICKET_ABSENT || result == PASTED_TICKET_OK
+            ? "no ticket found: a client ticket starts with 'shoal3' and is printed by 'shoal invite --client'"
+            : pasted_ticket_problem(result));
+}
+
+static int print_credentials(struct shoal *s) {
+    char text[SHOAL_CREDENTIALS_SIZE];
+    int rc = shoal_export_credentials(s, text, sizeof(text));
+    if (rc == 0) {
+        puts(text);
+    }
+    explicit_bzero(text, sizeof(text));
+    return rc == 0 ? CLI_DONE : report_failure(rc);
+}
+
+static int print_identity(struct shoal *s, const struct login_request *r) {
+    const struct shoal_client *c;
+    struct shoal_op *op = shoal_whoami(s);
+    int rc = shoal_whoami_result(op, &c);
+    if (rc == 0 && r->json) {
+        client_print_json(c);
+        putchar('\n');
+    } else if (rc == 0 && r->shows_status) {
+        printf("login:       %s\n", shoal_login_name(s) ? shoal_login_name(s) : "from the environment");
+        client_print_fields(c);
+    } else if (rc == 0) {
+        printf("logged in as client %s with %s access to ", c->name, shoal_access_name(c->access));
+        client_print_prefixes(c);
+        printf("; select this swarm with -s %s\n", shoal_login_name(s));
+    }
+    return cli_report(op, rc);
+}
+
+static int log_in(struct cli_args *args, const struct login_request *r, struct shoal **ret_handle) {
+    char ticket[TICKET_TEXT_MAX];
+    if (read_ticket(args, ticket) == CLI_STOP) {
+        return args->exit;
+    }
+    int rc = shoal_login(
+        ticket, SHOAL_OPTIONS(shoal_login_options, .name = r->name, .client_name = r->name, .no_store = r->prints),
+        ret_handle);
+    explicit_bzero(ticket, sizeof(ticket));
+    return rc == 0 ? CLI_DONE : report_failure(rc);
+}
+
+/* These commands concern logins, so they ignore a local node. */
+static int select_login(struct cli_args *args, char names[NAMES_SIZE]) {
+    if (args->swarm || shoal_environment_is_remote()) {
+        return CLI_END;
+    }
+    size_t count = shoal_login_names(names, NAMES_SIZE);
+    args->swarm = names;
+    if (count == 0) {
+        cli_error("%s: there is no login; create one with 'shoal login TICKET'", args->command->name);
+        args->exit = CLI_NOT_FOUND;
+        return CLI_STOP;
+    }
+    return count == 1 ? CLI_END : cli_refuse(args, "%s: choose a login with -s: %s", args->command->name, names);
+}
+
+static int open_login(struct cli_args *args, struct shoal **ret_handle) {
+    int rc = shoal_open(SHOAL_OPTIONS(shoal_open_options, .swarm = args->swarm, .remote = true), ret_handle);
+    return rc == 0 ? CLI_DONE : report_failure(rc);
+}
+
+static int login_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS,
+                                            {"as", required_argument, NULL, OPTION_AS},
+                                            {"print", no_argument, NULL, OPTION_PRINT},
+                                            {"status", no_argument, NULL, OPTION_STATUS},
+                                            {"json", no_argument, NULL, OPTION_JSON},
+                                            {0}};
+    struct cli_args args = {.command = &command_login,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS,
+                            .long_options = options};
+    struct login_request r = {0};
+    struct shoal *s = NULL;
+    char names[NAMES_SIZE];
+    for (int option; (option = cli_next(&args)) != CLI_END;) {
+        if (option == CLI_STOP) {
+            return args.exit;
+        }
+        r.name = option == OPTION_AS ? optarg : r.name;
+        r.prints |= option == OPTION_PRINT;
+        r.shows_status |= option == OPTION_STATUS;
+        r.json |= option == OPTION_JSON;
+    }
+    if (args.operand_count > 1) {
+        (void)cli_refuse(&args, "login: too many arguments; put the ticket in quotes if it spans several lines");
+    } else if (r.shows_status ? r.name || r.prints || args.operand_count > 0 : r.prints && r.json) {
+        (void)cli_refuse(&args, "login: --status takes no ticket, --as or --print, and --print takes no --json");
+    } else if (!r.shows_status && args.swarm) {
+        (void)cli_refuse(&args, "login: -s selects an existing login; name a new one with --as");
+    } else if (r.shows_status) {
+        (void)select_login(&args, names);
+    }
+    int exit_code = args.exit ? args.exit : r.shows_status ? open_login(&args, &s) : log_in(&args, &r, &s);
+    exit_code = exit_code ? exit_code : r.prints ? print_credentials(s) : print_identity(s, &r);
+    shoal_close(s);
+    return exit_code ? exit_code : cli_finish_output();
+}
+
+const struct cli_command command_login = {
+    .name = "login",
+    .summary = "use a swarm from this machine, without running a node",
+    .usage = "  shoal login [--as NAME] [--print | --json] [TICKET]\n"
+             "  shoal login --status [-s NAME] [--json]\n\n"
+             "  --as NAME         Store the login under this name (default 'default'). It also names the client\n"
+             "                    if the ticket does not; the default for that is the host name.\n"
+             "  --print           Print the credentials as one line, instead of storing them.\n"
+             "  --status          Connect, and show the client's name and rights.\n"
+             "  --json            Print {name, access, prefixes, key, expires}.\n"
+             "  -s, --swarm NAME  With --status, use this login.\n\n"
+             "Creates a key and registers it with a ticket from 'shoal invite --client'. Without TICKET, or with\n"
+             "'-', the ticket is read from standard input. The key and the swarm's nodes are stored with mode\n"
+             "0600 in $XDG_CONFIG_HOME/shoal (default ~/.config/shoal).\n\n"
+             "Other commands use the login with -s NAME or $SHOAL_SWARM, or by themselves if it is the only login\n"
+             "and this machine has no node. For containers and CI, put the output of --print in\n"
+             "$SHOAL_CREDENTIALS, or in a file that $SHOAL_CREDENTIALS_FILE names. It contains the secret key.\n",
+    .run = login_run,
+    .manages_logins = true,
+};
+
+static int log_out(struct cli_args *args) {
+    struct shoal *s;
+    int exit_code = open_login(args, &s);
+    int rc = exit_code ? 0 : shoal_logout(s);
+    if (rc != 0) {
+        cli_error("logout: %s; --forget removes the login without revoking its key", shoal_error());
+    } else if (exit_code == CLI_DONE) {
+        puts("logged out; the key is revoked");
+    }
+    shoal_close(s);
+    return exit_code ? exit_code : cli_exit_of(rc);
+}
+
+static int forget_login(struct cli_args *args) {
+    const char *name = args->swarm ? args->swarm : getenv("SHOAL_SWARM");
+    if (!name || name[0] == '\0') {
+        (void)cli_refuse(args, "logout: --forget needs the name of a stored login");
+        return args->exit;
+    }
+    int rc = shoal_forget_login(name);
+    if (rc == 0) {
+        printf("login %s is removed; its key stays valid until 'shoal client revoke'\n", name);
+    }
+    return rc == 0 ? CLI_DONE : report_failure(rc);
+}
+
+static int logout_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS, {"forget", no_argument, NULL, OPTION_FORGET}, {0}};
+    struct cli_args args = {.command = &command_logout,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS,
+                            .long_options = options};
+    char names[NAMES_SIZE];
+    bool forgets = false;
+    int option;
+    while ((option = cli_next(&args)) == OPTION_FORGET) {
+        forgets = true;
+    }
+    if (option == CLI_STOP || cli_expect_operands(&args, 0, args.swarm ? 0 : 1) == CLI_STOP) {
+        return args.exit;
+    }
+    args.swarm = args.operand_count > 0 ? args.operands[0] : args.swarm;
+    if (select_login(&args, names) == CLI_STOP) {
+        return args.exit;
+    }
+    int exit_code = forgets ? forget_login(&args) : log_out(&args);
+    return exit_code ? exit_code : cli_finish_output();
+}
+
+const struct cli_command command_logout = {
+    .name = "logout",
+    .summary = "revoke this machine's key and remove the login",
+    .usage = "  shoal logout [--forget] [NAME]\n\n"
+             "  --forget          Only remove the local login, for example if the swarm no longer exists.\n"
+             "  -s, --swarm NAME  Use this login; the same as the argument.\n\n"
+             "Revokes the key of the login NAME in its swarm, and then removes the login. NAME can be omitted if\n"
+             "there is only one login, or if the environment selects one.\n",
+    .run = logout_run,
+    .manages_logins = true,
+};

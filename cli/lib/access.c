@@ -1,0 +1,227 @@
+/* Tickets and the administration of remote clients. */
+#include <string.h>
+
+#include "cli/lib/internal.h"
+#include "crypto/errors.h"
+#include "node/client/call.h"
+#include "node/client/remote.h"
+
+#define TICKET_DEFAULT_MS ((uint64_t)3600 * 1000)
+#define PREFIXES_MAX (ACCESS_PREFIXES_SIZE / 3) /* the shortest line is "a/\n" */
+
+_Static_assert(SHOAL_ACCESS_READ == ACCESS_READ + 1 && SHOAL_ACCESS_WRITE == ACCESS_WRITE + 1 &&
+                   SHOAL_ACCESS_ADMIN == ACCESS_ADMIN + 1,
+               "the library reserves 0 for the default");
+
+/* The storage behind the current result. */
+struct access_op {
+    struct shoal_op op;
+    struct access_record record;
+    struct client_ticket row;
+    const char *prefixes[PREFIXES_MAX];
+    char key[HEX_SIZE(ACCESS_KEY_SIZE)], ticket_id[HEX_SIZE(TICKET_ID_SIZE)];
+    struct shoal_client client;
+    struct shoal_ticket ticket;
+};
+
+static const struct lib_family invite_family = {.size = sizeof(struct shoal_op)};
+static const struct lib_family tickets_family = {.size = sizeof(struct access_op)};
+static const struct lib_family clients_family = {.size = sizeof(struct access_op)};
+static const struct lib_family whoami_family = {.size = sizeof(struct access_op)};
+
+const char *shoal_access_name(enum shoal_access access) {
+    return access >= SHOAL_ACCESS_READ && access <= SHOAL_ACCESS_ADMIN
+               ? access_class_name((enum access_class)(access - 1))
+               : "unknown";
+}
+
+static struct shoal_op *start_call(struct shoal_op *op, const struct client_message *request, const char *verb,
+                                   enum client_effect effect) {
+    const struct client_call_params call = {.request = request, .verb = verb, .effect = effect};
+    return lib_started(op, client_call(op->handle->core, NULL, &call));
+}
+
+/* Points a->client into a->record, whose prefixes it cuts into strings. */
+static void describe_record(struct access_op *a, uint64_t expires_ms) {
+    struct access_grant *grant = &a->record.grant;
+    size_t count = 0;
+    for (char *line = grant->rights.prefixes, *end; count < PREFIXES_MAX && (end = strchr(line, '\n')) != NULL;
+         line = end + 1) {
+        *end = '\0';
+        a->prefixes[count++] = line;
+    }
+    hex_encode(a->record.key, ACCESS_KEY_SIZE, a->key);
+    hex_encode(a->record.ticket, TICKET_ID_SIZE, a->ticket_id);
+    a->client = (struct shoal_client){.name = grant->name,
+                                      .key = a->key,
+                                      .access = (enum shoal_access)(grant->rights.access + 1),
+                                      .prefixes = a->prefixes,
+                                      .prefix_count = count,
+                                      .created_by = grant->created_by,
+                                      .ticket_id = a->ticket_id,
+                                      .created_ms = a->record.created_ms,
+                                      .expires_ms = expires_ms};
+}
+
+/* ---- tickets ---------------------------------------------------------------------------------------------------- */
+
+static struct shoal_op *invite_client(struct shoal_op *op, const struct shoal_invite_options *o) {
+    struct access_rights rights = {.access = (uint8_t)((o->access ? o->access : SHOAL_ACCESS_WRITE) - 1)};
+    if ((unsigned)o->access > SHOAL_ACCESS_ADMIN || o->client_lifetime_ms > ACCESS_LIFETIME_MAX_MS) {
+        return lib_refuse(op, ERR_INVALID, "invite: the access class is unknown, or the lifetime exceeds 10 years");
+    }
+    if (o->client_name && !access_name_valid(o->client_name)) {
+        return lib_refuse(op, ERR_INVALID,
+                          "invite: invalid client name: use 1 to 48 characters from [A-Za-z0-9._@-], starting with a "
+                          "letter or digit");
+    }
+    if (o->access == SHOAL_ACCESS_ADMIN && o->prefix_count > 0) {
+        return lib_refuse(
+            op, ERR_INVALID,
+            "invite: an admin can create other clients, so prefixes cannot limit it; grant write access instead");
+    }
+    for (size_t i = 0; i < o->prefix_count; i++) {
+        const char *prefix = o->prefixes && o->prefixes[i] ? o->prefixes[i] : "";
+        int rc = access_add_prefix(&rights, prefix, strlen(prefix));
+        if (rc != 0) {
+            return lib_refuse(
+                op, ERR_INVALID, "invite: prefix '%.100s': %s", prefix,
+                rc == ERR_TOO_LARGE
+                    ? "too long: the limits are 255 bytes for a prefix, and 1 KiB for all"
+                    : "invalid: use BUCKET/, BUCKET/KEY... or KEY..., with a bucket name from [a-z0-9.-]");
+        }
+    }
+    const struct client_message request = {.kind = CLIENT_INVITE_CLIENT,
+                                           .u.grant = {.expires_ms = o->lifetime_ms,
+                                                       .uses = o->uses,
+                                                       .name = client_text_of(o->client_name ? o->client_name : ""),
+                                                       .access = rights.access,
+                                                       .prefixes = client_text_of(rights.prefixes),
+                                                       .lifetime_ms = o->client_lifetime_ms}};
+    return start_call(op, &request, "invite", CLIENT_EFFECT_IDEMPOTENT);
+}
+
+/* A repeated request leaves a ticket whose secret nobody has, which is harmless. */
+struct shoal_op *shoal_invite(struct shoal *s, const struct shoal_invite_options *options) {
+    struct shoal_invite_options o;
+    struct shoal_op *op = lib_begin(s, &invite_family);
+    if (!op || !lib_options(options, &o, sizeof(o))) {
+        return op ? lib_refuse(op, ERR_INVALID, "shoal_invite: " LIB_BAD_OPTIONS) : NULL;
+    }
+    o.lifetime_ms = o.lifetime_ms ? o.lifetime_ms : TICKET_DEFAULT_MS;
+    o.uses = o.uses ? o.uses : 1;
+    if (o.client) {
+        return invite_client(op, &o);
+    }
+    if (o.client_name || o.access || o.prefix_count > 0 || o.client_lifetime_ms > 0) {
+        return lib_refuse(op, ERR_INVALID, "invite: a node has all rights; set `client` to limit a ticket");
+    }
+    const struct client_message request = {.kind = CLIENT_INVITE, .u.invite = {o.lifetime_ms, o.uses}};
+    return start_call(op, &request, "invite", CLIENT_EFFECT_IDEMPOTENT);
+}
+
+static int take_ticket_text(struct shoal_op *op, void *arg) {
+    const struct client_message *m;
+    int rc = op->scratch.size > 0 ? 0 : client_call_next(op->core, &m, NULL);
+    if (rc == 0 && op->scratch.size == 0 && (rc = lib_scratch_reset(op, m->u.text.size + 1)) == 0) {
+        (void)lib_scratch_text(op, m->u.text.bytes, m->u.text.size);
+    }
+    *(const char **)arg = (const char *)op->scratch.bytes;
+    return rc;
+}
+
+int shoal_invite_result(struct shoal_op *op, const char **ret_ticket) {
+    return lib_wait(op, &invite_family, take_ticket_text, ret_ticket);
+}
+
+struct shoal_op *shoal_list_tickets(struct shoal *s) {
+    struct shoal_op *op = lib_begin(s, &tickets_family);
+    return op ? lib_started(op, client_list_access(s->core, CLIENT_INVITES)) : NULL;
+}
+
+static int take_ticket(struct shoal_op *op, void *arg) {
+    struct access_op *a = (struct access_op *)op;
+    int rc = client_list_access_next(op->core, &a->row);
+    if (rc != 0) {
+        return rc;
+    }
+    a->record = (struct access_record){.grant = a->row.grant};
+    memcpy(a->record.ticket, a->row.id, TICKET_ID_SIZE);
+    describe_record(a, 0);
+    a->client.key = "";
+    a->ticket = (struct shoal_ticket){.id = a->ticket_id,
+                                      .node = a->row.by,
+                                      .node_name = a->row.by_name,
+                                      .created_ms = a->row.made_ms,
+                                      .expires_ms = a->row.expires_ms,
+                                      .uses = a->row.uses,
+                                      .usable = !a->row.over,
+                                      .client = a->row.for_client ? &a->client : NULL};
+    *(const struct shoal_ticket **)arg = &a->ticket;
+    return 0;
+}
+
+int shoal_next_ticket(struct shoal_op *op, const struct shoal_ticket **ret_ticket) {
+    return lib_wait(op, &tickets_family, take_ticket, ret_ticket);
+}
+
+struct shoal_op *shoal_revoke_ticket(struct shoal *s, const char *id) {
+    struct client_message request = {.kind = CLIENT_REVOKE};
+    struct shoal_op *op = lib_begin(s, &lib_plain_family);
+    if (op && (!id || hex_decode(id, TICKET_ID_SIZE, request.u.tickets.id) != 0)) {
+        return lib_refuse(op, ERR_INVALID, "invite: a ticket id is 32 hexadecimal digits");
+    }
+    return op ? start_call(op, &request, "invite", CLIENT_EFFECT_ONCE) : NULL;
+}
+
+/* ---- clients ---------------------------------------------------------------------------------------------------- */
+
+struct shoal_op *shoal_list_clients(struct shoal *s) {
+    struct shoal_op *op = lib_begin(s, &clients_family);
+    return op ? lib_started(op, client_list_access(s->core, CLIENT_RECORDS)) : NULL;
+}
+
+static int take_client(struct shoal_op *op, void *arg) {
+    struct access_op *a = (struct access_op *)op;
+    int rc = client_list_access_next(op->core, &a->record);
+    if (rc == 0) {
+        describe_record(a, access_expires_ms(&a->record));
+        *(const struct shoal_client **)arg = &a->client;
+    }
+    return rc;
+}
+
+int shoal_next_client(struct shoal_op *op, const struct shoal_client **ret_client) {
+    return lib_wait(op, &clients_family, take_client, ret_client);
+}
+
+struct shoal_op *shoal_revoke_client(struct shoal *s, const char *name) {
+    const struct client_message request = {.kind = CLIENT_REVOKE_CLIENT,
+                                           .u.grant.name = client_text_of(name ? name : "")};
+    struct shoal_op *op = lib_begin(s, &lib_plain_family);
+    return op ? start_call(op, &request, "client revoke", CLIENT_EFFECT_ONCE) : NULL;
+}
+
+struct shoal_op *shoal_whoami(struct shoal *s) {
+    struct shoal_op *op = lib_begin(s, &whoami_family);
+    if (op && !client_credentials(s->core)) {
+        return lib_refuse(op, ERR_INVALID, "this handle uses a local node, which grants all rights without a login");
+    }
+    return op ? start_call(op, NULL, "connect", CLIENT_EFFECT_NONE) : NULL;
+}
+
+static int take_own_record(struct shoal_op *op, void *arg) {
+    struct access_op *a = (struct access_op *)op;
+    uint64_t expires_ms;
+    if (op->core->status == 0) {
+        a->record = *client_own_record(op->handle->core, &expires_ms);
+        describe_record(a, expires_ms);
+        a->client.ticket_id = "";
+        *(const struct shoal_client **)arg = &a->client;
+    }
+    return op->core->status;
+}
+
+int shoal_whoami_result(struct shoal_op *op, const struct shoal_client **ret_client) {
+    return lib_wait(op, &whoami_family, take_own_record, ret_client);
+}

@@ -1,0 +1,116 @@
+/* The text form of credentials. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/lib/credentials_internal.h"
+#include "cli/lib/internal.h"
+#include "crypto/check.h"
+#include "crypto/errors.h"
+
+#define FORMAT_NAME "shoal-credentials-"
+#define FORMAT FORMAT_NAME "1"
+#define SPACES " \t\r\n\"'"
+#define HEX_DIGITS ((size_t)64) /* of a key or an id */
+
+_Static_assert(CREDENTIALS_TEXT_SIZE > 512 + CLIENT_ENDPOINTS_MAX * (8 + HEX_DIGITS + CLIENT_ENDPOINT_SIZE),
+               "the longest credentials fit");
+
+struct word {
+    const char *bytes;
+    size_t size;
+};
+
+static bool next_word(const char **text, struct word *out) {
+    out->bytes = *text + strspn(*text, SPACES);
+    out->size = strcspn(out->bytes, SPACES);
+    *text = out->bytes + out->size;
+    return out->size > 0;
+}
+
+/* Removes `start` from the word if it begins with it. */
+static bool strip(struct word *w, const char *start) {
+    size_t size = strlen(start);
+    bool begins = w->size >= size && memcmp(w->bytes, start, size) == 0;
+    *w = begins ? (struct word){w->bytes + size, w->size - size} : *w;
+    return begins;
+}
+
+static bool parse_key(struct word w, uint8_t out[32]) {
+    char hex[HEX_DIGITS + 1];
+    bool valid =
+        (size_t)snprintf(hex, sizeof(hex), "%.*s", (int)w.size, w.bytes) == HEX_DIGITS && hex_decode(hex, 32, out) == 0;
+    explicit_bzero(hex, sizeof(hex));
+    return valid;
+}
+
+static bool parse_node(struct word w, struct lib_target *t) {
+    if (t->endpoint_count == CLIENT_ENDPOINTS_MAX || w.size <= HEX_DIGITS + 1 || w.bytes[HEX_DIGITS] != '@' ||
+        w.size - HEX_DIGITS > CLIENT_ENDPOINT_SIZE) {
+        return false;
+    }
+    struct client_endpoint *e = &t->endpoints[t->endpoint_count++];
+    *e = (struct client_endpoint){.remote = true};
+    memcpy(e->address, w.bytes + HEX_DIGITS + 1, w.size - HEX_DIGITS - 1);
+    return parse_key((struct word){w.bytes, HEX_DIGITS}, e->id);
+}
+
+/* Ignores unknown words, which later releases may add. */
+static bool parse_words(const char *text, struct lib_target *t) {
+    struct client_credentials *c = &t->credentials;
+    uint8_t seed[IDENTITY_SEED_SIZE];
+    bool valid = true, has_swarm = false, has_key = false;
+    for (struct word w; valid && next_word(&text, &w);) {
+        if (strip(&w, "swarm=")) {
+            valid = has_swarm = parse_key(w, c->swarm);
+        } else if (strip(&w, "key=")) {
+            valid = has_key = parse_key(w, seed) && identity_from_seed(seed, &c->identity) == 0;
+        } else if (strip(&w, "txn-ids=")) {
+            valid = (size_t)snprintf(c->txn_ids, sizeof(c->txn_ids), "%.*s", (int)w.size, w.bytes) < sizeof(c->txn_ids);
+        } else if (strip(&w, "node=")) {
+            valid = parse_node(w, t);
+        }
+    }
+    explicit_bzero(seed, sizeof(seed));
+    return valid && has_swarm && has_key && c->txn_ids[0] != '\0' && t->endpoint_count > 0;
+}
+
+int credentials_parse(const char *text, const char *source, struct lib_target *out) {
+    struct word first;
+    if (!next_word(&text, &first) || !strip(&first, FORMAT_NAME)) {
+        return lib_set_error(ERR_INVALID,
+                             "%s: no credentials found; they start with '" FORMAT "' and are printed by "
+                             "'shoal login --print TICKET'",
+                             source);
+    }
+    if (!strip(&first, "1") || first.size > 0) {
+        return lib_set_error(ERR_VERSION, "%s: the credentials are from a newer release; upgrade this program", source);
+    }
+    out->remote = true;
+    return parse_words(text, out)
+               ? 0
+               : lib_set_error(
+                     ERR_INVALID,
+                     "%s: the credentials are incomplete or corrupt; copy them again, or log in with a new ticket",
+                     source);
+}
+
+void credentials_format(const struct lib_target *t, char separator, char out[CREDENTIALS_TEXT_SIZE]) {
+    char swarm[HEX_DIGITS + 1], hex[HEX_DIGITS + 1];
+    hex_encode(t->credentials.swarm, SWARM_ID_SIZE, swarm);
+    hex_encode(t->credentials.identity.seed, IDENTITY_SEED_SIZE, hex);
+    size_t size = (size_t)snprintf(out, CREDENTIALS_TEXT_SIZE, FORMAT "%cswarm=%s%ckey=%s%ctxn-ids=%s", separator,
+                                   swarm, separator, hex, separator, t->credentials.txn_ids);
+    for (uint32_t i = 0; i < t->endpoint_count; i++) {
+        hex_encode(t->endpoints[i].id, IDENTITY_PUBLIC_SIZE, hex);
+        size += (size_t)snprintf(out + size, CREDENTIALS_TEXT_SIZE - size, "%cnode=%s@%s", separator, hex,
+                                 t->endpoints[i].address);
+    }
+    explicit_bzero(hex, sizeof(hex));
+}
+
+void credentials_of_client(const struct client *c, struct lib_target *out) {
+    CHECK(client_credentials(c));
+    out->remote = true;
+    out->credentials = *client_credentials(c);
+    out->endpoint_count = client_endpoints(c, out->endpoints);
+}

@@ -1,0 +1,263 @@
+/* The files of logins. Writers hold a lock on the directory, so that an update cannot bring back a removed login. */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/lib/credentials_internal.h"
+#include "cli/lib/internal.h"
+#include "crypto/errors.h"
+
+#define SUFFIX ".credentials"
+#define TEMPORARY_SUFFIX ".new"
+#define DIR_SIZE (PATH_MAX - 128)
+
+struct login_path {
+    char dir[DIR_SIZE], file[PATH_MAX], temporary[PATH_MAX];
+};
+
+static int file_failed(const char *action, const char *path) {
+    char cause[128];
+    int error = errno;
+    return lib_set_error(error == ENOSPC ? ERR_NO_SPACE : ERR_IO, "cannot %s %s: %s", action, path,
+                         strerror_r(error, cause, sizeof(cause)));
+}
+
+/* The XDG Base Directory Specification ignores a relative path. */
+static bool find_dir(char out[DIR_SIZE]) {
+    const char *config = secure_getenv("XDG_CONFIG_HOME"), *home = secure_getenv("HOME");
+    int size = config && config[0] == '/' ? snprintf(out, DIR_SIZE, "%s/shoal", config)
+               : home && home[0] != '\0'  ? snprintf(out, DIR_SIZE, "%s/.config/shoal", home)
+                                          : -1;
+    return size > 0 && size < DIR_SIZE;
+}
+
+static int find_path(const char *name, struct login_path *out) {
+    if (!name || !access_name_valid(name)) {
+        return lib_set_error(
+            ERR_INVALID,
+            "invalid login name: use 1 to 48 characters from [A-Za-z0-9._@-], starting with a letter or digit");
+    }
+    if (!find_dir(out->dir)) {
+        return lib_set_error(ERR_INVALID, "cannot determine the directory of logins; set XDG_CONFIG_HOME or HOME");
+    }
+    (void)snprintf(out->file, sizeof(out->file), "%s/%s" SUFFIX, out->dir, name);
+    (void)snprintf(out->temporary, sizeof(out->temporary), "%s/%s" SUFFIX TEMPORARY_SUFFIX, out->dir, name);
+    return 0;
+}
+
+/* ---- reading ---------------------------------------------------------------------------------------------------- */
+
+static int read_text(int fd, const char *path, char text[CREDENTIALS_TEXT_SIZE]) {
+    size_t size = 0;
+    for (ssize_t got = 1; got != 0 && size<CREDENTIALS_TEXT_SIZE - 1; size += got> 0 ? (size_t)got : 0) {
+        got = read(fd, text + size, CREDENTIALS_TEXT_SIZE - 1 - size);
+        if (got < 0 && errno != EINTR) {
+            return file_failed("read", path);
+        }
+    }
+    text[size] = '\0';
+    return 0;
+}
+
+int credentials_read_file(const char *path, bool private, struct lib_target *out) {
+    struct stat st;
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    if (fd < 0) {
+        return file_failed("open", strstr(path, "key=") ? "the credentials file (its name holds credentials)" : path);
+    }
+    char *text = malloc(CREDENTIALS_TEXT_SIZE);
+    int rc = !text ? lib_set_error(ERR_NOMEM, "%s", err_text(ERR_NOMEM)) : read_text(fd, path, text);
+    if (rc == 0 && private && fstat(fd, &st) == 0 && (st.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
+        rc = lib_set_error(ERR_REFUSED, "%s holds a secret key, but other users can access it; run 'chmod 600' on it",
+                           path);
+    }
+    rc = rc ? rc : credentials_parse(text, path, out);
+    if (text) {
+        explicit_bzero(text, CREDENTIALS_TEXT_SIZE);
+    }
+    free(text);
+    close(fd);
+    return rc;
+}
+
+size_t login_list(char *names, size_t size) {
+    char path[DIR_SIZE];
+    size_t count = 0;
+    DIR *dir = find_dir(path) ? opendir(path) : NULL;
+    names[0] = '\0';
+    for (const struct dirent *e; dir && (e = readdir(dir)) != NULL;) {
+        const char *suffix = strrchr(e->d_name, '.');
+        if (suffix && suffix != e->d_name && strcmp(suffix, SUFFIX) == 0) {
+            size_t used = strlen(names);
+            (void)snprintf(names + used, size - used, "%s%.*s", count++ > 0 ? ", " : "", (int)(suffix - e->d_name),
+                           e->d_name);
+        }
+    }
+    if (dir) {
+        closedir(dir);
+    }
+    return count;
+}
+
+static int no_such_login(const char *name) {
+    char names[CLIENT_ERROR_MAX / 2];
+    return login_list(names, sizeof(names)) > 0
+               ? lib_set_error(ERR_INVALID, "there is no login named %s; the logins are: %s", name, names)
+               : lib_set_error(ERR_INVALID, "there is no login named %s; create one with 'shoal login TICKET'", name);
+}
+
+int login_load(const char *name, struct lib_target *out) {
+    struct login_path path;
+    int rc = find_path(name, &path);
+    if (rc == 0 && access(path.file, F_OK) != 0 && errno == ENOENT) {
+        return no_such_login(name);
+    }
+    rc = rc ? rc : credentials_read_file(path.file, true, out);
+    if (rc == 0) {
+        memcpy(out->login, name, strlen(name) + 1);
+    }
+    return rc;
+}
+
+/* ---- writing ---------------------------------------------------------------------------------------------------- */
+
+static int make_dirs(char dir[DIR_SIZE]) {
+    for (char *slash = dir; slash;) {
+        slash = strchr(slash + 1, '/');
+        if (slash) {
+            *slash = '\0';
+        }
+        if (mkdir(dir, S_IRWXU) != 0 && access(dir, F_OK) != 0) {
+            return file_failed("create the directory", dir);
+        }
+        if (slash) {
+            *slash = '/';
+        }
+    }
+    return 0;
+}
+
+/* Returns the locked directory, or a negative error. */
+static int lock_dir(const struct login_path *path, int flags) {
+    int fd = open(path->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) {
+        return file_failed("open", path->dir);
+    }
+    while (flock(fd, LOCK_EX | flags) != 0) {
+        if (errno != EINTR) {
+            int rc = file_failed("lock", path->dir);
+            close(fd);
+            return rc;
+        }
+    }
+    return fd;
+}
+
+/* The explicit unlock matters if another thread has forked meanwhile. */
+static void unlock_dir(int fd) {
+    (void)flock(fd, LOCK_UN);
+    close(fd);
+}
+
+static int write_temporary(const struct login_path *path, const char *text) {
+    (void)unlink(path->temporary);
+    int fd = open(path->temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    bool written = fd >= 0 && dprintf(fd, "%s\n", text) >= 0 && fsync(fd) == 0;
+    int rc = written ? 0 : file_failed("write to", path->dir);
+    if (fd >= 0) {
+        close(fd);
+    }
+    return rc;
+}
+
+static int replace_file(int dir_fd, const struct login_path *path, const struct lib_target *target) {
+    char *text = malloc(CREDENTIALS_TEXT_SIZE);
+    if (!text) {
+        return lib_set_error(ERR_NOMEM, "%s", err_text(ERR_NOMEM));
+    }
+    credentials_format(target, '\n', text);
+    int rc = write_temporary(path, text);
+    if (rc == 0 && (rename(path->temporary, path->file) != 0 || fsync(dir_fd) != 0)) {
+        rc = file_failed("write", path->file);
+    }
+    (void)unlink(path->temporary);
+    explicit_bzero(text, CREDENTIALS_TEXT_SIZE);
+    free(text);
+    return rc;
+}
+
+/* Without a target, only tries whether a file can be written. */
+static int create(const char *name, const struct lib_target *target) {
+    struct login_path path;
+    int rc = find_path(name, &path);
+    rc = rc ? rc : make_dirs(path.dir);
+    int fd = rc ? rc : lock_dir(&path, 0);
+    if (fd < 0) {
+        return fd;
+    }
+    if (access(path.file, F_OK) == 0) {
+        rc = lib_set_error(ERR_EXISTS,
+                           "a login named %s exists; choose another name with --as, or run 'shoal logout %s' first",
+                           name, name);
+    } else if (target) {
+        rc = replace_file(fd, &path, target);
+    } else {
+        rc = write_temporary(&path, "");
+        (void)unlink(path.temporary);
+    }
+    unlock_dir(fd);
+    return rc;
+}
+
+int login_prepare(const char *name) {
+    return create(name, NULL);
+}
+
+int login_create(const struct lib_target *target) {
+    return create(target->login, target);
+}
+
+/* If another process holds the lock, it is probably storing the same endpoints. */
+int login_update(const struct lib_target *target) {
+    struct login_path path;
+    int rc = find_path(target->login, &path);
+    int fd = rc ? rc : lock_dir(&path, LOCK_NB);
+    if (fd < 0) {
+        return fd;
+    }
+    struct lib_target *stored = calloc(1, sizeof(*stored));
+    rc = stored ? credentials_read_file(path.file, true, stored) : ERR_NOMEM;
+    if (rc == 0 && memcmp(stored->credentials.identity.public_key, target->credentials.identity.public_key,
+                          IDENTITY_PUBLIC_SIZE) == 0) {
+        rc = replace_file(fd, &path, target);
+    }
+    lib_target_free(stored);
+    unlock_dir(fd);
+    return rc;
+}
+
+int shoal_forget_login(const char *name) {
+    struct login_path path;
+    int rc = find_path(name, &path);
+    if (rc == 0 && access(path.file, F_OK) != 0 && errno == ENOENT) {
+        return no_such_login(name);
+    }
+    int fd = rc ? rc : lock_dir(&path, 0);
+    if (fd < 0) {
+        return fd;
+    }
+    rc = unlink(path.file) == 0 && fsync(fd) == 0 ? 0 : file_failed("remove", path.file);
+    unlock_dir(fd);
+    return rc;
+}
+
+size_t shoal_login_names(char *names, size_t size) {
+    char none[1];
+    return size > 0 ? login_list(names, size) : login_list(none, sizeof(none));
+}

@@ -1,0 +1,112 @@
+#!/bin/sh
+# Remote clients: tickets, login, the choice of swarm, rights, audit events, revocation and the refreshed list of nodes.
+# shellcheck shell=dash source=tests/e2e/lib.sh
+. "$(dirname "$0")/lib.sh"
+
+export HOME="$work/home" XDG_CONFIG_HOME="$work/config"
+logins=$XDG_CONFIG_HOME/shoal
+
+ticket() { # [OPTION...]
+    shoal 1 invite --client "$@" || fail "no client ticket"
+}
+
+log_in() { # NAME [OPTION...]
+    local name=$1
+    shift
+    ticket "$@" | "$SHOAL" login --as "$name" >/dev/null || fail "$name cannot log in"
+}
+
+is_cut_off() { # LOGIN
+    run "$SHOAL" login --status -s "$1"
+    [ "$status" -eq 1 ] && grep -q 'was revoked, has expired' "$work/stderr"
+}
+
+audited() { # PATTERN
+    cat "$work"/[0-9].log | grep -qE " audit: $1" || fail "no audit event matches: $1"
+}
+
+found 1 --arcs 16
+
+# --- tickets ----------------------------------------------------------------------------------------------------------
+
+refused 2 "need --client" "rights on a node's ticket" shoal 1 invite --prefix app/
+refused 2 "prefixes cannot limit" "an admin with a prefix" shoal 1 invite --client --allow admin --prefix app/
+refused 2 "prefix 'App/': invalid" "a prefix that no name has" shoal 1 invite --client --prefix App/
+refused 2 "no ticket found" "text that is no ticket" "$SHOAL" login hello
+for_node=$(shoal 1 invite)
+for_client=$(ticket --allow admin --name boss)
+refused 1 "ticket is for a node" "a node's ticket at a login" "$SHOAL" login "$for_node"
+refused 1 "not for a client" "the same with the digit changed" "$SHOAL" login "shoal3${for_node#shoal2}"
+refused 2 "for a remote client" "a client's ticket at a join" "$SHOAL" node -d "$work/guest" --join "$for_client"
+refused 1 "ticket was revoked" "the same with the digit changed" \
+    timeout 60 "$SHOAL" node -d "$work/guest" --listen 127.0.0.1:0 --join "shoal2${for_client#shoal3}"
+[ "$(shoal 1 invite --list --json | jq -r '[.[].client.access] | sort | join(",")')" = ,admin ] ||
+    fail "invite --list does not tell the two kinds of ticket apart"
+
+# --- login and the choice of swarm ------------------------------------------------------------------------------------
+
+refused 1 "cannot create the directory" "a login that cannot be stored" \
+    env XDG_CONFIG_HOME=/dev/null "$SHOAL" login "$for_client"
+expect 0 "the ticket is still valid, also quoted" "$SHOAL" login "> \"$for_client\""
+[ "$(stat -c %a "$logins" "$logins/default.credentials" | xargs)" = "700 600" ] || fail "the login is not private"
+refused 4 "login named default exists" "a second login without a name" "$SHOAL" login "$for_client"
+refused 1 "already used" "a used ticket" "$SHOAL" login --as other "$for_client"
+refused 4 "already has this name" "a ticket for a taken name" "$SHOAL" invite --client --name boss
+expect 0 "the only login is used by itself" "$SHOAL" client ls
+refused 5 "$work/none" "SHOAL_DATA keeps its meaning" env SHOAL_DATA="$work/none" SHOAL_SWARM=default "$SHOAL" client ls
+refused 2 "exclude each other" "-d with -s" shoal 1 client ls -s default
+log_in app --prefix app/ --prefix logs/app-
+refused 1 "several logins" "two logins need a choice" "$SHOAL" client ls
+refused 1 "no login named typo" "an unknown login" "$SHOAL" -s typo client ls
+expect 0 "SHOAL_SWARM chooses" env SHOAL_SWARM=default "$SHOAL" client show --json app
+[ "$(jq -c '[.access, .prefixes, .expires]' "$work/stdout")" = '["write",["app/","logs/app-"],null]' ] ||
+    fail "client show does not print the granted rights"
+chmod 640 "$logins/app.credentials"
+refused 1 "chmod 600" "a login that others can read" "$SHOAL" login --status -s app
+chmod 600 "$logins/app.credentials"
+
+"$SHOAL" invite -s default --client --allow read | "$SHOAL" login --as ci --print >"$work/ci" || fail "no credentials"
+[ ! -e "$logins/ci.credentials" ] || fail "--print has stored a login"
+expect 0 "credentials from a file" env SHOAL_CREDENTIALS_FILE="$work/ci" "$SHOAL" login --status
+refused 1 "needs admin access" "credentials from a variable" env SHOAL_CREDENTIALS="$(cat "$work/ci")" "$SHOAL" client ls
+refused 1 "incomplete or corrupt" "truncated credentials" env SHOAL_CREDENTIALS="$(cut -c 1-120 "$work/ci")" "$SHOAL" client ls
+[ "$(shoal 1 client show --json ci | jq -r .created_by)" = "client boss" ] || fail "the record lacks its creator"
+
+# --- the list of nodes ------------------------------------------------------------------------------------------------
+
+join 2 1
+join 3 1
+await_healthy 1 3
+for login in default app; do
+    expect 0 "$login connects after the swarm has grown" "$SHOAL" login --status -s "$login"
+done
+[ "$(grep -c '^node=' "$logins/default.credentials")" -eq 3 ] || fail "the login has not learned the new nodes"
+log_in brief --valid-for 1s
+log_in leaving
+kill_nodes 1
+expect 0 "a login outlives the node that invited it" "$SHOAL" client ls -s default
+
+# --- revocation -------------------------------------------------------------------------------------------------------
+
+expect 0 "logout" "$SHOAL" logout leaving
+[ ! -e "$logins/leaving.credentials" ] || fail "logout has left the login"
+refused 3 "no client named leaving" "logout revokes the key" shoal 2 client show leaving
+wait_for 20 "a client with --valid-for expires" is_cut_off brief
+expect 0 "logout of an expired client" "$SHOAL" logout -s brief
+expect 0 "a remote admin revokes" "$SHOAL" client revoke -s default app
+is_cut_off app || fail "a revoked client connects"
+refused 3 "no such client" "a second revocation" shoal 2 client revoke app
+kill_nodes 2 3
+launch 1
+launch 2
+launch 3
+await 1 2 3
+is_cut_off app || fail "a revoked client connects after a restart"
+expect 0 "other clients remain after a restart" "$SHOAL" login --status -s default
+
+audited "local uid $(id -u): create a client ticket for boss with admin access to all names"
+audited "client boss: log in with ticket"
+audited "client boss: revoke client app$"
+audited "local uid $(id -u): revoke client app: failed"
+audited "client leaving: logout"
+ok "administrative changes leave audit events"
