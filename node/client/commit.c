@@ -6,6 +6,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/client/call.h"
+#include "node/client/remote.h"
 #include "node/client/spaces_internal.h"
 
 #define MARKER_SHARDS 64 /* a space has at most SPACE_LEASES_MAX leases */
@@ -27,7 +28,8 @@ struct client_commit {
     struct client_op *call;
     struct commit_response *responses; /* of the spaces, and then of the marker */
     uint32_t expected, received;
-    char marker_space[16], marker_key[HEX_SIZE(sizeof(struct digest))]; /* "" without an idempotency key */
+    char marker_space[ACCESS_TXN_IDS_SIZE + 2],
+        marker_key[HEX_SIZE(sizeof(struct digest))]; /* "" without an idempotency key */
     struct client_op *settling;
     uint32_t polls;
     uint64_t poll_at_ms;
@@ -197,7 +199,8 @@ static void add_marker(struct client_commit *t, const char *id, const struct buf
     struct digest d;
     digest_of_parts(named, 2, &d);
     hex_encode(d.bytes, sizeof(d.bytes), t->marker_key);
-    (void)snprintf(t->marker_space, sizeof(t->marker_space), "txn-id/%02d", d.bytes[0] % MARKER_SHARDS);
+    (void)snprintf(t->marker_space, sizeof(t->marker_space), "%s%02d", client_txn_ids_prefix(t->op.client),
+                   d.bytes[0] % MARKER_SHARDS);
     marker_steps(t, "", steps);
     add_space(all, &(const struct client_commit_space){t->marker_space, steps, MARKER_STEPS});
 }

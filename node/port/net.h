@@ -34,7 +34,7 @@ struct net_handler {
     void (*drained)(void *owner, struct net_conn *c); /* unsent bytes fell back to 0 after having been > 0; or NULL */
     void (*closed)(void *owner, struct net_conn *c, int status); /* ERR_CLOSED, ERR_UNREACHABLE, ERR_IO; 0: net_close */
 };
-/* handler stays the caller's, for as long as there is the connection. */
+/* The handler must outlive the connection. An owner may pass the connection on, also from within `received`. */
 void net_set_owner(struct net_conn *c, const struct net_handler *handler, void *owner);
 
 /* Takes a connection by net_set_owner. One that is left without an owner is closed. */

@@ -522,7 +522,7 @@ const char *net_peer_name(const struct net_conn *c) {
 }
 
 void net_set_owner(struct net_conn *c, const struct net_handler *handler, void *owner) {
-    CHECK(c->magic == CONN_MAGIC && !c->handler);
+    CHECK(c->magic == CONN_MAGIC);
     CHECK(handler->received && handler->closed);
     c->handler = handler;
     c->owner = owner;

@@ -476,7 +476,7 @@ const char *net_peer_name(const struct net_conn *c) {
 }
 
 void net_set_owner(struct net_conn *c, const struct net_handler *handler, void *owner) {
-    CHECK(!c->handler && handler->received && handler->closed);
+    CHECK(handler->received && handler->closed);
     c->handler = handler;
     c->owner = owner;
 }
