@@ -296,7 +296,10 @@
     X(greedy, "greedy", "I13, I14, connections that open all they can and read nothing, beside one that works")       \
     X(idle_burst, "idle-burst", "I14, idle clients that take every connection slot just before a put")                \
     X(deaf, "deaf", "I13, programs that ask for a file and read nothing, beside one that does")                       \
-    X(pipelines, "pipelines", "I13, programs that send the next file without waiting for their answer")
+    X(pipelines, "pipelines", "I13, programs that send the next file without waiting for their answer")               \
+    X(remote_login, "remote-login", "a login that works on every node at once, false keys, and a failed node")        \
+    X(remote_rights, "remote-rights", "a client with prefixes: listings, compose and deduplication")                  \
+    X(remote_revoked, "remote-revoked", "a revocation while a node is cut off, and a restart of all nodes")
 
 #define SCENARIO_FUNCTION(function, name, attacks) void scenario_##function(struct script *s);
 SCENARIOS_OF_CORES(SCENARIO_FUNCTION)

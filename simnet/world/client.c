@@ -58,7 +58,7 @@ static void client_closed(void *ctx, struct net_conn *conn, int status) {
 static const struct net_handler client_handler = {
     .connected = client_connected, .received = client_received, .drained = client_drained, .closed = client_closed};
 
-struct sim_client *sim_client_open(struct sim_host *h, const struct sim_client_events *events) {
+struct sim_client *sim_client_dial(struct sim_host *h, uint16_t port, const struct sim_client_events *events) {
     CHECK(events->connected && events->received && events->closed);
     struct sim_client *c = calloc(1, sizeof(*c));
     CHECK(c);
@@ -66,10 +66,14 @@ struct sim_client *sim_client_open(struct sim_host *h, const struct sim_client_e
     c->events = *events;
     c->net = sim_net_new(h->sim, NULL);
     sim_event_init(&c->gone, client_gone, 0);
-    c->conn = sim_net_connect_local(c->net, h);
+    c->conn = sim_net_connect_client(c->net, h, port);
     net_set_owner(c->conn, &client_handler, c);
     LIST_INSERT_HEAD(&h->sim->clients, c, next);
     return c;
+}
+
+struct sim_client *sim_client_open(struct sim_host *h, const struct sim_client_events *events) {
+    return sim_client_dial(h, 0, events);
 }
 
 int sim_client_send(struct sim_client *c, const uint8_t *bytes, size_t size) {

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -89,6 +90,20 @@ static void socket_closed(void *ctx, int status) {
     }
 }
 
+/* Returns NULL if no host has the address. */
+static struct sim_client *dial(struct sim *s, const struct client_endpoint *e, const struct sim_client_events *events) {
+    if (!e->remote) {
+        return sim_client_open(sim_host(s, (uint32_t)strtoul(e->address, NULL, 10)), events);
+    }
+    for (uint32_t number = 1; number <= sim_hosts(s); number++) {
+        struct sim_host *h = sim_host(s, number);
+        if (strcmp(sim_host_addr(h), e->address) == 0 && !sim_host_hidden(h)) {
+            return sim_client_dial(h, (uint16_t)strtoul(strrchr(e->address, ':') + 1, NULL, 10), events);
+        }
+    }
+    return NULL;
+}
+
 static void socket_open(struct sim_driver *d, const struct client_output *out) {
     struct driver_socket *k = calloc(1, sizeof(*k));
     CHECK(k);
@@ -99,7 +114,11 @@ static void socket_open(struct sim_driver *d, const struct client_output *out) {
                                              .drained = socket_drained,
                                              .closed = socket_closed,
                                              .ctx = k};
-    k->client = sim_client_open(sim_host(d->sim, (uint32_t)strtoul(out->endpoint->address, NULL, 10)), &events);
+    k->client = dial(d->sim, out->endpoint, &events);
+    if (!k->client) {
+        k->status = ERR_UNREACHABLE;
+        socket_changed(k);
+    }
     LIST_INSERT_HEAD(&d->sockets, k, link);
     client_conn_set_socket(k->conn, k);
 }
@@ -193,13 +212,14 @@ static void driver_run(struct event *e) {
 struct sim_driver *sim_driver_new(struct sim *s, const struct sim_driver_params *params) {
     struct sim_driver *d = calloc(1, sizeof(*d));
     struct client_endpoint *endpoints = calloc(params->host_count, sizeof(*endpoints));
-    struct client_params p = {.endpoints = endpoints,
+    struct client_params p = {.endpoints = params->credentials ? params->endpoints : endpoints,
+                              .credentials = params->credentials,
                               .endpoint_count = params->host_count,
                               .retry_ms = params->retry_ms,
                               .now_ms = s->now_us / 1000};
     struct prng prng;
     CHECK(d && endpoints && params->ready);
-    for (uint32_t i = 0; i < params->host_count; i++) {
+    for (uint32_t i = 0; i < params->host_count && !params->credentials; i++) {
         (void)snprintf(endpoints[i].address, sizeof(endpoints[i].address), "%" PRIu32, params->hosts[i]);
     }
     prng_init(&prng, sim_seed(s) ^ DRIVER_STREAM, PRNG_SCENARIO, ++s->driver_count);

@@ -10,6 +10,8 @@ struct sim_driver;
 struct sim_driver_params {
     const uint32_t *hosts; /* the client uses their local sockets, in this order */
     uint32_t host_count;
+    const struct client_credentials *credentials; /* not NULL: a remote client, with `host_count` endpoints */
+    const struct client_endpoint *endpoints;
     uint64_t retry_ms; /* as in struct client_params */
     /* An operation without a parent may proceed. This may start and free operations, and free the driver. */
     void (*ready)(void *ctx, struct client_op *op);

@@ -197,7 +197,7 @@ void sim_page_look(struct sim_host *h);
 void sim_page_forget(struct sim_host *h, enum disk_env env);
 
 /* A client's connection to the LOCAL listener of a host. */
-struct net_conn *sim_net_connect_local(struct net *n, struct sim_host *to);
+struct net_conn *sim_net_connect_client(struct net *n, struct sim_host *to, uint16_t port);
 /* The end of the world. */
 void sim_client_kill_all(struct sim *s);
 void sim_driver_end_all(struct sim *s);

@@ -154,8 +154,13 @@ static void handshake_again(struct stream *st) {
     }
 }
 
+/* A remote client has no host, so its stream behaves like a local one. It has a port, and reaches the PEER listener. */
+static enum net_kind listener_of(const struct stream *st) {
+    return st->port != 0 ? NET_PEER : NET_LOCAL;
+}
+
 static bool listens(const struct net *n, const struct stream *st) {
-    return n && !n->dead && n->accept[st->kind].cb && (st->kind == NET_LOCAL || n->peer_port == st->port);
+    return n && !n->dead && n->accept[listener_of(st)].cb && (st->port == 0 || n->peer_port == st->port);
 }
 
 static void handshake_accept(struct stream *st) {
@@ -187,7 +192,7 @@ static void handshake_accept(struct stream *st) {
     st->tries = 0;
     handshake_send(st);
     sim_happened(s, SIM_ACCEPTED, acceptor->host, dialler->host, NULL, 0);
-    h->net->accept[st->kind].cb(h->net->accept[st->kind].ctx, acceptor);
+    h->net->accept[listener_of(st)].cb(h->net->accept[listener_of(st)].ctx, acceptor);
     if (!acceptor->handler) {
         net_close(acceptor);
     }
@@ -405,9 +410,9 @@ int net_connect(struct net *n, const char *addr, struct net_conn **ret_conn) {
     return 0;
 }
 
-struct net_conn *sim_net_connect_local(struct net *n, struct sim_host *to) {
+struct net_conn *sim_net_connect_client(struct net *n, struct sim_host *to, uint16_t port) {
     CHECK(!n->host);
-    struct stream *st = stream_new(n, NET_LOCAL, to->number, 0);
+    struct stream *st = stream_new(n, NET_LOCAL, to->number, port);
     snprintf(st->ends[0].name, sizeof(st->ends[0].name), "local");
     handshake_send(st);
     return &st->ends[0];

@@ -275,6 +275,8 @@ struct sim_client_events {
 };
 /* Opens a LOCAL connection; ends in connected, or in closed(ERR_UNREACHABLE) when the host is down. */
 struct sim_client *sim_client_open(struct sim_host *h, const struct sim_client_events *events);
+/* The same for a remote client, which connects to the PEER listener on this port. Its link has no faults. */
+struct sim_client *sim_client_dial(struct sim_host *h, uint16_t port, const struct sim_client_events *events);
 int sim_client_send(struct sim_client *c, const uint8_t *bytes, size_t size); /* ERR_CLOSED */
 size_t sim_client_unsent(const struct sim_client *c);
 void sim_client_pause(struct sim_client *c); /* it reads nothing any more */

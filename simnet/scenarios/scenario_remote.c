@@ -1,0 +1,301 @@
+/* Remote clients, with the shipped client: login, rights, and revocation under faults. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/client/files.h"
+#include "node/client/remote.h"
+#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/scenarios.h"
+#include "simnet/world/driver.h"
+
+#define NODES 3
+#define RESPONSE_MS 60000
+#define REVOKED_WITHIN_MS 5000
+#define CHUNKED_SIZE 100000
+#define NAMES_SIZE 256
+
+static void ignore_ready(void *ctx, struct client_op *op) {
+    (void)ctx;
+    (void)op;
+}
+
+static struct sim_driver *local_client(struct drill *d, uint32_t node) {
+    const struct sim_driver_params params = {
+        .hosts = &node, .host_count = 1, .retry_ms = CLIENT_RETRY_MS, .ready = ignore_ready};
+    return sim_driver_new(d->stage.swarm.sim, &params);
+}
+
+/* A client's credentials, and the endpoints of its ticket. */
+struct login {
+    struct client_credentials credentials;
+    struct client_endpoint endpoints[TICKET_HOSTS_MAX];
+};
+
+/* The client knows only this node at first. */
+static struct sim_driver *remote_client(struct drill *d, const struct login *login, uint32_t node) {
+    struct sim_driver_params params = {
+        .host_count = 1, .credentials = &login->credentials, .retry_ms = CLIENT_RETRY_MS, .ready = ignore_ready};
+    for (uint32_t i = 0; i < NODES; i++) {
+        if (strcmp(login->endpoints[i].address, sim_host_addr(drill_host(d, node))) == 0) {
+            params.endpoints = &login->endpoints[i];
+        }
+    }
+    script_arose(d->script, params.endpoints != NULL, "the ticket does not list node %" PRIu32, node);
+    return params.endpoints ? sim_driver_new(d->stage.swarm.sim, &params) : local_client(d, node);
+}
+
+static bool has_ended(const void *ctx) {
+    return ((const struct client_op *)ctx)->status != CLIENT_PENDING;
+}
+
+/* `request` may be NULL, to connect only. The driver frees the call. */
+static struct client_op *start(struct sim_driver *c, const struct client_message *request, const struct buf *body) {
+    const struct client_call_params params = {
+        .request = request, .verb = "test", .effect = CLIENT_EFFECT_ONCE, .body = body};
+    struct client_op *op = client_call(sim_driver_client(c), NULL, &params);
+    CHECK(op);
+    return op;
+}
+
+static struct client_op *run(struct drill *d, struct sim_driver *c, const struct client_message *request,
+                             const struct buf *body) {
+    struct client_op *op = start(c, request, body);
+    script_expect(d->script, drill_until(d, RESPONSE_MS, has_ended, op), "a request has no response");
+    return op;
+}
+
+static void expect_status(struct drill *d, const struct client_op *op, int status, const char *action) {
+    script_expect(d->script, op->status == status, "%s: %s instead of %s", action, err_name(op->status),
+                  err_name(status));
+}
+
+static struct client_op *send_file(struct drill *d, struct sim_driver *c, enum client_kind kind, const char *name,
+                                   const void *bytes, size_t size) {
+    const struct client_message request = {.kind = kind, .u.put = {.name = client_text_of(name), .size = size}};
+    struct buf body;
+    buf_init(&body, size);
+    buf_append(&body, bytes, size);
+    struct client_op *op = run(d, c, &request, &body);
+    buf_release(&body);
+    return op;
+}
+
+static struct client_op *put_small(struct drill *d, struct sim_driver *c, const char *name) {
+    return send_file(d, c, CLIENT_PUT, name, "x", 1);
+}
+
+/* Logs in through node 1, with write access. */
+static struct login *log_in(struct drill *d, const char *name, const char *prefixes) {
+    const struct client_message invite = {.kind = CLIENT_INVITE_CLIENT,
+                                          .u.grant = {.expires_ms = RESPONSE_MS,
+                                                      .uses = 1,
+                                                      .name = {"", 0},
+                                                      .access = ACCESS_WRITE,
+                                                      .prefixes = client_text_of(prefixes)}};
+    struct login *login = drill_alloc(d, sizeof(*login));
+    const struct client_message *m;
+    struct ticket ticket;
+    struct digest seed;
+    digest_of(name, strlen(name), &seed);
+    bool invited =
+        client_call_next(run(d, local_client(d, 1), &invite, NULL), &m, NULL) == 0 &&
+        ticket_decode(m->u.text.bytes, m->u.text.size, &ticket) == 0 &&
+        client_credentials_from_ticket(&ticket, seed.bytes, name, &login->credentials, login->endpoints) == 0;
+    script_expect(d->script, invited, "there is no ticket for %s", name);
+    struct sim_driver *c = remote_client(d, login, 1);
+    expect_status(d, run(d, c, NULL, NULL), 0, "the login");
+    login->credentials.login = (struct access_hello){0};
+    sim_driver_free(c);
+    return login;
+}
+
+/* ---- login ------------------------------------------------------------------------------------------------------ */
+
+void scenario_remote_login(struct script *s) {
+    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = NODES, .bits = 2});
+    if (s->failed) {
+        drill_end(d);
+        return;
+    }
+    drill_far(d, 3, true); /* its replica of the root group lags behind the login */
+    struct login *login = log_in(d, "laptop", "");
+    expect_status(d, run(d, remote_client(d, login, 3), NULL, NULL), 0,
+                  "a connection to another node just after the login");
+    drill_far(d, 3, false);
+
+    struct login *stranger = drill_alloc(d, sizeof(*stranger));
+    *stranger = *login;
+    CHECK(identity_from_seed((const uint8_t[IDENTITY_SEED_SIZE]){1}, &stranger->credentials.identity) == 0);
+    expect_status(d, run(d, remote_client(d, stranger, 2), NULL, NULL), ERR_AUTH, "a connection with an unknown key");
+    memcpy(stranger->credentials.identity.public_key, login->credentials.identity.public_key, IDENTITY_PUBLIC_SIZE);
+    expect_status(d, run(d, remote_client(d, stranger, 2), NULL, NULL), ERR_CLOSED,
+                  "a connection that claims another client's key");
+
+    uint32_t first = 1 + (uint32_t)(s->seed % NODES);
+    struct sim_driver *c = remote_client(d, login, first);
+    expect_status(d, put_small(d, c, "remote/before"), 0, "a put");
+    drill_crash(d, first, SIM_CRASH_POWER);
+    expect_status(d, put_small(d, c, "remote/after"), 0, "a put after the only node of the credentials has failed");
+    drill_end(d);
+}
+
+/* ---- rights ----------------------------------------------------------------------------------------------------- */
+
+static void append_name(char names[NAMES_SIZE], struct client_text name) {
+    size_t used = strlen(names);
+    (void)snprintf(names + used, NAMES_SIZE - used, "%.*s ", (int)name.size, name.bytes);
+}
+
+/* Lists in pages of two names. */
+static void expect_listing(struct drill *d, struct sim_driver *c, const char *prefix, const char *expected) {
+    struct client_message request = {.kind = CLIENT_LS,
+                                     .u.ls = {.prefix = client_text_of(prefix), .after = {"", 0}, .limit = 2}};
+    char names[NAMES_SIZE] = "";
+    const struct client_message *m;
+    struct rows_reader rows;
+    for (bool more = true; more && client_call_next(run(d, c, &request, NULL), &m, &rows) == 0;) {
+        more = m->u.list.more;
+        script_expect(d->script, !more || rows.left > 0, "a page that is not the last one is empty");
+        for (struct client_entry entry; rows_next(&rows, &entry) == 0; request.u.ls.after = entry.name) {
+            append_name(names, entry.name);
+        }
+    }
+    script_expect(d->script, strcmp(names, expected) == 0, "the listing of '%s' is '%s'", prefix, names);
+}
+
+static void expect_buckets(struct drill *d, struct sim_driver *c) {
+    const struct client_message request = {.kind = CLIENT_BUCKETS, .u.bucket.bucket = {"", 0}}, *m;
+    char names[NAMES_SIZE] = "";
+    struct rows_reader rows = {0};
+    struct client_bucket bucket;
+    uint64_t files = 0;
+    bool listed = client_call_next(run(d, c, &request, NULL), &m, &rows) == 0;
+    while (listed && rows_next(&rows, &bucket) == 0) {
+        append_name(names, bucket.name);
+        files += bucket.names;
+    }
+    script_expect(d->script, strcmp(names, "app shared ") == 0 && files == 1,
+                  "the buckets are '%s', with %" PRIu64 " files", names, files);
+}
+
+static uint64_t stored_before(struct drill *d, struct sim_driver *c, const char *name) {
+    const struct client_message *m;
+    const uint8_t *content = drill_alloc(d, CHUNKED_SIZE);
+    struct client_op *op = send_file(d, c, CLIENT_PUT, name, content, CHUNKED_SIZE);
+    expect_status(d, op, 0, "a put of a chunk");
+    return client_call_next(op, &m, NULL) == 0 ? m->u.result.before : 0;
+}
+
+/* The final audit accepts only files that the drill has stored itself. */
+static void remove_files(struct drill *d, struct sim_driver *c, const char *const *names, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        const struct client_message request = {.kind = CLIENT_RM,
+                                               .u.put = {.name = client_text_of(names[i]), .removal = CLIENT_RM_NOW}};
+        expect_status(d, run(d, c, &request, NULL), 0, "a removal");
+    }
+}
+
+void scenario_remote_rights(struct script *s) {
+    static const char *const files[] = {"app/1",      "secret/1",   "shared/a/1", "shared/b/1", "shared/b/2",
+                                        "shared/b/3", "shared/c/1", "shared/e/1", "shared/f/1", "top"};
+    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = NODES, .bits = 2});
+    if (s->failed) {
+        drill_end(d);
+        return;
+    }
+    struct sim_driver *owner = local_client(d, 1);
+    struct sim_driver *c = remote_client(d, log_in(d, "app", "app/\nshared/b/\nshared/d/\nshared/e/\n"), 2);
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+        expect_status(d, put_small(d, owner, files[i]), 0, "the owner's put");
+    }
+    expect_listing(d, c, "shared/", "shared/b/1 shared/b/2 shared/b/3 shared/e/1 ");
+    expect_listing(d, c, "", "");
+    expect_buckets(d, c);
+    expect_status(d, put_small(d, c, "shared/b/4"), 0, "a put within the prefixes");
+    expect_status(d, put_small(d, c, "shared/c/1"), ERR_DENIED, "a put outside the prefixes");
+    expect_status(d, send_file(d, c, CLIENT_COMPOSE, "app/2", "app/1\nshared/e/1\n", 17), 0, "a compose of own files");
+    expect_status(d, send_file(d, c, CLIENT_COMPOSE, "app/3", "app/1\nsecret/1\n", 15), ERR_DENIED,
+                  "a compose of another client's file");
+
+    (void)stored_before(d, owner, "secret/2");
+    drill_pass(d, 1000);
+    script_arose(s, stored_before(d, owner, "secret/3") > 0, "equal content is not deduplicated");
+    script_expect(s, stored_before(d, c, "app/4") == 0, "the client learns that another file has the same content");
+    remove_files(d, owner, files, sizeof(files) / sizeof(files[0]));
+    remove_files(d, owner, (const char *const[]){"app/2", "app/4", "secret/2", "secret/3", "shared/b/4"}, 5);
+    drill_end(d);
+}
+
+/* ---- revocation ------------------------------------------------------------------------------------------------- */
+
+/* A call that has delivered a response does not move to another node, so its end shows that of the connection. */
+static struct client_op *open_watch(struct drill *d, struct sim_driver *c) {
+    const struct client_message request = {.kind = CLIENT_WATCH,
+                                           .u.space = {.name = {"watched", 7},
+                                                       .keys = {.span = SPACE_PREFIX,
+                                                                .key = {"", 0},
+                                                                .last = {"", 0}}}},
+                                *m;
+    struct client_op *op = start(c, &request, NULL);
+    drill_pass(d, 1000);
+    (void)sim_driver_client(c);
+    script_arose(d->script, client_call_next(op, &m, NULL) == 0, "a watch has not begun");
+    return op;
+}
+
+static int watch_status(struct drill *d, struct sim_driver *c, struct client_op *op) {
+    const struct client_message *m;
+    do {
+        (void)sim_driver_client(c);
+    } while (client_call_next(op, &m, NULL) == 0);
+    drill_pass(d, 1);
+    return op->status;
+}
+
+/* The node that is cut off from the others cannot learn of the revocation. With some seeds it leads the root group. */
+void scenario_remote_revoked(struct script *s) {
+    const struct client_message revoke = {.kind = CLIENT_REVOKE_CLIENT, .u.grant.name = client_text_of("stolen")};
+    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = NODES, .bits = 2});
+    struct sim_driver *thieves[NODES + 1];
+    struct client_op *watches[NODES + 1];
+    if (s->failed) {
+        drill_end(d);
+        return;
+    }
+    const struct login *stolen = log_in(d, "stolen", ""), *honest = log_in(d, "honest", "");
+    uint32_t cut = 1 + (uint32_t)(s->seed % NODES), other = drill_other(d, cut, 0);
+    struct sim_driver *bystander = remote_client(d, honest, other);
+    struct client_op *kept = open_watch(d, bystander);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        thieves[node] = remote_client(d, stolen, node);
+        watches[node] = open_watch(d, thieves[node]);
+    }
+    drill_isolate(d, cut, true);
+    expect_status(d, run(d, local_client(d, other), &revoke, NULL), 0, "the revocation");
+    drill_pass(d, REVOKED_WITHIN_MS - NODES);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        int status = watch_status(d, thieves[node], watches[node]);
+        script_expect(s, status == (node == cut ? ERR_UNAVAILABLE : ERR_AUTH),
+                      "5 s after the revocation, the watch on node %" PRIu32 " has the status %d", node, status);
+    }
+    script_expect(s, watch_status(d, bystander, kept) == CLIENT_PENDING, "another client was disconnected too");
+    script_expect(s, run(d, remote_client(d, stolen, cut), NULL, NULL)->status < 0,
+                  "the node that is cut off admits it");
+
+    drill_isolate(d, cut, false);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        drill_crash(d, node, SIM_CRASH_POWER);
+    }
+    for (uint32_t node = 1; node <= NODES; node++) {
+        drill_start(d, node);
+    }
+    for (uint32_t node = 1; node <= NODES && drill_ready(d, node, RESPONSE_MS); node++) {
+        expect_status(d, run(d, remote_client(d, stolen, node), NULL, NULL), ERR_AUTH,
+                      "the revoked client after a restart");
+        expect_status(d, run(d, remote_client(d, honest, node), NULL, NULL), 0, "another client after a restart");
+    }
+    drill_end(d);
+}
