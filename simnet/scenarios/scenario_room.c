@@ -7,6 +7,7 @@
 #include "crypto/errors.h"
 #include "simnet/scenarios/drill.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/world/disk_space.h"
 
 #define MIB ((uint64_t)1 << 20)
 #define CHUNKY 300000 /* bytes: in chunks, not inline */
@@ -16,6 +17,7 @@
 #define NO_LOGS (24 * MIB)
 #define SOON_MS 10000
 #define FILES_MAX 60
+#define HOLES_FILES 26 /* of 2 MiB: fewer spare bytes than a store keeps on a disk with free space */
 
 static const struct drill_options three = {.nodes = 3, .bits = 2};
 
@@ -171,7 +173,7 @@ static void expect_all_stored(struct drill *d, const char *prefix, int count) {
     }
 }
 
-/* The nodes themselves use up what others left, and live on in what they remove: their files never shrink. */
+/* The nodes themselves use up what others left, and live on in what they remove. */
 void scenario_disk_filled(struct script *s) {
     struct drill *d = drill_new(s, &three);
     fill_all(d, 256 * MIB + 12 * MIB);
@@ -253,6 +255,46 @@ void scenario_address_space_used(struct script *s) {
     remove_all(d, "large", large);
     drill_pass(d, 3 * SOON_MS);
     script_expect(s, drill_put(d, 1, "again", 2 * MIB) == 0, "what was removed makes no room");
+    expect_all_up(s, d);
+    drill_end(d);
+}
+
+/* Names have stopped, and only holes in the file of chunks can give them space again. */
+void scenario_holes_for_names(struct script *s) {
+    struct drill *d = drill_new(s, &three);
+    char name[USER_NAME_SIZE];
+    for (int i = 0; i < HOLES_FILES; i++) {
+        snprintf(name, sizeof(name), "large %d", i);
+        script_expect(s, drill_put(d, 1, name, 2 * MIB) == 0, "a put fails while there is free space");
+    }
+    fill_all(d, 62 * MIB);
+    script_arose(s, s->failed || drill_put(d, 2, "small", SMALL) == ERR_NO_SPACE, "names have not stopped");
+    remove_all(d, "large", HOLES_FILES);
+    drill_pass(d, 3 * SOON_MS);
+    script_expect(s, drill_put(d, 2, "small", SMALL) == 0, "removed chunks give no space to names");
+    expect_all_up(s, d);
+    drill_end(d);
+}
+
+/* Spare pages that a reader pins look like free space for names, while every put makes the files grow. Puts must stop
+ * before removals do. */
+void scenario_spare_pages_pinned(struct script *s) {
+    struct drill *d = drill_new(s, &three);
+    char name[USER_NAME_SIZE];
+    for (uint32_t node = 1; node <= 3; node++) {
+        sim_disk_pin_pages(drill_host(d, node), true);
+    }
+    for (int i = 0; i < 2 * FILES_MAX; i++) {
+        snprintf(name, sizeof(name), "early %d", i);
+        script_expect(s, drill_put(d, 1, name, 32000) == 0, "a put fails while there is free space");
+    }
+    remove_all(d, "early", 2 * FILES_MAX);
+    fill_all(d, 80 * MIB);
+    script_arose(s, s->failed || drill_put(d, 2, "removed", SMALL) == 0, "spare pages are not used for names");
+    fill_all(d, 33 * MIB);
+    int rc = drill_put(d, 2, "small", SMALL);
+    script_expect(s, rc == ERR_NO_SPACE, "a put into the space that removals need ends with %s", err_name(rc));
+    script_expect(s, remove_one(d, 2, "removed") == 0, "nothing can be removed from full disks");
     expect_all_up(s, d);
     drill_end(d);
 }

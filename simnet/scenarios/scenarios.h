@@ -59,6 +59,8 @@
     X(disk_full_follower, "disk-full-follower", "one full disk of three, which nobody may take for healthy")          \
     X(disk_filled, "disk-filled", "disks that the nodes fill themselves, and what they remove from them")             \
     X(capacity_used, "capacity-used", "nodes that use up what they are allowed, and remove it again")                 \
+    X(holes_for_names, "holes-for-names", "names have stopped, and removed chunks must become holes")                 \
+    X(spare_pages_pinned, "spare-pages-pinned", "nearly full disks whose spare pages a reader pins")                  \
     X(chunks_scattered, "chunks-scattered", "nearly full disks, and what was removed from them lies in small pieces") \
     X(address_space_used, "address-space-used", "nodes that the system lets map little of their files")               \
     X(distant, "distant", "members that share no group, and hang up: one is asked, one ends, and one comes back")     \
