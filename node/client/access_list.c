@@ -3,7 +3,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/client/pager.h"
+#include "node/client/pager_internal.h"
 #include "node/client/remote.h"
 
 struct access_list {
