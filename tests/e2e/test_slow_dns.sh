@@ -11,7 +11,7 @@ mount --bind "$work/resolv.conf" /etc/resolv.conf || skip '/etc/resolv.conf cann
 serve() { # ADDRESS MODE [SRV_PORT...]
     python3 "$e2e/name_server.py" "$@" >"$work/$1.log" 2>&1 &
     pids="$pids $!"
-    wait_for 20 "the name server at $1" grep -q listening "$work/$1.log"
+    wait_for 20 "the name server at $1" grep -qs listening "$work/$1.log"
 }
 
 use_servers() { # ADDRESS...
