@@ -431,6 +431,14 @@ static void stat_prints_json(void **state) {
         "min\":2,\"type\":\"file\",\"mode\":\"0640\",\"changed\":\"1970-01-01T00:00:01Z\",\"meta\":{\"k\":\"v\"}}\n");
 }
 
+static void answer_details(struct fixture *f) {
+    struct buf b;
+    buf_init(&b, PREFIX_SIZE + FRAME_MAX);
+    receive(f, CLIENT_STATUS_DETAILS);
+    client_encode_rows(&(const struct client_message){.kind = CLIENT_STATUS_DETAILS_REPLY}, NULL, 0, &b);
+    send_buf(f, &b);
+}
+
 static void status_prints_json(void **state) {
     struct fixture *f = *state;
     START(f, &command_status, "--json");
@@ -456,6 +464,7 @@ static void status_prints_json(void **state) {
     buf_init(&b, PREFIX_SIZE + FRAME_MAX);
     client_encode_rows(&m, &member, 1, &b);
     send_buf(f, &b);
+    answer_details(f);
     assert_int_equal(finish(f), CLI_DEGRADED);
     assert_non_null(strstr(f->out, "{\"verdict\":{\"state\":\"degraded\",\"reasons\":[{\"name\":\"full\",\"state\":"
                                    "\"degraded\",\"what\":\"node 1 has a full disk\",\"remedy\":\"free some"));
@@ -484,6 +493,7 @@ static void status_tells_what_was_damaged(void **state) {
     buf_init(&b, PREFIX_SIZE + FRAME_MAX);
     client_encode_rows(&m, NULL, 0, &b);
     send_buf(f, &b);
+    answer_details(f);
     assert_int_equal(finish(f), CLI_DONE);
     assert_non_null(strstr(f->out, "\ndamage    state: 2 found, 1 mended; journal: 3 found, 0 mended\n"));
 }
@@ -502,6 +512,7 @@ static void status_names_the_clock_that_is_off(void **state) {
     buf_init(&b, PREFIX_SIZE + FRAME_MAX);
     client_encode_rows(&m, members, 2, &b);
     send_buf(f, &b);
+    answer_details(f);
     assert_int_equal(finish(f), CLI_DEGRADED);
     assert_non_null(strstr(f->out, "degraded: node 1 has a wrong clock\n    set the time there"));
     assert_non_null(strstr(f->out, "its clock is 400 days ahead of the majority's"));
@@ -552,6 +563,7 @@ static void status_does_not_tell_what_a_dead_node_uses(void **state) {
     START(f, &command_status);
     accept_command(f);
     answer_status_of_a_dead_node(f);
+    answer_details(f);
     assert_int_equal(finish(f), CLI_DONE);
     assert_non_null(strstr(f->out, "  dead            - of 2.0 KiB "));
     assert_non_null(strstr(f->out, "\ndamage    none found\n"));
@@ -562,6 +574,7 @@ static void status_does_not_tell_in_json_what_a_dead_node_uses(void **state) {
     START(f, &command_status, "--json");
     accept_command(f);
     answer_status_of_a_dead_node(f);
+    answer_details(f);
     assert_int_equal(finish(f), CLI_DONE);
     assert_non_null(strstr(
         f->out, "\"alive\":false,\"capacity\":2048,\"leaders\":0,\"replicas\":0,\"clock_off\":false,\"used\":null,"
@@ -581,6 +594,7 @@ static void status_shows_members_that_are_gone_when_told_to(void **state) {
         receive(f, CLIENT_STATUS);
         client_encode_rows(&m, members, 2, &b);
         send_buf(f, &b);
+        answer_details(f);
         assert_int_equal(finish(f), CLI_DONE);
         assert_int_equal(strstr(f->out, "127.0.0.2:7440") != NULL, all);
         close(f->fd);
@@ -599,6 +613,7 @@ static void answer_arcs(struct fixture *f, uint32_t leaderless, uint64_t silent_
                                              {.node = 2, .state = MEMBER_UP, .silent_ms = silent_ms}};
     client_encode_rows(&m, members, 2, &b);
     send_buf(f, &b);
+    answer_details(f);
 }
 
 /* Into a file: only what has changed is printed again, and an interruption is the usual end. */
