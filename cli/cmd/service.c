@@ -1,5 +1,4 @@
-/* shoal service: where services run, and which of them answer. When most instances have gone without a word, it is
- * rather the list that fails than they. */
+/* shoal service: registers service instances, and finds a healthy one. */
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -8,24 +7,18 @@
 #include <sys/random.h>
 #include <time.h>
 
-#include "cli/term/command.h"
+#include "cli/coord/registration.h"
+#include "cli/coord/space_args.h"
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/parse.h"
-
-#include "cli/coord/registration.h"
-#include "cli/spaces.h"
 #include "cli/term/verb_options.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
-#include "crypto/errors.h"
 
-#define SPACE REGISTRATION_LISTED "/"
-
-#define KNOWN_TURN "turn" /* of round-robin; all others there are addresses */
-#define LASTS_MS 15000
+#define SPACES "service/"
+#define RENEWALS 3 /* within --ttl */
 #define CRITICAL_MS 3600000
-#define ANSWER_MS 2000 /* that a leader has before the list is taken as the node knows it */
 #define INSTANCES_MAX 4096
 #define WEIGHT_MAX 1000
 
@@ -49,13 +42,13 @@ struct service_instance {
     char address[HEALTH_ADDRESS_MAX];
     char reason[HEALTH_REASON_SIZE]; /* of the last check; "" without one */
     bool passing, tagged, failed;
-    bool lost; /* it has gone without a word */
+    bool lost; /* its lease has expired */
     uint64_t weight;
 };
 
 struct service_command {
     struct cli_args args;
-    struct local local;
+    struct shoal *shoal; /* closing it frees the operations of a subcommand */
     struct registration_params given;
     const char *pick;
     uint32_t options; /* that were given */
@@ -63,19 +56,24 @@ struct service_command {
 
     struct service_instance *instances; /* ls, resolve */
     uint32_t count;
-    bool reads_known;
     bool stale; /* no leader has confirmed the list */
 };
 
 static int service_register(struct service_command *s) {
-    return registration_run(&s->local, &s->given);
+    shoal_close(s->shoal); /* the connection has only shown that the node runs */
+    s->shoal = NULL;
+    return registration_run(&s->given);
 }
 
 static int service_deregister(struct service_command *s) {
-    return registration_remove(&s->local, &s->given);
+    const int exit_code = cli_finish(shoal_service_deregister(s->shoal, s->given.name, s->given.address));
+    if (exit_code == CLI_DONE && s->given.json) {
+        registration_print_state(&s->given, "gone");
+    }
+    return exit_code;
 }
 
-/* ---- what there is ----------------------------------------------------------------------------------------------- */
+/* ---- listing ----------------------------------------------------------------------------------------------------- */
 
 static bool has_tag(const json_t *tags, const json_t *wanted) {
     size_t i, k;
@@ -92,75 +90,38 @@ static bool has_tag(const json_t *tags, const json_t *wanted) {
     return true;
 }
 
-static bool is_taken(const struct service_command *s, struct space_text address) {
-    bool found = false;
-    for (uint32_t i = 0; i < s->count && !found; i++) {
-        found = strlen(s->instances[i].address) == address.size &&
-                memcmp(s->instances[i].address, address.bytes, address.size) == 0;
-    }
-    return found;
-}
-
-static int take_instance(void *ctx, const struct space_row *row) {
-    struct service_command *s = ctx;
-    if (s->reads_known && is_taken(s, row->key)) {
-        return 0;
-    }
-    json_t *about = json_loadb((const char *)row->value.bytes, row->value.size, 0, NULL);
+static void take_instance(struct service_command *s, const struct shoal_instance *listed) {
+    json_t *about = json_loads(listed->info, 0, NULL);
     const char *state = json_string_value(json_object_get(about, "state"));
     json_int_t weight = json_integer_value(json_object_get(about, "weight"));
-    if (state && s->count < INSTANCES_MAX && row->key.size < HEALTH_ADDRESS_MAX) {
+    if (state && s->count < INSTANCES_MAX && strlen(listed->address) < HEALTH_ADDRESS_MAX) {
         struct service_instance *i = &s->instances[s->count++];
         *i = (struct service_instance){.passing = strcmp(state, "passing") == 0,
-                                       .lost = s->reads_known,
+                                       .lost = listed->lost,
                                        .weight = weight > 0 && weight <= WEIGHT_MAX ? (uint64_t)weight : 1,
                                        .tagged = has_tag(json_object_get(about, "tags"), s->given.tags)};
-        memcpy(i->address, row->key.bytes, row->key.size);
+        (void)snprintf(i->address, sizeof(i->address), "%s", listed->address);
         const char *reason = json_string_value(json_object_get(about, "reason"));
         (void)snprintf(i->reason, sizeof(i->reason), "%s", reason ? reason : "");
         i->failed = json_is_true(json_object_get(about, "failed"));
     }
     json_decref(about);
-    return 0;
-}
-
-static int reach(struct service_command *s) {
-    if (local_usable(&s->local)) {
-        return 0;
-    }
-    local_close(&s->local);
-    return local_open(&s->local, command_service.name, s->args.dir, -1);
-}
-
-static int read_list(struct service_command *s, const char *space) {
-    struct space_answer a;
-    const struct spaces_read r = {
-        .space = space, .keys.span = SPACE_PREFIX, .stale = s->stale, .each = take_instance, .ctx = s};
-    int rc = reach(s);
-    s->local.patience_ms = s->stale && !s->reads_known ? 0 : ANSWER_MS;
-    rc = rc ? rc : spaces_read_all(&s->local, &r, &a);
-    s->local.patience_ms = 0;
-    return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
 static int read_instances(struct service_command *s) {
+    const struct shoal_instance *listed;
+    struct shoal_op *op = shoal_service_list(s->shoal, s->given.name);
     s->instances = calloc(INSTANCES_MAX, sizeof(*s->instances));
     CHECK(s->instances);
-    int rc = read_list(s, s->given.listed);
-    if (cli_exit_of(rc) == CLI_UNAVAILABLE) {
-        s->stale = true;
-        s->count = 0;
-        rc = read_list(s, s->given.listed);
+    int rc = shoal_service_is_stale(op, &s->stale);
+    while (rc == 0 && (rc = shoal_service_next(op, &listed)) == 0) {
+        take_instance(s, listed);
     }
-    if (rc == 0 && s->stale) {
+    if (rc == SHOAL_DONE && s->stale) {
         cli_error("service %s: no quorum is reachable; using this node's copy of the list, which may be stale",
                   s->given.name);
     }
-    if (rc == 0) {
-        s->reads_known = true;
-        (void)read_list(s, s->given.known); /* the list is worth something without it */
-    }
-    return rc;
+    return cli_report(op, rc);
 }
 
 static const char *state_of(const struct service_instance *i) {
@@ -194,27 +155,37 @@ static void print_instance(struct service_command *s, const struct service_insta
     s->any = true;
 }
 
-static void print_service(void *ctx, const struct client_space *e) {
-    struct service_command *s = ctx;
-    const char *name = e->name.bytes + sizeof(SPACE) - 1;
-    if (e->name.size < sizeof(SPACE) || memcmp(e->name.bytes, SPACE, sizeof(SPACE) - 1) != 0 || e->state.keys == 0) {
+static void print_service(struct service_command *s, const struct shoal_space *space) {
+    if (strlen(space->name) <= strlen(SPACES) || strncmp(space->name, SPACES, strlen(SPACES)) != 0 ||
+        space->keys == 0) {
         return;
     }
-    size_t size = e->name.size - (sizeof(SPACE) - 1);
+    const char *name = space->name + strlen(SPACES);
+    const size_t size = strlen(name);
     if (s->given.json) {
         printf(s->any ? ",\n {" : "[{");
         format_json_pair(stdout, "name", name, size);
-        printf(",\"instances\":%" PRIu64 "}", e->state.keys);
+        printf(",\"instances\":%" PRIu64 "}", space->keys);
     } else {
-        printf("%6" PRIu64 "  ", e->state.keys);
+        printf("%6" PRIu64 "  ", space->keys);
         format_name(stdout, name, size);
         putchar('\n');
     }
     s->any = true;
 }
 
+static int list_services(struct service_command *s) {
+    const struct shoal_space *space;
+    struct shoal_op *op = shoal_space_list(s->shoal);
+    int rc;
+    while ((rc = shoal_space_next(op, &space)) == 0) {
+        print_service(s, space);
+    }
+    return cli_report(op, rc);
+}
+
 static int service_ls(struct service_command *s) {
-    int rc = s->given.name ? read_instances(s) : spaces_each(&s->local, print_service, s);
+    int rc = s->given.name ? read_instances(s) : list_services(s);
     for (uint32_t i = 0; i < s->count && rc == 0; i++) {
         if (s->instances[i].tagged) {
             print_instance(s, &s->instances[i]);
@@ -276,17 +247,12 @@ static const struct service_instance *pick_by_key(const struct service_command *
     return &s->instances[best];
 }
 
-/* One after the other, whoever asks and wherever. */
 static int take_turn(struct service_command *s, uint64_t *ret_turn) {
-    const struct space_step step = {
-        .when = SPACE_THEN, .kind = SPACE_ADD, .keys.key = space_text_of(KNOWN_TURN), .add = 1, .most = INT64_MAX};
-    struct space_answer a;
-    struct rows_reader rows;
-    struct space_row row;
-    int rc = reach(s);
-    rc = rc ? rc : spaces_ask(&s->local, s->given.known, &step, 1, &a, &rows);
-    *ret_turn = rc == 0 && rows_next(&rows, &row) == 0 ? spaces_number(&row) : 0;
-    return rc;
+    const struct shoal_key *counter;
+    struct shoal_op *op = shoal_service_turn(s->shoal, s->given.name);
+    int rc = shoal_key_next(op, &counter);
+    *ret_turn = rc == 0 ? strtoull(counter->value, NULL, 10) : 0;
+    return cli_report(op, rc);
 }
 
 /* Keeps the passing instances. If there is none and most are lost, it keeps those that passed before they were lost. */
@@ -319,9 +285,8 @@ static int service_resolve(struct service_command *s) {
     }
     uint32_t count = s->count;
     if (rc == 0 && count == 0) {
-        (void)snprintf(s->local.error, sizeof(s->local.error),
-                       "service %s: no instance is passing; see 'shoal service ls'", s->given.name);
-        return ERR_NOT_FOUND;
+        cli_error("service %s: no instance is passing; see 'shoal service ls'", s->given.name);
+        return CLI_NOT_FOUND;
     }
     if (rc == 0 && !s->stale && strcmp(s->pick, "round-robin") == 0) { /* turns need a leader */
         rc = take_turn(s, &turn);
@@ -345,15 +310,15 @@ static int service_resolve(struct service_command *s) {
 /* ---- watch ------------------------------------------------------------------------------------------------------- */
 
 struct service_news {
-    struct timespec current; /* the last time that the watch was */
+    struct timespec current; /* when the watch was last known to be current */
     bool cut_off;
 };
 
-static void print_change(const struct space_row *row) {
-    json_t *about = json_loadb((const char *)row->value.bytes, row->value.size, 0, NULL);
+static void print_change(const struct shoal_key *key) {
+    json_t *about = json_loadb(key->value, key->value_size, 0, NULL);
     putchar('{');
-    format_json_pair(stdout, "address", row->key.bytes, row->key.size);
-    if (row->version > 0 && about) {
+    format_json_pair(stdout, "address", key->key, key->key_size);
+    if (key->version > 0 && about) {
         fputs(",\"is\":", stdout);
         (void)json_dumpf(about, stdout, JSON_COMPACT);
     } else {
@@ -363,56 +328,52 @@ static void print_change(const struct space_row *row) {
     json_decref(about);
 }
 
-static void print_news(struct service_news *n, const struct space_answer *a, struct rows_reader *rows) {
-    struct space_row row;
+static void print_event(struct service_news *n, const struct shoal_watch_event *e) {
+    const bool cut_off = e->kind == SHOAL_WATCH_CUT_OFF;
     char since[FORMAT_TIME_MAX];
-    if (a->status == 0) {
+    if (!cut_off) {
         (void)clock_gettime(CLOCK_REALTIME, &n->current);
     }
-    if (n->cut_off != (a->status != 0)) {
-        n->cut_off = !n->cut_off;
+    if (n->cut_off != cut_off) {
+        n->cut_off = cut_off;
         format_date(n->current.tv_sec, since);
-        printf("{\"cut_off\":%s,\"since\":\"%s\"}\n", n->cut_off ? "true" : "false", since);
+        printf("{\"cut_off\":%s,\"since\":\"%s\"}\n", cut_off ? "true" : "false", since);
     }
-    if (n->cut_off) {
-        return;
-    }
-    if (a->held && a->since == 0) {
+    if (e->kind == SHOAL_WATCH_RESET) {
         puts("{\"reset\":true}");
-    }
-    while (rows_next(rows, &row) == 0) {
-        print_change(&row);
-    }
-    if (a->held && !a->more) {
-        puts("{\"listed\":true}");
+    } else if (e->kind == SHOAL_WATCH_KEY) {
+        print_change(e->key);
+    } else {
+        fputs(e->listed ? "{\"listed\":true}\n" : "", stdout);
+        (void)fflush(stdout);
     }
 }
 
 static int service_watch(struct service_command *s) {
-    const struct client_message m = {.kind = CLIENT_WATCH,
-                                     .u.space = {.name = space_text_of(s->given.listed), .keys.span = SPACE_PREFIX}};
-    struct client_message answer;
-    struct rows_reader rows;
+    char space[SHOAL_SPACE_NAME_MAX + 1];
+    const struct shoal_watch_event *event;
     struct service_news news = {0};
     struct interrupt in;
+    int rc = 0;
+    (void)snprintf(space, sizeof(space), SPACES "%s", s->given.name);
     (void)clock_gettime(CLOCK_REALTIME, &news.current);
     interrupt_open(&in);
-    s->local.interrupt_fd = in.fd;
-    int rc = local_send(&s->local, &m);
-    while (rc >= 0 && !ferror(stdout) && (rc = local_expect(&s->local, CLIENT_CHANGES, &answer, &rows)) == 0) {
-        print_news(&news, &answer.u.answer, &rows);
-        (void)fflush(stdout);
+    (void)shoal_set_interrupt(s->shoal, in.fd);
+    struct shoal_op *op = shoal_watch(s->shoal, space, "", NULL);
+    while (!ferror(stdout) && (rc = shoal_watch_next(op, &event)) == 0) {
+        print_event(&news, event);
     }
+    (void)shoal_set_interrupt(s->shoal, -1);
     interrupt_close(&in);
-    return rc;
+    return cli_report(op, rc);
 }
 
 /* ---- the command ------------------------------------------------------------------------------------------------- */
 
 static const struct service_verb {
     const char *name;
-    int least, most; /* operands, with the verb */
-    int (*run)(struct service_command *s);
+    int least, most;                       /* operands, with the verb */
+    int (*run)(struct service_command *s); /* returns the exit status */
 } verbs[] = {{"register", 3, 3, service_register},
              {"deregister", 3, 3, service_deregister},
              {"ls", 1, 2, service_ls},
@@ -424,7 +385,7 @@ static int take_option(struct service_command *s, int option) {
     s->options |= OPTION_BIT(option);
     switch (option) {
     case OPTION_TAG:
-        rc = json_array_append_new(s->given.tags, json_string(optarg)) == 0 ? 0 : ERR_INVALID;
+        rc = json_array_append_new(s->given.tags, json_string(optarg)) == 0 ? 0 : SHOAL_ERR_INVALID;
         break;
     case OPTION_WEIGHT:
         rc = parse_count(optarg, 1, WEIGHT_MAX, &s->given.weight);
@@ -434,14 +395,14 @@ static int take_option(struct service_command *s, int option) {
         break;
     case OPTION_TIMEOUT:
         rc = parse_duration(optarg, &s->given.timeout_ms);
-        rc = rc == 0 && (s->given.timeout_ms == 0 || s->given.timeout_ms > CRITICAL_MS) ? ERR_INVALID : rc;
+        rc = rc == 0 && (s->given.timeout_ms == 0 || s->given.timeout_ms > CRITICAL_MS) ? SHOAL_ERR_INVALID : rc;
         break;
     case OPTION_INSECURE:
         s->given.insecure = true;
         break;
     case OPTION_EVERY:
         rc = parse_duration(optarg, &s->given.every_ms);
-        rc = rc == 0 && s->given.every_ms < 100 ? ERR_INVALID : rc;
+        rc = rc == 0 && s->given.every_ms < 100 ? SHOAL_ERR_INVALID : rc;
         break;
     case OPTION_FALL:
         rc = parse_count(optarg, 1, 100, &s->given.fall);
@@ -450,7 +411,7 @@ static int take_option(struct service_command *s, int option) {
         rc = parse_count(optarg, 1, 100, &s->given.rise);
         break;
     case OPTION_TTL:
-        rc = spaces_parse_lease(optarg, &s->given.lasts_ms);
+        rc = space_args_parse_ttl(optarg, &s->given.ttl_ms) ? 0 : SHOAL_ERR_INVALID;
         break;
     case OPTION_REMOVE_AFTER:
         rc = parse_duration(optarg, &s->given.critical_ms);
@@ -463,7 +424,7 @@ static int take_option(struct service_command *s, int option) {
         rc = strcmp(optarg, "weighted") == 0 || strcmp(optarg, "random") == 0 || strcmp(optarg, "least-time") == 0 ||
                      strcmp(optarg, "round-robin") == 0 || (strncmp(optarg, "hash=", 5) == 0 && optarg[5] != '\0')
                  ? 0
-                 : ERR_INVALID;
+                 : SHOAL_ERR_INVALID;
         break;
     default:
         s->given.json = true;
@@ -484,7 +445,7 @@ static int check_options(struct service_command *s, const struct service_verb *v
         return cli_refuse(&s->args, "service: --check '%s': %s", p->check, reason);
     }
     if (p->timeout_ms == 0) {
-        const uint64_t renewal_ms = p->lasts_ms / SPACES_RENEWALS;
+        const uint64_t renewal_ms = p->ttl_ms / RENEWALS;
         p->timeout_ms = renewal_ms < REGISTRATION_PROBE_MS ? renewal_ms : REGISTRATION_PROBE_MS;
     }
     return verb_options_check(&s->args, "with this subcommand", 0, s->options & ~effective);
@@ -511,14 +472,13 @@ static const struct service_verb *check_operands(struct service_command *s) {
     s->given.name = s->args.operand_count > 1 ? s->args.operands[1] : NULL;
     s->given.address = s->args.operand_count > 2 ? s->args.operands[2] : NULL;
     const char *name = s->given.name ? s->given.name : "x";
-    (void)snprintf(s->given.listed, sizeof(s->given.listed), SPACE "%s", name);
+    s->given.args = &s->args;
     s->given.dir = s->args.dir;
     if (s->given.address && !health_split_address(s->given.address, host, port)) {
         (void)cli_refuse(&s->args, "service: invalid address '%s': expected HOST:PORT", s->given.address);
         return NULL;
     }
-    return spaces_name(&s->args, REGISTRATION_KNOWN, name, s->given.known) == CLI_STOP ||
-                   check_options(s, verb) == CLI_STOP
+    return space_args_check_object(&s->args, "known-service", name) == CLI_STOP || check_options(s, verb) == CLI_STOP
                ? NULL
                : verb;
 }
@@ -544,7 +504,7 @@ static int service_run(int argc, char **argv) {
                                          .argv = argv,
                                          .short_options = CLI_SHORT_OPTIONS,
                                          .long_options = options},
-                                .given = {.lasts_ms = LASTS_MS,
+                                .given = {.ttl_ms = SHOAL_TTL_DEFAULT_MS,
                                           .critical_ms = CRITICAL_MS,
                                           .tags = json_array(),
                                           .weight = 1,
@@ -558,10 +518,10 @@ static int service_run(int argc, char **argv) {
     const struct service_verb *verb = option == CLI_END ? check_operands(&s) : NULL;
     int exit_code = s.args.exit;
     if (verb) {
-        int rc = local_open(&s.local, command_service.name, s.args.dir, -1);
-        rc = rc ? rc : verb->run(&s);
-        exit_code = rc ? local_complain(&s.local, rc) : cli_finish_output();
-        local_close(&s.local);
+        exit_code = cli_connect(&s.args, NULL, -1, &s.shoal);
+        exit_code = exit_code ? exit_code : verb->run(&s);
+        exit_code = exit_code ? exit_code : cli_finish_output();
+        shoal_close(s.shoal);
     }
     free(s.instances);
     json_decref(s.given.tags);

@@ -3,47 +3,47 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/lock.h"
+#include "cli/term/connect.h"
 #include "cli/term/parse.h"
-#include "cli/spaces.h"
 
 #define TIMEOUT_MS 2000
 
+static int run_step(struct shoal *s, const char *space, struct shoal_step step, uint64_t *ret_revision) {
+    const struct shoal_txn_result *result;
+    struct shoal_op *op = shoal_op_set_timeout(shoal_txn(s, space, &step, 1, NULL), TIMEOUT_MS);
+    int rc = shoal_txn_result(op, &result);
+    *ret_revision = rc == 0 ? result->revision : 0;
+    shoal_op_free(op);
+    return rc;
+}
+
 /* Tokens are revisions. An unused lock has no space, so a brief lease reveals the revision of its group. */
-static int read_revision(struct local *l, const char *space, uint64_t *ret_revision) {
-    struct space_step step = {.when = SPACE_THEN, .kind = SPACE_GET, .keys.span = SPACE_PREFIX, .number = 1};
-    struct space_answer a = {0};
-    struct rows_reader rows;
-    int rc = spaces_ask(l, space, &step, 1, &a, &rows);
-    *ret_revision = a.revision;
-    if (rc != 0 || a.revision != 0) {
+static int read_revision(struct shoal *s, const char *space, uint64_t *ret_revision) {
+    uint64_t ignored;
+    int rc = run_step(s, space, (struct shoal_step){.kind = SHOAL_STEP_GET, .prefix = true, .number = 1}, ret_revision);
+    if (rc != 0 || *ret_revision != 0) {
         return rc;
     }
-    step.kind = SPACE_GRANT;
-    step.number = LEASE_LEAST_MS;
-    rc = spaces_ask(l, space, &step, 1, &a, &rows);
-    *ret_revision = a.revision;
-    step.kind = SPACE_RELEASE;
-    step.number = a.revision;
-    if (rc == 0 && spaces_ask(l, space, &step, 1, &a, &rows) == 0) {
-        spaces_remove_unused(l, space);
+    rc = run_step(s, space, (struct shoal_step){.kind = SHOAL_STEP_GRANT, .number = SHOAL_TTL_MIN_MS}, ret_revision);
+    if (rc == 0 &&
+        run_step(s, space, (struct shoal_step){.kind = SHOAL_STEP_REVOKE, .number = *ret_revision}, &ignored) == 0) {
+        (void)shoal_finish(shoal_op_set_timeout(shoal_space_remove(s, space, false), TIMEOUT_MS));
     }
     return rc;
 }
 
 int lock_fence_verify(struct cli_args *args, const char *text) {
     const char *colon = text ? strrchr(text, ':') : NULL;
-    char space[SPACE_NAME_MAX + 1];
+    char space[SHOAL_SPACE_NAME_MAX + 1];
     uint64_t token = 0, revision = 0;
-    struct local l;
-    if (!colon || parse_count(colon + 1, 1, INT64_MAX, &token) != 0) {
+    struct shoal *s;
+    if (!colon || parse_count(colon + 1, 1, INT64_MAX, &token) != 0 ||
+        cli_connect(args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &s) != CLI_DONE) {
         return CLI_END;
     }
-    (void)snprintf(space, sizeof(space), LOCK_SPACES "%.*s", (int)(colon - text), text);
-    int rc = local_open(&l, args->command->name, args->dir, -1);
-    l.patience_ms = TIMEOUT_MS;
-    rc = rc ? rc : read_revision(&l, space, &revision);
-    local_close(&l);
+    (void)snprintf(space, sizeof(space), "lock/%.*s", (int)(colon - text), text);
+    int rc = read_revision(s, space, &revision);
+    shoal_close(s);
     if (rc != 0 || token <= revision) {
         return CLI_END;
     }

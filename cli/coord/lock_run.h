@@ -2,8 +2,10 @@
 #ifndef SHOAL_LOCK_RUN_H
 #define SHOAL_LOCK_RUN_H
 
-#include "cli/lock.h"
+#include <signal.h>
+
 #include "cli/proc/supervisor.h"
+#include "cli/term/connect.h"
 
 /* Exit statuses that replace the command's own. Few commands use them. */
 enum lock_run_exit {
@@ -14,29 +16,48 @@ enum lock_run_exit {
 
 enum lock_run_state { LOCK_IS_HELD, LOCK_IS_UNSURE, LOCK_IS_LOST };
 
-struct lock_run_params {
-    struct lock *lock;
-    const char *name;     /* becomes SHOAL_LOCK in the command's environment; the token becomes SHOAL_FENCE */
-    uint64_t wait_ms;     /* UINT64_MAX: no timeout */
-    const char **guarded; /* stored files that are fenced before the command starts */
-    uint32_t guarded_count;
-    /* Replaces lock_leave(), and may be retried. `done` means that the command exited with 0 in time. May be NULL. */
-    int (*leave)(struct lock *l, bool done);
-    void (*failed)(struct lock *l); /* called before `leave` if the command failed while the lease held; may be NULL */
-    char **argv;                    /* NULL: only wait for the lock */
-    uint64_t grace_ms;              /* from SIGTERM to SIGKILL, or SUPERVISOR_NEVER */
-    enum supervisor_background background;
-    bool stays;   /* without a command: keep the lock, which the caller then renews */
-    int owner_fd; /* ends the wait when it becomes readable; 0: none */
-    /* Called when the command starts, a renewal fails or succeeds again, or the lease is lost. May be NULL. */
-    void (*tell)(struct lock *l, enum lock_run_state state);
+/* Blocked signals, and other descriptors, that interrupt the waits of a handle. */
+struct lock_events {
+    struct shoal *shoal;
+    int all, signals;
+    int owner; /* readable when the process that owns the lock has exited; -1: none */
+    sigset_t before;
 };
 
+/* Returns false after printing an error. Call lock_events_close in either case. */
+bool lock_events_open(struct lock_events *e, struct shoal *s, int owner_fd);
+/* A signal that was not forwarded has its usual effect here, so that the caller's shell sees it. */
+void lock_events_close(const struct lock_events *e);
+bool lock_events_has_signal(const struct lock_events *e);
+bool lock_events_owner_exited(const struct lock_events *e);
+/* As shoal_unlock, but signals do not interrupt it. */
+int lock_events_unlock(const struct lock_events *e, struct shoal_op *lock);
+
+struct lock_run_params {
+    const struct cli_args *args;
+    const struct lock_events *events;
+    struct shoal_op *lock; /* a lock or a job, of a handle without a thread */
+    bool is_job;
+    const char *name; /* becomes SHOAL_LOCK in the command's environment; the token becomes SHOAL_FENCE */
+    uint64_t ttl_ms;
+    char **argv;
+    uint64_t grace_ms; /* from SIGTERM to SIGKILL, or SUPERVISOR_NEVER */
+    enum supervisor_background background;
+    /* Called when the command starts, a renewal fails or succeeds again, or the lease is lost. May be NULL. */
+    void (*report)(void *ctx, enum lock_run_state state, uint64_t renewed_at_ms);
+    void *ctx;
+};
+
+/* Both return an exit status, and print any error. */
+
+/* Waits until the lock is held, or the barrier has passed. An event cancels the wait. */
+int lock_run_wait(const struct lock_run_params *p);
+/* Runs the command under the held lock, and then releases the lock. */
+int lock_run_command(const struct lock_run_params *p);
+
+/* As cli_report, for a handle that connects lazily. */
+int lock_run_report(const struct cli_args *args, const struct shoal_op *op, int status);
 /* Reads the value of --background. Returns CLI_END or CLI_STOP. */
 int lock_run_parse_background(struct cli_args *args, const char *text, enum supervisor_background *out);
-/* Returns the exit status. A lock that has a token already counts as held. */
-int lock_run(const struct lock_run_params *p);
-/* Renews the lease until it is lost, or until the descriptor is readable; then it releases the lock. */
-void lock_keep(struct lock *l, int until_fd);
 
 #endif

@@ -2,89 +2,136 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <signal.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
-
 #include <unistd.h>
 
+#include "cli/proc/process.h"
 #include "cli/term/format.h"
-#include "crypto/errors.h"
+
+#define RETRY_MS 100
 
 static void print_json(uint64_t token, bool holds) {
     printf("{\"token\":%s,\"holds\":%s}\n", format_json_uint(token).text, holds ? "true" : "false");
 }
 
-/* Tries one node after the other. Sets *unsure if a request may have taken effect without a response. */
-static int ask_any(struct lock *l, int (*ask)(struct lock *l), bool *unsure) {
-    uint32_t tries = 0;
-    int rc;
-    do {
-        rc = ask(l);
-        *unsure = *unsure || rc == ERR_UNSURE;
-    } while (lock_tries_next(l, rc, &tries));
-    lock_close(l);
-    return rc;
+/* The lease may outlast a long election, so only its end, or a node that is gone, is a reason to give up. After a
+ * signal the owner may still count on the rest of the lease. */
+static void keep(const struct lock_command *c, const struct lock_events *events, uint64_t token) {
+    const struct shoal_lock_options *options =
+        SHOAL_OPTIONS(shoal_lock_options, .ttl_ms = c->options.ttl_ms, .shared = c->options.shared, .token = token);
+    uint64_t give_up_ms = process_now_ms() + options->ttl_ms;
+    for (bool again = true; again && !lock_events_has_signal(events);) {
+        const struct shoal_lease *lease;
+        struct shoal_op *lock = shoal_lock(events->shoal, c->name, SHOAL_FOREVER, options);
+        const int adopted = shoal_lease_state(lock, &lease), rc = adopted == 0 ? shoal_wait(lock) : adopted;
+        if (rc == SHOAL_ERR_ABORTED) {
+            (void)(lock_events_owner_exited(events) ? lock_events_unlock(events, lock) : shoal_disown(lock));
+        }
+        shoal_op_free(lock);
+        if (adopted != SHOAL_ERR_UNREACHABLE) {
+            give_up_ms = process_now_ms() + (adopted == 0 ? 0 : options->ttl_ms);
+        }
+        again =
+            rc != SHOAL_ERR_ABORTED && adopted != SHOAL_ERR_EXPIRED && (adopted == 0 || process_now_ms() < give_up_ms);
+        (void)poll(NULL, 0, again ? RETRY_MS : 0);
+    }
 }
 
-static int hand_over(struct lock *l, int owner_fd, bool json) {
-    bool unsure = false;
-    if (owner_fd < 0 && ask_any(l, lock_renew, &unsure) != 0) { /* waiting has used up part of the lease */
-        cli_error("%s", l->error);
+/* In a detached process, whose standard input becomes readable when the owner has exited. */
+static _Noreturn void run_keeper(const struct lock_command *c, uint64_t token) {
+    struct lock_events events;
+    struct shoal *s;
+    if (lock_command_open(c, &s) == CLI_DONE && lock_events_open(&events, s, STDIN_FILENO)) {
+        keep(c, &events, token);
+    }
+    shoal_close(s);
+    _exit(0);
+}
+
+static int hand_over(const struct lock_command *c, struct shoal *s, uint64_t token, int owner_fd) {
+    /* Waiting has used up part of the lease. */
+    if (owner_fd < 0 && cli_finish(shoal_lock_renew(s, c->name, token)) != CLI_DONE) {
         return LOCK_EXIT_FAILED;
     }
     pid_t keeper = owner_fd >= 0 ? process_detach(owner_fd) : 1;
     if (keeper == 0) {
-        lock_keep(l, STDIN_FILENO);
-        _exit(0);
+        run_keeper(c, token);
     }
     if (keeper < 0) {
         cli_error("lock: cannot start the renewal process: %s", strerror(errno));
         return LOCK_EXIT_FAILED;
     }
     (void)signal(SIGPIPE, SIG_IGN); /* the lock is released if its token cannot be printed */
-    if (json) {
-        print_json(l->token, true);
+    if (c->json) {
+        print_json(token, true);
     } else {
-        printf("%" PRIu64 "\n", l->token);
+        printf("%" PRIu64 "\n", token);
     }
     return cli_finish_output();
 }
 
-int lock_script_acquire(const struct lock_run_params *p, pid_t owner, bool json) {
-    int owner_fd = owner > 0 ? process_watch(owner) : -1;
-    if (owner > 0 && owner_fd < 0) {
-        cli_error("lock: --owner-pid %ld: %s", (long)owner, strerror(errno));
+static int acquire(const struct lock_command *c, struct shoal *s, int owner_fd, uint64_t *ret_token) {
+    const struct shoal_lease *lease;
+    struct lock_events events;
+    int exit_code = LOCK_EXIT_FAILED;
+    if (lock_events_open(&events, s, owner_fd)) {
+        struct shoal_op *lock = shoal_lock(s, c->name, c->wait_ms, &c->options);
+        exit_code = lock_run_wait(&(const struct lock_run_params){.args = &c->args, .events = &events, .lock = lock});
+        int rc = exit_code ? 0 : shoal_lease_state(lock, &lease);
+        if (exit_code == CLI_DONE && rc == 0) {
+            *ret_token = lease->id;
+            rc = shoal_disown(lock);
+        }
+        exit_code = cli_report(lock, rc) == CLI_DONE ? exit_code : (int)LOCK_EXIT_FAILED;
+    }
+    lock_events_close(&events);
+    return exit_code;
+}
+
+int lock_script_acquire(struct lock_command *c) {
+    char host[SHOAL_HOLDER_MAX / 2] = "", holder[SHOAL_HOLDER_MAX + 1];
+    struct shoal *s;
+    uint64_t token = 0;
+    int owner_fd = c->owner > 0 ? process_watch((pid_t)c->owner) : -1;
+    if (c->owner > 0 && owner_fd < 0) {
+        cli_error("lock: --owner-pid %" PRIu64 ": %s", c->owner, strerror(errno));
         return CLI_FAILED;
     }
-    struct lock_run_params owned = *p;
-    owned.owner_fd = owner > 0 ? owner_fd : 0;
-    int exit_code = lock_run(&owned);
-    if (exit_code == CLI_DONE && (exit_code = hand_over(p->lock, owner_fd, json)) != CLI_DONE) {
-        (void)lock_leave(p->lock);
-        lock_close(p->lock);
+    (void)gethostname(host, sizeof(host) - 1);
+    (void)snprintf(holder, sizeof(holder), "%s, process %" PRIu64, host, c->owner);
+    c->options.holder = c->owner > 0 ? holder : NULL;
+    int exit_code = lock_command_open(c, &s) == CLI_DONE ? acquire(c, s, owner_fd, &token) : (int)LOCK_EXIT_FAILED;
+    c->options.holder = NULL;
+    if (exit_code == CLI_DONE && (exit_code = hand_over(c, s, token, owner_fd)) != CLI_DONE) {
+        (void)shoal_finish(shoal_lock_release(s, c->name, token));
     }
+    shoal_close(s);
     if (owner_fd >= 0) {
         close(owner_fd);
     }
     return exit_code;
 }
 
-int lock_script_change(struct lock *l, const char *name, bool releases, bool json) {
-    const uint64_t token = l->token;
-    bool unsure = false;
-    int rc = ask_any(l, releases ? lock_leave : lock_renew, &unsure);
-    if (json && (rc == 0 || rc == ERR_EXPIRED)) {
+int lock_script_change(struct lock_command *c, uint64_t token, bool releases) {
+    struct shoal *s;
+    int exit_code = lock_command_open(c, &s);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    struct shoal_op *op = (releases ? shoal_lock_release : shoal_lock_renew)(s, c->name, token);
+    const int rc = shoal_wait(op);
+    if (c->json && (rc == 0 || rc == SHOAL_ERR_EXPIRED)) {
         print_json(token, rc == 0 && !releases);
     }
-    if (rc == ERR_EXPIRED) {
-        cli_error("lock %s: token %" PRIu64 " does not hold the lock: %s", name, token,
-                  unsure ? "it expired, or an earlier request that timed out released it"
-                         : "it expired, was released or was never issued");
-        return unsure ? CLI_UNSURE : CLI_PRECONDITION;
+    if (rc == SHOAL_ERR_EXPIRED) {
+        cli_error("lock %s: token %" PRIu64 " does not hold the lock: it expired, was released or was never issued",
+                  c->name, token);
+        exit_code = CLI_PRECONDITION;
+    } else {
+        exit_code = rc ? lock_run_report(&c->args, op, rc) : cli_finish_output();
     }
-    if (rc != 0) {
-        cli_error("%s", l->error);
-    }
-    return rc ? cli_exit_of(rc) : cli_finish_output();
+    shoal_close(s);
+    return exit_code;
 }

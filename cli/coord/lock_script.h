@@ -1,16 +1,12 @@
-/* Locks that a script holds across commands: acquire, renew and release. */
+/* Locks that a script holds across commands: acquire, renew and release. Both functions return the exit status. */
 #ifndef SHOAL_LOCK_SCRIPT_H
 #define SHOAL_LOCK_SCRIPT_H
 
-#include <sys/types.h>
+#include "cli/coord/lock_command.h"
 
-#include "cli/coord/lock_run.h"
-
-/* Both return the exit status. */
-
-/* Waits for the lock and prints its token. Unless `owner` is 0, a detached process renews it while that runs. */
-int lock_script_acquire(const struct lock_run_params *p, pid_t owner, bool json);
-/* Renews or releases the slot with the lock's token. */
-int lock_script_change(struct lock *l, const char *name, bool releases, bool json);
+/* Waits for the lock and prints its token. With --owner-pid, a detached process renews it while the owner runs. */
+int lock_script_acquire(struct lock_command *c);
+/* Renews or releases the lock with this token. */
+int lock_script_change(struct lock_command *c, uint64_t token, bool releases);
 
 #endif

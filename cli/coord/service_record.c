@@ -3,34 +3,33 @@
 #include <bsd/stdlib.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "cli/coord/own_node.h"
 #include "cli/proc/process.h"
-#include "crypto/errors.h"
+#include "crypto/digest.h"
 
 #define CHECKS "checks" /* in the data directory */
 #define PATH_SIZE (CLI_DIR_MAX + 64)
-#define NODE_ID_SIZE HEX_SIZE(32)
 #define RECORD_FORMAT "{s:s,s:s,s:s,s:s,s:s,s:b,s:b,s:O,s:[IIIIIII]}"
 
-_Static_assert(SPACE_NAME_MAX + HEALTH_ADDRESS_MAX <= SPACE_KEY_MAX, "a key holds a name and an address");
+_Static_assert(SHOAL_SPACE_NAME_MAX + HEALTH_ADDRESS_MAX <= SHOAL_KEY_MAX, "a key holds a name and an address");
 
-static struct space_text key_of(const struct registration_params *p, char key[SPACE_KEY_MAX + 1]) {
-    (void)snprintf(key, SPACE_KEY_MAX + 1, "%s %s", p->name, p->address);
-    return space_text_of(key);
+static const char *key_of(const struct registration_params *p, char key[SHOAL_KEY_MAX + 1]) {
+    (void)snprintf(key, SHOAL_KEY_MAX + 1, "%s %s", p->name, p->address);
+    return key;
 }
 
-static int own_node(struct local *l, char out[NODE_ID_SIZE]) {
-    struct client_member self;
-    int rc = local_member(l, &(const struct cli_member){0}, &self);
-    if (rc == 0) {
-        hex_encode(self.id, sizeof(self.id), out);
-    }
-    return rc;
+/* Waits for a write and frees it. Returns as shoal_finish. */
+static int finish_write(struct shoal_op *op, uint64_t *ret_revision) {
+    const struct shoal_txn_result *result;
+    *ret_revision = shoal_txn_result(op, &result) == 0 && result->succeeded ? result->revision : 0;
+    return shoal_finish(op);
 }
 
 /* ---- private checks ---------------------------------------------------------------------------------------------- */
@@ -74,11 +73,11 @@ static json_t *load_private(const char *path) {
 
 /* Enters the check's working directory and sets its PATH. The result lasts as long as the process. Any client can write
  * a record, so the check runs only for the exact record that was saved with it. */
-static const char *load_check(const char *dir, const char *token, struct space_bytes record) {
+static const char *load_check(const char *dir, const char *token, const struct shoal_key *record) {
     char path[PATH_SIZE];
     json_t *saved = load_private(check_path(dir, token, path));
     const char *original = json_string_value(json_object_get(saved, "record"));
-    if (!original || strlen(original) != record.size || memcmp(original, record.bytes, record.size) != 0) {
+    if (!original || strlen(original) != record->value_size || strcmp(original, record->value) != 0) {
         return NULL;
     }
     const char *directory = json_string_value(json_object_get(saved, "directory"));
@@ -96,63 +95,54 @@ void service_record_forget(const char *dir, const struct service_record *record)
 
 /* ---- records ----------------------------------------------------------------------------------------------------- */
 
-int service_record_save(struct local *l, const struct registration_params *p, struct service_record *out,
+int service_record_save(struct shoal *s, const struct registration_params *p, struct service_record *out,
                         bool *ret_restorable) {
     const bool is_private = p->check && (health_check_is_command(p->check) || strpbrk(p->check, "@?"));
-    char key[SPACE_KEY_MAX + 1], node[NODE_ID_SIZE];
+    char key[SHOAL_KEY_MAX + 1];
     uint8_t random_bytes[16];
-    struct space_answer a;
-    struct rows_reader rows;
-    int rc = own_node(l, node);
+    struct own_node node;
+    int rc = own_node_read(p->dir, 0, &node);
     if (rc != 0) {
-        return rc;
+        cli_error("%s", node.error);
+        return cli_exit_of(rc);
     }
     arc4random_buf(random_bytes, sizeof(random_bytes));
     hex_encode(random_bytes, sizeof(random_bytes), out->token);
     json_t *record =
-        json_pack(RECORD_FORMAT, "node", node, "token", out->token, "name", p->name, "address", p->address, "check",
+        json_pack(RECORD_FORMAT, "node", node.id, "token", out->token, "name", p->name, "address", p->address, "check",
                   p->check && !is_private ? p->check : "", "private", is_private, "insecure", p->insecure, "tags",
                   p->tags, "settings", (json_int_t)p->weight, (json_int_t)p->every_ms, (json_int_t)p->fall,
-                  (json_int_t)p->rise, (json_int_t)p->lasts_ms, (json_int_t)p->critical_ms, (json_int_t)p->timeout_ms);
+                  (json_int_t)p->rise, (json_int_t)p->ttl_ms, (json_int_t)p->critical_ms, (json_int_t)p->timeout_ms);
     char *text = json_dumps(record, JSON_COMPACT);
     json_decref(record);
     if (!text) {
-        (void)snprintf(l->error, sizeof(l->error), "service %s: the address or check is not valid UTF-8", p->name);
-        return ERR_INVALID;
+        cli_error("service %s: the address or check is not valid UTF-8", p->name);
+        return CLI_FAILED;
     }
     *ret_restorable = !is_private || save_check(p, out->token, text);
-    const struct space_step step = {
-        .when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = key_of(p, key), .value = space_bytes_of(text)};
-    rc = spaces_ask(l, SERVICE_RECORD_SPACE, &step, 1, &a, &rows);
-    out->revision = rc == 0 ? a.revision : 0;
+    rc = finish_write(shoal_kv_put(s, SHOAL_SERVICE_RECORDS, key_of(p, key), text, strlen(text), NULL), &out->revision);
     free(text);
-    return rc;
+    return cli_report_last(rc);
 }
 
-int service_record_verify(struct local *l, const struct registration_params *p, const struct service_record *record) {
-    char key[SPACE_KEY_MAX + 1];
-    const struct space_step step = {.kind = SPACE_IF_CHANGED, .keys.key = key_of(p, key), .number = record->revision};
-    struct space_answer a;
-    struct rows_reader rows;
-    int rc = spaces_ask(l, SERVICE_RECORD_SPACE, &step, 1, &a, &rows);
-    return rc == 0 && !a.held ? ERR_NOT_FOUND : rc;
-}
-
-int service_record_remove(struct local *l, const struct registration_params *p, const struct service_record *record,
-                          bool *ret_removed) {
-    char key[SPACE_KEY_MAX + 1];
-    const struct space_step steps[] = {
-        {.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys.key = key_of(p, key)},
-        {.kind = SPACE_IF_CHANGED, .keys.key = key_of(p, key), .number = record ? record->revision : 0},
-        {.when = SPACE_ELSE, .kind = SPACE_GET, .keys.key = key_of(p, key)}};
-    struct space_row row;
-    struct space_answer a;
-    struct rows_reader rows;
-    int rc = spaces_ask(l, SERVICE_RECORD_SPACE, steps, record ? 3 : 1, &a, &rows);
-    const bool taken_over = rc == 0 && record && rows_next(&rows, &row) == 0 &&
-                            memmem(row.value.bytes, row.value.size, record->token, strlen(record->token));
-    *ret_removed = rc == 0 && (record ? !taken_over : a.changes > 0);
-    return rc;
+int service_record_remove(struct shoal *s, const struct registration_params *p, const struct service_record *record,
+                          uint64_t timeout_ms, bool *ret_removed) {
+    char key[SHOAL_KEY_MAX + 1];
+    const struct shoal_step steps[] = {{.kind = SHOAL_STEP_REMOVE, .key = key_of(p, key)},
+                                       {.kind = SHOAL_IF_REVISION, .key = key, .number = record ? record->revision : 0},
+                                       {.kind = SHOAL_STEP_GET, .key = key, .otherwise = true}};
+    const struct shoal_txn_result *result;
+    const struct shoal_key *current;
+    struct shoal_op *op =
+        shoal_op_set_timeout(shoal_txn(s, SHOAL_SERVICE_RECORDS, steps, record ? 3 : 1, NULL), timeout_ms);
+    *ret_removed = false;
+    if (shoal_txn_result(op, &result) != 0) {
+        return shoal_finish(op);
+    }
+    *ret_removed =
+        record ? shoal_key_next(op, &current) != 0 || !strstr(current->value, record->token) : result->changes > 0;
+    shoal_op_free(op);
+    return 0;
 }
 
 /* An abstract socket needs no writable directory, and the kernel frees its name when the process dies. */
@@ -167,8 +157,8 @@ bool service_record_claim(const struct service_record *record) {
 
 struct record_restorer {
     const char *dir;
-    char node[NODE_ID_SIZE];
-    void (*keep)(struct local *l, const struct registration_params *p, const struct service_record *record);
+    struct own_node node;
+    service_record_keeper *keep;
 };
 
 /* Returns false for a record of another node, or one that no 'register' could have written. */
@@ -184,71 +174,68 @@ static bool decode(const struct record_restorer *r, json_t *json, struct registr
         return false;
     }
     p->weight = (uint64_t)n[0], p->every_ms = (uint64_t)n[1], p->fall = (uint64_t)n[2], p->rise = (uint64_t)n[3];
-    p->lasts_ms = (uint64_t)n[4], p->critical_ms = (uint64_t)n[5], p->timeout_ms = (uint64_t)n[6];
+    p->ttl_ms = (uint64_t)n[4], p->critical_ms = (uint64_t)n[5], p->timeout_ms = (uint64_t)n[6];
     p->insecure = insecure;
     p->check = p->check[0] != '\0' ? p->check : NULL;
     (void)snprintf(record->token, sizeof(record->token), "%s", token);
-    (void)snprintf(p->listed, sizeof(p->listed), REGISTRATION_LISTED "/%s", p->name);
-    return snprintf(p->known, sizeof(p->known), REGISTRATION_KNOWN "/%s", p->name) <= SPACE_NAME_MAX &&
-           strcmp(node, r->node) == 0 && strspn(token, "0123456789abcdef") == sizeof(record->token) - 1 &&
-           health_split_address(p->address, host, port) && p->lasts_ms >= LEASE_LEAST_MS &&
-           p->lasts_ms <= (uint64_t)LEASE_MOST_MS && !(p->check && health_check_is_command(p->check));
+    return strlen("known-service/") + strlen(p->name) <= SHOAL_SPACE_NAME_MAX && strcmp(node, r->node.id) == 0 &&
+           strspn(token, "0123456789abcdef") == sizeof(record->token) - 1 &&
+           health_split_address(p->address, host, port) && p->ttl_ms >= SHOAL_TTL_MIN_MS &&
+           p->ttl_ms <= SHOAL_TTL_MAX_MS && !(p->check && health_check_is_command(p->check));
 }
 
 /* The new revision makes a keeper in another network namespace, which the claim cannot see, give way. */
-static int take_over(struct local *l, const struct space_row *row, struct service_record *record) {
-    const struct space_step steps[] = {
-        {.kind = SPACE_IF_CHANGED, .keys.key = row->key, .number = row->changed},
-        {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = row->key, .value = row->value}};
-    struct space_answer a;
-    struct rows_reader rows;
-    int rc = spaces_ask_once(l, SERVICE_RECORD_SPACE, record->token, steps, 2, &a, &rows);
-    record->revision = rc == 0 ? a.revision : 0;
-    return rc == 0 && !a.held ? ERR_NOT_FOUND : rc;
+static int take_over(const struct registration_params *p, const struct shoal_key *key, struct service_record *record) {
+    const struct shoal_write_options *options =
+        SHOAL_OPTIONS(shoal_write_options, .id = record->token, .if_revision = key->revision);
+    struct shoal *s = registration_open(p);
+    int rc = SHOAL_ERR_BUSY;
+    for (unsigned pause = 0; shoal_status_is_transient(rc) && rc != SHOAL_ERR_UNREACHABLE; pause = 1) {
+        (void)sleep(pause);
+        rc = finish_write(shoal_kv_put(s, SHOAL_SERVICE_RECORDS, key->key, key->value, key->value_size, options),
+                          &record->revision);
+    }
+    shoal_close(s);
+    return rc;
 }
 
-static _Noreturn void resume(const struct record_restorer *r, const struct space_row *row,
+static _Noreturn void resume(const struct record_restorer *r, const struct shoal_key *key,
                              struct registration_params *p, struct service_record *record, bool is_private) {
-    struct local l;
     char *absolute = realpath(r->dir, NULL);
     p->dir = absolute ? absolute : r->dir;
-    if ((is_private && !(p->check = load_check(p->dir, record->token, row->value))) || !service_record_claim(record)) {
-        _exit(0);
-    }
-    int rc = local_open(&l, REGISTRATION_COMMAND, p->dir, -1);
-    while (rc == 0 && ((rc = take_over(&l, row, record)) == ERR_UNSURE || cli_exit_of(rc) == CLI_UNAVAILABLE) &&
-           local_usable(&l)) {
-        rc = (int)sleep(1);
-    }
-    if (rc == 0) {
-        r->keep(&l, p, record);
+    if ((!is_private || (p->check = load_check(p->dir, record->token, key)) != NULL) && service_record_claim(record) &&
+        take_over(p, key, record) == 0) {
+        r->keep(p, record);
     }
     _exit(0);
 }
 
-static int restore_record(void *ctx, const struct space_row *row) {
-    const struct record_restorer *r = ctx;
+static int restore_record(const struct record_restorer *r, const struct shoal_key *key) {
     struct registration_params p = {0};
     struct service_record record = {0};
     int is_private = 0;
-    json_t *json = json_loadb((const char *)row->value.bytes, row->value.size, 0, NULL);
+    json_t *json = json_loadb(key->value, key->value_size, 0, NULL);
     pid_t child = decode(r, json, &p, &record, &is_private) ? process_detach(-1) : 1;
     if (child == 0) {
-        resume(r, row, &p, &record, is_private);
+        resume(r, key, &p, &record, is_private);
     }
     json_decref(p.tags);
     json_decref(json);
-    return child < 0 ? ERR_BUSY : 0;
+    return child < 0 ? SHOAL_ERR_BUSY : 0;
 }
 
-int service_record_restore(struct local *l, const char *dir,
-                           void (*keep)(struct local *l, const struct registration_params *p,
-                                        const struct service_record *record)) {
+int service_record_restore(const char *dir, service_record_keeper *keep) {
     struct record_restorer r = {.dir = dir, .keep = keep};
-    const struct spaces_read read = {
-        .space = SERVICE_RECORD_SPACE, .keys.span = SPACE_PREFIX, .each = restore_record, .ctx = &r};
-    struct space_answer a;
-    int rc = own_node(l, r.node);
-    rc = rc ? rc : spaces_read_all(l, &read, &a);
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    const struct shoal_key *key;
+    int rc = own_node_read(dir, 0, &r.node);
+    if (rc != 0) {
+        return rc;
+    }
+    struct shoal *s = registration_open(&(const struct registration_params){.dir = dir});
+    struct shoal_op *op = shoal_kv_list(s, SHOAL_SERVICE_RECORDS, "", NULL);
+    while (rc == 0 && (rc = shoal_key_next(op, &key)) == 0) {
+        rc = restore_record(&r, key);
+    }
+    shoal_close(s);
+    return rc == SHOAL_DONE || rc == SHOAL_ERR_NOT_FOUND ? 0 : rc;
 }

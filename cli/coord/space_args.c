@@ -7,7 +7,6 @@
 
 #include "cli/term/parse.h"
 #include "node/base/codec.h"
-#include "node/wire/name.h"
 
 #define COUNTED_MAX ((size_t)1 << 26) /* bytes of a value that is too large: the input may have no end */
 
@@ -17,12 +16,11 @@ static int refuse_name(struct cli_args *args, const char *name, size_t size) {
 }
 
 int space_args_check_name(struct cli_args *args, const char *space) {
-    struct name parsed;
     size_t size = strlen(space);
     if (size > SHOAL_SPACE_NAME_MAX) {
         return refuse_name(args, space, size);
     }
-    return name_parse(space, size, &parsed) == 0
+    return shoal_check_name(space, size, NULL) == 0
                ? CLI_END
                : cli_refuse(args, "invalid space name '%s': spaces follow the naming rules of files", space);
 }

@@ -23,7 +23,7 @@ struct instance_key {
 
 enum registration_task { TASK_RENEW, TASK_WRITE, TASK_VERIFY, TASK_RELEASE };
 
-struct registration {
+struct registration_keeper {
     struct client_op op;
     char address[CLIENT_ADDRESS_MAX + 1], record_key[SPACE_KEY_MAX + 1];
     uint64_t record_revision;
@@ -42,13 +42,13 @@ struct registration {
     bool leaving, replaced;
 };
 
-static uint64_t now_of(const struct registration *r) {
+static uint64_t now_of(const struct registration_keeper *r) {
     return client_now_ms(r->op.client);
 }
 
 /* ---- requests --------------------------------------------------------------------------------------------------- */
 
-static void start(struct registration *r, enum registration_task task, struct instance_key *k,
+static void start(struct registration_keeper *r, enum registration_task task, struct instance_key *k,
                   struct client_op *request) {
     r->task = task;
     r->key = k;
@@ -57,14 +57,14 @@ static void start(struct registration *r, enum registration_task task, struct in
     (void)client_op_replace(&r->op, &r->request, request);
 }
 
-static void renew(struct registration *r, struct instance_key *k) {
+static void renew(struct registration_keeper *r, struct instance_key *k) {
     const struct client_renew_params p = {
         .space = k->space, .lease = k->lease, .key = r->address, .timeouts = k->timeouts};
     start(r, TASK_RENEW, k, client_lease_renew(r->op.client, &r->op, &p));
 }
 
 /* With a new lease, or with the current one if the key still has it. */
-static void write_key(struct registration *r, struct instance_key *k) {
+static void write_key(struct registration_keeper *r, struct instance_key *k) {
     const struct space_text key = space_text_from(r->address);
     const struct space_step steps[] = {{.kind = SPACE_IF_LEASE, .keys.key = key, .number = k->lease},
                                        {.when = SPACE_THEN,
@@ -88,14 +88,14 @@ static void write_key(struct registration *r, struct instance_key *k) {
     start(r, TASK_WRITE, k, client_txn(r->op.client, &r->op, &p));
 }
 
-static void verify_record(struct registration *r) {
+static void verify_record(struct registration_keeper *r) {
     const struct space_step step = {
         .kind = SPACE_IF_CHANGED, .keys.key = space_text_from(r->record_key), .number = r->record_revision};
     const struct client_txn_params p = {.space = CLIENT_SERVICE_RECORDS, .steps = &step, .count = 1};
     start(r, TASK_VERIFY, &r->listed, client_txn(r->op.client, &r->op, &p));
 }
 
-static void release(struct registration *r, struct instance_key *k) {
+static void release(struct registration_keeper *r, struct instance_key *k) {
     const struct space_step step = client_lease_step(SPACE_RELEASE, k->lease);
     const struct client_txn_params p = {
         .space = k->space, .steps = &step, .count = 1, .idempotent = true, .timeouts = k->timeouts};
@@ -105,12 +105,12 @@ static void release(struct registration *r, struct instance_key *k) {
 /* ---- the next request ------------------------------------------------------------------------------------------- */
 
 /* The time of the key's next request. */
-static uint64_t due_ms(const struct registration *r, const struct instance_key *k) {
+static uint64_t due_ms(const struct registration_keeper *r, const struct instance_key *k) {
     const uint64_t at_ms = k->written == r->version ? client_lease_due_ms(k->renewed_ms, k->ttl_ms) : 0;
     return at_ms > k->retry_at_ms ? at_ms : k->retry_at_ms;
 }
 
-static void keep_key(struct registration *r, struct instance_key *k) {
+static void keep_key(struct registration_keeper *r, struct instance_key *k) {
     if (k->lease != 0 && now_of(r) >= client_lease_due_ms(k->renewed_ms, k->ttl_ms)) {
         renew(r, k);
     } else {
@@ -119,13 +119,14 @@ static void keep_key(struct registration *r, struct instance_key *k) {
 }
 
 /* A lost instance returns only if it was not deregistered meanwhile, which the known key and the record show. */
-static void keep(struct registration *r) {
+static void keep(struct registration_keeper *r) {
     const bool is_lost = r->listed.lease == 0;
     if (now_of(r) < r->listed.retry_at_ms) {
         client_op_schedule_at(&r->op, r->listed.retry_at_ms);
     } else if (is_lost && r->known.lease != 0 && !r->known_checked) {
         renew(r, &r->known);
-    } else if (r->record_revision != 0 && ((r->unverified && r->ready) || (is_lost && r->persistent && !r->record_checked))) {
+    } else if (r->record_revision != 0 &&
+               ((r->unverified && r->ready) || (is_lost && r->persistent && !r->record_checked))) {
         verify_record(r);
     } else if (now_of(r) >= due_ms(r, &r->listed)) {
         keep_key(r, &r->listed);
@@ -137,7 +138,7 @@ static void keep(struct registration *r) {
 }
 
 /* The listed key goes last, or the instance would seem lost in between. */
-static void leave(struct registration *r) {
+static void leave(struct registration_keeper *r) {
     struct instance_key *k = r->known.lease != 0 || r->known.grant_id[0] != '\0' ? &r->known : &r->listed;
     if (k->lease != 0) {
         release(r, k);
@@ -153,7 +154,7 @@ static void leave(struct registration *r) {
 
 /* ---- responses -------------------------------------------------------------------------------------------------- */
 
-static void key_written(struct registration *r, struct instance_key *k) {
+static void key_written(struct registration_keeper *r, struct instance_key *k) {
     const struct space_answer *a = client_txn_answer(r->request, NULL);
     if (!a->held) {
         k->renewed_ms = 0; /* a renewal finds out why */
@@ -167,7 +168,7 @@ static void key_written(struct registration *r, struct instance_key *k) {
     r->persistent = true;
 }
 
-static void succeeded(struct registration *r, struct instance_key *k) {
+static void succeeded(struct registration_keeper *r, struct instance_key *k) {
     if (r->task == TASK_WRITE) {
         key_written(r, k);
     } else if (r->task == TASK_RENEW) {
@@ -184,7 +185,7 @@ static void succeeded(struct registration *r, struct instance_key *k) {
     }
 }
 
-static void failed(struct registration *r, struct instance_key *k, int status) {
+static void failed(struct registration_keeper *r, struct instance_key *k, int status) {
     const bool is_essential = k == &r->listed || r->listed.lease == 0;
     r->known_checked = r->record_checked = false;
     if (r->leaving && k == &r->known) {
@@ -203,7 +204,7 @@ static void failed(struct registration *r, struct instance_key *k, int status) {
     }
 }
 
-static void request_ended(struct registration *r) {
+static void request_ended(struct registration_keeper *r) {
     struct instance_key *k = r->key;
     const int status = r->request->status;
     r->unreachable = status == ERR_UNREACHABLE;
@@ -224,7 +225,7 @@ static void request_ended(struct registration *r) {
 /* ---- the operation ---------------------------------------------------------------------------------------------- */
 
 static void registration_step(struct client_op *op) {
-    struct registration *r = (struct registration *)op;
+    struct registration_keeper *r = (struct registration_keeper *)op;
     if (r->request && r->request->status != CLIENT_PENDING) {
         request_ended(r);
     }
@@ -234,10 +235,10 @@ static void registration_step(struct client_op *op) {
 }
 
 static void registration_release(struct client_op *op) {
-    buf_release(&((struct registration *)op)->info);
+    buf_release(&((struct registration_keeper *)op)->info);
 }
 
-static void take_params(struct registration *r, const struct client_register_params *p) {
+static void take_params(struct registration_keeper *r, const struct client_register_params *p) {
     r->record_revision = p->record_revision;
     r->persistent = r->ready = p->persistent || p->lease != 0;
     r->unverified = p->lease != 0;
@@ -254,7 +255,7 @@ static void take_params(struct registration *r, const struct client_register_par
 struct client_op *client_service_register(struct client *c, struct client_op *parent,
                                           const struct client_register_params *params) {
     static const struct client_op_type type = {.step = registration_step, .release = registration_release};
-    struct registration *r = client_op_new(c, parent, &type, sizeof(*r));
+    struct registration_keeper *r = client_op_new(c, parent, &type, sizeof(*r));
     if (!r) {
         return NULL;
     }
@@ -271,7 +272,7 @@ struct client_op *client_service_register(struct client *c, struct client_op *pa
 }
 
 int client_service_state(const struct client_op *op, struct client_registration *out) {
-    const struct registration *r = (const struct registration *)op;
+    const struct registration_keeper *r = (const struct registration_keeper *)op;
     if (op->status != CLIENT_PENDING || !r->ready) {
         return op->status == 0 ? CLIENT_DONE : op->status;
     }
@@ -283,7 +284,7 @@ int client_service_state(const struct client_op *op, struct client_registration 
 }
 
 void client_service_update(struct client_op *op, struct space_bytes info) {
-    struct registration *r = (struct registration *)op;
+    struct registration_keeper *r = (struct registration_keeper *)op;
     buf_clear(&r->info);
     buf_append(&r->info, info.bytes, info.size);
     r->version++;
@@ -294,7 +295,7 @@ void client_service_update(struct client_op *op, struct space_bytes info) {
 }
 
 void client_service_leave(struct client_op *op) {
-    struct registration *r = (struct registration *)op;
+    struct registration_keeper *r = (struct registration_keeper *)op;
     if (!r->leaving) {
         r->leaving = true;
         client_op_free(r->request);

@@ -1,0 +1,50 @@
+/* shoal elect: runs a command on the leader of an election. */
+#include <stdio.h>
+#include <time.h>
+
+#include "cli/coord/lock_command.h"
+#include "cli/term/format.h"
+
+/* Standard output is the command's. A candidate has been unsure since it sent the last successful renewal. */
+static void report_state(void *ctx, enum lock_run_state state, uint64_t renewed_at_ms) {
+    static const char *const names[] = {[LOCK_IS_HELD] = "held", [LOCK_IS_UNSURE] = "unsure", [LOCK_IS_LOST] = "lost"};
+    const struct lock_command *c = ctx;
+    uint64_t ago_ms = state == LOCK_IS_UNSURE ? shoal_now_ms() - renewed_at_ms : 0;
+    char since[FORMAT_TIME_MAX];
+    struct timespec now;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    format_date(now.tv_sec - (int64_t)(ago_ms / 1000), since);
+    if (c->json) {
+        fprintf(stderr, "{\"state\":\"%s\",\"since\":\"%s\"}\n", names[state], since);
+    } else {
+        fprintf(stderr, "elect %s: %s since %s\n", c->name, names[state], since);
+    }
+}
+
+static int elect_run(int argc, char **argv) {
+    static const struct option options[] = {
+        LOCK_COMMON_OPTIONS, LOCK_COMMAND_OPTIONS, {"as", required_argument, NULL, LOCK_OPTION_AS}, {0}};
+    struct lock_command c;
+    if (lock_command_parse(&c, &command_elect, options, argc, argv) == CLI_STOP ||
+        lock_command_take_name(&c, 1, argc, 0) == CLI_STOP ||
+        lock_command_check_options(&c, c.args.operand_count > 1) == CLI_STOP) {
+        return c.args.exit;
+    }
+    return c.args.operand_count > 1 ? lock_command_run(&c, SHOAL_KIND_ELECTION, report_state)
+                                    : lock_command_list(&c, SHOAL_KIND_ELECTION, c.name);
+}
+
+const struct cli_command command_elect = {
+    .name = "elect",
+    .summary = "elect a leader and run a command on it",
+    .usage = "  shoal elect [-d DIR] [--as ID] [--ttl TIME] [--wait TIME] NAME -- COMMAND...\n"
+             "  shoal elect [-d DIR] [--json] NAME\n\n"
+             "  --as ID            Show this candidate as ID in listings (default: host name and process "
+             "ID).\n" LOCK_COMMAND_USAGE LOCK_COMMON_USAGE "\n"
+             "Run this on every candidate machine. COMMAND runs on the first candidate, supervised as in\n"
+             "'shoal lock'. When it exits or its machine becomes unreachable, the next candidate takes over.\n"
+             "Without a COMMAND, list the leader and the other candidates.\n\n"
+             "The leader reports each change of its state on standard error: held, unsure (a renewal failed) or\n"
+             "lost. With --json the report is {state, since}.\n\n" LOCK_EXIT_USAGE,
+    .run = elect_run,
+};
