@@ -72,6 +72,31 @@ refused 1 "needs admin access" "credentials from a variable" env SHOAL_CREDENTIA
 refused 1 "incomplete or corrupt" "truncated credentials" env SHOAL_CREDENTIALS="$(cut -c 1-120 "$work/ci")" "$SHOAL" client ls
 [ "$(shoal 1 client show --json ci | jq -r .created_by)" = "client boss" ] || fail "the record lacks its creator"
 
+# --- rights -----------------------------------------------------------------------------------------------------------
+
+as_app() { # COMMAND [ARGUMENT...]
+    SHOAL_SWARM=app "$SHOAL" "$@"
+}
+
+shoal 1 kv put secret/config password hunter2 >/dev/null || fail "the owner cannot put a key"
+expect 0 "a key within the prefixes" as_app kv put app/config mode fast
+expect 0 "a lock within the prefixes" as_app lock app/deploy -- true
+expect 0 "a counter within the prefixes" as_app counter add app/builds 1
+refused 1 "outside this client's prefixes" "another client's key" as_app kv get secret/config password
+refused 77 "outside this client's prefixes" "another client's lock" as_app lock deploy -- true
+echo '{"space": "app/config", "then": [{"add": "runs", "by": 1}, {"file": "app/report", "text": "done"}]}' >"$work/txn"
+for attempt in first repeated; do
+    expect 0 "a transaction with an id, $attempt" as_app txn --id once "$work/txn"
+done
+[ "$(as_app kv get app/config runs)" = 1 ] || fail "the transaction was not applied exactly once"
+sed -i 's|app/report|secret/report|' "$work/txn"
+refused 1 "secret/report" "a transaction with another client's file" as_app txn "$work/txn"
+expect 0 "the list of spaces" as_app space ls
+grep -q app/config "$work/stdout" || fail "the list of spaces lacks the client's own"
+! grep -q secret/ "$work/stdout" || fail "the list of spaces shows another client's"
+expect 0 "a reader gets a key" env SHOAL_CREDENTIALS_FILE="$work/ci" "$SHOAL" kv get secret/config password
+refused 1 "needs write access" "a reader puts a key" env SHOAL_CREDENTIALS_FILE="$work/ci" "$SHOAL" kv put app/config a b
+
 # --- the list of nodes ------------------------------------------------------------------------------------------------
 
 join 2 1
@@ -93,7 +118,14 @@ expect 0 "logout" "$SHOAL" logout leaving
 refused 3 "no client named leaving" "logout revokes the key" shoal 2 client show leaving
 wait_for 20 "a client with --valid-for expires" is_cut_off brief
 expect 0 "logout of an expired client" "$SHOAL" logout -s brief
+"$SHOAL" kv -s app watch app/config >"$work/watch" 2>&1 &
+watcher=$!
+pids="$pids $watcher"
+wait_for 30 "the watch begins" grep -q mode "$work/watch"
 expect 0 "a remote admin revokes" "$SHOAL" client revoke -s default app
+wait_for 20 "the revoked client's watch ends" gone "$watcher"
+! wait "$watcher" || fail "the revoked client's watch exits with 0"
+said_once "was revoked" "the revoked client's watch" "$work/watch"
 is_cut_off app || fail "a revoked client connects"
 refused 3 "no such client" "a second revocation" shoal 2 client revoke app
 kill_nodes 2 3

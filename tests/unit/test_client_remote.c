@@ -1,0 +1,136 @@
+/* A remote client against a scripted node: it checks the node's key, and follows the list of members. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "crypto/errors.h"
+#include "crypto/knock.h"
+#include "node/client/call.h"
+#include "node/client/remote.h"
+
+struct fixture {
+    struct client *client;
+    struct client_conn *conn; /* the first one */
+    struct session *node;
+    struct buf to_client;
+    size_t received; /* by the node */
+};
+
+static struct identity identity_of(uint8_t number) {
+    struct identity id;
+    assert_int_equal(identity_from_seed((const uint8_t[IDENTITY_SEED_SIZE]){number}, &id), 0);
+    return id;
+}
+
+static int node_room(void *ctx, size_t size, uint8_t **ret_room) {
+    *ret_room = buf_extend(ctx, size);
+    return 0;
+}
+
+static int node_plain(void *ctx, const uint8_t *bytes, size_t size) {
+    (void)ctx;
+    (void)bytes;
+    (void)size;
+    return 0;
+}
+
+/* The node ignores the knock, as an impostor would. */
+static void carry_out(struct fixture *f) {
+    const struct session_callbacks callbacks = {.room = node_room, .plain = node_plain, .ctx = &f->to_client};
+    struct client_output out;
+    while (client_next_output(f->client, &out)) {
+        if (out.kind == CLIENT_OUTPUT_CONNECT && !f->conn) {
+            f->conn = out.conn;
+            client_step(f->client, &(const struct client_event){.kind = CLIENT_EVENT_CONNECTED, .conn = f->conn});
+        } else if (out.kind == CLIENT_OUTPUT_SEND) {
+            size_t knock = f->received == 0 ? KNOCK_SIZE : 0;
+            assert_int_equal(session_receive(f->node, out.bytes + knock, out.size - knock, &callbacks), 0);
+            f->received += out.size;
+            client_step(f->client,
+                        &(const struct client_event){.kind = CLIENT_EVENT_SENT, .conn = f->conn, .size = out.size});
+        }
+    }
+}
+
+static void deliver(struct fixture *f) {
+    client_step(f->client, &(const struct client_event){.kind = CLIENT_EVENT_RECEIVED,
+                                                        .conn = f->conn,
+                                                        .bytes = f->to_client.bytes,
+                                                        .size = f->to_client.size});
+    buf_clear(&f->to_client);
+    carry_out(f);
+}
+
+/* The client knows members 1 and 2, and dials member 1. The node there has the key `actual`. */
+static void shake_hands(struct fixture *f, uint8_t actual) {
+    const struct client_credentials credentials = {.identity = identity_of(9)};
+    const struct access_prologue prologue = access_prologue_of(credentials.swarm);
+    const struct identity node = identity_of(actual);
+    struct client_endpoint endpoints[] = {{.address = "one:1", .remote = true}, {.address = "two:1", .remote = true}};
+    memcpy(endpoints[0].id, identity_of(1).public_key, IDENTITY_PUBLIC_SIZE);
+    memcpy(endpoints[1].id, identity_of(2).public_key, IDENTITY_PUBLIC_SIZE);
+    const struct client_params params = {.endpoints = endpoints, .endpoint_count = 2, .credentials = &credentials};
+    const struct session_params responder = {
+        .self = &node, .prologue = prologue.bytes, .prologue_size = sizeof(prologue.bytes), .ephemeral_secret = {5}};
+    *f = (struct fixture){0};
+    buf_init(&f->to_client, FRAME_MAX);
+    assert_int_equal(client_new(&params, &f->client), 0);
+    assert_int_equal(session_new(&responder, &f->node), 0);
+    assert_int_equal(session_start(f->node, node_room, &f->to_client), 0);
+    assert_non_null(client_call(f->client, NULL, &(const struct client_call_params){.verb = "connect"}));
+    client_step(f->client, &(const struct client_event){.kind = CLIENT_EVENT_WORK});
+    carry_out(f);
+    deliver(f);
+}
+
+static void release(struct fixture *f) {
+    client_free(f->client);
+    session_free(f->node);
+    buf_release(&f->to_client);
+}
+
+static void an_impostor_does_not_learn_the_clients_identity(void **state) {
+    struct fixture f;
+    (void)state;
+    shake_hands(&f, 7);
+    assert_int_equal(f.received, KNOCK_SIZE + SESSION_FIRST_SIZE);
+    assert_int_equal(session_state(f.node), SESSION_HANDSHAKE);
+    release(&f);
+}
+
+static void a_new_list_drops_removed_members_and_keeps_the_working_address(void **state) {
+    const struct client_message access = {.kind = CLIENT_ACCESS,
+                                          .u.access = {.message = {"", 0}, .name = {"me", 2}, .prefixes = {"", 0}}};
+    struct access_node nodes[] = {{.addr = "inside:1"}, {.addr = "three:1"}};
+    struct client_endpoint endpoints[CLIENT_ENDPOINTS_MAX];
+    struct fixture f;
+    struct buf frame;
+    (void)state;
+    shake_hands(&f, 1);
+    assert_int_equal(session_state(f.node), SESSION_OPEN);
+    memcpy(nodes[0].id, identity_of(1).public_key, IDENTITY_PUBLIC_SIZE);
+    memcpy(nodes[1].id, identity_of(3).public_key, IDENTITY_PUBLIC_SIZE);
+    buf_init(&frame, FRAME_MAX);
+    client_encode_rows(&access, nodes, 2, &frame);
+    assert_int_equal(session_send(f.node, frame.bytes, frame.size, node_room, &f.to_client), 0);
+    deliver(&f);
+    assert_int_equal(client_endpoints(f.client, endpoints), 3);
+    assert_string_equal(endpoints[0].address, "one:1");
+    assert_string_equal(endpoints[1].address, "inside:1");
+    assert_string_equal(endpoints[2].address, "three:1");
+    assert_true(client_endpoints_revision(f.client) > 0);
+    buf_release(&frame);
+    release(&f);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_impostor_does_not_learn_the_clients_identity),
+        cmocka_unit_test(a_new_list_drops_removed_members_and_keeps_the_working_address),
+    };
+    return crypto_init() != 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
+}
