@@ -11,6 +11,10 @@
 
 #define ANSWERS_MAX (PEERS_STRANGERS_MAX / 2) /* invitations from one relay whose caller is not authenticated yet */
 
+/* Backpressure from a slow callee closes the caller's TCP window for seconds at a time, and the kernel counts that as a
+ * stall. A failed relay or callee is still noticed quickly, on the control lane. */
+#define BULK_STALL_MS 30000
+
 static int dial_relay(struct peer *relay, enum lane lane, const struct link_events *events, struct link **ret_link) {
     struct link *l;
     int rc = link_dial(relay->peers, relay->at->is.addrs[0], events, &l);
@@ -42,6 +46,9 @@ static int caller_opened(struct link *l, const struct hello *hello, const uint8_
 static int caller_spliced(struct link *l, const uint8_t *bytes, size_t size) {
     if (size != 1 || bytes[0] != CIRCUIT_READY) {
         return ERR_PROTOCOL;
+    }
+    if (l->lane == LANE_BULK) {
+        net_set_stall_ms(l->conn, BULK_STALL_MS);
     }
     memcpy(l->called, peer_find(l->peers, l->node)->dh, sizeof(l->called));
     return link_dial_again(l, l->peers->session_events);

@@ -75,6 +75,8 @@ void net_resume(struct net_conn *c);
 /* `received` gets at most so many bytes a call from here on: for a connection that may be paused before it has sent
  * much. SIZE_MAX: as many as usual. */
 void net_read_most(struct net_conn *c, size_t most);
+/* Replaces NET_STALL_MS on a connected PEER connection whose other end may stop reading for longer than that. */
+void net_set_stall_ms(struct net_conn *c, uint32_t stall_ms);
 /* Queued bytes are sent first, unless none leaves for a second, and within ten. */
 void net_close(struct net_conn *c);
 /* A word for logs: "192.0.2.1:7440" or "local". */

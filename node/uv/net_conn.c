@@ -478,6 +478,14 @@ static void watch_other_end(struct net_conn *c) {
     }
 }
 
+void net_set_stall_ms(struct net_conn *c, uint32_t stall_ms) {
+    uv_os_fd_t fd;
+    CHECK(c->magic == CONN_MAGIC && c->kind == NET_PEER);
+    if (uv_fileno(&c->handle.base, &fd) == 0) {
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &stall_ms, sizeof(stall_ms));
+    }
+}
+
 /* A socket without these options works, only worse: their errors say nothing a read or write will not say. */
 void conn_opened(struct net_conn *c) {
     if (c->kind == NET_PEER) {

@@ -235,7 +235,7 @@ void flow_drop(struct net_conn *from) {
 static void stall_arm(struct net_conn *from) {
     struct sim *s = from->stream->sim;
     if ((from->state == END_OPEN || from->state == END_CLOSING) && from->stall.slot == 0) {
-        events_add(&s->events, &from->stall, s->now_us + from->stream->timeout_us);
+        events_add(&s->events, &from->stall, s->now_us + (from->stall_us ? from->stall_us : from->stream->timeout_us));
     }
 }
 

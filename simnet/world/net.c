@@ -456,6 +456,10 @@ void net_read_most(struct net_conn *c, size_t most) {
     c->read_most = most;
 }
 
+void net_set_stall_ms(struct net_conn *c, uint32_t stall_ms) {
+    c->stall_us = (uint64_t)stall_ms * SIM_MS;
+}
+
 void net_close(struct net_conn *c) {
     if (c->state != END_OPEN && c->state != END_CONNECTING) {
         return;

@@ -52,6 +52,7 @@ struct net_conn {
     enum end_state state;
     uint32_t host; /* 0: a client */
     bool paused, backed_up;
+    uint64_t stall_us;                 /* without progress: broken; 0: the stream's timeout_us */
     size_t read_most;                  /* 0: no less than usual */
     int status;                        /* for `closed` */
     uint64_t lingers_until_us;         /* CLOSED by its owner: what arrives until then is read and thrown away */

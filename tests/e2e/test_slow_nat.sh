@@ -2,6 +2,7 @@
 # One reachable node and four behind separate NAT routers (nftables), none of them started with --advertise.
 #
 # It needs root, network namespaces and nft.
+# shellcheck disable=SC2015 # 'fail' is meant to run if any of the commands before it fails
 . "$(dirname "$0")/lib.sh"
 . "$e2e/nat.sh"
 
@@ -12,7 +13,7 @@ at_end() {
 add_internet 2>/dev/null || skip 'NAT between network namespaces needs root and nftables'
 
 launch() { # N [ARGUMENT...]
-    local node=$1
+    local node="$1"
     shift
     : >"$work/$node.out"
     ip netns exec "$net-$node" "$SHOAL" node -d "$work/$node" "$@" </dev/null >>"$work/$node.out" 2>>"$work/$node.log" &
@@ -64,6 +65,7 @@ done
     [ "$(metric 2 members_relayed)" -eq 3 ] || fail "the metrics do not show the relayed traffic"
 ok "a file stored through one of them is read through all others"
 
+shoal 2 status | grep -q 'only relay' || fail "status does not name the only relay"
 refused 1 'only relay' "the only reachable node may not stop" shoal 2 ok-to-stop 1
 refused 1 'only relay' "or be drained" shoal 2 drain 1
 
