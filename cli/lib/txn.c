@@ -6,7 +6,8 @@
 #include "crypto/errors.h"
 #include "node/client/commit.h"
 
-_Static_assert(SHOAL_TXN_STEPS_MAX == SPACE_STEPS_MAX && SHOAL_TXN_STEPS_MAX == CLIENT_PARTS_MAX, "as shoal.h says");
+_Static_assert(SHOAL_TXN_STEPS_MAX == SPACE_STEPS_MAX, "the public limit of steps");
+_Static_assert(SHOAL_TXN_STEPS_MAX == CLIENT_PARTS_MAX, "is also that of files and spaces");
 _Static_assert(SHOAL_IF_LEASE - SHOAL_IF_VALUE == SPACE_IF_LEASE &&
                    SHOAL_STEP_REVOKE - SHOAL_STEP_PUT == SPACE_RELEASE && (int)SHOAL_GREATER == SPACE_MORE,
                "kinds and relations are in the order of the protocol");

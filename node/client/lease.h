@@ -41,7 +41,7 @@ struct client_keep_alive_params {
 /* It never finishes, except by failing, and notifies after each change of its state. */
 struct client_op *client_lease_keep_alive(struct client *c, struct client_op *parent,
                                           const struct client_keep_alive_params *params);
-const struct client_lease *client_lease_state(const struct client_op *keep_alive);
+const struct client_lease *client_lease_state(const struct client_op *op);
 
 /* The time of the next renewal: a multiple of a third of the lease. All holders on a machine thus renew at the same
  * moment, and their node needs one round for each group. */

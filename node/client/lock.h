@@ -32,11 +32,11 @@ struct client_lock_params {
 struct client_op *client_lock(struct client *c, struct client_op *parent, const struct client_lock_params *params);
 /* Returns 0 while the lock is held, CLIENT_PENDING before that and during the release, then CLIENT_DONE or the error.
  */
-int client_lock_state(const struct client_op *lock, struct client_lease *out);
+int client_lock_state(const struct client_op *op, struct client_lease *out);
 /* Releases the slot. The operation then finishes, or fails with ERR_ABORTED if it was still waiting. */
-void client_lock_unlock(struct client_op *lock);
+void client_lock_unlock(struct client_op *op);
 /* Finishes a held lock without releasing it, so that another client can adopt, renew or release it. */
-void client_lock_disown(struct client_op *lock);
+void client_lock_disown(struct client_op *op);
 
 /* These act on a slot of a CLIENT_LOCK by its token, and fail with ERR_EXPIRED if it is gone. */
 struct client_op *client_lock_renew(struct client *c, struct client_op *parent, const char *name, uint64_t token);
@@ -54,6 +54,6 @@ struct client_lock_entry {
 struct client_op *client_lock_list(struct client *c, struct client_op *parent, enum client_lock_kind kind,
                                    const char *name);
 /* Returns 0, CLIENT_PENDING, CLIENT_DONE or an error. The entry is valid until the next call. */
-int client_lock_list_next(struct client_op *list, struct client_lock_entry *out);
+int client_lock_list_next(struct client_op *op, struct client_lock_entry *out);
 
 #endif

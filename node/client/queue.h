@@ -51,11 +51,11 @@ enum client_job_outcome {
 struct client_op *client_queue_take(struct client *c, struct client_op *parent,
                                     const struct client_take_params *params);
 /* Returns NULL until a value has been taken. */
-const struct client_job *client_queue_job(const struct client_op *take);
+const struct client_job *client_queue_job(const struct client_op *op);
 /* As client_lock_state. */
-int client_job_state(const struct client_op *take, struct client_lease *out);
+int client_job_state(const struct client_op *op, struct client_lease *out);
 /* Ends a held job, and then the operation. It cancels one that is still waiting, with ERR_ABORTED. */
-void client_job_settle(struct client_op *take, enum client_job_outcome outcome);
+void client_job_settle(struct client_op *op, enum client_job_outcome outcome);
 
 /* Ends a claim by its receipt. ERR_EXPIRED if the receipt was used or has expired. */
 struct client_op *client_queue_settle(struct client *c, struct client_op *parent, const char *name, uint64_t receipt,

@@ -36,9 +36,9 @@ struct client_txn_params {
 /* Fails with ERR_UNSURE if a change was sent and its outcome is unknown. */
 struct client_op *client_txn(struct client *c, struct client_op *parent, const struct client_txn_params *params);
 /* The response, or NULL if there is none. The rows last as long as the operation. `ret_rows` may be NULL. */
-const struct space_answer *client_txn_answer(const struct client_op *txn, struct rows_reader *ret_rows);
+const struct space_answer *client_txn_answer(const struct client_op *op, struct rows_reader *ret_rows);
 /* Whether `persist_until_ms` has repeated an attempt that may have been applied. */
-bool client_txn_was_repeated(const struct client_op *txn);
+bool client_txn_was_repeated(const struct client_op *op);
 /* Why the steps are no valid transaction, or NULL. The text may lie in `out`. */
 const char *client_steps_refusal(const struct space_step *steps, uint32_t count, char out[SPACE_REASON_SIZE]);
 
@@ -62,9 +62,9 @@ struct client_keys_params {
 /* Reads keys in their order. All pages are of one revision. */
 struct client_op *client_keys(struct client *c, struct client_op *parent, const struct client_keys_params *params);
 /* Returns 0, CLIENT_PENDING, CLIENT_DONE or an error. The row is valid until the next call. */
-int client_keys_next(struct client_op *keys, struct space_row *out);
+int client_keys_next(struct client_op *op, struct space_row *out);
 /* The latest page's revision and age. It is zeroed before the first page. */
-const struct space_answer *client_keys_answer(const struct client_op *keys);
+const struct space_answer *client_keys_answer(const struct client_op *op);
 
 /* ---- counters --------------------------------------------------------------------------------------------------- */
 
@@ -79,13 +79,13 @@ struct client_counter_params {
 struct client_op *client_counter(struct client *c, struct client_op *parent,
                                  const struct client_counter_params *params);
 /* After it has succeeded. */
-int64_t client_counter_value(const struct client_op *counter, uint64_t *ret_revision);
+int64_t client_counter_value(const struct client_op *op, uint64_t *ret_revision);
 
 /* ---- spaces ----------------------------------------------------------------------------------------------------- */
 
 struct client_op *client_spaces(struct client *c, struct client_op *parent);
 /* As client_keys_next. */
-int client_spaces_next(struct client_op *spaces, struct client_space *out);
+int client_spaces_next(struct client_op *op, struct client_space *out);
 
 struct client_op *client_space_set_quota(struct client *c, struct client_op *parent, const char *space,
                                          uint64_t bytes_max);
