@@ -75,6 +75,8 @@ static void print_counts(const struct run_result *r) {
            m->raft_commits, m->snapshots_installed, m->chunks_repaired);
     printf(" transactions=%" PRIu64 " changes=%" PRIu64 " turns=%" PRIu64 " trades=%" PRIu64, r->transactions,
            r->revisions, r->turns, r->trades);
+    printf(" passages=%" PRIu64 " deliveries=%" PRIu64 " registrations=%" PRIu64, r->passages, r->deliveries,
+           r->registrations);
     printf(" no_space=log:%" PRIu64 ",meta:%" PRIu64 ",chunks:%" PRIu64 "\n", refused[DISK_LOG], refused[DISK_META],
            refused[DISK_CHUNKS]);
 }

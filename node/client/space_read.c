@@ -68,7 +68,7 @@ struct client_op *client_keys(struct client *c, struct client_op *parent, const 
                                              .u.space = {.name = space_text_from(k->range.space),
                                                          .keys = k->range.keys,
                                                          .revision = params->revision,
-                                                         .limit = PAGE_ROWS,
+                                                         .limit = params->page_size ? params->page_size : PAGE_ROWS,
                                                          .stale = params->stale}};
         request_page(k);
     }

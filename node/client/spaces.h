@@ -53,8 +53,9 @@ enum client_keys_missing {
 struct client_keys_params {
     const char *space;
     struct space_keys keys;
-    uint64_t revision; /* 0: the current one */
-    bool stale;        /* reads the node's own replica, without a quorum */
+    uint64_t revision;  /* 0: the current one */
+    bool stale;         /* reads the node's own replica, without a quorum */
+    uint32_t page_size; /* in keys; 0: the default */
     enum client_keys_missing missing;
     struct client_timeouts timeouts;
 };

@@ -6,9 +6,7 @@
 #include "crypto/check.h"
 #include "simnet/runner/history_json.h"
 #include "simnet/runner/stage.h"
-#include "simnet/swarm/lockers.h"
-#include "simnet/swarm/tenants.h"
-#include "simnet/swarm/traders.h"
+#include "simnet/swarm/space_load.h"
 
 #define RUN_CAPACITY ((uint64_t)1 << 30)
 #define RUN_CLOCKS_MIN 3          /* nodes, of which no more than one has a clock that is off by more than this */
@@ -18,9 +16,7 @@ struct run {
     const struct run_options *options;
     struct stage stage;
     struct plan plan;
-    struct tenants tenants;
-    struct lockers lockers;
-    struct traders traders;
+    struct space_load spaces;
 };
 
 /* ---- the phases -------------------------------------------------------------------------------------------------- */
@@ -34,23 +30,7 @@ static uint32_t leader_of_a_name(void *ctx, uint64_t random) {
 
 static bool all_idle(const void *ctx) {
     const struct run *r = ctx;
-    return workload_idle(&r->stage.load) && tenants_idle(&r->tenants) && traders_idle(&r->traders);
-}
-
-static bool all_told(const void *ctx) {
-    const struct run *r = ctx;
-    return tenants_written_down(&r->tenants) && lockers_gone(&r->lockers);
-}
-
-static bool check_spaces(struct run *r) {
-    char message[SWARM_MESSAGE_SIZE];
-    r->stage.checking = RUN_SPACES;
-    return stage_pass_time(&r->stage, STAGE_CALL_US, all_told, r) &&
-           (r->lockers.failure[0] == '\0' || stage_fail(&r->stage, "%s", r->lockers.failure)) &&
-           (lockers_gone(&r->lockers) || stage_fail(&r->stage, "a lease does not end")) &&
-           (tenants_written_down(&r->tenants) || stage_fail(&r->stage, "a watch does not tell all")) &&
-           (tenants_check(&r->tenants, message, sizeof(message)) || stage_fail(&r->stage, "%s", message)) &&
-           (traders_check(&r->traders, message, sizeof(message)) || stage_fail(&r->stage, "%s", message));
+    return workload_idle(&r->stage.load);
 }
 
 static bool break_everything(struct run *r) {
@@ -58,16 +38,12 @@ static bool break_everything(struct run *r) {
     r->stage.result->faults_from_us = sim_now_us(r->stage.swarm.sim);
     plan_start(&r->plan);
     workload_start(&r->stage.load);
-    tenants_start(&r->tenants);
-    lockers_start(&r->lockers);
-    traders_start(&r->traders);
+    space_load_start(&r->spaces);
     if (!stage_pass_time(&r->stage, r->options->faults_us, NULL, NULL)) {
         return false;
     }
     workload_stop(&r->stage.load);
-    tenants_stop(&r->tenants);
-    lockers_stop(&r->lockers);
-    traders_stop(&r->traders);
+    space_load_stop(&r->spaces);
     plan_heal(&r->plan);
     return stage_pass_time(&r->stage, 2 * STAGE_CALL_US, all_idle, r) &&
            (all_idle(r) || stage_fail(&r->stage, "somebody still waits for an answer"));
@@ -83,7 +59,7 @@ static bool phases(struct run *r, struct user_result *first, struct user_result 
                 stage_read_all_back(&r->stage, first, answer) && stage_list_all(&r->stage, answer) &&
                 stage_still_admits(&r->stage, answer);
     good = stage_check_history(&r->stage) && good;
-    good = check_spaces(r) && good;
+    good = stage_check_spaces(&r->stage, &r->spaces) && good;
     return good && stage_wait_quiet(&r->stage);
 }
 
@@ -101,9 +77,7 @@ static void start_run(struct run *r, const struct run_options *options) {
     history_init(&r->stage.history, r->stage.swarm.sim);
     workload_init(&r->stage.load, &r->stage.swarm, &r->stage.history);
     plan_init(&r->plan, &r->stage.swarm);
-    tenants_init(&r->tenants, &r->stage.swarm);
-    lockers_init(&r->lockers, &r->stage.swarm);
-    traders_init(&r->traders, &r->stage.swarm);
+    space_load_init(&r->spaces, &r->stage.swarm, 0);
     r->stage.plan = &r->plan;
     r->stage.founders = r->plan.founders;
     if (r->stage.founders >= RUN_CLOCKS_MIN && options->replicas >= RUN_CLOCKS_MIN) {
@@ -122,6 +96,30 @@ static void start_run(struct run *r, const struct run_options *options) {
     r->plan.tell_ctx = r->stage.load.tell_ctx = options->trace_ctx;
 }
 
+static void report_spaces(const struct run *r, struct run_result *result) {
+    const struct task_group *tenants = r->spaces.groups[SPACE_LOAD_TENANTS];
+    const struct task_group *traders = r->spaces.groups[SPACE_LOAD_TRADERS];
+    FILE *history = r->options->history;
+    result->transactions = tenants ? tenants_history(tenants)->op_count : 0;
+    result->revisions = tenants ? tenants_history(tenants)->change_count : 0;
+    result->turns = space_load_completed(&r->spaces, SPACE_LOAD_LOCKERS);
+    result->trades = space_load_completed(&r->spaces, SPACE_LOAD_TRADERS);
+    result->passages = space_load_completed(&r->spaces, SPACE_LOAD_PARTIES);
+    result->deliveries = space_load_completed(&r->spaces, SPACE_LOAD_COURIERS);
+    result->registrations = space_load_completed(&r->spaces, SPACE_LOAD_INSTANCES);
+    if (history && tenants) {
+        history_json_space(tenants_history(tenants), history);
+    }
+    if (history && traders) {
+        size_t count;
+        const struct serial_op *ops = traders_history(traders, &count);
+        history_json_trades(ops, count, history);
+    }
+    if (history) {
+        (void)fflush(history);
+    }
+}
+
 void run_seed(const struct run_options *options, struct run_result *result) {
     CHECK(options->nodes >= 1 && options->replicas >= 1);
     struct run *r = calloc(1, sizeof(*r));
@@ -137,21 +135,13 @@ void run_seed(const struct run_options *options, struct run_result *result) {
     result->events = sim_events_count(r->stage.swarm.sim);
     result->calls = r->stage.load.calls;
     result->bytes_put = r->stage.load.bytes_put;
-    result->transactions = r->tenants.space.op_count;
-    result->revisions = r->tenants.space.change_count;
-    result->turns = r->lockers.turns;
-    result->trades = r->traders.op_count;
+    report_spaces(r, result);
     result->answered = r->stage.history.answered;
     result->unanswered = r->stage.history.unanswered;
-    if (options->history) {
-        history_json_space(&r->tenants.space, options->history);
-        history_json_trades(r->traders.ops, r->traders.op_count, options->history);
-        (void)fflush(options->history);
-    }
     swarm_metrics(&r->stage.swarm, &result->metrics);
     workload_stop(&r->stage.load);
+    space_load_release(&r->spaces);
     swarm_release(&r->stage.swarm);
-    tenants_release(&r->tenants);
     plan_release(&r->plan);
     history_release(&r->stage.history);
     free(answers);

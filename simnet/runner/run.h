@@ -63,6 +63,7 @@ struct run_result {
     uint64_t simulated_us;
     uint64_t events, calls, answered, unanswered, bytes_put;
     uint64_t transactions, revisions, turns, trades; /* of spaces, at a lock, over several spaces */
+    uint64_t passages, deliveries, registrations;    /* at barriers, from a queue, of a service */
     uint64_t faults_from_us;                         /* the phase with faults began; 0: it never did */
     uint32_t faults;                                 /* drawn: the last number */
     uint32_t asks[RUN_USERS_MAX];

@@ -435,6 +435,15 @@ bool stage_check_history(struct stage *t) {
     return history_check(&t->history, message, sizeof(message)) || stage_fail(t, "%s", message);
 }
 
+bool stage_check_spaces(struct stage *t, struct space_load *load) {
+    t->checking = RUN_SPACES;
+    if (!stage_pass_time(t, SPACE_LOAD_SETTLE_US, space_load_settled, load)) {
+        return false;
+    }
+    space_load_check(load);
+    return t->swarm.failure[0] == '\0' || stage_fail(t, "%s", t->swarm.failure);
+}
+
 uint32_t stage_leader(struct stage *t, uint32_t group) {
     uint32_t found = 0;
     uint64_t term = 0;

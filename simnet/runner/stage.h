@@ -6,6 +6,7 @@
 
 #include "simnet/faults/plan.h"
 #include "simnet/runner/run.h"
+#include "simnet/swarm/space_load.h"
 #include "simnet/swarm/workload.h"
 
 #define STAGE_CALL_US (60 * SIM_SECOND)
@@ -53,6 +54,8 @@ bool stage_still_admits(struct stage *t, struct user_result *answer);
 /* And it is listed, if it is there. */
 bool stage_list_all(struct stage *t, struct user_result *answer);
 bool stage_check_history(struct stage *t);
+/* Waits until the stopped workloads have settled, and runs their final checks. */
+bool stage_check_spaces(struct stage *t, struct space_load *load);
 /* What is left to do in the background is done, in time, and the disks hold what they should. */
 bool stage_wait_quiet(struct stage *t);
 

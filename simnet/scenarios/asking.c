@@ -7,7 +7,6 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "dht/ring.h"
-#include "simnet/swarm/say_steps.h"
 
 #define SETTLED_MS 15000
 
@@ -121,12 +120,24 @@ struct question *ask_message(struct drill *d, uint32_t node, const struct client
     return q;
 }
 
+static void send_body(const struct question *q, const struct buf *body) {
+    CHECK(body->error == 0);
+    if (q->talk) {
+        talk_say(q->talk, &(const struct client_message){.kind = CLIENT_DATA, .u.data = {body->bytes, body->size}});
+        talk_say(q->talk, &(const struct client_message){.kind = CLIENT_END});
+    }
+}
+
 struct question *ask_steps(struct drill *d, uint32_t node, const char *space, uint64_t once,
                            const struct space_step *steps, uint32_t count) {
-    struct question *q = question_new(d, node, CLIENT_TRANSACT);
-    if (q->talk) {
-        say_steps(q->talk, space, once, steps, count);
-    }
+    const struct client_message m = {.kind = CLIENT_TRANSACT, .u.space = {.name = ask_text(space), .once = once}};
+    struct question *q = ask_message(d, node, &m);
+    struct buf encoded;
+    buf_init(&encoded, CLIENT_DATA_MAX);
+    space_steps_encode(steps, count, &encoded);
+    CHECK(!space_steps_refusal(steps, count));
+    send_body(q, &encoded);
+    buf_release(&encoded);
     return q;
 }
 
@@ -148,10 +159,7 @@ struct question *ask_joint(struct drill *d, uint32_t node, const char *const *sp
             .kind = CLIENT_PART_SPACE, .name = client_text_of(spaces[i]), .bytes = {encoded[i].bytes, encoded[i].size}};
     }
     client_parts_encode(parts, count, &all);
-    if (q->talk) {
-        talk_say(q->talk, &(const struct client_message){.kind = CLIENT_DATA, .u.data = {all.bytes, all.size}});
-        talk_say(q->talk, &(const struct client_message){.kind = CLIENT_END});
-    }
+    send_body(q, &all);
     for (uint32_t i = 0; i < count; i++) {
         buf_release(&encoded[i]);
     }

@@ -4,7 +4,7 @@
 #define SHOAL_SIM_ASKING_H
 
 #include "simnet/scenarios/drill.h"
-#include "simnet/world/talk.h"
+#include "simnet/scenarios/talk.h"
 
 #define ASK_BITS 3
 #define ASK_ANSWER_MS 30000

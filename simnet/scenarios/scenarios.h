@@ -291,6 +291,12 @@
     X(upgrade_guests, "upgrade-guests", "I16, old and new programs that join before, during and after an upgrade")    \
     X(upgrade_restored, "upgrade-restored",                                                                           \
       "I16, a directory from before the upgrade, with the old and the new program")                                   \
+    X(client_locks, "client-locks", "locks, semaphores and elections of clients that crash and fail over")            \
+    X(client_barriers, "client-barriers", "barriers whose parties time out, crash and fail over")                     \
+    X(client_queue, "client-queue", "a queue whose producers and workers crash and fail over")                        \
+    X(client_registry, "client-registry", "service instances that lose their leases and their nodes")                 \
+    X(client_txns, "client-txns", "I5, transactions and watches of clients that lose connections")                    \
+    X(client_files, "client-files", "I5, puts and gets that continue through another node")                           \
     X(crowd, "crowd", "I13, I14, programs that send half of a file and fall silent, beside one that works")           \
     X(retried, "retried", "I5, I6, requests with an idempotency key that are retried through another node")           \
     X(retry_overtakes, "retry-overtakes", "I5, I6, a put whose node learns the result only after the client's retry") \

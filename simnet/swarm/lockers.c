@@ -1,275 +1,176 @@
-#include "simnet/swarm/lockers.h"
-
+/* Clients of a lock, a semaphore or an election. A holder relies on its lease until the time that the client reports,
+ * even if its process crashes or is suspended. The checks: no more holders than the limit rely on a lease at once,
+ * fencing tokens rise, no lease ends early, every waiter is served after the faults, and no slot outlives its client.
+ */
 #include <inttypes.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <string.h>
 
-#include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/base/container.h"
-#include "simnet/swarm/say_steps.h"
+#include "node/client/lock.h"
+#include "simnet/swarm/space_load.h"
 
-#define SPACE "lockers/line"
-#define PATIENCE_US (45 * (uint64_t)SIM_SECOND)
-#define THINK_US (2 * SIM_SECOND)
-#define LOOK_US (300 * SIM_MS)
-#define LASTS_LEAST_MS 2000
-#define LASTS_MOST_MS 9000
-#define RUNS 500000   /* of a million: seeds with lockers at all */
-#define VANISH 200000 /* likewise: turns that end without a word */
-#define STREAM ((uint64_t)8 << 48)
+#define LOCKERS_MAX 5
+#define NAME "lockers"
+#define WAIT_MS 6000 /* the mean of the limited waits */
 
-static void fail(struct lockers *l, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static void fail(struct lockers *l, const char *format, ...) {
-    va_list list;
-    va_start(list, format);
-    if (l->failure[0] == '\0') {
-        (void)vsnprintf(l->failure, sizeof(l->failure), format, list);
+struct locker {
+    struct task task;
+    bool shared, granted;
+    uint64_t ttl_ms;
+    uint64_t until_us; /* it relies on the lock until then */
+};
+
+struct lockers {
+    struct task_group group;
+    enum client_lock_kind kind;
+    uint32_t limit, count;
+    bool shares;
+    struct locker all[LOCKERS_MAX];
+    uint64_t token, exclusive_token; /* the highest that were granted */
+    struct task auditor;
+    bool has_slots, empty;
+};
+
+static struct lockers *lockers_of(const struct task *t) {
+    return (struct lockers *)t->group;
+}
+
+/* ---- checks ------------------------------------------------------------------------------------------------------ */
+
+static void check_holders(const struct locker *x) {
+    struct lockers *l = lockers_of(&x->task);
+    uint32_t holders = 1;
+    for (const struct locker *o = l->all; o < l->all + l->count; o++) {
+        holders += o != x && o->until_us > task_now_us(&x->task) && !(o->shared && x->shared);
     }
-    va_end(list);
-}
-
-static uint64_t now_of(const struct lockers *l) {
-    return sim_now_us(l->swarm->sim);
-}
-
-static struct sim_host *any_host(struct lockers *l, struct prng *p) {
-    return sim_host(l->swarm->sim, 1 + (uint32_t)prng_below(p, l->swarm->count));
-}
-
-/* ---- who holds the lock ------------------------------------------------------------------------------------------ */
-
-static void believe(struct locker *x, uint64_t until_us) {
-    struct lockers *l = x->all;
-    uint64_t now = now_of(l);
-    for (uint32_t i = 0; i < l->count; i++) {
-        if (&l->list[i] != x && l->list[i].until_us > now) {
-            fail(l, "users %" PRIu32 " and %" PRIu32 " hold the lock at once, at %" PRIu64 " us", x->number,
-                 l->list[i].number, now);
-        }
-    }
-    x->until_us = until_us;
-}
-
-static void leave(struct locker *x) {
-    x->state = LOCKER_AWAY;
-    x->token = 0;
-}
-
-/* Its lease has ended: not before its time, whether it has the lock or waits. */
-static void lose(struct locker *x) {
-    if (now_of(x->all) < x->renewed_us + x->lasts_us) {
-        fail(x->all, "the lease of user %" PRIu32 " ended early, at %" PRIu64 " us", x->number, now_of(x->all));
-    }
-    leave(x);
-}
-
-static void take_lock(struct locker *x) {
-    struct lockers *l = x->all;
-    uint64_t now = now_of(l);
-    if (x->token <= l->token) {
-        fail(l, "token %" PRIu64 " came after %" PRIu64, x->token, l->token);
-    }
-    l->token = x->token;
-    l->turns++;
-    x->state = LOCKER_HOLDING;
-    x->leaves_us = now + (l->working ? prng_below(&x->prng, 2 * x->lasts_us) : 0);
-    believe(x, x->renewed_us + x->lasts_us);
-}
-
-/* ---- what it hears ----------------------------------------------------------------------------------------------- */
-
-static void hear_line(struct locker *x, struct rows_reader *rows) {
-    struct space_row first;
-    bool some = rows_next(rows, &first) == 0;
-    if (x->state == LOCKER_IN_LINE && some && first.created == x->token) {
-        if (now_of(x->all) < x->renewed_us + x->lasts_us) { /* or it is not sure, and is renewed first */
-            take_lock(x);
-        }
-    } else if (!some || first.created > x->token) {
-        lose(x);
-    } else if (x->state == LOCKER_HOLDING && first.created != x->token) {
-        fail(x->all, "%" PRIu64 " is before the holder %" PRIu64, first.created, x->token);
+    if (holders > l->limit) {
+        task_group_fail(&l->group, "%" PRIu32 " clients hold it at once, and the limit is %" PRIu32, holders, l->limit);
     }
 }
 
-static void hear_renewal(struct locker *x, int status) {
-    if (status == ERR_EXPIRED) {
-        lose(x);
-    } else if (status == 0) {
-        x->renewed_us = x->sent_us;
-        if (x->state == LOCKER_HOLDING) { /* also after a time in which it was not sure */
-            believe(x, x->renewed_us + x->lasts_us);
-        }
+/* The holders of a semaphore, like shared ones, may learn of their grants in any order. */
+static void check_token(const struct locker *x, uint64_t token) {
+    struct lockers *l = lockers_of(&x->task);
+    const uint64_t earlier = x->shared ? l->exclusive_token : l->token;
+    if (l->limit == 1 && token <= earlier) {
+        task_group_fail(&l->group, "token %" PRIu64 " was granted after %" PRIu64, token, earlier);
     }
+    l->token = token > l->token ? token : l->token;
+    l->exclusive_token = x->shared ? l->exclusive_token : token;
 }
 
-static void on_heard(void *ctx, const struct client_message *m, struct rows_reader *rows) {
-    struct locker *x = ctx;
-    sim_note(x->all->swarm->sim, "locker %" PRIu32 " in state %d hears %d, %d, lease %" PRIu64, x->number,
-             (int)x->state, (int)m->kind, m->kind == CLIENT_RESULT ? m->u.result.status : 0, x->token);
-    if (x->state == LOCKER_COMING && m->kind == CLIENT_SPACE_REPLY) {
-        x->token = m->u.answer.revision;
-        x->renewed_us = x->sent_us;
-        x->state = LOCKER_IN_LINE;
-    } else if (x->renewing) {
-        hear_renewal(x, m->u.result.status);
-    } else if (m->kind == CLIENT_SPACE_REPLY && x->state != LOCKER_LEAVING) {
-        hear_line(x, rows);
+/* ---- a client ---------------------------------------------------------------------------------------------------- */
+
+static struct client_op *locker_start(struct task *t, struct client *c) {
+    struct locker *x = (struct locker *)t;
+    const struct lockers *l = lockers_of(t);
+    if (x->until_us > task_now_us(t)) {
+        return NULL;
     }
-    talk_close(x->talk);
-}
-
-/* ---- what it asks ------------------------------------------------------------------------------------------------ */
-
-static void line_up(struct locker *x) {
-    const struct space_step steps[] = {
-        {.when = SPACE_THEN, .kind = SPACE_LINE_UP, .keys.key = {"line/", 5}, .number = LEASE_NEW},
-        {.when = SPACE_THEN, .kind = SPACE_GRANT, .keys.span = SPACE_PREFIX, .number = x->lasts_us / 1000}};
-    say_steps(x->talk, SPACE, 0, steps, 2);
-}
-
-static void release(struct locker *x) {
-    const struct space_step step = {
-        .when = SPACE_THEN, .kind = SPACE_RELEASE, .keys.span = SPACE_PREFIX, .number = x->token};
-    x->until_us = 0; /* from when it says so */
-    say_steps(x->talk, SPACE, 0, &step, 1);
-}
-
-static void look(struct talk *talk) {
-    const struct client_message m = {
-        .kind = CLIENT_KEYS, .u.space = {.name = {SPACE, strlen(SPACE)}, .keys.span = SPACE_PREFIX, .limit = 1}};
-    talk_say(talk, &m);
-}
-
-static void renew(const struct locker *x) {
-    const struct client_message m = {.kind = CLIENT_RENEW,
-                                     .u.space = {.name = {SPACE, strlen(SPACE)}, .lease = x->token}};
-    talk_say(x->talk, &m);
-}
-
-static void next_in(struct locker *x, uint64_t us) {
-    sim_at(x->all->swarm->sim, &x->next, now_of(x->all) + 1 + us);
-}
-
-static void on_closed(void *ctx, int status) {
-    struct locker *x = ctx;
-    (void)status;
-    x->talk = NULL;
-    if (x->state == LOCKER_LEAVING || x->state == LOCKER_COMING) {
-        leave(x);
+    x->granted = false;
+    x->shared = l->shares && prng_chance(&t->prng, PRNG_MILLION / 2);
+    x->ttl_ms = task_draw_ttl_ms(t);
+    const struct client_lock_params p = {
+        .kind = l->kind,
+        .name = NAME,
+        .holder = "locker",
+        .ttl_ms = x->ttl_ms,
+        .wait_ms = prng_chance(&t->prng, PRNG_MILLION / 3) ? prng_exponential(&t->prng, WAIT_MS) : CLIENT_NEVER,
+        .limit = l->limit,
+        .shared = x->shared};
+    if (prng_chance(&t->prng, PRNG_MILLION / 8)) {
+        task_set_timer(t, prng_exponential(&t->prng, SIM_SECOND));
     }
-    sim_cancel(x->all->swarm->sim, &x->next);
-    if (x->state != LOCKER_AWAY || x->all->working) {
-        next_in(x, x->state == LOCKER_AWAY ? prng_exponential(&x->prng, THINK_US) : prng_below(&x->prng, LOOK_US));
-    }
+    return client_lock(c, NULL, &p);
 }
 
-static void ask(struct locker *x) {
-    const struct talk_events events = {.heard = on_heard, .closed = on_closed, .ctx = x};
-    uint64_t now = now_of(x->all);
-    bool leaves = x->state == LOCKER_HOLDING && now >= x->leaves_us;
-    if (leaves && prng_chance(&x->prng, VANISH)) {
-        leave(x);
-        next_in(x, x->lasts_us);
+static void locker_progress(struct task *t) {
+    struct locker *x = (struct locker *)t;
+    struct client_lease lease;
+    if (client_lock_state(t->op, &lease) != 0) {
         return;
     }
-    x->sent_us = now;
-    x->renewing = !leaves && x->state >= LOCKER_IN_LINE && now >= x->renewed_us + x->lasts_us / 3;
-    x->talk = talk_open(any_host(x->all, &x->prng), &events);
-    if (x->state == LOCKER_AWAY) {
-        x->lasts_us = prng_range(&x->prng, LASTS_LEAST_MS, LASTS_MOST_MS) * 1000;
-        x->state = LOCKER_COMING;
-        line_up(x);
-    } else if (leaves) {
-        x->state = LOCKER_LEAVING;
-        release(x);
-    } else if (x->renewing) {
-        renew(x);
-    } else {
-        look(x->talk);
+    x->until_us = lease.until_ms * SIM_MS;
+    if (x->until_us <= task_now_us(t)) {
+        task_group_fail(t->group, "the lock is reported as held after the end of its lease");
     }
-    next_in(x, x->state == LOCKER_COMING ? PATIENCE_US : x->lasts_us / 4);
+    check_holders(x);
+    if (!x->granted) {
+        x->granted = true;
+        t->group->completed++;
+        check_token(x, lease.id);
+        task_set_timer(t, t->group->working ? prng_exponential(&t->prng, x->ttl_ms * SIM_MS / 2) : 0);
+    }
 }
 
-static void on_event(struct event *e) {
-    struct locker *x = CONTAINER(e, struct locker, next);
-    if (x->talk) {
-        talk_close(x->talk);
-    } else if (x->state != LOCKER_AWAY || x->all->working) {
-        ask(x);
+/* Releases the lock, or cancels the wait. */
+static void locker_timer(struct task *t) {
+    struct locker *x = (struct locker *)t;
+    if (x->granted && t->op->status == CLIENT_PENDING && x->until_us < task_now_us(t)) {
+        task_group_fail(t->group, "a holder was not notified of the end of its lease");
+    }
+    x->until_us = 0;
+    if (prng_chance(&t->prng, PRNG_MILLION / 8)) {
+        task_abandon(t);
+    } else {
+        client_lock_unlock(t->op);
+    }
+}
+
+static void locker_ended(struct task *t, int status) {
+    const struct locker *x = (const struct locker *)t;
+    if (t->op && x->until_us > task_now_us(t)) {
+        task_group_fail(t->group, "a held lock ended early: %s", client_op_error(t->op));
+    } else if (status != 0 && status != ERR_ABORTED && !(status == ERR_EXPIRED && x->granted)) {
+        task_expect_fault(t, status);
     }
 }
 
 /* ---- the end ----------------------------------------------------------------------------------------------------- */
 
-static void line_heard(void *ctx, const struct client_message *m, struct rows_reader *rows) {
-    struct lockers *l = ctx;
-    bool nobody = m->kind == CLIENT_RESULT && m->u.result.status == ERR_NOT_FOUND;
-    l->empty = nobody || (m->kind == CLIENT_SPACE_REPLY && rows->left == 0);
-    talk_close(l->look);
+static struct client_op *audit_start(struct task *t, struct client *c) {
+    struct lockers *l = lockers_of(t);
+    l->has_slots = false;
+    return l->group.working || l->group.busy > 0 || l->empty ? NULL : client_lock_list(c, NULL, l->kind, NAME);
 }
 
-static void line_closed(void *ctx, int status) {
-    struct lockers *l = ctx;
-    (void)status;
-    l->look = NULL;
-    sim_cancel(l->swarm->sim, &l->looks);
-    if (!l->empty) {
-        sim_at(l->swarm->sim, &l->looks, now_of(l) + SIM_SECOND);
+static void audit_progress(struct task *t) {
+    struct client_lock_entry entry;
+    while (client_lock_list_next(t->op, &entry) == 0) {
+        lockers_of(t)->has_slots = true;
     }
 }
 
-static void on_look(struct event *e) {
-    struct lockers *l = CONTAINER(e, struct lockers, looks);
-    const struct talk_events events = {.heard = line_heard, .closed = line_closed, .ctx = l};
-    if (l->look) {
-        talk_close(l->look);
-        return;
-    }
-    l->look = talk_open(any_host(l, &l->prng), &events);
-    look(l->look);
-    sim_at(l->swarm->sim, &l->looks, now_of(l) + PATIENCE_US);
+static void audit_ended(struct task *t, int status) {
+    lockers_of(t)->empty = status == 0 && !lockers_of(t)->has_slots;
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+static const char *lockers_awaited(const struct task_group *g) {
+    return ((const struct lockers *)g)->empty ? NULL : "the last lease to expire";
+}
 
-void lockers_init(struct lockers *l, struct swarm *w) {
-    *l = (struct lockers){.swarm = w};
-    prng_init(&l->prng, sim_seed(w->sim), PRNG_SCENARIO, STREAM);
-    l->count = prng_chance(&l->prng, RUNS) ? (uint32_t)prng_range(&l->prng, 2, LOCKERS_MAX) : 0;
-    l->empty = l->count == 0;
+static void lockers_init(struct task_group *g) {
+    static const struct task_type locker = {.start = locker_start,
+                                            .progress = locker_progress,
+                                            .timer = locker_timer,
+                                            .ended = locker_ended,
+                                            .pause_us = 2 * SIM_SECOND};
+    static const struct task_type auditor = {.start = audit_start,
+                                             .progress = audit_progress,
+                                             .ended = audit_ended,
+                                             .pause_us = SIM_SECOND,
+                                             .background = true};
+    static const enum client_lock_kind kinds[] = {CLIENT_SEMAPHORE, CLIENT_LOCK, CLIENT_SEMAPHORE, CLIENT_LOCK,
+                                                  CLIENT_ELECTION};
+    struct lockers *l = (struct lockers *)g;
+    l->kind = kinds[prng_below(&g->prng, sizeof(kinds) / sizeof(kinds[0]))];
+    l->limit = l->kind == CLIENT_SEMAPHORE ? (uint32_t)prng_range(&g->prng, 1, 3) : 1;
+    l->shares = l->kind == CLIENT_LOCK && prng_chance(&g->prng, PRNG_MILLION / 2);
+    l->count = (uint32_t)prng_range(&g->prng, l->limit + 1, LOCKERS_MAX);
     for (uint32_t i = 0; i < l->count; i++) {
-        l->list[i] = (struct locker){.all = l, .number = i + 1};
-        prng_init(&l->list[i].prng, sim_seed(w->sim), PRNG_SCENARIO, STREAM + 1 + i);
-        sim_event_init(&l->list[i].next, on_event, 0);
+        task_add(g, &l->all[i].task, &locker);
     }
-    sim_event_init(&l->looks, on_look, 0);
+    task_add(g, &l->auditor, &auditor);
 }
 
-void lockers_start(struct lockers *l) {
-    l->working = true;
-    for (uint32_t i = 0; i < l->count; i++) {
-        next_in(&l->list[i], prng_exponential(&l->list[i].prng, THINK_US));
-    }
-}
-
-void lockers_stop(struct lockers *l) {
-    l->working = false;
-    for (uint32_t i = 0; i < l->count; i++) {
-        l->list[i].leaves_us = 0;
-    }
-    if (l->count > 0) {
-        sim_at(l->swarm->sim, &l->looks, now_of(l) + 1);
-    }
-}
-
-bool lockers_gone(const struct lockers *l) {
-    for (uint32_t i = 0; i < l->count; i++) {
-        if (l->list[i].talk || l->list[i].state != LOCKER_AWAY) {
-            return false;
-        }
-    }
-    return l->empty;
-}
+const struct task_group_type lockers_type = {
+    .name = "lock", .size = sizeof(struct lockers), .chance = 550000, .init = lockers_init, .awaited = lockers_awaited};

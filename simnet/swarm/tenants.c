@@ -1,29 +1,51 @@
-#include "simnet/swarm/tenants.h"
-
+/* Clients that change and read a few keys of one space, and watches that follow them. The first watch records the
+ * history, against which simnet/judges/spaces.h checks every response. The other watches often begin again at an
+ * earlier revision, and must receive the same changes. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/base/container.h"
-#include "simnet/swarm/say_steps.h"
+#include "node/client/watch.h"
+#include "simnet/swarm/space_load.h"
 
 #define SPACE "tenants/keys"
-#define TIMEOUT_US (45 * (uint64_t)SIM_SECOND)
-#define AGAIN_US (300 * SIM_MS)
-#define RUNS 600000  /* of a million: seeds with tenants at all */
-#define PAGES 150000 /* likewise: of the questions that only read, in pages */
-#define REWINDS 500000
-#define STREAM ((uint64_t)7 << 48)
-#define REPEATS 500000         /* of the changes: those that are asked for until somebody says what came of them, */
-#define TRIES 8                /* so often, */
-#define SOON_US (500 * SIM_MS) /* after so little time, mostly long before that is decided */
 #define KEY_NAMES "012345"
+#define TENANTS_MAX 4
+#define WATCHES 3
+#define OPS_MAX 3000
+#define TIMEOUT_MS 45000
+#define PAUSE_US (300 * SIM_MS)
+#define PAGED_READS 150000 /* of a million operations */
+#define WITH_ID 400000     /* of a million transactions; the tenant retries these itself, */
+#define TRIES_MAX 8
+#define IMPATIENT_MS 500 /* and gives each attempt this long on average */
 
-static struct space_text text_of(const char *text) {
-    return (struct space_text){text, strlen(text)};
+struct tenant {
+    struct task task;
+    struct judged_op op;
+    bool reads_pages, retries;
+    char id[24]; /* "": none */
+    uint32_t tries;
+};
+
+struct tenant_watch {
+    struct task task;
+    uint64_t since, revision, incarnation;
+    struct judged_space received; /* only its history, after `since`; unused by the first watch */
+};
+
+struct tenants {
+    struct task_group group;
+    struct tenant all[TENANTS_MAX];
+    struct tenant_watch watches[WATCHES];
+    struct judged_space space;
+    uint64_t revision; /* the highest of any response */
+};
+
+static struct tenants *tenants_of(const struct task *t) {
+    return (struct tenants *)t->group;
 }
 
 static struct space_keys keys_of(uint32_t key) {
@@ -31,32 +53,16 @@ static struct space_keys keys_of(uint32_t key) {
                               : (struct space_keys){.key = {&KEY_NAMES[key], 1}};
 }
 
-static struct sim_host *any_host(const struct tenants *t, struct prng *p) {
-    return sim_host(t->swarm->sim, 1 + (uint32_t)prng_below(p, t->swarm->count));
-}
-
-static void fail(struct tenants *t, const char *what, int status) {
-    if (t->failure[0] == '\0') {
-        (void)snprintf(t->failure, sizeof(t->failure), "%s: %s", what, err_name(status));
-    }
-}
-
-/* ---- what is read ------------------------------------------------------------------------------------------------ */
-
-static int64_t number_of(struct space_bytes value) {
-    char digits[24] = "";
-    memcpy(digits, value.bytes, value.size < sizeof(digits) ? value.size : sizeof(digits) - 1);
-    return strtoll(digits, NULL, 10);
-}
-
 static struct judged_item item_of(const struct space_row *row) {
-    return (struct judged_item){
-        .value = number_of(row->value), .created = row->created, .changed = row->changed, .version = row->version};
+    return (struct judged_item){.value = task_parse_number(row->value),
+                                .created = row->created,
+                                .changed = row->changed,
+                                .version = row->version};
 }
 
-static uint32_t key_of(struct tenants *t, struct space_text key) {
+static uint32_t key_of(struct task *t, struct space_text key) {
     if (key.size != 1 || !strchr(KEY_NAMES, key.bytes[0])) {
-        fail(t, "a key that nobody wrote", ERR_INVALID);
+        task_group_fail(t->group, "a response has a key that no client wrote");
         return 0;
     }
     return (uint32_t)(key.bytes[0] - '0');
@@ -65,12 +71,13 @@ static uint32_t key_of(struct tenants *t, struct space_text key) {
 /* ---- transactions ------------------------------------------------------------------------------------------------ */
 
 static void draw_if(struct tenant *x, struct judged_step *s) {
-    const struct judged_space *seen = &x->all->space;
-    *s = (struct judged_step){.when = SPACE_IF, .key = (uint32_t)prng_below(&x->prng, JUDGED_KEYS)};
-    s->kind = (uint8_t)prng_range(&x->prng, SPACE_IF_CREATED, SPACE_IF_VERSION);
-    s->relation = prng_chance(&x->prng, 700000) ? SPACE_EQUAL : (uint8_t)prng_below(&x->prng, SPACE_RELATIONS);
-    /* Often what holds, as far as anybody knows. */
-    for (size_t i = seen->change_count; i > 0 && s->number == 0 && prng_chance(&x->prng, 900000); i--) {
+    const struct judged_space *seen = &tenants_of(&x->task)->space;
+    *s = (struct judged_step){.when = SPACE_IF, .key = (uint32_t)prng_below(&x->task.prng, JUDGED_KEYS)};
+    s->kind = (uint8_t)prng_range(&x->task.prng, SPACE_IF_CREATED, SPACE_IF_VERSION);
+    s->relation =
+        prng_chance(&x->task.prng, 700000) ? SPACE_EQUAL : (uint8_t)prng_below(&x->task.prng, SPACE_RELATIONS);
+    /* The condition usually holds in the history so far. */
+    for (size_t i = seen->change_count; i > 0 && s->number == 0 && prng_chance(&x->task.prng, 900000); i--) {
         if (seen->history[i - 1].key == s->key) {
             const struct judged_change *c = &seen->history[i - 1];
             s->number = c->removed                    ? 0
@@ -82,26 +89,27 @@ static void draw_if(struct tenant *x, struct judged_step *s) {
     }
 }
 
-/* No key is changed by two steps: each has its own, one behind the other. */
+/* The steps use consecutive keys, so no key is changed twice. */
 static void draw_op(struct tenant *x) {
     struct judged_op *op = &x->op;
-    uint32_t key = (uint32_t)prng_below(&x->prng, JUDGED_KEYS), count = (uint32_t)prng_range(&x->prng, 1, 3);
-    *op = (struct judged_op){.call_us = sim_now_us(x->all->swarm->sim), .return_us = JUDGED_NEVER};
-    for (int i = 0; i < 2 && prng_chance(&x->prng, 400000); i++) {
+    uint32_t key = (uint32_t)prng_below(&x->task.prng, JUDGED_KEYS), count = (uint32_t)prng_range(&x->task.prng, 1, 3);
+    *op = (struct judged_op){.call_us = task_now_us(&x->task), .return_us = JUDGED_NEVER};
+    for (int i = 0; i < 2 && prng_chance(&x->task.prng, 400000); i++) {
         draw_if(x, &op->steps[op->step_count++]);
     }
     for (uint32_t i = 0; i < count; i++) {
         struct judged_step *s = &op->steps[op->step_count++];
-        uint64_t at = prng_below(&x->prng, 100);
+        uint64_t at = prng_below(&x->task.prng, 100);
         *s = (struct judged_step){.when = SPACE_THEN, .key = (key + i) % JUDGED_KEYS};
         if (at < 40) {
             s->kind = SPACE_PUT;
-            s->value = (int64_t)(prng_u64(&x->prng) >> 2);
+            s->value = (int64_t)(prng_u64(&x->task.prng) >> 2);
         } else if (at < 60) {
             s->kind = SPACE_ADD;
-            s->add = (int64_t)prng_below(&x->prng, 1000000) + 1;
+            s->add = (int64_t)prng_below(&x->task.prng, 1000000) + 1;
             s->least = INT64_MIN;
-            s->most = prng_chance(&x->prng, 300000) ? INT64_C(1) << 61 : INT64_MAX; /* half of the values are above */
+            s->most =
+                prng_chance(&x->task.prng, 300000) ? INT64_C(1) << 61 : INT64_MAX; /* half of the values are above */
         } else if (at < 75) {
             s->kind = SPACE_REMOVE;
         } else {
@@ -114,7 +122,7 @@ static void draw_op(struct tenant *x) {
     }
 }
 
-static void say_op(const struct tenant *x) {
+static struct client_op *send_op(const struct tenant *x, struct client *c) {
     struct space_step steps[JUDGED_STEPS];
     char values[JUDGED_STEPS][24];
     for (uint32_t i = 0; i < x->op.step_count; i++) {
@@ -132,301 +140,221 @@ static void say_op(const struct tenant *x) {
             steps[i].value = (struct space_bytes){(const uint8_t *)values[i], (size_t)size};
         }
     }
-    say_steps(x->talk, SPACE, x->once, steps, x->op.step_count);
+    const struct client_txn_params p = {
+        .space = SPACE, .steps = steps, .count = x->op.step_count, .id = x->id[0] ? x->id : NULL};
+    return client_txn(c, NULL, &p);
 }
 
-/* All keys, a few at a time; as of the revision that the first page has told. */
-static void say_page(const struct tenant *x) {
-    const struct client_message m = {.kind = CLIENT_KEYS,
-                                     .u.space = {.name = text_of(SPACE),
-                                                 .keys.span = SPACE_PREFIX,
-                                                 .after = {&x->after, x->after != '\0'},
-                                                 .revision = x->op.revision,
-                                                 .limit = 1 + x->number % 3}};
-    talk_say(x->talk, &m);
+static struct client_op *read_pages(struct tenant *x, struct client *c) {
+    const struct client_keys_params p = {
+        .space = SPACE, .keys.span = SPACE_PREFIX, .page_size = 1 + x->task.number % 3};
+    x->op = (struct judged_op){.call_us = task_now_us(&x->task),
+                               .steps = {{.when = SPACE_THEN, .kind = SPACE_GET, .key = JUDGED_KEYS}},
+                               .step_count = 1,
+                               .held = true};
+    return client_keys(c, NULL, &p);
 }
 
-static void read_rows(struct tenant *x, struct rows_reader *rows) {
-    struct judged_op *op = &x->op;
-    struct space_row row;
-    while (rows_next(rows, &row) == 0 && op->row_count < JUDGED_KEYS * JUDGED_STEPS) {
-        op->rows[op->row_count].step = row.step;
-        op->rows[op->row_count].key = key_of(x->all, row.key);
-        op->rows[op->row_count++].item = item_of(&row);
-        x->after = row.key.bytes[0];
+static struct client_op *tenant_start(struct task *t, struct client *c) {
+    struct tenant *x = (struct tenant *)t;
+    if (!x->retries && tenants_of(t)->space.op_count >= OPS_MAX) {
+        return NULL;
     }
-}
-
-static void page_heard(void *ctx, const struct client_message *m, struct rows_reader *rows) {
-    struct tenant *x = ctx;
-    const struct space_answer *a = &m->u.answer;
-    x->heard = true;
-    if (m->kind == CLIENT_SPACE_REPLY) {
-        x->op.return_us = sim_now_us(x->all->swarm->sim);
-        x->op.revision = a->revision;
-        read_rows(x, rows);
-        if (a->more) {
-            say_page(x);
-            return;
-        }
-        (void)judged_add_op(&x->all->space, &x->op);
-    }
-    talk_close(x->talk);
-}
-
-/* It may have been done. */
-static void unsure(struct tenant *x) {
-    x->again = x->once != 0 && x->tries < TRIES && x->all->working;
-    if (!x->again) {
-        (void)judged_add_op(&x->all->space, &x->op);
-    }
-}
-
-static void tenant_heard(void *ctx, const struct client_message *m, struct rows_reader *rows) {
-    struct tenant *x = ctx;
-    struct judged_op *op = &x->op;
-    x->heard = true;
-    if (m->kind == CLIENT_SPACE_REPLY) {
-        const struct space_answer *a = &m->u.answer;
-        op->return_us = sim_now_us(x->all->swarm->sim);
-        op->held = a->held;
-        op->revision = a->revision;
-        op->changes = a->changes;
-        read_rows(x, rows);
-        (void)judged_add_op(&x->all->space, op);
-    } else if (m->u.result.status == ERR_UNSURE || (x->tries > 1 && m->u.result.status != ERR_PRECONDITION)) {
-        unsure(x);
-    } else if (m->u.result.status != ERR_PRECONDITION && m->u.result.status != ERR_BUSY &&
-               m->u.result.status != ERR_NO_SPACE) {
-        fail(x->all, "a transaction", m->u.result.status);
-    }
-    talk_close(x->talk);
-}
-
-static void tenant_next(struct tenant *x) {
-    if (x->again || (x->all->working && x->all->space.op_count < TENANT_OPS_MAX)) {
-        sim_at(x->all->swarm->sim, &x->next, sim_now_us(x->all->swarm->sim) + 1 + prng_exponential(&x->prng, AGAIN_US));
-    }
-}
-
-static void tenant_closed(void *ctx, int status) {
-    struct tenant *x = ctx;
-    x->talk = NULL;
-    sim_cancel(x->all->swarm->sim, &x->next);
-    if (!x->heard && !x->pages && (status != ERR_UNREACHABLE || x->tries > 1)) {
-        unsure(x);
-    }
-    tenant_next(x);
-}
-
-/* The time to ask, or that it has waited long enough. */
-static void tenant_event(struct event *e) {
-    struct tenant *x = CONTAINER(e, struct tenant, next);
-    struct sim *s = x->all->swarm->sim;
-    struct talk_events events = {.heard = tenant_heard, .closed = tenant_closed, .ctx = x};
-    if (x->talk) {
-        talk_close(x->talk);
-        return;
-    }
-    x->heard = false;
-    x->after = '\0';
-    x->pages = !x->again && prng_chance(&x->prng, PAGES);
-    x->tries = x->again ? x->tries + 1 : 1;
-    if (x->again) {
-        x->again = false;
-    } else if (x->pages) {
-        x->op = (struct judged_op){.call_us = sim_now_us(s),
-                                   .steps = {{.when = SPACE_THEN, .kind = SPACE_GET, .key = JUDGED_KEYS}},
-                                   .step_count = 1,
-                                   .held = true};
-        events.heard = page_heard;
-    } else {
+    x->tries = x->retries ? x->tries + 1 : 1;
+    x->reads_pages = !x->retries && prng_chance(&t->prng, PAGED_READS);
+    if (!x->retries) {
+        x->id[0] = '\0';
         draw_op(x);
-        x->once = prng_chance(&x->prng, REPEATS) ? prng_u64(&x->prng) | 1 : 0;
     }
-    x->talk = talk_open(any_host(x->all, &x->prng), &events);
-    (x->pages ? say_page : say_op)(x);
-    uint64_t patience_us = x->once && !x->pages ? prng_exponential(&x->prng, SOON_US) : TIMEOUT_US;
-    sim_at(s, &x->next, sim_now_us(s) + 1 + patience_us);
+    if (!x->retries && !x->reads_pages && prng_chance(&t->prng, WITH_ID)) {
+        (void)snprintf(x->id, sizeof(x->id), "%" PRIx64, prng_u64(&t->prng));
+    }
+    struct client_op *op = x->reads_pages ? read_pages(x, c) : send_op(x, c);
+    CHECK(op);
+    client_op_set_deadline(op,
+                           client_now_ms(c) + 1 + (x->id[0] ? prng_exponential(&t->prng, IMPATIENT_MS) : TIMEOUT_MS));
+    return op;
 }
 
-/* ---- who watches ------------------------------------------------------------------------------------------------- */
-
-static void note_change(struct tenant_watch *w, const struct judged_change *c) {
-    if (w == w->all->watches) {
-        judged_add_change(&w->all->space, c);
-        return;
+static void add_row(struct tenant *x, const struct space_row *row) {
+    struct judged_op *op = &x->op;
+    if (op->row_count < JUDGED_KEYS * JUDGED_STEPS) {
+        op->rows[op->row_count].step = row->step;
+        op->rows[op->row_count].key = key_of(&x->task, row->key);
+        op->rows[op->row_count++].item = item_of(row);
     }
-    if (w->count == w->capacity) {
-        w->capacity = w->capacity ? 2 * w->capacity : 64;
-        w->told = realloc(w->told, w->capacity * sizeof(*w->told));
-        CHECK(w->told);
-    }
-    w->told[w->count++] = *c;
 }
 
-static void watch_heard(void *ctx, const struct client_message *m, struct rows_reader *rows) {
-    struct tenant_watch *w = ctx;
-    const struct space_answer *a = &m->u.answer;
+static void tenant_progress(struct task *t) {
+    struct tenant *x = (struct tenant *)t;
     struct space_row row;
-    if (m->kind != CLIENT_CHANGES || a->status != 0) {
-        return; /* nobody can say, or the node has no time for it */
+    while (x->reads_pages && client_keys_next(t->op, &row) == 0) {
+        add_row(x, &row);
     }
-    if (a->held) {
-        fail(w->all, "a watch began anew", ERR_STALE);
+}
+
+static void record_response(struct tenant *x) {
+    struct tenants *all = tenants_of(&x->task);
+    struct rows_reader rows;
+    struct space_row row;
+    if (x->reads_pages) {
+        x->op.revision = client_keys_answer(x->task.op)->revision;
+    } else {
+        const struct space_answer *a = client_txn_answer(x->task.op, &rows);
+        x->op.held = a->held;
+        x->op.revision = a->revision;
+        x->op.changes = a->changes;
+        while (rows_next(&rows, &row) == 0) {
+            add_row(x, &row);
+        }
     }
-    if (!a->held && a->since != w->revision) {
-        fail(w->all, "a watch left something out", ERR_STALE);
+    x->op.return_us = task_now_us(&x->task);
+    all->revision = x->op.revision > all->revision ? x->op.revision : all->revision;
+    all->group.completed++;
+    (void)judged_add_op(&all->space, &x->op);
+}
+
+/* A transaction that has failed with a definite error is not recorded, so the judge rejects any effect of it. */
+static void tenant_ended(struct task *t, int status) {
+    struct tenant *x = (struct tenant *)t;
+    const bool is_unknown = status != 0 && status != ERR_PRECONDITION && (status == ERR_UNSURE || x->tries > 1);
+    x->retries = is_unknown && x->id[0] != '\0' && x->tries < TRIES_MAX;
+    if (status == 0) {
+        record_response(x);
+    } else if (status != (x->reads_pages ? ERR_NOT_FOUND : ERR_PRECONDITION)) {
+        task_expect_fault(t, status);
+    }
+    if (is_unknown && !x->retries && !x->reads_pages) {
+        (void)judged_add_op(&tenants_of(t)->space, &x->op);
+    }
+}
+
+/* ---- watches ----------------------------------------------------------------------------------------------------- */
+
+static void take_batch(struct tenant_watch *w, const struct space_answer *batch, struct rows_reader *rows) {
+    struct tenants *all = tenants_of(&w->task);
+    struct space_row row;
+    if (batch->held || batch->since != w->revision) {
+        task_group_fail(&all->group, "a watch did not continue at revision %" PRIu64, w->revision);
     }
     while (rows_next(rows, &row) == 0) {
         const struct judged_change c = {.revision = row.changed,
-                                        .key = key_of(w->all, row.key),
+                                        .key = key_of(&w->task, row.key),
                                         .removed = row.version == 0,
                                         .item = item_of(&row)};
         if (row.changed <= w->revision) {
-            fail(w->all, "a watch told something twice", ERR_EXISTS);
+            task_group_fail(&all->group, "a watch delivered revision %" PRIu64 " twice", row.changed);
         }
-        note_change(w, &c);
+        judged_add_change(w == all->watches ? &all->space : &w->received, &c);
     }
-    w->revision = a->revision;
-    w->incarnation = a->incarnation;
+    w->revision = batch->revision;
+    w->incarnation = batch->incarnation;
 }
 
-static void watch_closed(void *ctx, int status) {
-    struct tenant_watch *w = ctx;
-    struct sim *s = w->all->swarm->sim;
-    (void)status;
-    w->talk = NULL;
-    sim_at(s, &w->again, sim_now_us(s) + AGAIN_US);
+static void watch_progress(struct task *t) {
+    struct space_answer batch;
+    struct rows_reader rows;
+    while (client_watch_next(t->op, &batch, &rows) == 0) {
+        if (batch.status == 0) {
+            take_batch((struct tenant_watch *)t, &batch, &rows);
+        }
+    }
 }
 
-/* Whether it was told what the first one was; not sure while that one knows less. */
-static bool was_told_all(const struct tenant_watch *w) {
-    const struct judged_space *s = &w->all->space;
-    size_t told = 0;
-    for (size_t i = 0; i < s->change_count; i++) {
+/* The first watch must have reached this one's revision. */
+static void compare_with_history(const struct tenant_watch *w) {
+    const struct judged_space *s = &tenants_of(&w->task)->space;
+    size_t count = 0;
+    bool same = true;
+    for (size_t i = 0; i < s->change_count && same; i++) {
         if (s->history[i].revision > w->since && s->history[i].revision <= w->revision) {
-            if (told == w->count || !judged_same_change(&s->history[i], &w->told[told])) {
-                return false;
-            }
-            told++;
+            same =
+                count < w->received.change_count && judged_same_change(&s->history[i], &w->received.history[count++]);
         }
     }
-    return told == w->count;
-}
-
-static void rewind_watch(struct tenant_watch *w) {
-    const struct judged_space *s = &w->all->space;
-    if (w == w->all->watches || w->revision > w->all->watches->revision || !prng_chance(&w->prng, REWINDS)) {
-        return;
-    }
-    if (!was_told_all(w)) {
-        fail(w->all, "two watches were told different things", ERR_CORRUPT);
-    }
-    w->count = 0;
-    w->since = s->change_count > 0 ? s->history[prng_below(&w->prng, s->change_count)].revision : 1;
-    w->revision = w->since;
-}
-
-/* It goes on wherever somebody listens; now and then elsewhere without need. */
-static void watch_event(struct event *e) {
-    struct tenant_watch *w = CONTAINER(e, struct tenant_watch, again);
-    struct sim *s = w->all->swarm->sim;
-    const struct talk_events events = {.heard = watch_heard, .closed = watch_closed, .ctx = w};
-    if (w->talk) {
-        talk_close(w->talk);
-        return;
-    }
-    rewind_watch(w);
-    const struct client_message m = {
-        .kind = CLIENT_WATCH,
-        .u.space = {
-            .name = text_of(SPACE), .keys.span = SPACE_PREFIX, .revision = w->revision, .incarnation = w->incarnation}};
-    w->talk = talk_open(any_host(w->all, &w->prng), &events);
-    talk_say(w->talk, &m);
-    sim_at(s, &w->again, sim_now_us(s) + prng_exponential(&w->prng, TIMEOUT_US));
-}
-
-/* ---- life -------------------------------------------------------------------------------------------------------- */
-
-void tenants_init(struct tenants *t, struct swarm *w) {
-    struct prng p;
-    *t = (struct tenants){.swarm = w};
-    prng_init(&p, sim_seed(w->sim), PRNG_SCENARIO, STREAM);
-    t->count = prng_chance(&p, RUNS) ? (uint32_t)prng_range(&p, 1, TENANTS_MAX) : 0;
-    for (uint32_t i = 0; i < t->count; i++) {
-        t->list[i] = (struct tenant){.all = t, .number = i + 1};
-        prng_init(&t->list[i].prng, sim_seed(w->sim), PRNG_SCENARIO, STREAM + 1 + i);
-        sim_event_init(&t->list[i].next, tenant_event, 0);
-    }
-    for (uint32_t i = 0; i < TENANT_WATCHES; i++) { /* no space begins so early, so nothing is left out */
-        t->watches[i] = (struct tenant_watch){.all = t, .since = 1, .revision = 1};
-        prng_init(&t->watches[i].prng, sim_seed(w->sim), PRNG_SCENARIO, STREAM + 1 + TENANTS_MAX + i);
-        sim_event_init(&t->watches[i].again, watch_event, 0);
+    if (!same || count != w->received.change_count) {
+        task_group_fail(w->task.group, "two watches received different changes");
     }
 }
 
-void tenants_release(struct tenants *t) {
-    judged_release(&t->space);
-    for (uint32_t i = 0; i < TENANT_WATCHES; i++) {
-        free(t->watches[i].told);
+static struct client_op *watch_start(struct task *t, struct client *c) {
+    struct tenant_watch *w = (struct tenant_watch *)t;
+    const struct tenants *all = tenants_of(t);
+    const struct judged_space *s = &all->space;
+    if (w != all->watches && w->revision <= all->watches->revision && prng_chance(&t->prng, PRNG_MILLION / 2)) {
+        compare_with_history(w);
+        w->received.change_count = 0;
+        w->revision = w->since = s->change_count > 0 ? s->history[prng_below(&t->prng, s->change_count)].revision : 1;
     }
+    task_set_timer(t, prng_exponential(&t->prng, TIMEOUT_MS * SIM_MS));
+    const struct client_watch_params p = {
+        .space = SPACE, .keys.span = SPACE_PREFIX, .revision = w->revision, .incarnation = w->incarnation};
+    return client_watch(c, NULL, &p);
 }
 
-void tenants_start(struct tenants *t) {
-    t->working = true;
-    for (uint32_t i = 0; i < t->count; i++) {
-        tenant_next(&t->list[i]);
-    }
-    for (uint32_t i = 0; i < TENANT_WATCHES && t->count > 0; i++) {
-        sim_at(t->swarm->sim, &t->watches[i].again, sim_now_us(t->swarm->sim) + 1);
-    }
-}
+/* ---- the end ----------------------------------------------------------------------------------------------------- */
 
-void tenants_stop(struct tenants *t) {
-    t->working = false;
-    for (uint32_t i = 0; i < t->count; i++) {
-        struct tenant *x = &t->list[i];
-        if (!x->talk) {
-            sim_cancel(t->swarm->sim, &x->next);
-        }
-        if (x->again) {
-            unsure(x);
+static const char *tenants_awaited(const struct task_group *g) {
+    const struct tenants *all = (const struct tenants *)g;
+    for (const struct tenant_watch *w = all->watches; w < all->watches + WATCHES; w++) {
+        if (w->revision < all->revision || w->revision > all->watches->revision) {
+            return "the watches to deliver all changes";
         }
     }
+    return NULL;
 }
 
-bool tenants_idle(const struct tenants *t) {
-    for (uint32_t i = 0; i < t->count; i++) {
-        if (t->list[i].talk) {
-            return false;
+static void tenants_check(struct task_group *g) {
+    struct tenants *all = (struct tenants *)g;
+    char message[SWARM_MESSAGE_SIZE];
+    for (uint32_t i = 0; i < TENANTS_MAX; i++) {
+        if (all->all[i].retries) {
+            (void)judged_add_op(&all->space, &all->all[i].op);
         }
     }
-    return true;
+    for (uint32_t i = 1; i < WATCHES; i++) {
+        compare_with_history(&all->watches[i]);
+    }
+    if (!judged_check(&all->space, message, sizeof(message))) {
+        task_group_fail(g, "%s", message);
+    }
 }
 
-bool tenants_written_down(const struct tenants *t) {
-    for (size_t i = 0; i < t->space.op_count; i++) {
-        const struct judged_op *op = &t->space.ops[i];
-        for (uint32_t k = 0; k < TENANT_WATCHES; k++) {
-            if (op->return_us != JUDGED_NEVER && op->revision > t->watches[k].revision) {
-                return false;
-            }
-        }
+static void tenants_init(struct task_group *g) {
+    static const struct task_type tenant = {
+        .start = tenant_start, .progress = tenant_progress, .ended = tenant_ended, .pause_us = PAUSE_US};
+    static const struct task_type watch = {.start = watch_start,
+                                           .progress = watch_progress,
+                                           .timer = task_abandon,
+                                           .ended = task_expect_fault,
+                                           .pause_us = PAUSE_US,
+                                           .background = true};
+    struct tenants *all = (struct tenants *)g;
+    for (uint64_t i = 0, count = prng_range(&g->prng, 1, TENANTS_MAX); i < count; i++) {
+        task_add(g, &all->all[i].task, &tenant);
     }
-    return true;
+    for (struct tenant_watch *w = all->watches; w < all->watches + WATCHES; w++) {
+        task_add(g, &w->task, &watch);
+        w->since = w->revision = 1; /* no space is created so early */
+    }
 }
 
-bool tenants_check(struct tenants *t, char *message, size_t message_size) {
-    if (t->failure[0] != '\0') {
-        (void)snprintf(message, message_size, "spaces: %s", t->failure);
-        return false;
+static void tenants_release(struct task_group *g) {
+    struct tenants *all = (struct tenants *)g;
+    judged_release(&all->space);
+    for (uint32_t i = 0; i < WATCHES; i++) {
+        judged_release(&all->watches[i].received);
     }
-    for (uint32_t i = 1; i < TENANT_WATCHES; i++) {
-        if (!was_told_all(&t->watches[i])) {
-            (void)snprintf(message, message_size, "spaces: two watches were told different things");
-            return false;
-        }
-    }
-    return judged_check(&t->space, message, message_size);
 }
+
+const struct judged_space *tenants_history(const struct task_group *tenants) {
+    return &((const struct tenants *)tenants)->space;
+}
+
+const struct task_group_type tenants_type = {.name = "space",
+                                             .size = sizeof(struct tenants),
+                                             .chance = 550000,
+                                             .init = tenants_init,
+                                             .awaited = tenants_awaited,
+                                             .check = tenants_check,
+                                             .release = tenants_release};

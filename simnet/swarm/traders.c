@@ -1,45 +1,53 @@
-#include "simnet/swarm/traders.h"
-
+/* Clients that move amounts between accounts in several spaces. The checks: all accounts together always hold 0, and
+ * the completed transactions are strictly serializable (simnet/judges/serial.h). */
 #include <inttypes.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/base/container.h"
-#include "simnet/swarm/say_steps.h"
+#include "node/client/commit.h"
+#include "simnet/swarm/space_load.h"
 
-#define TIMEOUT_US (45 * (uint64_t)SIM_SECOND)
-#define AGAIN_US SIM_SECOND
-#define RUNS 500000 /* of a million: seeds with traders at all */
-#define STREAM ((uint64_t)9 << 48)
+#define TRADERS_MAX 4
+#define TRADER_SPACES 4
+#define TRADER_KEYS 2 /* of each space */
+#define TRADER_ACCOUNTS (TRADER_SPACES * TRADER_KEYS)
+#define OPS_MAX 600
+#define TIMEOUT_MS 45000
+
+enum trader_way { TRADER_COMMIT, TRADER_TXN, TRADER_READ };
+
+struct trader {
+    struct task task;
+    enum trader_way way;
+    int64_t changes[TRADER_ACCOUNTS];
+    bool reads[TRADER_ACCOUNTS];
+    uint32_t spaces[TRADER_SPACES], space_count; /* in the order of the request */
+    uint64_t versions[TRADER_ACCOUNTS];          /* in the responses; 0: the key does not exist */
+    int64_t sum;
+    uint64_t call_us;
+};
+
+struct traders {
+    struct task_group group;
+    struct trader all[TRADERS_MAX];
+    struct serial_op ops[OPS_MAX];
+    size_t op_count;
+};
 
 static const char *const names[TRADER_SPACES] = {"traders/0", "traders/1", "traders/2", "traders/3"};
 static const char *const keys[TRADER_KEYS] = {"a", "b"};
 
-static void fail(struct traders *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static void fail(struct traders *t, const char *format, ...) {
-    va_list list;
-    va_start(list, format);
-    if (t->failure[0] == '\0') {
-        (void)vsnprintf(t->failure, sizeof(t->failure), format, list);
-    }
-    va_end(list);
-}
-
-/* ---- what is asked ----------------------------------------------------------------------------------------------- */
+/* ---- requests ---------------------------------------------------------------------------------------------------- */
 
 static void draw(struct trader *x) {
-    struct prng *p = &x->prng;
+    struct prng *p = &x->task.prng;
     uint64_t at = prng_below(p, 100);
     uint32_t first = (uint32_t)prng_below(p, TRADER_ACCOUNTS);
     uint32_t second = (first + 1 + (uint32_t)prng_below(p, TRADER_ACCOUNTS - 1)) % TRADER_ACCOUNTS;
     int64_t amount = (int64_t)prng_below(p, 1000) + 1;
     memset(x->changes, 0, sizeof(x->changes));
     memset(x->reads, 0, sizeof(x->reads));
-    x->way = at < 75 ? TRADER_JOINT : at < 90 ? TRADER_PLAIN : TRADER_KEYS_ONLY;
+    x->way = at < 75 ? TRADER_COMMIT : at < 90 ? TRADER_TXN : TRADER_READ;
     if (at < 40) {
         x->changes[first] = -amount;
         x->changes[second] = amount;
@@ -59,11 +67,11 @@ static void draw(struct trader *x) {
         first -= first % TRADER_KEYS;
         x->reads[first] = x->reads[first + 1] = true;
     }
-    x->space_count = x->answered = 0;
+    x->space_count = 0;
     for (uint32_t i = 0; i < TRADER_ACCOUNTS; i++) {
         uint32_t space = i / TRADER_KEYS;
-        bool asked = x->changes[i] != 0 || x->reads[i];
-        if (asked && (x->space_count == 0 || x->spaces[x->space_count - 1] != space)) {
+        bool is_used = x->changes[i] != 0 || x->reads[i];
+        if (is_used && (x->space_count == 0 || x->spaces[x->space_count - 1] != space)) {
             x->spaces[x->space_count++] = space;
         }
     }
@@ -88,185 +96,112 @@ static uint32_t steps_of(const struct trader *x, uint32_t space, struct space_st
     return count;
 }
 
-/* The first of them decides: so each is to be it at times. */
-static void say(struct trader *x) {
-    struct space_step steps[TRADER_KEYS];
-    struct client_part parts[TRADER_SPACES];
-    struct buf encoded[TRADER_SPACES], all;
-    uint32_t turn = (uint32_t)prng_below(&x->prng, x->space_count), order[TRADER_SPACES];
-    if (x->way == TRADER_PLAIN) {
-        say_steps(x->talk, names[x->spaces[0]], 0, steps, steps_of(x, x->spaces[0], steps));
-        return;
-    }
-    if (x->way == TRADER_KEYS_ONLY) {
-        const struct space_text name = {names[x->spaces[0]], strlen(names[x->spaces[0]])};
-        talk_say(x->talk, &(const struct client_message){.kind = CLIENT_KEYS,
-                                                         .u.space = {.name = name, .keys.span = SPACE_PREFIX}});
-        return;
-    }
-    buf_init(&all, CLIENT_DATA_MAX);
+/* The first space decides the outcome, so each is the first at times. */
+static struct client_op *send_commit(struct trader *x, struct client *c) {
+    struct space_step steps[TRADER_SPACES][TRADER_KEYS];
+    struct client_commit_space spaces[TRADER_SPACES];
+    uint32_t first = (uint32_t)prng_below(&x->task.prng, x->space_count), order[TRADER_SPACES] = {0};
     for (uint32_t i = 0; i < x->space_count; i++) {
-        order[i] = x->spaces[(i + turn) % x->space_count];
-        buf_init(&encoded[i], CLIENT_DATA_MAX);
-        space_steps_encode(steps, steps_of(x, order[i], steps), &encoded[i]);
-        parts[i] = (struct client_part){.kind = CLIENT_PART_SPACE,
-                                        .name = client_text_of(names[order[i]]),
-                                        .bytes = {encoded[i].bytes, encoded[i].size}};
+        order[i] = x->spaces[(i + first) % x->space_count];
+        spaces[i] = (struct client_commit_space){names[order[i]], steps[i], steps_of(x, order[i], steps[i])};
     }
     memcpy(x->spaces, order, sizeof(order));
-    client_parts_encode(parts, x->space_count, &all);
-    talk_say(x->talk, &(const struct client_message){.kind = CLIENT_COMMIT});
-    talk_say(x->talk, &(const struct client_message){.kind = CLIENT_DATA, .u.data = {all.bytes, all.size}});
-    talk_say(x->talk, &(const struct client_message){.kind = CLIENT_END});
-    for (uint32_t i = 0; i < x->space_count; i++) {
-        buf_release(&encoded[i]);
-    }
-    buf_release(&all);
+    return client_commit(c, NULL,
+                         &(const struct client_commit_params){.spaces = spaces, .space_count = x->space_count});
 }
 
-/* ---- what is heard ----------------------------------------------------------------------------------------------- */
-
-static int64_t value_of(struct space_bytes value) {
-    char digits[24] = "";
-    memcpy(digits, value.bytes, value.size < sizeof(digits) ? value.size : sizeof(digits) - 1);
-    return strtoll(digits, NULL, 10);
+static struct client_op *send_request(struct trader *x, struct client *c) {
+    const char *space = names[x->spaces[0]];
+    struct space_step steps[TRADER_KEYS];
+    if (x->way == TRADER_TXN) {
+        const struct client_txn_params p = {.space = space, .steps = steps, .count = steps_of(x, x->spaces[0], steps)};
+        return client_txn(c, NULL, &p);
+    }
+    const struct client_keys_params p = {
+        .space = space, .keys.span = SPACE_PREFIX, .missing = CLIENT_KEYS_NEED_NOTHING};
+    return x->way == TRADER_READ ? client_keys(c, NULL, &p) : send_commit(x, c);
 }
 
-/* A key that is asked for and not told of is not there. */
-static void read_answer(struct trader *x, struct rows_reader *rows) {
-    uint32_t first = x->spaces[x->answered++] * TRADER_KEYS, left = x->op.count;
-    struct space_row row;
-    for (uint32_t k = 0; k < TRADER_KEYS; k++) {
-        if (x->changes[first + k] != 0 || x->reads[first + k]) {
-            x->op.touches[x->op.count++] =
-                (struct serial_touch){.key = first + k, .changes = x->changes[first + k] != 0};
-        }
-    }
-    while (rows_next(rows, &row) == 0) {
-        uint32_t account = first + (row.key.size == 1 && row.key.bytes[0] == keys[1][0]);
-        x->sum += value_of(row.value);
-        for (uint32_t i = left; i < x->op.count; i++) {
-            if (x->op.touches[i].key == account) {
-                x->op.touches[i].version = row.version;
-            }
-        }
-    }
-}
-
-static void done(struct trader *x) {
-    struct traders *t = x->all;
-    x->op.return_us = sim_now_us(t->swarm->sim);
-    if (t->op_count < TRADER_OPS_MAX) {
-        t->ops[t->op_count++] = x->op;
-    }
-    if (x->op.count == TRADER_ACCOUNTS) {
-        t->sums++;
-        if (x->sum != 0) {
-            fail(t, "all accounts together held %" PRId64 " at %" PRIu64 " us", x->sum, x->op.return_us);
-        }
-    }
-    talk_close(x->talk);
-}
-
-static void trader_heard(void *ctx, const struct client_message *m, struct rows_reader *rows) {
-    struct trader *x = ctx;
-    if (m->kind == CLIENT_SPACE_REPLY) {
-        read_answer(x, rows);
-        if (x->way != TRADER_JOINT) {
-            done(x);
-        }
-        return;
-    }
-    int status = m->u.result.status;
-    if (status == ERR_NOT_FOUND && x->way == TRADER_KEYS_ONLY) { /* nothing was ever there */
-        read_answer(x, &(struct rows_reader){.row = &space_row_schema});
-        status = 0;
-    }
-    if (status == 0) {
-        done(x);
-        return;
-    }
-    if (status != ERR_UNSURE && status != ERR_UNAVAILABLE && status != ERR_BUSY && status != ERR_TIMEOUT &&
-        status != ERR_NO_SPACE) {
-        fail(x->all, "a transaction of several spaces: %s", err_name(status));
-    }
-    talk_close(x->talk);
-}
-
-static void trader_next(struct trader *x) {
-    if (x->all->working && x->all->op_count < TRADER_OPS_MAX) {
-        sim_at(x->all->swarm->sim, &x->next, sim_now_us(x->all->swarm->sim) + 1 + prng_exponential(&x->prng, AGAIN_US));
-    }
-}
-
-static void trader_closed(void *ctx, int status) {
-    struct trader *x = ctx;
-    (void)status;
-    x->talk = NULL;
-    sim_cancel(x->all->swarm->sim, &x->next);
-    trader_next(x);
-}
-
-/* The time to ask, or that it has waited long enough. */
-static void trader_event(struct event *e) {
-    struct trader *x = CONTAINER(e, struct trader, next);
-    struct sim *s = x->all->swarm->sim;
-    const struct talk_events events = {.heard = trader_heard, .closed = trader_closed, .ctx = x};
-    if (x->talk) {
-        talk_close(x->talk);
-        return;
+static struct client_op *trader_start(struct task *t, struct client *c) {
+    struct trader *x = (struct trader *)t;
+    if (((struct traders *)t->group)->op_count == OPS_MAX) {
+        return NULL;
     }
     draw(x);
+    memset(x->versions, 0, sizeof(x->versions));
     x->sum = 0;
-    x->op = (struct serial_op){.call_us = sim_now_us(s)};
-    x->talk = talk_open(sim_host(s, 1 + (uint32_t)prng_below(&x->prng, x->all->swarm->count)), &events);
-    say(x);
-    sim_at(s, &x->next, sim_now_us(s) + TIMEOUT_US);
+    x->call_us = task_now_us(t);
+    struct client_op *op = send_request(x, c);
+    CHECK(op);
+    client_op_set_deadline(op, client_now_ms(c) + TIMEOUT_MS);
+    return op;
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- responses --------------------------------------------------------------------------------------------------- */
 
-void traders_init(struct traders *t, struct swarm *w) {
-    struct prng p;
-    *t = (struct traders){.swarm = w};
-    prng_init(&p, sim_seed(w->sim), PRNG_SCENARIO, STREAM);
-    t->count = prng_chance(&p, RUNS) ? (uint32_t)prng_range(&p, 1, TRADERS_MAX) : 0;
-    for (uint32_t i = 0; i < t->count; i++) {
-        t->list[i].all = t;
-        prng_init(&t->list[i].prng, sim_seed(w->sim), PRNG_SCENARIO, STREAM + 1 + i);
-        sim_event_init(&t->list[i].next, trader_event, 0);
+static void add_row(struct trader *x, uint32_t space, const struct space_row *row) {
+    x->versions[space * TRADER_KEYS + (row->key.size == 1 && row->key.bytes[0] == keys[1][0])] = row->version;
+    x->sum += task_parse_number(row->value);
+}
+
+static void trader_progress(struct task *t) {
+    struct trader *x = (struct trader *)t;
+    struct rows_reader rows;
+    struct space_row row;
+    while (x->way == TRADER_READ && client_keys_next(t->op, &row) == 0) {
+        add_row(x, x->spaces[0], &row);
     }
-}
-
-void traders_start(struct traders *t) {
-    t->working = true;
-    for (uint32_t i = 0; i < t->count; i++) {
-        trader_next(&t->list[i]);
-    }
-}
-
-void traders_stop(struct traders *t) {
-    t->working = false;
-    for (uint32_t i = 0; i < t->count; i++) {
-        if (!t->list[i].talk) {
-            sim_cancel(t->swarm->sim, &t->list[i].next);
+    for (uint32_t i = 0; x->way != TRADER_READ && t->op->status == 0 && i < x->space_count; i++) {
+        CHECK(x->way == TRADER_TXN ? client_txn_answer(t->op, &rows) : client_commit_answer(t->op, i, &rows));
+        while (rows_next(&rows, &row) == 0) {
+            add_row(x, x->spaces[i], &row);
         }
     }
 }
 
-bool traders_idle(const struct traders *t) {
-    for (uint32_t i = 0; i < t->count; i++) {
-        if (t->list[i].talk) {
-            return false;
+static void trader_ended(struct task *t, int status) {
+    const struct trader *x = (const struct trader *)t;
+    struct traders *all = (struct traders *)t->group;
+    struct serial_op op = {.call_us = x->call_us, .return_us = task_now_us(t)};
+    if (status != 0) {
+        task_expect_fault(t, status);
+        return;
+    }
+    for (uint32_t i = 0; i < TRADER_ACCOUNTS; i++) {
+        if (x->changes[i] != 0 || x->reads[i]) {
+            op.touches[op.count++] =
+                (struct serial_touch){.key = i, .changes = x->changes[i] != 0, .version = x->versions[i]};
         }
     }
-    return true;
+    if (op.count == TRADER_ACCOUNTS && x->sum != 0) {
+        task_group_fail(t->group, "all accounts together held %" PRId64, x->sum);
+    }
+    if (all->op_count < OPS_MAX) {
+        all->ops[all->op_count++] = op;
+    }
+    t->group->completed++;
 }
 
-bool traders_check(const struct traders *t, char *message, size_t message_size) {
-    if (t->failure[0] != '\0') {
-        (void)snprintf(message, message_size, "%s", t->failure);
-        return false;
+static void traders_check(struct task_group *g) {
+    const struct traders *all = (const struct traders *)g;
+    char message[SWARM_MESSAGE_SIZE];
+    if (!serial_check(all->ops, all->op_count, message, sizeof(message))) {
+        task_group_fail(g, "%s", message);
     }
-    return serial_check(t->ops, t->op_count, message, message_size);
 }
+
+static void traders_init(struct task_group *g) {
+    static const struct task_type trader = {
+        .start = trader_start, .progress = trader_progress, .ended = trader_ended, .pause_us = SIM_SECOND};
+    for (uint64_t i = 0, count = prng_range(&g->prng, 1, TRADERS_MAX); i < count; i++) {
+        task_add(g, &((struct traders *)g)->all[i].task, &trader);
+    }
+}
+
+const struct serial_op *traders_history(const struct task_group *traders, size_t *ret_count) {
+    *ret_count = ((const struct traders *)traders)->op_count;
+    return ((const struct traders *)traders)->ops;
+}
+
+const struct task_group_type traders_type = {
+    .name = "commit", .size = sizeof(struct traders), .chance = 450000, .init = traders_init, .check = traders_check};

@@ -346,6 +346,9 @@ static void ask(struct worker *w) {
     uint32_t host = 1 + (uint32_t)prng_below(&w->prng, l->swarm->count);
     draw_request(w);
     w->request.failover = prng_below(&w->prng, 2) ? 1 + (uint32_t)prng_below(&w->prng, l->swarm->count) : 0;
+    const bool is_unusual = prng_below(&w->prng, 4) == 0;
+    w->request.plain = is_unusual && !w->request.failover;
+    w->request.cuts = is_unusual && w->request.failover;
     if (!history_room(l->history, w->name)) {
         return;
     }

@@ -20,6 +20,7 @@ struct driver_socket {
     struct sim_client *client; /* NULL once the world has closed it */
     struct buf input;          /* received, and not yet reported */
     bool connected, writable;
+    bool refuses_multiplex, has_received;
     int status; /* of a failure that is not yet reported */
     LIST_ENTRY(driver_socket) link;
 };
@@ -30,6 +31,8 @@ struct sim_driver {
     struct client *core;
     struct event run;
     uint64_t suspended_until_us;
+    struct prng prng;
+    uint32_t cut_chance, cuts_left;
     bool running, freed;
     LIST_HEAD(, driver_socket) sockets;
     LIST_ENTRY(sim_driver) link;
@@ -114,6 +117,8 @@ static void socket_open(struct sim_driver *d, const struct client_output *out) {
                                              .drained = socket_drained,
                                              .closed = socket_closed,
                                              .ctx = k};
+    k->refuses_multiplex =
+        !out->endpoint->remote && d->params.plain_hosts >> strtoul(out->endpoint->address, NULL, 10) % 64 & 1;
     k->client = dial(d->sim, out->endpoint, &events);
     if (!k->client) {
         k->status = ERR_UNREACHABLE;
@@ -133,7 +138,18 @@ static void socket_close(struct driver_socket *k) {
     }
 }
 
+static bool is_multiplex(const uint8_t *frame, size_t size) {
+    struct client_message m;
+    return client_decode(frame + FRAME_PREFIX_SIZE, size - FRAME_PREFIX_SIZE, &m, NULL) == 0 &&
+           m.kind == CLIENT_MULTIPLEX;
+}
+
 static void socket_send(struct sim_driver *d, struct driver_socket *k, const uint8_t *bytes, size_t size) {
+    if (k->refuses_multiplex && k->client && is_multiplex(bytes, size)) {
+        sim_client_close(k->client);
+        return;
+    }
+    k->refuses_multiplex = false;
     size_t unsent = k->client ? sim_client_unsent(k->client) : SOCKET_BUFFER;
     size_t space = unsent < SOCKET_BUFFER ? SOCKET_BUFFER - unsent : 0;
     size = size < space ? size : space;
@@ -143,7 +159,21 @@ static void socket_send(struct sim_driver *d, struct driver_socket *k, const uin
     step(d, (struct client_event){.kind = CLIENT_EVENT_SENT, .conn = k->conn, .size = size});
 }
 
+/* The first read is spared, because a client takes a failed negotiation for an old node. */
+static void socket_maybe_cut(struct sim_driver *d, struct driver_socket *k) {
+    if (k->has_received && d->cuts_left > 0 && prng_chance(&d->prng, d->cut_chance)) {
+        sim_note(d->sim, "a client's connection breaks");
+        d->cuts_left--;
+        k->input.size = prng_below(&d->prng, k->input.size);
+        k->status = ERR_CLOSED;
+    }
+    k->has_received = true;
+}
+
 static void socket_report(struct sim_driver *d, struct driver_socket *k) {
+    if (k->input.size > 0) {
+        socket_maybe_cut(d, k);
+    }
     if (k->connected) {
         step(d, (struct client_event){.kind = CLIENT_EVENT_CONNECTED, .conn = k->conn});
     }
@@ -224,7 +254,7 @@ struct sim_driver *sim_driver_new(struct sim *s, const struct sim_driver_params 
     }
     prng_init(&prng, sim_seed(s) ^ DRIVER_STREAM, PRNG_SCENARIO, ++s->driver_count);
     prng_fill(&prng, p.seed, sizeof(p.seed));
-    *d = (struct sim_driver){.sim = s, .params = *params};
+    *d = (struct sim_driver){.sim = s, .params = *params, .prng = prng};
     d->params.hosts = NULL;
     CHECK(client_new(&p, &d->core) == 0);
     free(endpoints);
@@ -272,4 +302,9 @@ void sim_driver_suspend(struct sim_driver *d, uint64_t until_us) {
     d->suspended_until_us = until_us;
     sim_cancel(d->sim, &d->run);
     run_at(d, 0);
+}
+
+void sim_driver_cut(struct sim_driver *d, uint32_t chance, uint32_t count) {
+    d->cut_chance = chance;
+    d->cuts_left = count;
 }

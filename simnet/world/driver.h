@@ -12,7 +12,8 @@ struct sim_driver_params {
     uint32_t host_count;
     const struct client_credentials *credentials; /* not NULL: a remote client, with `host_count` endpoints */
     const struct client_endpoint *endpoints;
-    uint64_t retry_ms; /* as in struct client_params */
+    uint64_t retry_ms;    /* as in struct client_params */
+    uint64_t plain_hosts; /* bit NUMBER % 64: the host closes the connection for MULTIPLEX, as release 361ed56 does */
     /* An operation without a parent may proceed. This may start and free operations, and free the driver. */
     void (*ready)(void *ctx, struct client_op *op);
     /* Optional: the world has ended, and has freed the driver with its operations. */
@@ -27,5 +28,7 @@ void sim_driver_free(struct sim_driver *d);
 struct client *sim_driver_client(struct sim_driver *d);
 /* Stops the client until that time, as SIGSTOP would: it reads nothing, and no timer fires. */
 void sim_driver_suspend(struct sim_driver *d, uint64_t until_us);
+/* From now on, each read breaks its connection with this chance (in millionths), at most `count` times in all. */
+void sim_driver_cut(struct sim_driver *d, uint32_t chance, uint32_t count);
 
 #endif

@@ -13,6 +13,7 @@
 #include "simnet/world/driver.h"
 
 #define WRITE_SIZE ((size_t)64 * 1024)
+#define CUT_CHANCE 200000
 
 struct user_call {
     struct sim *sim;
@@ -442,9 +443,11 @@ void user_call(struct sim_host *h, const struct user_request *request, user_done
         sim_driver_new(c->sim, &(const struct sim_driver_params){.hosts = hosts,
                                                                  .host_count = request->failover ? 2 : 1,
                                                                  .retry_ms = request->failover ? CLIENT_RETRY_MS : 0,
+                                                                 .plain_hosts = request->plain ? UINT64_MAX : 0,
                                                                  .ready = op_ready,
                                                                  .ended = world_ended,
                                                                  .ctx = c});
+    sim_driver_cut(c->driver, CUT_CHANCE, request->cuts);
     sim_event_init(&c->timeout, timed_out, 0);
     sim_event_init(&c->next, block_due, 0);
     sim_at(c->sim, &c->timeout, sim_now_us(c->sim) + request->timeout_us);

@@ -50,6 +50,8 @@ struct user_request {
     enum client_upgrade_action upgrade;
     uint32_t replicas; /* REPLICAS */
     uint32_t failover; /* a second host that the client may use; 0: none */
+    bool plain;        /* the client takes the node for one of release 361ed56 */
+    uint32_t cuts;     /* so many of its connections may break */
     uint64_t timeout_us;
 };
 

@@ -1,5 +1,5 @@
-/* A simulated program's connection to the node of a host: it asks one question after the other, and hears every message
- * that comes. `user.h` is enough for one question with one answer. */
+/* A connection with the one-request protocol of release 361ed56, for scenarios that control single messages. It neither
+ * retries nor times out. raw_client.h is its multiplexed counterpart. */
 #ifndef SHOAL_TALK_H
 #define SHOAL_TALK_H
 
@@ -9,7 +9,7 @@
 struct talk_events {
     /* Valid during the call. */
     void (*heard)(void *ctx, const struct client_message *m, struct rows_reader *rows);
-    /* Once, always last; the talk is gone when it returns. ERR_PROTOCOL: the node said what is no answer. */
+    /* Once, always last; the talk is gone when it returns. ERR_PROTOCOL: a response was malformed. */
     void (*closed)(void *ctx, int status);
     void *ctx;
 };

@@ -1,0 +1,188 @@
+/* The shipped client (node/client) under faults. The workloads on spaces run one at a time and without file clients, so
+ * a run reaches many more of their states than an ordinary seed of the same cost. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/client/files.h"
+#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/scenarios.h"
+#include "simnet/world/content.h"
+#include "simnet/world/driver.h"
+
+#define NODES 3
+#define ROUNDS 10
+#define ROUND_MS 8000
+#define FAULT_STREAM ((uint64_t)9 << 48)
+
+/* ---- spaces ------------------------------------------------------------------------------------------------------ */
+
+/* One node crashes or is isolated. Sometimes a second one is isolated too, so that leases expire without a quorum. */
+static void break_nodes(struct drill *d, struct prng *p) {
+    const uint32_t node = 1 + (uint32_t)prng_below(p, NODES), second = node % NODES + 1;
+    if (prng_chance(p, PRNG_MILLION / 2)) {
+        drill_crash(d, node, SIM_CRASH_PROCESS);
+    } else {
+        drill_isolate(d, node, true);
+    }
+    if (prng_chance(p, PRNG_MILLION / 4)) {
+        drill_isolate(d, second, true);
+    }
+    drill_pass(d, prng_below(p, ROUND_MS));
+    drill_start(d, node);
+    drill_isolate(d, node, false);
+    drill_isolate(d, second, false);
+}
+
+static void run_load(struct script *s, unsigned kinds) {
+    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = NODES, .bits = 1});
+    struct space_load load;
+    struct prng p;
+    prng_init(&p, s->seed, PRNG_SCENARIO, FAULT_STREAM);
+    space_load_init(&load, &d->stage.swarm, kinds);
+    space_load_start(&load);
+    for (int i = 0; i < ROUNDS; i++) {
+        drill_pass(d, ROUND_MS);
+        break_nodes(d, &p);
+    }
+    space_load_stop(&load);
+    s->failed = s->failed || !stage_check_spaces(&d->stage, &load);
+    for (unsigned kind = 0; kind < SPACE_LOAD_KINDS; kind++) {
+        script_arose(s, !load.groups[kind] || space_load_completed(&load, kind) > 0, "an operation completes");
+    }
+    space_load_release(&load);
+    drill_end(d);
+}
+
+void scenario_client_locks(struct script *s) {
+    run_load(s, 1u << SPACE_LOAD_LOCKERS);
+}
+
+void scenario_client_barriers(struct script *s) {
+    run_load(s, 1u << SPACE_LOAD_PARTIES);
+}
+
+void scenario_client_queue(struct script *s) {
+    run_load(s, 1u << SPACE_LOAD_COURIERS);
+}
+
+void scenario_client_registry(struct script *s) {
+    run_load(s, 1u << SPACE_LOAD_INSTANCES);
+}
+
+void scenario_client_txns(struct script *s) {
+    run_load(s, 1u << SPACE_LOAD_TENANTS | 1u << SPACE_LOAD_TRADERS);
+}
+
+/* ---- files ------------------------------------------------------------------------------------------------------- */
+
+#define NAME "core/file"
+#define FILE_SIZE ((size_t)2 * 1024 * 1024)
+#define BLOCK_SIZE ((size_t)64 * 1024)
+#define TRANSFER_MS 60000
+
+/* A transfer that stops after `limit` bytes, until the script raises the limit. */
+struct paced_transfer {
+    struct drill *drill;
+    struct sim_driver *driver;
+    struct client_op *op;
+    bool is_put, ended;
+    uint64_t content, at, limit;
+};
+
+static void write_blocks(struct paced_transfer *x) {
+    uint8_t block[BLOCK_SIZE];
+    int rc = 0;
+    while (!x->ended && x->at < x->limit && (rc == 0 || rc == CLIENT_RESTART)) {
+        size_t size = x->limit - x->at < BLOCK_SIZE ? x->limit - x->at : BLOCK_SIZE;
+        content_fill(x->content, x->at, block, size);
+        rc = client_put_write(x->op, block, size, &size);
+        x->at = rc == CLIENT_RESTART ? 0 : x->at + size;
+    }
+    x->ended = x->ended || (x->at == FILE_SIZE && client_put_end(x->op) == 0);
+}
+
+static void read_blocks(struct paced_transfer *x) {
+    uint8_t expected[BLOCK_SIZE];
+    const uint8_t *bytes;
+    size_t size;
+    while ((x->at < x->limit || x->limit == FILE_SIZE) && client_get_read(x->op, &bytes, &size) == 0) {
+        for (size_t i = 0, part; i < size; i += part) {
+            part = size - i < BLOCK_SIZE ? size - i : BLOCK_SIZE;
+            content_fill(x->content, x->at + i, expected, part);
+            script_expect(x->drill->script, memcmp(bytes + i, expected, part) == 0,
+                          "a get returns wrong bytes after offset %" PRIu64, x->at + i);
+        }
+        x->at += size;
+    }
+}
+
+static void transfer_ready(void *ctx, struct client_op *op) {
+    struct paced_transfer *x = ctx;
+    CHECK(op == x->op);
+    (x->is_put ? write_blocks : read_blocks)(x);
+}
+
+static bool transfer_stopped(const void *ctx) {
+    const struct paced_transfer *x = ctx;
+    return x->op->status != CLIENT_PENDING || (x->limit < FILE_SIZE && x->at >= x->limit);
+}
+
+static void transfer_until(struct paced_transfer *x, uint64_t limit) {
+    x->limit = limit;
+    (void)sim_driver_client(x->driver);
+    transfer_ready(x, x->op);
+    script_expect(x->drill->script, drill_until(x->drill, TRANSFER_MS, transfer_stopped, x), "a transfer stalls");
+}
+
+/* It uses node 1, and then node 2. */
+static struct paced_transfer *transfer_new(struct drill *d, enum client_kind kind, uint64_t content, bool rewindable) {
+    static const uint32_t hosts[] = {1, 2};
+    struct paced_transfer *x = drill_alloc(d, sizeof(*x));
+    const struct sim_driver_params p = {
+        .hosts = hosts, .host_count = 2, .retry_ms = CLIENT_RETRY_MS, .ready = transfer_ready, .ctx = x};
+    const struct client_message put = {.kind = CLIENT_PUT,
+                                       .u.put = {.name = client_text_of(NAME), .size = CLIENT_SIZE_UNKNOWN}};
+    const struct client_message get = {.kind = CLIENT_GET,
+                                       .u.get = {.name = client_text_of(NAME), .length = CLIENT_SIZE_UNKNOWN}};
+    *x = (struct paced_transfer){.drill = d, .is_put = kind == CLIENT_PUT, .content = content};
+    x->driver = sim_driver_new(d->stage.swarm.sim, &p);
+    struct client *c = sim_driver_client(x->driver);
+    x->op = x->is_put ? client_put(c, NULL, &put, rewindable)
+                      : client_get(c, NULL, &(const struct client_get_params){.request = &get});
+    CHECK(x->op);
+    return x;
+}
+
+static void transfer_finish(struct paced_transfer *x) {
+    transfer_until(x, FILE_SIZE);
+    script_expect(x->drill->script, x->op->status == 0, "a transfer fails: %s", client_op_error(x->op));
+    script_expect(x->drill->script, x->at == FILE_SIZE, "a transfer ends after %" PRIu64 " bytes", x->at);
+    sim_driver_free(x->driver);
+}
+
+/* The file is smaller than the window of a get, so its connection must break while the response is on its way. */
+static struct paced_transfer *interrupted_get(struct drill *d, uint64_t content) {
+    struct paced_transfer *x = transfer_new(d, CLIENT_GET, content, false);
+    transfer_until(x, 1);
+    sim_driver_cut(x->driver, PRNG_MILLION, 1);
+    return x;
+}
+
+void scenario_client_files(struct script *s) {
+    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = NODES, .bits = 1});
+    for (uint64_t content = 1; content <= 2; content++) {
+        struct paced_transfer *put = transfer_new(d, CLIENT_PUT, content, content == 1);
+        transfer_until(put, FILE_SIZE / 2);
+        drill_crash(d, 1, SIM_CRASH_PROCESS);
+        transfer_finish(put);
+        drill_start(d, 1);
+        script_arose(s, drill_ready(d, 1, TRANSFER_MS), "node 1 restarts");
+        transfer_finish(interrupted_get(d, content));
+    }
+    struct paced_transfer *get = interrupted_get(d, 2);
+    transfer_finish(transfer_new(d, CLIENT_PUT, 3, true));
+    transfer_finish(get); /* the bucket keeps the old version */
+    drill_end(d);
+}

@@ -1,0 +1,98 @@
+/* Simulated applications on the shipped client (node/client). A task runs one operation at a time, with pauses between
+ * them. Several tasks share a process, which has one client, so their requests share its connections.
+ *
+ * A process uses one host or several, and may treat some as nodes of release 361ed56. It crashes, is suspended and
+ * loses connections. Each task and each process has its own random stream. */
+#ifndef SHOAL_SIM_TASK_H
+#define SHOAL_SIM_TASK_H
+
+#include "node/client/op.h"
+#include "simnet/swarm/swarm.h"
+
+#define TASK_PROCESSES 4
+
+struct task;
+struct task_group;
+
+struct task_type {
+    /* Returns the next operation, or NULL to pause again. */
+    struct client_op *(*start)(struct task *t, struct client *c);
+    void (*progress)(struct task *t); /* optional: the operation has notified, also of its end */
+    void (*timer)(struct task *t);    /* optional: see task_set_timer */
+    /* The operation is freed afterwards. After a crash or task_abandon, `op` is NULL and the status is ERR_UNSURE. */
+    void (*ended)(struct task *t, int status);
+    uint64_t pause_us; /* the mean */
+    bool background;   /* it continues after its group has stopped */
+};
+
+struct task_process {
+    struct task_pool *pool;
+    struct prng prng;
+    struct sim_driver *driver;
+    uint32_t hosts[3], host_count;
+    struct event fault;
+    uint64_t resumes_us;
+    SLIST_HEAD(, task) tasks;
+};
+
+struct task_pool {
+    struct swarm *swarm;
+    bool faulty; /* its processes have faults */
+    uint64_t fault_gap_us;
+    struct task_process processes[TASK_PROCESSES];
+};
+
+/* The first member of each task's struct. */
+struct task {
+    const struct task_type *type;
+    struct task_group *group;
+    struct task_process *process;
+    uint32_t number; /* from 0, in its group */
+    struct prng prng;
+    struct client_op *op; /* NULL during a pause */
+    struct event timer;
+    SLIST_ENTRY(task) link;
+};
+
+/* A workload with its checker. */
+struct task_group_type {
+    const char *name;
+    size_t size;                       /* of its struct, which begins with a struct task_group */
+    uint32_t chance;                   /* in millionths, that a seed runs it */
+    void (*init)(struct task_group *); /* adds its tasks */
+    /* After it has stopped and only background tasks run: the condition that it still waits for, or NULL. */
+    const char *(*awaited)(const struct task_group *); /* optional, like the rest */
+    void (*check)(struct task_group *);                /* at the end; it calls task_group_fail */
+    void (*release)(struct task_group *);
+};
+
+struct task_group {
+    const struct task_group_type *type;
+    struct task_pool *pool;
+    struct prng prng;
+    bool working;
+    uint32_t task_count;
+    uint32_t busy;      /* tasks with an operation, without the background ones */
+    uint64_t completed; /* grants, transactions or deliveries */
+};
+
+void task_pool_init(struct task_pool *pool, struct swarm *w);
+void task_pool_start(struct task_pool *pool);
+/* Ends all processes, and calls no task. */
+void task_pool_stop(struct task_pool *pool);
+
+void task_add(struct task_group *g, struct task *t, const struct task_type *type);
+/* Fails the run. */
+void task_group_fail(struct task_group *g, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Fails the run unless a fault can explain this error of the task's operation. */
+void task_expect_fault(struct task *t, int status);
+
+uint64_t task_now_us(const struct task *t);
+/* Calls the type's `timer` after this time, unless the operation has ended. */
+void task_set_timer(struct task *t, uint64_t after_us);
+/* Frees the unfinished operation. */
+void task_abandon(struct task *t);
+uint64_t task_draw_ttl_ms(struct task *t);
+int64_t task_parse_number(struct space_bytes decimal);
+
+#endif
