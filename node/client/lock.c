@@ -43,6 +43,7 @@ struct client_lock {
     uint64_t ttl_ms;
     uint64_t nonce; /* identifies a retried join; 0: the next join is a new one */
     bool adopted;
+    bool join_unsure; /* a join may have created a slot whose token is unknown */
 
     struct client_op *request; /* of the current state; NULL during a pause, and if the state has none */
     struct client_op *keeper;  /* renews the lease; NULL without a certain slot */
@@ -138,16 +139,25 @@ static void release(struct client_lock *l) {
     }
 }
 
+static void fail_unsure(struct client_lock *l) {
+    l->slot.token = 0;
+    client_op_fail(&l->op, ERR_UNSURE, "%s: no quorum is reachable, so it is unknown whether the other parties passed",
+                   l->slot.space);
+}
+
 static void leave(struct client_lock *l) {
     if (l->slot.kind == CLIENT_BARRIER && l->slot.token != 0) {
         stop_renewing(l);
         enter(l, LOCK_WITHDRAWING, barrier_withdraw(&l->op, &l->slot));
+    } else if (l->slot.kind == CLIENT_BARRIER && l->join_unsure) {
+        fail_unsure(l);
     } else {
         release(l);
     }
 }
 
-/* Leaves the queue, and then fails with this error. */
+/* Leaves the queue, and then fails with this error. A join that was sent must end first, because it returns the slot.
+ */
 static void __attribute__((format(printf, 3, 4))) give_up(struct client_lock *l, int status, const char *format, ...) {
     char line[CLIENT_ERROR_MAX];
     va_list list;
@@ -158,7 +168,10 @@ static void __attribute__((format(printf, 3, 4))) give_up(struct client_lock *l,
     l->reason = strdup(line);
     l->outcome = status;
     l->rejoins = false;
-    if (l->state < LOCK_WITHDRAWING) {
+    if (l->state == LOCK_JOINING && l->request && l->request->changes) {
+        client_op_set_deadline(l->request, client_earlier(l->entered_ms, l->wait_until_ms) + LOCK_RESPONSE_MS);
+        client_op_schedule(&l->op);
+    } else if (l->state < LOCK_WITHDRAWING) {
         leave(l);
     }
 }
@@ -199,9 +212,7 @@ static void barrier_passed(struct client_lock *l) {
 
 static void withdrawal_ended(struct client_lock *l) {
     if (l->request->status != 0) {
-        l->slot.token = 0;
-        client_op_fail(&l->op, ERR_UNSURE,
-                       "%s: no quorum is reachable, so it is unknown whether the other parties passed", l->slot.space);
+        fail_unsure(l);
     } else if (((const struct lock_reader *)l->request)->reading.granted) {
         barrier_passed(l);
     } else {
@@ -369,6 +380,11 @@ static void join(struct client_lock *l) {
 
 static void join_ended(struct client_lock *l) {
     struct lock_joined joined;
+    l->join_unsure = l->request->status != 0 && (l->join_unsure || l->request->status == ERR_UNSURE);
+    if (l->request->status != 0 && l->outcome != 0) {
+        leave(l);
+        return;
+    }
     if (l->request->status != 0) {
         entry_failed(l, LOCK_JOINING);
         return;
@@ -378,6 +394,11 @@ static void join_ended(struct client_lock *l) {
         return;
     }
     l->slot.token = joined.token;
+    if (l->outcome != 0) {
+        l->expires_ms = now_of(l) + l->ttl_ms;
+        leave(l);
+        return;
+    }
     if (joined.resumed) {
         resume(l);
         return;
@@ -439,11 +460,11 @@ static const struct {
                          [LOCK_RELEASING] = {.ended = release_ended}};
 
 static uint64_t give_up_at_ms(const struct client_lock *l) {
+    if (l->state > LOCK_WATCHING || l->outcome != 0) {
+        return CLIENT_NEVER;
+    }
     if (l->state < LOCK_READING) {
         return client_after(l->wait_until_ms, LOCK_RESPONSE_MS);
-    }
-    if (l->state > LOCK_WATCHING) {
-        return CLIENT_NEVER;
     }
     return l->has_read || l->wait_until_ms > l->response_until_ms ? l->wait_until_ms : l->response_until_ms;
 }
