@@ -45,9 +45,11 @@ struct client_op *lock_slot_join(struct client_op *parent, const struct lock_slo
          .value = space_bytes_from(value),
          .number = LEASE_NEW},
         {.when = SPACE_ELSE, .kind = SPACE_GET, .keys.key = space_text_from(nonce_key)}};
+    /* A delayed attempt finds no nonce once the client has left. A barrier would count its slot as another party. */
     const struct client_txn_params p = {.space = slot->space,
                                         .steps = steps,
                                         .count = sizeof(steps) / sizeof(steps[0]),
+                                        .id = slot->kind == CLIENT_BARRIER ? nonce_key : NULL,
                                         .idempotent = true,
                                         .timeouts = slot->timeouts};
     return client_txn(parent->client, parent, &p);
