@@ -166,12 +166,19 @@ static void find_receipt(struct claim_end *e) {
     }
 }
 
+/* While the lease is certain, only an earlier attempt can have ended the claim. */
 static void end_answered(struct claim_end *e) {
     struct rows_reader rows;
     const struct space_answer *a = client_txn_answer(e->request, &rows);
     const bool was_claimed = e->only_releases ? rows.left > 0 : a->held;
-    if (was_claimed || client_txn_was_repeated(e->request)) {
+    const bool was_repeated = client_txn_was_repeated(e->request);
+    if (was_claimed || (was_repeated && client_now_ms(e->op.client) < e->claim.expires_ms)) {
         client_op_finish(&e->op);
+    } else if (was_repeated) {
+        client_op_fail(&e->op, ERR_UNSURE,
+                       "%s: the response to receipt %" PRIu64
+                       " was lost, and its lease may have expired; another worker may have the value",
+                       e->claim.space, e->claim.receipt);
     } else {
         fail_expired(e);
     }
