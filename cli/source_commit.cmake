@@ -17,4 +17,4 @@ set(commit_command ${CMAKE_COMMAND} -DSOURCE=${CMAKE_SOURCE_DIR} -DHEADER=${comm
 execute_process(COMMAND ${commit_command}) # clang-tidy runs without a build
 add_custom_target(source_commit COMMAND ${commit_command} BYPRODUCTS ${commit_header} VERBATIM)
 add_dependencies(shoal_cli source_commit)
-set_property(SOURCE cli/cmd/version.c APPEND PROPERTY INCLUDE_DIRECTORIES ${CMAKE_BINARY_DIR}/generated)
+set_property(SOURCE cli/daemon/version.c APPEND PROPERTY INCLUDE_DIRECTORIES ${CMAKE_BINARY_DIR}/generated)

@@ -8,18 +8,19 @@
 #include "cli/term/eta.h"
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
-#include "cli/local.h"
-#include "crypto/errors.h"
-#include "node/peers/clocks.h"
+#include "cli/term/member_args.h"
+#include "node/base/time_span.h"
 
 enum { OPTION_CANCEL = 256, OPTION_NO_WAIT, OPTION_DRY_RUN };
 
 #define DRAIN_LOOK_MS 250 /* shorter than a node that is gone stays to be asked */
 
 struct drain {
-    struct local local;
+    const struct cli_args *args;
+    struct shoal *shoal;
+    struct member_reading reading;
     struct interrupt interrupt;
-    struct client_message request;
+    int action;
     struct cli_member member; /* as it was given */
     bool wait;
     uint32_t node;  /* that drains */
@@ -53,28 +54,23 @@ static void drain_show(struct drain *d, uint32_t left) {
     d->shown = true;
 }
 
-/* The row of the member that drains; its number is in the answer when none was given. */
-static int drain_look(struct drain *d, struct client_member *out) {
-    const struct cli_member member = {.number = d->node};
-    int rc = local_member(&d->local, &member, out);
-    if (rc != 0) {
-        return rc;
-    }
-    d->node = out->node;
-    return out->state > MEMBER_GONE ? local_broken(&d->local) : 0;
+static int drain_look(struct drain *d) {
+    int exit_code = member_read(d->args, d->shoal, &(const struct cli_member){.number = d->node}, &d->reading);
+    d->node = exit_code == CLI_DONE ? d->reading.node->number : d->node;
+    return exit_code;
 }
 
 /* Until it is gone or stays after all; *ret_over says that one of the two holds, and *ret_exit what to make of it. */
-static void drain_judge(struct drain *d, const struct client_member *row, bool *ret_over, int *ret_exit) {
+static void drain_judge(struct drain *d, const struct shoal_node *row, bool *ret_over, int *ret_exit) {
     d->used = row->used > d->used ? row->used : d->used;
-    *ret_over = row->state == MEMBER_GONE || (d->seen && row->state != MEMBER_DRAINING);
-    d->seen = d->seen || row->state == MEMBER_DRAINING;
+    *ret_over = row->state == SHOAL_NODE_GONE || (d->seen && row->state != SHOAL_NODE_DRAINING);
+    d->seen = d->seen || row->state == SHOAL_NODE_DRAINING;
     if (!*ret_over) {
         drain_show(d, row->replicas);
         return;
     }
     drain_clear(d);
-    if (row->state == MEMBER_GONE) {
+    if (row->state == SHOAL_NODE_GONE) {
         printf("node %u has left the swarm\n", d->node);
         *ret_exit = cli_finish_output();
     } else {
@@ -91,19 +87,13 @@ static int drain_interrupted(struct drain *d) {
 
 static int drain_wait(struct drain *d) {
     struct pollfd signals = {.fd = d->interrupt.fd, .events = POLLIN};
-    struct client_member row;
     for (;;) {
         bool over = false;
-        int exit_code = CLI_DONE;
-        int rc = drain_look(d, &row);
-        if (rc == ERR_ABORTED) {
-            return drain_interrupted(d);
+        int exit_code = drain_look(d);
+        if (exit_code != CLI_DONE) {
+            return interrupt_came(d->interrupt.fd) ? drain_interrupted(d) : exit_code;
         }
-        if (rc != 0) {
-            drain_clear(d);
-            return local_complain(&d->local, rc);
-        }
-        drain_judge(d, &row, &over, &exit_code);
+        drain_judge(d, d->reading.node, &over, &exit_code);
         if (over) {
             return exit_code;
         }
@@ -113,79 +103,44 @@ static int drain_wait(struct drain *d) {
     }
 }
 
-static int drain_tell(struct drain *d) {
-    struct client_member row;
-    int rc = drain_look(d, &row);
-    if (rc != 0) {
-        return local_complain(&d->local, rc);
-    }
-    if (row.state == MEMBER_DRAINING) {
-        printf("node %u is draining: %u groups remain\n", d->node, row.replicas);
+static int drain_tell(const struct shoal_node *node) {
+    if (node->state == SHOAL_NODE_DRAINING) {
+        printf("node %u is draining: %u groups remain\n", node->number, node->replicas);
     } else {
-        printf("node %u is %s\n", d->node, member_state_name((enum member_state)row.state));
+        printf("node %u is %s\n", node->number, node->state_name);
     }
     return cli_finish_output();
 }
 
 /* If fewer nodes than replicas remain, no node is left to take over the replicas: they are dropped. */
-static int drain_forecast(struct drain *d) {
-    const struct client_message request = {.kind = CLIENT_STATUS};
-    struct client_message m;
-    struct rows_reader rows;
-    struct client_member row, leaving = {0};
-    uint32_t remaining = 0;
-    int rc = local_send(&d->local, &request);
-    rc = rc < 0 ? rc : local_expect(&d->local, CLIENT_STATUS_REPLY, &m, &rows);
-    if (rc != 0) {
-        return local_complain(&d->local, rc);
-    }
-    uint32_t node = d->node > 0 ? d->node : m.u.status_reply.self, replicas = m.u.status_reply.replicas;
-    while ((rc = rows_next(&rows, &row)) == 0) {
-        if (row.node == node) {
-            leaving = row;
-        } else if (row.state == MEMBER_UP) {
-            remaining++;
-        }
-    }
-    if (rc != ERR_NOT_FOUND || leaving.node == 0) {
-        return local_complain(&d->local, local_broken(&d->local));
+static int drain_forecast(const struct shoal_swarm *swarm, const struct shoal_node *leaving) {
+    uint32_t remaining = 0, node = leaving->number, replicas = swarm->replicas;
+    for (size_t i = 0; i < swarm->node_count; i++) {
+        remaining += swarm->nodes[i] != leaving && swarm->nodes[i]->state == SHOAL_NODE_UP;
     }
     if (remaining < replicas) {
         printf("node %u may drain, but every arc would be left with %u of %u replicas; add a node first\n", node,
                remaining, replicas);
     } else {
         char bytes[FORMAT_SIZE_MAX];
-        format_size(leaving.used, bytes);
-        printf("node %u may drain: %u groups would move to other nodes, about %s\n", node, leaving.replicas, bytes);
+        format_size(leaving->used, bytes);
+        printf("node %u may drain: %u groups would move to other nodes, about %s\n", node, leaving->replicas, bytes);
     }
     return cli_finish_output();
 }
 
-static int drain_ask(struct drain *d, const char *dir) {
-    struct client_message m;
-    int rc = local_open(&d->local, command_drain.name, dir, d->interrupt.fd);
-    if (rc == 0) {
-        rc = local_find(&d->local, &d->member, &d->node);
+static int drain_do(struct drain *d) {
+    int exit_code = cli_connect(d->args, NULL, d->interrupt.fd, &d->shoal);
+    exit_code = exit_code ? exit_code : member_change(d->args, d->shoal, &d->member, d->action, NULL, &d->node);
+    if (exit_code != CLI_DONE || d->wait) {
+        return exit_code ? exit_code : drain_wait(d);
     }
-    if (rc == 0) {
-        d->request.u.member.node = d->node;
-        rc = local_send(&d->local, &d->request);
+    exit_code = drain_look(d);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
     }
-    if (rc >= 0) {
-        rc = local_expect(&d->local, CLIENT_RESULT, &m, NULL);
-    }
-    return rc;
-}
-
-static int drain_do(struct drain *d, const char *dir) {
-    int rc = drain_ask(d, dir);
-    if (rc != 0) {
-        return local_complain(&d->local, rc);
-    }
-    if (d->request.u.member.action == CLIENT_MAY_DRAIN) {
-        return drain_forecast(d);
-    }
-    return d->wait ? drain_wait(d) : drain_tell(d);
+    return d->action == SHOAL_NODE_CHECK_DRAIN ? drain_forecast(d->reading.swarm, d->reading.node)
+                                               : drain_tell(d->reading.node);
 }
 
 static int drain_read_options(struct cli_args *args, struct drain *d) {
@@ -194,9 +149,9 @@ static int drain_read_options(struct cli_args *args, struct drain *d) {
             return CLI_STOP;
         }
         if (option == OPTION_CANCEL) {
-            d->request.u.member.action = CLIENT_DRAIN_STOP;
+            d->action = SHOAL_NODE_CANCEL_DRAIN;
         } else if (option == OPTION_DRY_RUN) {
-            d->request.u.member.action = CLIENT_MAY_DRAIN;
+            d->action = SHOAL_NODE_CHECK_DRAIN;
         }
         d->wait = false;
     }
@@ -214,13 +169,13 @@ static int drain_run(int argc, char **argv) {
                             .argv = argv,
                             .short_options = CLI_SHORT_OPTIONS,
                             .long_options = options};
-    struct drain d = {.request = {.kind = CLIENT_MEMBER, .u.member.action = CLIENT_DRAIN}, .wait = true};
+    struct drain d = {.args = &args, .action = SHOAL_NODE_DRAIN, .wait = true};
     if (drain_read_options(&args, &d) == CLI_STOP) {
         return args.exit;
     }
     interrupt_open(&d.interrupt);
-    int exit_code = drain_do(&d, args.dir);
-    local_close(&d.local);
+    int exit_code = drain_do(&d);
+    shoal_close(d.shoal);
     interrupt_close(&d.interrupt);
     return exit_code;
 }

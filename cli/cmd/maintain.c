@@ -4,9 +4,9 @@
 
 #include "cli/term/command.h"
 #include "cli/term/eta.h"
-#include "cli/local.h"
+#include "cli/term/member_args.h"
 #include "cli/term/parse.h"
-#include "node/peers/clocks.h"
+#include "node/base/time_span.h"
 
 enum { OPTION_FOR = 256, OPTION_END };
 
@@ -15,58 +15,55 @@ enum { OPTION_FOR = 256, OPTION_END };
 #define MAINTAIN_WAIT_MS 15000 /* until others lead what it led */
 
 /* A node that runs hands over what it leads. *ret_led: how much that is still. */
-static int wait_for_leaders(struct local *l, uint32_t node, uint32_t *ret_led) {
+static int wait_for_leaders(const struct cli_args *args, struct shoal *s, uint32_t node, uint32_t *ret_led) {
     const struct cli_member member = {.number = node};
-    struct client_member row;
+    struct member_reading r = {0};
     uint64_t end_ms = eta_now_ms() + MAINTAIN_WAIT_MS;
-    int rc;
-    while ((rc = local_member(l, &member, &row)) == 0 && eta_now_ms() < end_ms) {
-        if (!row.alive || (row.away_ms > 0 && row.leaders == 0)) {
+    int exit_code;
+    while ((exit_code = member_read(args, s, &member, &r)) == CLI_DONE && eta_now_ms() < end_ms) {
+        if (!r.node->reachable || (r.node->maintenance_ms > 0 && r.node->leaders == 0)) {
             break;
         }
         (void)poll(NULL, 0, MAINTAIN_LOOK_MS);
     }
-    *ret_led = rc == 0 && row.alive ? row.leaders : 0;
-    return rc;
+    *ret_led = exit_code == CLI_DONE && r.node->reachable ? r.node->leaders : 0;
+    return exit_code;
 }
 
-static int maintain_do(struct local *l, const struct cli_member *member, struct client_message *request) {
-    struct client_message m;
+static int maintain_do(const struct cli_args *args, struct shoal *s, const struct cli_member *member,
+                       uint64_t lasts_ms) {
     char span[CLOCKS_SPAN_MAX];
-    uint32_t led = 0;
-    uint64_t lasts_ms = request->u.member.settings.away_for_ms;
-    int rc = local_find(l, member, &request->u.member.node);
-    rc = rc ? rc : local_send(l, request);
-    rc = rc < 0 ? rc : local_expect(l, CLIENT_RESULT, &m, NULL);
-    if (rc == 0 && lasts_ms > 0) {
-        rc = wait_for_leaders(l, request->u.member.node, &led);
+    uint32_t node = 0, led = 0;
+    int exit_code =
+        member_change(args, s, member, SHOAL_NODE_SET,
+                      SHOAL_OPTIONS(shoal_node_options, .set_maintenance = true, .maintenance_ms = lasts_ms), &node);
+    if (exit_code == CLI_DONE && lasts_ms > 0) {
+        exit_code = wait_for_leaders(args, s, node, &led);
     }
-    if (rc != 0) {
-        return local_complain(l, rc);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
     }
     clocks_span((int64_t)lasts_ms, span);
     if (lasts_ms == 0) {
-        printf("node %u is not in maintenance\n", request->u.member.node);
+        printf("node %u is not in maintenance\n", node);
     } else if (led == 0) {
-        printf("node %u is in maintenance for %s, and leads no groups\n", request->u.member.node, span);
+        printf("node %u is in maintenance for %s, and leads no groups\n", node, span);
     } else {
-        printf("node %u is in maintenance for %s, and still leads %u arcs that no other node can lead yet\n",
-               request->u.member.node, span, led);
+        printf("node %u is in maintenance for %s, and still leads %u arcs that no other node can lead yet\n", node,
+               span, led);
     }
     return cli_finish_output();
 }
 
-static int maintain_read_options(struct cli_args *args, struct client_message *request, struct cli_member *member) {
-    struct member_settings *s = &request->u.member.settings;
+static int maintain_read_options(struct cli_args *args, uint64_t *ret_ms, struct cli_member *member) {
     uint32_t given = 0;
     for (int option; (option = cli_next(args)) != CLI_END; given++) {
         if (option == CLI_STOP) {
             return CLI_STOP;
         }
-        s->away_for_ms = 0;
-        bool valid = option == OPTION_END || parse_duration(optarg, &s->away_for_ms) == 0;
-        if (!valid || (option == OPTION_FOR && s->away_for_ms < MAINTAIN_LEAST_MS) ||
-            s->away_for_ms > MEMBER_AWAY_MAX_MS) {
+        *ret_ms = 0;
+        bool valid = option == OPTION_END || parse_duration(optarg, ret_ms) == 0;
+        if (!valid || (option == OPTION_FOR && *ret_ms < MAINTAIN_LEAST_MS) || *ret_ms > SHOAL_MAINTENANCE_MAX_MS) {
             return cli_refuse(args, "--for %s: expected a duration such as 30m or 2h, at least 1s and at most 24h",
                               optarg);
         }
@@ -85,16 +82,15 @@ static int maintain_run(int argc, char **argv) {
                             .argv = argv,
                             .short_options = CLI_SHORT_OPTIONS,
                             .long_options = options};
-    struct client_message request = {.kind = CLIENT_MEMBER,
-                                     .u.member = {.action = CLIENT_SET, .settings.which = SETTING_AWAY}};
+    uint64_t lasts_ms = 0;
     struct cli_member member;
-    struct local l;
-    if (maintain_read_options(&args, &request, &member) == CLI_STOP) {
+    struct shoal *s;
+    if (maintain_read_options(&args, &lasts_ms, &member) == CLI_STOP) {
         return args.exit;
     }
-    int rc = local_open(&l, command_maintain.name, args.dir, -1);
-    int exit_code = rc ? local_complain(&l, rc) : maintain_do(&l, &member, &request);
-    local_close(&l);
+    int exit_code = cli_connect(&args, NULL, -1, &s);
+    exit_code = exit_code ? exit_code : maintain_do(&args, s, &member, lasts_ms);
+    shoal_close(s);
     return exit_code;
 }
 

@@ -2,7 +2,17 @@
 #include <stdio.h>
 
 #include "cli/term/command.h"
-#include "cli/local.h"
+#include "cli/term/connect.h"
+
+static int print_metrics(struct shoal_op *op) {
+    const char *text;
+    int rc = shoal_metrics_result(op, &text);
+    if (rc != 0) {
+        return cli_report(op, rc);
+    }
+    fputs(text, stdout);
+    return cli_finish_output();
+}
 
 static int metrics_run(int argc, char **argv) {
     static const struct option options[] = {CLI_LONG_OPTIONS, {0}};
@@ -11,18 +21,13 @@ static int metrics_run(int argc, char **argv) {
                             .argv = argv,
                             .short_options = CLI_SHORT_OPTIONS,
                             .long_options = options};
-    const struct client_message request = {.kind = CLIENT_METRICS};
-    struct client_message m;
-    struct local l;
-    int exit_code;
+    struct shoal *s;
     if (cli_next(&args) == CLI_STOP || cli_expect_operands(&args, 0, 0) == CLI_STOP) {
         return args.exit;
     }
-    if (local_call(&l, command_metrics.name, args.dir, &request, CLIENT_TEXT, &m, NULL, &exit_code) == 0) {
-        fwrite(m.u.text.bytes, 1, m.u.text.size, stdout);
-        exit_code = cli_finish_output();
-    }
-    local_close(&l);
+    int exit_code = cli_connect(&args, NULL, -1, &s);
+    exit_code = exit_code ? exit_code : print_metrics(shoal_metrics(s));
+    shoal_close(s);
     return exit_code;
 }
 

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "cli/term/command.h"
-#include "cli/local.h"
+#include "cli/term/member_args.h"
 
 static int ok_to_stop_run(int argc, char **argv) {
     static const struct option options[] = {CLI_LONG_OPTIONS, {0}};
@@ -11,16 +11,16 @@ static int ok_to_stop_run(int argc, char **argv) {
                             .argv = argv,
                             .short_options = CLI_SHORT_OPTIONS,
                             .long_options = options};
-    struct client_message request = {.kind = CLIENT_MEMBER, .u.member.action = CLIENT_MAY_STOP};
+    uint32_t node;
     struct cli_member member;
     if (cli_next(&args) == CLI_STOP || cli_expect_member(&args, 1, 1, &member) == CLI_STOP) {
         return args.exit;
     }
-    int exit_code;
-    if (local_change(command_ok_to_stop.name, args.dir, &member, &request, &exit_code) == 0) {
+    int exit_code = member_change_once(&args, &member, SHOAL_NODE_CHECK_STOP, NULL, &node);
+    if (exit_code == CLI_DONE) {
         printf("node %u may be stopped: every arc keeps a quorum\n"
                "if it will be down for more than a few minutes, first run 'shoal maintain %u --for 1h'\n",
-               request.u.member.node, request.u.member.node);
+               node, node);
         exit_code = cli_finish_output();
     }
     return exit_code;

@@ -5,77 +5,60 @@
 
 #include "cli/term/command.h"
 #include "cli/term/format.h"
-#include "cli/local.h"
-#include "crypto/errors.h"
+#include "cli/term/connect.h"
 
 enum { OPTION_JSON = 256 };
 
-#define KNOWN (sizeof(((struct client_peer *)0)->known) / CLIENT_ADDR_SIZE)
-
-static const char *way_name(const struct client_peer *p) {
-    static const char *const names[CLIENT_WAYS] = {[CLIENT_AWAY] = "nobody",
-                                                   [CLIENT_DIALLED] = "dialled",
-                                                   [CLIENT_CONNECTED] = "connected",
-                                                   [CLIENT_APART] = "resting"};
-    return names[p->way];
-}
-
-static const char *path_name(const struct client_peer *p) {
-    static const char *const names[CLIENT_PATHS] = {
-        [CLIENT_PATH_DIRECT] = "direct", [CLIENT_PATH_CALLBACK] = "callback", [CLIENT_PATH_RELAYED] = "relayed"};
-    return names[p->path];
-}
-
-static void print_text(const struct client_peer *p) {
+static void print_text(const struct shoal_peer *p) {
     char heard[FORMAT_SIZE_MAX * 2] = "yes";
-    if (!p->heard && p->silent_ms == CLIENT_NEVER) {
+    if (!p->reachable && p->silent_ms == SHOAL_FOREVER) {
         (void)snprintf(heard, sizeof(heard), "never");
-    } else if (!p->heard) {
+    } else if (!p->reachable) {
         (void)snprintf(heard, sizeof(heard), "%" PRIu64 " s ago", p->silent_ms / 1000);
     }
-    printf("%5" PRIu32 "  %-12s  %-11s  %-9s  %s", p->node, p->name[0] != '\0' ? p->name : "-", heard, way_name(p),
-           p->tried[0] != '\0' ? p->tried : "-");
+    printf("%5" PRIu32 "  %-12s  %-11s  %-9s  %s", p->number, p->name[0] != '\0' ? p->name : "-", heard, p->state,
+           p->last_address[0] != '\0' ? p->last_address : "-");
     const char *before = "; also ";
-    for (size_t i = 0; i < KNOWN && p->known[i][0] != '\0'; i++) {
-        if (strcmp(p->known[i], p->tried) != 0) {
-            printf("%s%s", before, p->known[i]);
+    for (size_t i = 0; i < p->address_count; i++) {
+        if (strcmp(p->addresses[i], p->last_address) != 0) {
+            printf("%s%s", before, p->addresses[i]);
             before = ", ";
         }
     }
-    if (strcmp(p->listed, p->tried) != 0) {
-        printf("; the member table lists %s", p->listed);
+    if (strcmp(p->listed_address, p->last_address) != 0) {
+        printf("; the member table lists %s", p->listed_address);
     }
-    if (p->path == CLIENT_PATH_RELAYED) {
+    if (p->relay != 0) {
         printf("; relayed through node %" PRIu32, p->relay);
-    } else if (p->path == CLIENT_PATH_CALLBACK) {
+    } else if (p->path && strcmp(p->path, "callback") == 0) {
         printf("; callback on its connection");
     }
     printf("\n");
 }
 
-static void print_json(const struct client_peer *p, bool first) {
-    printf("%s{\"node\":%" PRIu32 ",", first ? "" : ",", p->node);
+static void print_json(const struct shoal_peer *p, bool first) {
+    printf("%s{\"node\":%" PRIu32 ",", first ? "" : ",", p->number);
     format_json_pair(stdout, "name", p->name, strlen(p->name));
-    printf(",\"heard\":%s,\"silent_ms\":", p->heard ? "true" : "false");
-    if (p->silent_ms == CLIENT_NEVER) {
+    printf(",\"heard\":%s,\"silent_ms\":", p->reachable ? "true" : "false");
+    if (p->silent_ms == SHOAL_FOREVER) {
         printf("null,");
     } else {
-        printf("%" PRIu64 ",", p->heard ? 0 : p->silent_ms);
+        printf("%" PRIu64 ",", p->reachable ? 0 : p->silent_ms);
     }
-    format_json_pair(stdout, "way", way_name(p), strlen(way_name(p)));
+    format_json_pair(stdout, "way", p->state, strlen(p->state));
     printf(",");
-    format_json_pair(stdout, "tried", p->tried, strlen(p->tried));
+    format_json_pair(stdout, "tried", p->last_address, strlen(p->last_address));
     printf(",");
-    format_json_pair(stdout, "listed", p->listed, strlen(p->listed));
+    format_json_pair(stdout, "listed", p->listed_address, strlen(p->listed_address));
     printf(",");
-    format_json_pair(stdout, "said", p->said, strlen(p->said));
+    format_json_pair(stdout, "said", p->reported_address, strlen(p->reported_address));
     printf(",\"known\":[");
-    for (size_t i = 0; i < KNOWN && p->known[i][0] != '\0'; i++) {
+    for (size_t i = 0; i < p->address_count; i++) {
         printf("%s", i > 0 ? "," : "");
-        format_json(stdout, p->known[i], strlen(p->known[i]));
+        format_json(stdout, p->addresses[i], strlen(p->addresses[i]));
     }
-    if (path_name(p)) {
-        printf("],\"path\":\"%s\",", path_name(p));
+    if (p->path) {
+        printf("],\"path\":\"%s\",", p->path);
     } else {
         printf("],\"path\":null,");
     }
@@ -86,40 +69,21 @@ static void print_json(const struct client_peer *p, bool first) {
     }
 }
 
-/* *ret_responded: the node has sent a page, so part of the output is printed. */
-static int print_all(struct local *l, enum client_kind kind, bool json, bool *ret_responded) {
-    struct client_message request = {.kind = kind}, m;
-    bool first = true;
-    do {
-        struct rows_reader rows;
-        struct client_peer p;
-        int rc = local_send(l, &request);
-        rc = rc < 0 ? rc : local_expect(l, client_answer(kind), &m, &rows);
-        if (rc != 0) {
-            return rc;
+static int print_all(struct shoal_op *op, bool json) {
+    const struct shoal_peer *p;
+    int rc = shoal_next_peer(op, &p);
+    if (rc >= 0) {
+        fputs(json ? "[" : " node  name          heard        way        address\n", stdout);
+    }
+    for (bool first = true; rc == 0; rc = shoal_next_peer(op, &p), first = false) {
+        if (json) {
+            print_json(p, first);
+        } else {
+            print_text(p);
         }
-        *ret_responded = true;
-        if (m.u.list.more && rows.left == 0) {
-            return local_broken(l);
-        }
-        if (first) {
-            printf("%s", json ? "[" : " node  name          heard        way        address\n");
-        }
-        while ((rc = rows_next(&rows, &p)) == 0) {
-            if (json) {
-                print_json(&p, first);
-            } else {
-                print_text(&p);
-            }
-            first = false;
-            request.u.peers.after = p.node;
-        }
-        if (rc != ERR_NOT_FOUND) {
-            return local_broken(l);
-        }
-    } while (m.u.list.more);
-    printf("%s", json ? "]\n" : "");
-    return 0;
+    }
+    fputs(json && rc == SHOAL_DONE ? "]\n" : "", stdout);
+    return rc < 0 ? cli_report(op, rc) : cli_finish_output();
 }
 
 static int peers_run(int argc, char **argv) {
@@ -129,8 +93,8 @@ static int peers_run(int argc, char **argv) {
                             .argv = argv,
                             .short_options = CLI_SHORT_OPTIONS,
                             .long_options = options};
-    struct local l;
-    bool json = false, responded = false;
+    struct shoal *s;
+    bool json = false;
     for (int option; (option = cli_next(&args)) != CLI_END; json = true) {
         if (option == CLI_STOP) {
             return args.exit;
@@ -139,15 +103,9 @@ static int peers_run(int argc, char **argv) {
     if (cli_expect_operands(&args, 0, 0) == CLI_STOP) {
         return args.exit;
     }
-    int rc = local_open(&l, command_peers.name, args.dir, -1);
-    rc = rc ? rc : print_all(&l, CLIENT_PEER_PATHS, json, &responded);
-    if (!responded && (rc == ERR_VERSION || rc == ERR_CLOSED)) { /* a node before release 0.3.0 reports no paths */
-        local_close(&l);
-        rc = local_open(&l, command_peers.name, args.dir, -1);
-        rc = rc ? rc : print_all(&l, CLIENT_PEERS, json, &responded);
-    }
-    int exit_code = rc ? local_complain(&l, rc) : cli_finish_output();
-    local_close(&l);
+    int exit_code = cli_connect(&args, NULL, -1, &s);
+    exit_code = exit_code ? exit_code : print_all(shoal_list_peers(s), json);
+    shoal_close(s);
     return exit_code;
 }
 

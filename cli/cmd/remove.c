@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "cli/term/command.h"
-#include "cli/local.h"
+#include "cli/term/member_args.h"
 
 enum { OPTION_FORCE = 256, OPTION_KEEP_TICKETS };
 
@@ -16,21 +16,22 @@ static int remove_run(int argc, char **argv) {
                             .argv = argv,
                             .short_options = CLI_SHORT_OPTIONS,
                             .long_options = options};
-    struct client_message request = {.kind = CLIENT_MEMBER, .u.member.action = CLIENT_DISMISS};
+    struct shoal_node_options how = {.size = sizeof(how)};
+    uint32_t node;
     for (int option; (option = cli_next(&args)) != CLI_END;) {
         if (option == CLI_STOP) {
             return args.exit;
         }
-        request.u.member.force = request.u.member.force || option == OPTION_FORCE;
-        request.u.member.keep_tickets = request.u.member.keep_tickets || option == OPTION_KEEP_TICKETS;
+        how.force |= option == OPTION_FORCE;
+        how.keep_tickets |= option == OPTION_KEEP_TICKETS;
     }
     struct cli_member member;
     if (cli_expect_member(&args, 1, 1, &member) == CLI_STOP) {
         return args.exit;
     }
-    int exit_code;
-    if (local_change(command_remove.name, args.dir, &member, &request, &exit_code) == 0) {
-        printf("node %u is no longer a member\n", request.u.member.node);
+    int exit_code = member_change_once(&args, &member, SHOAL_NODE_REMOVE, &how, &node);
+    if (exit_code == CLI_DONE) {
+        printf("node %u is no longer a member\n", node);
         exit_code = cli_finish_output();
     }
     return exit_code;

@@ -4,48 +4,26 @@
 #include <string.h>
 
 #include "cli/term/command.h"
-#include "cli/local.h"
+#include "cli/term/member_args.h"
 #include "cli/term/parse.h"
 #include "cli/status/scrub_text.h"
-#include "crypto/errors.h"
 
 enum { OPTION_NOW = 256, OPTION_RATE };
 
-static int scrub_read_options(struct cli_args *args, struct client_message *request, bool *ret_asks) {
+static int scrub_read_options(struct cli_args *args, bool *ret_now, uint64_t *ret_rate, bool *ret_asks) {
     for (int option; (option = cli_next(args)) != CLI_END; *ret_asks = true) {
         if (option == CLI_STOP) {
             return CLI_STOP;
         }
         if (option == OPTION_NOW) {
-            request->u.scrub.now = true;
+            *ret_now = true;
         } else if (strcmp(optarg, "auto") == 0) {
-            request->u.scrub.rate_bytes = 0;
-        } else if (parse_rate(optarg, &request->u.scrub.rate_bytes) != 0 || request->u.scrub.rate_bytes == 0 ||
-                   request->u.scrub.rate_bytes == CLIENT_SIZE_UNKNOWN) {
+            *ret_rate = 0;
+        } else if (parse_rate(optarg, ret_rate) != 0 || *ret_rate == 0 || *ret_rate == SHOAL_SCRUB_SAME_RATE) {
             return cli_refuse(args, "scrub: --rate %s: expected bytes per second, such as 10MiB, or auto", optarg);
         }
     }
     return cli_expect_operands(args, 0, 0);
-}
-
-static int scrub_tell(const char *dir) {
-    const struct client_message request = {.kind = CLIENT_STATUS};
-    struct local l;
-    struct client_message m;
-    struct rows_reader rows;
-    struct client_member member;
-    int exit_code;
-    if (local_call(&l, command_scrub.name, dir, &request, CLIENT_STATUS_REPLY, &m, &rows, &exit_code) == 0) {
-        int rc;
-        while ((rc = rows_next(&rows, &member)) == 0) {
-            if (member.node == m.u.status_reply.self) {
-                scrubbed_print_text(stdout, &member);
-            }
-        }
-        exit_code = rc == ERR_NOT_FOUND ? cli_finish_output() : local_complain(&l, local_broken(&l));
-    }
-    local_close(&l);
-    return exit_code;
 }
 
 static int scrub_run(int argc, char **argv) {
@@ -56,21 +34,22 @@ static int scrub_run(int argc, char **argv) {
                             .argv = argv,
                             .short_options = CLI_SHORT_OPTIONS,
                             .long_options = options};
-    struct client_message request = {.kind = CLIENT_SCRUB, .u.scrub.rate_bytes = CLIENT_SIZE_UNKNOWN}, m;
-    bool asks = false;
-    if (scrub_read_options(&args, &request, &asks) == CLI_STOP) {
+    struct member_reading r = {0};
+    struct shoal *s;
+    uint64_t rate = SHOAL_SCRUB_SAME_RATE;
+    bool now = false, changes = false;
+    if (scrub_read_options(&args, &now, &rate, &changes) == CLI_STOP) {
         return args.exit;
     }
-    if (asks) {
-        struct local l;
-        int exit_code;
-        (void)local_call(&l, command_scrub.name, args.dir, &request, CLIENT_RESULT, &m, NULL, &exit_code);
-        local_close(&l);
-        if (exit_code != CLI_DONE) {
-            return exit_code;
-        }
+    int exit_code = cli_connect(&args, NULL, -1, &s);
+    exit_code = exit_code || !changes ? exit_code : cli_finish(shoal_scrub(s, now, rate));
+    exit_code = exit_code ? exit_code : member_read(&args, s, &(const struct cli_member){0}, &r);
+    if (exit_code == CLI_DONE) {
+        scrubbed_print_text(stdout, r.node);
+        exit_code = cli_finish_output();
     }
-    return scrub_tell(args.dir);
+    shoal_close(s);
+    return exit_code;
 }
 
 const struct cli_command command_scrub = {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cli/daemon/member_settings.h"
-#include "cli/local.h"
+#include "cli/term/member_args.h"
 #include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
@@ -12,11 +12,10 @@ enum { OPTION_DRY_RUN = 256 };
 
 #define SWARM_OPERAND "swarm"
 #define REPLICAS_PREFIX "replicas="
-#define REPLICAS_SOCKET_PROTOCOL 3
 
 /* ---- the swarm ---- */
 
-static void print_forecast(const struct client_replicas_forecast *f, uint32_t count, bool dry_run) {
+static void print_forecast(const struct shoal_replica_forecast *f, uint32_t count, bool dry_run) {
     char before[FORMAT_SIZE_MAX], after[FORMAT_SIZE_MAX];
     uint32_t spare = (count - 1) / 2;
     if (f->count_before == count) {
@@ -41,50 +40,57 @@ static void print_forecast(const struct client_replicas_forecast *f, uint32_t co
 }
 
 static int set_replicas(struct cli_args *args, bool dry_run) {
-    struct client_message request = {.kind = CLIENT_REPLICAS_SET, .u.replicas_set.dry_run = dry_run}, reply;
-    struct local l;
+    const struct shoal_replica_forecast *forecast;
+    struct shoal *s;
     uint64_t count = 0;
     if (args->operand_count != 2 || strcmp(args->operands[0], SWARM_OPERAND) != 0) {
         (void)cli_refuse(args, "set: the replica count belongs to the whole swarm; run 'shoal set swarm replicas=N' "
                                "without other settings");
         return args->exit;
     }
-    if (parse_count(args->operands[1] + strlen(REPLICAS_PREFIX), 1, PLACEMENT_REPLICAS_MAX, &count) != 0) {
-        (void)cli_refuse(args, "set %s: expected a number from 1 to %d", args->operands[1], PLACEMENT_REPLICAS_MAX);
+    if (parse_count(args->operands[1] + strlen(REPLICAS_PREFIX), 1, SHOAL_REPLICAS_MAX, &count) != 0) {
+        (void)cli_refuse(args, "set %s: expected a number from 1 to %d", args->operands[1], SHOAL_REPLICAS_MAX);
         return args->exit;
     }
-    request.u.replicas_set.count = (uint32_t)count;
-    int rc = local_open(&l, command_set.name, args->dir, -1);
-    rc = rc ? rc : local_hello(&l, REPLICAS_SOCKET_PROTOCOL, NULL);
-    rc = rc ? rc : local_send(&l, &request);
-    rc = rc < 0 ? rc : local_expect(&l, CLIENT_REPLICAS_REPLY, &reply, NULL);
-    if (rc == 0) {
-        print_forecast(&reply.u.forecast, request.u.replicas_set.count, dry_run);
+    int exit_code = cli_connect(args, NULL, -1, &s);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
     }
-    int exit_code = rc ? local_complain(&l, rc) : cli_finish_output();
-    local_close(&l);
+    struct shoal_op *op = shoal_set_replicas(s, (uint32_t)count, dry_run);
+    int rc = shoal_set_replicas_result(op, &forecast);
+    if (rc == 0) {
+        print_forecast(forecast, (uint32_t)count, dry_run);
+    }
+    exit_code = rc ? cli_report(op, rc) : cli_finish_output();
+    shoal_close(s);
     return exit_code;
 }
 
 /* ---- a member ---- */
 
 static int set_member(struct cli_args *args, const struct cli_member *member) {
-    struct client_message request = {.kind = CLIENT_MEMBER, .u.member.action = CLIENT_SET};
+    struct member_settings settings = {0};
+    uint32_t node;
     for (int i = 1; i < args->operand_count; i++) {
         const char *setting = args->operands[i], *remedy = NULL;
         if (strncmp(setting, "host=", strlen("host=")) == 0) {
             (void)cli_refuse(args, "set %s: a node reports its own host; restart it with --host NAME", setting);
             return args->exit;
         }
-        if (settings_parse(setting, &request.u.member.settings, &remedy) != 0) {
+        if (settings_parse(setting, &settings, &remedy) != 0) {
             (void)cli_refuse(args, "set %s: %s%s", setting, remedy,
                              strcmp(args->operands[0], SWARM_OPERAND) == 0 ? "; the swarm has only replicas=N" : "");
             return args->exit;
         }
     }
-    int exit_code;
-    if (local_change(command_set.name, args->dir, member, &request, &exit_code) == 0) {
-        printf("changed the settings of node %u\n", request.u.member.node);
+    const struct shoal_node_options options = {.size = sizeof(options),
+                                               .name = settings.which & SETTING_NAME ? settings.name : NULL,
+                                               .zone = settings.which & SETTING_ZONE ? settings.zone : NULL,
+                                               .set_capacity = settings.which & SETTING_ALLOWED,
+                                               .capacity = settings.allowed};
+    int exit_code = member_change_once(args, member, SHOAL_NODE_SET, &options, &node);
+    if (exit_code == CLI_DONE) {
+        printf("changed the settings of node %u\n", node);
         exit_code = cli_finish_output();
     }
     return exit_code;

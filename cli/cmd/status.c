@@ -10,91 +10,39 @@
 #include "cli/term/command.h"
 #include "cli/term/eta.h"
 #include "cli/term/interrupt.h"
-#include "cli/local.h"
+#include "cli/term/connect.h"
 #include "cli/term/screen.h"
 #include "cli/status/status_print.h"
 #include "crypto/check.h"
-#include "crypto/errors.h"
 
 enum { OPTION_JSON = 256, OPTION_ALL, OPTION_WATCH };
 
 #define STATUS_WATCH_MS 1000
-#define STATUS_BYTES_MAX (2 * FRAME_MAX)
 
 struct status_run {
-    const char *dir;
     bool json, all, watch;
-    bool is_old_node; /* it has no STATUS_DETAILS */
-    struct local local;
+    struct shoal *shoal;
+    struct shoal_op *op; /* the latest reading */
     struct interrupt interrupt;
     struct screen screen;
-    struct eta eta;     /* of the arcs that lack something */
-    struct buf printed; /* what was printed last, see status_boil_down */
+    struct eta eta; /* of the under-replicated arcs */
+    char *printed;  /* the summary of the page that was printed last */
 };
 
-/* ---- asking ----------------------------------------------------------------------------------------------------- */
-
-static int status_read_members(struct local *l, struct rows_reader *rows, struct swarm_answer *a) {
-    int rc = 0;
-    a->members = calloc(rows->left + 1, sizeof(*a->members)); /* rows->left is at most MEMBERS_MAX */
-    CHECK(a->members);
-    while ((rc = rows_next(rows, &a->members[a->count])) == 0) {
-        a->count++;
-    }
-    return rc == ERR_NOT_FOUND ? 0 : local_broken(l);
-}
-
-/* Release 0.2.0 refuses the request, and release 361ed56 closes the connection. */
-static int status_read_facts(struct status_run *s, struct facts *out) {
-    struct local *l = &s->local;
-    struct client_message reply;
-    struct rows_reader rows;
-    struct fact fact;
-    int rc = local_send(l, &(struct client_message){.kind = CLIENT_STATUS_DETAILS});
-    rc = rc < 0 ? rc : local_expect(l, CLIENT_STATUS_DETAILS_REPLY, &reply, &rows);
-    s->is_old_node = rc == ERR_VERSION || rc == ERR_CLOSED;
-    if (rc == ERR_CLOSED) {
-        local_close(l);
-        return local_open(l, command_status.name, s->dir, s->interrupt.fd);
-    }
-    if (rc != 0) {
-        return s->is_old_node ? 0 : rc;
-    }
-    while ((rc = rows_next(&rows, &fact)) == 0) {
-        facts_add(out, &fact);
-    }
-    return rc == ERR_NOT_FOUND ? 0 : local_broken(l);
-}
-
-static void status_release(struct swarm_answer *a) {
-    free(a->members);
-    facts_release(&a->facts);
-}
-
-static int status_ask(struct status_run *s, struct swarm_answer *a) {
-    struct local *l = &s->local;
-    const struct client_message request = {.kind = CLIENT_STATUS};
-    struct rows_reader rows;
+static int status_read(struct status_run *s, struct status_page *a) {
     struct timespec now;
-    *a = (struct swarm_answer){0};
-    int rc = local_send(l, &request);
-    if (rc >= 0) {
-        rc = local_expect(l, CLIENT_STATUS_REPLY, &a->status, &rows);
-    }
-    rc = rc ? rc : status_read_members(l, &rows, a);
-    rc = rc || s->is_old_node ? rc : status_read_facts(s, &a->facts);
-    if (rc != 0) {
-        return rc;
-    }
+    shoal_op_free(s->op);
+    s->op = shoal_status_get(s->shoal, true);
+    *a = (struct status_page){0};
+    int rc = shoal_status_result(s->op, &a->swarm);
     CHECK(clock_gettime(CLOCK_REALTIME, &now) == 0);
-    a->asked_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-    verdict_reach(&a->status, a->members, a->count, &a->facts, &a->verdict);
-    return 0;
+    a->time_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return rc;
 }
 
 /* ---- once ------------------------------------------------------------------------------------------------------- */
 
-static void status_print(FILE *out, const struct status_run *s, const struct swarm_answer *a) {
+static void status_print(FILE *out, const struct status_run *s, const struct status_page *a) {
     if (s->json) {
         status_print_json(out, a, s->all);
     } else {
@@ -103,50 +51,50 @@ static void status_print(FILE *out, const struct status_run *s, const struct swa
 }
 
 static int status_once(struct status_run *s) {
-    static const enum cli_exit exits[] = {
-        [VERDICT_OK] = CLI_DONE, [VERDICT_DEGRADED] = CLI_DEGRADED, [VERDICT_UNAVAILABLE] = CLI_UNAVAILABLE};
-    struct swarm_answer a;
-    int rc = status_ask(s, &a);
-    int exit_code = rc ? local_complain(&s->local, rc) : CLI_DONE;
-    if (!rc) {
-        status_print(stdout, s, &a);
-        exit_code = cli_finish_output();
+    struct status_page a;
+    int rc = status_read(s, &a);
+    if (rc != 0) {
+        return cli_report(s->op, rc);
     }
-    status_release(&a);
-    return rc || exit_code != CLI_DONE ? exit_code : (int)exits[a.verdict.state];
+    status_print(stdout, s, &a);
+    int exit_code = cli_finish_output(), health = a.swarm->health;
+    return exit_code || health == SHOAL_HEALTHY ? exit_code : health == SHOAL_DEGRADED ? CLI_DEGRADED : CLI_UNAVAILABLE;
 }
 
 /* ---- again and again -------------------------------------------------------------------------------------------- */
 
-/* What is worth a new page where pages are kept: without what changes all the time, as the bytes of a message. */
-static void status_boil_down(const struct swarm_answer *a, struct buf *out) {
-    struct client_message status = a->status;
-    struct client_member *members = calloc(a->count + 1, sizeof(*members));
-    CHECK(members);
-    status.u.status_reply.leaderless_ms = 0;
-    status.u.status_reply.clocks_differ_ms = status.u.status_reply.clocks_differ_ms > 0;
-    for (uint32_t i = 0; i < a->count; i++) {
-        members[i] = a->members[i];
-        members[i].used = members[i].silent_ms = members[i].out_ms = 0;
-        members[i].clock_ms = 0;
-        members[i].scrub = (struct scrubbed){.ended_ms = a->members[i].scrub.ended_ms};
+/* The parts of a page that justify printing it again: it omits times and sizes, which always change. */
+static char *status_summarize(const struct shoal_swarm *swarm) {
+    struct shoal_swarm stable = *swarm;
+    char *text = NULL;
+    size_t size = 0;
+    FILE *out = open_memstream(&text, &size);
+    CHECK(out);
+    for (size_t i = 0; i < swarm->reason_count; i++) {
+        fputs(swarm->reasons[i].name, out);
     }
-    client_encode_rows(&status, members, a->count, out);
-    schema_encode_list(&fact_schema, a->facts.items, a->facts.count, out);
-    free(members);
+    stable.reason_count = 0;
+    stable.clocks_differ_ms = swarm->clocks_differ_ms > 0;
+    stable.node_count = 1;
+    for (size_t i = 0; i < swarm->node_count; i++) {
+        struct shoal_node node = *swarm->nodes[i];
+        node.used = node.unreachable_ms = node.out_after_ms = 0;
+        node.scrub_rows = node.scrub_chunks = node.scrub_corrupt = node.scrub_permille = 0;
+        node.maintenance_ms = node.maintenance_ms > 0;
+        node.clock_offset_ms = 0;
+        node.scrubbing = false;
+        stable.nodes = &(const struct shoal_node *){&node};
+        status_print_json(out, &(const struct status_page){.swarm = &stable}, true);
+    }
+    CHECK(fclose(out) == 0);
+    return text;
 }
 
-static bool is_same(const struct buf *a, const struct buf *b) {
-    return a->size == b->size && a->size > 0 && memcmp(a->bytes, b->bytes, a->size) == 0;
-}
-
-static int status_append(struct status_run *s, const struct swarm_answer *a) {
-    struct buf now;
-    buf_init(&now, STATUS_BYTES_MAX);
-    status_boil_down(a, &now);
-    bool first = s->printed.size == 0, same = is_same(&now, &s->printed);
-    buf_release(&s->printed);
-    s->printed = now;
+static int status_append(struct status_run *s, const struct status_page *a) {
+    char *summary = status_summarize(a->swarm);
+    bool first = !s->printed, same = !first && strcmp(summary, s->printed) == 0;
+    free(s->printed);
+    s->printed = summary;
     if (same) {
         return CLI_DONE;
     }
@@ -157,7 +105,7 @@ static int status_append(struct status_run *s, const struct swarm_answer *a) {
     return cli_finish_output();
 }
 
-static int status_replace(struct status_run *s, const struct swarm_answer *a) {
+static int status_replace(struct status_run *s, const struct status_page *a) {
     char *text = NULL;
     size_t size = 0;
     FILE *page = open_memstream(&text, &size);
@@ -178,17 +126,16 @@ static int status_watch(struct status_run *s) {
     bool in_place = !s->json && s->interrupt.fd >= 0 && isatty(STDOUT_FILENO) == 1;
     int rc = 0, exit_code = CLI_DONE;
     do {
-        struct swarm_answer a;
-        rc = status_ask(s, &a);
+        struct status_page a;
+        rc = status_read(s, &a);
         if (!rc) {
-            a.repaired_ms = eta_look(&s->eta, eta_now_ms(), a.status.u.status_reply.arcs_under);
+            a.repair_ms = eta_look(&s->eta, eta_now_ms(), a.swarm->arcs_under_replicated);
             exit_code = in_place ? status_replace(s, &a) : status_append(s, &a);
         }
-        status_release(&a);
     } while (!rc && exit_code == CLI_DONE && poll(&signals, 1, STATUS_WATCH_MS) <= 0);
     screen_close(&s->screen);
-    if (rc && rc != ERR_ABORTED) {
-        return local_complain(&s->local, rc);
+    if (rc && rc != SHOAL_ERR_ABORTED) {
+        return cli_report(s->op, rc);
     }
     interrupt_take(&s->interrupt);
     return exit_code;
@@ -223,20 +170,14 @@ static int status_run(int argc, char **argv) {
     if (status_read_options(&args, &s) == CLI_STOP) {
         return args.exit;
     }
-    s.dir = args.dir;
     if (s.watch) {
         interrupt_open(&s.interrupt);
     }
-    int rc = local_open(&s.local, command_status.name, args.dir, s.interrupt.fd);
-    int exit_code;
-    if (rc != 0) {
-        exit_code = local_complain(&s.local, rc);
-    } else {
-        exit_code = s.watch ? status_watch(&s) : status_once(&s);
-    }
-    local_close(&s.local);
+    int exit_code = cli_connect(&args, NULL, s.interrupt.fd, &s.shoal);
+    exit_code = exit_code ? exit_code : s.watch ? status_watch(&s) : status_once(&s);
+    shoal_close(s.shoal);
     interrupt_close(&s.interrupt);
-    buf_release(&s.printed);
+    free(s.printed);
     return exit_code;
 }
 

@@ -5,12 +5,11 @@
 
 #include "cli/term/command.h"
 #include "cli/term/format.h"
-#include "cli/local.h"
-#include "crypto/errors.h"
+#include "cli/term/connect.h"
 
 enum { OPTION_JSON = 256 };
 
-#define UPGRADE_SOCKET_PROTOCOL 2
+#define SHOWN_SIZE 64
 
 enum upgrade_state { STATE_CURRENT, STATE_WAITING, STATE_HELD, STATE_FINALIZING };
 
@@ -24,57 +23,52 @@ static const struct {
     [STATE_FINALIZING] = {"finalizing", "every member supports the new version; it becomes active within seconds"},
 };
 
-static enum upgrade_state state_of(const struct node_versions *own, struct rows_reader rows) {
-    struct client_member_versions m;
-    uint32_t newest_min = own->newest, newest_max = own->newest;
-    while (rows_next(&rows, &m) == 0) { /* an unreachable member has 0 */
-        newest_min = m.versions.newest < newest_min ? m.versions.newest : newest_min;
-        newest_max = m.versions.newest > newest_max ? m.versions.newest : newest_max;
+static enum upgrade_state state_of(const struct shoal_upgrade *u) {
+    uint32_t newest_min = UINT32_MAX, newest_max = 0;
+    for (size_t i = 0; i < u->node_count; i++) { /* an unreachable member has 0 */
+        newest_min = u->nodes[i]->newest < newest_min ? u->nodes[i]->newest : newest_min;
+        newest_max = u->nodes[i]->newest > newest_max ? u->nodes[i]->newest : newest_max;
     }
-    if (newest_max <= own->active) {
+    if (newest_max <= u->active) {
         return STATE_CURRENT;
     }
-    return own->held ? STATE_HELD : newest_min > own->active ? STATE_FINALIZING : STATE_WAITING;
+    return u->held ? STATE_HELD : newest_min > u->active ? STATE_FINALIZING : STATE_WAITING;
 }
 
-static bool can_roll_back(const struct node_versions *v) {
-    return v->required < v->newest;
-}
-
-static void print_row(struct client_member_versions *m) {
-    const char *name = m->name[0] != '\0' ? m->name : "-";
+static void print_row(const struct shoal_node_release *m) {
+    char name[SHOWN_SIZE], release[SHOWN_SIZE];
     char range[sizeof("4294967295-4294967295")];
-    cli_sanitise(m->name);
-    cli_sanitise(m->versions.release);
+    (void)snprintf(name, sizeof(name), "%s", m->name[0] != '\0' ? m->name : "-");
+    (void)snprintf(release, sizeof(release), "%s", m->release);
+    cli_sanitise(name);
+    cli_sanitise(release);
     if (!m->reachable) {
-        printf("%5" PRIu32 "  %-16s  %-11s  %-9s  %s\n", m->node, name, "unreachable", "-", "-");
+        printf("%5" PRIu32 "  %-16s  %-11s  %-9s  %s\n", m->number, name, "unreachable", "-", "-");
         return;
     }
-    (void)snprintf(range, sizeof(range), "%" PRIu32 "-%" PRIu32, m->versions.oldest, m->versions.newest);
-    if (m->versions.oldest == m->versions.newest) {
+    (void)snprintf(range, sizeof(range), "%" PRIu32 "-%" PRIu32, m->oldest, m->newest);
+    if (m->oldest == m->newest) {
         range[strcspn(range, "-")] = '\0';
     }
-    printf("%5" PRIu32 "  %-16s  %-11s  %-9s  %s\n", m->node, name, m->versions.release, range,
-           can_roll_back(&m->versions) ? "possible" : "-");
+    printf("%5" PRIu32 "  %-16s  %-11s  %-9s  %s\n", m->number, name, release, range,
+           m->can_roll_back ? "possible" : "-");
 }
 
-static void print_json_row(const struct client_member_versions *m, bool first) {
-    printf("%s{\"node\":%" PRIu32 ",", first ? "" : ",", m->node);
+static void print_json_row(const struct shoal_node_release *m, bool first) {
+    printf("%s{\"node\":%" PRIu32 ",", first ? "" : ",", m->number);
     format_json_pair(stdout, "name", m->name, strlen(m->name));
     if (!m->reachable) {
         printf(",\"reachable\":false,\"release\":null,\"oldest\":null,\"newest\":null,\"rollback\":null}");
         return;
     }
     printf(",\"reachable\":true,");
-    format_json_pair(stdout, "release", m->versions.release, strlen(m->versions.release));
-    printf(",\"oldest\":%" PRIu32 ",\"newest\":%" PRIu32 ",\"rollback\":%s}", m->versions.oldest, m->versions.newest,
-           can_roll_back(&m->versions) ? "true" : "false");
+    format_json_pair(stdout, "release", m->release, strlen(m->release));
+    printf(",\"oldest\":%" PRIu32 ",\"newest\":%" PRIu32 ",\"rollback\":%s}", m->oldest, m->newest,
+           m->can_roll_back ? "true" : "false");
 }
 
-static int print_versions(const struct node_versions *own, struct rows_reader *rows, bool json) {
-    enum upgrade_state state = state_of(own, *rows);
-    struct client_member_versions m;
-    int rc;
+static void print_versions(const struct shoal_upgrade *own, bool json) {
+    enum upgrade_state state = state_of(own);
     if (json) {
         printf("{\"active\":%" PRIu32 ",\"state\":\"%s\",\"held\":%s,\"nodes\":[", own->active, states[state].name,
                own->held ? "true" : "false");
@@ -83,37 +77,34 @@ static int print_versions(const struct node_versions *own, struct rows_reader *r
                states[state].advice, state == STATE_CURRENT && own->held ? ", and the next one will be held" : "");
         printf(" node  name              release      protocols  rollback\n");
     }
-    for (bool first = true; (rc = rows_next(rows, &m)) == 0; first = false) {
+    for (size_t i = 0; i < own->node_count; i++) {
         if (json) {
-            print_json_row(&m, first);
+            print_json_row(own->nodes[i], i == 0);
         } else {
-            print_row(&m);
+            print_row(own->nodes[i]);
         }
     }
     printf("%s", json ? "]}\n" : "");
-    return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-static int request_upgrade(struct local *l, enum client_upgrade_action action, bool json) {
-    struct client_message reply;
-    struct rows_reader rows;
-    int rc = local_hello(l, UPGRADE_SOCKET_PROTOCOL, NULL);
-    rc = rc ? rc : local_send(l, &(struct client_message){.kind = CLIENT_UPGRADE, .u.upgrade.action = (uint8_t)action});
-    rc = rc < 0 ? rc : local_expect(l, CLIENT_UPGRADE_REPLY, &reply, &rows);
+static int print_result(struct shoal_op *op, bool json) {
+    const struct shoal_upgrade *upgrade;
+    int rc = shoal_upgrade_result(op, &upgrade);
     if (rc != 0) {
-        return rc;
+        return cli_report(op, rc);
     }
-    return print_versions(&reply.u.versions.node, &rows, json) == 0 ? 0 : local_broken(l);
+    print_versions(upgrade, json);
+    return cli_finish_output();
 }
 
-static bool parse_action(const char *word, enum client_upgrade_action *ret_action) {
-    static const char *const words[CLIENT_UPGRADE_ACTIONS] = {[CLIENT_UPGRADE_SHOW] = "status",
-                                                              [CLIENT_UPGRADE_HOLD] = "hold",
-                                                              [CLIENT_UPGRADE_RESUME] = "resume",
-                                                              [CLIENT_UPGRADE_FINALIZE] = "finalize"};
-    for (int action = 0; action < CLIENT_UPGRADE_ACTIONS; action++) {
+static bool parse_action(const char *word, int *ret_action) {
+    static const char *const words[] = {[SHOAL_UPGRADE_SHOW] = "status",
+                                        [SHOAL_UPGRADE_HOLD] = "hold",
+                                        [SHOAL_UPGRADE_RESUME] = "resume",
+                                        [SHOAL_UPGRADE_FINALIZE] = "finalize"};
+    for (int action = 0; action <= SHOAL_UPGRADE_FINALIZE; action++) {
         if (strcmp(word, words[action]) == 0) {
-            *ret_action = (enum client_upgrade_action)action;
+            *ret_action = action;
             return true;
         }
     }
@@ -127,8 +118,8 @@ static int upgrade_run(int argc, char **argv) {
                             .argv = argv,
                             .short_options = CLI_SHORT_OPTIONS,
                             .long_options = options};
-    enum client_upgrade_action action = CLIENT_UPGRADE_SHOW;
-    struct local l;
+    int action = SHOAL_UPGRADE_SHOW;
+    struct shoal *s;
     bool json = false;
     for (int option; (option = cli_next(&args)) != CLI_END; json = true) {
         if (option == CLI_STOP) {
@@ -142,10 +133,9 @@ static int upgrade_run(int argc, char **argv) {
         (void)cli_refuse(&args, "upgrade: unknown action '%s'; use status, hold, resume or finalize", args.operands[0]);
         return args.exit;
     }
-    int rc = local_open(&l, command_upgrade.name, args.dir, -1);
-    rc = rc ? rc : request_upgrade(&l, action, json);
-    int exit_code = rc ? local_complain(&l, rc) : cli_finish_output();
-    local_close(&l);
+    int exit_code = cli_connect(&args, NULL, -1, &s);
+    exit_code = exit_code ? exit_code : print_result(shoal_upgrade(s, action), json);
+    shoal_close(s);
     return exit_code;
 }
 

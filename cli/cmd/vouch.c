@@ -1,7 +1,7 @@
 /* shoal vouch: lets a copied data directory serve without the confirmation of members that are down. */
 #include <stdio.h>
 
-#include "cli/local.h"
+#include "cli/term/connect.h"
 #include "cli/term/command.h"
 
 static int vouch_run(int argc, char **argv) {
@@ -11,18 +11,17 @@ static int vouch_run(int argc, char **argv) {
                             .argv = argv,
                             .short_options = CLI_SHORT_OPTIONS,
                             .long_options = options};
-    struct client_message reply;
-    struct local local;
-    int exit_code;
+    struct shoal *s;
     if (cli_next(&args) == CLI_STOP || cli_expect_operands(&args, 0, 0) == CLI_STOP) {
         return args.exit;
     }
-    if (local_call(&local, command_vouch.name, args.dir, &(struct client_message){.kind = CLIENT_VOUCH}, CLIENT_RESULT,
-                   &reply, NULL, &exit_code) == 0) {
+    int exit_code = cli_connect(&args, NULL, -1, &s);
+    exit_code = exit_code ? exit_code : cli_finish(shoal_vouch(s));
+    if (exit_code == CLI_DONE) {
         printf("this data directory is the node's active one; never start another copy of it\n");
         exit_code = cli_finish_output();
     }
-    local_close(&local);
+    shoal_close(s);
     return exit_code;
 }
 

@@ -15,7 +15,7 @@
 #include "cli/daemon/datadir.h"
 #include "cli/daemon/descriptors.h"
 #include "cli/term/format.h"
-#include "cli/local.h"
+#include "cli/lib/system_dir.h"
 #include "cli/daemon/log_line.h"
 #include "cli/daemon/node_options.h"
 #include "cli/daemon/notify.h"
@@ -220,8 +220,8 @@ static int host_share_dir(struct host *h) {
 
 static int host_open_dir(struct host *h, const char *path) {
     enum parts_aim aim = h->options.joining ? PARTS_JOIN : PARTS_START;
-    int size = snprintf(h->local, sizeof(h->local), "%s/" LOCAL_SOCKET, path);
-    if (size < 0 || (size_t)size >= LOCAL_PATH_SIZE) {
+    int size = snprintf(h->local, sizeof(h->local), "%s/" NODE_SOCKET_NAME, path);
+    if (size < 0 || (size_t)size >= NODE_SOCKET_PATH_SIZE) {
         cli_error("%s: the path is too long for a Unix socket: choose a shorter directory with -d", path);
         return ERR_INVALID;
     }

@@ -9,7 +9,7 @@
 
 #define UNIX_LIST "/proc/net/unix"
 #define LINE_SIZE 512
-#define SOCKET_END "/" LOCAL_SOCKET
+#define SOCKET_END "/" NODE_SOCKET_NAME
 #define ACCEPTING 0x10000ul /* __SO_ACCEPTCON */
 #define FLAGS_FIELD 3
 #define PATH_FIELD 7
@@ -26,10 +26,10 @@ static const char *field_at(const char *line, unsigned number) {
 
 /* One line: number, references, protocol, flags, type, state, inode, path. A node's path ends with the socket's name,
  * and can be reached from here: it is of our file system, and not of another one's of the same name. */
-static bool read_line(const char *line, char out[LOCAL_PATH_SIZE]) {
+static bool read_line(const char *line, char out[NODE_SOCKET_PATH_SIZE]) {
     const char *name = field_at(line, PATH_FIELD);
     struct stat st;
-    char path[LOCAL_PATH_SIZE];
+    char path[NODE_SOCKET_PATH_SIZE];
     if ((strtoul(field_at(line, FLAGS_FIELD), NULL, 16) & ACCEPTING) == 0) {
         return false;
     }
@@ -48,7 +48,7 @@ static bool read_line(const char *line, char out[LOCAL_PATH_SIZE]) {
 }
 
 void running_read(const char *list_path, struct running *out) {
-    char line[LINE_SIZE], dir[LOCAL_PATH_SIZE];
+    char line[LINE_SIZE], dir[NODE_SOCKET_PATH_SIZE];
     *out = (struct running){0};
     FILE *list = fopen(list_path, "re");
     if (!list) {

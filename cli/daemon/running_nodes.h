@@ -5,13 +5,13 @@
 
 #include <stddef.h>
 
-#include "cli/local.h"
+#include "cli/lib/system_dir.h"
 
 #define RUNNING_MAX 3 /* more are only counted */
 
 struct running {
     unsigned count;
-    char dirs[RUNNING_MAX][LOCAL_PATH_SIZE]; /* their data directories, as they were given to them */
+    char dirs[RUNNING_MAX][NODE_SOCKET_PATH_SIZE]; /* their data directories, as they were given to them */
 };
 
 /* Those whose sockets can be seen from here, by the kernel's list of them (proc(5), /proc/net/unix). */

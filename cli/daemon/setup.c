@@ -11,7 +11,7 @@
 #include "cli/term/command.h"
 #include "cli/daemon/datadir.h"
 #include "cli/term/format.h"
-#include "cli/local.h"
+#include "cli/term/member_args.h"
 #include "cli/daemon/node_options.h"
 #include "cli/daemon/setup_system.h"
 #include "cli/daemon/system_node.h"
@@ -154,7 +154,7 @@ static bool resolve(const char *path, char out[PATH_MAX]) {
     (void)snprintf(head, sizeof(head), "%s", path);
     (void)snprintf(tail, sizeof(tail), "%s", path);
     const char *above = dirname(head);
-    if (strlen(path) >= LOCAL_PATH_SIZE || strcmp(above, path) == 0 || !resolve(above, parent)) {
+    if (strlen(path) >= NODE_SOCKET_PATH_SIZE || strcmp(above, path) == 0 || !resolve(above, parent)) {
         return false;
     }
     return snprintf(out, PATH_MAX, "%s/%s", strcmp(parent, "/") == 0 ? "" : parent, basename(tail)) < PATH_MAX;
@@ -269,24 +269,24 @@ static void print_next_steps(const struct setup *s) {
 
 /* The node's own response shows that it serves, and to which swarm it belongs. */
 static bool confirm(const struct setup *s) {
-    struct local l;
-    struct client_message m;
-    struct rows_reader rows;
+    struct cli_args args = {.command = &command_setup};
+    struct member_reading r = {0};
+    struct shoal *shoal;
     char swarm[HEX_SIZE(SWARM_SHOWN)];
-    int exit_code;
-    bool ok = local_call(&l, command_setup.name, s->dir, &(struct client_message){.kind = CLIENT_STATUS},
-                         CLIENT_STATUS_REPLY, &m, &rows, &exit_code) == 0;
-    if (ok && s->given.joining && memcmp(m.u.status_reply.swarm, s->given.ticket.swarm, SWARM_ID_SIZE) != 0) {
+    (void)snprintf(args.dir, sizeof(args.dir), "%s", s->dir);
+    bool ok = cli_connect(&args, NULL, -1, &shoal) == CLI_DONE &&
+              member_read(&args, shoal, &(const struct cli_member){0}, &r) == CLI_DONE;
+    if (ok && s->given.joining && memcmp(r.swarm->id, s->given.ticket.swarm, SWARM_ID_SIZE) != 0) {
         cli_error("the node in %s belongs to another swarm than the ticket: if its data is not needed, run "
                   "'systemctl stop %s', delete that directory and retry; to keep both, use --instance NAME",
                   s->dir, s->system.unit);
         ok = false;
     } else if (ok) {
-        hex_encode(m.u.status_reply.swarm, SWARM_SHOWN, swarm);
-        printf("Node %u of swarm %s is running as service %s, and starts at boot.\n", m.u.status_reply.self, swarm,
+        hex_encode(r.swarm->id, SWARM_SHOWN, swarm);
+        printf("Node %u of swarm %s is running as service %s, and starts at boot.\n", r.swarm->self, swarm,
                s->system.unit);
     }
-    local_close(&l);
+    shoal_close(shoal);
     return ok;
 }
 

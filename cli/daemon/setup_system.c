@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "cli/term/command.h"
-#include "cli/local.h"
+#include "cli/lib/system_dir.h"
 #include "cli/daemon/system_node.h"
 #include "crypto/check.h"
 
@@ -169,7 +169,7 @@ bool setup_system_add_user(struct setup_system *s) {
 bool setup_system_check_dir(const char *dir) {
     CHECK(dir[0] == '/');
     const char *problem = NULL;
-    if (strlen(dir) + sizeof("/" LOCAL_SOCKET) > LOCAL_PATH_SIZE) {
+    if (strlen(dir) + sizeof("/" NODE_SOCKET_NAME) > NODE_SOCKET_PATH_SIZE) {
         problem = "the path is too long for a Unix socket";
     } else if (!is_quotable(dir)) {
         problem = "the path contains a control character or one of \" \\ % $ `";

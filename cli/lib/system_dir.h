@@ -11,6 +11,7 @@
 
 /* A node's Unix socket, in its data directory. */
 #define NODE_SOCKET_NAME "shoal.sock"
+#define NODE_SOCKET_PATH_SIZE 108 /* with the terminator, unix(7) */
 
 /* Writes the data directory of the system node to `out`. Returns false, and leaves `out` alone, if there is no system
  * node. Only root can write the two paths that decide this, so no other user can redirect a client. */

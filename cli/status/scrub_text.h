@@ -4,11 +4,11 @@
 
 #include <stdio.h>
 
-#include "node/wire/client.h"
+#include "cli/lib/shoal.h"
 
 /* One line, without an indent: "node 1: 42 % of a pass, ...". */
-void scrubbed_print_text(FILE *out, const struct client_member *m);
+void scrubbed_print_text(FILE *out, const struct shoal_node *m);
 /* An object, or null while the node is not alive. */
-void scrubbed_print_json(FILE *out, const struct client_member *m);
+void scrubbed_print_json(FILE *out, const struct shoal_node *m);
 
 #endif

@@ -5,125 +5,125 @@
 #include "cli/term/format.h"
 #include "cli/status/scrub_text.h"
 #include "crypto/digest.h"
-#include "node/peers/clocks.h"
+#include "node/base/time_span.h"
 
 #define SHORT_ID 6 /* bytes of an id that are enough for a person to tell nodes apart */
 
-static bool is_shown(const struct client_member *m, bool all) {
-    return all || m->state != MEMBER_GONE;
+static bool is_shown(const struct shoal_node *m, bool all) {
+    return all || m->state != SHOAL_NODE_GONE;
 }
 
 /* ---- for people ------------------------------------------------------------------------------------------------- */
 
-static void print_verdict(FILE *out, const struct swarm_verdict *v) {
-    if (v->state == VERDICT_OK) {
+static void print_verdict(FILE *out, const struct shoal_swarm *v) {
+    if (v->health == SHOAL_HEALTHY) {
         fputs("ok\n", out);
     }
-    for (uint32_t i = 0; i < v->count; i++) {
-        const struct verdict_reason *r = &v->reasons[i];
-        fprintf(out, "%s: %s\n", r->state == VERDICT_OK ? "note" : verdict_name(r->state), r->what);
+    for (size_t i = 0; i < v->reason_count; i++) {
+        const struct shoal_reason *r = &v->reasons[i];
+        fprintf(out, "%s: %s\n", r->health == SHOAL_HEALTHY ? "note" : shoal_health_name(r->health), r->text);
         if (r->remedy[0] != '\0') {
             fprintf(out, "    %s\n", r->remedy);
         }
     }
 }
 
-/* What the node that was asked has found since its start. */
-static void print_damage(FILE *out, const struct damage_count *counts) {
+static void print_corruption(FILE *out, const struct shoal_swarm *s) {
+    const struct shoal_corruption *counts = s->corruption;
     bool any = false;
     fprintf(out, "damage    ");
-    for (int kind = 0; kind < DAMAGE_KINDS_COUNT; kind++) {
-        if (counts[kind].found == 0 && counts[kind].mended == 0) {
+    for (size_t kind = 0; kind < s->corruption_count; kind++) {
+        if (counts[kind].found == 0 && counts[kind].repaired == 0) {
             continue;
         }
-        fprintf(out, "%s%s: %llu found, %llu mended", any ? "; " : "", damage_name((enum damage_kind)kind),
-                (unsigned long long)counts[kind].found, (unsigned long long)counts[kind].mended);
+        fprintf(out, "%s%s: %llu found, %llu mended", any ? "; " : "", s->corruption[kind].kind,
+                (unsigned long long)counts[kind].found, (unsigned long long)counts[kind].repaired);
         any = true;
     }
     fprintf(out, "%s\n", any ? "" : "none found");
 }
 
-static void print_head(FILE *out, const struct swarm_answer *a) {
-    const struct client_message *m = &a->status;
-    char swarm[HEX_SIZE(sizeof(m->u.status_reply.swarm))], time[FORMAT_TIME_MAX];
-    hex_encode(m->u.status_reply.swarm, sizeof(m->u.status_reply.swarm), swarm);
-    format_time(a->asked_ms, time);
+static void print_head(FILE *out, const struct status_page *a) {
+    const struct shoal_swarm *s = a->swarm;
+    char swarm[HEX_SIZE(sizeof(s->id))], time[FORMAT_TIME_MAX];
+    hex_encode(s->id, sizeof(s->id), swarm);
+    format_time(a->time_ms, time);
     fprintf(out, "\ntime      %s\nswarm     %s\nepoch     %llu\nreplicas  %u\n", time, swarm,
-            (unsigned long long)m->u.status_reply.epoch, m->u.status_reply.replicas);
-    fprintf(out, "arcs      %u: %u healthy, %u under-replicated, %u leaderless\n", m->u.status_reply.arcs_total,
-            m->u.status_reply.arcs_healthy, m->u.status_reply.arcs_under, m->u.status_reply.arcs_leaderless);
-    if (a->repaired_ms > 0) {
+            (unsigned long long)s->epoch, s->replicas);
+    fprintf(out, "arcs      %u: %u healthy, %u under-replicated, %u leaderless\n", s->arcs, s->arcs_healthy,
+            s->arcs_under_replicated, s->arcs_leaderless);
+    if (a->repair_ms > 0) {
         char span[CLOCKS_SPAN_MAX];
-        clocks_span((int64_t)a->repaired_ms, span);
+        clocks_span((int64_t)a->repair_ms, span);
         fprintf(out, "repair    about %s to go\n", span);
     }
-    print_damage(out, m->u.status_reply.damage);
+    print_corruption(out, s);
     fprintf(out, "\n  node  name          id            address                 zone      state      seen         used "
                  "of capacity    "
                  "leaders  replicas\n");
 }
 
-static void print_member(FILE *out, const struct client_member *m, bool self) {
+static void print_member(FILE *out, const struct shoal_node *m, bool self) {
     char id[HEX_SIZE(SHORT_ID)], used[FORMAT_SIZE_MAX] = "-", capacity[FORMAT_SIZE_MAX];
     hex_encode(m->id, SHORT_ID, id);
-    if (m->alive) {
+    if (m->reachable) {
         format_size(m->used, used);
     }
     format_size(m->capacity, capacity);
-    fprintf(out, "%c%5u  %-12s  %s  %-22s  %-8s  %-9s  %-5s  %10s of %-10s  %7u  %8u\n", self ? '*' : ' ', m->node,
-            m->name[0] != '\0' ? m->name : "-", id, m->addr, m->zone[0] != '\0' ? m->zone : "-",
-            member_state_name((enum member_state)m->state),
-            !m->alive               ? (m->away_ms > 0 ? "away" : "dead")
-            : m->disk == DISK_WORKS ? "alive"
-                                    : disk_state_name(m->disk),
+    fprintf(out, "%c%5u  %-12s  %s  %-22s  %-8s  %-9s  %-5s  %10s of %-10s  %7u  %8u\n", self ? '*' : ' ', m->number,
+            m->name[0] != '\0' ? m->name : "-", id, m->address, m->zone[0] != '\0' ? m->zone : "-", m->state_name,
+            !m->reachable                   ? (m->maintenance_ms > 0 ? "away" : "dead")
+            : strcmp(m->disk, "works") == 0 ? "alive"
+                                            : m->disk,
             used, capacity, m->leaders, m->replicas);
-    if (m->clock_off) {
+    if (m->clock_ignored) {
         char span[CLOCKS_SPAN_MAX];
-        clocks_span(m->clock_ms, span);
+        clocks_span(m->clock_offset_ms, span);
         fprintf(out, "        its clock is %s %s the majority's and is ignored; set the time\n", span,
-                m->clock_ms > 0 ? "ahead of" : "behind");
+                m->clock_offset_ms > 0 ? "ahead of" : "behind");
     }
 }
 
-static void print_hosts(FILE *out, const struct swarm_answer *a) {
-    if (!facts_find(&a->facts, FACT_HOST, 0)) {
-        return;
+static void print_hosts(FILE *out, const struct status_page *a) {
+    bool any = false;
+    for (size_t i = 0; i < a->swarm->node_count; i++) {
+        any |= a->swarm->nodes[i]->host != NULL;
     }
-    fputs("\nhosts\n", out);
-    for (uint32_t i = 0; i < a->count; i++) {
-        const struct fact *host = facts_find(&a->facts, FACT_HOST, a->members[i].node);
-        if (a->members[i].state != MEMBER_GONE) {
-            fprintf(out, "  node %u is on %s\n", a->members[i].node, host ? host->text : "an unknown host");
+    fputs(any ? "\nhosts\n" : "", out);
+    for (size_t i = 0; any && i < a->swarm->node_count; i++) {
+        const struct shoal_node *m = a->swarm->nodes[i];
+        if (m->state != SHOAL_NODE_GONE) {
+            fprintf(out, "  node %u is on %s\n", m->number, m->host ? m->host : "an unknown host");
         }
     }
 }
 
-void status_print_text(FILE *out, const struct swarm_answer *a, bool all) {
-    print_verdict(out, &a->verdict);
+void status_print_text(FILE *out, const struct status_page *a, bool all) {
+    print_verdict(out, a->swarm);
     print_head(out, a);
-    for (uint32_t i = 0; i < a->count; i++) {
-        if (is_shown(&a->members[i], all)) {
-            print_member(out, &a->members[i], a->members[i].node == a->status.u.status_reply.self);
+    for (size_t i = 0; i < a->swarm->node_count; i++) {
+        if (is_shown(a->swarm->nodes[i], all)) {
+            print_member(out, a->swarm->nodes[i], a->swarm->nodes[i]->number == a->swarm->self);
         }
     }
     print_hosts(out, a);
     fputs("\nscrub\n", out);
-    for (uint32_t i = 0; i < a->count; i++) {
-        if (a->members[i].state != MEMBER_GONE) {
+    for (size_t i = 0; i < a->swarm->node_count; i++) {
+        if (a->swarm->nodes[i]->state != SHOAL_NODE_GONE) {
             fputs("  ", out);
-            scrubbed_print_text(out, &a->members[i]);
+            scrubbed_print_text(out, a->swarm->nodes[i]);
         }
     }
 }
 
 /* ---- for programs ----------------------------------------------------------------------------------------------- */
 
-static void print_verdict_json(FILE *out, const struct swarm_verdict *v) {
-    fprintf(out, "\"verdict\":{\"state\":\"%s\",\"reasons\":[", verdict_name(v->state));
-    for (uint32_t i = 0; i < v->count; i++) {
-        const struct verdict_reason *r = &v->reasons[i];
-        fprintf(out, "%s{\"name\":\"%s\",\"state\":\"%s\",", i > 0 ? "," : "", r->name, verdict_name(r->state));
-        format_json_pair(out, "what", r->what, strlen(r->what));
+static void print_verdict_json(FILE *out, const struct shoal_swarm *v) {
+    fprintf(out, "\"verdict\":{\"state\":\"%s\",\"reasons\":[", shoal_health_name(v->health));
+    for (size_t i = 0; i < v->reason_count; i++) {
+        const struct shoal_reason *r = &v->reasons[i];
+        fprintf(out, "%s{\"name\":\"%s\",\"state\":\"%s\",", i > 0 ? "," : "", r->name, shoal_health_name(r->health));
+        format_json_pair(out, "what", r->text, strlen(r->text));
         putc(',', out);
         format_json_pair(out, "remedy", r->remedy, strlen(r->remedy));
         putc('}', out);
@@ -131,91 +131,89 @@ static void print_verdict_json(FILE *out, const struct swarm_verdict *v) {
     fputs("]},", out);
 }
 
-static void print_head_json(FILE *out, const struct swarm_answer *a) {
-    const struct client_message *m = &a->status;
-    char swarm[HEX_SIZE(sizeof(m->u.status_reply.swarm))], time[FORMAT_TIME_MAX];
-    hex_encode(m->u.status_reply.swarm, sizeof(m->u.status_reply.swarm), swarm);
-    format_time(a->asked_ms, time);
-    fprintf(out, "\"time\":\"%s\",\"swarm\":\"%s\",\"self\":%u,\"epoch\":%llu,\"replicas\":%u,", time, swarm,
-            m->u.status_reply.self, (unsigned long long)m->u.status_reply.epoch, m->u.status_reply.replicas);
-    fprintf(out, "\"clocks_differ_ms\":%llu,", (unsigned long long)m->u.status_reply.clocks_differ_ms);
+static void print_head_json(FILE *out, const struct status_page *a) {
+    const struct shoal_swarm *s = a->swarm;
+    char swarm[HEX_SIZE(sizeof(s->id))], time[FORMAT_TIME_MAX];
+    hex_encode(s->id, sizeof(s->id), swarm);
+    format_time(a->time_ms, time);
+    fprintf(out, "\"time\":\"%s\",\"swarm\":\"%s\",\"self\":%u,\"epoch\":%llu,\"replicas\":%u,", time, swarm, s->self,
+            (unsigned long long)s->epoch, s->replicas);
+    fprintf(out, "\"clocks_differ_ms\":%llu,", (unsigned long long)s->clocks_differ_ms);
     fprintf(out, "\"arcs\":{\"total\":%u,\"healthy\":%u,\"under_replicated\":%u,\"leaderless\":%u},\"copies\":[",
-            m->u.status_reply.arcs_total, m->u.status_reply.arcs_healthy, m->u.status_reply.arcs_under,
-            m->u.status_reply.arcs_leaderless);
-    for (unsigned k = 0; k < m->u.status_reply.copies_count; k++) {
-        fprintf(out, "%s%u", k > 0 ? "," : "", m->u.status_reply.copies[k]);
+            s->arcs, s->arcs_healthy, s->arcs_under_replicated, s->arcs_leaderless);
+    for (unsigned k = 0; k < s->copies_count; k++) {
+        fprintf(out, "%s%u", k > 0 ? "," : "", s->copies[k]);
     }
     fprintf(out, "],\"damage\":{");
-    for (int kind = 0; kind < DAMAGE_KINDS_COUNT; kind++) {
-        const struct damage_count *count = &m->u.status_reply.damage[kind];
-        fprintf(out, "%s\"%s\":{\"found\":%llu,\"mended\":%llu}", kind > 0 ? "," : "",
-                damage_name((enum damage_kind)kind), (unsigned long long)count->found,
-                (unsigned long long)count->mended);
+    for (size_t kind = 0; kind < s->corruption_count; kind++) {
+        const struct shoal_corruption *count = &s->corruption[kind];
+        fprintf(out, "%s\"%s\":{\"found\":%llu,\"mended\":%llu}", kind > 0 ? "," : "", s->corruption[kind].kind,
+                (unsigned long long)count->found, (unsigned long long)count->repaired);
     }
     fprintf(out, "},");
 }
 
 /* What is known of a member only while it is heard. */
-static void print_heard_json(FILE *out, const struct client_member *m) {
+static void print_heard_json(FILE *out, const struct shoal_node *m) {
     fprintf(out, ",\"used\":%llu,\"disk\":\"%s\",\"clock_ms\":%lld,\"damage\":{\"found\":%llu,\"mended\":%llu}",
-            (unsigned long long)m->used, disk_state_name(m->disk), (long long)m->clock_ms,
-            (unsigned long long)m->damage.found, (unsigned long long)m->damage.mended);
+            (unsigned long long)m->used, m->disk, (long long)m->clock_offset_ms,
+            (unsigned long long)m->corruption_found, (unsigned long long)m->corruption_repaired);
     fprintf(out, ",\"silent_ms\":null,\"out_ms\":null");
 }
 
-static void print_silent_json(FILE *out, const struct client_member *m) {
+static void print_silent_json(FILE *out, const struct shoal_node *m) {
     fprintf(out, ",\"used\":null,\"disk\":null,\"clock_ms\":null,\"damage\":null,\"silent_ms\":%llu",
-            (unsigned long long)m->silent_ms);
-    if (m->out_ms == CLIENT_NEVER) {
+            (unsigned long long)m->unreachable_ms);
+    if (m->out_after_ms == SHOAL_FOREVER) {
         fprintf(out, ",\"out_ms\":null");
     } else {
-        fprintf(out, ",\"out_ms\":%llu", (unsigned long long)m->out_ms);
+        fprintf(out, ",\"out_ms\":%llu", (unsigned long long)m->out_after_ms);
     }
 }
 
-static void print_member_json(FILE *out, const struct client_member *m, const struct fact *host) {
+static void print_member_json(FILE *out, const struct shoal_node *m) {
     char id[HEX_SIZE(sizeof(m->id))];
     hex_encode(m->id, sizeof(m->id), id);
-    fprintf(out, "{\"node\":%u,", m->node);
+    fprintf(out, "{\"node\":%u,", m->number);
     format_json_pair(out, "name", m->name, strlen(m->name));
     fprintf(out, ",\"id\":\"%s\",", id);
-    format_json_pair(out, "addr", m->addr, strlen(m->addr));
+    format_json_pair(out, "addr", m->address, strlen(m->address));
     putc(',', out);
     format_json_pair(out, "zone", m->zone, strlen(m->zone));
     fprintf(out, ",\"state\":\"%s\",\"alive\":%s,\"capacity\":%llu,\"leaders\":%u,\"replicas\":%u,\"clock_off\":%s",
-            member_state_name((enum member_state)m->state), m->alive ? "true" : "false",
-            (unsigned long long)m->capacity, m->leaders, m->replicas, m->clock_off ? "true" : "false");
-    if (m->alive) {
+            m->state_name, m->reachable ? "true" : "false", (unsigned long long)m->capacity, m->leaders, m->replicas,
+            m->clock_ignored ? "true" : "false");
+    if (m->reachable) {
         print_heard_json(out, m);
     } else {
         print_silent_json(out, m);
     }
-    if (m->away_ms > 0) {
-        fprintf(out, ",\"maintenance_ms\":%llu", (unsigned long long)m->away_ms);
+    if (m->maintenance_ms > 0) {
+        fprintf(out, ",\"maintenance_ms\":%llu", (unsigned long long)m->maintenance_ms);
     } else {
         fprintf(out, ",\"maintenance_ms\":null");
     }
     fprintf(out, ",\"scrub\":");
     scrubbed_print_json(out, m);
     putc(',', out);
-    if (host) {
-        format_json_pair(out, "host", host->text, strlen(host->text));
+    if (m->host) {
+        format_json_pair(out, "host", m->host, strlen(m->host));
     } else {
         fputs("\"host\":null", out);
     }
     putc('}', out);
 }
 
-void status_print_json(FILE *out, const struct swarm_answer *a, bool all) {
+void status_print_json(FILE *out, const struct status_page *a, bool all) {
     bool first = true;
     putc('{', out);
-    print_verdict_json(out, &a->verdict);
+    print_verdict_json(out, a->swarm);
     print_head_json(out, a);
     fputs("\"members\":[", out);
-    for (uint32_t i = 0; i < a->count; i++) {
-        if (is_shown(&a->members[i], all)) {
+    for (size_t i = 0; i < a->swarm->node_count; i++) {
+        if (is_shown(a->swarm->nodes[i], all)) {
             fputs(first ? "" : ",", out);
-            print_member_json(out, &a->members[i], facts_find(&a->facts, FACT_HOST, a->members[i].node));
+            print_member_json(out, a->swarm->nodes[i]);
             first = false;
         }
     }

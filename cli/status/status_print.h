@@ -4,21 +4,17 @@
 
 #include <stdio.h>
 
-#include "cli/status/verdict.h"
+#include "cli/lib/shoal.h"
 
-struct swarm_answer {
-    struct client_message status; /* a STATUS_REPLY */
-    struct client_member *members;
-    uint32_t count;
-    struct facts facts;
-    uint64_t asked_ms; /* since 1970 */
-    struct swarm_verdict verdict;
-    uint64_t repaired_ms; /* from now, about: all arcs have what they should; 0: that cannot be told */
+struct status_page {
+    const struct shoal_swarm *swarm;
+    uint64_t time_ms;   /* since 1970 */
+    uint64_t repair_ms; /* an estimate of the time until all arcs have their replicas; 0: unknown */
 };
 
 /* all: also the members that are gone. */
-void status_print_text(FILE *out, const struct swarm_answer *a, bool all);
+void status_print_text(FILE *out, const struct status_page *a, bool all);
 /* One object, and the end of the line. */
-void status_print_json(FILE *out, const struct swarm_answer *a, bool all);
+void status_print_json(FILE *out, const struct status_page *a, bool all);
 
 #endif

@@ -33,6 +33,7 @@ struct client_call {
     struct client_frame *refusal;
     bool opened;       /* the current attempt has sent its request */
     bool sent;         /* an attempt has sent the whole request, so the change may have been applied */
+    bool earlier_sent; /* that was an attempt before the current one */
     bool deduplicated; /* each such attempt carried the key */
     uint64_t key;
     TAILQ_ENTRY(client_call) keyed_link;
@@ -71,11 +72,26 @@ static bool is_unknown_to_node(const struct client_call *call) {
     return call->opened && call->kind >= CLIENT_HELLO && call->op.client->nodes[call->channel.node].plain;
 }
 
+/* A group records its own refusals under the key, so they also hold for an earlier attempt that arrives late. A node's
+ * refusals do not. */
+static bool leaves_earlier_open(const struct client_call *call, int status) {
+    bool is_recorded =
+        status == ERR_PRECONDITION || status == ERR_NOT_FOUND || status == ERR_STALE ||
+        (call->kind == CLIENT_TRANSACT && (status == ERR_FULL || status == ERR_EXPIRED || status == ERR_TOO_LARGE));
+    return !is_recorded && !client_is_node_failure(status);
+}
+
 static void give_up(struct client_call *call, int status, const char *message) {
     char subject[SUBJECT_SIZE];
     struct client_op *op = &call->op;
-    bool node_decided = call->refusal && call->failures <= 1;
-    if (call->params.reports_unsure && call->sent && client_is_node_failure(status) && !node_decided) {
+    bool node_decided = call->refusal && !call->earlier_sent;
+    status =
+        status == ERR_UNREACHABLE && call->sent ? ERR_CLOSED : status; /* UNREACHABLE promises that nothing was sent */
+    if (call->earlier_sent && call->params.effect == CLIENT_EFFECT_ONCE && leaves_earlier_open(call, status)) {
+        client_op_fail(op, ERR_UNSURE,
+                       "%s: a node failed, so the change may have been applied; the retry failed with: %s",
+                       subject_of(call, subject), message ? message : err_text(status));
+    } else if (call->params.reports_unsure && call->sent && client_is_node_failure(status) && !node_decided) {
         client_op_fail(op, ERR_UNSURE,
                        "%s: the node did not respond, so the outcome is unknown; check before you retry, or retry with "
                        "an idempotency key (--id)",
@@ -153,6 +169,7 @@ static void attempt_failed(struct client_call *call, int status, const char *mes
     call->retry_at_ms = c->now_ms + backoff_ms(call);
     call->state = call->params.resumes && call->opened ? CALL_RESTARTING : CALL_BACKING_OFF;
     call->opened = false;
+    call->earlier_sent = call->sent;
     call->body_sent = 0;
     client_channel_reset(&call->channel);
     client_op_schedule(&call->op);
@@ -223,7 +240,8 @@ static void send_body(struct client_call *call) {
 static bool is_refusal(const struct client_call *call, const struct client_frame *frame) {
     const struct client_message *m = &frame->message;
     bool expects_result = client_answer(call->kind) == CLIENT_RESULT || call->kind == CLIENT_COMMIT;
-    return m->kind == CLIENT_RESULT && (m->u.result.status != 0 || !expects_result || call->channel.sends_stream);
+    return m->kind == CLIENT_RESULT &&
+           (m->u.result.status != 0 || !expects_result || (call->channel.sends_stream && !call->earlier_sent));
 }
 
 static void refused(struct client_call *call) {
@@ -430,8 +448,8 @@ static void call_release(struct client_op *op) {
 }
 
 /* A key costs rows in the group, so a call that cannot be retried gets none. */
-static bool needs_key(const struct client_call *call) {
-    return call->params.effect == CLIENT_EFFECT_ONCE && client_kind_is_keyed(call->kind) &&
+static bool needs_key(const struct client_call *call, const struct client_message *request) {
+    return call->params.effect == CLIENT_EFFECT_ONCE && request && client_request_is_keyed(request) &&
            (client_may_retry(call->op.client) || call->params.retry_ms > 0);
 }
 
@@ -451,7 +469,7 @@ struct client_op *client_call(struct client *c, struct client_op *parent, const 
     client_channel_init(&call->channel, &call->op);
     buf_init(&call->request, FRAME_PREFIX_SIZE + CLIENT_QUESTION_MAX);
     buf_init(&call->body, SIZE_MAX);
-    if (needs_key(call)) {
+    if (needs_key(call, params->request)) {
         call->key = ++c->last_key;
         TAILQ_INSERT_TAIL(&c->keyed, call, keyed_link);
     }

@@ -38,17 +38,3 @@ void clocks_look(struct clocks *c, int64_t own_ms, int64_t *clocks_ms, uint32_t 
 bool clocks_off(const struct clocks *c, int64_t clock_ms) {
     return c->sure && !is_near(clock_ms, c->agreed_ms);
 }
-
-void clocks_span(int64_t ms, char out[CLOCKS_SPAN_MAX]) {
-    static const struct {
-        int64_t ms;
-        const char *name;
-    } units[] = {{24 * 3600 * 1000, "days"}, {3600 * 1000, "h"}, {60 * 1000, "min"}, {1000, "s"}};
-    size_t i = 0;
-    ms = ms < 0 ? -ms : ms;
-    while (i + 1 < sizeof(units) / sizeof(units[0]) && ms < 2 * units[i].ms) {
-        i++;
-    }
-    int64_t rounded = ms / units[i].ms + (ms % units[i].ms >= units[i].ms / 2);
-    (void)snprintf(out, CLOCKS_SPAN_MAX, "%" PRId64 " %s", rounded, units[i].name);
-}

@@ -12,6 +12,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "node/base/time_span.h"
+
 #define CLOCKS_NEAR_MS 30000 /* far above what pings are late by, far below what hurts */
 
 /* Clocks, each as its wall clock less the own monotonic clock. */
@@ -30,9 +32,5 @@ struct clocks {
 void clocks_look(struct clocks *c, int64_t own_ms, int64_t *clocks_ms, uint32_t count, uint32_t members);
 /* Whether a clock is so far from the sure time that nothing should go by it. */
 bool clocks_off(const struct clocks *c, int64_t clock_ms);
-
-#define CLOCKS_SPAN_MAX 32
-/* A span of time for people: "41 s", "3 h", "400 days". */
-void clocks_span(int64_t ms, char out[CLOCKS_SPAN_MAX]);
 
 #endif

@@ -17,7 +17,7 @@
 
 #include <cmocka.h>
 
-#include "cli/local.h"
+#include "cli/tree/worker_pool.h"
 #include "crypto/errors.h"
 #include "node/base/buf.h"
 #include "node/wire/file_digest.h"
@@ -66,7 +66,7 @@ static void write_file(const char *path, size_t size) {
 
 static void put_sends_the_file_in_blocks_and_waits_for_the_answer(void **state) {
     struct fixture *f = *state;
-    size_t size = LOCAL_BLOCK + 1000;
+    size_t size = UPLOAD_BLOCK + 1000;
     write_file(f->file, size);
     START(f, &command_put, f->file);
     accept_command(f);
@@ -74,7 +74,7 @@ static void put_sends_the_file_in_blocks_and_waits_for_the_answer(void **state) 
     assert_text(m->u.put.name, "file");
     assert_int_equal(m->u.put.condition, CLIENT_ANY);
     assert_int_equal(m->u.put.size, size);
-    assert_int_equal(receive(f, CLIENT_DATA)->u.data.size, LOCAL_BLOCK);
+    assert_int_equal(receive(f, CLIENT_DATA)->u.data.size, UPLOAD_BLOCK);
     m = receive(f, CLIENT_DATA);
     assert_int_equal(m->u.data.size, 1000);
     assert_int_equal(m->u.data.bytes[999], 'a' + (size - 1) % 23);
@@ -528,8 +528,6 @@ static void scrub_asks_for_a_pass_and_tells_how_far_it_is(void **state) {
     assert_true(asked->u.scrub.now);
     assert_int_equal(asked->u.scrub.rate_bytes, 10 << 20);
     answer_result(f, 0, "");
-    close(f->fd);
-    accept_command(f);
     receive(f, CLIENT_STATUS);
     const struct client_message m = {.kind = CLIENT_STATUS_REPLY, .u.status_reply = {.self = 2}};
     const struct client_member members[2] = {

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "cli/status/verdict.h"
+#include "node/client/verdict.h"
 
 #define MEMBERS_SHOWN 7
 #define LINES_MAX 2048

@@ -1,5 +1,5 @@
 /* Each reason is a row: what holds for some members, or a function that looks at the whole. */
-#include "cli/status/verdict.h"
+#include "node/client/verdict.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "crypto/check.h"
-#include "node/peers/clocks.h"
+#include "node/base/time_span.h"
 
 #define NAMED_MAX 4      /* nodes in a list; of more, the last place tells how many others there are */
 #define LIST_TAIL_MAX 32 /* bytes of a separator and " and N more" */

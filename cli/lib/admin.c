@@ -1,0 +1,205 @@
+/* The administrative requests of shoal.h that have one response. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/lib/internal.h"
+#include "crypto/errors.h"
+#include "node/client/call.h"
+
+_Static_assert(SHOAL_REPLICAS_MAX == PLACEMENT_REPLICAS_MAX && SHOAL_MAINTENANCE_MAX_MS == MEMBER_AWAY_MAX_MS,
+               "the public limits are those of the protocol");
+
+struct lib_admin_op {
+    struct shoal_op base;
+    enum client_kind kind;
+    const struct client_message *response;
+    struct rows_reader rows;
+    union {
+        struct shoal_replica_forecast forecast;
+        struct shoal_upgrade upgrade;
+    };
+    struct lib_release {
+        struct client_member_versions row;
+        struct shoal_node_release release;
+    } * releases;
+    const struct shoal_node_release **release_pointers;
+};
+
+static void admin_release(struct shoal_op *op) {
+    free(((struct lib_admin_op *)op)->releases);
+    free((void *)((struct lib_admin_op *)op)->release_pointers);
+}
+
+static const struct lib_family admin_family = {.size = sizeof(struct lib_admin_op), .release = admin_release};
+
+/* `refusal` is NULL, or the reason why the arguments are invalid. */
+static struct shoal_op *request(struct shoal *s, const char *verb, const struct client_message *m,
+                                enum client_effect effect, const char *refusal) {
+    struct shoal_op *op = lib_begin(s, &admin_family);
+    if (!op || refusal) {
+        return op ? lib_refuse(op, ERR_INVALID, "%s: %s", verb, refusal) : NULL;
+    }
+    ((struct lib_admin_op *)op)->kind = m->kind;
+    return lib_started(
+        op,
+        client_call(s->core, NULL, &(const struct client_call_params){.request = m, .verb = verb, .effect = effect}));
+}
+
+static int take_response(struct shoal_op *op, enum client_kind kind) {
+    struct lib_admin_op *a = (struct lib_admin_op *)op;
+    if (a->kind != kind) {
+        return lib_fail(op, ERR_INVALID, "the operation has no results of this kind");
+    }
+    return a->response ? 0 : client_call_next(op->core, &a->response, &a->rows);
+}
+
+/* ---- nodes ------------------------------------------------------------------------------------------------------ */
+
+static bool copy_setting(char *out, size_t size, const char *text) {
+    if (text && strlen(text) < size) {
+        memcpy(out, text, strlen(text) + 1);
+    }
+    return !text || strlen(text) < size;
+}
+
+static const char *read_settings(const struct shoal_node_options *o, struct member_settings *out) {
+    out->which = (o->name ? SETTING_NAME : 0) | (o->zone ? SETTING_ZONE : 0) | (o->set_capacity ? SETTING_ALLOWED : 0) |
+                 (o->set_maintenance ? SETTING_AWAY : 0);
+    out->allowed = o->capacity;
+    out->away_for_ms = o->maintenance_ms;
+    bool fits =
+        copy_setting(out->name, sizeof(out->name), o->name) && copy_setting(out->zone, sizeof(out->zone), o->zone);
+    return fits && o->capacity <= INT64_MAX && o->maintenance_ms <= MEMBER_AWAY_MAX_MS ? NULL
+                                                                                       : "a setting is too large";
+}
+
+struct shoal_op *shoal_change_node(struct shoal *s, uint32_t node, int action,
+                                   const struct shoal_node_options *options) {
+    static const struct {
+        const char *verb;
+        enum client_action action;
+        enum client_effect effect;
+    } actions[] = {[SHOAL_NODE_DRAIN] = {"drain", CLIENT_DRAIN, CLIENT_EFFECT_ONCE},
+                   [SHOAL_NODE_CANCEL_DRAIN] = {"drain", CLIENT_DRAIN_STOP, CLIENT_EFFECT_ONCE},
+                   [SHOAL_NODE_REMOVE] = {"remove", CLIENT_DISMISS, CLIENT_EFFECT_ONCE},
+                   [SHOAL_NODE_CHECK_STOP] = {"ok-to-stop", CLIENT_MAY_STOP, CLIENT_EFFECT_NONE},
+                   [SHOAL_NODE_CHECK_DRAIN] = {"drain", CLIENT_MAY_DRAIN, CLIENT_EFFECT_NONE},
+                   [SHOAL_NODE_SET] = {"set", CLIENT_SET, CLIENT_EFFECT_ONCE}};
+    struct client_message m = {.kind = CLIENT_MEMBER, .u.member.node = node};
+    struct shoal_node_options o;
+    if ((node == 0 && s && shoal_is_remote(s)) || action < SHOAL_NODE_DRAIN || action > SHOAL_NODE_SET) {
+        return request(s, "shoal_change_node", &m, CLIENT_EFFECT_NONE, "give a node's number and an action");
+    }
+    const char *refusal =
+        lib_options(options, &o, sizeof(o)) ? read_settings(&o, &m.u.member.settings) : LIB_BAD_OPTIONS;
+    m.u.member.action = (uint8_t)actions[action].action;
+    m.u.member.force = o.force;
+    m.u.member.keep_tickets = o.keep_tickets;
+    return request(s, actions[action].verb, &m, actions[action].effect, refusal);
+}
+
+struct shoal_op *shoal_scrub(struct shoal *s, bool start, uint64_t bytes_per_second) {
+    const struct client_message m = {.kind = CLIENT_SCRUB, .u.scrub = {.now = start, .rate_bytes = bytes_per_second}};
+    return request(s, "scrub", &m, CLIENT_EFFECT_ONCE, NULL);
+}
+
+struct shoal_op *shoal_vouch(struct shoal *s) {
+    return request(s, "vouch", &(const struct client_message){.kind = CLIENT_VOUCH}, CLIENT_EFFECT_ONCE,
+                   s && shoal_is_remote(s) ? "this needs a handle with the node's data directory" : NULL);
+}
+
+struct shoal_op *shoal_metrics(struct shoal *s) {
+    return request(s, "metrics", &(const struct client_message){.kind = CLIENT_METRICS}, CLIENT_EFFECT_NONE, NULL);
+}
+
+static int take_metrics(struct shoal_op *op, void *ret_text) {
+    const struct lib_admin_op *a = (const struct lib_admin_op *)op;
+    int rc = take_response(op, CLIENT_METRICS);
+    rc = rc ? rc : lib_scratch_reset(op, a->response->u.text.size + 1);
+    if (rc == 0) {
+        *(const char **)ret_text = lib_scratch_text(op, a->response->u.text.bytes, a->response->u.text.size);
+    }
+    return rc;
+}
+
+int shoal_metrics_result(struct shoal_op *op, const char **ret_text) {
+    return lib_wait(op, &admin_family, take_metrics, (void *)ret_text);
+}
+
+/* ---- the replica count ------------------------------------------------------------------------------------------ */
+
+struct shoal_op *shoal_set_replicas(struct shoal *s, uint32_t count, bool dry_run) {
+    const struct client_message m = {.kind = CLIENT_REPLICAS_SET,
+                                     .u.replicas_set = {.count = count, .dry_run = dry_run}};
+    return request(s, "set", &m, dry_run ? CLIENT_EFFECT_NONE : CLIENT_EFFECT_ONCE,
+                   count == 0 || count > SHOAL_REPLICAS_MAX ? "the replica count must be from 1 to 7" : NULL);
+}
+
+static int take_forecast(struct shoal_op *op, void *ret_forecast) {
+    struct lib_admin_op *a = (struct lib_admin_op *)op;
+    int rc = take_response(op, CLIENT_REPLICAS_SET);
+    if (rc == 0) {
+        const struct client_replicas_forecast *f = &a->response->u.forecast;
+        a->forecast = (struct shoal_replica_forecast){f->count_before, f->host_limit, f->bytes_before, f->bytes_after};
+        *(const struct shoal_replica_forecast **)ret_forecast = &a->forecast;
+    }
+    return rc;
+}
+
+int shoal_set_replicas_result(struct shoal_op *op, const struct shoal_replica_forecast **ret_forecast) {
+    return lib_wait(op, &admin_family, take_forecast, (void *)ret_forecast);
+}
+
+/* ---- upgrades --------------------------------------------------------------------------------------------------- */
+
+_Static_assert((int)SHOAL_UPGRADE_SHOW == CLIENT_UPGRADE_SHOW && (int)SHOAL_UPGRADE_HOLD == CLIENT_UPGRADE_HOLD &&
+                   (int)SHOAL_UPGRADE_RESUME == CLIENT_UPGRADE_RESUME &&
+                   (int)SHOAL_UPGRADE_FINALIZE == CLIENT_UPGRADE_FINALIZE,
+               "the public actions are those of the protocol");
+
+struct shoal_op *shoal_upgrade(struct shoal *s, int action) {
+    const struct client_message m = {.kind = CLIENT_UPGRADE, .u.upgrade.action = (uint8_t)action};
+    return request(s, "upgrade", &m, action == SHOAL_UPGRADE_SHOW ? CLIENT_EFFECT_NONE : CLIENT_EFFECT_ONCE,
+                   action < 0 || action >= CLIENT_UPGRADE_ACTIONS ? "unknown action" : NULL);
+}
+
+static int read_releases(struct lib_admin_op *a) {
+    struct rows_reader rows = a->rows;
+    size_t count = 0;
+    int rc;
+    admin_release(&a->base);
+    a->releases = calloc(rows.left + 1, sizeof(*a->releases));
+    a->release_pointers =
+        (const struct shoal_node_release **)calloc(rows.left + 1, sizeof(struct shoal_node_release *));
+    if (!a->releases || !a->release_pointers) {
+        return ERR_NOMEM;
+    }
+    for (; (rc = rows_next(&rows, &a->releases[count].row)) == 0; count++) {
+        const struct client_member_versions *m = &a->releases[count].row;
+        a->releases[count].release =
+            (struct shoal_node_release){.number = m->node,
+                                        .name = m->name,
+                                        .reachable = m->reachable,
+                                        .release = m->versions.release,
+                                        .oldest = m->versions.oldest,
+                                        .newest = m->versions.newest,
+                                        .can_roll_back = m->versions.required < m->versions.newest};
+        a->release_pointers[count] = &a->releases[count].release;
+    }
+    const struct node_versions *own = &a->response->u.versions.node;
+    a->upgrade = (struct shoal_upgrade){
+        .active = own->active, .held = own->held, .nodes = a->release_pointers, .node_count = count};
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+static int take_upgrade(struct shoal_op *op, void *ret_upgrade) {
+    struct lib_admin_op *a = (struct lib_admin_op *)op;
+    int rc = take_response(op, CLIENT_UPGRADE);
+    rc = rc ? rc : read_releases(a);
+    *(const struct shoal_upgrade **)ret_upgrade = rc == 0 ? &a->upgrade : NULL;
+    return rc;
+}
+
+int shoal_upgrade_result(struct shoal_op *op, const struct shoal_upgrade **ret_upgrade) {
+    return lib_wait(op, &admin_family, take_upgrade, (void *)ret_upgrade);
+}

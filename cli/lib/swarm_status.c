@@ -1,0 +1,180 @@
+/* shoal_status_get and shoal_list_peers. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/lib/internal.h"
+#include "crypto/errors.h"
+#include "node/client/admin.h"
+
+#define PEER_ADDRESSES (sizeof(((struct client_peer *)0)->known) / CLIENT_ADDR_SIZE)
+
+_Static_assert((int)SHOAL_NODE_JOINING == MEMBER_JOINING && (int)SHOAL_NODE_UP == MEMBER_UP &&
+                   (int)SHOAL_NODE_DRAINING == MEMBER_DRAINING && (int)SHOAL_NODE_OUT == MEMBER_OUT &&
+                   (int)SHOAL_NODE_GONE == MEMBER_GONE && (int)SHOAL_HEALTHY == VERDICT_OK &&
+                   (int)SHOAL_DEGRADED == VERDICT_DEGRADED && (int)SHOAL_UNAVAILABLE == VERDICT_UNAVAILABLE,
+               "the public states are those of the protocol");
+
+struct lib_status_op {
+    struct shoal_op base;
+    struct shoal_swarm swarm;
+    struct shoal_node *nodes;
+    const struct shoal_node **node_pointers;
+    struct shoal_reason reasons[VERDICT_REASONS_MAX];
+    struct shoal_corruption corruption[DAMAGE_KINDS_COUNT];
+};
+
+struct lib_peers_op {
+    struct shoal_op base;
+    struct client_peer row;
+    struct shoal_peer peer;
+    const char *addresses[PEER_ADDRESSES];
+};
+
+static void status_release(struct shoal_op *op) {
+    free(((struct lib_status_op *)op)->nodes);
+    free((void *)((struct lib_status_op *)op)->node_pointers);
+}
+
+static const struct lib_family status_family = {.size = sizeof(struct lib_status_op), .release = status_release};
+static const struct lib_family peers_family = {.size = sizeof(struct lib_peers_op)};
+
+/* ---- the status ------------------------------------------------------------------------------------------------- */
+
+struct shoal_op *shoal_status_get(struct shoal *s, bool with_health) {
+    struct shoal_op *op = lib_begin(s, &status_family);
+    return op ? lib_started(op, client_status(s->core, NULL, with_health)) : NULL;
+}
+
+static void describe_node(const struct client_member *m, const struct facts *facts, struct shoal_node *out) {
+    const struct fact *host = facts_find(facts, FACT_HOST, m->node);
+    *out = (struct shoal_node){.number = m->node,
+                               .name = m->name,
+                               .address = m->addr,
+                               .zone = m->zone,
+                               .host = host ? host->text : NULL,
+                               .state = m->state,
+                               .state_name = member_state_name((enum member_state)m->state),
+                               .reachable = m->alive,
+                               .disk = disk_state_name(m->disk),
+                               .capacity = m->capacity,
+                               .used = m->used,
+                               .leaders = m->leaders,
+                               .replicas = m->replicas,
+                               .clock_offset_ms = m->clock_ms,
+                               .clock_ignored = m->clock_off,
+                               .corruption_found = m->damage.found,
+                               .corruption_repaired = m->damage.mended,
+                               .unreachable_ms = m->silent_ms,
+                               .maintenance_ms = m->away_ms,
+                               .out_after_ms = m->out_ms,
+                               .scrubbing = m->scrub.permille < SCRUBBED_WHOLE,
+                               .scrub_permille = m->scrub.permille,
+                               .scrub_rows = m->scrub.rows,
+                               .scrub_chunks = m->scrub.chunks,
+                               .scrub_corrupt = m->scrub.found,
+                               .scrubbed_ms = m->scrub.ended_ms};
+    memcpy(out->id, m->id, sizeof(out->id));
+}
+
+static void describe_swarm(struct lib_status_op *s, const struct client_status *r) {
+    const struct client_message *m = &r->reply;
+    s->swarm = (struct shoal_swarm){.health = r->verdict ? (int)r->verdict->state : SHOAL_HEALTHY,
+                                    .reasons = s->reasons,
+                                    .reason_count = r->verdict ? r->verdict->count : 0,
+                                    .self = m->u.status_reply.self,
+                                    .epoch = m->u.status_reply.epoch,
+                                    .replicas = m->u.status_reply.replicas,
+                                    .arcs = m->u.status_reply.arcs_total,
+                                    .arcs_healthy = m->u.status_reply.arcs_healthy,
+                                    .arcs_under_replicated = m->u.status_reply.arcs_under,
+                                    .arcs_leaderless = m->u.status_reply.arcs_leaderless,
+                                    .copies = m->u.status_reply.copies,
+                                    .copies_count = m->u.status_reply.copies_count,
+                                    .clocks_differ_ms = m->u.status_reply.clocks_differ_ms,
+                                    .corruption = s->corruption,
+                                    .corruption_count = DAMAGE_KINDS_COUNT,
+                                    .nodes = s->node_pointers,
+                                    .node_count = r->member_count};
+    memcpy(s->swarm.id, m->u.status_reply.swarm, sizeof(s->swarm.id));
+    for (size_t i = 0; i < s->swarm.reason_count; i++) {
+        const struct verdict_reason *reason = &r->verdict->reasons[i];
+        s->reasons[i] = (struct shoal_reason){reason->name, (int)reason->state, reason->what, reason->remedy};
+    }
+    for (int kind = 0; kind < DAMAGE_KINDS_COUNT; kind++) {
+        const struct damage_count *count = &m->u.status_reply.damage[kind];
+        s->corruption[kind] =
+            (struct shoal_corruption){damage_name((enum damage_kind)kind), count->found, count->mended};
+    }
+    for (uint32_t i = 0; i < r->member_count; i++) {
+        describe_node(&r->members[i], &r->facts, &s->nodes[i]);
+        s->node_pointers[i] = &s->nodes[i];
+    }
+}
+
+static int take_status(struct shoal_op *op, void *ret_swarm) {
+    struct lib_status_op *s = (struct lib_status_op *)op;
+    const struct client_status *r = client_status_result(op->core);
+    if (op->core->status != 0) {
+        return op->core->status;
+    }
+    s->nodes = s->nodes ? s->nodes : calloc(r->member_count + 1, sizeof(*s->nodes));
+    if (!s->node_pointers) {
+        s->node_pointers = (const struct shoal_node **)calloc(r->member_count + 1, sizeof(struct shoal_node *));
+    }
+    if (!s->nodes || !s->node_pointers) {
+        return ERR_NOMEM;
+    }
+    describe_swarm(s, r);
+    *(const struct shoal_swarm **)ret_swarm = &s->swarm;
+    return 0;
+}
+
+int shoal_status_result(struct shoal_op *op, const struct shoal_swarm **ret_swarm) {
+    return lib_wait(op, &status_family, take_status, (void *)ret_swarm);
+}
+
+const char *shoal_health_name(int health) {
+    return health >= SHOAL_HEALTHY && health <= SHOAL_UNAVAILABLE ? verdict_name((enum swarm_health)health) : "unknown";
+}
+
+/* ---- peers ------------------------------------------------------------------------------------------------------ */
+
+struct shoal_op *shoal_list_peers(struct shoal *s) {
+    struct shoal_op *op = lib_begin(s, &peers_family);
+    return op ? lib_started(op, client_peers(s->core, NULL)) : NULL;
+}
+
+static int take_peer(struct shoal_op *op, void *ret_peer) {
+    static const char *const states[CLIENT_WAYS] = {[CLIENT_AWAY] = "nobody",
+                                                    [CLIENT_DIALLED] = "dialled",
+                                                    [CLIENT_CONNECTED] = "connected",
+                                                    [CLIENT_APART] = "resting"};
+    static const char *const paths[CLIENT_PATHS] = {
+        [CLIENT_PATH_DIRECT] = "direct", [CLIENT_PATH_CALLBACK] = "callback", [CLIENT_PATH_RELAYED] = "relayed"};
+    struct lib_peers_op *p = (struct lib_peers_op *)op;
+    const struct client_peer *row = &p->row;
+    int rc = client_peers_next(op->core, &p->row);
+    if (rc != 0) {
+        return rc;
+    }
+    p->peer = (struct shoal_peer){.number = row->node,
+                                  .name = row->name,
+                                  .state = states[row->way],
+                                  .path = paths[row->path],
+                                  .relay = row->relay,
+                                  .reachable = row->heard,
+                                  .silent_ms = row->silent_ms,
+                                  .last_address = row->tried,
+                                  .listed_address = row->listed,
+                                  .reported_address = row->said,
+                                  .addresses = p->addresses};
+    for (size_t i = 0; i < PEER_ADDRESSES && row->known[i][0] != '\0'; i++) {
+        p->addresses[p->peer.address_count++] = row->known[i];
+    }
+    *(const struct shoal_peer **)ret_peer = &p->peer;
+    return 0;
+}
+
+int shoal_next_peer(struct shoal_op *op, const struct shoal_peer **ret_peer) {
+    return lib_wait(op, &peers_family, take_peer, (void *)ret_peer);
+}

@@ -1,0 +1,18 @@
+#include "node/base/time_span.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+void clocks_span(int64_t ms, char out[CLOCKS_SPAN_MAX]) {
+    static const struct {
+        int64_t ms;
+        const char *name;
+    } units[] = {{24 * 3600 * 1000, "days"}, {3600 * 1000, "h"}, {60 * 1000, "min"}, {1000, "s"}};
+    size_t i = 0;
+    ms = ms < 0 ? -ms : ms;
+    while (i + 1 < sizeof(units) / sizeof(units[0]) && ms < 2 * units[i].ms) {
+        i++;
+    }
+    int64_t rounded = ms / units[i].ms + (ms % units[i].ms >= units[i].ms / 2);
+    (void)snprintf(out, CLOCKS_SPAN_MAX, "%" PRId64 " %s", rounded, units[i].name);
+}
