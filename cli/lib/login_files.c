@@ -38,7 +38,7 @@ static bool find_dir(char out[DIR_SIZE]) {
 }
 
 static int find_path(const char *name, struct login_path *out) {
-    if (!name || !access_name_valid(name)) {
+    if (!access_name_valid(name)) {
         return lib_set_error(
             ERR_INVALID,
             "invalid login name: use 1 to 48 characters from [A-Za-z0-9._@-], starting with a letter or digit");
@@ -244,7 +244,7 @@ int login_update(const struct lib_target *target) {
 
 int shoal_forget_login(const char *name) {
     struct login_path path;
-    int rc = find_path(name, &path);
+    int rc = find_path(name ? name : "", &path);
     if (rc == 0 && access(path.file, F_OK) != 0 && errno == ENOENT) {
         return no_such_login(name);
     }

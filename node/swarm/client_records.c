@@ -164,7 +164,7 @@ uint32_t roster_access_nodes(struct roster *r, struct access_node out[ACCESS_NOD
     size_t first = members > ACCESS_NODES_MAX ? random_u64(r->params.random) % members : 0;
     uint32_t count = 0;
     add_node(r->own.id, r->own.addr, out, &count);
-    for (size_t i = 0; i < 2 * members && count < ACCESS_NODES_MAX; i++) {
+    for (size_t i = 0; members > 0 && i < 2 * members && count < ACCESS_NODES_MAX; i++) {
         const struct member *m = members_at(r->members, (first + i) % members);
         bool listed = m->node != r->swarm.self && m->state != MEMBER_GONE && m->state != MEMBER_JOINING;
         if (listed && peers_alive(r->params.peers, m->node) == (i < members)) {
