@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/daemon/member_settings.h"
+#include "cli/term/setting_args.h"
 #include "cli/term/member_args.h"
 #include "cli/term/command.h"
 #include "cli/term/format.h"

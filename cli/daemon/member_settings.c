@@ -8,6 +8,7 @@
 #include "cli/term/parse.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "cli/term/setting_args.h"
 
 #define SETTINGS_FILE "settings"
 #define SETTINGS_FILE_MAX 256
@@ -37,40 +38,6 @@ static void __attribute__((format(printf, 2, 3))) add(char out[SETTINGS_TEXT_MAX
     va_start(args, format);
     (void)vsnprintf(out + at, SETTINGS_TEXT_MAX - at, format, args);
     va_end(args);
-}
-
-int settings_parse(const char *text, struct member_settings *s, const char **ret_remedy) {
-    const char *name = value_of(text, "name="), *zone = value_of(text, "zone="),
-               *capacity = value_of(text, "capacity=");
-    if (name) {
-        *ret_remedy = "expected 1 to 63 ASCII characters without spaces or '=', and not only digits";
-        s->which |= SETTING_NAME;
-        memset(s->name, 0, sizeof(s->name));
-        memcpy(s->name, name, strnlen(name, sizeof(s->name)));
-        return member_name_valid(s->name) ? 0 : ERR_INVALID;
-    }
-    if (zone) {
-        bool valid = strlen(zone) < sizeof(s->zone);
-        *ret_remedy = "expected at most 63 ASCII characters without spaces";
-        for (size_t i = 0; valid && zone[i] != '\0'; i++) {
-            valid = zone[i] > ' ' && zone[i] < 0x7f;
-        }
-        s->which |= SETTING_ZONE;
-        memset(s->zone, 0, sizeof(s->zone));
-        memcpy(s->zone, zone, valid ? strlen(zone) : 0);
-        return valid ? 0 : ERR_INVALID;
-    }
-    if (capacity) {
-        *ret_remedy = "expected a size of at least 16MiB, such as 500GB or 10TiB, or all";
-        s->which |= SETTING_ALLOWED;
-        s->allowed = 0;
-        bool all = strcmp(capacity, "all") == 0;
-        bool valid =
-            parse_size(capacity, &s->allowed) == 0 && s->allowed >= MEMBER_ALLOWED_MIN && s->allowed <= INT64_MAX;
-        return all || valid ? 0 : ERR_INVALID;
-    }
-    *ret_remedy = "expected name=NAME, zone=ZONE or capacity=SIZE";
-    return ERR_INVALID;
 }
 
 void settings_format(const struct member_settings *s, char out[SETTINGS_TEXT_MAX]) {

@@ -30,8 +30,6 @@ int settings_keep(struct datadir *dir, const struct member *own);
 void settings_compare(const struct node_options *o, const struct settings_history *history, const struct member *own,
                       char out[SETTINGS_TEXT_MAX]);
 
-/* Adds "name=attic", "zone=cellar" or "capacity=500GB" to `s`. On ERR_INVALID, *ret_remedy describes a valid value. */
-int settings_parse(const char *text, struct member_settings *s, const char **ret_remedy);
 /* Writes the settings as operands of 'shoal set', separated by spaces. */
 void settings_format(const struct member_settings *s, char out[SETTINGS_TEXT_MAX]);
 

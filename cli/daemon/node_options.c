@@ -11,6 +11,7 @@
 #include "cli/daemon/member_settings.h"
 #include "crypto/check.h"
 #include "node/uv/net_addr.h"
+#include "cli/term/setting_args.h"
 
 #define OPTION_FIRST 256 /* the getopt code of the table's first row */
 #define OUT_AFTER_DEFAULT_MS 600000

@@ -101,18 +101,18 @@ const struct space_answer *client_keys_answer(const struct client_op *op) {
 
 /* ---- spaces ----------------------------------------------------------------------------------------------------- */
 
-struct space_list {
+struct client_space_list {
     struct client_op op;
     struct client_pager pager;
 };
 
 static void spaces_step(struct client_op *op) {
-    client_pager_step(&((struct space_list *)op)->pager);
+    client_pager_step(&((struct client_space_list *)op)->pager);
 }
 
 struct client_op *client_spaces(struct client *c, struct client_op *parent) {
     static const struct client_op_type type = {.step = spaces_step};
-    struct space_list *l = client_op_new(c, parent, &type, sizeof(*l));
+    struct client_space_list *l = client_op_new(c, parent, &type, sizeof(*l));
     if (!l) {
         return NULL;
     }
@@ -122,7 +122,7 @@ struct client_op *client_spaces(struct client *c, struct client_op *parent) {
 }
 
 int client_spaces_next(struct client_op *op, struct client_space *out) {
-    struct client_pager *pager = &((struct space_list *)op)->pager;
+    struct client_pager *pager = &((struct client_space_list *)op)->pager;
     const int rc = client_pager_next(pager, out);
     if (rc == 0) {
         pager->request.u.spaces = (struct client_after){.id = out->id};

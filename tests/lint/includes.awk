@@ -14,6 +14,10 @@ function allow(folder, below,   list, count, i, inner) {
     known[folder] = 1
 }
 
+function except(path, headers) {
+    exceptions[path] = " " headers " "
+}
+
 # A foreign header and the folders that may include it.
 function foreign(pattern, folders) {
     foreign_folders[pattern] = " " folders " "
@@ -44,9 +48,24 @@ BEGIN {
     allow("cli/lib", "node/client")
     allow("cli/lib/export", "crypto")
     allow("cli/proc", "crypto")
-    commands = "cli cli/term cli/tree cli/coord cli/status cli/bench cli/daemon cli/cmd"
-    count = split(commands, folders)
-    for (i = 1; i <= count; i++) allow(folders[i], "node/uv cli/daemon/import cli/lib cli/proc " commands)
+    # Of cli, only lib and daemon reach the node's protocols. The others use libshoal, through shoal.h alone.
+    allow("cli/term", "node/base dht")
+    allow("cli/status", "cli/term")
+    allow("cli/bench", "cli/term")
+    allow("cli/tree", "cli/term cli/proc")
+    allow("cli/coord", "cli/term cli/proc")
+    allow("cli/backup", "cli/tree")
+    allow("cli/cmd", "cli/status cli/bench cli/tree cli/coord cli/backup")
+    allow("cli", "cli/cmd")
+    allow("cli/daemon", "node/uv cli/daemon/import cli/lib cli/tree cli/coord")
+    commands = "cli cli/term cli/tree cli/coord cli/status cli/bench cli/backup cli/daemon cli/cmd"
+    # Headers without protocol types that one file needs from another layer.
+    except("cli/term/command.h", "cli/commands.h")
+    except("cli/term/command.c", "cli/daemon/system_node.h")
+    except("cli/term/connect.c", "cli/daemon/system_node.h cli/daemon/datadir_advice.h")
+    except("cli/tree/node_guard.h", "node/port/disk.h")
+    except("cli/tree/node_guard.c", "node/runtime/parts.h")
+    except("cli/main.c", "cli/daemon/descriptors.h")
     allow("simnet/station", "node/peers")
     allow("simnet/world", "node/runtime")
     allow("simnet/judges", "simnet/world")
@@ -55,11 +74,11 @@ BEGIN {
     allow("simnet/runner", "simnet/faults")
     allow("simnet/scenarios", "simnet/runner")
     allow("simnet", "simnet/scenarios")
-    allow("tests/unit", "node/uv simnet cli")
+    allow("tests/unit", "node/uv simnet cli cli/daemon")
     allow("tests/sim", "simnet tests/unit")
     allow("tests/port", "node/uv simnet/world tests/unit")
     allow("tests/fuzz", "simnet/scenarios tests/unit")
-    allow("tests/e2e", "cli node/uv simnet")
+    allow("tests/e2e", "cli cli/daemon node/uv simnet")
     allow("tests/e2e/powercut", "")
     allow("tests/e2e/preload", "")
     allow("tests/bench", "node/uv simnet")
@@ -101,6 +120,8 @@ $1 == "file" {
         print path ":" line ": \"" name "\" is no file of this project, named from the top of the tree"
     else if (below == folder || (tests && below ~ ("^" folder "/")))
         ; # a neighbour, or test data beside its test
+    else if ((name == "cli/lib/shoal.h" && index(" " commands " ", " " folder " ")) || index(exceptions[path], " " name " "))
+        ; # the library's interface, or a listed exception
     else if (!((folder, below) in may))
         print path ":" line ": " folder " may not include \"" name "\""
     else if (name ~ /internal\.h$/ && folder != "tests/unit" && path != "tests/e2e/read_rows.c" &&

@@ -74,6 +74,8 @@ expect "header that nobody needs" refuse includes.sh "dht/ring.h: only dht inclu
 fresh && add dht/ring.c '#include <uv.h>\n' && expect "foreign" refuse includes.sh "<uv.h> may not be included in dht"
 fresh && add node/raft/r.c '#include <sys/socket.h>\n' && expect "world" refuse includes.sh "<sys/socket.h>"
 fresh && add crypto/digest.c '#include <sodium.h>\n' && expect "at home" pass includes.sh
+fresh && mkdir -p "$work/tree/cli/cmd" "$work/tree/node/wire" && add node/wire/w.h '\n' &&
+    add cli/cmd/c.c '#include "node/wire/w.h"\n' && expect "wire" refuse includes.sh "cli/cmd may not include"
 fresh && mkdir "$work/tree/node/odd" && add node/odd/o.c '#include <stdio.h>\n'
 expect "unknown folder" refuse includes.sh "not in includes.awk"
 

@@ -9,6 +9,7 @@
 #include "cli/daemon/member_settings.h"
 #include "crypto/errors.h"
 #include "tests/unit/scratch.h"
+#include "cli/term/setting_args.h"
 
 #define GIB (UINT64_C(1) << 30)
 
