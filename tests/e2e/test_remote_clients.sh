@@ -78,6 +78,20 @@ as_app() { # COMMAND [ARGUMENT...]
     SHOAL_SWARM=app "$SHOAL" "$@"
 }
 
+mkdir "$work/tree"
+random_file "$work/tree/large" 3000000
+for name in logs/app-1 logs/db-1 secret/file; do
+    put 1 "$work/tree/large" "$name" >/dev/null || fail "the owner cannot put $name"
+done
+expect 0 "a tree within the prefixes" as_app put -r "$work/tree" app/tree/
+expect 0 "the same tree back" as_app get -r app/tree/ "$work/back"
+cmp -s "$work/tree/large" "$work/back/large" || fail "the remote client got other bytes"
+[ "$(as_app ls logs/)" = logs/app-1 ] || fail "ls does not show exactly the client's part of a bucket"
+expect 0 "the top level" as_app ls
+! grep -q secret "$work/stdout" || fail "ls shows another client's bucket"
+refused 1 "secret/file" "a copy of another client's file" as_app cp secret/file app/stolen
+refused 1 "limited to prefixes" "the status of the whole swarm" as_app status
+
 shoal 1 kv put secret/config password hunter2 >/dev/null || fail "the owner cannot put a key"
 expect 0 "a key within the prefixes" as_app kv put app/config mode fast
 expect 0 "a lock within the prefixes" as_app lock app/deploy -- true
