@@ -23,7 +23,7 @@ struct datadir {
 /* Locks it: ERR_IN_USE when a node runs in it. `make`: it is made (0700, and what leads to it) when it is missing;
  * otherwise nothing is made, no lock in a directory that holds nothing of a node, and a missing one is ERR_NOT_FOUND.
  * ERR_REFUSED when others could write in it, or when it holds files and none of them is a node's; ERR_IO.
- * ERR_VERSION, before any file is touched, when compatibility.h rejects the directory or the LMDB library.
+ * ERR_VERSION, before any file is touched, when format_check.h rejects the directory or the LMDB library.
  * datadir_close() in any case. */
 int datadir_open(struct datadir *d, const char *path, bool make);
 void datadir_close(struct datadir *d);

@@ -20,7 +20,7 @@ struct batch_params {
 };
 
 /* The folder is the first operand. A name that was removed or written since the listing is passed over. Prints errors,
- * also for an empty folder, and returns an exit code of cli.h. */
+ * also for an empty folder, and returns an exit code. */
 int batch_run(struct cli_args *args, const struct batch_params *params);
 /* Applies the change to each operand, and continues after one that fails, as rm(1) does. Returns the exit code of the
  * first failure. */

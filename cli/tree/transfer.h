@@ -23,7 +23,7 @@ struct transfer {
     atomic_ullong failed, removed, already_stored;
 };
 
-/* Executes one action and prints its errors. Returns an exit code of cli.h. */
+/* Executes one action and prints its errors. Returns an exit code. */
 typedef int transfer_work(void *ctx, struct pool_worker *w, void *action);
 
 void transfer_init(struct transfer *t, struct tree_options *options, const char *from, const char *to);
@@ -45,7 +45,7 @@ int transfer_finish(struct transfer *t);
  * errors and returns an exit code. */
 int transfer_remove_name(struct transfer *t, struct shoal *s, const struct tree_entry *e, bool *ret_removed);
 
-/* The commands. Each prints its errors and its summary, and returns an exit code of cli.h. */
+/* The commands. Each prints its errors and its summary, and returns an exit code. */
 int tree_store(struct tree_options *o, const char *directory, const char *folder, const struct shoal_attributes *pairs);
 int tree_restore(struct tree_options *o, const char *folder, const char *directory);
 int tree_copy(struct tree_options *o, const char *from, const char *to, bool if_absent);

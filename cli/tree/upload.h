@@ -1,5 +1,5 @@
 /* Sends one file, or the output of a command, to the node. The functions print their errors and return an exit code of
- * cli.h. */
+ * term/command.h. */
 #ifndef SHOAL_UPLOAD_H
 #define SHOAL_UPLOAD_H
 

@@ -2,7 +2,7 @@
  * format, version 0.0.4), and METRICS.md lists it.
  *
  * A node has one struct metrics. Its parts add to the fields on the loop, one addition each, with no lock and no
- * memory; gauges, and what is counted elsewhere anyway, are read when somebody asks (node/runtime/measure.c). */
+ * memory; gauges, and what is counted elsewhere anyway, are read when somebody asks (node/runtime/gauges.c). */
 #ifndef SHOAL_METRICS_H
 #define SHOAL_METRICS_H
 

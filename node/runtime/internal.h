@@ -89,7 +89,7 @@ const struct swarm_row *rescue_swarm_row(const struct rescue *r);
 const struct groups_row *rescue_group(const struct rescue *r, uint32_t group);
 uint32_t rescue_last_node(const struct rescue *r); /* the highest member number that it knows of */
 
-/* alone.c: the first start after a rescue */
+/* rescue_start.c: the first start after a rescue */
 void alone_begin(struct node *n);   /* before groups_start; */
 void alone_started(struct node *n); /* when that has begun all groups */
 
@@ -109,16 +109,16 @@ void boot_admitted(void *node, const struct swarm_row *swarm);
 void boot_start(void *node);
 void boot_check_ready(void *node);
 
-/* measure.c */
+/* gauges.c */
 void measure(void *node); /* all of its metrics are as it is now */
 
-/* disks.c */
+/* disk_check.c */
 void disks_look(struct node *n);
 
 /* handover.c */
 void handover_init(struct node *n);
 
-/* look.c */
+/* periodic_check.c */
 void look_init(struct node *n);
 void look_start(struct node *n);
 void look_at_members(struct node *n);                                               /* there is a newer table */

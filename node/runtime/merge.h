@@ -3,7 +3,7 @@
  *
  * Each group comes from the replica with the most up-to-date log (Raft §5.4.1), which has every entry that was
  * committed on any of the others. Its whole log is applied, committed or not. The new node has a new identity and
- * member number, and its first start completes the rescue as after rescue_alone (alone.c).
+ * member number, and its first start completes the rescue as after rescue_alone (rescue_start.c).
  *
  *   merge_new: read the sources ──▶ merge_build: copy the groups, audit the files ──▶ merge_commit */
 #ifndef SHOAL_MERGE_H

@@ -1,7 +1,7 @@
 /* A sector that cannot be read, or a file that was cut short, under a map: the kernel has nothing but SIGBUS to say so.
- * Large values are not read through maps (node/store/map_read.h), so this is a page of a tree, without which nothing
- * goes on. The process ends, with a line that names the file and the place; the next start looks at the whole file
- * before it maps it, and copies what can be read.
+ * Large values are not read through maps (node/store/map_read_internal.h), so this is a page of a tree, without which
+ * nothing goes on. The process ends, with a line that names the file and the place; the next start looks at the whole
+ * file before it maps it, and copies what can be read.
  *
  * Nothing here but what a signal handler may call. What is mapped where, the kernel tells in /proc/self/maps. */
 #include "node/uv/fault_internal.h"

@@ -1,5 +1,6 @@
 /* Records of the journal that are lost, as when they do not match their checksums: the end of it, or a hole. What they
- * wrote is as it was before, but for what later ones wrote again, and the next start is told (node/store/wal.h).
+ * wrote is as it was before, but for what later ones wrote again, and the next start is told
+ * (node/store/wal_internal.h).
  *
  * For that the journal is kept as it was after each of its last transactions. These copies share all that did not
  * change, down to the bytes of a row: two that give the same bytes of it have nothing written to it in between. */
