@@ -17,8 +17,8 @@
 #include "crypto/check.h"
 
 #define PAUSE_MS 250
-#define DRAIN_POLL_MS 1000    /* a node that drains faster looks like one that has stopped */
-#define STATUS_TIMEOUT_MS 500 /* nothing renews the lease meanwhile */
+#define DRAIN_POLL_MS 1000 /* a node that drains faster looks like one that has stopped */
+#define STATUS_TIMEOUT_MS 2000
 
 struct registration {
     const struct registration_params *p;
@@ -35,7 +35,7 @@ struct registration {
 
     uint64_t polled_ms;  /* the node last reported whether it is draining */
     const char *printed; /* the last state */
-    bool unreachable, had_dir;
+    bool unreachable;
 };
 
 struct shoal *registration_open(const struct registration_params *p) {
@@ -135,7 +135,6 @@ static void run_first_check(struct registration *r) {
 static bool attach(struct registration *r) {
     r->op = NULL;
     r->shoal = registration_open(r->p);
-    r->had_dir = access(r->p->dir, F_OK) == 0;
     interrupt_open(&r->interrupt);
     return r->shoal && shoal_set_interrupt(r->shoal, r->interrupt.fd) == 0;
 }
@@ -155,10 +154,14 @@ static void start_keeper(struct registration *r, struct shoal_registration adopt
                                                  .lease = adopted.lease, .known_lease = adopted.known_lease));
 }
 
+static bool is_local(const struct registration *r) {
+    return r->p->dir[0] != '\0';
+}
+
 static bool node_drains(struct registration *r) {
     struct own_node node;
     r->polled_ms = process_now_ms();
-    return own_node_read(r->p->dir, STATUS_TIMEOUT_MS, &node) == 0 && node.drains;
+    return is_local(r) && own_node_read(r->shoal, STATUS_TIMEOUT_MS, &node) == 0 && node.drains;
 }
 
 static void print_changes(struct registration *r, const struct shoal_registration *now) {
@@ -194,8 +197,8 @@ static const char *keep(struct registration *r) {
     if (node_drains(r)) {
         return "deregistered because its node is draining";
     }
-    return r->had_dir && access(p->dir, F_OK) != 0 && errno == ENOENT ? "the data directory of its node was removed"
-                                                                      : NULL;
+    return is_local(r) && access(p->dir, F_OK) != 0 && errno == ENOENT ? "the data directory of its node was removed"
+                                                                       : NULL;
 }
 
 static int leave(struct registration *r) {
@@ -255,7 +258,11 @@ static int list_and_keep(struct registration *r, bool restorable) {
         return cli_report(r->op, rc);
     }
     print_changes(r, now);
-    if (!restorable) {
+    if (!p->foreground && !is_local(r)) {
+        cli_error("service %s: warning: this machine has no node to restore the instance after a reboot; run "
+                  "--foreground in a service manager",
+                  p->name);
+    } else if (!restorable) {
         cli_error(
             "service %s: warning: the check cannot be saved in %s, so the instance will not return after a reboot; "
             "register it as the node's user, or run --foreground in a service manager",
@@ -264,15 +271,24 @@ static int list_and_keep(struct registration *r, bool restorable) {
     return p->foreground ? keep_until_end(r) : keep_detached(r, *now);
 }
 
+/* A client whose rights are limited to prefixes cannot use the records. */
+static int remove_any_record(const struct registration *r) {
+    bool removed;
+    const int rc = service_record_remove(r->shoal, r->p, NULL, SHOAL_FOREVER, &removed);
+    return cli_report_last(rc == SHOAL_ERR_REFUSED ? 0 : rc);
+}
+
 static int check_and_register(struct registration *r) {
     const struct registration_params *p = r->p;
-    bool restorable = true, removed;
+    bool restorable = true;
+    if (node_drains(r)) {
+        return fail(p, "the node is draining; register on another node");
+    }
     run_first_check(r);
     if (!r->info) {
         return CLI_FAILED; /* interrupted */
     }
-    int exit_code = p->foreground ? cli_report_last(service_record_remove(r->shoal, p, NULL, SHOAL_FOREVER, &removed))
-                                  : service_record_save(r->shoal, p, &r->record, &restorable);
+    int exit_code = p->foreground ? remove_any_record(r) : service_record_save(r->shoal, p, &r->record, &restorable);
     exit_code = exit_code ? exit_code : list_and_keep(r, restorable);
     if (exit_code != CLI_DONE && r->record.revision != 0) {
         undo_record(r);
@@ -282,9 +298,6 @@ static int check_and_register(struct registration *r) {
 
 int registration_run(const struct registration_params *p) {
     struct registration r = {.p = p};
-    if (node_drains(&r)) {
-        return fail(p, "the node is draining; register on another node");
-    }
     const int exit_code = attach(&r) ? check_and_register(&r) : CLI_FAILED;
     detach(&r);
     return exit_code;

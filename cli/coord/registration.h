@@ -12,7 +12,8 @@
 
 struct registration_params {
     const struct cli_args *args; /* NULL for a restored registration, which uses the node in `dir` */
-    const char *dir, *name, *address;
+    const char *dir;             /* empty for a remote client, whose instances belong to no node */
+    const char *name, *address;
     const char *check; /* NULL: it always passes */
     json_t *tags;
     uint64_t weight, every_ms, fall, rise;

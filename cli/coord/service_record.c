@@ -90,7 +90,9 @@ static const char *load_check(const char *dir, const char *token, const struct s
 
 void service_record_forget(const char *dir, const struct service_record *record) {
     char path[PATH_SIZE];
-    (void)unlink(check_path(dir, record->token, path)); /* a file without a record is never read */
+    if (dir[0] != '\0') {
+        (void)unlink(check_path(dir, record->token, path)); /* a file without a record is never read */
+    }
 }
 
 /* ---- records ----------------------------------------------------------------------------------------------------- */
@@ -100,11 +102,10 @@ int service_record_save(struct shoal *s, const struct registration_params *p, st
     const bool is_private = p->check && (health_check_is_command(p->check) || strpbrk(p->check, "@?"));
     char key[SHOAL_KEY_MAX + 1];
     uint8_t random_bytes[16];
-    struct own_node node;
-    int rc = own_node_read(p->dir, 0, &node);
+    struct own_node node = {0};
+    int rc = p->dir[0] != '\0' ? own_node_read(s, SHOAL_FOREVER, &node) : 0;
     if (rc != 0) {
-        cli_error("%s", node.error);
-        return cli_exit_of(rc);
+        return cli_report_last(rc);
     }
     arc4random_buf(random_bytes, sizeof(random_bytes));
     hex_encode(random_bytes, sizeof(random_bytes), out->token);
@@ -227,12 +228,10 @@ static int restore_record(const struct record_restorer *r, const struct shoal_ke
 int service_record_restore(const char *dir, service_record_keeper *keep) {
     struct record_restorer r = {.dir = dir, .keep = keep};
     const struct shoal_key *key;
-    int rc = own_node_read(dir, 0, &r.node);
-    if (rc != 0) {
-        return rc;
-    }
     struct shoal *s = registration_open(&(const struct registration_params){.dir = dir});
-    struct shoal_op *op = shoal_kv_list(s, SHOAL_SERVICE_RECORDS, "", NULL);
+    int rc = own_node_read(s, SHOAL_FOREVER, &r.node);
+    rc = rc == 0 && r.node.id[0] == '\0' ? SHOAL_ERR_UNAVAILABLE : rc; /* it is not in its member table yet */
+    struct shoal_op *op = rc ? NULL : shoal_kv_list(s, SHOAL_SERVICE_RECORDS, "", NULL);
     while (rc == 0 && (rc = shoal_key_next(op, &key)) == 0) {
         rc = restore_record(&r, key);
     }

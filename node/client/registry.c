@@ -45,10 +45,12 @@ struct deregistration {
 
 static void deregistration_step(struct client_op *op) {
     struct deregistration *d = (struct deregistration *)op;
-    if (d->txn && !client_op_await(op, d->txn)) {
+    /* A client whose rights are limited to prefixes cannot remove the record. The instance's keeper then does. */
+    const bool has_request = d->txn && !(d->txn->status == ERR_REFUSED && d->started == REMOVE_KNOWN);
+    if (has_request && !client_op_await(op, d->txn)) {
         return;
     }
-    d->changes += d->txn ? client_txn_answer(d->txn, NULL)->changes : 0;
+    d->changes += has_request ? client_txn_answer(d->txn, NULL)->changes : 0;
     if (d->started < REMOVALS) {
         const char *key = d->started == REMOVE_RECORD ? d->record_key : d->address;
         const struct space_step step = {.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys.key = space_text_from(key)};
