@@ -275,7 +275,7 @@ static int list_and_keep(struct registration *r, bool restorable) {
 static int remove_any_record(const struct registration *r) {
     bool removed;
     const int rc = service_record_remove(r->shoal, r->p, NULL, SHOAL_FOREVER, &removed);
-    return cli_report_last(rc == SHOAL_ERR_REFUSED ? 0 : rc);
+    return cli_report_last(rc == SHOAL_ERR_DENIED ? 0 : rc);
 }
 
 static int check_and_register(struct registration *r) {

@@ -152,7 +152,8 @@ static void renewal_ended(struct lease_keeper *k, uint64_t now_ms) {
         client_op_notify(&k->op);
     } else if (status == ERR_EXPIRED || status == ERR_NOT_FOUND) {
         client_op_fail(&k->op, ERR_EXPIRED, "%s", client_op_error(k->renewal));
-    } else if (!k->strict && (status == ERR_INVALID || status == ERR_AUTH || now_ms >= k->reached_ms + k->ttl_ms)) {
+    } else if (!k->strict && (status == ERR_INVALID || status == ERR_AUTH || status == ERR_DENIED ||
+                              now_ms >= k->reached_ms + k->ttl_ms)) {
         client_op_fail_as(&k->op, k->renewal);
     } else {
         k->due_ms = now_ms + CLIENT_PAUSE_MS;

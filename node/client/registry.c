@@ -46,7 +46,7 @@ struct deregistration {
 static void deregistration_step(struct client_op *op) {
     struct deregistration *d = (struct deregistration *)op;
     /* A client whose rights are limited to prefixes cannot remove the record. The instance's keeper then does. */
-    const bool has_request = d->txn && !(d->txn->status == ERR_REFUSED && d->started == REMOVE_KNOWN);
+    const bool has_request = d->txn && !(d->txn->status == ERR_DENIED && d->started == REMOVE_KNOWN);
     if (has_request && !client_op_await(op, d->txn)) {
         return;
     }
