@@ -90,6 +90,13 @@ void authorizer_enforce(struct authorizer *z, struct authorized_client *c) {
     }
 }
 
+/* A revoked key may log in again with another ticket, and through another node. */
+static bool is_same_record(const struct authorized_client *c, const struct access_record *record) {
+    const struct access_rights *a = &c->principal.rights, *b = &record->grant.rights;
+    return strcmp(c->name, record->grant.name) == 0 && a->access == b->access &&
+           strcmp(a->prefixes, b->prefixes) == 0 && c->expires_ms == access_expires_ms(record);
+}
+
 static void reread_outdated(struct authorizer *z);
 
 static void client_reread(void *ctx, int status, const struct client_records *page) {
@@ -100,7 +107,7 @@ static void client_reread(void *ctx, int status, const struct client_records *pa
     if (c) {
         c->rereading = false;
     }
-    if (c && status == 0 && record_of(r, page)) {
+    if (c && status == 0 && record_of(r, page) && is_same_record(c, page->records)) {
         client_confirm(c, page->revision, r->sent_ms);
     } else if (c && status == 0) {
         client_disconnect(z, c, ERR_AUTH, REVOKED);
@@ -178,12 +185,6 @@ static struct authorized_client *client_new(struct authorizer *z, const struct a
     return c;
 }
 
-static bool is_same_record(const struct authorized_client *c, const struct access_record *record) {
-    const struct access_rights *a = &c->principal.rights, *b = &record->grant.rights;
-    return a->access == b->access && strcmp(a->prefixes, b->prefixes) == 0 &&
-           c->expires_ms == access_expires_ms(record);
-}
-
 static void request_finish(struct record_read *r, int status, const char *why) {
     struct authorization *a = r->authorization;
     r->authorizer->requests--;
@@ -198,7 +199,7 @@ static void admit(struct record_read *r, const struct access_record *record, uin
     struct authorizer *z = r->authorizer;
     struct authorized_client *c = client_find(z, r->key);
     if (c && !is_same_record(c, record)) {
-        client_disconnect(z, c, ERR_AUTH, REVOKED); /* its key has logged in again with another ticket */
+        client_disconnect(z, c, ERR_AUTH, REVOKED);
         c = NULL;
     }
     c = c ? c : client_new(z, record);
