@@ -12,6 +12,7 @@
 
 #define REMOTE_MAGIC 0x52454d4fu
 #define HANDSHAKE_MS 5000
+#define STALL_MS 60000    /* unlike a member, a client stops reading while its program does other work */
 #define HANDSHAKE_SHARE 8 /* one slot in this many is for connections that are not open yet */
 #define ADMIN_SHARE 64    /* one in this many of the others is for admins only */
 /* A key exchange takes about 0.2 ms, so this rate leaves most of the loop to members and to open connections. */
@@ -185,6 +186,7 @@ static void conn_open(struct remote_conn *c) {
     }
     c->state = REMOTE_OPEN;
     s->open++;
+    net_set_stall_ms(c->net, STALL_MS);
     announce_to(c);
 }
 
