@@ -75,9 +75,11 @@ static void stream_end(struct request_stream *s) {
     schedule(c, 0);
 }
 
+/* A transaction goes on once its body is complete, so it stays charged. Otherwise a client could exceed all limits by
+ * cancelling each one. */
 static void stream_cancel(struct request_stream *s) {
     const struct service_request *r = s->channel.request;
-    if (r && !r->operation->abandon) {
+    if (r && (!r->operation->abandon || (s->body_max > 0 && !s->channel.streams))) {
         s->cancelled = true;
         return;
     }

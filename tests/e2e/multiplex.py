@@ -236,6 +236,18 @@ def check_upload_flood():
     worker.store("flood/file", os.urandom(3 * MIB))
 
 
+def check_cancelled_transactions():
+    """The swarm has no quorum, so no transaction ends."""
+    c = Connection()
+    body = cbor2.dumps([[1, 0, 0, 0, "key", "", b"value", 0, 0, 0, 0]])
+    for _ in range(3000):
+        request = c.open([TRANSACT, "cancelled", 0], [DATA, body], [END])
+        c.send([CANCEL, request])
+        if request % 100 == 0:
+            c.ping()
+    assert any(responses and responses[0][:2] == [RESULT, BUSY] for responses in c.responses.values())
+
+
 def check_crowd():
     resource.setrlimit(resource.RLIMIT_NOFILE, (2048, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
     idle = [Connection() for _ in range(1000)]

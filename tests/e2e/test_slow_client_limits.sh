@@ -17,3 +17,5 @@ check '10,000 watches on one connection see every change' watches
 check 'connections that read nothing delay nobody, and lose nothing' unread_responses
 check 'a flood of uploads is refused' upload_flood
 check '1,000 idle and 200 busy clients fit in 100 MB' crowd
+kill_nodes 2 3
+expect 0 'cancelled transactions count until they end' /usr/bin/python3 "$e2e/multiplex.py" "$work/1" cancelled_transactions
