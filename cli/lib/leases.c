@@ -42,6 +42,11 @@ static int take_state(struct shoal_op *op, void *ret_lease) {
     struct lib_holder *h = (struct lib_holder *)op;
     struct client_lease l;
     int rc = h->type->state(op->core, &l);
+    const uint64_t now_ms = shoal_now_ms();
+    if (rc == 0 && l.until_ms != 0 && now_ms >= l.until_ms) { /* the timer is late, as after a suspend */
+        client_step(op->handle->core, &(const struct client_event){.kind = CLIENT_EVENT_TICK, .now_ms = now_ms});
+        rc = h->type->state(op->core, &l);
+    }
     if (rc == 0) {
         h->lease = (struct shoal_lease){
             .id = l.id, .renewed_at_ms = l.renewed_ms, .expires_at_ms = l.until_ms, .overdue = l.overdue};

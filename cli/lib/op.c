@@ -146,10 +146,11 @@ static int wait_for(struct shoal_op *op, lib_attempt *attempt, void *arg) {
 }
 
 /* The caller may stay away for long, so output must not remain behind unless another thread is there to send it. */
-static void drain(struct shoal *s) {
+static void drain(struct shoal *s, const struct client_op *until_end_of) {
     struct lib_waiter w;
     lib_waiter_init(&w, true);
-    while (!s->poller && TAILQ_EMPTY(&s->sleepers) && !w.interrupted && lib_sockets_are_full(s)) {
+    while (!s->poller && TAILQ_EMPTY(&s->sleepers) && !w.interrupted && until_end_of->status == CLIENT_PENDING &&
+           lib_sockets_are_full(s)) {
         lib_waiter_block(s, &w, CLIENT_NEVER);
     }
     lib_waiter_release(s, &w);
@@ -175,7 +176,7 @@ static int take(struct shoal_op *op, const struct lib_family *family, lib_attemp
         lib_flush(s);
     }
     if (corked && rc == 0 && op->wait_ms == SHOAL_FOREVER) {
-        drain(s);
+        drain(s, op->core);
     }
     op->status = rc < 0 && !op->error && op->core->status >= 0 ? rc : op->status;
     pthread_mutex_unlock(&s->mutex);

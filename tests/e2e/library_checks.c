@@ -1,5 +1,7 @@
-/* library_checks DIR: uses libshoal in the ways that the commands do not, against the node in DIR. */
+/* library_checks DIR PID: uses libshoal in the ways that the commands do not, against the node in DIR. The last checks
+ * suspend and kill that node, whose process is PID. */
 #include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -154,6 +156,44 @@ static void a_libuv_loop_runs_until_the_last_callback(struct shoal *s) {
     CHECK(uv_run(&loop, UV_RUN_DEFAULT) == 0 && uv_loop_close(&loop) == 0);
 }
 
+/* The upload has more credit than the socket takes, so it waits for the socket and not for the node's response. */
+static void a_write_to_a_suspended_node_times_out(struct shoal *s, pid_t node) {
+    static const uint8_t block[64 * 1024];
+    struct shoal_op *put = shoal_put(s, "suspended", NULL);
+    int rc;
+    CHECK(shoal_write(put, block, sizeof(block), NULL) == 0);
+    CHECK(shoal_finish(shoal_stat(s, "suspended", NULL)) == SHOAL_ERR_NOT_FOUND);
+    CHECK(kill(node, SIGSTOP) == 0);
+    shoal_op_set_timeout(put, 200);
+    while ((rc = shoal_write(put, block, sizeof(block), NULL)) == 0) {
+    }
+    CHECK(rc == SHOAL_ERR_TIMEOUT);
+    CHECK(kill(node, SIGCONT) == 0);
+    shoal_close(s);
+}
+
+/* No thread runs the handle's timers here, as in a process that has just been resumed. */
+static void an_expired_lock_is_not_reported_as_held(const char *dir, pid_t node) {
+    const struct shoal_lease *lease;
+    struct shoal *s;
+    CHECK(shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = &dir, .dir_count = 1, .no_thread = true), &s) == 0);
+    struct shoal_op *lock = shoal_lock(s, "expiring", SHOAL_FOREVER, SHOAL_OPTIONS(shoal_lock_options, .ttl_ms = 2000));
+    CHECK(shoal_lease_state(lock, &lease) == 0);
+    CHECK(kill(node, SIGKILL) == 0);
+    while (shoal_finish(shoal_stat(s, "missing", NULL)) != SHOAL_ERR_UNREACHABLE) {
+    }
+    int rc;
+    while ((rc = shoal_lease_state(lock, &lease)) == 0) {
+        usleep(100 * 1000);
+        if (shoal_now_ms() >= lease->expires_at_ms) {
+            rc = shoal_lease_state(lock, &lease);
+            break;
+        }
+    }
+    CHECK(rc == SHOAL_ERR_EXPIRED);
+    shoal_close(s);
+}
+
 static struct shoal *open_node(const char *dir) {
     struct shoal *s;
     CHECK(shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = &dir, .dir_count = 1), &s) == 0);
@@ -161,7 +201,8 @@ static struct shoal *open_node(const char *dir) {
 }
 
 int main(int argc, char **argv) {
-    CHECK(argc == 2);
+    CHECK(argc == 3);
+    const pid_t node = (pid_t)strtol(argv[2], NULL, 10);
     struct shoal *s = open_node(argv[1]);
     bad_arguments_fail_only_their_operation(s);
     metadata_and_conditions_round_trip(s);
@@ -170,5 +211,7 @@ int main(int argc, char **argv) {
     waits_end_by_limit_interrupt_and_timeout(s);
     shoal_close(s);
     a_libuv_loop_runs_until_the_last_callback(open_node(argv[1]));
+    a_write_to_a_suspended_node_times_out(open_node(argv[1]), node);
+    an_expired_lock_is_not_reported_as_held(argv[1], node);
     return 0;
 }

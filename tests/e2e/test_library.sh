@@ -42,7 +42,11 @@ for program in shared static; do
     expect 0 "the $program example takes a lock, and stores and fetches a file" "$work/$program"
     [ "$(cat "$work/stdout")" = hello ] || fail "the example printed: $(cat "$work/stdout")"
 done
-expect 0 "threads, event loops, stalled transfers and bad arguments" "$TOOLS/library_checks" "$work/1"
+expect 0 "threads, event loops, stalled transfers, bad arguments and a failing node" \
+    timeout 120 "$TOOLS/library_checks" "$work/1" "$(pid_of 1)"
+kill_nodes 1
+start 1
+await_healthy 1 1
 
 [ -z "${SANITIZE:-}" ] || exit 0 # the sanitizers bring their own allocator
 # A failure after the lock was taken may leave it to expire, so each run removes it.
