@@ -91,6 +91,10 @@ static void give_up(struct client_call *call, int status, const char *message) {
         client_op_fail(op, ERR_UNSURE,
                        "%s: a node failed, so the change may have been applied; the retry failed with: %s",
                        subject_of(call, subject), message ? message : err_text(status));
+    } else if (call->sent && call->params.effect == CLIENT_EFFECT_ONCE && !call->refusal &&
+               (status == ERR_AUTH || status == ERR_NOMEM)) {
+        client_op_fail(op, ERR_UNSURE, "%s: the connection ended, so the change may have been applied: %s",
+                       subject_of(call, subject), message ? message : err_text(status));
     } else if (call->params.reports_unsure && call->sent && client_is_node_failure(status) && !node_decided) {
         client_op_fail(op, ERR_UNSURE,
                        "%s: the node did not respond, so the outcome is unknown; check before you retry, or retry with "

@@ -127,10 +127,47 @@ static void a_new_list_drops_removed_members_and_keeps_the_working_address(void 
     release(&f);
 }
 
+static void node_sends(struct fixture *f, const struct client_message *m) {
+    struct buf frame;
+    buf_init(&frame, FRAME_MAX);
+    if (m->kind == CLIENT_ACCESS) {
+        client_encode_rows(m, NULL, 0, &frame);
+    } else {
+        client_encode(m, &frame);
+    }
+    assert_int_equal(session_send(f->node, frame.bytes, frame.size, node_room, &f->to_client), 0);
+    buf_release(&frame);
+    deliver(f);
+}
+
+static void a_revocation_leaves_the_outcome_of_a_sent_change_unknown(void **state) {
+    struct client_message access = {.kind = CLIENT_ACCESS,
+                                    .u.access = {.message = {"", 0}, .name = {"me", 2}, .prefixes = {"", 0}}};
+    const struct client_message rm = {.kind = CLIENT_RM, .u.put.name = {"a", 1}};
+    const struct client_message stat = {.kind = CLIENT_STAT, .u.get.name = {"a", 1}};
+    struct fixture f;
+    (void)state;
+    shake_hands(&f, 1);
+    struct client_op *change = client_call(
+        f.client, NULL, &(const struct client_call_params){.request = &rm, .verb = "rm", .effect = CLIENT_EFFECT_ONCE});
+    struct client_op *read =
+        client_call(f.client, NULL, &(const struct client_call_params){.request = &stat, .verb = "stat"});
+    node_sends(&f, &access);
+    node_sends(&f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result.message = {"", 0}});
+    access.u.access.status = ERR_AUTH;
+    access.u.access.message = client_text_of("revoked");
+    node_sends(&f, &access);
+    assert_int_equal(read->status, ERR_AUTH);
+    assert_int_equal(change->status, ERR_UNSURE);
+    assert_non_null(strstr(client_op_error(change), "revoked"));
+    release(&f);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_impostor_does_not_learn_the_clients_identity),
         cmocka_unit_test(a_new_list_drops_removed_members_and_keeps_the_working_address),
+        cmocka_unit_test(a_revocation_leaves_the_outcome_of_a_sent_change_unknown),
     };
     return crypto_init() != 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
 }
