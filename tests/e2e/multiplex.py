@@ -141,7 +141,10 @@ def check_interleaving():
     c.send([CANCEL, cancelled], [END], [CREDIT, cancelled, 1], [CANCEL, cancelled])
     assert c.next(c.open([STAT, "mux/cancelled", NO_VERSION]))[:2] == [RESULT, NOT_FOUND]
     assert not c.responses[cancelled]
-    pages = [c.open([KEYS, "mux", 0, "a", "", "", 0, 1, False]) for _ in range(500)]
+    # One write fits in the socket. With many, this client could block while the node waits for it to read.
+    pages = range(c.opened + 1, c.opened + 501)
+    keys = [KEYS, "mux", 0, "a", "", "", 0, 1, False]
+    c.send(*(message for request in pages for message in ([OPEN, request, MIB, 0, 0, False], keys)))
     assert all(c.next(request)[:2] == [SPACE_REPLY, 0] for request in pages)
 
 
