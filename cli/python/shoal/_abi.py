@@ -1,0 +1,321 @@
+"""The constants, structs and functions of shoal.h that the package uses. A test compares them with the header."""
+
+from ctypes import POINTER, Structure, c_bool, c_char_p, c_int, c_int64, c_size_t, c_uint8, c_uint32, c_uint64, c_void_p
+from typing import Any
+
+FOREVER = 2**64 - 1
+PENDING, DONE, REWIND = 1, 2, 3
+IF_VALUE, IF_CREATED, IF_REVISION, IF_VERSION, IF_LEASE, IF_FILE_VERSION, IF_FILE_ABSENT = range(1, 8)
+STEP_PUT, STEP_ADD, STEP_REMOVE, STEP_GET, STEP_APPEND, STEP_GRANT, STEP_REVOKE = range(32, 39)
+STEP_PUT_FILE, STEP_REMOVE_FILE = 39, 40
+EQUAL, NOT_EQUAL, LESS, GREATER = range(4)
+WATCH_KEY, WATCH_RESET, WATCH_PROGRESS, WATCH_CUT_OFF = range(1, 5)
+KIND_LOCK, KIND_SEMAPHORE, KIND_ELECTION = range(3)
+JOB_DONE, JOB_FAILED, JOB_ABANDONED = range(3)
+
+
+class OpenOptions(Structure):
+    _fields_ = [
+        ("size", c_size_t),
+        ("dirs", POINTER(c_char_p)),
+        ("dir_count", c_size_t),
+        ("retry_ms", c_uint64),
+        ("no_thread", c_bool),
+        ("swarm", c_char_p),
+        ("credentials", c_char_p),
+        ("remote", c_bool),
+    ]
+
+
+class Version(Structure):
+    _fields_ = [("bytes", c_uint8 * 16)]
+
+
+class Digest(Structure):
+    _fields_ = [("bytes", c_uint8 * 32)]
+
+
+class Meta(Structure):
+    _fields_ = [("key", c_char_p), ("value", c_char_p)]
+
+
+class Attributes(Structure):
+    _fields_ = [("mode", c_uint32), ("mtime_ns", c_uint64), ("user", POINTER(c_uint8)), ("user_size", c_size_t)]
+
+
+class File(Structure):
+    _fields_ = [
+        ("name", c_char_p),
+        ("size", c_uint64),
+        ("modified_ms", c_uint64),
+        ("version", Version),
+        ("digest", Digest),
+        ("attributes", Attributes),
+        ("meta", POINTER(Meta)),
+        ("meta_count", c_size_t),
+        ("composed", c_bool),
+        ("is_folder", c_bool),
+        ("is_old", c_bool),
+        ("ended_ms", c_uint64),
+        ("deduplicated", c_uint64),
+        ("is_inline", c_bool),
+        ("chunks", c_uint32),
+        ("chunk_replicas_min", c_uint32),
+        ("arc", c_uint32),
+        ("leader", c_uint32),
+        ("replicas", POINTER(c_uint32)),
+        ("replica_count", c_size_t),
+    ]
+
+
+class ChangeOptions(Structure):
+    _fields_ = [
+        ("size", c_size_t),
+        ("if_absent", c_bool),
+        ("if_version", Version),
+        ("fence_lock", c_char_p),
+        ("fence_token", c_uint64),
+        ("attributes", Attributes),
+        ("meta", POINTER(Meta)),
+        ("meta_count", c_size_t),
+        ("expected_size", c_uint64),
+        ("rewindable", c_bool),
+        ("purge", c_bool),
+        ("version", Version),
+    ]
+
+
+class GetOptions(Structure):
+    _fields_ = [
+        ("size", c_size_t),
+        ("version", Version),
+        ("offset", c_uint64),
+        ("length", c_uint64),
+        ("resume", c_bool),
+    ]
+
+
+class ListOptions(Structure):
+    _fields_ = [
+        ("size", c_size_t),
+        ("folders", c_bool),
+        ("old_versions", c_bool),
+        ("end_times", c_bool),
+        ("page_size", c_uint32),
+    ]
+
+
+class Key(Structure):
+    _fields_ = [
+        ("key", c_char_p),
+        ("value", c_void_p),
+        ("key_size", c_size_t),
+        ("value_size", c_size_t),
+        ("revision", c_uint64),
+        ("created", c_uint64),
+        ("version", c_uint64),
+        ("lease", c_uint64),
+        ("step", c_uint32),
+    ]
+
+
+class ReadOptions(Structure):
+    _fields_ = [
+        ("size", c_size_t),
+        ("prefix", c_bool),
+        ("end", c_char_p),
+        ("revision", c_uint64),
+        ("incarnation", c_uint64),
+        ("stale", c_bool),
+    ]
+
+
+class WriteOptions(Structure):
+    _fields_ = [
+        ("size", c_size_t),
+        ("id", c_char_p),
+        ("if_absent", c_bool),
+        ("if_revision", c_uint64),
+        ("lease", c_uint64),
+        ("ttl_ms", c_uint64),
+        ("prefix", c_bool),
+    ]
+
+
+class Step(Structure):
+    _fields_ = [
+        ("kind", c_int),
+        ("relation", c_int),
+        ("space", c_char_p),
+        ("key", c_char_p),
+        ("end", c_char_p),
+        ("value", c_char_p),
+        ("value_size", c_size_t),
+        ("number", c_uint64),
+        ("add", c_int64),
+        ("least", c_int64),
+        ("most", c_int64),
+        ("prefix", c_bool),
+        ("bounded", c_bool),
+        ("otherwise", c_bool),
+    ]
+
+
+class TxnResult(Structure):
+    _fields_ = [
+        ("space", c_char_p),
+        ("succeeded", c_bool),
+        ("truncated", c_bool),
+        ("revision", c_uint64),
+        ("changes", c_uint32),
+        ("repeated", c_bool),
+        ("note", c_char_p),
+    ]
+
+
+class WatchEvent(Structure):
+    _fields_ = [
+        ("kind", c_int),
+        ("key", POINTER(Key)),
+        ("since", c_uint64),
+        ("revision", c_uint64),
+        ("incarnation", c_uint64),
+        ("age_ms", c_uint64),
+        ("listing", c_bool),
+        ("listed", c_bool),
+    ]
+
+
+class Lease(Structure):
+    _fields_ = [("id", c_uint64), ("renewed_at_ms", c_uint64), ("expires_at_ms", c_uint64), ("overdue", c_bool)]
+
+
+class CounterOptions(Structure):
+    _fields_ = [("size", c_size_t), ("id", c_char_p), ("bounded", c_bool), ("least", c_int64), ("most", c_int64)]
+
+
+class LockOptions(Structure):
+    _fields_ = [
+        ("size", c_size_t),
+        ("ttl_ms", c_uint64),
+        ("holder", c_char_p),
+        ("shared", c_bool),
+        ("guards", POINTER(c_char_p)),
+        ("guard_count", c_size_t),
+        ("token", c_uint64),
+    ]
+
+
+class LockEntry(Structure):
+    _fields_ = [
+        ("name", c_char_p),
+        ("holder", c_char_p),
+        ("holder_size", c_size_t),
+        ("token", c_uint64),
+        ("holds", c_bool),
+        ("shared", c_bool),
+    ]
+
+
+class QueueOptions(Structure):
+    _fields_ = [
+        ("size", c_size_t),
+        ("ttl_ms", c_uint64),
+        ("holder", c_char_p),
+        ("tries", c_uint64),
+        ("retry_delay_ms", c_uint64),
+        ("by_receipt", c_bool),
+        ("failed", c_bool),
+    ]
+
+
+class Job(Structure):
+    _fields_ = [
+        ("space", c_char_p),
+        ("key", c_char_p),
+        ("value", c_void_p),
+        ("value_size", c_size_t),
+        ("receipt", c_uint64),
+        ("tries", c_uint64),
+    ]
+
+
+class ServiceOptions(Structure):
+    _fields_ = [
+        ("size", c_size_t),
+        ("info", c_char_p),
+        ("ttl_ms", c_uint64),
+        ("persistent", c_bool),
+        ("record_revision", c_uint64),
+        ("lease", c_uint64),
+        ("known_lease", c_uint64),
+    ]
+
+
+class Instance(Structure):
+    _fields_ = [("address", c_char_p), ("info", c_char_p), ("lost", c_bool)]
+
+
+# The type of the result, and then those of the arguments.
+FUNCTIONS: dict[str, tuple[Any, ...]] = {
+    "shoal_status_name": (c_char_p, c_int),
+    "shoal_status_is_transient": (c_bool, c_int),
+    "shoal_release": (c_char_p,),
+    "shoal_open": (c_int, POINTER(OpenOptions), POINTER(c_void_p)),
+    "shoal_close": (None, c_void_p),
+    "shoal_error": (c_char_p,),
+    "shoal_connect": (c_void_p, c_void_p),
+    "shoal_wait": (c_int, c_void_p),
+    "shoal_op_free": (None, c_void_p),
+    "shoal_op_error": (c_char_p, c_void_p),
+    "shoal_op_set_timeout": (c_void_p, c_void_p, c_uint64),
+    "shoal_op_set_wait": (c_void_p, c_void_p, c_uint64),
+    "shoal_check_name": (c_int, c_char_p, c_size_t, c_char_p),
+    "shoal_file_info": (c_int, c_void_p, POINTER(c_void_p)),
+    "shoal_put_bytes": (c_void_p, c_void_p, c_char_p, c_void_p, c_size_t, POINTER(ChangeOptions)),
+    "shoal_put": (c_void_p, c_void_p, c_char_p, POINTER(ChangeOptions)),
+    "shoal_write": (c_int, c_void_p, c_void_p, c_size_t, POINTER(c_size_t)),
+    "shoal_write_end": (c_int, c_void_p),
+    "shoal_get": (c_void_p, c_void_p, c_char_p, POINTER(GetOptions)),
+    "shoal_read": (c_int, c_void_p, POINTER(c_void_p), POINTER(c_size_t)),
+    "shoal_stat": (c_void_p, c_void_p, c_char_p, POINTER(Version)),
+    "shoal_remove": (c_void_p, c_void_p, c_char_p, POINTER(ChangeOptions)),
+    "shoal_copy": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ChangeOptions)),
+    "shoal_move": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ChangeOptions)),
+    "shoal_list": (c_void_p, c_void_p, c_char_p, POINTER(ListOptions)),
+    "shoal_next_file": (c_int, c_void_p, POINTER(c_void_p)),
+    "shoal_kv_get": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ReadOptions)),
+    "shoal_kv_list": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ReadOptions)),
+    "shoal_key_next": (c_int, c_void_p, POINTER(c_void_p)),
+    "shoal_kv_put": (c_void_p, c_void_p, c_char_p, c_char_p, c_void_p, c_size_t, POINTER(WriteOptions)),
+    "shoal_kv_remove": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(WriteOptions)),
+    "shoal_txn": (c_void_p, c_void_p, c_char_p, POINTER(Step), c_size_t, c_char_p),
+    "shoal_txn_result": (c_int, c_void_p, POINTER(c_void_p)),
+    "shoal_watch": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ReadOptions)),
+    "shoal_watch_next": (c_int, c_void_p, POINTER(c_void_p)),
+    "shoal_lease_state": (c_int, c_void_p, POINTER(c_void_p)),
+    "shoal_counter_get": (c_void_p, c_void_p, c_char_p),
+    "shoal_counter_add": (c_void_p, c_void_p, c_char_p, c_int64, POINTER(CounterOptions)),
+    "shoal_counter_set": (c_void_p, c_void_p, c_char_p, c_int64, POINTER(CounterOptions)),
+    "shoal_counter_value": (c_int, c_void_p, POINTER(c_int64), POINTER(c_uint64)),
+    "shoal_lock": (c_void_p, c_void_p, c_char_p, c_uint64, POINTER(LockOptions)),
+    "shoal_semaphore": (c_void_p, c_void_p, c_char_p, c_uint32, c_uint64, POINTER(LockOptions)),
+    "shoal_elect": (c_void_p, c_void_p, c_char_p, c_uint64, POINTER(LockOptions)),
+    "shoal_barrier": (c_void_p, c_void_p, c_char_p, c_uint32, c_uint64, POINTER(LockOptions)),
+    "shoal_unlock": (c_int, c_void_p),
+    "shoal_lock_list": (c_void_p, c_void_p, c_int, c_char_p),
+    "shoal_lock_next": (c_int, c_void_p, POINTER(c_void_p)),
+    "shoal_queue_push": (c_void_p, c_void_p, c_char_p, c_void_p, c_size_t, c_char_p),
+    "shoal_queue_list": (c_void_p, c_void_p, c_char_p, POINTER(QueueOptions)),
+    "shoal_queue_pop": (c_void_p, c_void_p, c_char_p, c_uint64, POINTER(QueueOptions)),
+    "shoal_queue_take": (c_void_p, c_void_p, c_char_p, c_uint64, POINTER(QueueOptions)),
+    "shoal_queue_job": (c_int, c_void_p, POINTER(c_void_p)),
+    "shoal_job_finish": (c_int, c_void_p, c_int),
+    "shoal_service_register": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ServiceOptions)),
+    "shoal_service_state": (c_int, c_void_p, POINTER(c_void_p)),
+    "shoal_service_update": (c_int, c_void_p, c_char_p),
+    "shoal_service_leave": (c_int, c_void_p),
+    "shoal_service_deregister": (c_void_p, c_void_p, c_char_p, c_char_p),
+    "shoal_service_list": (c_void_p, c_void_p, c_char_p),
+    "shoal_service_next": (c_int, c_void_p, POINTER(c_void_p)),
+}

@@ -1,0 +1,153 @@
+"""Reads one version of a file."""
+
+import ctypes
+import io
+import operator
+import os
+import secrets
+import stat
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from . import _abi, _convert
+from ._handle import Handle, Operation
+from .errors import ClosedError, CorruptError, InvalidError
+from .file_info import FileInfo, take_info
+
+if TYPE_CHECKING:
+    from _typeshed import WriteableBuffer
+
+BUFFER_SIZE = 256 * 1024
+
+
+class Download(io.RawIOBase):
+    """A read after a seek or an exception starts a new request for the same version."""
+
+    mode = "rb"
+
+    def __init__(self, handle: Handle, name: str, version: str | None) -> None:
+        self._op: Operation | None = None
+        self.name = name
+        self._handle = handle
+        self._position = 0
+        self._piece = memoryview(b"")  # the bytes that were received last
+        self._received = 0  # the offset of the end of that piece
+        self._corruption: CorruptError | None = None
+        self._op = self._start(version)
+        self.info = take_info(self._op)
+
+    def _start(self, version: str | None) -> Operation:
+        options = _convert.options(_abi.GetOptions, version=_convert.version(version), offset=self._position)
+        return self._handle.start("shoal_get", _convert.text(self.name), options)
+
+    def _stop(self) -> None:
+        op, self._op = self._op, None
+        if op:
+            op.close()
+
+    def _receive(self) -> None:
+        if self._corruption:
+            raise self._corruption
+        if not self._op or self._position != self._received:
+            self._stop()
+            self._op = self._start(self.info.version)
+        address, size = ctypes.c_void_p(), ctypes.c_size_t()
+        pieces: list[bytes] = []
+        self._op.call("shoal_read", address, size, then=lambda: pieces.append(ctypes.string_at(address, size.value)))
+        if not pieces:
+            raise CorruptError(f"{self.name}: the content ended after {self._position} of {self.info.size} bytes")
+        end = self._position + len(pieces[0])
+        if end == self.info.size:  # verify the digest now, because the caller need not read again
+            self._op.finish("shoal_read", address, size)
+            self._op = None
+        self._piece, self._received = memoryview(pieces[0]), end
+
+    def _check(self) -> None:
+        if self.closed:
+            raise ClosedError(f"{self.name}: the file is closed")
+        self._handle.check()
+
+    def _read(self, limit: int) -> memoryview:
+        self._check()
+        if self._position >= self.info.size or limit == 0:
+            return memoryview(b"")
+        if not 0 < self._received - self._position <= len(self._piece):
+            try:
+                self._receive()
+            except BaseException as error:
+                self._stop()
+                if isinstance(error, CorruptError):  # a request from an offset would not verify the digest
+                    self._corruption = error
+                raise
+        part = self._piece[len(self._piece) - (self._received - self._position) :][:limit]
+        self._position += len(part)
+        return part
+
+    def readinto(self, buffer: "WriteableBuffer") -> int:
+        target = memoryview(buffer).cast("B")
+        part = self._read(len(target))
+        target[: len(part)] = part
+        return len(part)
+
+    def pieces(self) -> Iterator[memoryview]:
+        while part := self._read(self.info.size):
+            yield part
+
+    def readall(self) -> bytes:
+        content = io.BytesIO()
+        content.writelines(self.pieces())
+        return content.getvalue()
+
+    def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
+        self._check()
+        origin = {os.SEEK_SET: 0, os.SEEK_CUR: self._position, os.SEEK_END: self.info.size}.get(whence)
+        if origin is None:
+            raise InvalidError(f"{self.name}: whence is {whence}, but must be 0, 1 or 2")
+        self._position = _convert.integer("the position", origin + operator.index(offset), 0, _convert.INT64_MAX)
+        return self._position
+
+    def readable(self) -> bool:
+        return True
+
+    def seekable(self) -> bool:
+        return True
+
+    def close(self) -> None:
+        self._stop()
+        super().close()
+
+
+class Reader(io.BufferedReader):
+    """A seekable binary file. All its bytes come from the version that `info` describes."""
+
+    def __init__(self, download: Download) -> None:
+        super().__init__(download, BUFFER_SIZE)
+        self.info: FileInfo = download.info
+
+
+def save(download: Download, path: _convert.FilePath) -> None:
+    """Replaces a regular file only with complete and durable content. Writes into anything else, such as a pipe."""
+    try:
+        mode = os.stat(path).st_mode
+    except FileNotFoundError:
+        mode = None
+    if mode is not None and not stat.S_ISREG(mode):
+        with open(path, "wb") as device:
+            device.writelines(download.pieces())
+        return
+    target = os.path.realpath(path)
+    temporary = os.path.join(os.path.dirname(target), f".shoal-{secrets.token_hex(8)}")
+    permissions = 0o666 if mode is None else mode & 0o777
+    try:
+        with open(temporary, "xb", opener=lambda name, flags: os.open(name, flags, permissions)) as file:
+            if mode is not None:
+                os.fchmod(file.fileno(), permissions)  # the umask may have removed some
+            file.writelines(download.pieces())
+            file.flush()
+            os.fsync(file.fileno())
+        os.replace(temporary, target)
+    except BaseException:
+        with suppress(OSError):
+            os.unlink(temporary)
+        raise

@@ -1,0 +1,109 @@
+"""Work queues."""
+
+import ctypes
+from collections.abc import Iterator
+
+from . import _abi, _convert
+from ._handle import Handle, Operation
+from ._lease import Leased
+from .errors import EmptyError, NotFoundError
+from .keys import entries, finish_write
+
+
+def _copy_job(job: _abi.Job) -> tuple[bytes, int]:
+    return ctypes.string_at(job.value, job.value_size), job.tries
+
+
+def _await_job(op: Operation) -> tuple[bytes, int]:
+    try:
+        return op.take("shoal_queue_job", _abi.Job, _copy_job)
+    except BaseException as error:
+        op.close()
+        if isinstance(error, NotFoundError):
+            raise EmptyError(str(error)) from None
+        raise
+
+
+class Job(Leased):
+    """A claimed value. `tries` counts its deliveries, including this one.
+
+    A `with` block ends with done(), with fail() after an Exception, and with abandon() after KeyboardInterrupt or
+    SystemExit. All three raise LockLostError if the claim was lost, so that another worker may have the value.
+    """
+
+    def __init__(self, op: Operation) -> None:
+        super().__init__(op)
+        self._settled = False
+        self.value, self.tries = _await_job(op)
+
+    def _settle(self, outcome: int) -> None:
+        self._settled = True
+        self._end("shoal_job_finish", outcome)
+
+    def done(self) -> None:
+        """Removes the value from the queue."""
+        self._settle(_abi.JOB_DONE)
+
+    def fail(self) -> None:
+        """Returns the value after the retry delay, or moves it to the failed list after its last try."""
+        self._settle(_abi.JOB_FAILED)
+
+    def abandon(self) -> None:
+        """As fail(), but does not pause this worker."""
+        self._settle(_abi.JOB_ABANDONED)
+
+    def _leave(self, error: BaseException | None) -> None:
+        if self._settled:
+            return
+        if error is None:
+            self.done()
+        elif isinstance(error, Exception):
+            self.fail()
+        else:
+            self.abandon()
+
+
+class Queue:
+    """Delivers values first in, first out. pop() and take() raise EmptyError after `timeout` seconds."""
+
+    def __init__(self, handle: Handle, name: str) -> None:
+        self.name = name
+        self._handle = handle
+        self._name = _convert.text(name)
+
+    def push(self, value: _convert.Data, *, id: str | None = None) -> None:
+        """Appends a value. `id` is an idempotency key, as in a Space."""
+        value = _convert.data(value)
+        finish_write(
+            self._handle.request("shoal_queue_push", self._name, value, len(value), _convert.optional_text(id))
+        )
+
+    def pop(self, *, timeout: float | None = None, failed: bool = False) -> bytes:
+        """Removes the first value of the queue or its failed list. Unlike with take(), a crash loses the value."""
+        options = _convert.options(_abi.QueueOptions, failed=failed)
+        with self._handle.start("shoal_queue_pop", self._name, _convert.wait_ms("timeout", timeout), options) as op:
+            return _await_job(op)[0]
+
+    def take(
+        self,
+        *,
+        timeout: float | None = None,
+        ttl: float | None = None,
+        tries: int | None = None,
+        retry_delay: float = 0,
+        holder: str | None = None,
+    ) -> Job:
+        """Claims the first value. Unless the job is done, it is delivered again, up to `tries` times (5 by default)."""
+        options = _convert.options(
+            _abi.QueueOptions,
+            ttl_ms=_convert.option_ms("ttl", ttl),
+            holder=_convert.optional_text(holder),
+            tries=_convert.positive("tries", tries),
+            retry_delay_ms=_convert.wait_ms("retry_delay", retry_delay),
+        )
+        return Job(self._handle.start("shoal_queue_take", self._name, _convert.wait_ms("timeout", timeout), options))
+
+    def list(self, *, failed: bool = False) -> Iterator[bytes]:
+        """Yields the values of the queue or its failed list, without removing them."""
+        op = self._handle.start("shoal_queue_list", self._name, _convert.options(_abi.QueueOptions, failed=failed))
+        return (entry.value for entry in entries(op))

@@ -1,0 +1,59 @@
+"""What the tests of the Python package share. tests/e2e/test_python.sh starts their nodes in $WORK."""
+
+import os
+import subprocess
+import sys
+import textwrap
+import threading
+import time
+import unittest
+from concurrent.futures import Future
+from pathlib import Path
+
+import shoal
+
+WORK = Path(os.environ["WORK"])
+LIMIT = 120  # seconds, for anything that must happen
+MIB = 1024 * 1024
+
+
+def command(*arguments, **options):
+    return subprocess.run([os.environ["SHOAL"], *arguments], check=True, stdout=subprocess.PIPE, **options).stdout
+
+
+def python(source, **environment):
+    """Runs a program in a new interpreter. A variable with the value None is removed."""
+    env = {name: value for name, value in {**os.environ, **environment}.items() if value is not None}
+    arguments = [sys.executable, "-c", "import shoal\n" + textwrap.dedent(source)]
+    return subprocess.run(arguments, env=env, capture_output=True, text=True, timeout=LIMIT)
+
+
+def background(function):
+    future = Future()
+
+    def run():
+        try:
+            future.set_result(function())
+        except Exception as error:
+            future.set_exception(error)
+
+    threading.Thread(target=run, daemon=True).start()
+    return future
+
+
+class Case(unittest.TestCase):
+    """`name` is unique to the test, and valid for a bucket, a space or a lock."""
+
+    def setUp(self):
+        self.client = self.enterContext(shoal.connect())
+        self.name = self._testMethodName.removeprefix("test_").replace("_", "-")[:60].strip("-")
+        self.file = f"{self.name}/file"
+
+    def wait_for(self, condition):
+        deadline = time.monotonic() + LIMIT
+        while not condition():
+            self.assertLess(time.monotonic(), deadline, "the condition never held")
+            time.sleep(0.02)
+
+    def assert_prints(self, result, expected):
+        self.assertEqual((result.returncode, result.stderr, result.stdout.strip()), (0, "", expected))

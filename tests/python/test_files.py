@@ -1,0 +1,132 @@
+"""Files and file objects."""
+
+import gc
+import io
+import os
+import tempfile
+import zipfile
+from pathlib import Path
+
+import shoal
+from common import MIB, Case, command
+
+
+class WholeFiles(Case):
+    def test_sizes(self):
+        for size in (0, 1, MIB, 3 * MIB + 1):
+            content = os.urandom(size)
+            self.assertEqual(self.client.put(self.file, content).size, size)
+            self.assertTrue(self.client.get(self.file) == content)
+        self.assertTrue(command("get", self.file, "-") == content)
+
+    def test_paths(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        source, target = folder / "source", folder / "target"
+        source.write_bytes(b"new\0")
+        target.write_bytes(b"old")
+        target.chmod(0o600)
+        self.assertRaises(FileNotFoundError, self.client.download, self.file, target)
+        self.assertEqual(target.read_bytes(), b"old")
+        self.client.upload(source, self.file)
+        self.client.download(self.file, target)
+        self.assertEqual((target.read_bytes(), target.stat().st_mode & 0o777), (b"new\0", 0o600))
+        self.assertEqual(sorted(folder.iterdir()), [source, target])
+
+    def test_stat_list_copy_move_remove(self):
+        c, bucket = self.client, self.name
+        stored = c.put(self.file, "é", meta={"type": "text"})
+        info = c.stat(self.file)
+        self.assertEqual((info.size, info.version, info.meta), (2, stored.version, {"type": "text"}))
+        c.copy(self.file, f"{bucket}/a/copy")
+        c.move(self.file, f"{bucket}/moved")
+        self.assertEqual([f.name for f in c.list(f"{bucket}/")], [f"{bucket}/a/copy", f"{bucket}/moved"])
+        self.assertEqual([f.is_folder for f in c.list(f"{bucket}/", folders=True)], [True, False])
+        c.remove(f"{bucket}/moved")
+        self.assertFalse(c.exists(f"{bucket}/moved"))
+        self.assertRaises(FileNotFoundError, c.remove, f"{bucket}/moved")
+        c.remove(f"{bucket}/moved", missing_ok=True)
+
+    def test_conditions(self):
+        first = self.client.put(self.file, b"1", if_absent=True)
+        self.assertRaises(FileExistsError, self.client.put, self.file, b"2", if_absent=True)
+        with self.assertRaises(FileExistsError), self.client.open(self.file, "x") as file:
+            file.write("2")
+        self.client.put(self.file, b"2", if_version=first.version)
+        self.assertRaises(shoal.PreconditionError, self.client.put, self.file, b"3", if_version=first.version)
+        self.assertEqual(self.client.get(self.file, version=first.version), b"1")
+
+    def test_bad_arguments(self):
+        c = self.client
+        for number, call in enumerate(
+            (
+                lambda: c.put(self.file + "\0.txt", b""),
+                lambda: c.put(self.file, b"", meta={"a": "b\0"}),
+                lambda: c.put(self.file, b"", if_version="0" * 32),
+                lambda: c.put(self.file, b"", fence=shoal.Fence("lock", -1)),
+                lambda: c.put("\udcff", b""),
+                lambda: c.put("x" * 2000, b""),
+                lambda: c.open("Bad Bucket/", "wb"),
+                lambda: c.open(self.file, "a"),
+                lambda: c.open(self.file, "rb", if_absent=True),
+                lambda: c.kv("a").put("k\0", b""),
+                lambda: c.kv("a").put("k", b"", if_revision=0),
+                lambda: c.kv("a").put("k", bytes(40000)),
+                lambda: c.counter("a").add(2**63),
+                lambda: c.lock("a", timeout=float("nan")),
+                lambda: c.lock("a", ttl=0),
+                lambda: c.semaphore("a", 2**32 + 1),
+                lambda: shoal.connect("/tmp\0"),
+            )
+        ):
+            with self.subTest(number):
+                self.assertRaises(shoal.InvalidError, call)
+        self.assertRaises(TypeError, c.put, self.file, 5)
+        self.assertRaises(TypeError, c.upload, io.StringIO(), self.file)
+        self.assertFalse(c.exists(self.file))
+
+
+class FileObjects(Case):
+    def test_text(self):
+        with self.client.open(self.file, "w") as file:
+            print("één\ntwee", file=file, flush=True)
+            self.assertFalse(self.client.exists(self.file))
+        with self.client.open(self.file) as file:
+            self.assertEqual(list(file), ["één\n", "twee\n"])
+
+    def test_seeks_stay_in_one_version(self):
+        content = os.urandom(3 * MIB)
+        self.client.put(self.file, content)
+        with self.client.open(self.file, "rb") as file:
+            self.client.put(self.file, b"newer")
+            for offset in (2 * MIB, 5, MIB - 1, 3 * MIB - 3, 4 * MIB):
+                file.seek(offset)
+                self.assertEqual(file.read(100), content[offset : offset + 100])
+            self.assertEqual(file.seek(-2 * MIB, os.SEEK_END), MIB)
+            self.assertTrue(file.read() == content[MIB:])
+        self.assertRaises(ValueError, file.read)
+
+    def test_zip_archive(self):
+        with self.client.open(self.file, "wb") as file, zipfile.ZipFile(file, "w") as archive:
+            archive.writestr("member", "content")
+        self.assertEqual(file.info.version, self.client.stat(self.file).version)
+        with self.client.open(self.file, "rb") as file, zipfile.ZipFile(file) as archive:
+            self.assertEqual(archive.read("member"), b"content")
+
+    def test_unfinished_write_stores_nothing(self):
+        self.client.put(self.file, b"old")
+        for mode, content in (("wb", b"new"), ("w", "new")):
+            with self.assertRaises(KeyError), self.client.open(self.file, mode) as file:
+                file.write(content)
+                raise KeyError
+            file.close()
+            self.client.open(self.file, mode).write(content)
+            file = self.client.open(self.file, mode)
+            file.write(content)
+            file.cycle = file
+            del file
+            gc.collect()
+        io.TextIOWrapper(self.client.open(self.file, "wb")).write("new")
+        file = self.client.open(self.file, "wb")
+        self.assertRaises(TypeError, file.write, "text")
+        self.assertRaisesRegex(shoal.ShoalError, "not stored", file.close)
+        self.assertEqual(self.client.get(self.file), b"old")
