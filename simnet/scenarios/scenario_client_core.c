@@ -81,6 +81,7 @@ void scenario_client_txns(struct script *s) {
 #define FILE_SIZE ((size_t)2 * 1024 * 1024)
 #define BLOCK_SIZE ((size_t)64 * 1024)
 #define TRANSFER_MS 60000
+#define SUSPEND_US (20 * (uint64_t)SIM_SECOND)
 
 /* A transfer that stops after `limit` bytes, until the script raises the limit. */
 struct paced_transfer {
@@ -172,6 +173,8 @@ static struct paced_transfer *interrupted_get(struct drill *d, uint64_t content)
 
 void scenario_client_files(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = NODES, .bits = 1});
+    const struct bucket_settings keeps_all = {.changed_ms = 1, .versions = BUCKET_VERSIONS_MAX};
+    script_arose(s, drill_bucket(d, 1, NAME, &keeps_all) == 0, "the bucket keeps old versions");
     for (uint64_t content = 1; content <= 2; content++) {
         struct paced_transfer *put = transfer_new(d, CLIENT_PUT, content, content == 1);
         transfer_until(put, FILE_SIZE / 2);
@@ -182,7 +185,10 @@ void scenario_client_files(struct script *s) {
         transfer_finish(interrupted_get(d, content));
     }
     struct paced_transfer *get = interrupted_get(d, 2);
+    const uint64_t resumes_us = sim_now_us(d->stage.swarm.sim) + SUSPEND_US;
+    sim_driver_suspend(get->driver, resumes_us);
     transfer_finish(transfer_new(d, CLIENT_PUT, 3, true));
-    transfer_finish(get); /* the bucket keeps the old version */
+    script_arose(s, sim_now_us(d->stage.swarm.sim) < resumes_us, "the file is replaced before the get continues");
+    transfer_finish(get);
     drill_end(d);
 }

@@ -159,12 +159,19 @@ static void lockers_init(struct task_group *g) {
                                              .ended = audit_ended,
                                              .pause_us = SIM_SECOND,
                                              .background = true};
-    static const enum client_lock_kind kinds[] = {CLIENT_SEMAPHORE, CLIENT_LOCK, CLIENT_SEMAPHORE, CLIENT_LOCK,
-                                                  CLIENT_ELECTION};
+    static const struct {
+        enum client_lock_kind kind;
+        bool shares;
+    } variants[] = {{CLIENT_ELECTION, false},
+                    {CLIENT_LOCK, true},
+                    {CLIENT_SEMAPHORE, false},
+                    {CLIENT_LOCK, false},
+                    {CLIENT_SEMAPHORE, false}};
+    const size_t variant = sim_seed(g->pool->swarm->sim) % (sizeof(variants) / sizeof(variants[0]));
     struct lockers *l = (struct lockers *)g;
-    l->kind = kinds[prng_below(&g->prng, sizeof(kinds) / sizeof(kinds[0]))];
+    l->kind = variants[variant].kind;
+    l->shares = variants[variant].shares;
     l->limit = l->kind == CLIENT_SEMAPHORE ? (uint32_t)prng_range(&g->prng, 1, 3) : 1;
-    l->shares = l->kind == CLIENT_LOCK && prng_chance(&g->prng, PRNG_MILLION / 2);
     l->count = (uint32_t)prng_range(&g->prng, l->limit + 1, LOCKERS_MAX);
     for (uint32_t i = 0; i < l->count; i++) {
         task_add(g, &l->all[i].task, &locker);

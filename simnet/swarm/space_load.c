@@ -42,7 +42,7 @@ void space_load_start(struct space_load *l) {
 }
 
 void space_load_stop(struct space_load *l) {
-    l->pool.faulty = false;
+    task_pool_heal(&l->pool);
     for (unsigned i = 0; i < SPACE_LOAD_KINDS; i++) {
         if (l->groups[i]) {
             l->groups[i]->working = false;

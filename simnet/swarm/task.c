@@ -14,7 +14,7 @@
 #define POOL_STREAM ((uint64_t)7 << 48)
 #define FAULT_GAP_MIN_US (4 * SIM_SECOND)
 #define FAULT_GAP_MAX_US (30 * SIM_SECOND)
-#define SUSPEND_US (4 * SIM_SECOND) /* the mean; about one lease */
+#define SUSPEND_MAX_US (10 * SIM_SECOND)
 #define CUT_CHANCE_MAX 100000
 #define TTL_MAX_MS 9000
 
@@ -156,6 +156,15 @@ static void crash_process(struct task_process *p) {
     }
 }
 
+static void suspend_process(struct task_process *p) {
+    const uint64_t now_us = sim_now_us(sim_of(p));
+    if (now_us > p->resumes_us) {
+        p->resumes_us = now_us + prng_below(&p->prng, SUSPEND_MAX_US);
+        sim_note(sim_of(p), "process %d is suspended until %" PRIu64, (int)(p - p->pool->processes), p->resumes_us);
+        sim_driver_suspend(p->driver, p->resumes_us);
+    }
+}
+
 static bool has_member(const struct task_process *p) {
     bool found = false;
     for (uint32_t i = 0; i < p->host_count; i++) {
@@ -171,12 +180,8 @@ static void fault_due(struct event *e) {
     const bool strikes = p->pool->faulty && prng_below(&p->prng, p->pool->fault_gap_us) < SIM_SECOND;
     if (!has_member(p) || (strikes && prng_chance(&p->prng, PRNG_MILLION / 2))) {
         crash_process(p);
-    } else if (strikes && now_us > p->resumes_us) {
-        p->resumes_us = now_us + prng_below(&p->prng, 2 * SUSPEND_US);
-        sim_note(sim_of(p), "process %d is suspended until %" PRIu64, (int)(p - p->pool->processes), p->resumes_us);
-        sim_driver_suspend(p->driver, p->resumes_us);
-    } else if (!p->pool->faulty) {
-        sim_driver_cut(p->driver, 0, 0);
+    } else if (strikes) {
+        suspend_process(p);
     }
     sim_at(sim_of(p), &p->fault, now_us + 1 + prng_below(&p->prng, 2 * SIM_SECOND));
 }
@@ -203,6 +208,16 @@ void task_pool_start(struct task_pool *pool) {
         }
         SLIST_FOREACH(t, &p->tasks, link) {
             pause_task(t);
+        }
+    }
+}
+
+void task_pool_heal(struct task_pool *pool) {
+    pool->faulty = false;
+    for (struct task_process *p = pool->processes; p < pool->processes + TASK_PROCESSES; p++) {
+        if (p->driver) {
+            sim_driver_cut(p->driver, 0, 0);
+            suspend_process(p);
         }
     }
 }

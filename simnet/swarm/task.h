@@ -78,6 +78,8 @@ struct task_group {
 
 void task_pool_init(struct task_pool *pool, struct swarm *w);
 void task_pool_start(struct task_pool *pool);
+/* Ends the faults with a last suspension, so that the final checks find clients that have lost their leases. */
+void task_pool_heal(struct task_pool *pool);
 /* Ends all processes, and calls no task. */
 void task_pool_stop(struct task_pool *pool);
 
