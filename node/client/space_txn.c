@@ -95,6 +95,16 @@ const char *client_steps_refusal(const struct space_step *steps, uint32_t count,
         if (!is_key(s->keys.key) || !is_key(s->keys.last)) {
             return "a key is not valid UTF-8";
         }
+        if (s->keys.span == SPACE_ONE && s->keys.key.size == 0) {
+            return "a key is empty";
+        }
+        if (s->when != SPACE_IF && s->kind == SPACE_GRANT &&
+            (s->number < LEASE_LEAST_MS || s->number > LEASE_MOST_MS)) {
+            return "the TTL must be from 2 seconds to 24 hours";
+        }
+        if (s->least > s->most) {
+            return "the lower bound is above the upper bound";
+        }
     }
     return space_steps_reason(steps, count, out);
 }

@@ -25,6 +25,11 @@ class Spaces(Case):
         self.assertEqual([(e.key, e.value) for e in kv.list("a/")], [("a/1", b"z"), ("a/2", b"")])
         self.assertEqual((kv.remove("a/", prefix=True), kv.remove("a/1")), (2, 0))
 
+    def test_errors_name_their_cause(self):
+        self.assertRaisesRegex(ValueError, "key is empty", self.kv.put, "", b"")
+        self.assertRaisesRegex(ValueError, "from 2 seconds", self.kv.put, "a", b"", ttl=0.1)
+        self.assertRaisesRegex(ValueError, "lower bound", self.client.counter(self.name).add, least=2, most=1)
+
     def test_watch(self):
         first = self.kv.put("a", b"1")
         with self.kv.watch() as watch:
