@@ -49,8 +49,9 @@ static bool target_init(struct client_op *op, const char *space, uint64_t lease,
 
 /* ---- one renewal ------------------------------------------------------------------------------------------------ */
 
-/* The node's own replica usually shows the key. The leader is read only to confirm that the key is gone. */
-enum renewal_state { RENEWAL_RENEWING, RENEWAL_READING_REPLICA, RENEWAL_READING_LEADER };
+/* The node's own replica usually shows the key. The leader is read only to confirm that the key is gone. A second
+ * renewal then shows whether another client has removed it, or the lease has expired since the first one. */
+enum renewal_state { RENEWAL_RENEWING, RENEWAL_READING_REPLICA, RENEWAL_READING_LEADER, RENEWAL_CONFIRMING };
 
 struct lease_renewal {
     struct client_op op;
@@ -60,6 +61,18 @@ struct lease_renewal {
     int missing_key_status;
     struct client_op *request;
 };
+
+static void send_renewal(struct lease_renewal *r, enum renewal_state state) {
+    const struct client_message m = {.kind = CLIENT_RENEW,
+                                     .u.space = {.name = space_text_from(r->target.space), .lease = r->target.lease}};
+    const struct client_call_params p = {.request = &m,
+                                         .verb = "renew",
+                                         .silence_ms = r->timeouts.silence_ms,
+                                         .failover_ms = r->timeouts.failover_ms,
+                                         .retry_ms = r->timeouts.retry_ms};
+    r->state = state;
+    (void)client_op_replace(&r->op, &r->request, client_call(r->op.client, &r->op, &p));
+}
 
 static void read_key(struct lease_renewal *r, enum renewal_state state) {
     const struct client_keys_params p = {.space = r->target.space,
@@ -84,19 +97,27 @@ static void check_key(struct lease_renewal *r) {
     } else if (rc < 0) {
         client_op_fail_as(&r->op, r->request);
     } else {
+        send_renewal(r, RENEWAL_CONFIRMING);
+    }
+}
+
+static void renewed(struct lease_renewal *r) {
+    if (r->state == RENEWAL_CONFIRMING) {
         client_op_fail(&r->op, r->missing_key_status, "%s: another client removed or replaced the key %s",
                        r->target.space, r->target.key);
+    } else if (r->target.key[0] != '\0') {
+        read_key(r, RENEWAL_READING_REPLICA);
+    } else {
+        client_op_finish(&r->op);
     }
 }
 
 static void renewal_step(struct client_op *op) {
     struct lease_renewal *r = (struct lease_renewal *)op;
-    if (r->state != RENEWAL_RENEWING) {
+    if (r->state == RENEWAL_READING_REPLICA || r->state == RENEWAL_READING_LEADER) {
         check_key(r);
-    } else if (client_op_await(op, r->request) && r->target.key[0] != '\0') {
-        read_key(r, RENEWAL_READING_REPLICA);
-    } else if (r->request->status == 0) {
-        client_op_finish(op);
+    } else if (client_op_await(op, r->request)) {
+        renewed(r);
     }
 }
 
@@ -105,16 +126,9 @@ struct client_op *client_lease_renew(struct client *c, struct client_op *parent,
     static const struct client_op_type type = {.step = renewal_step};
     struct lease_renewal *r = client_op_new(c, parent, &type, sizeof(*r));
     if (r && target_init(&r->op, params->space, params->lease, params->key, &r->target)) {
-        const struct client_message m = {.kind = CLIENT_RENEW,
-                                         .u.space = {.name = space_text_from(params->space), .lease = params->lease}};
-        const struct client_call_params p = {.request = &m,
-                                             .verb = "renew",
-                                             .silence_ms = params->timeouts.silence_ms,
-                                             .failover_ms = params->timeouts.failover_ms,
-                                             .retry_ms = params->timeouts.retry_ms};
         r->timeouts = params->timeouts;
         r->missing_key_status = params->ends_with_key ? ERR_EXPIRED : ERR_NOT_FOUND;
-        (void)client_op_replace(&r->op, &r->request, client_call(c, &r->op, &p));
+        send_renewal(r, RENEWAL_RENEWING);
     }
     return r ? &r->op : NULL;
 }
