@@ -55,6 +55,12 @@ static void stream_init(struct name_stream *s, struct client_list *l, const stru
     }
 }
 
+/* The order of old versions depends on the length and the digest of the key alone. */
+static struct client_text without_bucket(struct client_text name) {
+    const char *slash = name.size > 0 ? memchr(name.bytes, '/', name.size) : NULL;
+    return slash ? (struct client_text){slash + 1, name.size - (size_t)(slash + 1 - name.bytes)} : name;
+}
+
 /* A node that broke the order could make the listing endless. */
 static bool advances(struct name_stream *s) {
     struct client_text name = s->entry.name, after = s->pager.request.u.ls.after;
@@ -63,7 +69,7 @@ static bool advances(struct name_stream *s) {
     }
     bool same = name.size == after.size && memcmp(name.bytes, after.bytes, name.size) == 0;
     s->same_name = same ? s->same_name + 1 : 0;
-    struct client_text x = key_of(name), y = key_of(after);
+    struct client_text x = without_bucket(name), y = without_bucket(after);
     return same ? s->same_name <= 2 * BUCKET_VERSIONS_MAX
                 : after.size == 0 || name_past_order(x.bytes, x.size, y.bytes, y.size) > 0;
 }
