@@ -625,6 +625,28 @@ int shoal_service_is_stale(struct shoal_op *op, bool *ret_stale);
 /* Advances a counter that all clients of the service share, for round-robin. shoal_key_next returns it in decimal. */
 struct shoal_op *shoal_service_turn(struct shoal *s, const char *name);
 
+/* ---- backup and restore ----------------------------------------------------------------------------------------- */
+
+/* As shoal_space_list, which may miss the newest spaces. This one misses none, but needs a quorum of every arc. */
+struct shoal_op *shoal_space_list_current(struct shoal *s);
+
+struct shoal_fence {   /* its layout never changes */
+    const uint8_t *id; /* opaque; it identifies the guarded name in any swarm */
+    size_t id_size;
+    struct shoal_digest lock;
+    uint64_t token;
+};
+/* Lists the fences of all names, with or without a file. These and the following requests need admin access. */
+struct shoal_op *shoal_fence_list(struct shoal *s);
+int shoal_fence_next(struct shoal_op *op, const struct shoal_fence **ret_fence);     /* or SHOAL_DONE */
+struct shoal_op *shoal_fence_load(struct shoal *s, const struct shoal_fence *fence); /* as shoal_guard */
+
+/* The era is the high part of revisions and tokens. Those of an era lie above SHOAL_ERA_START of it. */
+#define SHOAL_ERA_START(era) ((uint64_t)(era) << 40)
+/* Raises the swarm's era to `at_least`, which may be 0. shoal_era_result returns the era and the swarm's id. */
+struct shoal_op *shoal_era(struct shoal *s, uint32_t at_least);
+int shoal_era_result(struct shoal_op *op, uint32_t *ret_era, struct shoal_digest *ret_swarm);
+
 /* ---- administration --------------------------------------------------------------------------------------------- */
 
 enum shoal_health { SHOAL_HEALTHY, SHOAL_DEGRADED, SHOAL_UNAVAILABLE };

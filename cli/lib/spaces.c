@@ -74,6 +74,11 @@ struct shoal_op *shoal_space_list(struct shoal *s) {
     return op ? lib_started(op, client_spaces(s->core, NULL)) : NULL;
 }
 
+struct shoal_op *shoal_space_list_current(struct shoal *s) {
+    struct shoal_op *op = lib_begin(s, &spaces_list_family);
+    return op ? lib_started(op, client_spaces_current(s->core, NULL)) : NULL;
+}
+
 static int take_space(struct shoal_op *op, void *ret_space) {
     struct lib_spaces *l = (struct lib_spaces *)op;
     struct client_space row;

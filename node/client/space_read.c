@@ -110,15 +110,23 @@ static void spaces_step(struct client_op *op) {
     client_pager_step(&((struct client_space_list *)op)->pager);
 }
 
-struct client_op *client_spaces(struct client *c, struct client_op *parent) {
+static struct client_op *list_spaces(struct client *c, struct client_op *parent, enum client_kind kind) {
     static const struct client_op_type type = {.step = spaces_step};
     struct client_space_list *l = client_op_new(c, parent, &type, sizeof(*l));
     if (!l) {
         return NULL;
     }
     l->pager = (struct client_pager){
-        .owner = &l->op, .verb = "space ls", .request = {.kind = CLIENT_SPACES, .u.spaces.from_start = true}};
+        .owner = &l->op, .verb = "space ls", .request = {.kind = kind, .u.spaces.from_start = true}};
     return &l->op;
+}
+
+struct client_op *client_spaces(struct client *c, struct client_op *parent) {
+    return list_spaces(c, parent, CLIENT_SPACES);
+}
+
+struct client_op *client_spaces_current(struct client *c, struct client_op *parent) {
+    return list_spaces(c, parent, CLIENT_SPACES_CURRENT);
 }
 
 int client_spaces_next(struct client_op *op, struct client_space *out) {

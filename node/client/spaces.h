@@ -85,6 +85,7 @@ int64_t client_counter_value(const struct client_op *op, uint64_t *ret_revision)
 /* ---- spaces ----------------------------------------------------------------------------------------------------- */
 
 struct client_op *client_spaces(struct client *c, struct client_op *parent);
+struct client_op *client_spaces_current(struct client *c, struct client_op *parent); /* never from a stale replica */
 /* As client_keys_next. */
 int client_spaces_next(struct client_op *op, struct client_space *out);
 

@@ -32,6 +32,7 @@
 #define PAST_BRIEF_MS 5000 /* what was replaced sooner need not be kept, if one before it is */
 #define BUCKETS_PAGE_MAX 500
 #define SPACES_PAGE_MAX 500
+#define FENCES_PAGE_MAX 500
 #define LEASES_PAGE_MAX 1000
 #define TXNS_PAGE_MAX 64
 
@@ -86,7 +87,9 @@ enum name_removal {
     X(ROOT_UPGRADE, root_upgrade)       /* raises the active protocol version */                                       \
     X(ROOT_REPLICAS, root_replicas)     /* changes the replica count */                                                \
     X(CLIENT_LOGIN, client_login)       /* registers a remote client with a ticket */                                  \
-    X(CLIENT_REVOKE, client_revoke)     /* deletes the record of a remote client */
+    X(CLIENT_REVOKE, client_revoke)     /* deletes the record of a remote client */                                    \
+    X(ERA_RAISE, era_raise)             /* after a restore, revisions continue above those of the old swarm */         \
+    X(FENCE_LOAD, fence_load)           /* as NAME_FENCE, for a fence from a backup */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -187,7 +190,8 @@ struct command {
             uint64_t bytes_max;
             bool removes; /* it is to go, when there is nothing in it */
         } space_set;
-        uint32_t era; /* higher than that of any earlier rescue */
+        uint32_t era;              /* SPACE_ERA: higher than any earlier one; ERA_RAISE */
+        struct fence_entry loaded; /* FENCE_LOAD */
         struct {
             enum leases_verdict verdict;
             uint64_t term;             /* in which the proposer leads, and knows this */
@@ -323,6 +327,8 @@ enum query_kind {
     QUERY_PAST_TIMES, /* as PAST, and each row has its ended_ms (FEATURE_PAST_TIMES) */
     QUERY_CLIENT,  /* -> page_number_next: the revision of the last revocation; page_access_next: one record or none */
     QUERY_CLIENTS, /* as CLIENT, with a page of records in the order of their keys */
+    QUERY_FENCES,  /* -> page_fence_next: the fences of the arc, in the order of their ids (FEATURE_BACKUP) */
+    QUERY_ERA,     /* -> page_number_next: the era of the arc (FEATURE_BACKUP) */
     QUERY_KINDS
 };
 
@@ -344,14 +350,15 @@ struct query {
     uint8_t client[ACCESS_KEY_SIZE]; /* CLIENT; CLIENTS: strictly after it */
     struct digest after_digest;      /* PENDING, REFS: strictly after (digest, version); SPACES: after it */
     struct version after_version;
-    struct space_text space;       /* SPACE, CHANGES: its name; in the input, as are */
-    struct space_keys keys;        /* those that are asked for, */
-    struct space_text after_key;   /* SPACE: strictly after this one, */
-    uint64_t revision;             /* and as of then, 0: now; CHANGES: strictly after it */
-    struct lease_name after_lease; /* LEASES: strictly after it */
-    struct space_bytes leases;     /* RENEW: encoded */
-    struct txn_intent after_txn;   /* TXNS: strictly after this intent, */
-    bool after_decision;           /* or this decision */
+    struct space_text space;        /* SPACE, CHANGES: its name; in the input, as are */
+    struct space_keys keys;         /* those that are asked for, */
+    struct space_text after_key;    /* SPACE: strictly after this one, */
+    uint64_t revision;              /* and as of then, 0: now; CHANGES: strictly after it */
+    struct lease_name after_lease;  /* LEASES: strictly after it */
+    struct space_bytes leases;      /* RENEW: encoded */
+    struct space_bytes after_fence; /* FENCES: strictly after this id; empty: from the start */
+    struct txn_intent after_txn;    /* TXNS: strictly after this intent, */
+    bool after_decision;            /* or this decision */
 };
 void query_encode(const struct query *q, struct buf *out);
 int query_decode(const uint8_t *bytes, size_t size, struct query *out);
@@ -488,6 +495,7 @@ struct ticket_row {
 };
 int page_ticket_next(struct page_reader *p, struct ticket_row *out);
 
+int page_fence_next(struct page_reader *p, struct fence_entry *out); /* the id lies in the input */
 int page_number_next(struct page_reader *p, uint64_t *ret_number);
 int page_access_next(struct page_reader *p, struct access_record *out);
 

@@ -7,6 +7,11 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/command_row_internal.h"
+#include "node/machine/page_internal.h"
+
+_Static_assert(FENCE_ID_MAX <= TXN_KEY_MAX &&
+                   FENCE_ID_MAX == FENCE_ID_MIN + 1 + NAME_BUCKET_MAX + NAME_INDEX_KEY + DIGEST_SIZE,
+               "the id of a fence is the key of its row");
 
 struct fence_value {
     struct fence fence;
@@ -20,16 +25,14 @@ static int decode(struct slice value, struct fence_value *out) {
     return schema_decode(&value_schema, value.bytes, value.size, out) == 0 ? 0 : ERR_CORRUPT;
 }
 
-int machine_fence_check(struct applying *a, const struct name *n, const struct fence *f, int *ret_status) {
-    struct row_key key;
+static int check_row(struct applying *a, const struct row_key *key, const struct fence *f, int *ret_status) {
     struct slice value;
     struct fence_value seen;
     *ret_status = 0;
     if (f->token == FENCE_NONE) {
         return 0;
     }
-    row_key_name(n, &key);
-    int rc = applying_get(a, TABLE_FENCES, &key, &value);
+    int rc = applying_get(a, TABLE_FENCES, key, &value);
     rc = rc ? rc : decode(value, &seen);
     if (rc == 0 && f->token == 0) {
         *ret_status = ERR_REFUSED;
@@ -41,18 +44,24 @@ int machine_fence_check(struct applying *a, const struct name *n, const struct f
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
+int machine_fence_check(struct applying *a, const struct name *n, const struct fence *f, int *ret_status) {
+    struct row_key key;
+    row_key_name(n, &key);
+    return check_row(a, &key, f, ret_status);
+}
+
+static int put_row(struct applying *a, const struct row_key *key, const struct fence *f) {
+    schema_encode(&value_schema, &(const struct fence_value){.fence = *f, .stamp_ms = a->stamp_ms}, &a->row);
+    return applying_put_row(a, TABLE_FENCES, key);
+}
+
 int machine_fence_see(struct applying *a, const struct name *n, const struct fence *f) {
-    const struct fence_value seen = {.fence = *f, .stamp_ms = a->stamp_ms};
     struct row_key key;
     if (f->token == 0) {
         return 0;
     }
     row_key_name(n, &key);
-    if (f->token == FENCE_NONE) {
-        return applying_del(a, TABLE_FENCES, &key);
-    }
-    schema_encode(&value_schema, &seen, &a->row);
-    return applying_put_row(a, TABLE_FENCES, &key);
+    return f->token == FENCE_NONE ? applying_del(a, TABLE_FENCES, &key) : put_row(a, &key, f);
 }
 
 int fence_row_check(struct slice value) {
@@ -93,3 +102,60 @@ const struct command_row command_name_fence = {.fields = FIELDS_NAME + 1,
                                                .apply = name_fence,
                                                .traits = COMMAND_MAY_HOLD,
                                                .claims = claim_fence};
+
+/* ---- backup and restore ---- */
+
+int machine_fences(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page) {
+    struct row_key at, last;
+    struct slice key = {0}, value;
+    struct fence_value seen;
+    machine_range(arc, &at, &last);
+    if (q->after_fence.size > 0) {
+        row_key_set(&at, (struct slice){q->after_fence.bytes, q->after_fence.size});
+    }
+    int rc = txn_next(t, TABLE_FENCES, row_key_slice(&at), &key, &value);
+    while (rc == 0 || rc == ERR_DAMAGED) {
+        if (key.size >= FENCE_ID_MIN && !machine_arc_holds(arc, get_u64(key.bytes))) {
+            return 0;
+        }
+        if (rc != 0 || !page_room(page)) {
+            return rc;
+        }
+        if (key.size < FENCE_ID_MIN || key.size > FENCE_ID_MAX || decode(value, &seen) != 0) {
+            return ERR_CORRUPT;
+        }
+        page_put_fence(page, &(const struct fence_entry){{key.bytes, key.size}, seen.fence});
+        rc = txn_next(t, TABLE_FENCES, key, &key, &value);
+    }
+    return rc;
+}
+
+static int fence_load(struct applying *a, const struct command *c, struct command_result *r) {
+    const struct fence_entry *e = &c->u.loaded;
+    struct row_key key;
+    row_key_set(&key, (struct slice){e->id.bytes, e->id.size});
+    int rc = check_row(a, &key, &e->fence, &r->status);
+    return rc == 0 && r->status == 0 ? put_row(a, &key, &e->fence) : rc;
+}
+
+static void put_loaded(const struct command *c, struct buf *out) {
+    schema_put(&fence_entry_schema, &c->u.loaded, out);
+}
+
+static void get_loaded(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
+    (void)space;
+    schema_get(&fence_entry_schema, r, &out->u.loaded);
+}
+
+static bool loaded_belongs(const struct machine_arc *arc, const struct command *c) {
+    const struct fence_entry *e = &c->u.loaded;
+    return e->id.size > FENCE_ID_MIN && machine_arc_holds(arc, get_u64(e->id.bytes)) && e->fence.token != 0 &&
+           e->fence.token != FENCE_NONE;
+}
+
+const struct command_row command_fence_load = {.fields = 3,
+                                               .put = put_loaded,
+                                               .get = get_loaded,
+                                               .belongs = loaded_belongs,
+                                               .apply = fence_load,
+                                               .traits = COMMAND_MAY_HOLD};

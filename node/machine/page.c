@@ -151,6 +151,10 @@ void page_put_txn(struct page *p, const struct txn_row *row) {
     schema_encode(&txn_row_schema, row, begin_row(p, 0));
 }
 
+void page_put_fence(struct page *p, const struct fence_entry *e) {
+    schema_encode(&fence_entry_schema, e, begin_row(p, 0));
+}
+
 /* ---- reading ---- */
 
 int page_open(const uint8_t *bytes, size_t size, struct page_reader *out) {
@@ -421,4 +425,15 @@ int page_txn_next(struct page_reader *p, struct txn_row *out) {
         *out = row;
     }
     return rc;
+}
+
+int page_fence_next(struct page_reader *p, struct fence_entry *out) {
+    struct cbor_reader r;
+    int rc = row_begin(p, &r);
+    if (rc != 0) {
+        return rc;
+    }
+    *out = (struct fence_entry){0};
+    schema_get_array(&fence_entry_schema, &r, out);
+    return row_end(p, &r);
 }

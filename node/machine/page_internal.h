@@ -35,12 +35,16 @@ void page_put_ticket(struct page *p, const uint8_t id[TICKET_ID_SIZE], struct sl
 void page_put_past(struct page *p, struct slice bucket, const struct name_head *head, bool over);
 void page_put_bucket(struct page *p, struct slice bucket, struct slice value);
 void page_put_space(struct page *p, struct slice value);
+void page_put_fence(struct page *p, const struct fence_entry *e);
 void page_put_txn(struct page *p, const struct txn_row *row);
 void page_put_lease(struct page *p, const struct lease_name *name, struct slice value);
 
 /* listing.c: QUERY_LIST over a bucket's shard. */
 int machine_list(struct txn *t, const struct query *q, struct page *page);
 void list_entry_set(struct list_entry *e, const struct name_head *h);
+
+/* fence.c: QUERY_FENCES */
+int machine_fences(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page);
 
 /* bucket.c: QUERY_BUCKET, QUERY_BUCKETS */
 int machine_bucket(struct txn *t, const struct query *q, struct page *page);

@@ -648,6 +648,45 @@ static void get_txns(struct cbor_reader *r, struct query *q) {
     schema_get(&txn_intent_schema, r, &q->after_txn);
 }
 
+/* ---- for backups ---- */
+
+static void put_fences(const struct query *q, struct buf *out) {
+    cbor_put_bytes(out, q->after_fence.bytes, q->after_fence.size);
+}
+
+static void get_fences(struct cbor_reader *r, struct query *q) {
+    q->after_fence.bytes = cbor_get_bytes(r, FENCE_ID_MAX, &q->after_fence.size);
+}
+
+static bool fences_belong(const struct machine_arc *arc, const struct query *q) {
+    const struct space_bytes after = q->after_fence;
+    return after.size == 0 ? !arc->root : after.size >= FENCE_ID_MIN && machine_arc_holds(arc, get_u64(after.bytes));
+}
+
+static int fill_fences(const struct asking *a, struct page *page) {
+    return machine_fences(a->t, a->arc, a->q, page);
+}
+
+static int page_of_fences(const struct asking *a) {
+    return answer_page(a, fill_fences, FENCES_PAGE_MAX, PAGE_BYTES_MAX);
+}
+
+static bool era_belongs(const struct machine_arc *arc, const struct query *q) {
+    (void)q;
+    return !arc->root;
+}
+
+static int fill_era(const struct asking *a, struct page *page) {
+    uint64_t era = 0;
+    int rc = space_era_get(a->t, a->arc, &era);
+    page_put_number(page, era);
+    return rc;
+}
+
+static int page_of_era(const struct asking *a) {
+    return answer_page(a, fill_era, 1, PAGE_BYTES_MAX);
+}
+
 static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_NAME] = {FIELDS_NAME, put_name, get_name, name_belongs, query_name},
     [QUERY_LIST] = {FIELDS_NAME + 3, put_list, get_list, shard_belongs, page_of_names},
@@ -672,6 +711,8 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_TXNS] = {9, put_txns, get_txns, txns_belong, page_of_txns},
     [QUERY_CLIENT] = {2, put_client, get_client, NULL, page_of_clients},
     [QUERY_CLIENTS] = {2, put_client, get_client, NULL, page_of_clients},
+    [QUERY_FENCES] = {1, put_fences, get_fences, fences_belong, page_of_fences},
+    [QUERY_ERA] = {0, NULL, NULL, era_belongs, page_of_era},
     [QUERY_PAST_TIMES] = {FIELDS_NAME + 4, put_past, get_past, shard_belongs, page_of_past},
 };
 

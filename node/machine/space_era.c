@@ -1,6 +1,6 @@
 /* A rescue goes on from one node's log, which may lack entries whose revisions somebody has heard. So each rescue
  * begins an era, which is the high part of all later revisions: tokens still rise, and every space is another
- * incarnation. */
+ * incarnation. A restore from a backup begins an era above that of the old swarm. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -28,6 +28,18 @@ int space_revision_load(struct applying *a) {
         return ERR_CORRUPT;
     }
     a->revision = (era << ERA_SHIFT) + a->index;
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+int space_era_get(struct txn *t, const struct machine_arc *arc, uint64_t *ret_era) {
+    struct row_key key, last;
+    struct slice value;
+    *ret_era = 0;
+    machine_range(arc, &key, &last);
+    int rc = txn_get(t, TABLE_SPACES, row_key_slice(&key), &value);
+    if (rc == 0 && space_era_decode(value, ret_era) != 0) {
+        return ERR_CORRUPT;
+    }
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
@@ -65,6 +77,11 @@ static int space_era(struct applying *a, const struct command *c, struct command
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
+static int era_raise(struct applying *a, const struct command *c, struct command_result *r) {
+    int rc = space_revision_load(a);
+    return rc == 0 && c->u.era > (a->revision - a->index) >> ERA_SHIFT ? space_era(a, c, r) : rc;
+}
+
 static void put_era(const struct command *c, struct buf *out) {
     cbor_put_uint(out, c->u.era);
 }
@@ -81,3 +98,5 @@ static bool era_belongs(const struct machine_arc *arc, const struct command *c) 
 
 const struct command_row command_space_era = {
     .fields = 1, .put = put_era, .get = get_era, .belongs = era_belongs, .apply = space_era, .traits = COMMAND_OFFLINE};
+const struct command_row command_era_raise = {
+    .fields = 1, .put = put_era, .get = get_era, .belongs = era_belongs, .apply = era_raise};

@@ -28,8 +28,9 @@ struct space_head {
 };
 extern const struct schema space_head_schema;
 
-/* space_era.c. An arc that was rescued has one more row in SPACES, under its first position: its era. */
-int space_era_decode(struct slice value, uint64_t *ret_era); /* ERR_PROTOCOL */
+/* space_era.c. A rescued or restored arc has one more row in SPACES, under its first position: its era. */
+int space_era_get(struct txn *t, const struct machine_arc *arc, uint64_t *ret_era); /* 0 without that row */
+int space_era_decode(struct slice value, uint64_t *ret_era);                        /* ERR_PROTOCOL */
 int space_revision_load(struct applying *a); /* sets a->revision, from the era and the index of the entry */
 
 struct space_item {

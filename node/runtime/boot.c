@@ -105,6 +105,7 @@ static void on_started(void *ctx, int status) {
                                           .files = n->files,
                                           .spaces = n->spaces,
                                           .txns = n->txns,
+                                          .groups = n->groups,
                                           .roster = n->roster};
     int rc = service_new(&params, &n->service);
     rc = rc ? rc : local_server_new(n->service, n->params.clock, n->params.clients_max, &n->local_server);

@@ -3,8 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "dht/ring.h"
 #include "node/base/container.h"
 #include "node/groups/stopped.h"
+#include "node/machine/salvage.h"
 #include "node/runtime/internal.h"
 #include "node/swarm/stored.h"
 
@@ -219,9 +221,23 @@ static int alone_run(struct txn *t, struct disk_op *op) {
     return rc ? rc : rescue_row_put(t, &r->alone);
 }
 
+/* The next member number becomes the new era, and a restored swarm may have an era above its member numbers. */
+static int pass_eras(struct txn *t, struct rescue *r) {
+    uint32_t era = 0;
+    int rc = 0;
+    for (uint32_t i = 0; (rc == 0 || rc == ERR_DAMAGED) && i < 1u << r->row.settings.bits; i++) {
+        struct machine_arc arc = {0};
+        ring_arc_range(i, r->row.settings.bits, &arc.first, &arc.last);
+        rc = salvage_raise_number(t, &arc, &era);
+    }
+    r->alone.next_node = era < r->alone.next_node || era > MEMBERS_MAX ? r->alone.next_node : era + 1;
+    return rc == ERR_DAMAGED ? 0 : rc;
+}
+
 static int empty_run(struct txn *t, struct disk_op *op) {
-    const struct rescue *r = CONTAINER(op, struct rescue, op);
-    return groups_replace_state(t, r->row.settings.bits, r->row.self, r->groups);
+    struct rescue *r = CONTAINER(op, struct rescue, op);
+    int rc = groups_replace_state(t, r->row.settings.bits, r->row.self, r->groups);
+    return rc ? rc : pass_eras(t, r);
 }
 
 /* A state without a log is that of a replica which was removed: were this the last that is done, the next start would

@@ -49,6 +49,13 @@ static void describe(const struct operation *op, const struct client_message *m,
     case CLIENT_TICKETS:
     case CLIENT_INVITES:
     case CLIENT_RECORDS:
+    case CLIENT_FENCES:
+    case CLIENT_FENCE_LOAD: /* a GUARD, which is no administrative change */
+        break;
+    case CLIENT_ERA:
+        if (m->u.era.number > 0) {
+            (void)snprintf(out, CHANGE_SIZE, "raise the era of revisions to %" PRIu32, m->u.era.number);
+        }
         break;
     case CLIENT_MEMBER:
         describe_member_change(m, out);

@@ -97,6 +97,7 @@ struct service_params {
     struct log *log;
     void (*measure)(void *ctx); /* fills in the metrics that are not counted as it happens */
     void *ctx;
+    struct groups *groups;
     struct chunks *chunks;
     struct files *files;
     struct spaces *spaces;

@@ -193,6 +193,10 @@ static void watch_abandon(struct service_request *r) {
 
 /* ---- all of them ------------------------------------------------------------------------------------------------- */
 
+static bool lists_current(const struct service_request *r) {
+    return r->operation->asked == CLIENT_SPACES_CURRENT;
+}
+
 static void listed(void *ctx, int status, const struct space_entry *entries, uint32_t count, bool more) {
     struct service_request *r = ctx;
     struct client_space *rows = calloc(count + 1, sizeof(*rows));
@@ -209,7 +213,8 @@ static void listed(void *ctx, int status, const struct space_entry *entries, uin
     if (status) {
         refuse(r, status);
     } else if (visible == 0 && count > 0 && more && r->channel) {
-        spaces_list(r->node->spaces, &rows[0].id, CLIENT_LIST_MAX, listed, r); /* the last hidden space */
+        spaces_list(r->node->spaces, &rows[0].id, CLIENT_LIST_MAX, lists_current(r), listed,
+                    r); /* the last hidden space */
     } else {
         request_reply_rows(r, &(struct client_message){.kind = CLIENT_SPACES_REPLY, .u.list.more = more}, rows,
                            visible);
@@ -218,7 +223,8 @@ static void listed(void *ctx, int status, const struct space_entry *entries, uin
 }
 
 static void spaces_begin(struct service_request *r, const struct client_message *m) {
-    spaces_list(r->node->spaces, m->u.spaces.from_start ? NULL : &m->u.spaces.id, CLIENT_LIST_MAX, listed, r);
+    spaces_list(r->node->spaces, m->u.spaces.from_start ? NULL : &m->u.spaces.id, CLIENT_LIST_MAX, lists_current(r),
+                listed, r);
 }
 
 static const struct operation operations[] = {
@@ -239,5 +245,6 @@ static const struct operation operations[] = {
     {.asked = CLIENT_RENEW, .name = "renew", .begin = renew_begin},
     {.asked = CLIENT_SPACE_SET, .name = "space set", .begin = set_begin},
     {.asked = CLIENT_SPACES, .name = "space ls", .begin = spaces_begin},
+    {.asked = CLIENT_SPACES_CURRENT, .name = "space ls", .begin = spaces_begin},
 };
 const struct family spaces_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -7,6 +7,7 @@ struct space_list {
     struct spaces *spaces;
     TAILQ_ENTRY(space_list) link;
     uint32_t group, limit, count;
+    bool current;
     struct query query;
     struct space_entry *entries;
     spaces_list_cb *done;
@@ -52,17 +53,18 @@ static void answered(void *ctx, int status, const struct raft_config *config, co
 
 static void ask(struct space_list *l) {
     struct groups *g = l->spaces->params.groups;
-    if (spaces_here(l->spaces, l->group)) {
+    if (!l->current && spaces_here(l->spaces, l->group)) {
         groups_query_local(g, l->group, &l->query, answered, l);
     } else {
         groups_query(g, l->group, &l->query, SPACES_TIMEOUT_MS, answered, l);
     }
 }
 
-void spaces_list(struct spaces *s, const struct digest *after, uint32_t limit, spaces_list_cb *done, void *ctx) {
+void spaces_list(struct spaces *s, const struct digest *after, uint32_t limit, bool current, spaces_list_cb *done,
+                 void *ctx) {
     struct space_list *l = calloc(1, sizeof(*l));
     CHECK(l && limit > 0);
-    *l = (struct space_list){.spaces = s, .limit = limit, .done = done, .ctx = ctx};
+    *l = (struct space_list){.spaces = s, .limit = limit, .current = current, .done = done, .ctx = ctx};
     l->entries = calloc(limit, sizeof(*l->entries));
     CHECK(l->entries);
     l->group = after ? groups_of(s->params.groups, ring_position(after)) : GROUPS_ROOT + 1;

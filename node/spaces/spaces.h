@@ -55,9 +55,11 @@ enum spaces_age {
 /* A QUERY_SPACE: its kind is set here. */
 void spaces_read(struct spaces *s, const struct query *q, enum spaces_age age, spaces_cb *cb, void *ctx);
 
-/* Those behind `after` (NULL: from the first on), in the order of their digests; more: there are others. */
+/* Those behind `after` (NULL: from the first on), in the order of their digests; more: there are others.
+ * Unless `current` is set, local replicas are read, and they may be behind. */
 typedef void spaces_list_cb(void *ctx, int status, const struct space_entry *entries, uint32_t count, bool more);
-void spaces_list(struct spaces *s, const struct digest *after, uint32_t limit, spaces_list_cb *done, void *ctx);
+void spaces_list(struct spaces *s, const struct digest *after, uint32_t limit, bool current, spaces_list_cb *done,
+                 void *ctx);
 
 /* How much it may hold; or, with nothing in it, that it is removed: ERR_PRECONDITION, there is something. */
 typedef void spaces_set_cb(void *ctx, int status);

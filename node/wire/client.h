@@ -103,7 +103,13 @@
     X(RECORDS, RECORDS_REPLY, "one page of remote clients; continue with its last key")                               \
     X(RECORDS_REPLY, NOTHING, "")                                                                                     \
     X(REVOKE_CLIENT, RESULT, "revokes a remote client by name")                                                       \
-    X(LOGOUT, RESULT, "revokes the remote client that sends it")
+    X(LOGOUT, RESULT, "revokes the remote client that sends it")                                                      \
+    X(SPACES_CURRENT, SPACES_REPLY, "as SPACES, but read from the leaders, so that no new space is missing")          \
+    X(FENCES, FENCES_REPLY, "one page of the fences of all names; continue with its last id")                         \
+    X(FENCES_REPLY, NOTHING, "")                                                                                      \
+    X(FENCE_LOAD, RESULT, "as GUARD, for the name with this id from FENCES_REPLY")                                    \
+    X(ERA, ERA_REPLY, "raises the era of every arc to at least this one; 0 only reads")                               \
+    X(ERA_REPLY, NOTHING, "the highest era of any arc")
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, answer, about) CLIENT_##id,
@@ -355,6 +361,11 @@ struct client_message {
             bool from_start;
             uint8_t key[ACCESS_KEY_SIZE]; /* strictly after it */
         } records;
+        struct fence_entry fence; /* FENCE_LOAD; FENCES: strictly after its id, which is empty at first */
+        struct {
+            uint32_t number;
+            uint8_t swarm[32]; /* ERA_REPLY */
+        } era;
         struct multiplex_open open;
         struct {
             uint64_t id;

@@ -295,6 +295,13 @@ static const struct schema granting_ticket_schema = {SCHEMA(struct client_ticket
 static const struct field records_fields[] = {F_BOOL(message, u.records.from_start), F_FIXED(message, u.records.key)};
 static const struct field revoke_client_fields[] = {F_TEXT(message, u.grant.name, ACCESS_NAME_SIZE - 1)};
 
+/* ---- backup and restore ---------------------------------------------------------------------------------------- */
+
+static const struct field fences_fields[] = {F_BYTES(message, u.fence.id.bytes, u.fence.id.size, FENCE_ID_MAX)};
+static const struct field fence_load_fields[] = {F_PART(message, u.fence, fence_entry_schema)};
+static const struct field era_fields[] = {F_RANGE(message, u.era.number, 0, MEMBERS_MAX)};
+static const struct field era_reply_fields[] = {F_UINT(message, u.era.number), F_FIXED(message, u.era.swarm)};
+
 /* ---- multiplexing ----------------------------------------------------------------------------------------------- */
 
 static const struct field multiplex_fields[] = {F_FIXED(message, u.multiplex.session)};
@@ -363,6 +370,12 @@ static const struct schema schemas[CLIENT_KINDS] = {
     [CLIENT_RECORDS_REPLY] = {SCHEMA(message, list_fields), .rows = &access_record_schema, .rows_max = ACCESS_PAGE_MAX},
     [CLIENT_REVOKE_CLIENT] = {SCHEMA(message, revoke_client_fields)},
     [CLIENT_LOGOUT] = {0},
+    [CLIENT_SPACES_CURRENT] = {SCHEMA(message, spaces_fields)},
+    [CLIENT_FENCES] = {SCHEMA(message, fences_fields)},
+    [CLIENT_FENCES_REPLY] = {SCHEMA(message, list_fields), .rows = &fence_entry_schema, .rows_max = CLIENT_LIST_MAX},
+    [CLIENT_FENCE_LOAD] = {SCHEMA(message, fence_load_fields)},
+    [CLIENT_ERA] = {SCHEMA(message, era_fields)},
+    [CLIENT_ERA_REPLY] = {SCHEMA(message, era_reply_fields)},
     [CLIENT_MULTIPLEX] = {SCHEMA(message, multiplex_fields)},
     [CLIENT_OPEN] = {SCHEMA(message, open_fields)},
     [CLIENT_SELECT] = {SCHEMA(message, select_fields)},

@@ -25,7 +25,8 @@
     X(REPLICA_COUNT, 8, "changing the replica count")      \
     X(TABLE_PROOFS, 8, "signed member tables")             \
     X(REMOTE_CLIENTS, 8, "remote access")                  \
-    X(STATUS_FACTS, 8, "status details from other nodes")
+    X(STATUS_FACTS, 8, "status details from other nodes")  \
+    X(BACKUP, 8, "backup and restore")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

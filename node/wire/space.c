@@ -271,6 +271,9 @@ void space_id_of(struct space_text name, struct digest *out) {
 
 static const struct field fence_fields[] = {F_FIXED(struct fence, lock), F_UINT(struct fence, token)};
 const struct schema fence_schema = {SCHEMA(struct fence, fence_fields)};
+static const struct field fence_entry_fields[] = {F_BYTES(struct fence_entry, id.bytes, id.size, FENCE_ID_MAX),
+                                                  F_PART(struct fence_entry, fence, fence_schema)};
+const struct schema fence_entry_schema = {SCHEMA(struct fence_entry, fence_entry_fields)};
 
 /* ---- leases ---- */
 

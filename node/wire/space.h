@@ -181,6 +181,16 @@ struct fence {
 };
 extern const struct schema fence_schema;
 
+/* A stored fence. Its id is the key of its row, because the row does not hold all of a long name. The id begins with
+ * the name's ring position, and is the same in every swarm. */
+#define FENCE_ID_MIN 8
+#define FENCE_ID_MAX 504
+struct fence_entry {
+    struct space_bytes id;
+    struct fence fence;
+};
+extern const struct schema fence_entry_schema;
+
 /* ---- leases, wherever they are ---- */
 
 struct lease_name {

@@ -131,6 +131,8 @@
     X(lease_mass_end, "lease-mass-end", "a thousand leases that end together, and late")                              \
     X(lease_by_quorum, "lease-by-quorum", "renewals and reads of a space while the read lease holds")                 \
     X(space_recreated, "space-recreated", "a space that is removed and made again")                                   \
+    X(restored, "restored", "I15, fences and revisions continue after a restore, and after a later rescue")           \
+    X(backup_behind, "backup-behind", "a node that has missed a new space must not omit it from a backup")            \
     X(space_rescued, "space-rescued", "I15, a space that goes on from a node which has missed changes")               \
     X(space_full, "space-full", "a space that holds more than it may")                                                \
     X(space_trimmed, "space-trimmed", "reads and watches at the edge of the history")                                 \

@@ -14,7 +14,7 @@ static void make_chunks(void) {
 }
 
 #define CLIENT_SAMPLES_FROM 35
-#define SAMPLES (CLIENT_SAMPLES_FROM + 3)
+#define SAMPLES (CLIENT_SAMPLES_FROM + 5)
 
 /* Those of the root. */
 static struct command root_sample(unsigned i) {
@@ -175,7 +175,10 @@ static struct command client_sample(unsigned i) {
          .u.login = {.key = {1}, .logs_in = true, .ticket = {2}, .proof = {3}, .name = "n"}},
         {.kind = COMMAND_CLIENT_REVOKE, .u.revoke = {.name = "laptop", .key = {4}}},
         {.kind = COMMAND_TICKET_ADD,
-         .u.ticket = {.creator = {5}, .for_client = true, .grant = {"n", {ACCESS_WRITE, "a/\n"}, 7, "local"}}}};
+         .u.ticket = {.creator = {5}, .for_client = true, .grant = {"n", {ACCESS_WRITE, "a/\n"}, 7, "local"}}},
+        {.kind = COMMAND_ERA_RAISE, .u.era = 3},
+        {.kind = COMMAND_FENCE_LOAD,
+         .u.loaded = {{(const uint8_t *)"position-name", 13}, {.lock = {{9}}, .token = 7}}}};
     return samples[i - CLIENT_SAMPLES_FROM];
 }
 
@@ -386,9 +389,15 @@ static void check_space_or_upgrade(const struct command *a, const struct command
     assert_memory_equal(a->u.space.steps.bytes, b->u.space.steps.bytes, a->u.space.steps.size);
 }
 
-static void check_client(const struct command *a, const struct command *b) {
+static void check_late_kind(const struct command *a, const struct command *b) {
     if (a->kind == COMMAND_CLIENT_LOGIN) {
         assert_memory_equal(&a->u.login, &b->u.login, sizeof(a->u.login));
+    } else if (a->kind == COMMAND_ERA_RAISE) {
+        assert_int_equal(a->u.era, b->u.era);
+    } else if (a->kind == COMMAND_FENCE_LOAD) {
+        assert_int_equal(a->u.loaded.id.size, b->u.loaded.id.size);
+        assert_memory_equal(a->u.loaded.id.bytes, b->u.loaded.id.bytes, a->u.loaded.id.size);
+        assert_memory_equal(&a->u.loaded.fence, &b->u.loaded.fence, sizeof(a->u.loaded.fence));
     } else {
         assert_memory_equal(&a->u.revoke, &b->u.revoke, sizeof(a->u.revoke));
     }
@@ -461,7 +470,7 @@ static void check_fields(const struct command *a, const struct command *b) {
         assert_memory_equal(&a->u.fence.fence, &b->u.fence.fence, sizeof(a->u.fence.fence));
         break;
     default:
-        (a->kind == COMMAND_CLIENT_LOGIN || a->kind == COMMAND_CLIENT_REVOKE ? check_client : check_root)(a, b);
+        (a->kind >= COMMAND_CLIENT_LOGIN ? check_late_kind : check_root)(a, b);
     }
 }
 
@@ -661,10 +670,17 @@ static bool is_of_name(enum query_kind kind) {
            kind == QUERY_OVER || kind == QUERY_BUCKETS;
 }
 
+static struct query late_query_sample(enum query_kind kind) {
+    if (kind == QUERY_FENCES) {
+        return (struct query){.kind = kind, .after_fence = {(const uint8_t *)"position", 8}};
+    }
+    return (struct query){.kind = kind, .client = {kind == QUERY_ERA ? 0 : 6}};
+}
+
 static struct query query_sample(enum query_kind kind) {
     struct query q = {.kind = kind};
-    if (kind == QUERY_CLIENT || kind == QUERY_CLIENTS) {
-        return (struct query){.kind = kind, .client = {6}};
+    if (kind >= QUERY_CLIENT) {
+        return late_query_sample(kind);
     }
     kind = kind == QUERY_PAST_TIMES ? QUERY_PAST : kind; /* it has the same fields */
     if (is_of_name(kind)) {
@@ -750,6 +766,7 @@ static void check_query(const struct query *a, const struct query *b) {
     assert_int_equal(a->after_key.size, b->after_key.size);
     assert_true(a->revision == b->revision);
     assert_int_equal(a->leases.size, b->leases.size);
+    assert_int_equal(a->after_fence.size, b->after_fence.size);
 }
 
 static void test_queries(void **state) {

@@ -151,6 +151,10 @@ static void golden_space_commands(struct golden *g) {
                          .u.space_set = {.name = {"locks/a", 7}, .bytes_max = 1 << 20, .removes = true}};
     golden_command(g, "space-set", &c);
     golden_command(g, "space-era", &(const struct command){.kind = COMMAND_SPACE_ERA, .u.era = 300});
+    golden_command(g, "era-raise", &(const struct command){.kind = COMMAND_ERA_RAISE, .u.era = 300});
+    c = (struct command){.kind = COMMAND_FENCE_LOAD,
+                         .u.loaded = {{(const uint8_t *)"position-name", 13}, {.token = 7}}};
+    golden_command(g, "fence-load", &c);
     buf_release(&b);
 }
 
@@ -259,10 +263,10 @@ static void golden_clients(struct golden *g) {
 }
 
 static void golden_queries(struct golden *g) {
-    static const char *const names[QUERY_KINDS] = {"name",   "list",   "pending", "refs",       "ref",     "used",
-                                                   "outbox", "root",   "ticket",  "tickets",    "version", "past",
-                                                   "over",   "bucket", "buckets", "space",      "changes", "spaces",
-                                                   "leases", "renew",  "txns",    "past-times", "client",  "clients"};
+    static const char *const names[QUERY_KINDS] = {
+        "name",    "list",    "pending", "refs",       "ref",    "used",    "outbox", "root",    "ticket",
+        "tickets", "version", "past",    "over",       "bucket", "buckets", "space",  "changes", "spaces",
+        "leases",  "renew",   "txns",    "past-times", "client", "clients", "fences", "era"};
     const struct lease_name lease = {.space = {{5}}, .lease = 70000};
     struct buf leases;
     buf_init(&leases, GOLDEN_MAX);
@@ -481,7 +485,7 @@ static void test_encodings_are_as_checked_in(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 82);
+    assert_int_equal(g.count, 86);
     assert_int_equal(g.faults, 0);
 }
 
@@ -489,7 +493,7 @@ static void test_commands_withstand_damage(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, damage);
-    assert_int_equal(g.count, 82);
+    assert_int_equal(g.count, 86);
 }
 
 int main(void) {

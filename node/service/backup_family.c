@@ -1,0 +1,207 @@
+/* The state that only a backup reads and only a restore writes: all fences, and the era of revisions. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/errors.h"
+#include "node/service/operation_internal.h"
+
+#define GROUP_TIMEOUT_MS 20000
+#define ERA_WINDOW 64 /* groups that have a request in progress */
+
+_Static_assert(FENCES_PAGE_MAX <= CLIENT_LIST_MAX, "a group's page of fences fits one response");
+
+static void free_work(struct service_request *r) {
+    free(r->work);
+    r->work = NULL;
+}
+
+static void refuse(struct service_request *r, int status) {
+    free_work(r);
+    request_refuse(r, status,
+                   status == ERR_UNAVAILABLE ? "an arc has no quorum; see 'shoal status'" : err_text(status));
+}
+
+static bool has_position(struct service_request *r, struct space_bytes id) {
+    if (id.size < FENCE_ID_MIN) {
+        request_refuse(r, ERR_INVALID, "the id of the fence is invalid");
+    }
+    return id.size >= FENCE_ID_MIN;
+}
+
+/* ---- fences ----------------------------------------------------------------------------------------------------- */
+
+/* A response has the fences of one arc: the next one that has any. */
+struct fence_listing {
+    uint32_t group;
+    struct fence_entry rows[FENCES_PAGE_MAX];
+};
+
+static void fences_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size);
+
+static void query_fences(struct service_request *r, struct space_bytes after) {
+    const struct fence_listing *l = r->work;
+    groups_query(r->node->groups, l->group, &(const struct query){.kind = QUERY_FENCES, .after_fence = after},
+                 GROUP_TIMEOUT_MS, fences_read, r);
+}
+
+static void fences_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct service_request *r = ctx;
+    struct fence_listing *l = r->work;
+    struct page_reader page = {0};
+    uint32_t count = 0;
+    (void)config;
+    int rc = status ? status : page_open(result, size, &page);
+    rc = rc == 0 && page.left > FENCES_PAGE_MAX ? ERR_PROTOCOL : rc;
+    while (rc == 0 && page.left > 0) {
+        rc = page_fence_next(&page, &l->rows[count++]);
+    }
+    if (rc != 0) {
+        refuse(r, rc);
+    } else if (count == 0 && r->channel && ++l->group < groups_count(r->node->groups)) {
+        query_fences(r, (struct space_bytes){0});
+    } else {
+        r->work = NULL;
+        request_reply_rows(r, &(struct client_message){.kind = CLIENT_FENCES_REPLY, .u.list.more = count > 0}, l->rows,
+                           count);
+        free(l);
+    }
+}
+
+static void fences_begin(struct service_request *r, const struct client_message *m) {
+    const struct space_bytes after = m->u.fence.id;
+    if (!request_needs(r, FEATURE_BACKUP) || (after.size > 0 && !has_position(r, after))) {
+        return;
+    }
+    struct fence_listing *l = r->work = malloc(sizeof(*l));
+    if (!l) {
+        refuse(r, ERR_NOMEM);
+        return;
+    }
+    l->group = after.size > 0 ? groups_of(r->node->groups, get_u64(after.bytes)) : GROUPS_ROOT + 1;
+    query_fences(r, after);
+}
+
+static void fence_loaded(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
+    (void)config;
+    (void)result;
+    if (status) {
+        refuse(ctx, status);
+    } else {
+        request_reply(ctx, &(struct client_message){.kind = CLIENT_RESULT});
+    }
+}
+
+static void fence_load_begin(struct service_request *r, const struct client_message *m) {
+    struct groups *g = r->node->groups;
+    if (request_needs(r, FEATURE_BACKUP) && has_position(r, m->u.fence.id)) {
+        groups_command(g, groups_of(g, get_u64(m->u.fence.id.bytes)),
+                       &(const struct command){.kind = COMMAND_FENCE_LOAD, .u.loaded = m->u.fence}, GROUP_TIMEOUT_MS,
+                       fence_loaded, r);
+    }
+}
+
+/* ---- the era ---------------------------------------------------------------------------------------------------- */
+
+/* Raises the era in every arc if that was requested, and then reads it from every arc. The root has the swarm's id. */
+struct era_walk {
+    uint32_t raise_to; /* 0 while reading */
+    uint32_t next, open;
+    int status;
+    struct client_message reply;
+};
+
+static void era_advance(struct service_request *r);
+
+static void era_group_done(struct service_request *r, int status) {
+    struct era_walk *w = r->work;
+    CHECK(w->open > 0);
+    w->open--;
+    w->status = w->status ? w->status : status;
+    era_advance(r);
+}
+
+static void era_raised(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
+    (void)config;
+    (void)result;
+    era_group_done(ctx, status);
+}
+
+static void era_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct service_request *r = ctx;
+    struct era_walk *w = r->work;
+    struct page_reader page;
+    uint64_t era = 0;
+    (void)config;
+    int rc = status ? status : page_open(result, size, &page);
+    rc = rc ? rc : page_number_next(&page, &era);
+    if (rc == 0 && era > w->reply.u.era.number) {
+        w->reply.u.era.number = (uint32_t)era;
+    }
+    era_group_done(r, rc);
+}
+
+static void swarm_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct service_request *r = ctx;
+    struct era_walk *w = r->work;
+    struct page_reader page;
+    struct swarm_settings settings = {0};
+    uint64_t epoch = 0;
+    (void)config;
+    int rc = status ? status : page_open(result, size, &page);
+    rc = rc ? rc : page_root_settings(&page, &settings, &epoch);
+    memcpy(w->reply.u.era.swarm, settings.swarm, sizeof(settings.swarm));
+    era_group_done(r, rc);
+}
+
+static void era_visit(struct service_request *r, uint32_t group) {
+    const struct era_walk *w = r->work;
+    struct groups *g = r->node->groups;
+    if (group == GROUPS_ROOT) {
+        groups_query(g, group, &(const struct query){.kind = QUERY_ROOT}, GROUP_TIMEOUT_MS, swarm_read, r);
+    } else if (w->raise_to > 0) {
+        groups_command(g, group, &(const struct command){.kind = COMMAND_ERA_RAISE, .u.era = w->raise_to},
+                       GROUP_TIMEOUT_MS, era_raised, r);
+    } else {
+        groups_query(g, group, &(const struct query){.kind = QUERY_ERA}, GROUP_TIMEOUT_MS, era_read, r);
+    }
+}
+
+static void era_advance(struct service_request *r) {
+    struct era_walk *w = r->work;
+    const uint32_t count = groups_count(r->node->groups);
+    if (w->raise_to > 0 && w->next == count && w->open == 0) {
+        w->raise_to = 0;
+        w->next = GROUPS_ROOT + 1;
+    }
+    while (w->status == 0 && w->next < count && w->open < ERA_WINDOW) {
+        w->open++;
+        era_visit(r, w->next++);
+    }
+    if (w->open == 0 && w->status != 0) {
+        refuse(r, w->status);
+    } else if (w->open == 0) {
+        const struct client_message reply = w->reply;
+        free_work(r);
+        request_reply(r, &reply);
+    }
+}
+
+static void era_begin(struct service_request *r, const struct client_message *m) {
+    if (!request_needs(r, FEATURE_BACKUP)) {
+        return;
+    }
+    struct era_walk *w = r->work = malloc(sizeof(*w));
+    if (!w) {
+        refuse(r, ERR_NOMEM);
+        return;
+    }
+    *w = (struct era_walk){.raise_to = m->u.era.number, .next = GROUPS_ROOT, .reply.kind = CLIENT_ERA_REPLY};
+    era_advance(r);
+}
+
+static const struct operation operations[] = {
+    {.asked = CLIENT_FENCES, .name = "fences", .begin = fences_begin, .release = free_work},
+    {.asked = CLIENT_FENCE_LOAD, .name = "guard", .begin = fence_load_begin},
+    {.asked = CLIENT_ERA, .name = "era", .begin = era_begin, .release = free_work},
+};
+const struct family backup_family = {operations, sizeof(operations) / sizeof(operations[0])};
