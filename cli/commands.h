@@ -54,6 +54,8 @@
     COMMAND(scrub) \
     COMMAND(upgrade) \
     COMMAND(vouch) \
+    COMMAND(backup) \
+    COMMAND(restore) \
     COMMAND(rescue) \
     COMMAND(import) \
     TOPIC("About this program") \

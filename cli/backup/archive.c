@@ -1,0 +1,365 @@
+#include "cli/backup/archive.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/term/command.h"
+#include "cli/term/parse.h"
+#include "crypto/check.h"
+
+#define HEADER "shoal-backup"
+#define SNAPSHOTS "snapshots"
+#define TEMPORARY "shoal-backup.tmp"
+#define NAME_SIZE 64
+#define SEALED_MAX ((size_t)256 * 1024 * 1024)
+#define SNAPSHOT_NUMBER_MAX UINT32_MAX
+
+int archive_fail(const struct archive *a, const char *action, const char *name) {
+    bool full = errno == ENOSPC || errno == EDQUOT;
+    cli_error("cannot %s %s/%s: %s%s", action, a->path, name, strerror(errno),
+              full ? "; the disk is full, so free some space and run the command again" : "");
+    return CLI_FAILED;
+}
+
+/* ---- files ------------------------------------------------------------------------------------------------------ */
+
+static bool read_all(int fd, char *bytes, size_t size) {
+    for (size_t at = 0; at < size;) {
+        ssize_t count = read(fd, bytes + at, size - at);
+        if (count <= 0) {
+            errno = count == 0 ? EIO : errno;
+            return false;
+        }
+        at += (size_t)count;
+    }
+    return true;
+}
+
+static bool write_all(int fd, const char *bytes, size_t size) {
+    for (size_t at = 0; at < size;) {
+        ssize_t count = write(fd, bytes + at, size - at);
+        if (count < 0) {
+            return false;
+        }
+        at += (size_t)count;
+    }
+    return true;
+}
+
+char *archive_read(const struct archive *a, const char *name, size_t size_max, size_t *ret_size) {
+    struct stat st;
+    char *bytes = NULL;
+    int fd = openat(a->fd, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0) {
+        return NULL;
+    }
+    if (fstat(fd, &st) == 0) {
+        *ret_size = (size_t)st.st_size;
+        errno = EFBIG;
+        bytes = (uint64_t)st.st_size <= size_max ? malloc(*ret_size + 1) : NULL;
+    }
+    bool whole = bytes && read_all(fd, bytes, *ret_size);
+    int cause = errno;
+    (void)close(fd);
+    if (!whole) {
+        free(bytes);
+        errno = cause;
+        return NULL;
+    }
+    bytes[*ret_size] = '\0';
+    return bytes;
+}
+
+static int sync_directory(const struct archive *a, const char *name) {
+    int fd = openat(a->fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int rc = fd >= 0 && fsync(fd) == 0 ? CLI_DONE : archive_fail(a, "sync", name);
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return rc;
+}
+
+/* One syncfs replaces an fsync for each block. It uses the descriptor that was open before all writes, because it
+ * reports only the write errors since then. */
+int archive_write(struct archive *a, const char *name, const void *bytes, size_t size, bool durable) {
+    char temporary[NAME_SIZE];
+    (void)snprintf(temporary, sizeof(temporary), TEMPORARY "/%" PRIu64, (uint64_t)a->temporary_count++);
+    int fd = openat(a->fd, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        return archive_fail(a, "create", temporary);
+    }
+    bool written = write_all(fd, bytes, size) && (!durable || (syncfs(a->fd) == 0 && fsync(fd) == 0));
+    int rc = written ? CLI_DONE : archive_fail(a, "write", name);
+    if (close(fd) != 0 && rc == CLI_DONE) {
+        rc = archive_fail(a, "write", name);
+    }
+    if (rc == CLI_DONE && renameat(a->fd, temporary, a->fd, name) != 0) {
+        rc = archive_fail(a, "write", name);
+    }
+    if (rc != CLI_DONE) {
+        (void)unlinkat(a->fd, temporary, 0);
+        return rc;
+    }
+    a->written_bytes += size;
+    return durable ? sync_directory(a, strchr(name, '/') ? SNAPSHOTS : ".") : CLI_DONE;
+}
+
+static json_t *read_sealed(const struct archive *a, const char *name, struct digest *ret_id) {
+    size_t size = 0;
+    char *line = archive_read(a, name, SEALED_MAX, &size);
+    const char *text = line ? record_unseal(line, size) : NULL;
+    json_t *value = text ? json_loads(text, 0, NULL) : NULL;
+    if (value) {
+        digest_of(text, strlen(text), ret_id);
+    }
+    int cause = line ? EBADMSG : errno;
+    free(line);
+    errno = cause;
+    return value;
+}
+
+static int write_sealed(struct archive *a, const char *name, json_t *value) {
+    char *text = record_text(value), *line = record_seal(text);
+    int rc = archive_write(a, name, line, strlen(line), true);
+    free(line);
+    free(text);
+    return rc;
+}
+
+int archive_each(struct archive *a, const char *directory, archive_visitor *visit, void *ctx) {
+    int fd = openat(a->fd, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *entries = fd >= 0 ? fdopendir(fd) : NULL;
+    if (!entries) {
+        int rc = errno == ENOENT ? CLI_DONE : archive_fail(a, "read", directory);
+        if (fd >= 0) {
+            (void)close(fd);
+        }
+        return rc;
+    }
+    int rc = CLI_DONE;
+    while (rc == CLI_DONE) {
+        errno = 0;
+        const struct dirent *e = readdir(entries);
+        if (!e) {
+            rc = errno == 0 ? CLI_DONE : archive_fail(a, "read", directory);
+            break;
+        }
+        if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0) {
+            rc = visit(a, fd, e->d_name, ctx);
+        }
+    }
+    (void)closedir(entries);
+    return rc;
+}
+
+/* ---- snapshots -------------------------------------------------------------------------------------------------- */
+
+static void snapshot_name(uint64_t number, char out[NAME_SIZE]) {
+    (void)snprintf(out, NAME_SIZE, SNAPSHOTS "/%08" PRIu64, number);
+}
+
+static void add_number(struct archive *a, uint64_t number) {
+    uint64_t *numbers = reallocarray(a->numbers, a->count + 1, sizeof(*numbers));
+    CHECK(numbers);
+    size_t at = a->count++;
+    for (; at > 0 && numbers[at - 1] > number; at--) {
+        numbers[at] = numbers[at - 1];
+    }
+    numbers[at] = number;
+    a->numbers = numbers;
+}
+
+static int note_snapshot(struct archive *a, int directory_fd, const char *name, void *ctx) {
+    char canonical[NAME_SIZE];
+    uint64_t number = 0;
+    (void)directory_fd;
+    (void)ctx;
+    if (parse_count(name, 1, SNAPSHOT_NUMBER_MAX, &number) == 0) {
+        snapshot_name(number, canonical);
+        if (strcmp(canonical + sizeof(SNAPSHOTS), name) == 0) {
+            add_number(a, number);
+        }
+    }
+    return CLI_DONE;
+}
+
+static bool try_snapshot(const struct archive *a, uint64_t number, struct saved_snapshot *out) {
+    char name[NAME_SIZE];
+    uint64_t format = 0;
+    snapshot_name(number, name);
+    *out = (struct saved_snapshot){.number = number};
+    json_t *v = read_sealed(a, name, &out->id);
+    if (!v) {
+        return false;
+    }
+    bool valid = record_get_number(v, "format", &format) && format == ARCHIVE_FORMAT &&
+                 record_get_digest(json_object_get(v, "swarm"), &out->swarm) &&
+                 record_get_number(v, "began_ms", &out->began_ms) && record_get_number(v, "era", &out->era) &&
+                 out->era < UINT16_MAX && record_get_number(v, "keep", &out->keep) && out->keep > 0 &&
+                 json_is_array(json_object_get(v, "catalog"));
+    out->catalog = valid ? json_incref(json_object_get(v, "catalog")) : NULL;
+    json_decref(v);
+    errno = EBADMSG;
+    return valid;
+}
+
+int snapshot_read(const struct archive *a, uint64_t number, struct saved_snapshot *out) {
+    char name[NAME_SIZE];
+    snapshot_name(number, name);
+    if (!try_snapshot(a, number, out)) {
+        if (errno != EBADMSG) {
+            return archive_fail(a, "read", name);
+        }
+        cli_error("%s/%s is corrupt: it does not match its checksum or the format", a->path, name);
+        return CLI_FAILED;
+    }
+    if (!digest_equal(&out->swarm, &a->swarm)) {
+        cli_error("%s/%s belongs to another swarm than its directory; move it away", a->path, name);
+        json_decref(out->catalog);
+        out->catalog = NULL;
+        return CLI_FAILED;
+    }
+    return CLI_DONE;
+}
+
+int snapshot_commit(struct archive *a, struct saved_snapshot *s) {
+    char name[NAME_SIZE];
+    s->number = a->count > 0 ? a->numbers[a->count - 1] + 1 : 1;
+    snapshot_name(s->number, name);
+    int rc = write_sealed(a, name,
+                          record_pack("{sisosososososO}", "format", ARCHIVE_FORMAT, "swarm",
+                                      record_hex(&a->swarm, DIGEST_SIZE), "began_ms", record_number(s->began_ms), "era",
+                                      record_number(s->era), "keep", record_number(s->keep), "release",
+                                      json_string(SHOAL_VERSION), "catalog", s->catalog));
+    if (rc == CLI_DONE) {
+        add_number(a, s->number);
+    }
+    return rc;
+}
+
+int snapshots_trim(struct archive *a, uint64_t keep) {
+    char name[NAME_SIZE];
+    CHECK(keep > 0);
+    while (a->count > keep) {
+        snapshot_name(a->numbers[0], name);
+        if (unlinkat(a->fd, name, 0) != 0) {
+            return archive_fail(a, "remove", name);
+        }
+        memmove(a->numbers, a->numbers + 1, --a->count * sizeof(*a->numbers));
+    }
+    return sync_directory(a, SNAPSHOTS);
+}
+
+/* ---- the directory ---------------------------------------------------------------------------------------------- */
+
+static int refuse_foreign(struct archive *a, int directory_fd, const char *name, void *ctx) {
+    (void)directory_fd;
+    (void)ctx;
+    if (strcmp(name, TEMPORARY) == 0 || strcmp(name, "lost+found") == 0) {
+        return CLI_DONE;
+    }
+    cli_error("%s is neither empty nor a Shoal backup; choose a new directory", a->path);
+    return CLI_FAILED;
+}
+
+/* A corrupt header must not cost the backup, so each snapshot repeats its content. */
+static int recover_header(struct archive *a, enum archive_use use) {
+    for (size_t i = a->count; i-- > 0;) {
+        struct saved_snapshot s;
+        if (try_snapshot(a, a->numbers[i], &s)) {
+            json_decref(s.catalog);
+            a->swarm = s.swarm;
+            a->header_corrupt = true;
+            cli_error("%s/" HEADER " is missing or corrupt; 'shoal backup' repairs it", a->path);
+            return CLI_DONE;
+        }
+    }
+    if (use == ARCHIVE_WRITE) {
+        a->is_new = true;
+        return archive_each(a, ".", refuse_foreign, NULL);
+    }
+    cli_error("%s is not a Shoal backup: it has no valid file " HEADER, a->path);
+    return CLI_FAILED;
+}
+
+static int read_header(struct archive *a, enum archive_use use) {
+    struct digest id;
+    uint64_t format = 0;
+    json_t *header = read_sealed(a, HEADER, &id);
+    bool has_format = record_get_number(header, "format", &format);
+    bool has_swarm = record_get_digest(json_object_get(header, "swarm"), &a->swarm);
+    json_decref(header);
+    if (has_format && format != ARCHIVE_FORMAT) {
+        cli_error("%s has backup format %" PRIu64 ", and this release reads format %d; use a newer release", a->path,
+                  format, ARCHIVE_FORMAT);
+        return CLI_FAILED;
+    }
+    return has_format && has_swarm ? CLI_DONE : recover_header(a, use);
+}
+
+int archive_open(struct archive *a, const char *path, enum archive_use use) {
+    *a = (struct archive){.path = path, .fd = -1};
+    if (use != ARCHIVE_WRITE || mkdir(path, 0700) == 0 || errno == EEXIST) {
+        a->fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    }
+    if (a->fd < 0) {
+        int rc = errno == ENOENT ? CLI_NOT_FOUND : CLI_FAILED;
+        cli_error("cannot open the backup directory %s: %s", path, strerror(errno));
+        return rc;
+    }
+    if (flock(a->fd, (use == ARCHIVE_VERIFY ? LOCK_SH : LOCK_EX) | LOCK_NB) != 0) {
+        if (errno != EWOULDBLOCK) {
+            return archive_fail(a, "lock", ".");
+        }
+        cli_error("%s is in use by another backup, restore or verification; retry when that has ended", path);
+        return CLI_FAILED;
+    }
+    int rc = archive_each(a, SNAPSHOTS, note_snapshot, NULL);
+    rc = rc ? rc : read_header(a, use);
+    if (rc == CLI_DONE && use != ARCHIVE_WRITE && a->count == 0) {
+        cli_error("%s has no complete backup; run 'shoal backup' again to finish the first one", path);
+        return CLI_NOT_FOUND;
+    }
+    return rc;
+}
+
+void archive_close(struct archive *a) {
+    if (a->fd >= 0) {
+        (void)close(a->fd);
+    }
+    free(a->numbers);
+}
+
+int archive_make_directory(const struct archive *a, const char *name) {
+    return mkdirat(a->fd, name, 0700) == 0 || errno == EEXIST ? CLI_DONE : archive_fail(a, "create", name);
+}
+
+static int remove_temporary(struct archive *a, int directory_fd, const char *name, void *ctx) {
+    (void)ctx;
+    return unlinkat(directory_fd, name, 0) == 0 ? CLI_DONE : archive_fail(a, "empty", TEMPORARY);
+}
+
+int archive_prepare(struct archive *a, const struct digest *swarm) {
+    if (!a->is_new && !digest_equal(&a->swarm, swarm)) {
+        cli_error("%s has the backups of another swarm; use a new directory, also after a restore or a rescue",
+                  a->path);
+        return CLI_PRECONDITION;
+    }
+    a->swarm = *swarm;
+    int rc = archive_make_directory(a, TEMPORARY);
+    rc = rc ? rc : archive_each(a, TEMPORARY, remove_temporary, NULL);
+    if (rc == CLI_DONE && (a->is_new || a->header_corrupt)) {
+        rc = write_sealed(a, HEADER,
+                          record_pack("{siso}", "format", ARCHIVE_FORMAT, "swarm", record_hex(swarm, DIGEST_SIZE)));
+    }
+    rc = rc ? rc : archive_make_directory(a, SNAPSHOTS);
+    return rc ? rc : archive_make_directory(a, ARCHIVE_BLOCKS);
+}

@@ -1,0 +1,66 @@
+/* A backup directory: its lock, its header and its snapshots. cli/manual/backup.md defines the format.
+ *
+ * In this folder, a function that returns an int has printed its error, and returns an exit code of command.h. */
+#ifndef SHOAL_BACKUP_ARCHIVE_H
+#define SHOAL_BACKUP_ARCHIVE_H
+
+#include <stdatomic.h>
+
+#include "cli/backup/record.h"
+
+#define ARCHIVE_FORMAT 1
+#define ARCHIVE_KEEP_DEFAULT 7
+#define ARCHIVE_KEEP_MAX 100000
+#define ARCHIVE_BLOCKS "blocks"
+#define ARCHIVE_PROGRESS "progress"
+
+enum archive_use {
+    ARCHIVE_VERIFY,  /* shares the directory with other verifications */
+    ARCHIVE_RESTORE, /* reads it, and excludes all other commands */
+    ARCHIVE_WRITE    /* likewise, and accepts a missing or empty directory */
+};
+
+struct archive {
+    const char *path;
+    int fd;
+    bool is_new;         /* it has no header yet */
+    bool header_corrupt; /* `swarm` comes from a snapshot */
+    struct digest swarm;
+    uint64_t *numbers; /* of its snapshots, ascending */
+    size_t count;
+    atomic_uint_fast64_t written_bytes, temporary_count;
+};
+
+struct saved_snapshot {
+    uint64_t number;
+    struct digest id; /* of its text */
+    struct digest swarm;
+    uint64_t began_ms, era, keep;
+    json_t *catalog; /* the blocks of its catalogue; the owner of the snapshot releases them */
+};
+
+/* archive_close must follow, also after a failure. */
+int archive_open(struct archive *a, const char *path, enum archive_use use);
+void archive_close(struct archive *a);
+/* Before the first write: refuses the backup of another swarm, creates missing parts and removes temporary files. */
+int archive_prepare(struct archive *a, const struct digest *swarm);
+/* Prints the cause in errno for a file of the directory. */
+int archive_fail(const struct archive *a, const char *action, const char *name);
+
+/* Returns a whole file with a terminator, for the caller to free, or NULL with errno set. */
+char *archive_read(const struct archive *a, const char *name, size_t size_max, size_t *ret_size);
+/* Creates or replaces a file atomically. If it is `durable`, so is everything written before it. Threads may call it.
+ */
+int archive_write(struct archive *a, const char *name, const void *bytes, size_t size, bool durable);
+int archive_make_directory(const struct archive *a, const char *name); /* it may exist */
+/* Visits the entries of a directory until one fails. A missing directory has none. */
+typedef int archive_visitor(struct archive *a, int directory_fd, const char *name, void *ctx);
+int archive_each(struct archive *a, const char *directory, archive_visitor *visit, void *ctx);
+
+int snapshot_read(const struct archive *a, uint64_t number, struct saved_snapshot *out);
+/* Completes a backup, and sets s->number. */
+int snapshot_commit(struct archive *a, struct saved_snapshot *s);
+/* Durably removes all snapshots but the newest `keep`. */
+int snapshots_trim(struct archive *a, uint64_t keep);
+
+#endif

@@ -1,0 +1,198 @@
+#include "cli/backup/blocks.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <uthash.h>
+
+#include "cli/term/command.h"
+#include "crypto/check.h"
+
+#define CUT_BITS 17 /* a block has BLOCK_MIN + 2^CUT_BITS bytes on average */
+#define DIRECTORY_SIZE (sizeof(ARCHIVE_BLOCKS "/xx"))
+#define PATH_SIZE (DIRECTORY_SIZE + HEX_SIZE(DIGEST_SIZE))
+
+static void block_path(const struct digest *d, char out[PATH_SIZE]) {
+    char hex[HEX_SIZE(DIGEST_SIZE)];
+    hex_encode(d->bytes, DIGEST_SIZE, hex);
+    (void)snprintf(out, PATH_SIZE, ARCHIVE_BLOCKS "/%.2s/%s", hex, hex);
+}
+
+/* ---- writing ---------------------------------------------------------------------------------------------------- */
+
+/* An existing block is compared, because a power cut may have torn it before its backup was complete. */
+static int store_block(struct archive *a, const struct digest *d, const uint8_t *bytes, size_t size) {
+    char path[PATH_SIZE], directory[DIRECTORY_SIZE] = "";
+    size_t stored_size = 0;
+    block_path(d, path);
+    char *stored = archive_read(a, path, BLOCK_MAX, &stored_size);
+    bool same = stored && stored_size == size && memcmp(stored, bytes, size) == 0;
+    free(stored);
+    if (same) {
+        return CLI_DONE;
+    }
+    memcpy(directory, path, sizeof(directory) - 1);
+    int rc = archive_make_directory(a, directory);
+    return rc ? rc : archive_write(a, path, bytes, size, false);
+}
+
+static void end_block(struct block_writer *w) {
+    struct digest d;
+    digest_of(w->bytes, w->size, &d);
+    w->status = store_block(w->archive, &d, w->bytes, w->size);
+    record_append(w->blocks, record_hex(&d, DIGEST_SIZE));
+    w->size = 0;
+}
+
+void block_writer_init(struct block_writer *w, struct archive *a, json_t *blocks) {
+    *w = (struct block_writer){.archive = a, .blocks = blocks, .bytes = malloc(BLOCK_MAX)};
+    CHECK(w->bytes);
+}
+
+/* A Gear hash of the last 64 bytes decides where a block ends (Xia et al., FastCDC, USENIX ATC 2016), so an insertion
+ * changes only the blocks around it. A change of this function keeps backups readable, but stores all content again. */
+static uint64_t roll(uint64_t hash, uint8_t byte) {
+    uint64_t gear = (byte + UINT64_C(1)) * UINT64_C(0x9e3779b97f4a7c15);
+    return (hash << 1) + (gear ^ gear >> 29) * UINT64_C(0xbf58476d1ce4e5b9);
+}
+
+void block_writer_add(struct block_writer *w, const void *bytes, size_t size) {
+    const uint8_t *next = bytes;
+    while (size > 0 && w->status == CLI_DONE) {
+        const size_t filled = w->size, most = size < BLOCK_MAX - filled ? size : BLOCK_MAX - filled;
+        uint64_t hash = w->hash;
+        size_t count = 0;
+        bool cut = false;
+        while (count < most && !cut) {
+            hash = roll(hash, next[count++]);
+            cut = hash >> (64 - CUT_BITS) == 0 && filled + count >= BLOCK_MIN;
+        }
+        memcpy(w->bytes + filled, next, count);
+        w->hash = hash;
+        w->size += count;
+        next += count;
+        size -= count;
+        if (cut || w->size == BLOCK_MAX) {
+            end_block(w);
+        }
+    }
+}
+
+int block_writer_finish(struct block_writer *w, bool complete) {
+    if (complete && w->size > 0 && w->status == CLI_DONE) {
+        end_block(w);
+    }
+    free(w->bytes);
+    return w->status;
+}
+
+/* ---- reading ---------------------------------------------------------------------------------------------------- */
+
+char *block_read(const struct archive *a, const json_t *id, size_t *ret_size, char fault[BLOCK_FAULT_SIZE]) {
+    char path[PATH_SIZE];
+    struct digest expected, found;
+    if (!record_get_digest(id, &expected)) {
+        (void)snprintf(fault, BLOCK_FAULT_SIZE, "the digest of a block is malformed");
+        return NULL;
+    }
+    block_path(&expected, path);
+    char *bytes = archive_read(a, path, BLOCK_MAX, ret_size);
+    if (!bytes) {
+        (void)snprintf(fault, BLOCK_FAULT_SIZE, "%s: %s", path, errno == ENOENT ? "missing" : strerror(errno));
+        return NULL;
+    }
+    digest_of(bytes, *ret_size, &found);
+    if (!digest_equal(&found, &expected)) {
+        (void)snprintf(fault, BLOCK_FAULT_SIZE, "%s: corrupt", path);
+        free(bytes);
+        return NULL;
+    }
+    return bytes;
+}
+
+static bool measure_block(const struct archive *a, const json_t *id, bool verify, size_t *ret_size) {
+    char path[PATH_SIZE], fault[BLOCK_FAULT_SIZE];
+    struct digest d;
+    struct stat st;
+    if (verify) {
+        char *bytes = block_read(a, id, ret_size, fault);
+        bool intact = bytes != NULL;
+        free(bytes);
+        return intact;
+    }
+    if (!record_get_digest(id, &d)) {
+        return false;
+    }
+    block_path(&d, path);
+    if (fstatat(a->fd, path, &st, 0) != 0) {
+        return false;
+    }
+    *ret_size = (size_t)st.st_size;
+    return true;
+}
+
+bool blocks_are_stored(const struct archive *a, const json_t *blocks, uint64_t size, bool verify) {
+    uint64_t total = 0;
+    for (size_t i = 0, block_size = 0; i < json_array_size(blocks); i++, total += block_size) {
+        if (!measure_block(a, json_array_get(blocks, i), verify, &block_size)) {
+            return false;
+        }
+    }
+    return total == size;
+}
+
+/* ---- sets, and the removal of unused blocks --------------------------------------------------------------------- */
+
+struct digest_set {
+    struct digest digest;
+    uint64_t number;
+    UT_hash_handle hh;
+};
+
+bool digest_set_find(struct digest_set *set, const struct digest *d, uint64_t *ret_number) {
+    struct digest_set *found = NULL;
+    HASH_FIND(hh, set, d, sizeof(*d), found);
+    if (found && ret_number) {
+        *ret_number = found->number;
+    }
+    return found != NULL;
+}
+
+void digest_set_add(struct digest_set **set, const struct digest *d, uint64_t number) {
+    if (!digest_set_find(*set, d, NULL)) {
+        struct digest_set *item = malloc(sizeof(*item));
+        CHECK(item);
+        *item = (struct digest_set){.digest = *d, .number = number};
+        HASH_ADD(hh, *set, digest, sizeof(*d), item);
+    }
+}
+
+void digest_set_clear(struct digest_set **set) {
+    struct digest_set *item = *set;
+    HASH_CLEAR(hh, *set);
+    for (struct digest_set *next; item; item = next) {
+        next = item->hh.next;
+        free(item);
+    }
+}
+
+static int sweep_block(struct archive *a, int directory_fd, const char *name, void *used) {
+    struct digest d;
+    if (hex_decode(name, DIGEST_SIZE, d.bytes) != 0 || digest_set_find(used, &d, NULL)) {
+        return CLI_DONE;
+    }
+    return unlinkat(directory_fd, name, 0) == 0 ? CLI_DONE : archive_fail(a, "remove a block from", ARCHIVE_BLOCKS);
+}
+
+int blocks_sweep(struct archive *a, struct digest_set *used) {
+    char directory[DIRECTORY_SIZE];
+    int rc = CLI_DONE;
+    for (unsigned first = 0; first <= UINT8_MAX && rc == CLI_DONE; first++) {
+        (void)snprintf(directory, sizeof(directory), ARCHIVE_BLOCKS "/%02x", first);
+        rc = archive_each(a, directory, sweep_block, used);
+    }
+    return rc;
+}

@@ -1,0 +1,224 @@
+/* The order of a restore:
+ *
+ *   1. Claim the swarm with a key that names the snapshot, and raise the era.
+ *   2. Lift the limits of the buckets, and store the files.
+ *   3. Record that the files are complete, because the next step may expire old versions and refuse writes.
+ *   4. Set the buckets' settings, the spaces and the fences.
+ *   5. Remove the claim. */
+#include "cli/backup/load.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/tree/worker_pool.h"
+#include "crypto/check.h"
+
+#define FILES_KEY "files-complete"
+#define CLAIM_SIZE 96
+#define BATCH_BYTES ((size_t)64 * 1024) /* of keys and values; with one more of each, a transaction still fits */
+#define QUOTA_LIFTED ((uint64_t)1 << 62)
+
+/* ---- the claim -------------------------------------------------------------------------------------------------- */
+
+/* Leaves `out` empty if the key does not exist. */
+static int read_claim(struct shoal *s, const char *key, char out[CLAIM_SIZE]) {
+    const struct shoal_key *k;
+    struct shoal_op *op = shoal_kv_get(s, LOAD_SPACE, key, NULL);
+    int status = shoal_key_next(op, &k);
+    (void)snprintf(out, CLAIM_SIZE, "%s", status == 0 ? k->value : "");
+    int rc = status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, status);
+    shoal_op_free(op);
+    return rc;
+}
+
+static int refuse_data(const char *kind, const char *name) {
+    cli_error("the swarm is not empty: it has %s%s; restore into a new swarm", kind, name);
+    return CLI_PRECONDITION;
+}
+
+/* Ends a listing that stops at the first item with data. */
+static int end_search(struct shoal_op *op, int status, const char *kind, const char *name) {
+    int rc = status == 0 ? refuse_data(kind, name) : cli_report(op, status);
+    shoal_op_free(op);
+    return rc;
+}
+
+static int check_empty(struct shoal *s) {
+    const struct shoal_bucket *bucket = NULL;
+    const struct shoal_space *space = NULL;
+    const struct shoal_fence *fence;
+    int status;
+    struct shoal_op *op = shoal_list_buckets(s, NULL);
+    while ((status = shoal_next_bucket(op, &bucket)) == 0 && bucket->files == 0 && bucket->old_versions == 0) {
+    }
+    int rc = end_search(op, status, "files in the bucket ", status == 0 ? bucket->name : "");
+    if (rc != CLI_DONE) {
+        return rc;
+    }
+    op = shoal_space_list_current(s);
+    while ((status = shoal_space_next(op, &space)) == 0 && space->keys == 0) {
+    }
+    rc = end_search(op, status, "keys in the space ", status == 0 ? space->name : "");
+    if (rc != CLI_DONE) {
+        return rc;
+    }
+    op = shoal_fence_list(s);
+    return end_search(op, shoal_fence_next(op, &fence), "a guarded name", "");
+}
+
+static int claim_swarm(const struct load_params *p, bool *ret_resumed) {
+    char id[HEX_SIZE(DIGEST_SIZE)], claim[CLAIM_SIZE], found[CLAIM_SIZE];
+    hex_encode(p->snapshot->id.bytes, DIGEST_SIZE, id);
+    (void)snprintf(claim, sizeof(claim), "%" PRIu64 " %s", p->snapshot->number, id);
+    int rc = read_claim(p->shoal, LOAD_KEY, found);
+    *ret_resumed = found[0] != '\0';
+    if (rc == CLI_DONE && *ret_resumed && strcmp(found, claim) != 0) {
+        cli_error("the swarm has an unfinished restore of another backup (snapshot %.*s); resume that one, or restore "
+                  "into a new swarm",
+                  (int)strcspn(found, " "), found);
+        return CLI_PRECONDITION;
+    }
+    if (rc != CLI_DONE || *ret_resumed) {
+        return rc;
+    }
+    rc = check_empty(p->shoal);
+    return rc ? rc
+              : cli_finish(shoal_kv_put(p->shoal, LOAD_SPACE, LOAD_KEY, claim, strlen(claim),
+                                        SHOAL_OPTIONS(shoal_write_options, .if_absent = true)));
+}
+
+/* ---- buckets, spaces and fences --------------------------------------------------------------------------------- */
+
+/* NULL selects the defaults. */
+static int set_bucket(struct shoal *s, const char *name, struct shoal_bucket_settings *settings) {
+    const struct shoal_bucket *b;
+    struct shoal_op *op = shoal_list_buckets(s, name);
+    int status = shoal_next_bucket(op, &b);
+    if (settings) {
+        settings->changed_ms = status == 0 ? b->settings.changed_ms : 0;
+    }
+    int rc = status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, status);
+    shoal_op_free(op);
+    return rc ? rc : cli_finish(shoal_set_bucket(s, name, settings));
+}
+
+struct key_batch {
+    struct shoal_step steps[SHOAL_TXN_STEPS_MAX];
+    size_t count, size;
+    char bytes[BATCH_BYTES + SHOAL_KEY_MAX + 1 + SHOAL_VALUE_MAX];
+};
+
+static void batch_add(struct key_batch *b, const struct catalog_entry *e) {
+    struct catalog_item item;
+    struct shoal_step *step = &b->steps[b->count++];
+    catalog_item_init(&item, e);
+    CHECK(item.part && b->size < BATCH_BYTES);
+    const size_t key_size = strlen(item.part) + 1;
+    CHECK(key_size <= SHOAL_KEY_MAX + 1);
+    char *key = memcpy(b->bytes + b->size, item.part, key_size), *value = key + key_size;
+    *step = (struct shoal_step){.kind = SHOAL_STEP_PUT, .key = key, .value = value};
+    CHECK(record_get_bytes(json_object_get(item.value, "value"), value, SHOAL_VALUE_MAX, &step->value_size));
+    b->size += key_size + step->value_size;
+    catalog_item_release(&item);
+}
+
+/* In a sorted catalogue, the entries ["space",NAME,KEY] come directly before ["space",NAME]. */
+static bool is_key_of(const struct catalog_entry *e, const struct catalog_entry *space) {
+    return e && strncmp(e->key, space->key, strlen(space->key) - 1) == 0;
+}
+
+/* A quota may have been set below the size of its space, so it comes last. */
+static int load_space(struct shoal *s, const struct catalog_entry *space, const struct catalog_item *item) {
+    struct key_batch *b = malloc(sizeof(*b));
+    const struct catalog_entry *e = space->hh.prev;
+    uint64_t quota = 0;
+    CHECK(b && record_get_number(item->value, "quota_bytes", &quota));
+    int rc = cli_finish(shoal_space_set_quota(s, item->name, QUOTA_LIFTED));
+    while (rc == CLI_DONE && is_key_of(e, space)) {
+        b->count = b->size = 0;
+        for (; is_key_of(e, space) && b->count < SHOAL_TXN_STEPS_MAX && b->size < BATCH_BYTES; e = e->hh.prev) {
+            batch_add(b, e);
+        }
+        rc = cli_finish(shoal_txn(s, item->name, b->steps, b->count, NULL));
+    }
+    free(b);
+    return rc ? rc : cli_finish(shoal_space_set_quota(s, item->name, quota));
+}
+
+/* No client of the old swarm holds a lock in the new one. So the fence rises to the start of the new era, which also
+ * refuses the old swarm's last token, and those that it issued after the backup. */
+static int load_fence(struct shoal *s, const struct catalog_item *item, uint64_t era) {
+    uint8_t id[CATALOG_FENCE_ID_MAX];
+    struct shoal_fence fence;
+    CHECK(catalog_get_fence(item->key, item->value, id, &fence));
+    fence.token = fence.token > SHOAL_ERA_START(era) ? fence.token : SHOAL_ERA_START(era);
+    int status = shoal_finish(shoal_fence_load(s, &fence));
+    return status == SHOAL_ERR_STALE ? CLI_DONE : cli_report_last(status);
+}
+
+static uint32_t new_era(const struct load_params *p) {
+    return (uint32_t)p->snapshot->era + 1;
+}
+
+static int lift_limits(void *ctx, struct pool_worker *w, void *job) {
+    struct catalog_item item;
+    (void)ctx;
+    catalog_item_init(&item, job);
+    int rc = set_bucket(w->shoal, item.name, &(struct shoal_bucket_settings){.versions = SHOAL_VERSIONS_MAX});
+    catalog_item_release(&item);
+    return rc;
+}
+
+static int load_entry(void *ctx, struct pool_worker *w, void *job) {
+    struct shoal_bucket_settings settings;
+    struct catalog_item item;
+    int rc = CLI_DONE;
+    catalog_item_init(&item, job);
+    if (catalog_is_kind(job, "bucket")) {
+        CHECK(catalog_get_bucket(item.value, &settings));
+        rc = set_bucket(w->shoal, item.name, settings.changed_ms > 0 ? &settings : NULL);
+    } else if (catalog_is_kind(job, "fence")) {
+        rc = load_fence(w->shoal, &item, new_era(ctx));
+    } else if (!item.part) {
+        rc = load_space(w->shoal, job, &item);
+    }
+    catalog_item_release(&item);
+    return rc;
+}
+
+static int for_each(const struct load_params *p, const char *kind, int (*work)(void *, struct pool_worker *, void *)) {
+    struct load_params ctx = *p;
+    struct worker_pool pool;
+    pool_start(&pool, &(const struct pool_params){.args = p->args, .interrupt_fd = -1, .work = work, .ctx = &ctx});
+    pool.workers_max = pool.workers_max < POOL_WORKERS_PER_HANDLE ? pool.workers_max : POOL_WORKERS_PER_HANDLE;
+    for (struct catalog_entry *e = p->catalog->entries; e && (!catalog_is_kind(e, kind) || pool_submit(&pool, e));
+         e = e->hh.next) {
+    }
+    return pool_finish(&pool);
+}
+
+int load_snapshot(const struct load_params *p, struct load_result *out) {
+    char files_complete[CLAIM_SIZE] = "";
+    *out = (struct load_result){0};
+    int rc = claim_swarm(p, &out->resumed);
+    if (rc != CLI_DONE) {
+        return rc;
+    }
+    rc = cli_finish(shoal_era(p->shoal, new_era(p)));
+    rc = rc ? rc : read_claim(p->shoal, FILES_KEY, files_complete);
+    if (rc == CLI_DONE && files_complete[0] == '\0') {
+        rc = for_each(p, "bucket", lift_limits);
+        rc = rc ? rc : load_files(p, &out->sent_bytes);
+        rc = rc ? rc : cli_finish(shoal_kv_put(p->shoal, LOAD_SPACE, FILES_KEY, "1", 1, NULL));
+    }
+    rc = rc ? rc : for_each(p, "bucket", load_entry);
+    rc = rc ? rc : for_each(p, "space", load_entry);
+    rc = rc ? rc : for_each(p, "fence", load_entry);
+    rc = rc ? rc : cli_finish(shoal_space_remove(p->shoal, LOAD_SPACE, true));
+    if (rc != CLI_DONE) {
+        cli_error("the restore is unfinished; run the command again to resume it");
+    }
+    return rc;
+}

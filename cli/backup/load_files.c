@@ -1,0 +1,171 @@
+/* Each round lists the swarm and stores the missing versions of each name, oldest first. The round that finds nothing
+ * missing is the verification. Every write is conditional, so a late write of a killed run cannot duplicate a version.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/backup/listing.h"
+#include "cli/backup/load.h"
+#include "cli/term/progress.h"
+#include "cli/tree/worker_pool.h"
+#include "crypto/check.h"
+
+#define ROUNDS_MAX 5
+#define REWINDS_MAX 10
+#define LOAD_WORKERS 96
+
+struct file_loader {
+    const struct load_params *params;
+    struct listed_name *stored;
+    struct progress progress;
+    atomic_uint_fast64_t sent_bytes;
+    atomic_bool incomplete, corrupt;
+};
+
+/* Returns a status of libshoal. It is SHOAL_ERR_CORRUPT, with a `fault`, if the backup is. */
+static int send_content(struct file_loader *l, struct shoal_op *op, const struct saved_version *v,
+                        char fault[BLOCK_FAULT_SIZE]) {
+    const struct shoal_file *f;
+    int rc = 0;
+    for (size_t i = 0, size = 0; rc == 0 && i < json_array_size(v->blocks); i++) {
+        char *bytes = block_read(l->params->archive, json_array_get(v->blocks, i), &size, fault);
+        if (!bytes) {
+            return SHOAL_ERR_CORRUPT;
+        }
+        rc = shoal_write(op, bytes, size, NULL);
+        free(bytes);
+        l->sent_bytes += size;
+        progress_add(&l->progress, size);
+    }
+    rc = rc ? rc : shoal_write_end(op);
+    return rc ? rc : shoal_file_info(op, &f);
+}
+
+/* Replaces *version, which is zero if the name must not exist. CLI_PRECONDITION is not reported. */
+static int put_version(struct file_loader *l, struct shoal *s, const char *name, const json_t *saved,
+                       struct shoal_version *version) {
+    char fault[BLOCK_FAULT_SIZE] = "";
+    const struct shoal_file *f;
+    struct saved_version v;
+    CHECK(catalog_get_version(saved, &v));
+    const bool first = memcmp(version, &(const struct shoal_version){0}, sizeof(*version)) == 0;
+    struct shoal_op *op =
+        shoal_put(s, name,
+                  SHOAL_OPTIONS(shoal_change_options, .if_absent = first, .if_version = *version,
+                                .attributes = v.attributes, .expected_size = v.size, .rewindable = true));
+    int status = SHOAL_REWIND, rc;
+    for (int i = 0; status == SHOAL_REWIND && i < REWINDS_MAX; i++) {
+        status = send_content(l, op, &v, fault);
+    }
+    if (fault[0]) {
+        cli_error("cannot restore %s: %s/%s", name, l->params->archive->path, fault);
+        l->corrupt = true;
+        rc = CLI_FAILED;
+    } else if (status == 0 && shoal_file_info(op, &f) == 0) {
+        *version = f->version;
+        rc = CLI_DONE;
+    } else {
+        rc = status == SHOAL_ERR_PRECONDITION || status >= 0 ? CLI_PRECONDITION : cli_report(op, status);
+    }
+    shoal_op_free(op);
+    return rc;
+}
+
+/* Whether the swarm has the first versions of the file, and nothing else under its name. */
+static bool is_beginning(const struct listed_name *n, const json_t *versions, bool removed) {
+    struct saved_version v;
+    bool same =
+        n->count <= json_array_size(versions) && (n->exists || (removed && n->count == json_array_size(versions)));
+    for (size_t i = 0; same && i < n->count; i++) {
+        same = catalog_get_version(json_array_get(versions, i), &v) &&
+               digest_equal(&v.digest, &n->versions[n->count - 1 - i].digest);
+    }
+    return same;
+}
+
+static int complete_name(struct file_loader *l, struct shoal *s, const struct catalog_item *file) {
+    const json_t *versions = json_object_get(file->value, "versions");
+    const bool removed = json_is_true(json_object_get(file->value, "removed"));
+    const struct listed_name *n = listing_find(l->stored, file->name);
+    if (n && !is_beginning(n, versions, removed)) {
+        cli_error("%s differs from the backup; if no client has written it, or to discard that, run 'shoal rm --now' "
+                  "on it and restore again",
+                  file->name);
+        return CLI_FAILED;
+    }
+    if (n && n->count == json_array_size(versions) && n->exists != removed) {
+        return CLI_DONE;
+    }
+    struct shoal_version version = n ? n->versions[0].version : (struct shoal_version){0};
+    int rc = CLI_DONE;
+    l->incomplete = true;
+    for (size_t i = n ? n->count : 0; rc == CLI_DONE && i < json_array_size(versions); i++) {
+        rc = put_version(l, s, file->name, json_array_get(versions, i), &version);
+    }
+    if (rc == CLI_DONE && removed) {
+        int status =
+            shoal_finish(shoal_remove(s, file->name, SHOAL_OPTIONS(shoal_change_options, .if_version = version)));
+        rc = status == SHOAL_ERR_PRECONDITION || status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report_last(status);
+    }
+    progress_add_file(&l->progress, 0);
+    return rc == CLI_PRECONDITION ? CLI_DONE : rc; /* the next round sees the new state */
+}
+
+static int load_name(void *ctx, struct pool_worker *w, void *job) {
+    struct catalog_item file;
+    catalog_item_init(&file, job);
+    CHECK(file.name && file.value);
+    int rc = complete_name(ctx, w->shoal, &file);
+    catalog_item_release(&file);
+    return rc;
+}
+
+static int list_buckets(struct file_loader *l) {
+    int rc = CLI_DONE;
+    for (const struct catalog_entry *e = l->params->catalog->entries; e && rc == CLI_DONE; e = e->hh.next) {
+        if (catalog_is_kind(e, "bucket")) {
+            struct catalog_item bucket;
+            catalog_item_init(&bucket, e);
+            rc = listing_add_bucket(l->params->shoal, bucket.name, &l->stored);
+            catalog_item_release(&bucket);
+        }
+    }
+    return rc;
+}
+
+static int run_round(struct file_loader *l) {
+    struct worker_pool pool;
+    l->incomplete = false;
+    int rc = list_buckets(l);
+    if (rc == CLI_DONE) {
+        pool_start(&pool, &(const struct pool_params){
+                              .args = l->params->args, .interrupt_fd = -1, .work = load_name, .ctx = l});
+        pool.workers_max = pool.workers_max < LOAD_WORKERS ? pool.workers_max : LOAD_WORKERS;
+        for (struct catalog_entry *e = l->params->catalog->entries;
+             e && (!catalog_is_kind(e, "file") || pool_submit(&pool, e)); e = e->hh.next) {
+        }
+        rc = pool_finish(&pool);
+    }
+    listing_clear(&l->stored);
+    return rc;
+}
+
+int load_files(const struct load_params *p, uint64_t *ret_sent_bytes) {
+    struct file_loader l = {.params = p, .incomplete = true};
+    struct catalog_totals totals;
+    int rc = CLI_DONE;
+    catalog_count(p->catalog, &totals);
+    progress_init(&l.progress, "restore", totals.bytes + totals.old_bytes);
+    for (int round = 0; rc == CLI_DONE && l.incomplete && round < ROUNDS_MAX; round++) {
+        rc = run_round(&l);
+    }
+    progress_clear(&l.progress);
+    if (l.corrupt) {
+        cli_error("the backup is corrupt; use --skip-corrupt to finish the restore without these versions");
+    } else if (rc == CLI_DONE && l.incomplete) {
+        cli_error("files keep changing during the restore; stop all other clients and run the command again");
+        rc = CLI_FAILED;
+    }
+    *ret_sent_bytes = l.sent_bytes;
+    return rc;
+}

@@ -1,0 +1,88 @@
+#include "cli/backup/record.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/term/parse.h"
+#include "crypto/check.h"
+
+#define EXACT_MAX ((uint64_t)1 << 53)
+#define SEAL_SIZE HEX_SIZE(DIGEST_SIZE) /* with its space */
+
+json_t *record_pack(const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    json_t *value = json_vpack_ex(NULL, 0, format, args);
+    va_end(args);
+    CHECK(value);
+    return value;
+}
+
+void record_append(json_t *array, json_t *item) {
+    CHECK(json_array_append_new(array, item) == 0);
+}
+
+char *record_text(json_t *value) {
+    char *text = json_dumps(value, JSON_COMPACT | JSON_SORT_KEYS);
+    CHECK(text);
+    json_decref(value);
+    return text;
+}
+
+json_t *record_number(uint64_t number) {
+    return number <= EXACT_MAX ? json_integer((json_int_t)number) : json_sprintf("%" PRIu64, number);
+}
+
+json_t *record_hex(const void *bytes, size_t size) {
+    char *text = calloc(1, HEX_SIZE(size));
+    CHECK(text);
+    if (size > 0) {
+        hex_encode(bytes, size, text);
+    }
+    json_t *value = json_stringn_nocheck(text, 2 * size);
+    free(text);
+    return value;
+}
+
+bool record_get_number(const json_t *object, const char *member, uint64_t *out) {
+    const json_t *value = json_object_get(object, member);
+    if (json_is_string(value)) {
+        return parse_count(json_string_value(value), 0, UINT64_MAX, out) == 0;
+    }
+    *out = (uint64_t)json_integer_value(value);
+    return json_is_integer(value) && json_integer_value(value) >= 0;
+}
+
+bool record_get_bytes(const json_t *value, void *out, size_t size_max, size_t *ret_size) {
+    *ret_size = json_string_length(value) / 2;
+    return json_is_string(value) && *ret_size <= size_max && hex_decode(json_string_value(value), *ret_size, out) == 0;
+}
+
+bool record_get_digest(const json_t *value, struct digest *out) {
+    return json_is_string(value) && hex_decode(json_string_value(value), DIGEST_SIZE, out->bytes) == 0;
+}
+
+static void seal_of(const char *text, size_t size, char out[SEAL_SIZE]) {
+    struct digest digest;
+    digest_of(text, size, &digest);
+    hex_encode(digest.bytes, DIGEST_SIZE, out);
+}
+
+char *record_seal(const char *text) {
+    char seal[SEAL_SIZE], *line = NULL;
+    seal_of(text, strlen(text), seal);
+    CHECK(asprintf(&line, "%s %s\n", seal, text) > 0);
+    return line;
+}
+
+char *record_unseal(char *line, size_t size) {
+    char seal[SEAL_SIZE];
+    if (size <= SEAL_SIZE || line[SEAL_SIZE - 1] != ' ' || line[size - 1] != '\n') {
+        return NULL;
+    }
+    line[size - 1] = '\0';
+    seal_of(line + SEAL_SIZE, size - 1 - SEAL_SIZE, seal);
+    return memcmp(seal, line, SEAL_SIZE - 1) == 0 ? line + SEAL_SIZE : NULL;
+}

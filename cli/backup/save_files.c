@@ -1,0 +1,338 @@
+/* A listing is not a snapshot: a file that moves to a name which the listing has passed is missing from it. So the
+ * files are listed several times, and a name that was saved once is never dropped.
+ *
+ * The second pass saves every change since the first. Content is "displaced" if it was listed as current, but is no
+ * longer saved as current under that name; it may have moved. Later passes save only new names and names with displaced
+ * content, so that they end under a steady load. The last pass is the first one that displaces nothing. */
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/backup/listing.h"
+#include "cli/backup/save.h"
+#include "cli/term/progress.h"
+#include "cli/tree/worker_pool.h"
+#include "crypto/check.h"
+
+#define FULL_PASSES 2
+#define PASSES_MAX 6
+#define READ_ATTEMPTS_MAX 20 /* for a file that is replaced while it is read */
+#define SAVE_WORKERS 48
+
+struct file_saver {
+    struct save_params params;
+    struct catalog resumed; /* the files of an interrupted run */
+    struct progress progress;
+    uint32_t pass; /* from 1 */
+    atomic_uint_fast64_t read_bytes;
+    atomic_bool failed;   /* no further file is tried */
+    pthread_mutex_t lock; /* for the members below */
+    struct catalog *catalog;
+    FILE *journal;
+    struct digest_set *displaced;
+    bool needs_pass;
+};
+
+/* ---- the journal of finished files ------------------------------------------------------------------------------ */
+
+/* The journal only saves downloads, so it is not synced, and corrupt lines are skipped. */
+static int open_journal(struct file_saver *s) {
+    char *line = NULL;
+    size_t capacity = 0;
+    int fd = openat(s->params.archive->fd, ARCHIVE_PROGRESS, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        return archive_fail(s->params.archive, "open", ARCHIVE_PROGRESS);
+    }
+    s->journal = fdopen(fd, "a+");
+    CHECK(s->journal);
+    bool torn = false;
+    for (ssize_t size; (size = getline(&line, &capacity, s->journal)) > 0;) {
+        torn = line[size - 1] != '\n';
+        const char *text = record_unseal(line, (size_t)size);
+        (void)(text && catalog_apply(&s->resumed, text));
+    }
+    free(line);
+    (void)fputs(torn ? "\n" : "", s->journal);
+    return CLI_DONE;
+}
+
+static void journal_file(struct file_saver *s, const char *key, const char *value) {
+    char *text = NULL;
+    CHECK(asprintf(&text, "%s\t%s", key, value) > 0);
+    char *line = record_seal(text);
+    if (fputs(line, s->journal) >= 0 && fflush(s->journal) == 0) {
+        s->params.archive->written_bytes += strlen(line);
+    }
+    free(line);
+    free(text);
+}
+
+/* ---- one version ------------------------------------------------------------------------------------------------ */
+
+static json_t *describe_version(const struct shoal_file *f) {
+    json_t *v = record_pack("{sososososososos[]}", "version", record_hex(&f->version, sizeof(f->version)), "size",
+                            record_number(f->size), "modified_ms", record_number(f->modified_ms), "digest",
+                            record_hex(&f->digest, DIGEST_SIZE), "mode", record_number(f->attributes.mode), "mtime_ns",
+                            record_number(f->attributes.mtime_ns), "user",
+                            record_hex(f->attributes.user, f->attributes.user_size), "blocks");
+    if (f->composed) {
+        CHECK(json_object_set(v, "composed", json_object_get(v, "digest")) == 0);
+    }
+    return v;
+}
+
+/* Returns a status of libshoal. The swarm's digest of a composed file is not that of its content, which a restore
+ * compares. */
+static int copy_content(struct file_saver *s, struct shoal_op *op, struct block_writer *w, json_t *version) {
+    const bool composed = json_object_get(version, "composed") != NULL;
+    struct shoal_hasher *hasher = composed ? shoal_hasher_new() : NULL;
+    struct shoal_digest digest;
+    const uint8_t *bytes;
+    size_t size;
+    int rc = 0;
+    CHECK(hasher || !composed);
+    while (w->status == CLI_DONE && (rc = shoal_read(op, &bytes, &size)) == 0) {
+        block_writer_add(w, bytes, size);
+        if (hasher) {
+            shoal_hasher_add(hasher, bytes, size);
+        }
+        s->read_bytes += size;
+        progress_add(&s->progress, size);
+    }
+    if (hasher) {
+        CHECK(shoal_hasher_finish(hasher, &digest) == 0);
+        CHECK(json_object_set_new(version, "digest", record_hex(&digest, DIGEST_SIZE)) == 0);
+    }
+    return rc;
+}
+
+enum download { DOWNLOAD_SAVED, DOWNLOAD_ABSENT, DOWNLOAD_DROPPED /* while it was read */ };
+
+/* Appends the version to `versions`. A zero `wanted` selects the current one. */
+static int download(struct file_saver *s, struct shoal *shoal, const char *name, struct shoal_version wanted,
+                    json_t *versions, enum download *out) {
+    const struct shoal_file *f;
+    struct block_writer w;
+    struct shoal_op *op = shoal_get(shoal, name, SHOAL_OPTIONS(shoal_get_options, .version = wanted));
+    int status = shoal_file_info(op, &f), rc = CLI_DONE;
+    *out = DOWNLOAD_ABSENT;
+    if (status != 0) {
+        rc = status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, status);
+        shoal_op_free(op);
+        return rc;
+    }
+    wanted = f->version;
+    json_t *version = describe_version(f);
+    block_writer_init(&w, s->params.archive, json_object_get(version, "blocks"));
+    status = copy_content(s, op, &w, version);
+    rc = block_writer_finish(&w, status == SHOAL_DONE);
+    if (rc == CLI_DONE && status == SHOAL_DONE) {
+        *out = DOWNLOAD_SAVED;
+        record_append(versions, json_incref(version));
+    } else if (rc == CLI_DONE && shoal_finish(shoal_stat(shoal, name, &wanted)) == SHOAL_ERR_NOT_FOUND) {
+        *out = DOWNLOAD_DROPPED;
+    } else if (rc == CLI_DONE) {
+        rc = cli_report(op, status);
+    }
+    json_decref(version);
+    shoal_op_free(op);
+    return rc;
+}
+
+static bool is_version(const json_t *saved, const struct shoal_version *v) {
+    struct shoal_version found;
+    size_t size = 0;
+    return record_get_bytes(json_object_get(saved, "version"), &found, sizeof(found), &size) && size == sizeof(found) &&
+           memcmp(&found, v, size) == 0;
+}
+
+/* The records of a name from which versions can be taken over. Each may be NULL. */
+enum source { SOURCE_THIS_RUN, SOURCE_PREVIOUS, SOURCE_RESUMED, SOURCES };
+
+/* The blocks of an interrupted run were not synced, so they are read. */
+static bool reuse(const struct file_saver *s, json_t *const sources[SOURCES], const struct shoal_version *v,
+                  json_t *versions) {
+    struct saved_version saved;
+    for (int source = 0; source < SOURCES; source++) {
+        const json_t *known = json_object_get(sources[source], "versions");
+        for (size_t i = 0; i < json_array_size(known); i++) {
+            json_t *candidate = json_array_get(known, i);
+            if (is_version(candidate, v) && catalog_get_version(candidate, &saved) &&
+                blocks_are_stored(s->params.archive, saved.blocks, saved.size, source == SOURCE_RESUMED)) {
+                record_append(versions, json_incref(candidate));
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* ---- one name --------------------------------------------------------------------------------------------------- */
+
+static void displace(struct file_saver *s, const struct digest *content) {
+    pthread_mutex_lock(&s->lock);
+    digest_set_add(&s->displaced, content, 0);
+    s->needs_pass = true;
+    pthread_mutex_unlock(&s->lock);
+}
+
+static const json_t *current_of(const json_t *file) {
+    const json_t *versions = json_object_get(file, "versions");
+    return json_is_false(json_object_get(file, "removed")) ? json_array_get(versions, json_array_size(versions) - 1)
+                                                           : NULL;
+}
+
+static bool is_settled(struct file_saver *s, const struct listed_name *n, const json_t *saved) {
+    const json_t *current = current_of(saved);
+    if (!saved || (n->exists && !current)) {
+        return false;
+    }
+    if (!n->exists || is_version(current, &n->versions[0].version)) {
+        return true;
+    }
+    pthread_mutex_lock(&s->lock);
+    bool settled = s->pass > FULL_PASSES && !digest_set_find(s->displaced, &n->versions[0].digest, NULL);
+    pthread_mutex_unlock(&s->lock);
+    return settled;
+}
+
+/* Fills `versions`, oldest first. If the listed current version is gone, its successor takes its place. */
+static int collect_versions(struct file_saver *s, struct shoal *shoal, const struct listed_name *n,
+                            json_t *const sources[SOURCES], json_t *versions, bool *ret_exists) {
+    const size_t most = (size_t)SHOAL_VERSIONS_MAX + n->exists;
+    enum download result = DOWNLOAD_SAVED;
+    int rc = CLI_DONE;
+    for (size_t i = n->count < most ? n->count : most; rc == CLI_DONE && i-- > 0;) {
+        result = DOWNLOAD_SAVED;
+        if (!reuse(s, sources, &n->versions[i].version, versions)) {
+            rc = download(s, shoal, n->name, n->versions[i].version, versions, &result);
+        }
+    }
+    if (rc == CLI_DONE && n->exists && result != DOWNLOAD_SAVED) {
+        displace(s, &n->versions[0].digest);
+        result = DOWNLOAD_DROPPED;
+        for (int attempt = 0; rc == CLI_DONE && result == DOWNLOAD_DROPPED && attempt < READ_ATTEMPTS_MAX; attempt++) {
+            rc = download(s, shoal, n->name, (struct shoal_version){0}, versions, &result);
+        }
+        if (rc == CLI_DONE && result == DOWNLOAD_DROPPED) {
+            cli_error("%s is replaced faster than it can be read; keep more old versions with 'shoal bucket set'",
+                      n->name);
+            rc = CLI_FAILED;
+        }
+    }
+    *ret_exists = n->exists && result == DOWNLOAD_SAVED;
+    return rc;
+}
+
+/* Takes `versions`. */
+static void record_file(struct file_saver *s, const char *key, json_t *versions, bool exists, const json_t *replaced) {
+    struct digest listed;
+    const json_t *composed = json_object_get(replaced, "composed");
+    if (record_get_digest(composed ? composed : json_object_get(replaced, "digest"), &listed)) {
+        displace(s, &listed);
+    }
+    char *value = record_text(record_pack("{sosb}", "versions", versions, "removed", !exists)), *own_key = strdup(key);
+    const char *before = catalog_get(s->params.previous, key);
+    CHECK(own_key);
+    pthread_mutex_lock(&s->lock);
+    if (!before || strcmp(before, value) != 0) {
+        journal_file(s, key, value);
+    }
+    catalog_set(s->catalog, own_key, value);
+    pthread_mutex_unlock(&s->lock);
+}
+
+static json_t *parse_entry(const struct catalog *c, const char *key) {
+    const char *value = catalog_get(c, key);
+    json_t *parsed = value ? json_loads(value, 0, NULL) : NULL;
+    CHECK(parsed || !value);
+    return parsed;
+}
+
+static int save_name(void *ctx, struct pool_worker *w, void *job) {
+    struct file_saver *s = ctx;
+    const struct listed_name *n = job;
+    char *key = catalog_key("file", n->name, NULL);
+    json_t *sources[SOURCES] = {0}, *versions = record_pack("[]");
+    bool exists = false;
+    int rc = CLI_DONE;
+    pthread_mutex_lock(&s->lock);
+    sources[SOURCE_THIS_RUN] = parse_entry(s->catalog, key);
+    pthread_mutex_unlock(&s->lock);
+    const json_t *replaced = current_of(sources[SOURCE_THIS_RUN]);
+    if (!s->failed && !is_settled(s, n, sources[SOURCE_THIS_RUN])) {
+        sources[SOURCE_PREVIOUS] = parse_entry(s->params.previous, key);
+        sources[SOURCE_RESUMED] = parse_entry(&s->resumed, key);
+        rc = collect_versions(s, w->shoal, n, sources, versions, &exists);
+        progress_add_file(&s->progress, 0);
+    }
+    if (rc != CLI_DONE) {
+        s->failed = true;
+    } else if (json_array_size(versions) > 0 && (exists || !replaced)) {
+        record_file(s, key, json_incref(versions), exists, replaced);
+    }
+    for (int source = 0; source < SOURCES; source++) {
+        json_decref(sources[source]);
+    }
+    json_decref(versions);
+    free(key);
+    return rc;
+}
+
+/* ---- passes ----------------------------------------------------------------------------------------------------- */
+
+static json_t *describe_bucket(const struct shoal_bucket_settings *b) {
+    return record_pack("{sososososo}", "changed_ms", record_number(b->changed_ms), "versions",
+                       record_number(b->versions), "keep_ms", record_number(b->keep_ms), "files_max",
+                       record_number(b->files_max), "bytes_max", record_number(b->bytes_max));
+}
+
+/* All names are listed before any is read, which keeps the time short in which a move goes unnoticed. */
+static int list_names(struct file_saver *s, struct listed_name **names) {
+    const struct shoal_bucket *b;
+    struct shoal_op *op = shoal_list_buckets(s->params.shoal, NULL);
+    int status = 0, rc = CLI_DONE;
+    while (rc == CLI_DONE && (status = shoal_next_bucket(op, &b)) == 0) {
+        catalog_set(s->catalog, catalog_key("bucket", b->name, NULL), record_text(describe_bucket(&b->settings)));
+        rc = listing_add_bucket(s->params.shoal, b->name, names);
+    }
+    rc = rc ? rc : cli_report(op, status);
+    shoal_op_free(op);
+    return rc;
+}
+
+static int run_pass(struct file_saver *s) {
+    struct listed_name *names = NULL;
+    struct worker_pool pool;
+    s->needs_pass = s->pass < FULL_PASSES;
+    int rc = list_names(s, &names);
+    if (rc == CLI_DONE) {
+        pool_start(&pool, &(const struct pool_params){
+                              .args = s->params.args, .interrupt_fd = -1, .work = save_name, .ctx = s});
+        pool.workers_max = pool.workers_max < SAVE_WORKERS ? pool.workers_max : SAVE_WORKERS;
+        for (struct listed_name *n = names; n && !s->failed && pool_submit(&pool, n); n = n->hh.next) {
+        }
+        rc = pool_finish(&pool);
+    }
+    listing_clear(&names);
+    return rc;
+}
+
+int save_files(const struct save_params *p, struct catalog *out, uint64_t *ret_read_bytes) {
+    struct file_saver s = {.params = *p, .lock = PTHREAD_MUTEX_INITIALIZER, .catalog = out, .needs_pass = true};
+    progress_init(&s.progress, "backup", PROGRESS_SIZE_UNKNOWN);
+    int rc = open_journal(&s);
+    for (s.pass = 1; rc == CLI_DONE && s.needs_pass && s.pass <= PASSES_MAX; s.pass++) {
+        rc = run_pass(&s);
+    }
+    progress_clear(&s.progress);
+    if (s.journal) {
+        (void)fclose(s.journal);
+    }
+    catalog_clear(&s.resumed);
+    digest_set_clear(&s.displaced);
+    *ret_read_bytes = s.read_bytes;
+    return rc;
+}

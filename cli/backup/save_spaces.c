@@ -1,0 +1,74 @@
+/* Saves the spaces and the fences. */
+#include "cli/backup/save.h"
+
+#define SPACE_ATTEMPTS_MAX 10
+
+/* Returns a status of libshoal. */
+static int read_keys(struct shoal_op *op, const struct shoal_space *space, struct catalog *out, uint64_t *ret_leased) {
+    const struct shoal_key *k;
+    uint64_t revision = 0, age_ms = 0;
+    int rc;
+    *ret_leased = 0;
+    while ((rc = shoal_key_next(op, &k)) == 0) {
+        if (k->lease != 0) {
+            ++*ret_leased;
+        } else {
+            catalog_set(out, catalog_key("space", space->name, k->key),
+                        record_text(record_pack("{so}", "value", record_hex(k->value, k->value_size))));
+        }
+    }
+    rc = rc == SHOAL_DONE ? shoal_kv_revision(op, &revision, &age_ms) : rc;
+    if (rc == 0) {
+        catalog_set(out, catalog_key("space", space->name, NULL),
+                    record_text(record_pack("{soso}", "quota_bytes", record_number(space->quota_bytes), "revision",
+                                            record_number(revision))));
+    }
+    return rc;
+}
+
+/* A busy space may forget the revision before its last page is read. A space that is gone was empty. */
+static int save_space(struct shoal *s, const struct shoal_space *space, struct catalog *out, uint64_t *leased_keys) {
+    int status = SHOAL_ERR_STALE, rc = CLI_DONE;
+    for (int attempt = 1; status == SHOAL_ERR_STALE && rc == CLI_DONE; attempt++) {
+        struct catalog keys = {0};
+        uint64_t leased = 0;
+        struct shoal_op *op = shoal_kv_list(s, space->name, "", NULL);
+        status = read_keys(op, space, &keys, &leased);
+        if (status == 0) {
+            catalog_move(out, &keys);
+            *leased_keys += leased;
+        } else if (status != SHOAL_ERR_NOT_FOUND && (status != SHOAL_ERR_STALE || attempt == SPACE_ATTEMPTS_MAX)) {
+            rc = cli_report(op, status);
+        }
+        catalog_clear(&keys);
+        shoal_op_free(op);
+    }
+    return rc;
+}
+
+int save_spaces(struct shoal *s, struct catalog *out, uint64_t *ret_leased_keys) {
+    const struct shoal_space *space;
+    struct shoal_op *op = shoal_space_list_current(s);
+    int status = 0, rc = CLI_DONE;
+    *ret_leased_keys = 0;
+    while (rc == CLI_DONE && (status = shoal_space_next(op, &space)) == 0) {
+        rc = save_space(s, space, out, ret_leased_keys);
+    }
+    rc = rc ? rc : cli_report(op, status);
+    shoal_op_free(op);
+    return rc;
+}
+
+int save_fences(struct shoal *s, struct catalog *out) {
+    const struct shoal_fence *f;
+    struct shoal_op *op = shoal_fence_list(s);
+    int rc;
+    while ((rc = shoal_fence_next(op, &f)) == 0) {
+        catalog_set(out, record_text(record_pack("[so]", "fence", record_hex(f->id, f->id_size))),
+                    record_text(record_pack("{soso}", "lock", record_hex(&f->lock, DIGEST_SIZE), "token",
+                                            record_number(f->token))));
+    }
+    rc = cli_report(op, rc);
+    shoal_op_free(op);
+    return rc;
+}

@@ -1,0 +1,182 @@
+/* shoal backup: writes a snapshot of a running swarm into a local directory. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "cli/backup/load.h"
+#include "cli/backup/maintain.h"
+#include "cli/backup/save.h"
+#include "cli/term/format.h"
+#include "cli/term/parse.h"
+
+enum { OPTION_JSON = 256, OPTION_VERIFY, OPTION_KEEP, OPTION_FULL };
+
+struct backup_run {
+    bool json, full;
+    struct shoal *shoal;
+    struct archive archive;
+    struct saved_snapshot snapshot; /* the new one; `keep` is 0 until it is known */
+    struct catalog previous, catalog;
+    uint64_t read_bytes, leased_keys;
+};
+
+static int read_era(struct backup_run *b, struct digest *ret_swarm) {
+    struct shoal_digest swarm = {0};
+    uint32_t era = 0;
+    struct shoal_op *op = shoal_era(b->shoal, 0);
+    int rc = cli_report(op, shoal_era_result(op, &era, &swarm));
+    shoal_op_free(op);
+    b->snapshot.era = era;
+    memcpy(ret_swarm->bytes, swarm.bytes, sizeof(swarm.bytes));
+    return rc;
+}
+
+static int check_not_restoring(struct shoal *s) {
+    const struct shoal_key *key;
+    struct shoal_op *op = shoal_kv_get(s, LOAD_SPACE, LOAD_KEY, NULL);
+    int status = shoal_key_next(op, &key);
+    int rc = status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, status);
+    shoal_op_free(op);
+    if (status == 0) {
+        cli_error("the swarm has an unfinished restore; run 'shoal restore' again to finish it");
+        return CLI_PRECONDITION;
+    }
+    return rc;
+}
+
+/* Builds on the newest snapshot that is readable, and inherits its retention. */
+static void load_previous(struct backup_run *b) {
+    struct saved_snapshot *s = &b->snapshot;
+    for (size_t i = b->archive.count; !s->catalog && i-- > 0;) {
+        struct saved_snapshot previous;
+        if (snapshot_read(&b->archive, b->archive.numbers[i], &previous) != CLI_DONE) {
+            continue;
+        }
+        s->keep = s->keep ? s->keep : previous.keep;
+        bool usable = !b->full && catalog_load(&b->archive, &previous, &b->previous) == CLI_DONE;
+        s->catalog = usable ? json_incref(previous.catalog) : record_pack("[]");
+        json_decref(previous.catalog);
+    }
+    s->catalog = s->catalog ? s->catalog : record_pack("[]");
+    s->keep = s->keep ? s->keep : ARCHIVE_KEEP_DEFAULT;
+}
+
+static int take_snapshot(struct backup_run *b, const struct cli_args *args) {
+    const struct save_params params = {
+        .args = args, .shoal = b->shoal, .archive = &b->archive, .previous = &b->previous};
+    struct digest swarm;
+    struct timespec now;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    b->snapshot.began_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    int rc = check_not_restoring(b->shoal);
+    rc = rc ? rc : read_era(b, &swarm);
+    rc = rc ? rc : archive_prepare(&b->archive, &swarm);
+    if (rc != CLI_DONE) {
+        return rc;
+    }
+    load_previous(b);
+    rc = save_files(&params, &b->catalog, &b->read_bytes);
+    rc = rc ? rc : save_spaces(b->shoal, &b->catalog, &b->leased_keys);
+    rc = rc ? rc : save_fences(b->shoal, &b->catalog);
+    rc = rc ? rc : catalog_store(&b->archive, &b->catalog, &b->previous, b->snapshot.catalog);
+    rc = rc ? rc : snapshot_commit(&b->archive, &b->snapshot);
+    if (rc != CLI_DONE) {
+        cli_error("the backup is unfinished, and earlier snapshots are unchanged; run the command again to resume it");
+        return rc;
+    }
+    (void)unlinkat(b->archive.fd, ARCHIVE_PROGRESS, 0);
+    return CLI_DONE;
+}
+
+static int print_result(const struct backup_run *b) {
+    char read_size[FORMAT_SIZE_MAX], written_size[FORMAT_SIZE_MAX];
+    const uint64_t written_bytes = b->archive.written_bytes;
+    fputs(b->json ? "{" : "", stdout);
+    maintain_print_snapshot(&b->snapshot, &b->catalog, b->json);
+    if (b->json) {
+        printf(",\"leased_keys\":%" PRIu64 ",\"read_bytes\":%s,\"written_bytes\":%s}\n", b->leased_keys,
+               format_json_uint(b->read_bytes).text, format_json_uint(written_bytes).text);
+    } else {
+        format_size(b->read_bytes, read_size);
+        format_size(written_bytes, written_size);
+        printf("; read %s, wrote %s\n", read_size, written_size);
+    }
+    return cli_finish_output();
+}
+
+static int back_up(struct backup_run *b, const struct cli_args *args) {
+    int rc = cli_connect(args, NULL, -1, &b->shoal);
+    if (rc != CLI_DONE) {
+        return rc;
+    }
+    rc = archive_open(&b->archive, args->operands[0], ARCHIVE_WRITE);
+    rc = rc ? rc : take_snapshot(b, args);
+    rc = rc ? rc : print_result(b);
+    shoal_close(b->shoal);
+    catalog_clear(&b->previous);
+    catalog_clear(&b->catalog);
+    if (rc == CLI_DONE && maintain_prune(&b->archive, b->snapshot.keep) != CLI_DONE) {
+        rc = CLI_DEGRADED;
+    }
+    json_decref(b->snapshot.catalog);
+    archive_close(&b->archive);
+    return rc;
+}
+
+static int backup_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS,
+                                            {"json", no_argument, NULL, OPTION_JSON},
+                                            {"verify", no_argument, NULL, OPTION_VERIFY},
+                                            {"keep", required_argument, NULL, OPTION_KEEP},
+                                            {"full", no_argument, NULL, OPTION_FULL},
+                                            {0}};
+    struct cli_args args = {.command = &command_backup,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS,
+                            .long_options = options};
+    struct backup_run b = {0};
+    bool verify = false;
+    for (int option; (option = cli_next(&args)) != CLI_END;) {
+        if (option == OPTION_KEEP && parse_count(optarg, 1, ARCHIVE_KEEP_MAX, &b.snapshot.keep) != 0) {
+            option = cli_refuse(&args, "backup: --keep needs a number from 1 to %d", ARCHIVE_KEEP_MAX);
+        }
+        if (option == CLI_STOP) {
+            return args.exit;
+        }
+        b.json = b.json || option == OPTION_JSON;
+        b.full = b.full || option == OPTION_FULL;
+        verify = verify || option == OPTION_VERIFY;
+    }
+    if (cli_expect_operands(&args, 1, 1) == CLI_STOP) {
+        return args.exit;
+    }
+    if (verify && (b.full || b.snapshot.keep > 0)) {
+        (void)cli_refuse(&args, "backup: --verify changes nothing, so it takes neither --full nor --keep");
+        return args.exit;
+    }
+    return verify ? maintain_verify(args.operands[0], b.json) : back_up(&b, &args);
+}
+
+const struct cli_command command_backup = {
+    .name = "backup",
+    .summary = "back up the whole swarm to a local directory",
+    .usage = "  shoal backup [-d DIR] [--keep N] [--full] [--json] BACKUP\n"
+             "  shoal backup --verify [--json] BACKUP\n"
+             "\n"
+             "  --keep N              Keep the newest N snapshots, now and in later runs. The default is 7.\n"
+             "  --full                Read all files again, and repair corrupt blocks in BACKUP.\n"
+             "  --verify              Check every snapshot in BACKUP against its checksums, without a swarm.\n"
+             "  --json                Print the result as a JSON object.\n"
+             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
+             "\n"
+             "Adds a snapshot of the running swarm to the directory BACKUP: files with their old versions and\n"
+             "metadata, bucket settings, spaces and fences. Keys with a lease are left out. Only new content is\n"
+             "written. If the command is interrupted, run it again; earlier snapshots are not affected.\n"
+             "\n"
+             "The exit code is 7 if the snapshot is complete, but old ones could not be removed.\n"
+             "See also 'shoal restore'.\n",
+    .run = backup_run,
+};

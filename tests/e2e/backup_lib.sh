@@ -1,0 +1,86 @@
+# Shared by the tests of 'shoal backup', after lib.sh.
+# shellcheck shell=dash disable=SC2154 # lib.sh sets $work
+
+long_name=docs/$(printf '%0700d' 7) # longer than the key of a row
+
+must() {
+    "$@" >/dev/null || fail "$*"
+}
+
+put_text() { # N NAME TEXT [OPTION...]
+    local node=$1 name=$2 text=$3
+    shift 3
+    printf %s "$text" | shoal "$node" put "$@" - "$name" >/dev/null
+}
+
+# fill_swarm N: stores one of everything that a backup holds. The lock "writer" guards three names, with $token.
+fill_swarm() {
+    local i
+    must shoal "$1" bucket create docs versions=5 keep=3650d
+    must shoal "$1" bucket create unused versions=0
+    for i in 1 2 3; do
+        must put_text "$1" docs/history "version $i" --meta "n=$i"
+        must put_text "$1" "$long_name" "long $i"
+        must put_text "$1" "$long_name-2" "longer $i"
+    done
+    must put_text "$1" docs/removed gone
+    must shoal "$1" rm docs/removed
+    must put_text "$1" 'plain "ü" name' ''
+    seq 100000 >"$work/numbers"
+    chmod 640 "$work/numbers"
+    touch -d @1234567890 "$work/numbers"
+    must put "$1" "$work/numbers" docs/numbers
+    must shoal "$1" compose docs/composed docs/numbers docs/history docs/numbers
+    must shoal "$1" bucket set docs files=2 # below its content
+    printf 'a\000\377\n' | must shoal "$1" kv put config "$(printf 'tab\tkey')"
+    must shoal "$1" kv put config empty ''
+    must shoal "$1" kv put config2 other 1
+    must shoal "$1" space set config size=100
+    must shoal "$1" counter set visits 41
+    must shoal "$1" queue push jobs first
+    must shoal "$1" queue push jobs second
+    token=$(shoal "$1" lock acquire writer) || fail "acquiring a lock"
+    must put_text "$1" fenced/kept text --fence "writer:$token"
+    for i in fenced/removed "fenced/$long_name"; do
+        must put_text "$1" "$i" text --fence "writer:$token"
+        must shoal "$1" rm --now --fence "writer:$token" "$i"
+    done
+    must shoal "$1" lock release writer "$token"
+    shoal "$1" space rm lock/writer >/dev/null 2>&1
+}
+
+# describe_swarm N: prints what a restore must reproduce of fill_swarm.
+describe_swarm() {
+    local bucket name version space
+    shoal "$1" bucket --json ls | jq -cS '.[]'
+    for bucket in default docs fenced; do
+        shoal "$1" ls -r --versions --json "$bucket/" | jq -r 'sort_by(.name)[] | "\(.version) \(.name)"' |
+            while read -r version name; do
+                shoal "$1" stat --json --version "$version" "$name" | jq -cS '{name: .name[-40:], size, meta, mode, changed}'
+                shoal "$1" get --version "$version" "$name" - | cksum
+            done
+    done
+    for space in config config2 counter/visits queue/jobs; do
+        shoal "$1" space --json stat "$space" | jq -c '[.name, .keys, .size_max]'
+        shoal "$1" kv --json ls "$space" | jq -c '.. | objects | del(.revision, .created, .version, .key)' | cut -c 1-100
+    done
+    shoal "$1" kv get config "$(printf 'tab\tkey')" | cksum
+}
+
+# check_fences N OLD_TOKEN
+check_fences() {
+    local name new
+    new=$(shoal "$1" lock acquire writer) || fail "acquiring a lock"
+    [ "$new" -gt "$2" ] || fail "the token $new is not above the old swarm's $2"
+    for name in fenced/kept fenced/removed "fenced/$long_name"; do
+        ! put_text "$1" "$name" old --fence "writer:$2" 2>/dev/null || fail "$name accepts an old token"
+        ! put_text "$1" "$name" none 2>/dev/null || fail "$name accepts a write without a token"
+        must put_text "$1" "$name" new --fence "writer:$new"
+    done
+    must shoal "$1" lock release writer "$new"
+    ok "tokens continue above the old ones, which the fences refuse"
+}
+
+result() { # FILTER: of the last command's JSON
+    jq -r "$1" "$work/stdout"
+}

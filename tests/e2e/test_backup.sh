@@ -1,0 +1,56 @@
+#!/bin/sh
+# Backup and restore between single nodes: the round trip, refusals, retention, and the frozen backup of format 1.
+# shellcheck source=tests/e2e/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/e2e/backup_lib.sh
+. "$e2e/backup_lib.sh"
+b=$work/backup
+
+for node in 1 2 3; do
+    found "$node" --arcs 16 --replicas 1
+done
+fill_swarm 1
+describe_swarm 1 >"$work/before"
+must shoal 1 kv put config2 leased 1 --lease 1h
+expect 0 "a backup" shoal 1 backup --json "$b"
+[ "$(result '[.snapshot, .fences, .leased_keys] | join(" ")')" = "1 3 1" ] || fail "its result: $(cat "$work/stdout")"
+expect 0 "a backup without changes" shoal 1 backup --json --keep 2 "$b"
+[ "$(result '.read_bytes == 0 and .written_bytes < 1000')" = true ] || fail "it copies again: $(cat "$work/stdout")"
+expect 0 "verification needs no swarm" "$SHOAL" backup --verify "$b"
+
+mkdir "$work/other" && echo mine >"$work/other/file"
+refused 1 'neither empty nor' "a directory with other files" shoal 1 backup "$work/other"
+[ "$(ls "$work/other")" = file ] || fail "the refused directory was changed"
+refused 1 'not a Shoal backup' "a restore from it" shoal 2 restore "$work/other"
+refused 4 'another swarm' "the backup of another swarm" shoal 2 backup "$b"
+refused 1 'in use' "two runs at once" flock "$b" "$SHOAL" backup -d "$work/1" "$b"
+refused 4 'not empty' "a restore into a swarm with data" shoal 1 restore "$b"
+refused 3 'no snapshot 9' "an unknown snapshot" shoal 2 restore --snapshot 9 "$b"
+
+expect 0 "a restore" shoal 2 restore "$b"
+describe_swarm 2 | diff "$work/before" - || fail "the restored swarm differs"
+check_fences 2 "$token"
+expect 0 "a backup of the restored swarm" shoal 2 backup "$work/second"
+[ "$(cut -d ' ' -f 2- "$work/second/snapshots/00000001" | jq .era)" = 1 ] || fail "it does not record the era"
+
+random_file "$work/random" 1000000
+must put 1 "$work/random" unused/random
+must shoal 1 backup "$b"
+must shoal 1 rm unused/random
+must shoal 1 backup "$b"
+held=$(du -sk "$b" | cut -f 1)
+must shoal 1 backup "$b"
+[ "$(echo "$b"/snapshots/*)" = "$b/snapshots/00000004 $b/snapshots/00000005" ] || fail "--keep is not remembered"
+[ "$(du -sk "$b" | cut -f 1)" -lt $((held - 900)) ] || fail "unused blocks stay"
+expect 0 "the kept snapshots are intact after old content was dropped" "$SHOAL" restore --verify "$b"
+
+fixture=$e2e/../compat/backup-1
+tar -C "$work" -xf "$fixture/backup.tar.xz" || fail "unpacking the fixture"
+expect 0 "a backup of format 1 is intact" "$SHOAL" backup --verify "$work/backup-1"
+expect 0 "and is restored" shoal 3 restore "$work/backup-1"
+describe_swarm 3 | diff "$fixture/expected.txt" - || fail "the restored fixture differs"
+check_fences 3 "$(cat "$fixture/token.txt")"
+
+header='{"format":2}'
+echo "$(printf %s "$header" | b2sum -l 256 | cut -d ' ' -f 1) $header" >"$b/shoal-backup"
+refused 1 'format 2' "a later format" shoal 1 backup "$b"
