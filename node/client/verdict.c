@@ -537,6 +537,15 @@ static bool tell_replicas(const struct swarm_seen *s, struct verdict_reason *out
     return true;
 }
 
+static bool tell_spread(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *small = facts_find(s->facts, FACT_HOST_TOO_SMALL, 0);
+    if (small) {
+        add(out->what, "replicas are not moved to separate hosts yet, because node %" PRIu64 " has too little space",
+            small->other);
+    }
+    return small != NULL;
+}
+
 static bool tell_hosts(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *few = facts_find(s->facts, FACT_FEW_HOSTS, 0);
     if (!few) {
@@ -649,6 +658,10 @@ static const struct verdict_row {
      .one = " found corrupt data earlier, and none is known to remain",
      .many = " found corrupt data earlier, and none is known to remain",
      .remedy = "if it happens again, replace the disk"},
+    {.name = "spread",
+     .state = VERDICT_OK,
+     .tell = tell_spread,
+     .remedy = "add a node, raise a capacity or remove files"},
     {.name = "hosts",
      .state = VERDICT_OK,
      .tell = tell_hosts,

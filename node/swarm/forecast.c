@@ -1,6 +1,7 @@
 /* Estimates whether the stored data would fit after a change of the placement. Keys are hashed, so all arcs are taken
  * to be equally large. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/swarm/internal.h"
 
@@ -81,23 +82,28 @@ static void compare(const struct roster *r, const struct node_load *loads, struc
     out->bytes_after = times(bytes, after);
 }
 
-static int place_without(const struct roster *r, uint32_t leaving, uint32_t replicas,
+static int place_changed(const struct roster *r, uint32_t leaving, uint32_t replicas, const struct facts *hosts,
                          struct placement **ret_placement) {
     struct members *table = NULL;
     int rc = members_new(&table);
     for (size_t i = 0; !rc && i < members_count(r->members); i++) {
-        const struct member *row = members_at(r->members, i);
-        rc = row->node != leaving ? members_apply(table, row, members_epoch(r->members)) : 0;
+        struct member row = *members_at(r->members, i);
+        const struct fact *host = facts_find(hosts, FACT_UNPUBLISHED_HOST, row.node);
+        if (host) {
+            memcpy(row.host, host->text, sizeof(row.host)); /* members_apply() checks the terminator */
+        }
+        rc = row.node != leaving ? members_apply(table, &row, members_epoch(r->members)) : 0;
     }
     rc = rc ? rc : placement_new(table, r->swarm.settings.bits, replicas, ret_placement);
     members_free(table);
     return rc;
 }
 
-int forecast_space(const struct roster *r, uint32_t leaving, uint32_t replicas, struct forecast *out) {
+static int forecast(const struct roster *r, uint32_t leaving, uint32_t replicas, const struct facts *hosts,
+                    struct forecast *out) {
     struct placement *placement = NULL;
     struct node_load *loads = calloc(MEMBERS_MAX + 1, sizeof(*loads)); /* by node; 0 collects invalid numbers */
-    int rc = loads ? place_without(r, leaving, replicas, &placement) : ERR_NOMEM;
+    int rc = loads ? place_changed(r, leaving, replicas, hosts, &placement) : ERR_NOMEM;
     if (!rc) {
         *out = (struct forecast){.host_limit = placement_host_limit(placement)};
         count_before(r, loads);
@@ -107,4 +113,12 @@ int forecast_space(const struct roster *r, uint32_t leaving, uint32_t replicas, 
     placement_free(placement);
     free(loads);
     return rc;
+}
+
+int forecast_space(const struct roster *r, uint32_t leaving, uint32_t replicas, struct forecast *out) {
+    return forecast(r, leaving, replicas, &(const struct facts){0}, out);
+}
+
+int forecast_hosts(const struct roster *r, const struct facts *hosts, struct forecast *out) {
+    return forecast(r, 0, table_replicas(r).count, hosts, out);
 }

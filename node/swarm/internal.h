@@ -142,6 +142,11 @@ struct roster {
         uint64_t reached_epoch; /* of the latest change that all arcs have reached */
         bool seen_changing;
     } replica_count;
+    struct {
+        bool polling, fits;
+        uint32_t short_node; /* the member that lacked space at the last check; 0: none */
+        uint64_t next_ms;
+    } host_check;
     struct upgrade upgrade;
     struct upkeep *upkeep;
     struct lives *lives;
@@ -262,6 +267,13 @@ struct forecast {
 };
 /* For the current table without the member `leaving` (0: with all), and this replica count. ERR_NOMEM. */
 int forecast_space(const struct roster *r, uint32_t leaving, uint32_t replicas, struct forecast *out);
+/* For the current table with the hosts of the UNPUBLISHED_HOST facts. ERR_NOMEM; ERR_INVALID: a host is invalid. */
+int forecast_hosts(const struct roster *r, const struct facts *hosts, struct forecast *out);
+
+/* host_check.c: the start of placement by host */
+bool host_check_passed(const struct roster *r); /* space is no reason to withhold this node's host */
+void host_check_add_facts(const struct roster *r, struct facts *out);
+void host_check_run(struct roster *r); /* periodically */
 
 /* replica_count.c: the progress of a change of the replica count */
 void replica_count_add_facts(const struct roster *r, struct facts *out);

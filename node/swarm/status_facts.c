@@ -79,7 +79,8 @@ static void add_lost_chunks(const struct roster *r, struct facts *out) {
 }
 
 /* Facts about this node. Peers get them too, up to FACTS_PEER_MAX. */
-static fact_source *const own_sources[] = {lives_add_facts, unreadable_add_facts, add_lost_chunks};
+static fact_source *const own_sources[] = {host_check_add_facts, lives_add_facts, unreadable_add_facts,
+                                           add_lost_chunks};
 /* This node's view of the swarm and its members. Only its own clients get these. */
 static fact_source *const view_sources[] = {add_contact, add_refused_peers, add_refusing_peers, replica_count_add_facts,
                                             add_hosts};

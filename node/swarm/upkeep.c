@@ -354,6 +354,7 @@ static void upkeep_fire(struct timer *t) {
     }
     note_alive(u);
     replica_count_follow(r);
+    host_check_run(r);
     duty_due(u->duty, GROUPS_ROOT);
     timer_start(r->params.timers, &u->timer, clock_now_ms(r->params.clock) + r->params.tuning.look_every_ms);
 }

@@ -22,7 +22,9 @@
     X(FEW_HOSTS, "there are too few hosts, so one host may have `value` replicas of an arc")                     \
     X(HOST, "`node` runs on the host `text`")                                                                    \
     X(REFUSES, "`node` runs, but refuses the responding node, which has lost writes")                            \
-    X(NO_QUORUM, "`value` arcs have no quorum while the replicas of `node` wait for confirmation")
+    X(NO_QUORUM, "`value` arcs have no quorum while the replicas of `node` wait for confirmation")               \
+    X(UNPUBLISHED_HOST, "`node` runs on the host `text`, but the member table has no hosts yet")                 \
+    X(HOST_TOO_SMALL, "`node` withholds its host, because member `other` lacks the space for placement by host")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,

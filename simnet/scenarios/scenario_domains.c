@@ -158,7 +158,7 @@ void scenario_host_out(struct script *s) {
     drill_end(d);
 }
 
-void scenario_host_upgrade(struct script *s) {
+static void upgrade_with_space(struct script *s) {
     struct drill *d = drill_new(
         s, &(const struct drill_options){.nodes = 4, .bits = 4, .machines = 3, .protocol_cap = PROTOCOL_BASE});
     const struct wanted any = {.drill = d};
@@ -176,6 +176,48 @@ void scenario_host_upgrade(struct script *s) {
     await_replicas(d, 3);
     script_expect(s, !has_shared_machine(&any), "an upgraded swarm keeps two replicas on one machine");
     drill_end(d);
+}
+
+static bool has_published_host(const void *ctx) {
+    const struct members *table = node_members(swarm_node(swarm_of(((const struct wanted *)ctx)->drill), 1)->node);
+    for (size_t i = 0; i < members_count(table); i++) {
+        if (members_at(table, i)->host[0] != '\0') {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Hosts 1 and 4 share a machine. With placement by host, the small host 3 would have to hold every arc. */
+static void upgrade_without_space(struct script *s) {
+    const struct member_settings small = {.which = SETTING_ALLOWED, .allowed = MEMBER_ALLOWED_MIN};
+    const struct member_settings all = {.which = SETTING_ALLOWED};
+    struct drill *d = drill_new(
+        s,
+        &(const struct drill_options){
+            .nodes = 4, .bits = 4, .machines = 3, .unique = true, .protocol_cap = feature_version(FEATURE_HOSTS) - 1});
+    const struct wanted any = {.drill = d};
+    script_expect(s, drill_set(d, 1, number_of(d, 3), &small) == 0, "a capacity cannot be changed");
+    drill_pass(d, SOON_MS);
+    for (char name[] = "a"; name[0] <= 't'; name[0]++) {
+        script_expect(s, drill_put(d, 1, name, MEMBER_ALLOWED_MIN / 16) == 0, "a put fails");
+    }
+    for (uint32_t host = 1; host <= 4; host++) {
+        drill_crash(d, host, SIM_CRASH_PROCESS);
+        swarm_node(swarm_of(d), host)->protocol_cap = 0;
+        drill_start(d, host);
+        script_expect(s, drill_ready(d, host, MOVED_MS), "node %" PRIu32 " does not start", host);
+    }
+    script_expect(s, !drill_until(d, 6 * SOON_MS, has_published_host, &any), "an upgrade overfills a small machine");
+    script_expect(s, drill_replicas(d, 1, 3) == 0, "the upgrade is not finalized");
+    script_expect(s, drill_set(d, 1, number_of(d, 3), &all) == 0, "a capacity cannot be changed");
+    await_replicas(d, 3);
+    drill_end(d);
+}
+
+void scenario_host_upgrade(struct script *s) {
+    upgrade_with_space(s);
+    upgrade_without_space(s);
 }
 
 /* ---- the replica count ---- */

@@ -206,9 +206,18 @@ static void lost_data_is_reported_and_unknown_facts_are_ignored(void **state) {
     expect_first_reason(members, 0, (struct facts){&unknown, 1, 1}, VERDICT_OK, "");
 }
 
+static void a_withheld_host_is_a_note(void **state) {
+    struct client_member members[] = {{UP}, {UP}, {UP}};
+    struct fact small = {FACT_HOST_TOO_SMALL, 1, .other = 3};
+    (void)state;
+    expect_first_reason(members, 0, (struct facts){&small, 1, 1}, VERDICT_OK,
+                        "replicas are not moved to separate hosts yet, because node 3 has too little space");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(every_situation_has_its_verdict),
                                        cmocka_unit_test(the_only_relay_is_a_note_and_its_loss_a_cause),
+                                       cmocka_unit_test(a_withheld_host_is_a_note),
                                        cmocka_unit_test(lost_data_is_reported_and_unknown_facts_are_ignored)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
