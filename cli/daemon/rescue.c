@@ -26,7 +26,7 @@
 enum { OPTION_PEER = 256, OPTION_ALONE, OPTION_FROM, OPTION_EMPTY_ARCS, OPTION_YES };
 
 struct rescue_peer {
-    uint32_t node;
+    uint32_t node;    /* 0: a member that this node does not know yet */
     const char *addr; /* of the command line */
 };
 
@@ -57,8 +57,10 @@ static int read_peer(struct rescue_run *r) {
     if (size > 0 && size < sizeof(number)) {
         memcpy(number, optarg, size);
     }
-    if (!equals || parse_count(number, 1, MEMBERS_MAX, &node) != 0 || strlen(equals + 1) >= MEMBER_ADDR_SIZE ||
-        net_addr_parse(equals + 1, &addr) != 0 || addr.port_number == 0 || net_addr_is_wildcard(&addr)) {
+    bool is_new = strcmp(number, "new") == 0;
+    if (!equals || (!is_new && parse_count(number, 1, MEMBERS_MAX, &node) != 0) ||
+        strlen(equals + 1) >= MEMBER_ADDR_SIZE || net_addr_parse(equals + 1, &addr) != 0 || addr.port_number == 0 ||
+        net_addr_is_wildcard(&addr)) {
         return cli_refuse(&r->args, "--peer %s: expected a node's number and address, such as 3=192.0.2.7:7440",
                           optarg);
     }
@@ -206,6 +208,13 @@ static void close_all(struct rescue_run *r) {
 static int seek_peers(struct rescue_run *r) {
     for (size_t i = 0; i < r->peer_count; i++) {
         const struct rescue_peer *p = &r->peers[i];
+        if (p->node != 0 && !members_find(rescue_members(r->rescue), p->node)) {
+            cli_error("--peer %" PRIu32 "=%s: node %" PRIu32
+                      " is not another member of this swarm, so nothing was changed; if it joined while this node was "
+                      "down, use --peer new=%s",
+                      p->node, p->addr, p->node, p->addr);
+            return ERR_NOT_FOUND;
+        }
         if (rescue_seek(r->rescue, p->node, p->addr) != 0) {
             cli_error(
                 "--peer %" PRIu32 "=%s: node %" PRIu32
@@ -222,12 +231,10 @@ static int seek_peers(struct rescue_run *r) {
     }
     for (size_t i = 0; i < r->peer_count; i++) {
         const struct rescue_peer *p = &r->peers[i];
-        if (members_find(rescue_members(r->rescue), p->node)) {
+        if (p->node != 0) {
             printf("from its next start, this node tries node %" PRIu32 " at %s first\n", p->node, p->addr);
         } else {
-            printf("node %" PRIu32
-                   " is not in this node's member table; from its next start, this node requests a newer table at %s\n",
-                   p->node, p->addr);
+            printf("from its next start, this node requests a newer table at %s\n", p->addr);
         }
     }
     return 0;
@@ -415,7 +422,7 @@ const struct cli_command command_rescue = {
              "addresses, the most likely first. An asterisk marks this node.\n"
              "\n"
              "Use --peer if all nodes changed address while they were down. It is enough to give the addresses to\n"
-             "one node, which passes them on. NODE may be a member that joined while this node was down.\n"
+             "one node, which passes them on. NODE is 'new' for a member that joined while this node was down.\n"
              "\n"
              "Use --from or --alone only if a majority of the nodes is permanently lost, or if all directories\n"
              "were restored from copies made at different times; never during a network outage. Afterwards, add\n"

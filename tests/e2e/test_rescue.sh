@@ -34,6 +34,7 @@ run rescue 1
 }
 ok "a stopped node tells what it knows: $(sed -n 1p "$work/stdout")"
 refused 1 'not another member' "a node does not look for itself" rescue 1 --peer "1=$(moved 2)"
+refused 1 'not another member.*--peer new=' "an unknown number" rescue 1 --peer "9=$(moved 2)"
 refused 2 'such as 3=' "an address without a number" rescue 1 --peer "$(moved 2)"
 rescue 1 --peer "$two=$(moved 2)" --peer "$three=$(moved 3)" || fail "no address is taken"
 for n in 1 2 3; do

@@ -31,7 +31,7 @@ start 3 --peer "127.0.0.1:$(cat "$work/4.port")"
 finds_members --peer
 
 strand_again
-shoal 3 rescue --peer "4=127.0.0.1:$(cat "$work/4.port")" | grep -q 'requests a newer table' ||
+shoal 3 rescue --peer "new=127.0.0.1:$(cat "$work/4.port")" | grep -q 'requests a newer table' ||
     fail "rescue does not take the address of a member that it does not know"
 start 3
 finds_members 'rescue --peer'
