@@ -148,7 +148,7 @@ void census_take(struct roster *r, uint32_t about, census_cb *done, void *ctx) {
 }
 
 void census_stop_remedy(const struct roster *r, uint32_t node, char *out, size_t size) {
-    uint32_t members = 0, unreachable = 0, replicas = r->swarm.settings.replicas;
+    uint32_t members = 0, unreachable = 0, replicas = table_replicas(r).count;
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *m = members_at(r->members, i);
         if (m->state != MEMBER_GONE && m->state != MEMBER_JOINING) {

@@ -25,6 +25,13 @@ swarm 2 --arcs 16
 refused 1 'a swarm of two nodes cannot lose one: add a third node' "ok-to-stop in a swarm of two" shoal 1 ok-to-stop 2
 join 3 1
 await_healthy 1 3
+shoal 1 set swarm replicas=2 >/dev/null || fail "cannot lower the replica count"
+two_replicas_refused() {
+    shoal 1 ok-to-stop 2 2>&1 | grep -q 'with a replica count of 2 a quorum needs every replica'
+}
+wait_for 60 "ok-to-stop names a changed replica count" two_replicas_refused
+shoal 1 set swarm replicas=3 >/dev/null || fail "cannot raise the replica count"
+await_healthy 1 3
 put 1 "$work/file" file || fail "cannot store"
 
 # --- a repaired store -----------------------------------------------------------------------------------------------
