@@ -111,8 +111,14 @@ static int add_record(struct endorsements *e, const uint8_t *record) {
     return 0;
 }
 
+static uint32_t last_member(const struct roster *r) {
+    size_t count = members_count(r->members);
+    return count > 0 ? members_at(r->members, count - 1)->node : 0;
+}
+
+/* Member numbers index the signatures, and a table from a faulty peer may have any. */
 static bool may_sign(const struct roster *r) {
-    return r->state == ROSTER_RUNNING && !r->gone && members_epoch(r->members) > 0 &&
+    return r->state == ROSTER_RUNNING && !r->gone && members_epoch(r->members) > 0 && last_member(r) <= MEMBERS_MAX &&
            peers_has_feature(r->params.peers, FEATURE_TABLE_PROOFS);
 }
 
@@ -219,10 +225,6 @@ static bool save(struct endorsements *e) {
 }
 
 /* ---- serving ----------------------------------------------------------------------------------------------------- */
-
-static uint32_t last_member(const struct roster *r) {
-    return members_at(r->members, members_count(r->members) - 1)->node;
-}
 
 static void append_records(struct endorsements *e, uint32_t subject, struct buf *out) {
     const struct signatures *s = signatures_of(e, subject);
