@@ -35,7 +35,8 @@ static void lacking(const struct parts *seen, const char *dir, char *out, size_t
     if (parts_rebuildable(seen)) {
         snprintf(out, size,
                  "%s/ is missing in %s: check that all disks are mounted, or restore it. If it is lost, run 'shoal "
-                 "node -d %s --rebuild' to fetch its contents from the other nodes",
+                 "node -d %s --rebuild' to fetch its contents from the other nodes; what no other node has is then "
+                 "lost for good",
                  parts_env_name(seen->env[DISK_LOG] ? DISK_META : DISK_LOG), dir, dir);
         return;
     }
