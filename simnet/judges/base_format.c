@@ -9,12 +9,25 @@
 static const uint8_t items_max[] = {16, 10, 8, 6, 6, 7, 7, 8, 9, 8, 5,  8,  5,  6,  7,  10,
                                     8,  8,  7, 9, 7, 6, 7, 7, 7, 8, 13, 13, 13, 13, 13, 5};
 
-bool base_format_entry(const uint8_t *bytes, size_t size) {
+/* False: no release takes the entry for a command. */
+static bool read_head(const uint8_t *bytes, size_t size, size_t *ret_kind, size_t *ret_items) {
     const uint8_t *command = bytes + STAMP_BYTES;
     if (size < STAMP_BYTES + 3 || command[0] < CBOR_ARRAY || command[0] > CBOR_ARRAY + CBOR_SHORT_MAX ||
         command[1] > CBOR_UINT8) {
-        return true; /* no release takes it for a command */
+        return false;
     }
-    size_t kind = command[1] == CBOR_UINT8 ? command[2] : command[1];
-    return kind < sizeof(items_max) && command[0] - CBOR_ARRAY <= items_max[kind];
+    *ret_kind = command[1] == CBOR_UINT8 ? command[2] : command[1];
+    *ret_items = command[0] - CBOR_ARRAY;
+    return true;
+}
+
+bool base_format_entry(const uint8_t *bytes, size_t size) {
+    size_t kind, items;
+    return !read_head(bytes, size, &kind, &items) || (kind < sizeof(items_max) && items <= items_max[kind]);
+}
+
+/* Version 7 added one kind, ROOT_UPGRADE. */
+bool version_7_entry(const uint8_t *bytes, size_t size) {
+    size_t kind, items;
+    return !read_head(bytes, size, &kind, &items) || kind <= sizeof(items_max);
 }

@@ -8,5 +8,7 @@
 
 /* False if the entry is a command of a kind, or with more items, than that release has. */
 bool base_format_entry(const uint8_t *bytes, size_t size);
+/* The same for release 0.2.0, but only by the kind of the command. */
+bool version_7_entry(const uint8_t *bytes, size_t size);
 
 #endif

@@ -63,7 +63,7 @@ bool machines_spread(const struct swarm *w, const struct raft_config *c) {
 }
 
 void machines_check_gate(struct swarm *w) {
-    if (!programs_has_base(w)) {
+    if (!programs_has_older(w, feature_version(FEATURE_HOSTS))) {
         return;
     }
     for (uint32_t i = 0; i < w->count; i++) {

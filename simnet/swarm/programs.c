@@ -7,19 +7,23 @@
 #define RESTART_UPGRADES (PRNG_MILLION / 4 * 3)
 #define RESTART_ROLLS_BACK (PRNG_MILLION / 8)
 #define PROGRAMS_STREAM 11
+#define OLD_PROTOCOL_STREAM 12
 
 void programs_init(struct swarm *w, const struct swarm_options *options) {
+    struct prng old;
+    prng_init(&old, options->seed, PRNG_SCENARIO, OLD_PROTOCOL_STREAM);
+    w->old_protocol = (uint32_t)prng_range(&old, PROTOCOL_BASE, PROTOCOL_NEWEST - 1);
     prng_init(&w->programs, options->seed, PRNG_SCENARIO, PROGRAMS_STREAM);
     w->mixed = options->odd && prng_chance(&w->programs, MIXED_RUNS);
     for (uint32_t i = 0; i < w->count; i++) {
         bool capped = w->mixed && (i == 0 || prng_chance(&w->programs, JOINS_CAPPED));
-        w->nodes[i].protocol_cap = capped ? PROTOCOL_BASE : options->protocol_cap;
+        w->nodes[i].protocol_cap = capped ? w->old_protocol : options->protocol_cap;
     }
 }
 
 static bool finalization_begun(const struct swarm *w) {
     for (uint32_t i = 0; i < w->count; i++) {
-        if (w->nodes[i].protocol_required > PROTOCOL_BASE) {
+        if (w->nodes[i].protocol_required > w->old_protocol) {
             return true;
         }
     }
@@ -37,8 +41,8 @@ void programs_choose(struct swarm_node *n) {
         n->protocol_cap = finalization_begun(w) ? 0 : n->protocol_cap;
     } else if (n->protocol_cap != 0) {
         n->protocol_cap = prng_chance(&w->programs, RESTART_UPGRADES) ? 0 : n->protocol_cap;
-    } else if (n->protocol_required <= PROTOCOL_BASE && !n->left && prng_chance(&w->programs, RESTART_ROLLS_BACK)) {
-        n->protocol_cap = PROTOCOL_BASE;
+    } else if (n->protocol_required <= w->old_protocol && !n->left && prng_chance(&w->programs, RESTART_ROLLS_BACK)) {
+        n->protocol_cap = w->old_protocol;
     }
 }
 
@@ -57,18 +61,18 @@ static bool is_member(const struct swarm *w, struct swarm_node *n) {
     return true;
 }
 
-static const struct swarm_node *find_base_member(struct swarm *w) {
+static const struct swarm_node *find_older_member(struct swarm *w, uint32_t version) {
     for (uint32_t i = 0; i < w->count; i++) {
         struct swarm_node *n = &w->nodes[i];
-        if (n->protocol_required == PROTOCOL_BASE && !n->forges && is_member(w, n)) {
+        if (n->protocol_required != 0 && n->protocol_required < version && !n->forges && is_member(w, n)) {
             return n;
         }
     }
     return NULL;
 }
 
-bool programs_has_base(struct swarm *w) {
-    return find_base_member(w) != NULL && !swarm_has_twins(w);
+bool programs_has_older(struct swarm *w, uint32_t version) {
+    return find_older_member(w, version) != NULL && !swarm_has_twins(w);
 }
 
 void programs_check(struct swarm_node *n) {
@@ -77,8 +81,9 @@ void programs_check(struct swarm_node *n) {
     }
     uint32_t required = node_protocol_required(n->node);
     n->protocol_required = required > n->protocol_required ? required : n->protocol_required;
-    if (node_versions(n->node)->active > PROTOCOL_BASE && programs_has_base(n->swarm)) {
+    uint32_t active = node_versions(n->node)->active;
+    if (programs_has_older(n->swarm, active)) {
         swarm_fail(n->swarm, "protocol version %" PRIu32 " is active although node %" PRIu32 " does not require it",
-                   node_versions(n->node)->active, find_base_member(n->swarm)->number);
+                   active, find_older_member(n->swarm, active)->number);
     }
 }

@@ -70,7 +70,8 @@ struct swarm {
     uint32_t intake_bytes, list_chunks;
     bool odd, read_lease, no_detours;
     bool founded;
-    bool mixed; /* restarts upgrade and roll back nodes, as the seed draws */
+    bool mixed;            /* restarts upgrade and roll back nodes, as the seed draws */
+    uint32_t old_protocol; /* of the old program in a mixed run */
     struct prng programs;
     struct witness *witness;
     struct metrics ended;         /* of all nodes that ended */
