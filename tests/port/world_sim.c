@@ -86,7 +86,8 @@ static void user_closed(void *ctx, int status) {
 
 void world_user_connect(struct world *w) {
     struct place *p = (struct place *)w;
-    const struct sim_client_events events = {user_connected, user_received, user_closed, p};
+    const struct sim_client_events events = {
+        .connected = user_connected, .received = user_received, .closed = user_closed, .ctx = p};
     p->user = sim_client_open(sim_host(p->sim, 1), &events);
 }
 
