@@ -123,7 +123,8 @@ int service_record_save(struct shoal *s, const struct registration_params *p, st
     *ret_restorable = !is_private || save_check(p, out->token, text);
     rc = finish_write(shoal_kv_put(s, SHOAL_SERVICE_RECORDS, key_of(p, key), text, strlen(text), NULL), &out->revision);
     free(text);
-    return cli_report_last(rc);
+    /* A client with prefixes cannot use the records. It needs none, because no node restores its instances. */
+    return cli_report_last(rc == SHOAL_ERR_DENIED && p->dir[0] == '\0' ? 0 : rc);
 }
 
 int service_record_remove(struct shoal *s, const struct registration_params *p, const struct service_record *record,
