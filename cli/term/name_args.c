@@ -143,6 +143,11 @@ static bool is_in_use(const struct cli_args *args, const char *prefix) {
     return has_names(args, prefix, true) == 1;
 }
 
+static bool shows_nothing(const struct cli_args *args, const char *prefix) {
+    const int rc = has_names(args, prefix, true);
+    return rc == 0 || rc == SHOAL_ERR_DENIED;
+}
+
 int names_find_folder(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]) {
     char typed[NAMES_TEXT_SIZE + sizeof("default/")], other[NAMES_TEXT_SIZE];
     size_t size = strcspn(text, "/");
@@ -154,7 +159,7 @@ int names_find_folder(struct cli_args *args, const char *text, char out[NAMES_TE
         return CLI_STOP;
     }
     (void)snprintf(out, NAMES_TEXT_SIZE, "%.*s/", (int)size, text);
-    if (!is_bucket_name(text, size) || (has_names(args, out, true) == 0 && is_in_use(args, other))) {
+    if (!is_bucket_name(text, size) || (shows_nothing(args, out) && is_in_use(args, other))) {
         memcpy(out, other, sizeof(other));
     }
     return CLI_END;
@@ -165,7 +170,7 @@ int names_find_prefix(struct cli_args *args, const char *text, char out[NAMES_TE
     if (names_read(args, text, out) == CLI_STOP) {
         return CLI_STOP;
     }
-    if (!strchr(out, '/') && is_bucket_name(out, strlen(out)) && has_names(args, out, true) == 0) {
+    if (!strchr(out, '/') && is_bucket_name(out, strlen(out)) && shows_nothing(args, out)) {
         (void)snprintf(bucket, sizeof(bucket), "%.*s/", SHOAL_BUCKET_MAX, out);
         if (is_in_use(args, bucket)) {
             memcpy(out, bucket, sizeof(bucket));
