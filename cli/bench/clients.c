@@ -79,6 +79,8 @@ static void op_ready(struct shoal_op *op, void *client) {
     }
     if (rc == SHOAL_ERR_UNREACHABLE) {
         skip_node(c);
+    } else if (rc == SHOAL_ERR_DENIED || rc == SHOAL_ERR_AUTH) {
+        bench_abort(b, rc, shoal_op_error(op)); /* no retry can succeed */
     } else if (rc < 0) {
         fail(c, rc, shoal_op_error(op));
     } else {

@@ -170,7 +170,7 @@ static int bench_read_options(struct cli_args *args, struct bench_options *o) {
     if (bench_read_mode(args, p) == CLI_STOP) {
         return CLI_STOP;
     }
-    const char *refusal = bench_refusal(o);
+    const char *refusal = args->swarm && o->node_count > 0 ? "-s and --node exclude each other" : bench_refusal(o);
     if (refusal) {
         return cli_refuse(args, "bench: %s", refusal);
     }
