@@ -37,4 +37,5 @@ const struct cli_command command_vouch = {
              "acknowledged writes can be lost. The node refuses if a reachable member knows that the copy is out\n"
              "of date, or is in contact with the original.\n",
     .run = vouch_run,
+    .local_only = true,
 };

@@ -221,7 +221,7 @@ static int release(const struct lock_runner *r, int exit_code) {
 static int report_loss(struct lock_runner *r) {
     report(r, LOCK_IS_LOST);
     cli_error("%s %s: the lease was lost before '%s' finished: no quorum was reachable, this process was "
-              "suspended, or another client removed the key",
+              "suspended, another client removed the key, or this client was revoked",
               r->p->args->command->name, r->p->name, r->p->argv[0]);
     return LOCK_EXIT_LOST;
 }

@@ -107,6 +107,9 @@ void cli_print_usage(const struct cli_command *command) {
     } else if (!command->manages_logins) {
         puts("\nWithout -d, DIR is $SHOAL_DATA, else ~/.local/share/shoal if it holds a node, else the system node.");
     }
+    if (takes_swarm(command) && !command->manages_logins) {
+        puts("To use a swarm from a machine without a node, see 'shoal help login'.");
+    }
 }
 
 /* Follows the order of shoal_open_options. libshoal finds the login. */
@@ -152,8 +155,9 @@ static int cli_read_location(struct cli_args *args, int code) {
     if (code == 's' ? !takes_swarm(args->command) : args->command->manages_logins) {
         const char *word = args->argv[optind - 1 - (optarg == args->argv[optind - 1])];
         bool is_long = strncmp(word, "--", 2) == 0;
-        return cli_refuse(args, "%s: unknown option %s", args->command->name,
-                          code == 's' ? (is_long ? "--swarm" : "-s") : (is_long ? "--data" : "-d"));
+        return cli_refuse(args, "%s: unknown option %s%s", args->command->name,
+                          code == 's' ? (is_long ? "--swarm" : "-s") : (is_long ? "--data" : "-d"),
+                          code == 's' ? ": this command runs on a node's machine, and cannot use a login" : "");
     }
     if (code == 's') {
         args->swarm = optarg;

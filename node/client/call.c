@@ -102,6 +102,8 @@ static void give_up(struct client_call *call, int status, const char *message) {
                        subject_of(call, subject));
     } else if (status == ERR_UNSURE && call->params.effect == CLIENT_EFFECT_NONE) {
         client_op_fail(op, ERR_UNAVAILABLE, "%s: %s", subject_of(call, subject), err_text(ERR_UNAVAILABLE));
+    } else if (message && status == ERR_UNREACHABLE && op->client->remote) {
+        client_op_fail(op, status, "no node of the swarm is reachable; the last error: %s", message);
     } else if (message) {
         client_op_fail(op, status, "%s", message);
     } else if (status == ERR_PROTOCOL) {
@@ -112,6 +114,9 @@ static void give_up(struct client_call *call, int status, const char *message) {
                        subject_of(call, subject));
     } else if (status == ERR_CLOSED) {
         client_op_fail(op, status, "%s: the node closed the connection; check its log", subject_of(call, subject));
+    } else if (status == ERR_TIMEOUT && op->client->remote) {
+        client_op_fail(op, status, "%s: timeout: no node responded; check the network, firewalls and the nodes' logs",
+                       subject_of(call, subject));
     } else if (status == ERR_TIMEOUT) {
         client_op_fail(op, status, "%s: timeout: the node did not respond; check its log", subject_of(call, subject));
     } else {

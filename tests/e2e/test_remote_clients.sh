@@ -87,6 +87,10 @@ expect 0 "a tree within the prefixes" as_app put -r "$work/tree" app/tree/
 expect 0 "the same tree back" as_app get -r app/tree/ "$work/back"
 cmp -s "$work/tree/large" "$work/back/large" || fail "the remote client got other bytes"
 [ "$(as_app ls logs/)" = logs/app-1 ] || fail "ls does not show exactly the client's part of a bucket"
+[ "$(as_app ls app)" = app/tree/ ] || fail "ls does not find the client's bucket without a slash"
+refused 1 "outside this client's prefixes" "a benchmark outside the prefixes" as_app bench read
+refused 2 "exclude each other" "a benchmark of a login and a local node" "$SHOAL" bench -s app --node "$work/1" read
+refused 2 "runs on a node's machine" "vouch through a login" "$SHOAL" vouch -s default
 expect 0 "the top level" as_app ls
 ! grep -q secret "$work/stdout" || fail "ls shows another client's bucket"
 refused 1 "secret/file" "a copy of another client's file" as_app cp secret/file app/stolen
@@ -95,6 +99,9 @@ refused 1 "limited to prefixes" "the status of the whole swarm" as_app status
 shoal 1 kv put secret/config password hunter2 >/dev/null || fail "the owner cannot put a key"
 expect 0 "a key within the prefixes" as_app kv put app/config mode fast
 expect 0 "a lock within the prefixes" as_app lock app/deploy -- true
+expect 0 "a service within the prefixes, in the background" as_app service register --ttl 6s app/web 127.0.0.1:80
+[ "$(as_app service resolve app/web)" = 127.0.0.1:80 ] || fail "the registered instance is not resolved"
+expect 0 "its deregistration" as_app service deregister app/web 127.0.0.1:80
 expect 0 "a counter within the prefixes" as_app counter add app/builds 1
 refused 1 "outside this client's prefixes" "another client's key" as_app kv get secret/config password
 refused 77 "outside this client's prefixes" "another client's lock" as_app lock deploy -- true
@@ -143,6 +150,7 @@ said_once "was revoked" "the revoked client's watch" "$work/watch"
 is_cut_off app || fail "a revoked client connects"
 refused 3 "no such client" "a second revocation" shoal 2 client revoke app
 kill_nodes 2 3
+refused 5 "no node of the swarm is reachable" "all nodes are down" "$SHOAL" ls -s default
 launch 1
 launch 2
 launch 3
