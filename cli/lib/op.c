@@ -215,6 +215,9 @@ struct shoal_op *shoal_op_set_timeout(struct shoal_op *op, uint64_t timeout_ms) 
     if (op && op->core) {
         pthread_mutex_lock(&op->handle->mutex);
         client_op_set_deadline(op->core, time_after(timeout_ms));
+        if (op->handle->poller) {
+            lib_flush(op->handle); /* it may be waiting beyond the new deadline */
+        }
         pthread_mutex_unlock(&op->handle->mutex);
     }
     return op;

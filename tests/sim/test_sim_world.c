@@ -403,7 +403,8 @@ static void user_closed(void *ctx, int status) {
 
 static void user_open(struct user *u, struct sim_host *h) {
     *u = (struct user){0};
-    const struct sim_client_events events = {user_connected, user_received, user_closed, u};
+    const struct sim_client_events events = {
+        .connected = user_connected, .received = user_received, .closed = user_closed, .ctx = u};
     u->client = sim_client_open(h, &events);
 }
 
