@@ -1,8 +1,9 @@
 #!/bin/sh
 # clients.sh OLD NEW [DIR]: compares the local client of two programs, and a remote get with a local one in the program
 # NEW. Each program runs three nodes on loopback, with their data in DIR (default build/). The runs are interleaved, and
-# the medians are printed as Markdown. With the defaults it takes about three minutes and needs 10 GiB of disk space.
+# the medians are printed as Markdown. With the defaults it takes a few minutes and needs 5 GiB of disk space.
 #
+#   ARCS         the number of arcs (default 32, because the script founds 2 * RUNS + 3 swarms)
 #   RUNS         the number of runs of each measurement (default 5)
 #   RUN_SECONDS  the length of each run of 'shoal bench' (default 3)
 #   SIZE_MIB     the size of the large file (default 1024)
@@ -18,10 +19,10 @@ parent=$(realpath -m "${3:-$(dirname "$0")/../../build}")
 tree=$(realpath -e "${TREE:-/usr/include}")
 cd "$(dirname "$0")/../.."
 . tests/bench/lib.sh
+ARCS=${ARCS:-32}
 runs=${RUNS:-5}
 size_mib=${SIZE_MIB:-1024}
 
-# Runs in $top/old or $top/new. The exit trap of lib.sh removes $dir, so that is $top at all other times.
 start_swarm() { # old|new
     choose "$1"
     dir=$top/$1
@@ -30,7 +31,6 @@ start_swarm() { # old|new
     until "$shoal" status -d "$dir/1" >/dev/null; do
         sleep 0.2
     done
-    dir=$top
 }
 
 choose() { # old|new: sets $shoal, and $nodes to the directory of its nodes
@@ -95,7 +95,8 @@ export XDG_CONFIG_HOME="$top/config"
 files=$(find "$tree" -type f | wc -l)
 find "$tree" -type f -exec cat {} + >/dev/null # fills the page cache
 
-echo "Old: $("$old" version | head -n 1). New: $("$new" version | head -n 1). Medians and ranges of $runs runs."
+echo "Old: $("$old" version | head -n 1). New: $("$new" version | head -n 1)."
+echo "Medians and ranges of $runs runs, $ARCS arcs."
 printf '\n| Measurement | Old | New | New / old |\n|---|---|---|---|\n'
 compare "\`put -r\` of $files files, files/s" old new store_tree
 start_swarm old
