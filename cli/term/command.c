@@ -157,7 +157,7 @@ static int cli_read_location(struct cli_args *args, int code) {
         bool is_long = strncmp(word, "--", 2) == 0;
         return cli_refuse(args, "%s: unknown option %s%s", args->command->name,
                           code == 's' ? (is_long ? "--swarm" : "-s") : (is_long ? "--data" : "-d"),
-                          code == 's' ? ": this command runs on a node's machine, and cannot use a login" : "");
+                          code == 's' ? "; this command runs on a node's machine, and cannot use a login" : "");
     }
     if (code == 's') {
         args->swarm = optarg;
