@@ -276,7 +276,12 @@ static void vouch_for_damaged(struct boot_load *l, enum disk_env env, enum disk_
 /* No other node could rebuild a state that is lost entirely, and a start would make the original unfit to restore. */
 static bool state_irreplaceable(const struct boot_load *l) {
     const struct members *table = roster_members(l->node->roster);
-    return l->state_empty && l->found && (members_count(table) == 1 || l->row.settings.replicas == 1);
+    size_t remaining = 0;
+    for (size_t i = 0; i < members_count(table); i++) {
+        remaining += members_at(table, i)->state != MEMBER_GONE;
+    }
+    return l->state_empty && l->found &&
+           (remaining == 1 || members_replicas(table, l->row.settings.replicas).count == 1);
 }
 
 static void load_finish(struct boot_load *l) {

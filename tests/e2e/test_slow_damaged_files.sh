@@ -88,3 +88,22 @@ mv "$work/data.mdb" "$work/4/meta/data.mdb"
 start 4
 must_be_same 4 large "$work/large"
 ok "a lone node works with its restored file"
+
+# The same holds when the only other member has left, and when the replica count was lowered to 1.
+waits_for_state() { # WHAT
+    stop_node 4
+    mv "$work/4/meta/data.mdb" "$work/data.mdb"
+    refused 1 'restore the original' "$1" timeout 20 "$SHOAL" node -d "$work/4" --listen 127.0.0.1:0
+    mv "$work/data.mdb" "$work/4/meta/data.mdb"
+    start 4
+    must_be_same 4 large "$work/large"
+}
+join 5 4
+await_healthy 4 2
+shoal 5 drain >/dev/null || fail "cannot drain"
+wait_for 60 'the drained node leaves' gone "$(pid_of 5)"
+waits_for_state "the last member without its state"
+join 6 4
+shoal 4 set swarm replicas=1 >/dev/null || fail "cannot lower the replica count"
+await_healthy 4 2
+waits_for_state "a single replica without its state"
