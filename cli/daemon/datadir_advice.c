@@ -129,8 +129,8 @@ void advice_not_running(const char *dir, char *out, size_t size) {
                  told);
     } else {
         snprintf(out, size,
-                 "no node is running in %s, which is not a data directory: create a swarm with 'shoal init -d %s', or "
-                 "join one with 'shoal node -d %s --join TICKET'",
+                 "no node is running in %s, which is not a data directory: create a swarm with 'shoal init -d %s', "
+                 "join one with 'shoal node -d %s --join TICKET', or use one remotely with 'shoal login TICKET'",
                  dir, dir, dir);
     }
 }
