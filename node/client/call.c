@@ -15,6 +15,7 @@
 #define BACKOFF_MS 100 /* after each round over all nodes; it doubles */
 #define TURNED_AWAY_ROUNDS 6
 #define DOUBLINGS_MAX 4
+#define LONG_UPLOADS_MAX 8 /* attempts that count as progress; each one sends the content again */
 
 /*  ATTEMPTING ──failure──▶ RESTARTING ──client_call_restart──▶ BACKING_OFF ──▶ ATTEMPTING
  *       └──────failure, and the caller has nothing to repeat──────▲ */
@@ -38,6 +39,8 @@ struct client_call {
     uint64_t key;
     TAILQ_ENTRY(client_call) keyed_link;
     uint32_t failures; /* since the last progress */
+    uint32_t long_uploads;
+    uint64_t opened_ms;
     uint64_t failed_ms, retry_at_ms;
 };
 
@@ -92,7 +95,7 @@ static void give_up(struct client_call *call, int status, const char *message) {
                        "%s: a node failed, so the change may have been applied; the retry failed with: %s",
                        subject_of(call, subject), message ? message : err_text(status));
     } else if (call->sent && call->params.effect == CLIENT_EFFECT_ONCE && !call->refusal &&
-               (status == ERR_AUTH || status == ERR_NOMEM)) {
+               (status == ERR_AUTH || status == ERR_NOMEM || status == ERR_PROTOCOL)) {
         client_op_fail(op, ERR_UNSURE, "%s: the connection ended, so the change may have been applied: %s",
                        subject_of(call, subject), message ? message : err_text(status));
     } else if (call->params.reports_unsure && call->sent && client_is_node_failure(status) && !node_decided) {
@@ -160,10 +163,20 @@ static uint64_t backoff_ms(const struct client_call *call) {
     return ms / 2 + ms / 2 * jitter / UINT8_MAX;
 }
 
+/* An upload gets no response before its end, so an attempt that has streamed for long counts as progress. */
+static void count_long_upload(struct client_call *call) {
+    if (call->opened && call->params.streams && call->channel.active_ms >= call->opened_ms + CLIENT_RETRY_MS &&
+        call->long_uploads < LONG_UPLOADS_MAX) {
+        call->long_uploads++;
+        call->failures = 0;
+    }
+}
+
 /* A node that refuses the connection for another reason, such as its permissions, is as unusable as a dead one. */
 static void attempt_failed(struct client_call *call, int status, const char *message) {
     struct client *c = call->op.client;
     bool is_of_node = client_is_node_failure(status) || (!call->opened && status != ERR_NOMEM);
+    count_long_upload(call);
     call->failed_ms = call->failures++ == 0 ? c->now_ms : call->failed_ms;
     if (is_of_node) {
         client_avoid_node(c, call->channel.node);
@@ -223,6 +236,7 @@ static void send_request(struct client_call *call) {
         request_sent(call, call->key != 0 && !ch->conn->plain);
     }
     call->opened = true;
+    call->opened_ms = call->op.client->now_ms;
     client_channel_open(ch, open, call->kind, has_stream, &call->request);
 }
 

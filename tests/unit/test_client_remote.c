@@ -163,11 +163,53 @@ static void a_revocation_leaves_the_outcome_of_a_sent_change_unknown(void **stat
     release(&f);
 }
 
+static void advance(struct fixture *f, uint64_t ms) {
+    const uint64_t now_ms = client_now_ms(f->client) + ms;
+    client_step(f->client, &(const struct client_event){.kind = CLIENT_EVENT_WORK, .now_ms = now_ms});
+}
+
+static void a_long_upload_is_retried_a_limited_number_of_times(void **state) {
+    const struct client_message access = {.kind = CLIENT_ACCESS,
+                                          .u.access = {.message = {"", 0}, .name = {"me", 2}, .prefixes = {"", 0}}};
+    const struct client_message put = {.kind = CLIENT_PUT, .u.put.name = {"a", 1}};
+    const struct client_call_params params = {
+        .request = &put, .verb = "put", .streams = true, .silence_ms = CLIENT_NEVER, .retry_ms = CLIENT_RETRY_MS};
+    struct access_node node = {.addr = "one:1"};
+    struct fixture f;
+    struct buf frame;
+    int attempts = 0;
+    (void)state;
+    shake_hands(&f, 1);
+    memcpy(node.id, identity_of(1).public_key, IDENTITY_PUBLIC_SIZE);
+    buf_init(&frame, FRAME_MAX);
+    client_encode_rows(&access, &node, 1, &frame);
+    assert_int_equal(session_send(f.node, frame.bytes, frame.size, node_room, &f.to_client), 0);
+    deliver(&f);
+    node_sends(&f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result.message = {"", 0}});
+    struct client_op *op = client_call(f.client, NULL, &params);
+    for (; op->status == CLIENT_PENDING && attempts < 100; attempts++) {
+        size_t written = 0;
+        advance(&f, 1000); /* ends the backoff */
+        advance(&f, CLIENT_RETRY_MS);
+        assert_int_equal(client_call_write(op, (const uint8_t *)"x", 1, &written), 0);
+        assert_int_equal(written, 1);
+        client_call_fail_over(op, ERR_UNAVAILABLE, NULL);
+        if (client_call_needs_restart(op)) {
+            client_call_restart(op, NULL);
+        }
+    }
+    assert_int_equal(op->status, ERR_UNAVAILABLE);
+    assert_int_equal(attempts, 9);
+    buf_release(&frame);
+    release(&f);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_impostor_does_not_learn_the_clients_identity),
         cmocka_unit_test(a_new_list_drops_removed_members_and_keeps_the_working_address),
         cmocka_unit_test(a_revocation_leaves_the_outcome_of_a_sent_change_unknown),
+        cmocka_unit_test(a_long_upload_is_retried_a_limited_number_of_times),
     };
     return crypto_init() != 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
 }
