@@ -5,6 +5,11 @@
 # shellcheck source=tests/e2e/backup_lib.sh
 . "$e2e/backup_lib.sh"
 b=$work/backup
+export XDG_CONFIG_HOME="$work/config"
+
+log_in() { # N ACCESS NAME
+    shoal "$1" invite --client --allow "$2" | must "$SHOAL" login --as "$3"
+}
 
 for node in 1 2 3; do
     found "$node" --arcs 16 --replicas 1
@@ -12,7 +17,11 @@ done
 fill_swarm 1
 describe_swarm 1 >"$work/before"
 must shoal 1 kv put config2 leased 1 --lease 1h
-expect 0 "a backup" shoal 1 backup --json "$b"
+log_in 1 write writer
+log_in 1 admin old
+log_in 2 admin new
+refused 1 'admin access' "a backup without admin access" "$SHOAL" backup -s writer "$b"
+expect 0 "a backup by a remote client" "$SHOAL" backup -s old --json "$b"
 [ "$(result '[.snapshot, .fences, .leased_keys] | join(" ")')" = "1 3 1" ] || fail "its result: $(cat "$work/stdout")"
 expect 0 "a backup without changes" shoal 1 backup --json --keep 2 "$b"
 [ "$(result '.read_bytes == 0 and .written_bytes < 1000')" = true ] || fail "it copies again: $(cat "$work/stdout")"
@@ -27,7 +36,7 @@ refused 1 'in use' "two runs at once" flock "$b" "$SHOAL" backup -d "$work/1" "$
 refused 4 'not empty' "a restore into a swarm with data" shoal 1 restore "$b"
 refused 3 'no snapshot 9' "an unknown snapshot" shoal 2 restore --snapshot 9 "$b"
 
-expect 0 "a restore" shoal 2 restore "$b"
+expect 0 "a restore by a remote client" "$SHOAL" restore -s new "$b"
 describe_swarm 2 | diff "$work/before" - || fail "the restored swarm differs"
 check_fences 2 "$token"
 expect 0 "a backup of the restored swarm" shoal 2 backup "$work/second"

@@ -42,8 +42,8 @@ has_saved_some() {
 kill_when "the first backup" has_saved_some "$SHOAL" backup -d "$work/2" "$b"
 refused 3 'no complete backup' "an interrupted first backup is no backup" "$SHOAL" backup --verify "$b"
 # As after a power cut, a block that the journal lists is torn.
-torn=$(grep -m 1 data/tree/ "$b/progress" | cut -f 2 | jq -r '.versions[0].blocks[0]')
-truncate -s 0 "$b"/blocks/*/"$torn" && truncate -s 8192 "$b"/blocks/*/"$torn"
+torn=$(grep -m 1 'data/tree/[0-9]' "$b/progress" | cut -f 2 | jq -r '.versions[0].blocks[0]')
+head -c 8192 /dev/zero >"$(echo "$b"/blocks/*/"$torn")" || fail "tearing a block"
 expect 0 "it resumes" shoal 2 backup --json "$b"
 total=$(result .bytes)
 [ "$(result '.read_bytes < .bytes')" = true ] || fail "it has read everything again: $(cat "$work/stdout")"
