@@ -52,6 +52,34 @@ bool copies_possible(struct copies *c) {
     return c->config.count == 0 || raft_config_quorum(&c->config, is_possible, c);
 }
 
+/* A node that stored the chunk for an earlier configuration may have left the group since, and dropped it. */
+void copies_set_config(struct copies *c, const struct raft_config *config) {
+    for (uint32_t i = 0; c->config.count > 0 && i < c->count; i++) {
+        c->all[i].state = c->all[i].state == COPY_ASKED ? COPY_ASKED : COPY_IDLE;
+    }
+    c->config = *config;
+}
+
+struct copies_route {
+    const struct raft_config *config;
+    const struct route *route;
+};
+
+static bool is_on_route(void *ctx, uint64_t replica) {
+    const struct copies_route *r = ctx;
+    const struct raft_replica *row = raft_config_find(r->config, replica);
+    bool found = false;
+    for (uint32_t i = 0; row && i < r->route->count; i++) {
+        found = found || r->route->nodes[i] == row->node;
+    }
+    return found;
+}
+
+bool copies_outdated(const struct copies *c, const struct route *route) {
+    struct copies_route r = {&c->config, route};
+    return c->config.count > 0 && route->count > 0 && !raft_config_quorum(&c->config, is_on_route, &r);
+}
+
 bool copies_before(const struct copies *c) {
     bool before = false;
     for (uint32_t i = 0; i < c->count; i++) {

@@ -14,6 +14,7 @@
 
 #define WRITE_MAGIC 0x50434b21u
 #define WRITE_RETRY_MS 200       /* pause before a node is asked again */
+#define WRITE_MOVED_MS 1000      /* after a commit of the reference, before it may be committed again */
 #define WRITE_REFERENCE_MS 20000 /* for the reference to be committed */
 
 struct chunk_write {
@@ -31,6 +32,7 @@ struct chunk_write {
     struct digest digest;
     struct chunk_ref *ref; /* the writer's */
     struct copies copies;
+    uint64_t referenced_ms; /* UINT64_MAX while the reference is being committed */
 };
 
 static void write_free(struct chunk_write *c) {
@@ -179,11 +181,33 @@ static void send_all(struct chunk_write *c) {
     buf_release(&bytes);
 }
 
+static void referenced(void *ctx, int status, const struct raft_config *config, const struct command_result *result);
+
+static void commit_reference(struct chunk_write *c) {
+    struct command *reference = &c->writer->reference;
+    reference->u.refs.chunk_count = 1;
+    reference->u.refs.chunks = c->ref;
+    c->referenced_ms = UINT64_MAX;
+    c->refs++;
+    groups_command(c->chunks->params.groups, c->group, reference, WRITE_REFERENCE_MS, referenced, c);
+}
+
+/* Replicas that have left the group accept no chunk. If the reference's configuration has no majority without them, the
+ * reference is committed again, and the configuration of that commit counts (I6). */
+static bool group_has_moved(struct chunk_write *c) {
+    const struct chunks_params *p = &c->chunks->params;
+    return c->referenced_ms != UINT64_MAX && clock_now_ms(p->clock) >= c->referenced_ms + WRITE_MOVED_MS &&
+           copies_outdated(&c->copies, groups_route(p->groups, c->group));
+}
+
 static void write_fire(struct timer *t) {
     struct chunk_write *c = CONTAINER(t, struct chunk_write, timer);
     CHECK(c->magic == WRITE_MAGIC && c->writer);
     c->refs++;
     if (wanted(c)) {
+        if (group_has_moved(c)) {
+            commit_reference(c);
+        }
         send_all(c);
         ask_again(c, WRITE_RETRY_MS);
     }
@@ -196,7 +220,8 @@ static void referenced(void *ctx, int status, const struct raft_config *config, 
     if (wanted(c) && status) {
         c->writer->failed(c->writer, status);
     } else if (c->writer) {
-        c->copies.config = *config;
+        copies_set_config(&c->copies, config);
+        c->referenced_ms = clock_now_ms(c->chunks->params.clock);
         c->writer->since_ms = c->writer->since_ms ? c->writer->since_ms : result->modified_ms;
         c->writer->progress_ms = clock_now_ms(c->chunks->params.clock);
         send_all(c);
@@ -213,12 +238,8 @@ static int hash_run(struct txn *t, struct disk_op *op) {
 }
 
 static void reference_and_send(struct chunk_write *c) {
-    struct command *reference = &c->writer->reference;
     c->group = chunks_group_of(c->chunks, &c->digest);
-    reference->u.refs.chunk_count = 1;
-    reference->u.refs.chunks = c->ref;
-    c->refs++;
-    groups_command(c->chunks->params.groups, c->group, reference, WRITE_REFERENCE_MS, referenced, c);
+    commit_reference(c);
     send_all(c);
     ask_again(c, WRITE_RETRY_MS);
 }
