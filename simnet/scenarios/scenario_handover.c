@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "node/files/files.h"
 #include "simnet/scenarios/drill.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/sim.h"
@@ -68,6 +69,7 @@ void scenario_truncated(struct script *s) {
     }
     script_arose(s, drill_until(d, 1000, is_longer, &tail), "a log that nobody else has");
     script_arose(s, drill_other_leader(d, group, old, 10000) != 0, "another leader");
+    drill_pass(d, FILES_TIMEOUT_MS); /* or the node would propose the puts again, and its log would not get shorter */
     drill_isolate(d, old, false);
     script_arose(s, drill_until(d, 10000, is_shorter, &tail), "a log that was truncated");
     drill_crash(d, old, SIM_CRASH_POWER);
