@@ -60,7 +60,7 @@ int listing_add_bucket(struct shoal *s, const char *bucket, struct listed_name *
     (void)snprintf(prefix, sizeof(prefix), "%s/", bucket);
     struct listed_name *before = *table ? ELMT_FROM_HH((*table)->hh.tbl, (*table)->hh.tbl->tail) : NULL;
     struct shoal_op *op = shoal_list(s, prefix, SHOAL_OPTIONS(shoal_list_options, .old_versions = true));
-    while ((rc = shoal_next_file(op, &f)) == 0) {
+    while ((rc = shoal_file_next(op, &f)) == 0) {
         add_version(find_or_add(table, f->name), f);
     }
     for (struct listed_name *n = before ? before->hh.next : *table; n; n = n->hh.next) {

@@ -50,8 +50,8 @@ static int check_empty(struct shoal *s) {
     const struct shoal_space *space = NULL;
     const struct shoal_fence *fence;
     int status;
-    struct shoal_op *op = shoal_list_buckets(s, NULL);
-    while ((status = shoal_next_bucket(op, &bucket)) == 0 && bucket->files == 0 && bucket->old_versions == 0) {
+    struct shoal_op *op = shoal_bucket_list(s, NULL);
+    while ((status = shoal_bucket_next(op, &bucket)) == 0 && bucket->files == 0 && bucket->old_versions == 0) {
     }
     int rc = end_search(op, status, "files in the bucket ", status == 0 ? bucket->name : "");
     if (rc != CLI_DONE) {
@@ -94,14 +94,14 @@ static int claim_swarm(const struct load_params *p, bool *ret_resumed) {
 /* NULL selects the defaults. */
 static int set_bucket(struct shoal *s, const char *name, struct shoal_bucket_settings *settings) {
     const struct shoal_bucket *b;
-    struct shoal_op *op = shoal_list_buckets(s, name);
-    int status = shoal_next_bucket(op, &b);
+    struct shoal_op *op = shoal_bucket_list(s, name);
+    int status = shoal_bucket_next(op, &b);
     if (settings) {
         settings->changed_ms = status == 0 ? b->settings.changed_ms : 0;
     }
     int rc = status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, status);
     shoal_op_free(op);
-    return rc ? rc : cli_finish(shoal_set_bucket(s, name, settings));
+    return rc ? rc : cli_finish(shoal_bucket_set(s, name, settings));
 }
 
 struct key_batch {

@@ -292,9 +292,9 @@ static json_t *describe_bucket(const struct shoal_bucket_settings *b) {
 /* All names are listed before any is read, which keeps the time short in which a move goes unnoticed. */
 static int list_names(struct file_saver *s, struct listed_name **names) {
     const struct shoal_bucket *b;
-    struct shoal_op *op = shoal_list_buckets(s->params.shoal, NULL);
+    struct shoal_op *op = shoal_bucket_list(s->params.shoal, NULL);
     int status = 0, rc = CLI_DONE;
-    while (rc == CLI_DONE && (status = shoal_next_bucket(op, &b)) == 0) {
+    while (rc == CLI_DONE && (status = shoal_bucket_next(op, &b)) == 0) {
         catalog_set(s->catalog, catalog_key("bucket", b->name, NULL), record_text(describe_bucket(&b->settings)));
         rc = listing_add_bucket(s->params.shoal, b->name, names);
     }

@@ -144,10 +144,10 @@ static void print_line(struct bucket_command *c, const struct shoal_bucket *b) {
 }
 
 static int bucket_ls(struct bucket_command *c) {
-    struct shoal_op *op = shoal_list_buckets(c->shoal, NULL);
+    struct shoal_op *op = shoal_bucket_list(c->shoal, NULL);
     const struct shoal_bucket *b;
     int rc;
-    while ((rc = shoal_next_bucket(op, &b)) == 0) {
+    while ((rc = shoal_bucket_next(op, &b)) == 0) {
         print_line(c, b);
     }
     if (rc == SHOAL_DONE && c->json) {
@@ -158,9 +158,9 @@ static int bucket_ls(struct bucket_command *c) {
 
 /* Returns an exit code. If `ret_exists` is NULL, a missing bucket is an error. The name lasts as long as the handle. */
 static int find(struct bucket_command *c, bool *ret_exists, struct shoal_bucket *out) {
-    struct shoal_op *op = shoal_list_buckets(c->shoal, c->bucket);
+    struct shoal_op *op = shoal_bucket_list(c->shoal, c->bucket);
     const struct shoal_bucket *b;
-    int rc = shoal_next_bucket(op, &b);
+    int rc = shoal_bucket_next(op, &b);
     *out = rc == 0 ? *b : (struct shoal_bucket){.name = c->bucket, .settings = SHOAL_BUCKET_DEFAULTS};
     if (ret_exists) {
         *ret_exists = rc == 0;
@@ -211,7 +211,7 @@ static int bucket_stat(struct bucket_command *c) {
 /* ---- what is changed --------------------------------------------------------------------------------------------- */
 
 static int send_settings(struct bucket_command *c, const struct shoal_bucket_settings *s) {
-    return cli_finish(shoal_set_bucket(c->shoal, c->bucket, s));
+    return cli_finish(shoal_bucket_set(c->shoal, c->bucket, s));
 }
 
 static int refuse(struct bucket_command *c, int status, const char *why) {

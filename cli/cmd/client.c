@@ -20,13 +20,13 @@ static void print_row(const struct shoal_client *c) {
 
 static int list_clients(struct shoal *s, bool json) {
     const struct shoal_client *c;
-    struct shoal_op *op = shoal_list_clients(s);
-    int rc = shoal_next_client(op, &c);
+    struct shoal_op *op = shoal_client_list(s);
+    int rc = shoal_client_next(op, &c);
     if (rc >= 0) {
         fputs(json ? "[" : "name                      access  created               expires               prefixes\n",
               stdout);
     }
-    for (bool first = true; rc == 0; rc = shoal_next_client(op, &c), first = false) {
+    for (bool first = true; rc == 0; rc = shoal_client_next(op, &c), first = false) {
         fputs(json && !first ? "," : "", stdout);
         (json ? client_print_json : print_row)(c);
     }
@@ -36,10 +36,10 @@ static int list_clients(struct shoal *s, bool json) {
 
 static int show_client(struct shoal *s, const char *name, bool json) {
     const struct shoal_client *c;
-    struct shoal_op *op = shoal_list_clients(s);
+    struct shoal_op *op = shoal_client_list(s);
     int rc;
     do {
-        rc = shoal_next_client(op, &c);
+        rc = shoal_client_next(op, &c);
     } while (rc == 0 && strcmp(c->name, name) != 0);
     if (rc == SHOAL_DONE) {
         cli_error("client show: there is no client named %s; see 'shoal client ls'", name);
@@ -53,7 +53,7 @@ static int show_client(struct shoal *s, const char *name, bool json) {
 }
 
 static int revoke_client(struct shoal *s, const char *name, bool json) {
-    int exit_code = cli_finish(shoal_revoke_client(s, name));
+    int exit_code = cli_finish(shoal_client_revoke(s, name));
     if (exit_code == CLI_DONE) {
         printf(json ? "{\"name\":\"%s\",\"revoked\":true}\n"
                     : "client %s is revoked; all nodes disconnect it within 5 s\n",

@@ -132,8 +132,8 @@ static void print_ticket(const struct shoal_ticket *t, bool json) {
 
 static int list_tickets(struct shoal *s, bool json) {
     const struct shoal_ticket *t;
-    struct shoal_op *op = shoal_list_tickets(s);
-    int rc = shoal_next_ticket(op, &t);
+    struct shoal_op *op = shoal_ticket_list(s);
+    int rc = shoal_ticket_next(op, &t);
     if (rc >= 0) {
         fputs(json ? "["
                    : "id                                made by  name          made                  expires           "
@@ -141,7 +141,7 @@ static int list_tickets(struct shoal *s, bool json) {
                      "uses left\n",
               stdout);
     }
-    for (bool first = true; rc == 0; rc = shoal_next_ticket(op, &t), first = false) {
+    for (bool first = true; rc == 0; rc = shoal_ticket_next(op, &t), first = false) {
         fputs(json && !first ? "," : "", stdout);
         print_ticket(t, json);
     }
@@ -151,11 +151,11 @@ static int list_tickets(struct shoal *s, bool json) {
 
 static int revoke_ticket(struct shoal *s, const char *start) {
     const struct shoal_ticket *t;
-    struct shoal_op *op = shoal_list_tickets(s);
+    struct shoal_op *op = shoal_ticket_list(s);
     char id[ID_DIGITS + 1];
     unsigned matches = 0;
     int rc;
-    while ((rc = shoal_next_ticket(op, &t)) == 0) {
+    while ((rc = shoal_ticket_next(op, &t)) == 0) {
         if (strncmp(t->id, start, strlen(start)) == 0) {
             (void)snprintf(id, sizeof(id), "%s", t->id);
             matches++;
@@ -170,7 +170,7 @@ static int revoke_ticket(struct shoal *s, const char *start) {
                   start);
         return matches == 0 ? CLI_NOT_FOUND : CLI_FAILED;
     }
-    int exit_code = cli_finish(shoal_revoke_ticket(s, id));
+    int exit_code = cli_finish(shoal_ticket_revoke(s, id));
     if (exit_code == CLI_DONE) {
         printf("ticket %s is revoked\n", id);
     }

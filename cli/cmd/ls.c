@@ -88,8 +88,8 @@ static int ls_buckets(struct ls *ls, const struct cli_args *args) {
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
-    struct shoal_op *op = shoal_list_buckets(s, NULL);
-    while ((rc = shoal_next_bucket(op, &b)) == 0) {
+    struct shoal_op *op = shoal_bucket_list(s, NULL);
+    while ((rc = shoal_bucket_next(op, &b)) == 0) {
         (void)snprintf(name, sizeof(name), "%s/", b->name);
         (void)ls_each(ls, &(const struct shoal_file){.name = name});
     }

@@ -71,11 +71,11 @@ static void print_json(const struct shoal_peer *p, bool first) {
 
 static int print_all(struct shoal_op *op, bool json) {
     const struct shoal_peer *p;
-    int rc = shoal_next_peer(op, &p);
+    int rc = shoal_peer_next(op, &p);
     if (rc >= 0) {
         fputs(json ? "[" : " node  name          heard        way        address\n", stdout);
     }
-    for (bool first = true; rc == 0; rc = shoal_next_peer(op, &p), first = false) {
+    for (bool first = true; rc == 0; rc = shoal_peer_next(op, &p), first = false) {
         if (json) {
             print_json(p, first);
         } else {
@@ -104,7 +104,7 @@ static int peers_run(int argc, char **argv) {
         return args.exit;
     }
     int exit_code = cli_connect(&args, NULL, -1, &s);
-    exit_code = exit_code ? exit_code : print_all(shoal_list_peers(s), json);
+    exit_code = exit_code ? exit_code : print_all(shoal_peer_list(s), json);
     shoal_close(s);
     return exit_code;
 }

@@ -56,8 +56,8 @@ static int set_replicas(struct cli_args *args, bool dry_run) {
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
-    struct shoal_op *op = shoal_set_replicas(s, (uint32_t)count, dry_run);
-    int rc = shoal_set_replicas_result(op, &forecast);
+    struct shoal_op *op = shoal_replicas_set(s, (uint32_t)count, dry_run);
+    int rc = shoal_replicas_set_result(op, &forecast);
     if (rc == 0) {
         print_forecast(forecast, (uint32_t)count, dry_run);
     }

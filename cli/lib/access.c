@@ -134,7 +134,7 @@ int shoal_invite_result(struct shoal_op *op, const char **ret_ticket) {
     return lib_wait(op, &invite_family, take_ticket_text, ret_ticket);
 }
 
-struct shoal_op *shoal_list_tickets(struct shoal *s) {
+struct shoal_op *shoal_ticket_list(struct shoal *s) {
     struct shoal_op *op = lib_begin(s, &tickets_family);
     return op ? lib_started(op, client_list_access(s->core, CLIENT_INVITES)) : NULL;
 }
@@ -161,11 +161,11 @@ static int take_ticket(struct shoal_op *op, void *arg) {
     return 0;
 }
 
-int shoal_next_ticket(struct shoal_op *op, const struct shoal_ticket **ret_ticket) {
+int shoal_ticket_next(struct shoal_op *op, const struct shoal_ticket **ret_ticket) {
     return lib_wait(op, &tickets_family, take_ticket, ret_ticket);
 }
 
-struct shoal_op *shoal_revoke_ticket(struct shoal *s, const char *id) {
+struct shoal_op *shoal_ticket_revoke(struct shoal *s, const char *id) {
     struct client_message request = {.kind = CLIENT_REVOKE};
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
     if (op && (!id || hex_decode(id, TICKET_ID_SIZE, request.u.tickets.id) != 0)) {
@@ -176,7 +176,7 @@ struct shoal_op *shoal_revoke_ticket(struct shoal *s, const char *id) {
 
 /* ---- clients ---------------------------------------------------------------------------------------------------- */
 
-struct shoal_op *shoal_list_clients(struct shoal *s) {
+struct shoal_op *shoal_client_list(struct shoal *s) {
     struct shoal_op *op = lib_begin(s, &clients_family);
     return op ? lib_started(op, client_list_access(s->core, CLIENT_RECORDS)) : NULL;
 }
@@ -191,11 +191,11 @@ static int take_client(struct shoal_op *op, void *arg) {
     return rc;
 }
 
-int shoal_next_client(struct shoal_op *op, const struct shoal_client **ret_client) {
+int shoal_client_next(struct shoal_op *op, const struct shoal_client **ret_client) {
     return lib_wait(op, &clients_family, take_client, ret_client);
 }
 
-struct shoal_op *shoal_revoke_client(struct shoal *s, const char *name) {
+struct shoal_op *shoal_client_revoke(struct shoal *s, const char *name) {
     const struct client_message request = {.kind = CLIENT_REVOKE_CLIENT,
                                            .u.grant.name = client_text_of(name ? name : "")};
     struct shoal_op *op = lib_begin(s, &lib_plain_family);

@@ -73,7 +73,7 @@ static const char *read_settings(const struct shoal_node_options *o, struct memb
                                                                                        : "a setting is too large";
 }
 
-struct shoal_op *shoal_change_node(struct shoal *s, uint32_t node, int action,
+struct shoal_op *shoal_node_change(struct shoal *s, uint32_t node, int action,
                                    const struct shoal_node_options *options) {
     static const struct {
         const char *verb;
@@ -88,7 +88,7 @@ struct shoal_op *shoal_change_node(struct shoal *s, uint32_t node, int action,
     struct client_message m = {.kind = CLIENT_MEMBER, .u.member.node = node};
     struct shoal_node_options o;
     if ((node == 0 && s && shoal_is_remote(s)) || action < SHOAL_NODE_DRAIN || action > SHOAL_NODE_SET) {
-        return request(s, "shoal_change_node", &m, CLIENT_EFFECT_NONE, "give a node's number and an action");
+        return request(s, "shoal_node_change", &m, CLIENT_EFFECT_NONE, "give a node's number and an action");
     }
     const char *refusal =
         lib_options(options, &o, sizeof(o)) ? read_settings(&o, &m.u.member.settings) : LIB_BAD_OPTIONS;
@@ -128,7 +128,7 @@ int shoal_metrics_result(struct shoal_op *op, const char **ret_text) {
 
 /* ---- the replica count ------------------------------------------------------------------------------------------ */
 
-struct shoal_op *shoal_set_replicas(struct shoal *s, uint32_t count, bool dry_run) {
+struct shoal_op *shoal_replicas_set(struct shoal *s, uint32_t count, bool dry_run) {
     const struct client_message m = {.kind = CLIENT_REPLICAS_SET,
                                      .u.replicas_set = {.count = count, .dry_run = dry_run}};
     return request(s, "set", &m, dry_run ? CLIENT_EFFECT_NONE : CLIENT_EFFECT_ONCE,
@@ -146,7 +146,7 @@ static int take_forecast(struct shoal_op *op, void *ret_forecast) {
     return rc;
 }
 
-int shoal_set_replicas_result(struct shoal_op *op, const struct shoal_replica_forecast **ret_forecast) {
+int shoal_replicas_set_result(struct shoal_op *op, const struct shoal_replica_forecast **ret_forecast) {
     return lib_wait(op, &admin_family, take_forecast, (void *)ret_forecast);
 }
 

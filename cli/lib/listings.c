@@ -57,13 +57,13 @@ static int take_file(struct shoal_op *op, void *ret_file) {
     return rc;
 }
 
-int shoal_next_file(struct shoal_op *op, const struct shoal_file **ret_file) {
+int shoal_file_next(struct shoal_op *op, const struct shoal_file **ret_file) {
     return lib_wait(op, &list_family, take_file, (void *)ret_file);
 }
 
 /* ---- buckets ---------------------------------------------------------------------------------------------------- */
 
-struct shoal_op *shoal_list_buckets(struct shoal *s, const char *name) {
+struct shoal_op *shoal_bucket_list(struct shoal *s, const char *name) {
     struct shoal_op *op = lib_begin(s, &buckets_family);
     return op ? lib_started(op, client_buckets(s->core, NULL, name)) : NULL;
 }
@@ -90,11 +90,11 @@ static int take_bucket(struct shoal_op *op, void *ret_bucket) {
     return 0;
 }
 
-int shoal_next_bucket(struct shoal_op *op, const struct shoal_bucket **ret_bucket) {
+int shoal_bucket_next(struct shoal_op *op, const struct shoal_bucket **ret_bucket) {
     return lib_wait(op, &buckets_family, take_bucket, (void *)ret_bucket);
 }
 
-struct shoal_op *shoal_set_bucket(struct shoal *s, const char *name, const struct shoal_bucket_settings *settings) {
+struct shoal_op *shoal_bucket_set(struct shoal *s, const char *name, const struct shoal_bucket_settings *settings) {
     struct client_message m = {.kind = CLIENT_BUCKET_SET, .u.bucket.settings = BUCKET_SETTINGS_DEFAULT};
     struct shoal_op *op = lib_begin(s, &lib_plain_family);
     if (!op) {

@@ -294,7 +294,7 @@ struct shoal_list_options {
 };
 /* Lists the names that begin with `prefix`, in one bucket and in order. The listing is not a snapshot. */
 struct shoal_op *shoal_list(struct shoal *s, const char *prefix, const struct shoal_list_options *options);
-int shoal_next_file(struct shoal_op *op, const struct shoal_file **ret_file); /* or SHOAL_DONE */
+int shoal_file_next(struct shoal_op *op, const struct shoal_file **ret_file); /* or SHOAL_DONE */
 
 struct shoal_bucket_settings {
     uint64_t changed_ms;           /* since 1970; 0 means the default settings */
@@ -309,10 +309,10 @@ struct shoal_bucket {
     uint64_t files, bytes, old_versions, old_bytes;
 };
 /* Lists all buckets, or only the one with this name. */
-struct shoal_op *shoal_list_buckets(struct shoal *s, const char *name /* or NULL */);
-int shoal_next_bucket(struct shoal_op *op, const struct shoal_bucket **ret_bucket); /* or SHOAL_DONE */
+struct shoal_op *shoal_bucket_list(struct shoal *s, const char *name /* or NULL */);
+int shoal_bucket_next(struct shoal_op *op, const struct shoal_bucket **ret_bucket); /* or SHOAL_DONE */
 /* Pass the `changed_ms` that was read, or 0; the new settings get a later time. NULL restores the defaults. */
-struct shoal_op *shoal_set_bucket(struct shoal *s, const char *name, const struct shoal_bucket_settings *settings);
+struct shoal_op *shoal_bucket_set(struct shoal *s, const char *name, const struct shoal_bucket_settings *settings);
 
 /* Computes the digest that the swarm would have for a content. Large ones are hashed on up to four threads. */
 struct shoal_hasher;
@@ -725,7 +725,7 @@ struct shoal_node_options {
     uint64_t maintenance_ms; /* from now; 0 ends the maintenance */
 };
 /* With a local handle, node 0 is the node that responds. */
-struct shoal_op *shoal_change_node(struct shoal *s, uint32_t node, int action,
+struct shoal_op *shoal_node_change(struct shoal *s, uint32_t node, int action,
                                    const struct shoal_node_options *options);
 
 #define SHOAL_REPLICAS_MAX 7
@@ -734,8 +734,8 @@ struct shoal_replica_forecast {
     uint32_t host_limit;                /* the most replicas of an arc that one host will have */
     uint64_t bytes_before, bytes_after; /* on all nodes together */
 };
-struct shoal_op *shoal_set_replicas(struct shoal *s, uint32_t count, bool dry_run);
-int shoal_set_replicas_result(struct shoal_op *op, const struct shoal_replica_forecast **ret_forecast);
+struct shoal_op *shoal_replicas_set(struct shoal *s, uint32_t count, bool dry_run);
+int shoal_replicas_set_result(struct shoal_op *op, const struct shoal_replica_forecast **ret_forecast);
 
 enum shoal_upgrade_action { SHOAL_UPGRADE_SHOW, SHOAL_UPGRADE_HOLD, SHOAL_UPGRADE_RESUME, SHOAL_UPGRADE_FINALIZE };
 struct shoal_node_release {
@@ -765,8 +765,8 @@ struct shoal_peer {
     const char *const *addresses;                                 /* all that are tried */
     size_t address_count;
 };
-struct shoal_op *shoal_list_peers(struct shoal *s);
-int shoal_next_peer(struct shoal_op *op, const struct shoal_peer **ret_peer);
+struct shoal_op *shoal_peer_list(struct shoal *s);
+int shoal_peer_next(struct shoal_op *op, const struct shoal_peer **ret_peer);
 struct shoal_op *shoal_metrics(struct shoal *s);
 int shoal_metrics_result(struct shoal_op *op, const char **ret_text); /* in the text format of Prometheus */
 #define SHOAL_SCRUB_SAME_RATE UINT64_MAX
@@ -847,14 +847,14 @@ struct shoal_ticket {
     const struct shoal_client *client; /* the name, rights and creator that it grants; NULL for a node's ticket */
 };
 
-struct shoal_op *shoal_list_tickets(struct shoal *s);
-int shoal_next_ticket(struct shoal_op *op, const struct shoal_ticket **ret_ticket);
-struct shoal_op *shoal_revoke_ticket(struct shoal *s, const char *id);
+struct shoal_op *shoal_ticket_list(struct shoal *s);
+int shoal_ticket_next(struct shoal_op *op, const struct shoal_ticket **ret_ticket);
+struct shoal_op *shoal_ticket_revoke(struct shoal *s, const char *id);
 
-struct shoal_op *shoal_list_clients(struct shoal *s);
-int shoal_next_client(struct shoal_op *op, const struct shoal_client **ret_client);
+struct shoal_op *shoal_client_list(struct shoal *s);
+int shoal_client_next(struct shoal_op *op, const struct shoal_client **ret_client);
 /* Every node disconnects the client within 5 seconds. Its ticket and the tickets that it created are revoked too. */
-struct shoal_op *shoal_revoke_client(struct shoal *s, const char *name);
+struct shoal_op *shoal_client_revoke(struct shoal *s, const char *name);
 
 #ifdef __cplusplus
 }

@@ -1,4 +1,4 @@
-/* shoal_status_get and shoal_list_peers. */
+/* shoal_status_get and shoal_peer_list. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -139,7 +139,7 @@ const char *shoal_health_name(int health) {
 
 /* ---- peers ------------------------------------------------------------------------------------------------------ */
 
-struct shoal_op *shoal_list_peers(struct shoal *s) {
+struct shoal_op *shoal_peer_list(struct shoal *s) {
     struct shoal_op *op = lib_begin(s, &peers_family);
     return op ? lib_started(op, client_peers(s->core, NULL)) : NULL;
 }
@@ -175,6 +175,6 @@ static int take_peer(struct shoal_op *op, void *ret_peer) {
     return 0;
 }
 
-int shoal_next_peer(struct shoal_op *op, const struct shoal_peer **ret_peer) {
+int shoal_peer_next(struct shoal_op *op, const struct shoal_peer **ret_peer) {
     return lib_wait(op, &peers_family, take_peer, (void *)ret_peer);
 }

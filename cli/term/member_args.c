@@ -41,7 +41,7 @@ int member_change(const struct cli_args *args, struct shoal *s, const struct cli
     int exit_code = member->name ? member_read(args, s, member, &r) : CLI_DONE;
     *ret_number = member->name && exit_code == CLI_DONE ? r.node->number : member->number;
     shoal_op_free(r.op);
-    return exit_code ? exit_code : cli_finish(shoal_change_node(s, *ret_number, action, options));
+    return exit_code ? exit_code : cli_finish(shoal_node_change(s, *ret_number, action, options));
 }
 
 int member_change_once(const struct cli_args *args, const struct cli_member *member, int action,

@@ -15,7 +15,7 @@ struct member_reading {
  * functions print their errors, except for an interrupt, and return an exit code. */
 int member_read(const struct cli_args *args, struct shoal *s, const struct cli_member *member,
                 struct member_reading *r);
-/* Finds the member's number and applies shoal_change_node to it. */
+/* Finds the member's number and applies shoal_node_change to it. */
 int member_change(const struct cli_args *args, struct shoal *s, const struct cli_member *member, int action,
                   const struct shoal_node_options *options, uint32_t *ret_number);
 /* The same, on a handle of its own. */

@@ -123,7 +123,7 @@ static int has_names(const struct cli_args *args, const char *prefix, bool with_
     if (cli_connect(args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &s) != CLI_DONE) {
         return ERR_UNREACHABLE;
     }
-    int rc = shoal_next_file(
+    int rc = shoal_file_next(
         shoal_list(s, prefix, SHOAL_OPTIONS(shoal_list_options, .old_versions = with_old, .page_size = 1)), &first);
     shoal_close(s);
     return rc == 0 ? 1 : rc == SHOAL_DONE ? 0 : rc;

@@ -175,7 +175,7 @@ static int list(struct shoal *shoal, const struct listing_params *params) {
     options.size = sizeof(options);
     struct shoal_op *op = shoal_list(shoal, params->prefix, &options);
     do {
-        rc = shoal_next_file(op, &f);
+        rc = shoal_file_next(op, &f);
     } while (rc == 0 && params->each(params->ctx, f));
     int exit_code = cli_report(op, rc);
     shoal_op_free(op);
@@ -189,8 +189,8 @@ static int read_retention(struct shoal *shoal, const char *prefix, struct snapsh
     const char *slash = strchr(prefix, '/');
     (void)snprintf(name, sizeof(name), "%.*s", slash ? (int)(slash - prefix) : SHOAL_BUCKET_MAX,
                    slash ? prefix : "default");
-    struct shoal_op *op = shoal_list_buckets(shoal, name);
-    int rc = shoal_next_bucket(op, &bucket);
+    struct shoal_op *op = shoal_bucket_list(shoal, name);
+    int rc = shoal_bucket_next(op, &bucket);
     const struct shoal_bucket_settings settings = rc == 0 ? bucket->settings : (struct shoal_bucket_settings){0},
                                        *b = &settings;
     int exit_code =

@@ -283,7 +283,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "shoal_copy": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ChangeOptions)),
     "shoal_move": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ChangeOptions)),
     "shoal_list": (c_void_p, c_void_p, c_char_p, POINTER(ListOptions)),
-    "shoal_next_file": (c_int, c_void_p, POINTER(c_void_p)),
+    "shoal_file_next": (c_int, c_void_p, POINTER(c_void_p)),
     "shoal_kv_get": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ReadOptions)),
     "shoal_kv_list": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ReadOptions)),
     "shoal_key_next": (c_int, c_void_p, POINTER(c_void_p)),

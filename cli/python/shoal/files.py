@@ -133,7 +133,7 @@ class Files:
         """
         options = _convert.options(_abi.ListOptions, folders=folders, old_versions=old_versions)
         op = self._handle.start("shoal_list", _convert.text(prefix), options)
-        return op.drain("shoal_next_file", _abi.File, copy_info)
+        return op.drain("shoal_file_next", _abi.File, copy_info)
 
     def remove(
         self,
