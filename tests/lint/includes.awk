@@ -55,10 +55,12 @@ BEGIN {
     allow("cli/tree", "cli/term cli/proc")
     allow("cli/coord", "cli/term cli/proc")
     allow("cli/backup", "cli/tree")
-    allow("cli/cmd", "cli/status cli/bench cli/tree cli/coord cli/backup")
+    allow("cli/http", "node/base")
+    allow("cli/s3", "cli/http cli/term")
+    allow("cli/cmd", "cli/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
     allow("cli", "cli/cmd")
     allow("cli/daemon", "node/uv cli/daemon/import cli/lib cli/tree cli/coord")
-    commands = "cli cli/term cli/tree cli/coord cli/status cli/bench cli/backup cli/daemon cli/cmd"
+    commands = "cli cli/term cli/tree cli/coord cli/status cli/bench cli/backup cli/http cli/s3 cli/daemon cli/cmd"
     # Headers without protocol types that one file needs from another layer.
     except("cli/term/command.h", "cli/commands.h")
     except("cli/term/command.c", "cli/daemon/system_node.h")
@@ -77,16 +79,18 @@ BEGIN {
     allow("tests/unit", "node/uv simnet cli cli/daemon")
     allow("tests/sim", "simnet tests/unit")
     allow("tests/port", "node/uv simnet/world tests/unit")
-    allow("tests/fuzz", "simnet/scenarios tests/unit")
+    allow("tests/fuzz", "simnet/scenarios tests/unit cli/s3")
     allow("tests/e2e", "cli cli/daemon node/uv simnet")
     allow("tests/e2e/powercut", "")
     allow("tests/e2e/preload", "")
     allow("tests/bench", "node/uv simnet")
 
-    foreign("^uv\\.h$", "node/uv cli/lib tests/unit tests/port tests/e2e tests/bench")
+    foreign("^uv\\.h$", "node/uv cli/lib cli/http cli/s3 tests/unit tests/port tests/e2e tests/bench")
     foreign("^jansson\\.h$", commands)
     foreign("^lmdb\\.h$", "node/store tests/unit")
-    foreign("^sodium(\\.h|/)", "crypto node/uv tests/unit tests/fuzz")
+    foreign("^sodium(\\.h|/)", "crypto node/uv cli/s3 tests/unit tests/fuzz")
+    foreign("^microhttpd\\.h$", "cli/http")
+    foreign("^(expat\\.h$|openssl/)", "cli/s3")
     foreign("^cbor(\\.h|/)", "node/base")
     # The world outside: only through a port. (bsd/sys/queue.h is a set of macros.)
     world = commands " cli/daemon/import cli/lib cli/proc " \
