@@ -33,6 +33,7 @@ BEGIN {
     allow("node/raft", "node/base")
     allow("node/wire", "node/base node/raft dht")
     allow("node/client", "node/wire")
+    allow("node/jobs", "node/client")
     allow("node/machine", "node/wire node/store")
     allow("node/peers", "node/wire node/port")
     allow("node/groups", "node/peers node/machine")
@@ -45,7 +46,7 @@ BEGIN {
     allow("node/runtime", "node/service node/client")
     allow("node/uv", "node/runtime node/store node/port")
     allow("cli/daemon/import", "node/store dht")
-    allow("cli/lib", "node/client")
+    allow("cli/lib", "node/jobs")
     allow("cli/lib/export", "crypto")
     allow("cli/proc", "crypto")
     # Of cli, only lib and daemon reach the node's protocols. The others use libshoal, through shoal.h alone.
@@ -69,7 +70,7 @@ BEGIN {
     except("cli/tree/node_guard.c", "node/runtime/parts.h")
     except("cli/main.c", "cli/daemon/descriptors.h")
     allow("simnet/station", "node/peers")
-    allow("simnet/world", "node/runtime")
+    allow("simnet/world", "node/runtime node/jobs")
     allow("simnet/judges", "simnet/world")
     allow("simnet/swarm", "simnet/judges simnet/station")
     allow("simnet/faults", "simnet/swarm")
@@ -120,11 +121,13 @@ $1 == "file" {
     }
     below = folder_of(name)
     tests = folder ~ /^tests\//
-    if (!(name in exists))
+    if (path == "cli/lib/shoal_jobs.h" && name == "shoal.h")
+        ; # the two are installed side by side
+    else if (!(name in exists))
         print path ":" line ": \"" name "\" is no file of this project, named from the top of the tree"
     else if (below == folder || (tests && below ~ ("^" folder "/")))
         ; # a neighbour, or test data beside its test
-    else if ((name == "cli/lib/shoal.h" && index(" " commands " ", " " folder " ")) || index(exceptions[path], " " name " "))
+    else if ((name ~ /^cli\/lib\/shoal(_[a-z0-9]+)?\.h$/ && index(" " commands " ", " " folder " ")) || index(exceptions[path], " " name " "))
         ; # the library's interface, or a listed exception
     else if (!((folder, below) in may))
         print path ":" line ": " folder " may not include \"" name "\""

@@ -1,0 +1,287 @@
+/* libshoal: jobs. The conventions are those of shoal.h.
+ *
+ * A POOL is a set of agents and jobs, in the space jobs/POOL. A JOB is a signed specification. It has numbered TASKS:
+ * the items of a batch, the instances of a service, or the runs of a periodic job. An ATTEMPT is one execution of a
+ * task on one agent, and its TOKEN is the revision of its claim. A NULL pool is the pool "default".
+ *
+ * The files of a job lie under jobs/POOL/NAME/ID/, and are removed with it:
+ *
+ *     tasks                  a long task list
+ *     stdin/...              standard input, in segments that shoal_job_sign_input has signed
+ *     task/TASK/TOKEN/log/   the output of an attempt; the last SHOAL_ATTEMPTS_KEPT attempts of a task are kept
+ *     task/TASK/TOKEN/out/N  its output files, until they are published
+ *     state/TASK/TOKEN/      the state directory that it has stored
+ *
+ * TASK is decimal, and TOKEN has 16 hexadecimal digits. Agents and submitters signal new segments of logs and input to
+ * each other in the space jobs/POOL/io. Its keys that begin with "NAME/" are also removed with the job. */
+#ifndef SHOAL_JOBS_H
+#define SHOAL_JOBS_H
+
+#include "shoal.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+#define SHOAL_JOB_NAME_MAX 63 /* bytes of the name of a pool, a job or an agent: letters, digits, '.', '_' and '-' */
+#define SHOAL_JOB_TASKS_MAX 1000000
+#define SHOAL_JOB_INSTANCES_MAX 1000
+#define SHOAL_JOB_FILES_MAX 64      /* inputs of a task, and also outputs */
+#define SHOAL_JOB_FAILURES_MAX 1000 /* a batch with this many failed tasks opens no further ones */
+#define SHOAL_ATTEMPTS_KEPT 4
+
+/* A list of strings that ends with NULL. In arguments, NULL is an empty list. */
+typedef const char *const *shoal_strings;
+
+/* ---- keys ------------------------------------------------------------------------------------------------------- */
+
+struct shoal_job_secret { /* an Ed25519 seed */
+    uint8_t bytes[32];
+};
+struct shoal_job_key { /* an Ed25519 public key */
+    uint8_t bytes[32];
+};
+struct shoal_job_signature {
+    uint8_t bytes[64];
+};
+int shoal_job_secret_new(struct shoal_job_secret *out);
+int shoal_job_key_of(const struct shoal_job_secret *secret, struct shoal_job_key *out);
+
+/* Standard input can be code, so the submitter signs each segment. `files` is the job's prefix, and `sequence` counts
+ * the segments. An empty segment marks the end. */
+int shoal_job_sign_input(const struct shoal_job_secret *secret, const char *files, uint64_t sequence, const void *bytes,
+                         size_t size, struct shoal_job_signature *out);
+bool shoal_job_verify_input(const struct shoal_job_key *key, const char *files, uint64_t sequence, const void *bytes,
+                            size_t size, const struct shoal_job_signature *signature);
+
+/* ---- submitting and controlling jobs ---------------------------------------------------------------------------- */
+
+enum shoal_job_kind { SHOAL_BATCH, SHOAL_SERVICE, SHOAL_PERIODIC };
+
+struct shoal_job_pin {            /* the content of one input; its layout never changes */
+    struct shoal_version version; /* all zeros: the current one */
+    struct shoal_digest digest;   /* as shoal_hasher computes it, also for a composed file; all zeros: not pinned */
+};
+
+/* The signature covers every member. Without its items and pins, a specification has at most 24 KiB. */
+struct shoal_job_spec {
+    size_t size;
+    const char *name;
+    int kind;
+    shoal_strings command;
+    shoal_strings environment;     /* NAME=VALUE */
+    shoal_strings settings;        /* NAME=VALUE, which only the agent interprets: ports, checks, limits, the sandbox */
+    shoal_strings needs;           /* features that the agent must have, so that no limit is ignored */
+    shoal_strings selector;        /* each is the agent's name or one of its labels */
+    shoal_strings inputs, outputs; /* names of stored files */
+    uint32_t cpu_milli;            /* reserved; the default is 1000 with `items`, and otherwise 100 */
+    uint64_t memory_bytes;         /* reserved */
+    uint64_t grace_ms;             /* between the signal and the kill; the default is 10 seconds */
+    /* Batch and periodic jobs. With 0 or 1, a task is never started twice, unless it is moved. With more, a failure
+     * uses a try, and an eviction or a lost agent does not. */
+    uint32_t tries;
+    bool movable; /* it has a state directory; drains and load balancing move it, and stop it before it starts again */
+
+    /* Batch: one task for each item, which replaces "{}" in `command`, `inputs` and `outputs`; or one task. */
+    const char *const *items;
+    size_t item_count;
+    const struct shoal_job_pin *pins; /* any kind: one for each input, for each item in turn; NULL: none is pinned */
+    bool all;                         /* instead of items: one task on each agent that now matches the selector */
+    bool attached;                    /* the job stops 15 seconds after the submitting operation is freed or cut off */
+    uint64_t lifetime_ms;             /* no attempt starts later; the default is a day, and a week with `items` */
+
+    uint32_t count; /* service: instances; the default is 1 */
+    bool exclusive; /* service: an instance stops when its agent loses the swarm, and never overlaps its successor */
+
+    const char *schedule;   /* periodic: as in crontab(5) */
+    const char *zone;       /* its name, for display */
+    const char *zone_rules; /* its offsets from UTC, as cron.h describes them; the default is UTC */
+};
+
+struct shoal_submission {
+    uint64_t id, generation; /* an update keeps the id; generations rise, but not in steps of one */
+    uint64_t revision;       /* a view of the pool with this revision includes the job */
+    uint64_t task_count;
+    const char *files; /* "jobs/POOL/NAME/ID/" */
+    bool updated;
+};
+/* Adds a job, or updates and resumes a service or a periodic job. The error is SHOAL_ERR_EXISTS if the name belongs to
+ * a batch or to a job of another kind, and SHOAL_ERR_NOT_FOUND if `all` matches no agent. */
+struct shoal_op *shoal_job_submit(struct shoal *s, const char *pool, const struct shoal_job_spec *spec,
+                                  const struct shoal_job_secret *secret);
+/* Waits until the job is stored. An operation with `attached` continues after that. */
+int shoal_job_submission(struct shoal_op *op, const struct shoal_submission **ret_submission);
+
+/* The next four fail with SHOAL_ERR_NOT_FOUND if there is no such job, task or agent. */
+/* Ends when the request is stored. The job has stopped when its state is SHOAL_STATE_STOPPED. */
+struct shoal_op *shoal_job_stop(struct shoal *s, const char *pool, const char *name);
+/* Stops the job, waits until no attempt runs, and removes its records and files. */
+struct shoal_op *shoal_job_remove(struct shoal *s, const char *pool, const char *name);
+/* Ends when the request is stored. The task has moved when it runs with a higher token. `to` is an agent, or NULL for
+ * any other. The error is SHOAL_ERR_PRECONDITION, with the reason, if the task is not running or no such agent fits. */
+struct shoal_op *shoal_job_move(struct shoal *s, const char *pool, const char *name, uint64_t task, const char *to);
+
+enum shoal_drain {
+    SHOAL_DRAIN_NONE,  /* cancels a drain */
+    SHOAL_DRAIN_MOVE,  /* claim nothing; move services and movable tasks where another agent fits; let others finish */
+    SHOAL_DRAIN_EVICT, /* also stop the other tasks */
+};
+/* Ends when the request is stored. It outlasts a restart of the agent. The drain is complete when `attempts` is 0. */
+struct shoal_op *shoal_agent_drain(struct shoal *s, const char *pool, const char *agent, int drain);
+
+/* The first time after `after_ms` at which a schedule fires. Both are since 1970. shoal_error explains a failure. */
+int shoal_schedule_next(const char *schedule, const char *zone_rules, uint64_t after_ms, uint64_t *ret_ms);
+
+/* ---- observing a pool ------------------------------------------------------------------------------------------- */
+
+enum shoal_job_state {
+    SHOAL_STATE_PENDING,
+    SHOAL_STATE_RUNNING,
+    SHOAL_STATE_SUCCEEDED, /* this state and the following ones are final, except that an update resumes a job */
+    SHOAL_STATE_FAILED,
+    SHOAL_STATE_LOST, /* its agent was lost or has evicted it, and it may not be retried; of a job: none failed */
+    SHOAL_STATE_STOPPED
+};
+const char *shoal_job_state_name(int state); /* "pending", "running" and so on */
+
+struct shoal_job_info {
+    const struct shoal_job_spec *spec; /* with its defaults, and without `items` and `pins` */
+    int state;
+    uint64_t id, generation;
+    const char *files;
+    struct shoal_job_key key;
+    uint64_t submitted_ms, expires_ms;                                         /* since 1970; 0: it does not expire */
+    uint64_t tasks, pending, running, ready, succeeded, failed, lost, stopped; /* periodic: of the recent runs */
+    uint64_t outdated;         /* running tasks of an older generation */
+    uint64_t next_ms, skipped; /* periodic: the next tick, or 0; the ticks that found the previous run unfinished */
+};
+struct shoal_task_info {
+    uint64_t task;
+    int state;
+    bool ready, moving;
+    /* Of the current or the last attempt: */
+    const char *agent; /* "" before the first */
+    uint64_t token, generation;
+    const char *files; /* "jobs/POOL/NAME/ID/task/TASK/TOKEN/" */
+    uint64_t started_ms, ended_ms;
+    /* Of the last attempt that has ended: */
+    int exit_status, signal; /* -1 and 0 if the process has no result */
+    const char *message;
+    uint64_t log_size;
+    uint32_t attempts, failures, evictions;
+    uint64_t tick_ms; /* periodic */
+};
+struct shoal_agent_info {
+    const char *name, *host, *zone;
+    shoal_strings labels, features;
+    uint32_t cpu_milli, cpu_milli_reserved;
+    uint64_t memory_bytes, memory_bytes_reserved;
+    uint32_t attempts;
+    int drain;
+    const char *reason; /* why a further task of the given job does not fit; NULL if it does, or without a job */
+};
+
+/* Follows a pool with one watch. shoal_pool_next waits for the first complete view, and afterwards for a changed one.
+ * `ret_revision` may be NULL. The view changes only in that function, and the other three read it without waiting. */
+struct shoal_op *shoal_pool_watch(struct shoal *s, const char *pool);
+int shoal_pool_next(struct shoal_op *op, uint64_t *ret_revision);
+/* These return SHOAL_DONE if `index` is past the last one, and SHOAL_ERR_NOT_FOUND if there is no job with that name.
+ * Jobs and agents are in the order of their names. With a name, shoal_pool_job ignores `index`. A batch of more than
+ * 256 tasks lists only open and unsuccessful tasks, and a periodic job lists its last 10 runs. */
+int shoal_pool_job(struct shoal_op *op, const char *name, size_t index, const struct shoal_job_info **ret_job);
+int shoal_pool_task(struct shoal_op *op, const char *name, size_t index, const struct shoal_task_info **ret_task);
+int shoal_pool_agent(struct shoal_op *op, const char *job, size_t index, const struct shoal_agent_info **ret_agent);
+
+/* ---- being an agent --------------------------------------------------------------------------------------------- */
+
+struct shoal_agent_options {
+    size_t size;
+    const char *name, *host, *zone; /* the default host is the name */
+    shoal_strings labels, features;
+    uint32_t cpu_milli;    /* the default is 1000 */
+    uint64_t memory_bytes; /* 0: no task that reserves memory fits */
+    const struct shoal_job_key *trusted;
+    size_t trusted_count; /* at most 256 */
+    const void *marks;    /* the bytes that SHOAL_AGENT_SAVE has accumulated; an incomplete end is ignored */
+    size_t marks_size;
+    uint64_t ttl_ms;     /* of its lease; the default is 10 seconds */
+    uint64_t balance_ms; /* between moves for load balancing; the default is 30 seconds */
+};
+
+/* It is valid from SHOAL_AGENT_START until shoal_attempt_ended. Its signature has been verified. */
+struct shoal_attempt {
+    const struct shoal_job_spec *spec; /* with its defaults; "{}" is replaced, and `pins` are those of this task */
+    const char *pool, *item;           /* `item` is "" without items */
+    uint64_t id, generation;
+    uint64_t task, task_count; /* the rank and the count; 0 is the count of a periodic job */
+    uint64_t token;
+    uint32_t number;  /* of this attempt of the task, from 1 */
+    uint64_t tick_ms; /* periodic */
+    bool fenced;      /* its processes must be dead by the latest `deadline_at_ms`, even if the agent is suspended */
+    struct shoal_job_key key;
+    const char *job_files;  /* "jobs/POOL/NAME/ID/" */
+    const char *files;      /* "jobs/POOL/NAME/ID/task/TASK/TOKEN/": store logs in log/, and output N as out/N */
+    const char *state_from; /* the prefix of the state directory to restore, or NULL */
+    const char *state_to;   /* the prefix under which to store it */
+    void *user;             /* the caller's; NULL at first */
+};
+
+enum shoal_agent_event_kind {
+    SHOAL_AGENT_START = 1, /* `attempt` */
+    SHOAL_AGENT_STOP,      /* `attempt`, `reason`, `grace_ms`; it may be repeated with a grace of 0 */
+    SHOAL_AGENT_DEADLINE,  /* `deadline_at_ms`; after each renewal of the lease, and before the first start */
+    SHOAL_AGENT_SAVE,      /* `bytes`: append them to the marks, or `replace` those; sync before the next start */
+    SHOAL_AGENT_JOINED,    /* the agent is registered and has a view of the pool; also after an outage */
+    SHOAL_AGENT_NOTICE     /* `message`, for the log: a refused job, a lost lease, a name that is in use */
+};
+enum shoal_stop_reason {
+    SHOAL_STOP_REQUESTED = 1, /* the job was stopped or removed, or has fewer instances now */
+    SHOAL_STOP_MOVE,          /* a move, a drain or load balancing */
+    SHOAL_STOP_UPDATE,
+    SHOAL_STOP_EVICT,    /* the agent is leaving */
+    SHOAL_STOP_REPLACED, /* another attempt of this instance is ready */
+    SHOAL_STOP_LOST      /* the lease is no longer certain */
+};
+const char *shoal_stop_reason_text(int reason);
+struct shoal_agent_event {
+    int kind;
+    struct shoal_attempt *attempt;
+    int reason;
+    uint64_t grace_ms, deadline_at_ms;
+    const void *bytes;
+    size_t size;
+    bool replace;
+    const char *message;
+};
+
+struct shoal_attempt_result {
+    size_t size;
+    int exit_status, signal; /* it has succeeded if both are 0, `failed` is false, and it was not stopped */
+    bool failed;             /* the start, a limit, a health check or an output has failed; see `message` */
+    bool not_started;        /* the command was never executed, so there is no exit status; implies `failed` */
+    bool permanent;          /* another try cannot succeed, as with an input that does not match its digest */
+    bool unsignalled;        /* it had ended by itself before a stop took effect, so its result counts */
+    bool state_stored;       /* the state directory is complete under `state_to` */
+    const char *message;     /* at most 200 bytes are kept */
+    uint64_t log_size;       /* in a unit of the caller's choice; it tells a reader when the log is complete */
+};
+
+/* Registers an agent and claims tasks for it. It outlasts any outage of the swarm, and waits while its name is in use.
+ * The caller must first have ended the processes of an earlier run. */
+struct shoal_op *shoal_agent_join(struct shoal *s, const char *pool, const struct shoal_agent_options *options);
+/* Returns SHOAL_DONE once the agent has left. */
+int shoal_agent_next(struct shoal_op *op, const struct shoal_agent_event **ret_event);
+/* The following functions do not wait. An instance of a service is ready while it passes its check and is listed. */
+int shoal_attempt_ready(struct shoal_op *op, struct shoal_attempt *attempt, bool ready);
+/* Call it once for each start, when all processes are dead and the log and, after a success, all outputs are stored.
+ * The library commits the result if the attempt still holds the claim, and then moves the outputs to their names. */
+int shoal_attempt_ended(struct shoal_op *op, struct shoal_attempt *attempt, const struct shoal_attempt_result *result);
+/* Drains the agent for at most `wait_ms`, then stops the remaining attempts, commits their results and unregisters.
+ * An instance that no other agent can take is stopped without that wait. A further call can shorten the wait. */
+int shoal_agent_leave(struct shoal_op *op, uint64_t wait_ms);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif
