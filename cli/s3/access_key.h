@@ -1,0 +1,53 @@
+/* An access key and its rights, as `shoal key` stores it and the gateways read it. Pure. */
+#ifndef SHOAL_S3_ACCESS_KEY_H
+#define SHOAL_S3_ACCESS_KEY_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* Only admins can use spaces that begin with "s3-system/" (node/service/rights.c). */
+#define S3_CONFIG_SPACE "s3-system/config"
+#define S3_KEY_ROW "key/" /* followed by the key's name; the value is JSON */
+
+#define S3_USER_MAX 64        /* bytes of a key's name, which is also its canonical user ID */
+#define S3_SWARM_USER "shoal" /* owns the buckets that no key has created */
+#define S3_ACCESS_KEY_SIZE 20
+#define S3_SECRET_KEY_SIZE 40
+#define S3_KEY_RULES_MAX 200
+#define S3_ALL_BUCKETS "*"
+
+enum s3_right { S3_RIGHT_ANY = 0, S3_RIGHT_READ = 1, S3_RIGHT_WRITE = 2, S3_RIGHT_OWNER = 4, S3_RIGHTS_ALL = 7 };
+enum s3_verdict { S3_UNDECIDED, S3_ALLOWED, S3_DENIED };
+
+struct s3_key_rule {
+    char *bucket, *prefix;
+    unsigned allowed, denied; /* disjoint sets of enum s3_right */
+};
+
+struct s3_key {
+    char name[S3_USER_MAX + 1], access_key[S3_ACCESS_KEY_SIZE + 1], secret_key[S3_SECRET_KEY_SIZE + 1];
+    uint64_t created_ms;
+    bool creates_buckets;
+    struct s3_key_rule *rules;
+    size_t rule_count;
+};
+
+/* Letters, digits, '.', '_', '@' and '-', beginning with a letter or a digit. */
+bool s3_user_is_valid(const char *name);
+const char *s3_right_name(enum s3_right right);
+
+/* Returns false if the record is malformed, or has a member from a later release. Release `out` in either case. */
+bool s3_key_decode(const char *json, size_t size, struct s3_key *out);
+/* Returns a text to free, or NULL if a prefix is not UTF-8. */
+char *s3_key_encode(const struct s3_key *key);
+void s3_key_release(struct s3_key *key);
+
+/* Allows or denies the rights on the prefix, and on everything below it. */
+void s3_key_set_rights(struct s3_key *key, const char *bucket, const char *prefix, unsigned rights, bool allows);
+/* The most specific rule that covers `name` and mentions the right decides. */
+enum s3_verdict s3_key_verdict(const struct s3_key *key, const char *bucket, const char *name, enum s3_right right);
+/* Whether any right on any part of the bucket is allowed. */
+bool s3_key_reaches(const struct s3_key *key, const char *bucket);
+
+#endif

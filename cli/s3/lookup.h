@@ -1,0 +1,22 @@
+/* Reads through the cache of config.h on behalf of a request. These functions call `next`, at once if they can, or
+ * respond with an error. A request runs only one of them at a time. */
+#ifndef SHOAL_S3_LOOKUP_H
+#define SHOAL_S3_LOOKUP_H
+
+#include "cli/s3/bucket.h"
+#include "cli/s3/request.h"
+
+/* Sets *ret_bucket, which stays valid as long as the request, or to NULL if there is no such bucket. A bucket that only
+ * commands have filled gets its record here. */
+void s3_load_bucket(struct s3_request *r, const char *name, const struct s3_bucket **ret_bucket, s3_step *next);
+/* Waits until the cache has every change that was complete before the call. */
+void s3_refresh_config(struct s3_request *r, s3_step *next);
+/* Changes the configuration space, and waits until the cache has the change. */
+void s3_change_config(struct s3_request *r, const struct shoal_step *steps, size_t count, s3_step *next);
+/* A step that stores a setting of the request's bucket, or removes it if `document` is NULL. */
+struct shoal_step s3_setting_step(struct s3_request *r, uint64_t created_ms, enum s3_setting setting,
+                                  const char *document);
+/* A step that makes all gateways read the record of the request's bucket again. */
+struct shoal_step s3_record_step(struct s3_request *r);
+
+#endif
