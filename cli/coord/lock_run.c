@@ -98,8 +98,7 @@ int lock_run_wait(const struct lock_run_params *p) {
     int rc = shoal_lease_state(p->lock, &lease);
     if (rc == SHOAL_ERR_ABORTED || (rc == 0 && is_cancelled(p->events))) {
         rc = lock_events_unlock(p->events, p->lock);
-        const bool is_barrier = p->args->command == &command_barrier;
-        if (!is_barrier || rc == SHOAL_ERR_ABORTED) {
+        if (!p->is_barrier || rc == SHOAL_ERR_ABORTED) {
             return LOCK_EXIT_FAILED;
         }
     }

@@ -37,7 +37,7 @@ struct lock_run_params {
     const struct cli_args *args;
     const struct lock_events *events;
     struct shoal_op *lock; /* a lock or a job, of a handle without a thread */
-    bool is_job;
+    bool is_job, is_barrier;
     const char *name; /* becomes SHOAL_LOCK in the command's environment; the token becomes SHOAL_FENCE */
     uint64_t ttl_ms;
     char **argv;

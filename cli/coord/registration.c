@@ -38,16 +38,6 @@ struct registration {
     bool unreachable;
 };
 
-struct shoal *registration_open(const struct registration_params *p) {
-    struct shoal *s;
-    if (p->args) {
-        (void)cli_connect(p->args, &(const struct cli_connect_params){.no_thread = true, .lazy = true}, -1, &s);
-    } else {
-        (void)shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = &p->dir, .dir_count = 1, .no_thread = true), &s);
-    }
-    return s;
-}
-
 static int fail(const struct registration_params *p, const char *why) {
     cli_error("service %s %s: %s", p->name, p->address, why);
     return CLI_FAILED;
@@ -134,7 +124,7 @@ static void run_first_check(struct registration *r) {
 /* Opens a handle for this process, and lets signals interrupt it. */
 static bool attach(struct registration *r) {
     r->op = NULL;
-    r->shoal = registration_open(r->p);
+    r->shoal = service_record_connect(r->p);
     interrupt_open(&r->interrupt);
     return r->shoal && shoal_set_interrupt(r->shoal, r->interrupt.fd) == 0;
 }

@@ -27,8 +27,6 @@ struct registration_params {
  * error, and returns the exit status. */
 int registration_run(const struct registration_params *p);
 void registration_print_state(const struct registration_params *p, const char *state);
-/* Opens a handle without a thread, which connects on first use. Returns NULL on failure. */
-struct shoal *registration_open(const struct registration_params *p);
 
 /* Starts a detached process that restores the node's background registrations as soon as the node serves and has a
  * quorum. A node calls this before it starts threads. Prints a warning on failure. */

@@ -25,6 +25,16 @@ static const char *key_of(const struct registration_params *p, char key[SHOAL_KE
     return key;
 }
 
+struct shoal *service_record_connect(const struct registration_params *p) {
+    struct shoal *s;
+    if (p->args) {
+        (void)cli_connect(p->args, &(const struct cli_connect_params){.no_thread = true, .lazy = true}, -1, &s);
+    } else {
+        (void)shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = &p->dir, .dir_count = 1, .no_thread = true), &s);
+    }
+    return s;
+}
+
 /* Waits for a write and frees it. Returns as shoal_finish. */
 static int finish_write(struct shoal_op *op, uint64_t *ret_revision) {
     const struct shoal_txn_result *result;
@@ -190,7 +200,7 @@ static bool decode(const struct record_restorer *r, json_t *json, struct registr
 static int take_over(const struct registration_params *p, const struct shoal_key *key, struct service_record *record) {
     const struct shoal_write_options *options =
         SHOAL_OPTIONS(shoal_write_options, .id = record->token, .if_revision = key->revision);
-    struct shoal *s = registration_open(p);
+    struct shoal *s = service_record_connect(p);
     int rc = SHOAL_ERR_BUSY;
     for (unsigned pause = 0; shoal_status_is_transient(rc) && rc != SHOAL_ERR_UNREACHABLE; pause = 1) {
         (void)sleep(pause);
@@ -229,7 +239,7 @@ static int restore_record(const struct record_restorer *r, const struct shoal_ke
 int service_record_restore(const char *dir, service_record_keeper *keep) {
     struct record_restorer r = {.dir = dir, .keep = keep};
     const struct shoal_key *key;
-    struct shoal *s = registration_open(&(const struct registration_params){.dir = dir});
+    struct shoal *s = service_record_connect(&(const struct registration_params){.dir = dir});
     int rc = own_node_read(s, SHOAL_FOREVER, &r.node);
     rc = rc == 0 && r.node.id[0] == '\0' ? SHOAL_ERR_UNAVAILABLE : rc; /* it is not in its member table yet */
     struct shoal_op *op = rc ? NULL : shoal_kv_list(s, SHOAL_SERVICE_RECORDS, "", NULL);

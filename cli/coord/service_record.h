@@ -13,6 +13,9 @@ struct service_record {
     char token[33];    /* random; names the check's file and the process that keeps the registration */
 };
 
+/* Opens a handle without a thread, which connects on first use. Returns NULL on failure. */
+struct shoal *service_record_connect(const struct registration_params *p);
+
 /* Creates or replaces the record. If the check cannot be restored, the record only allows deregistering. Prints any
  * error, and returns the exit status. */
 int service_record_save(struct shoal *s, const struct registration_params *p, struct service_record *out,

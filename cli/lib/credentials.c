@@ -1,5 +1,6 @@
 /* The text form of credentials. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/lib/credentials_internal.h"
@@ -113,4 +114,11 @@ void credentials_of_client(const struct client *c, struct lib_target *out) {
     out->remote = true;
     out->credentials = *client_credentials(c);
     out->endpoint_count = client_endpoints(c, out->endpoints);
+}
+
+void lib_target_free(struct lib_target *target) {
+    if (target) {
+        explicit_bzero(&target->credentials, sizeof(target->credentials));
+        free(target);
+    }
 }

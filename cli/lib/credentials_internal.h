@@ -30,6 +30,7 @@ int credentials_parse(const char *text, const char *source, struct lib_target *o
 void credentials_format(const struct lib_target *target, char separator, char out[CREDENTIALS_TEXT_SIZE]);
 /* Copies the current credentials and endpoints of a remote client. */
 void credentials_of_client(const struct client *c, struct lib_target *out);
+void lib_target_free(struct lib_target *target); /* wipes it; NULL is fine */
 
 /* ---- login_files.c ---- */
 
@@ -44,6 +45,8 @@ int login_prepare(const char *name);
 int login_create(const struct lib_target *target);
 /* Replaces it likewise, unless it has been removed or belongs to another key by now. */
 int login_update(const struct lib_target *target);
+/* Updates the handle's login if its endpoints have changed. With the mutex held. */
+void lib_store_endpoints(struct shoal *s);
 
 /* ---- endpoints.c ---- */
 
@@ -53,11 +56,5 @@ int lib_find_target(const struct shoal_open_options *options, struct lib_target 
 /* ---- handle.c ---- */
 
 int lib_open(const struct shoal_open_options *options, const struct lib_target *target, struct shoal **ret_handle);
-void lib_target_free(struct lib_target *target); /* wipes it; NULL is fine */
-
-/* ---- login.c ---- */
-
-/* Updates the handle's login if its endpoints have changed. With the mutex held. */
-void lib_store_endpoints(struct shoal *s);
 
 #endif

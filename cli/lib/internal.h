@@ -80,6 +80,11 @@ struct lib_family {
 };
 extern const struct lib_family lib_plain_family; /* operations whose only result is their status */
 
+/* ---- errors.c ---- */
+
+/* Sets the calling thread's message for shoal_error, and returns `status`. */
+int lib_set_error(int status, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
 /* ---- op.c: starting an operation ---- */
 
 /* Locks the handle and allocates a zeroed operation. Returns NULL, and leaves the handle unlocked, without memory.
@@ -104,8 +109,6 @@ int lib_wait(struct shoal_op *op, const struct lib_family *family, lib_attempt *
 int lib_wait_corked(struct shoal_op *op, const struct lib_family *family, lib_attempt *attempt, void *arg);
 /* Sets the message of the current call on an operation, and returns `status`. */
 int lib_fail(struct shoal_op *op, int status, const char *format, ...) __attribute__((format(printf, 3, 4)));
-/* Sets the calling thread's message for shoal_error, and returns `status`. */
-int lib_set_error(int status, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Empties the scratch space, and makes sure that it can take `size` bytes. ERR_NOMEM. */
 int lib_scratch_reset(struct shoal_op *op, size_t size);
 /* Copies bytes into the reserved scratch space, and terminates them. That takes size + 1 bytes. */

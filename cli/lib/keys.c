@@ -11,30 +11,6 @@ _Static_assert(SHOAL_SPACE_NAME_MAX == SPACE_NAME_MAX && SHOAL_KEY_MAX == SPACE_
                    SHOAL_TTL_MAX_MS == LEASE_MOST_MS,
                "the public limits are those of the protocol");
 
-struct space_keys lib_selection(const char *key, bool prefix, const char *end) {
-    return (struct space_keys){.span = end      ? SPACE_UNTIL
-                                       : prefix ? SPACE_PREFIX
-                                                : SPACE_ONE,
-                               .key = space_text_from(key ? key : ""),
-                               .last = space_text_from(end ? end : "")};
-}
-
-int lib_key_of(struct shoal_op *op, const struct space_row *row, struct shoal_key *out) {
-    if (lib_scratch_reset(op, row->key.size + row->value.size + 2) != 0) {
-        return ERR_NOMEM;
-    }
-    *out = (struct shoal_key){.key_size = row->key.size,
-                              .value_size = row->value.size,
-                              .revision = row->changed,
-                              .created = row->created,
-                              .version = row->version,
-                              .lease = row->lease,
-                              .step = row->step};
-    out->key = lib_scratch_text(op, row->key.bytes, row->key.size);
-    out->value = lib_scratch_text(op, row->value.bytes, row->value.size);
-    return 0;
-}
-
 /* ---- reading ---------------------------------------------------------------------------------------------------- */
 
 struct lib_keys {

@@ -261,3 +261,21 @@ size_t shoal_login_names(char *names, size_t size) {
     char none[1];
     return size > 0 ? login_list(names, size) : login_list(none, sizeof(none));
 }
+
+/* A failure is harmless while one stored node remains, and the next process tries again. */
+void lib_store_endpoints(struct shoal *s) {
+    char error[CLIENT_ERROR_MAX];
+    if (s->login[0] == '\0' || s->stored_revision == client_endpoints_revision(s->core)) {
+        return;
+    }
+    s->stored_revision = client_endpoints_revision(s->core);
+    struct lib_target *target = calloc(1, sizeof(*target));
+    if (target) {
+        credentials_of_client(s->core, target);
+        memcpy(target->login, s->login, sizeof(target->login));
+        (void)snprintf(error, sizeof(error), "%s", shoal_error());
+        (void)login_update(target);
+        (void)lib_set_error(0, "%s", error);
+    }
+    lib_target_free(target);
+}

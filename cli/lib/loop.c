@@ -15,12 +15,6 @@
 #define REFRESH_AFTER_MS 100 /* well below the time after which a node may close an idle connection */
 #define SLEEP_MS_MAX 60000
 
-uint64_t shoal_now_ms(void) {
-    struct timespec t;
-    CHECK(clock_gettime(CLOCK_BOOTTIME, &t) == 0);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
 static int timeout_until(uint64_t until_ms) {
     uint64_t now_ms = shoal_now_ms();
     if (until_ms == CLIENT_NEVER) {

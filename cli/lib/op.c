@@ -18,20 +18,6 @@ const struct lib_family lib_plain_family = {.size = sizeof(struct shoal_op)};
 
 /* ---- errors ----------------------------------------------------------------------------------------------------- */
 
-static _Thread_local char thread_error[CLIENT_ERROR_MAX];
-
-int lib_set_error(int status, const char *format, ...) {
-    va_list list;
-    va_start(list, format);
-    (void)vsnprintf(thread_error, sizeof(thread_error), format, list);
-    va_end(list);
-    return status;
-}
-
-const char *shoal_error(void) {
-    return thread_error;
-}
-
 static void __attribute__((format(printf, 3, 0)))
 set_op_error(struct shoal_op *op, int status, const char *format, va_list list) {
     char line[CLIENT_ERROR_MAX];

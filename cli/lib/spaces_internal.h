@@ -5,14 +5,17 @@
 #include "cli/lib/internal.h"
 #include "node/client/lock.h"
 
-/* ---- keys.c ---- */
+/* ---- key_rows.c ---- */
 
-/* Operations whose core is client_keys. */
-extern const struct lib_family lib_keys_family;
 /* `end` may be NULL. A NULL key is empty. */
 struct space_keys lib_selection(const char *key, bool prefix, const char *end);
 /* Copies the row into the operation's scratch space. ERR_NOMEM. */
 int lib_key_of(struct shoal_op *op, const struct space_row *row, struct shoal_key *out);
+
+/* ---- keys.c ---- */
+
+/* Operations whose core is client_keys. */
+extern const struct lib_family lib_keys_family;
 
 /* ---- txn.c ---- */
 

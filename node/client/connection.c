@@ -16,89 +16,6 @@
 #define LIVENESS_MS 3000 /* for a connection to become ready, and for a PING */
 #define DOUBLINGS_MAX 4
 
-static void mark_output(struct client_conn *conn) {
-    if (!conn->has_output) {
-        conn->has_output = true;
-        TAILQ_INSERT_TAIL(&conn->client->outputs, conn, output_link);
-    }
-}
-
-/* ---- channels --------------------------------------------------------------------------------------------------- */
-
-/* The position of the first open channel whose id is not lower. */
-static size_t position_of(const struct client_conn *conn, uint64_t id) {
-    size_t low = 0, high = conn->open_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (conn->open[middle]->id < id) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
-}
-
-static struct client_channel *channel_of(const struct client_conn *conn, uint64_t id) {
-    size_t at = position_of(conn, id);
-    return at < conn->open_count && conn->open[at]->id == id ? conn->open[at] : NULL;
-}
-
-static void close_if_unused(struct client_conn *conn) {
-    if (conn->node != conn->client->current && conn->open_count == 0 && TAILQ_EMPTY(&conn->waiting)) {
-        conn->state = CLIENT_CONN_CLOSING;
-        mark_output(conn);
-    }
-}
-
-void client_conn_remove_channel(struct client_channel *ch) {
-    struct client_conn *conn = ch->conn;
-    if (ch->state == CHANNEL_WAITING) {
-        TAILQ_REMOVE(&conn->waiting, ch, waiting_link);
-    } else {
-        size_t at = position_of(conn, ch->id);
-        CHECK(ch->state == CHANNEL_OPEN && at < conn->open_count && conn->open[at] == ch);
-        conn->open_count--;
-        memmove(&conn->open[at], &conn->open[at + 1], (conn->open_count - at) * sizeof(struct client_channel *));
-    }
-    ch->conn = NULL;
-    ch->state = CHANNEL_ENDED;
-    close_if_unused(conn);
-}
-
-static void fail_channel(struct client_channel *ch, int status, const char *message) {
-    CHECK(!ch->message);
-    client_conn_remove_channel(ch);
-    ch->status = status;
-    ch->message = message ? strdup(message) : NULL;
-    client_op_schedule(ch->op);
-}
-
-void client_avoid_node(struct client *c, uint32_t node) {
-    struct client_conn *conn;
-    if (c->current == node) {
-        c->current = (node + 1) % c->node_count;
-        LIST_FOREACH(conn, &c->conns, link) {
-            close_if_unused(conn);
-        }
-    }
-}
-
-/* A node that was restarted may run a newer release, so the next connection negotiates again. */
-void client_conn_fail(struct client_conn *conn, int status, const char *message) {
-    if (conn->state == CLIENT_CONN_CONNECTING) {
-        conn->client->nodes[conn->node].plain = false;
-    }
-    conn->state = CLIENT_CONN_CLOSING;
-    mark_output(conn);
-    while (!TAILQ_EMPTY(&conn->waiting)) {
-        fail_channel(TAILQ_FIRST(&conn->waiting), status, message);
-    }
-    while (conn->open_count > 0) {
-        fail_channel(conn->open[conn->open_count - 1], status, message);
-    }
-}
-
 /* ---- liveness --------------------------------------------------------------------------------------------------- */
 
 /* A client with one local node has no alternative to waiting for it. */
@@ -166,7 +83,7 @@ static void queued(struct client_conn *conn) {
     if (conn->out.error) {
         client_conn_fail(conn, ERR_NOMEM, "out of memory: too many requests wait to be sent");
     }
-    mark_output(conn);
+    client_conn_mark_output(conn);
 }
 
 void client_conn_send(struct client_conn *conn, const struct client_message *m) {
@@ -205,7 +122,7 @@ static void bytes_sent(struct client_conn *conn, size_t size) {
 void client_conn_set_reading(struct client_conn *conn, bool reads) {
     conn->reads = reads;
     if (reads != conn->driver_reads) {
-        mark_output(conn);
+        client_conn_mark_output(conn);
     }
 }
 
@@ -236,7 +153,7 @@ static void end_channel(struct client_conn *conn, struct client_channel *ch) {
 
 /* Takes the frame. */
 static int queue_response(struct client_conn *conn, struct client_frame *frame) {
-    struct client_channel *ch = channel_of(conn, conn->receiving_id);
+    struct client_channel *ch = client_conn_channel(conn, conn->receiving_id);
     enum client_kind kind = frame->message.kind;
     if (!ch || !may_follow(ch, kind) || ch->queued > ch->window + OVERDRAFT_MAX) {
         client_frame_free(conn->client, frame);
@@ -266,7 +183,7 @@ static int handle_control(struct client_conn *conn, const struct client_message 
         conn->receiving_id = m->u.control.id;
         return 0;
     }
-    struct client_channel *ch = channel_of(conn, m->u.control.id);
+    struct client_channel *ch = client_conn_channel(conn, m->u.control.id);
     if (ch) {
         ch->credit = m->u.control.bytes > UINT64_MAX - ch->credit ? UINT64_MAX : ch->credit + m->u.control.bytes;
         ch->active_ms = conn->client->now_ms;
@@ -355,7 +272,7 @@ static void bytes_received(struct client_conn *conn, const uint8_t *bytes, size_
     }
     if (conn->session) {
         client_session_receive(conn, bytes, size, plaintext_received);
-        mark_output(conn);
+        client_conn_mark_output(conn);
     } else {
         (void)plaintext_received(conn, bytes, size);
     }
@@ -386,7 +303,7 @@ static void socket_sent(struct client_conn *conn, size_t size) {
     bytes_sent(conn, conn->session ? client_session_sent(conn->session, size) : size);
     if (conn->session) {
         conn->socket_full = conn->session->wire.size > 0;
-        mark_output(conn);
+        client_conn_mark_output(conn);
     }
 }
 
@@ -418,7 +335,7 @@ void client_conn_handle(struct client_conn *conn, const struct client_event *eve
         break;
     case CLIENT_EVENT_WRITABLE:
         conn->socket_full = false;
-        mark_output(conn);
+        client_conn_mark_output(conn);
         break;
     default:
         CHECK(event->kind == CLIENT_EVENT_FAILED);
@@ -512,7 +429,7 @@ struct client_conn *client_conn_find(struct client *c) {
     buf_init(&conn->out, OUT_MAX);
     TAILQ_INIT(&conn->waiting);
     LIST_INSERT_HEAD(&c->conns, conn, link);
-    mark_output(conn);
+    client_conn_mark_output(conn);
     return conn;
 }
 

@@ -72,6 +72,19 @@ struct client_conn {
     uint64_t received_ms, pinged_ms; /* pinged_ms is 0 unless a response to PING is due */
 };
 
+/* ---- connection_channels.c ---- */
+
+/* Queues the connection for client_conns_next_output. */
+void client_conn_mark_output(struct client_conn *conn);
+/* Returns the open channel with this id, or NULL. */
+struct client_channel *client_conn_channel(const struct client_conn *conn, uint64_t id);
+/* Takes a waiting or open channel off its connection. */
+void client_conn_remove_channel(struct client_channel *ch);
+/* Sends new requests to the next node, unless they already avoid this one. */
+void client_avoid_node(struct client *c, uint32_t node);
+/* Ends the connection and its channels. `message` may be NULL. */
+void client_conn_fail(struct client_conn *conn, int status, const char *message);
+
 /* ---- connection.c ---- */
 
 /* Returns a connection to the current node that can take another channel, or NULL if memory runs out. */
@@ -79,18 +92,12 @@ struct client_conn *client_conn_find(struct client *c);
 void client_conn_handle(struct client_conn *conn, const struct client_event *event);
 bool client_conns_next_output(struct client *c, struct client_output *out);
 void client_conn_free(struct client_conn *conn);
-/* Ends the connection and its channels. `message` may be NULL. */
-void client_conn_fail(struct client_conn *conn, int status, const char *message);
 /* Queues a frame. If that fails, the connection fails. */
 void client_conn_send(struct client_conn *conn, const struct client_message *m);
 void client_conn_send_encoded(struct client_conn *conn, const uint8_t *frames, size_t size);
 void client_conn_set_reading(struct client_conn *conn, bool reads);
 /* Gives a waiting channel its id. ERR_NOMEM. */
 int client_conn_open_channel(struct client_conn *conn, struct client_channel *ch);
-/* Takes a waiting or open channel off its connection. */
-void client_conn_remove_channel(struct client_channel *ch);
-/* Sends new requests to the next node, unless they already avoid this one. */
-void client_avoid_node(struct client *c, uint32_t node);
 
 /* ---- channel.c ---- */
 

@@ -12,86 +12,6 @@
 
 _Static_assert(ACCESS_NAME_MAX + 1 + HEX_SIZE(SUFFIX_SIZE) <= ACCESS_NAME_SIZE, "a name has space for its suffix");
 
-static void record_key(const uint8_t key[ACCESS_KEY_SIZE], struct row_key *out) {
-    row_key_root(ROOT_ACCESS, key, ACCESS_KEY_SIZE, out);
-}
-
-int access_row_decode(struct slice key, struct slice value, struct access_record *out) {
-    bool valid = key.size == 1 + ACCESS_KEY_SIZE &&
-                 schema_decode(&access_record_schema, value.bytes, value.size, out) == 0 &&
-                 memcmp(out->key, key.bytes + 1, ACCESS_KEY_SIZE) == 0;
-    return valid ? 0 : ERR_PROTOCOL;
-}
-
-/* The log index never repeats, so nodes can tell from it whether any record was deleted since they last looked. */
-static int note_revocation(struct applying *a) {
-    struct row_key key;
-    row_key_root(ROOT_REVOCATION, NULL, 0, &key);
-    stamp_value_encode(a->index, &a->row);
-    return applying_put_row(a, TABLE_ROOT, &key);
-}
-
-static bool is_expired(const struct applying *a, const struct access_record *record) {
-    return record->expires_stamp_ms != 0 && record->expires_stamp_ms <= a->stamp_ms;
-}
-
-/* One pass over all records. There are few and they rarely change, so they have no index. */
-struct record_search {
-    const char *name;   /* NULL: search by key */
-    const uint8_t *key; /* NULL: search by name */
-    bool clears;        /* delete every record */
-    bool found;
-    struct access_record record;
-    size_t count; /* of the records that remain */
-};
-
-static bool matches(const struct record_search *s, const struct access_record *record) {
-    return s->name ? strcmp(s->name, record->grant.name) == 0
-                   : s->key && memcmp(s->key, record->key, ACCESS_KEY_SIZE) == 0;
-}
-
-/* Also deletes expired records, and corrupt ones of which no other replica has a copy. */
-static int search(struct applying *a, struct record_search *s) {
-    struct row_key at, tag;
-    struct slice key = {0}, value;
-    row_key_root(ROOT_ACCESS, NULL, 0, &tag);
-    int rc = txn_seek(a->t, TABLE_ROOT, row_key_slice(&tag), &key, &value);
-    while ((rc == 0 || rc == ERR_DAMAGED) && slice_starts(key, row_key_slice(&tag))) {
-        struct access_record record;
-        bool corrupt = applying_alone(a, rc);
-        if (rc != 0 && !corrupt) {
-            return rc;
-        }
-        if (!corrupt && access_row_decode(key, value, &record) != 0) {
-            return ERR_CORRUPT;
-        }
-        row_key_set(&at, key);
-        if (corrupt || s->clears || is_expired(a, &record)) {
-            rc = applying_del(a, TABLE_ROOT, &at);
-            rc = rc ? rc : note_revocation(a);
-        } else {
-            s->count++;
-            if (matches(s, &record)) {
-                s->found = true;
-                s->record = record;
-            }
-        }
-        rc = rc ? rc : txn_next(a->t, TABLE_ROOT, row_key_slice(&at), &key, &value);
-    }
-    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc; /* the corrupt row is not a record */
-}
-
-int machine_clients_clear(struct applying *a) {
-    return search(a, &(struct record_search){.clears = true});
-}
-
-int machine_client_name_taken(struct applying *a, const char *name, bool *ret_taken) {
-    struct record_search s = {.name = name};
-    int rc = search(a, &s);
-    *ret_taken = s.found;
-    return rc;
-}
-
 /* ---- login ------------------------------------------------------------------------------------------------------ */
 
 /* A ticket with several uses, or two machines with one host name, ask for the same name twice. */
@@ -128,7 +48,7 @@ static int add_record(struct applying *a, const struct access_hello *hello, stru
     ticket->uses--;
     rc = machine_ticket_put(a, hello->ticket, ticket);
     if (rc == 0) {
-        record_key(record.key, &key);
+        machine_client_key(record.key, &key);
         schema_encode(&access_record_schema, &record, &a->row);
         rc = applying_put_row(a, TABLE_ROOT, &key);
     }
@@ -149,7 +69,7 @@ static int client_login(struct applying *a, const struct command *c, struct comm
         r->status = ERR_AUTH;
         return 0;
     }
-    rc = rc ? rc : search(a, &known);
+    rc = rc ? rc : machine_client_search(a, &known);
     if (rc != 0) {
         return rc;
     }
@@ -172,14 +92,14 @@ static int client_revoke(struct applying *a, const struct command *c, struct com
     bool logs_out = c->u.revoke.name[0] == '\0';
     struct record_search s = {.name = logs_out ? NULL : c->u.revoke.name, .key = c->u.revoke.key};
     struct row_key key;
-    int rc = search(a, &s);
+    int rc = machine_client_search(a, &s);
     if (rc != 0 || !s.found) {
         r->status = ERR_NOT_FOUND;
         return rc;
     }
-    record_key(s.record.key, &key);
+    machine_client_key(s.record.key, &key);
     rc = applying_del(a, TABLE_ROOT, &key);
-    rc = rc ? rc : note_revocation(a);
+    rc = rc ? rc : machine_note_revocation(a);
     rc = rc ? rc : machine_tickets_revoke_of_client(a, s.record.key);
     if (rc == 0 && !logs_out) {
         row_key_root(ROOT_TICKET, s.record.ticket, TICKET_ID_SIZE, &key);
@@ -209,7 +129,7 @@ int machine_client_records(struct txn *t, const struct query *q, struct page *pa
     struct access_record record;
     int rc = put_revision(t, page);
     row_key_root(ROOT_ACCESS, NULL, 0, &tag);
-    record_key(q->client, &at);
+    machine_client_key(q->client, &at);
     if (rc == 0 && q->kind == QUERY_CLIENT) {
         key = row_key_slice(&at);
         rc = txn_get(t, TABLE_ROOT, key, &value);

@@ -122,6 +122,24 @@ void link_queue(struct link *l) {
 }
 
 /* A burst does not keep its memory: neither when little is said after it, nor where nothing may follow for hours. */
+struct buf *peers_control(struct peers *p, uint32_t node) {
+    struct peer *peer = peer_find(p, node);
+    struct link *l = peer ? peer->out[LANE_CONTROL] : NULL;
+    if (!l || l->state != LINK_OPEN) {
+        return NULL;
+    }
+    if (net_unsent(l->conn) + l->out.size > PEERS_CONTROL_UNSENT_MAX) {
+        link_close(l, NULL);
+        return NULL;
+    }
+    if (l->record_told < p->record) {
+        l->record_told = p->record;
+        peer_record_frame(&(const struct peer_record){p->record}, &l->out);
+    }
+    link_queue(l);
+    return &l->out;
+}
+
 static void clear_out(struct link *l) {
     bool burst = l->out.size < l->out.capacity / 8 || l->lane == LANE_BULK || l->out.capacity > FRAME_MAX;
     if (l->out.capacity > LINK_OUT_KEEP && burst) {

@@ -198,24 +198,6 @@ void peers_set_members(struct peers *p, const struct members *m) {
     }
 }
 
-struct buf *peers_control(struct peers *p, uint32_t node) {
-    struct peer *peer = peer_find(p, node);
-    struct link *l = peer ? peer->out[LANE_CONTROL] : NULL;
-    if (!l || l->state != LINK_OPEN) {
-        return NULL;
-    }
-    if (net_unsent(l->conn) + l->out.size > PEERS_CONTROL_UNSENT_MAX) {
-        link_close(l, NULL);
-        return NULL;
-    }
-    if (l->record_told < p->record) {
-        l->record_told = p->record;
-        peer_record_frame(&(const struct peer_record){p->record}, &l->out);
-    }
-    link_queue(l);
-    return &l->out;
-}
-
 void peers_break(struct peers *p, uint32_t node) {
     struct peer *peer = peer_find(p, node);
     struct link *l = peer ? peer->out[LANE_CONTROL] : NULL;

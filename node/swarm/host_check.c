@@ -10,37 +10,6 @@
 #define CHECK_PAUSE_MS 5000
 #define CHECK_PAUSE_PER_MEMBER_MS 500 /* bounds the requests that a node receives each second */
 
-static bool table_has_hosts(const struct roster *r) {
-    for (size_t i = 0; i < members_count(r->members); i++) {
-        if (members_at(r->members, i)->host[0] != '\0') {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool host_check_passed(const struct roster *r) {
-    bool alone = members_count(r->members) <= 1 && r->table_damaged == 0;
-    return r->host_check.fits || alone || table_has_hosts(r);
-}
-
-static bool is_pending(const struct roster *r) {
-    return groups_has_feature(r->params.groups, FEATURE_HOSTS) && !host_check_passed(r);
-}
-
-void host_check_add_facts(const struct roster *r, struct facts *out) {
-    if (!is_pending(r)) {
-        return;
-    }
-    struct fact host = {.kind = FACT_UNPUBLISHED_HOST, .node = r->swarm.self};
-    fact_set_text(&host, r->params.host ? r->params.host : "");
-    facts_add(out, &host);
-    if (r->host_check.short_node != 0) {
-        facts_add(
-            out, &(struct fact){.kind = FACT_HOST_TOO_SMALL, .node = r->swarm.self, .other = r->host_check.short_node});
-    }
-}
-
 /* A member of a large swarm that shares no arc with this node is not asked, and counts as a host of its own. */
 static bool all_responded(const struct roster *r, const struct facts *facts) {
     for (size_t i = 0; i < members_count(r->members); i++) {
@@ -58,7 +27,7 @@ static void hosts_gathered(void *ctx, const struct facts *facts) {
     struct roster *r = ctx;
     struct forecast forecast;
     r->host_check.polling = false;
-    if (r->state != ROSTER_RUNNING || !is_pending(r) || !all_responded(r, facts) ||
+    if (r->state != ROSTER_RUNNING || !host_check_pending(r) || !all_responded(r, facts) ||
         forecast_hosts(r, facts, &forecast) != 0) {
         return;
     }
@@ -78,7 +47,7 @@ static void hosts_gathered(void *ctx, const struct facts *facts) {
 void host_check_run(struct roster *r) {
     uint64_t now_ms = clock_now_ms(r->params.clock);
     bool has_host = r->params.host && r->params.host[0] != '\0';
-    if (has_host && !r->host_check.polling && now_ms >= r->host_check.next_ms && is_pending(r)) {
+    if (has_host && !r->host_check.polling && now_ms >= r->host_check.next_ms && host_check_pending(r)) {
         r->host_check.polling = true;
         r->host_check.next_ms = now_ms + CHECK_PAUSE_MS + CHECK_PAUSE_PER_MEMBER_MS * members_count(r->members);
         roster_facts(r, hosts_gathered, r);

@@ -270,8 +270,9 @@ int forecast_space(const struct roster *r, uint32_t leaving, uint32_t replicas, 
 /* For the current table with the hosts of the UNPUBLISHED_HOST facts. ERR_NOMEM; ERR_INVALID: a host is invalid. */
 int forecast_hosts(const struct roster *r, const struct facts *hosts, struct forecast *out);
 
-/* host_check.c: the start of placement by host */
+/* host_check.c, host_facts.c: the start of placement by host */
 bool host_check_passed(const struct roster *r); /* space is no reason to withhold this node's host */
+bool host_check_pending(const struct roster *r);
 void host_check_add_facts(const struct roster *r, struct facts *out);
 void host_check_run(struct roster *r); /* periodically */
 

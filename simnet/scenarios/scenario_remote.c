@@ -53,8 +53,9 @@ static bool has_ended(const void *ctx) {
 
 /* `request` may be NULL, to connect only. The driver frees the call. */
 static struct client_op *start(struct sim_driver *c, const struct client_message *request, const struct buf *body) {
+    bool reads = request && request->kind == CLIENT_WATCH;
     const struct client_call_params params = {
-        .request = request, .verb = "test", .effect = CLIENT_EFFECT_ONCE, .body = body};
+        .request = request, .verb = "test", .effect = reads ? CLIENT_EFFECT_NONE : CLIENT_EFFECT_ONCE, .body = body};
     struct client_op *op = client_call(sim_driver_client(c), NULL, &params);
     CHECK(op);
     return op;

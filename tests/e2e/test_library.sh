@@ -26,9 +26,10 @@ diff "$listing" "$work/abi" ||
 ok "the ABI is as listed, and the library keeps to itself"
 
 build() { # PROGRAM FLAG...
-    local program=$1
+    local program="$1"
     shift
-    cc -std=c11 -Wall -Wextra -Wpedantic -Werror ${SANITIZE:+"-fsanitize=$SANITIZE"} -o "$work/$program" \
+    [ -z "${SANITIZE:-}" ] || set -- "-fsanitize=$SANITIZE" "$@"
+    cc -std=c11 -Wall -Wextra -Wpedantic -Werror -o "$work/$program" \
         "$top/cli/lib/export/example.c" "$@" || fail "the example does not build: $program"
 }
 # shellcheck disable=SC2046 # lists of flags
