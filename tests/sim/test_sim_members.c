@@ -536,6 +536,7 @@ static void one_whom_others_hear_is_not_out(void **state) {
     struct world w = {0};
     struct groups_info info;
     begin(&w, 1, 4, GRACE_MS);
+    run_ms(&w.swarm, 10000); /* the founder hands the group to the node that the placement prefers */
     uint32_t leader = await_leader(&w, GROUPS_ROOT, &info);
     uint32_t unheard = leader == 4 ? 3 : 4;
     sim_link_block(w.swarm.sim, unheard, leader, true);
