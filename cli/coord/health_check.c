@@ -124,7 +124,8 @@ void health_check_start(struct health_check *h, const struct health_check_params
                                           .ctx = &copy,
                                           .stdio = {null, ends[1], ends[1]},
                                           .deadline = {until_ms, until_ms},
-                                          .background = SUPERVISOR_KILL};
+                                          .background = SUPERVISOR_KILL,
+                                          .confinement = params->confinement};
     h->running = ready && supervisor_start(&h->supervisor, &run) == 0;
     h->output_fd = ends[0];
     h->output_size = 0;
@@ -177,7 +178,7 @@ static void finish(struct health_check *h) {
 
 bool health_check_poll(struct health_check *h, int interrupt_fd, int wait_ms) {
     const uint64_t until_ms = process_now_ms() + (uint64_t)wait_ms;
-    for (uint64_t now_ms; (now_ms = process_now_ms()) < until_ms;) {
+    for (uint64_t now_ms = until_ms - (uint64_t)wait_ms; now_ms <= until_ms; now_ms = process_now_ms()) {
         struct pollfd fds[] = {{.fd = interrupt_fd, .events = POLLIN},
                                {.fd = h->running ? h->supervisor.fd : -1, .events = POLLIN},
                                {.fd = h->running ? h->output_fd : -1, .events = POLLIN}};

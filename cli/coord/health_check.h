@@ -12,7 +12,8 @@ struct health_check_params {
     const char *check; /* "tcp", a tcp://, http:// or https:// URL, or a shell command */
     const char *address;
     uint64_t timeout_ms;
-    bool insecure; /* do not verify the TLS certificate */
+    bool insecure;                         /* do not verify the TLS certificate */
+    const struct confinement *confinement; /* or NULL */
 };
 
 struct health_check {

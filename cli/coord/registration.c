@@ -91,7 +91,7 @@ static void take_result(struct registration *r, bool passed) {
 static void start_check(struct registration *r) {
     const struct registration_params *p = r->p;
     health_check_start(&r->check,
-                       &(const struct health_check_params){p->check, p->address, p->timeout_ms, p->insecure});
+                       &(const struct health_check_params){p->check, p->address, p->timeout_ms, p->insecure, NULL});
     if (!r->check.running) {
         take_result(r, false);
     }

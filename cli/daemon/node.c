@@ -18,7 +18,7 @@
 #include "cli/lib/system_dir.h"
 #include "cli/daemon/log_line.h"
 #include "cli/daemon/node_options.h"
-#include "cli/daemon/notify.h"
+#include "cli/proc/notify.h"
 #include "cli/daemon/resolver.h"
 #include "cli/coord/registration.h"
 #include "cli/daemon/machine_id.h"

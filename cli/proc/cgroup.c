@@ -1,11 +1,13 @@
-#include "cli/proc/cgroup_internal.h"
+#include "cli/proc/cgroup.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <inttypes.h>
 #include <linux/magic.h>
 #include <linux/sched.h>
+#include <poll.h>
 #include <signal.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +17,41 @@
 #include <unistd.h>
 
 #define WALK_DESCRIPTORS 8
+#define SETTING_SIZE 512
+#define SETTING_NAME_MAX 32
+#define EMPTY_POLL_MS 10
+
+static int open_setting(const char *path, const char *name, int flags) {
+    char file[CGROUP_PATH_SIZE + 2 * SETTING_NAME_MAX];
+    (void)snprintf(file, sizeof(file), "%s/%s", path, name);
+    return open(path[0] != '\0' ? file : "", flags | O_CLOEXEC);
+}
+
+static bool write_setting(const char *path, const char *name, const char *text) {
+    const int fd = open_setting(path, name, O_WRONLY);
+    const bool written = fd >= 0 && write(fd, text, strlen(text)) == (ssize_t)strlen(text);
+    if (fd >= 0) {
+        close(fd);
+    }
+    return written;
+}
+
+static bool read_setting(const char *path, const char *name, char out[SETTING_SIZE]) {
+    const int fd = open_setting(path, name, O_RDONLY);
+    const ssize_t size = fd >= 0 ? read(fd, out, SETTING_SIZE - 1) : -1;
+    if (fd >= 0) {
+        close(fd);
+    }
+    out[size > 0 ? size : 0] = '\0';
+    return size >= 0;
+}
+
+/* Whether the cgroup contains no process but the caller. */
+static bool is_alone(const char *path) {
+    char text[SETTING_SIZE], own[SETTING_NAME_MAX];
+    (void)snprintf(own, sizeof(own), "%d\n", getpid());
+    return read_setting(path, "cgroup.procs", text) && (text[0] == '\0' || strcmp(text, own) == 0);
+}
 
 static const char *find_mount(void) {
     static const char *const mounts[] = {"/sys/fs/cgroup", "/sys/fs/cgroup/unified"};
@@ -27,7 +64,7 @@ static const char *find_mount(void) {
     return NULL;
 }
 
-void cgroup_create(char out[CGROUP_PATH_SIZE]) {
+void cgroup_create(const char *name, char out[CGROUP_PATH_SIZE]) {
     const char *setting = getenv("SHOAL_CGROUP");
     const char *mount = setting && strcmp(setting, "0") == 0 ? NULL : find_mount();
     FILE *own = mount ? fopen("/proc/self/cgroup", "re") : NULL;
@@ -36,7 +73,7 @@ void cgroup_create(char out[CGROUP_PATH_SIZE]) {
     while (own && !created && fgets(line, sizeof(line), own)) {
         if (strncmp(line, "0::/", 4) == 0) {
             line[strcspn(line, "\n")] = '\0';
-            int size = snprintf(out, CGROUP_PATH_SIZE, "%s%s/shoal-%d", mount, line + 3, getpid());
+            int size = snprintf(out, CGROUP_PATH_SIZE, "%s%s/%s", mount, line[4] != '\0' ? line + 3 : "", name);
             created = size < CGROUP_PATH_SIZE && mkdir(out, 0755) == 0;
         }
     }
@@ -48,27 +85,95 @@ void cgroup_create(char out[CGROUP_PATH_SIZE]) {
     }
 }
 
-/* Moving a process through cgroup.procs waits for an RCU grace period; starting it in the cgroup does not. */
-pid_t cgroup_fork(const char *path) {
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) {
-        return fork();
+static bool lists_word(const char *text, const char *word) {
+    const size_t size = strlen(word);
+    for (const char *at = text; (at = strstr(at, word)); at += size) {
+        if ((at == text || at[-1] == ' ') && (at[size] == ' ' || at[size] == '\n')) {
+            return true;
+        }
     }
-    struct clone_args args = {.flags = CLONE_INTO_CGROUP, .exit_signal = SIGCHLD, .cgroup = (uint64_t)fd};
-    pid_t child = (pid_t)syscall(SYS_clone3, &args, sizeof(args));
-    close(fd);
+    return false;
+}
+
+static bool enable_controller(const char *path, const char *name) {
+    char text[SETTING_SIZE], self[CGROUP_PATH_SIZE + SETTING_NAME_MAX], parent[sizeof(self)];
+    (void)snprintf(self, sizeof(self), "%s/self", path);
+    (void)snprintf(parent, sizeof(parent), "%s/..", path);
+    if (!read_setting(parent, "cgroup.controllers", text) || !lists_word(text, name)) {
+        return false;
+    }
+    (void)snprintf(text, sizeof(text), "+%s", name);
+    /* The pids and cpu controllers would be accepted beside processes, but turn the children into threaded ones. */
+    if (!write_setting(path, "cgroup.subtree_control", text) && is_alone(parent) &&
+        (mkdir(self, 0755) == 0 || errno == EEXIST) && cgroup_enter(self)) {
+        (void)write_setting(parent, "cgroup.subtree_control", text);
+    }
+    return write_setting(path, "cgroup.subtree_control", text);
+}
+
+struct cgroup_controllers cgroup_delegate(const char *path) {
+    struct cgroup_controllers c = {0};
+    if (path[0] != '\0') {
+        c.memory = enable_controller(path, "memory");
+        c.pids = enable_controller(path, "pids");
+        c.cpu = enable_controller(path, "cpu");
+    }
+    return c;
+}
+
+const char *cgroup_limit(const char *path, const struct cgroup_limits *limits) {
+    const bool has_memory = limits->memory_bytes != 0;
+    const struct {
+        const char *name;
+        uint64_t value;
+        bool wanted, optional;
+    } settings[] = {{"memory.max", limits->memory_bytes, has_memory, false},
+                    {"memory.swap.max", 0, has_memory, true}, /* missing in a kernel without swap */
+                    {"memory.oom.group", 1, has_memory, false},
+                    {"pids.max", limits->pids, limits->pids != 0, false},
+                    {"cpu.weight", limits->cpu_weight, limits->cpu_weight != 0, false}};
+    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
+        char text[SETTING_SIZE];
+        (void)snprintf(text, sizeof(text), "%" PRIu64, settings[i].value);
+        if (settings[i].wanted && !write_setting(path, settings[i].name, text) &&
+            !(settings[i].optional && errno == ENOENT)) {
+            return settings[i].name;
+        }
+    }
+    return NULL;
+}
+
+bool cgroup_was_out_of_memory(const char *path) {
+    char text[SETTING_SIZE];
+    return read_setting(path, "memory.events", text) && strstr(text, "\noom_kill ") && !strstr(text, "\noom_kill 0\n");
+}
+
+/* Moving a process through cgroup.procs waits for an RCU grace period; starting it in the cgroup does not. */
+pid_t cgroup_fork(const char *path, bool *ret_inside) {
+    pid_t child = -1;
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd >= 0) {
+        struct clone_args args = {.flags = CLONE_INTO_CGROUP, .exit_signal = SIGCHLD, .cgroup = (uint64_t)fd};
+        child = (pid_t)syscall(SYS_clone3, &args, sizeof(args));
+        close(fd);
+    }
+    *ret_inside = child >= 0;
     return child >= 0 ? child : fork();
 }
 
+bool cgroup_enter(const char *path) {
+    return write_setting(path, "cgroup.procs", "0");
+}
+
 bool cgroup_kill(const char *path) {
-    char file[CGROUP_PATH_SIZE + 16];
-    (void)snprintf(file, sizeof(file), "%s/cgroup.kill", path);
-    int fd = path[0] != '\0' ? open(file, O_WRONLY | O_CLOEXEC) : -1;
-    bool killed = fd >= 0 && write(fd, "1", 1) == 1;
-    if (fd >= 0) {
-        close(fd);
+    return write_setting(path, "cgroup.kill", "1");
+}
+
+void cgroup_wait_empty(const char *path) {
+    char text[SETTING_SIZE];
+    while (read_setting(path, "cgroup.events", text) && strstr(text, "populated 1")) {
+        (void)poll(NULL, 0, EMPTY_POLL_MS);
     }
-    return killed;
 }
 
 static int remove_directory(const char *path, const struct stat *st, int type, struct FTW *where) {

@@ -92,6 +92,9 @@ static void probe_children(struct descendant_list *list) {
 }
 
 static bool is_selected(struct descendants_filter filter, const struct process_info *p) {
+    if (p->pid == filter.spared) {
+        return false;
+    }
     if (filter.missed != 0) {
         return p->group != filter.group || (p->ignored >> (filter.missed - 1) & 1);
     }

@@ -10,8 +10,9 @@
 
 /* Selects descendants. The zero value selects all. */
 struct descendants_filter {
-    pid_t group; /* if not 0, only members of this process group */
-    int missed;  /* if not 0, instead those that missed this signal to `group`: outsiders, and those that ignore it */
+    pid_t group;  /* if not 0, only members of this process group */
+    int missed;   /* if not 0, instead those that missed this signal to `group`: outsiders, and those that ignore it */
+    pid_t spared; /* never this process */
 };
 
 /* Sends the signal once to each selected descendant. `own_group`, unless 0, is a process group that contains only

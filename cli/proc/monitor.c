@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -13,18 +14,19 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/proc/cgroup_internal.h"
+#include "cli/proc/cgroup.h"
 #include "cli/proc/descendants_internal.h"
 #include "cli/proc/process.h"
 #include "crypto/check.h"
 
 #define ORPHAN_GRACE_MS 1000 /* after the caller's death, if it set no grace period */
+#define CGROUP_NAME_SIZE 32
 #define EXIT_CANNOT_EXECUTE 126
 #define EXIT_NOT_FOUND 127
 
 struct command_monitor {
     const struct supervisor_params *params;
-    char cgroup[CGROUP_PATH_SIZE];
+    char cgroup[CGROUP_PATH_SIZE]; /* that contains only the command, or "" */
     int socket_fd, signal_fd, timer_fd;
     int start_fd;     /* an eventfd that lets the command start */
     int *start_error; /* shared with the command until it execs */
@@ -51,7 +53,7 @@ static _Noreturn void fail_to_start(int socket_fd) {
 }
 
 /* Ignored signals stay ignored, as nohup(1) expects, except SIGCHLD, which the backstop has reset. */
-static _Noreturn void run_command(const struct command_monitor *m, bool shares_group, pid_t parent) {
+static _Noreturn void run_command(const struct command_monitor *m, bool shares_group, bool in_cgroup, pid_t parent) {
     const struct supervisor_params *p = m->params;
     sigset_t none;
     eventfd_t go;
@@ -62,12 +64,18 @@ static _Noreturn void run_command(const struct command_monitor *m, bool shares_g
     if (getppid() != parent || eventfd_read(m->start_fd, &go) != 0 || process_now_ms() >= m->deadline.term_ms) {
         _exit(EXIT_CANNOT_EXECUTE);
     }
+    if (ready && p->confinement) { /* a change of user clears the parent-death signal */
+        ready = confinement_enter(p->confinement, in_cgroup) && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 &&
+                getppid() == parent;
+    }
     ready = ready && sigemptyset(&none) == 0 && sigprocmask(SIG_SETMASK, &none, NULL) == 0;
     if (ready && !p->argv) {
         process_close_from(STDERR_FILENO + 1, -1, -1);
         _exit(p->function(p->ctx));
     }
-    if (ready) {
+    if (ready && p->confinement) {
+        confinement_exec(p->confinement, p->argv);
+    } else if (ready) {
         execvp(p->argv[0], p->argv);
     }
     *m->start_error = errno;
@@ -85,6 +93,7 @@ static bool has_terminal(void) {
 static bool start_command(struct command_monitor *m) {
     const pid_t self = getpid();
     const bool shares_group = has_terminal();
+    bool in_cgroup;
     sigset_t exits;
     CHECK(sigemptyset(&exits) == 0 && sigaddset(&exits, SIGCHLD) == 0);
     m->signal_fd = signalfd(-1, &exits, SFD_CLOEXEC | SFD_NONBLOCK);
@@ -95,9 +104,9 @@ static bool start_command(struct command_monitor *m) {
         prctl(PR_SET_CHILD_SUBREAPER, 1) != 0) {
         return false;
     }
-    m->command = cgroup_fork(m->cgroup);
+    m->command = cgroup_fork(m->params->confinement ? m->params->confinement->cgroup : m->cgroup, &in_cgroup);
     if (m->command == 0) {
-        run_command(m, shares_group, self);
+        run_command(m, shares_group, in_cgroup, self);
     }
     if (m->command < 0) {
         return false;
@@ -120,7 +129,9 @@ static bool start_command(struct command_monitor *m) {
 /* ---- signals ----------------------------------------------------------------------------------------------------- */
 
 static void terminate(struct command_monitor *m, struct descendants_filter filter, uint64_t grace_ms) {
-    descendants_signal(filter, m->own_group, SIGTERM);
+    const struct supervisor_params *p = m->params;
+    filter.spared = p->confinement && p->confinement->wrapper && !m->exited ? m->command : 0;
+    descendants_signal(filter, filter.spared ? 0 : m->own_group, p->stop_signal ? p->stop_signal : SIGTERM);
     descendants_signal(filter, m->own_group, SIGCONT);
     m->terminating = true;
     if (grace_ms < SUPERVISOR_NEVER / 2) {
@@ -229,6 +240,23 @@ static bool supervise(struct command_monitor *m) {
     }
 }
 
+static void choose_cgroup(struct command_monitor *m) {
+    const struct supervisor_params *p = m->params;
+    char name[CGROUP_NAME_SIZE];
+    if (p->confinement) {
+        (void)snprintf(m->cgroup, sizeof(m->cgroup), "%s", p->confinement->shares_cgroup ? "" : p->confinement->cgroup);
+    } else if (p->argv && p->background != SUPERVISOR_KEEP) {
+        (void)snprintf(name, sizeof(name), "shoal-%d", getpid());
+        cgroup_create(name, m->cgroup);
+    }
+}
+
+static void release_cgroup(const struct command_monitor *m) {
+    if (!m->params->confinement) {
+        cgroup_remove(m->cgroup);
+    }
+}
+
 static _Noreturn void run_monitor(struct command_monitor *m) {
     if (!start_command(m)) {
         fail_to_start(m->socket_fd);
@@ -237,7 +265,7 @@ static _Noreturn void run_monitor(struct command_monitor *m) {
         (void)cgroup_kill(m->cgroup);
         descendants_kill(m->own_group, m->exited ? 0 : m->command, &m->result.status);
     }
-    cgroup_remove(m->cgroup);
+    release_cgroup(m);
     m->result.start_error = *m->start_error;
     (void)send(m->socket_fd, &m->result, sizeof(m->result), MSG_NOSIGNAL); /* the caller may be gone */
     _exit(0);
@@ -250,21 +278,19 @@ void monitor_run(int socket_fd, const struct supervisor_params *params) {
     CHECK(signal(SIGCHLD, SIG_DFL) != SIG_ERR);
     /* Under a name of their own, both processes survive 'killall shoal' for long enough to stop the command. */
     (void)prctl(PR_SET_NAME, "cmd-monitor");
-    if (params->argv && params->background != SUPERVISOR_KEEP) {
-        cgroup_create(m.cgroup);
-    }
+    choose_cgroup(&m);
     pid_t monitor = prctl(PR_SET_CHILD_SUBREAPER, 1) == 0 ? fork() : -1;
     if (monitor == 0) {
         run_monitor(&m);
     }
     if (monitor < 0) {
         int error = errno;
-        cgroup_remove(m.cgroup);
+        release_cgroup(&m);
         errno = error;
         fail_to_start(socket_fd);
     }
     CHECK(setsid() > 0);
-    process_close_from(STDIN_FILENO, socket_fd, -1);
+    process_close_from(STDIN_FILENO, socket_fd, params->hold_fd ? params->hold_fd : -1);
     /* A stop that was sent to the caller's process group before the monitor left it is undone here. */
     while (waitpid(monitor, &status, WUNTRACED) == monitor && WIFSTOPPED(status)) {
         (void)kill(monitor, SIGCONT);
@@ -272,7 +298,7 @@ void monitor_run(int socket_fd, const struct supervisor_params *params) {
     if (status != 0) {
         (void)cgroup_kill(m.cgroup);
         descendants_kill(0, 0, &status);
-        cgroup_remove(m.cgroup);
+        release_cgroup(&m);
     }
     _exit(0);
 }

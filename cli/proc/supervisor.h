@@ -16,6 +16,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "cli/proc/confinement.h"
+
 #define SUPERVISOR_NEVER UINT64_MAX
 
 /* Times of process_now_ms(). */
@@ -35,6 +37,9 @@ struct supervisor_params {
     struct supervisor_deadline deadline;
     uint64_t grace_ms; /* from a requested SIGTERM to SIGKILL, or SUPERVISOR_NEVER */
     enum supervisor_background background;
+    int stop_signal;                       /* the descendants get it in place of SIGTERM; 0 is SIGTERM */
+    const struct confinement *confinement; /* or NULL */
+    int hold_fd;                           /* stays open until all descendants have exited, for a lock; 0 is none */
 };
 
 struct supervisor_result {

@@ -16,7 +16,7 @@
 #include <cmocka.h>
 
 #include "cli/daemon/datadir.h"
-#include "cli/daemon/notify.h"
+#include "cli/proc/notify.h"
 #include "cli/tree/output.h"
 #include "cli/daemon/running_nodes.h"
 #include "crypto/errors.h"

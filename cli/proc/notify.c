@@ -1,4 +1,4 @@
-#include "cli/daemon/notify.h"
+#include "cli/proc/notify.h"
 
 #include <errno.h>
 #include <stddef.h>

@@ -1,0 +1,93 @@
+#include "cli/proc/confinement.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <linux/capability.h>
+#include <linux/keyctl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "cli/proc/cgroup.h"
+#include "cli/proc/process.h"
+#include "crypto/check.h"
+
+static bool report_failure(const char *action, const char *object) {
+    const int error = errno;
+    (void)dprintf(CONFINEMENT_REPORT_FD, "cannot %s%.200s: %s", action, object, strerror(error));
+    errno = error;
+    return false;
+}
+
+static bool keep_only_report(int report_fd) {
+    const int fd = report_fd != 0 ? report_fd : open("/dev/null", O_WRONLY | O_CLOEXEC);
+    if (fd < 0 || dup2(fd, CONFINEMENT_REPORT_FD) < 0) {
+        return false;
+    }
+    process_close_from(CONFINEMENT_REPORT_FD + 1, -1, -1);
+    return true;
+}
+
+static bool become_user(const struct confinement *c) {
+    struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+    const struct __user_cap_data_struct none[_LINUX_CAPABILITY_U32S_3] = {0};
+    if (geteuid() != c->uid) {
+        /* A session keyring stays accessible after a change of user. Where keyctl is filtered, the command's is too. */
+        (void)syscall(SYS_keyctl, KEYCTL_JOIN_SESSION_KEYRING, NULL);
+        if (setgroups(c->group_count, c->groups) != 0 || setresgid(c->gid, c->gid, c->gid) != 0) {
+            return false;
+        }
+    }
+    return setresuid(c->uid, c->uid, c->uid) == 0 && syscall(SYS_capset, &header, none) == 0 &&
+           prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0;
+}
+
+bool confinement_enter(const struct confinement *c, bool in_cgroup) {
+    CHECK(c->uid != 0 && c->environment);
+    if (!keep_only_report(c->report_fd)) {
+        return false;
+    }
+    if (c->cgroup[0] != '\0' && !in_cgroup && !cgroup_enter(c->cgroup)) {
+        return report_failure("enter the cgroup ", c->cgroup);
+    }
+    if (!become_user(c)) {
+        return report_failure("change the user", "");
+    }
+    if (chdir(c->directory) != 0) {
+        return report_failure("enter the directory ", c->directory);
+    }
+    for (int number = 1; number < NSIG; number++) {
+        (void)signal(number, SIG_DFL); /* fails only for signals that cannot be ignored either */
+    }
+    umask(022);
+    environ = c->environment;
+    return true;
+}
+
+static size_t count_words(char *const *words) {
+    size_t count = 0;
+    while (words && words[count]) {
+        count++;
+    }
+    return count;
+}
+
+void confinement_exec(const struct confinement *c, char *const *argv) {
+    const size_t before = count_words(c->wrapper), count = count_words(argv);
+    char **all = calloc(before + count + 1, sizeof(*all));
+    CHECK(count > 0);
+    if (all && fcntl(CONFINEMENT_REPORT_FD, F_SETFD, c->wrapper ? 0 : FD_CLOEXEC) == 0) {
+        for (size_t i = 0; i < before + count; i++) {
+            all[i] = i < before ? c->wrapper[i] : argv[i - before];
+        }
+        execvp(all[0], all);
+    }
+    (void)report_failure("run ", c->wrapper ? c->wrapper[0] : argv[0]);
+    free(all);
+}
