@@ -56,12 +56,13 @@ BEGIN {
     allow("cli/tree", "cli/term cli/proc")
     allow("cli/coord", "cli/term cli/proc")
     allow("cli/backup", "cli/tree")
+    allow("cli/jobs", "cli/tree cli/coord")
     allow("cli/http", "node/base")
     allow("cli/s3", "cli/http cli/term")
-    allow("cli/cmd", "cli/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
+    allow("cli/cmd", "cli/jobs cli/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
     allow("cli", "cli/cmd")
     allow("cli/daemon", "node/uv cli/daemon/import cli/lib cli/tree cli/coord")
-    commands = "cli cli/term cli/tree cli/coord cli/status cli/bench cli/backup cli/http cli/s3 cli/daemon cli/cmd"
+    commands = "cli cli/term cli/tree cli/coord cli/status cli/bench cli/backup cli/jobs cli/http cli/s3 cli/daemon cli/cmd"
     # Headers without protocol types that one file needs from another layer.
     except("cli/term/command.h", "cli/commands.h")
     except("cli/term/command.c", "cli/daemon/system_node.h")

@@ -1,0 +1,148 @@
+#include "cli/jobs/agent_admin.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "cli/jobs/polled.h"
+#include "cli/term/connect.h"
+#include "cli/term/format.h"
+
+#define VIEW_TIMEOUT_MS 30000
+#define MILLI 1000.0
+#define CELL_SIZE 48
+
+static const char *state_of(const struct shoal_agent_info *a) {
+    return a->drain == SHOAL_DRAIN_NONE ? "active" : a->attempts > 0 ? "draining" : "drained";
+}
+
+static void print_json_list(const char *name, shoal_strings words) {
+    printf(",\"%s\":[", name);
+    for (size_t i = 0; words && words[i]; i++) {
+        fputs(i > 0 ? "," : "", stdout);
+        format_json(stdout, words[i], strlen(words[i]));
+    }
+    putchar(']');
+}
+
+static void print_json(const struct shoal_agent_info *a) {
+    const char *const texts[][2] = {{"name", a->name}, {"state", state_of(a)}, {"host", a->host}, {"zone", a->zone}};
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        putchar(i == 0 ? '{' : ',');
+        format_json_pair(stdout, texts[i][0], texts[i][1], strlen(texts[i][1]));
+    }
+    printf(",\"attempts\":%" PRIu32 ",\"cpus\":%g,\"cpus_reserved\":%g", a->attempts, a->cpu_milli / MILLI,
+           a->cpu_milli_reserved / MILLI);
+    printf(",\"memory\":%s,\"memory_reserved\":%s", format_json_uint(a->memory_bytes).text,
+           format_json_uint(a->memory_bytes_reserved).text);
+    print_json_list("labels", a->labels);
+    print_json_list("features", a->features);
+    putchar('}');
+}
+
+static void print_cell(const char *text, int width) {
+    const int size = (int)strlen(text);
+    format_name(stdout, text, (size_t)size);
+    printf("%*s", size < width ? width - size + 2 : 2, "");
+}
+
+static void print_line(const struct shoal_agent_info *a, int name_width, int host_width) {
+    char cpus[CELL_SIZE], memory[CELL_SIZE], reserved[FORMAT_SIZE_MAX], total[FORMAT_SIZE_MAX];
+    format_size(a->memory_bytes_reserved, reserved);
+    format_size(a->memory_bytes, total);
+    (void)snprintf(cpus, sizeof(cpus), "%g/%g", a->cpu_milli_reserved / MILLI, a->cpu_milli / MILLI);
+    (void)snprintf(memory, sizeof(memory), "%s/%s", reserved, total);
+    print_cell(a->name, name_width);
+    print_cell(a->host, host_width);
+    printf("%-8s  %5" PRIu32 "  %9s  %19s", state_of(a), a->attempts, cpus, memory);
+    for (size_t i = 0; a->labels && a->labels[i]; i++) {
+        fputs(i > 0 ? "," : "  ", stdout);
+        format_name(stdout, a->labels[i], strlen(a->labels[i]));
+    }
+    putchar('\n');
+}
+
+static void print_table(struct shoal_op *view) {
+    const struct shoal_agent_info *a;
+    int name_width = (int)strlen("NAME"), host_width = (int)strlen("HOST");
+    for (size_t i = 0; shoal_pool_agent(view, NULL, i, &a) == 0; i++) {
+        name_width = (int)strlen(a->name) > name_width ? (int)strlen(a->name) : name_width;
+        host_width = (int)strlen(a->host) > host_width ? (int)strlen(a->host) : host_width;
+    }
+    printf("%-*s  %-*s  %-8s  %5s  %9s  %19s  LABELS\n", name_width, "NAME", host_width, "HOST", "STATE", "TASKS",
+           "CPUS", "MEMORY");
+    for (size_t i = 0; shoal_pool_agent(view, NULL, i, &a) == 0; i++) {
+        print_line(a, name_width, host_width);
+    }
+}
+
+int agent_admin_list(struct shoal *s, const char *pool, bool json) {
+    const struct shoal_agent_info *a;
+    struct shoal_op *view = shoal_op_set_timeout(shoal_pool_watch(s, pool), VIEW_TIMEOUT_MS);
+    const int exit_code = cli_report(view, shoal_pool_next(view, NULL));
+    if (exit_code == CLI_DONE && json) {
+        putchar('[');
+        for (size_t i = 0; shoal_pool_agent(view, NULL, i, &a) == 0; i++) {
+            fputs(i > 0 ? ",\n " : "", stdout);
+            print_json(a);
+        }
+        puts("]");
+    } else if (exit_code == CLI_DONE) {
+        print_table(view);
+    }
+    shoal_op_free(view);
+    return exit_code != CLI_DONE ? exit_code : cli_finish_output();
+}
+
+/* Returns NULL if the agent is not registered. */
+static const struct shoal_agent_info *find_agent(struct shoal_op *view, const char *name) {
+    const struct shoal_agent_info *a;
+    for (size_t i = 0; shoal_pool_agent(view, NULL, i, &a) == 0; i++) {
+        if (strcmp(a->name, name) == 0) {
+            return a;
+        }
+    }
+    return NULL;
+}
+
+static void print_outcome(const char *name, const char *state, uint32_t attempts, bool json) {
+    if (json) {
+        putchar('{');
+        format_json_pair(stdout, "name", name, strlen(name));
+        printf(",\"state\":\"%s\",\"attempts\":%" PRIu32 "}\n", state, attempts);
+    } else {
+        printf("agent %s is %s\n", name, state);
+    }
+}
+
+int agent_admin_drain(struct shoal *s, const char *pool, const char *name, int drain, uint64_t wait_ms, bool json) {
+    const struct shoal_agent_info *a = NULL;
+    int exit_code = cli_finish(shoal_agent_drain(s, pool, name, drain));
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    const bool waits = drain != SHOAL_DRAIN_NONE && wait_ms > 0;
+    const uint64_t began_ms = shoal_now_ms();
+    struct shoal_op *view = shoal_op_set_wait(shoal_pool_watch(s, pool), VIEW_TIMEOUT_MS);
+    int rc = shoal_pool_next(view, NULL);
+    rc = rc == SHOAL_PENDING ? SHOAL_ERR_TIMEOUT : rc;
+    while (rc >= 0 && (a = find_agent(view, name)) && waits && a->attempts > 0 && a->drain != SHOAL_DRAIN_NONE &&
+           shoal_now_ms() - began_ms < wait_ms) {
+        rc = shoal_pool_next(shoal_op_set_wait(view, wait_ms - earlier_ms(wait_ms, shoal_now_ms() - began_ms)), NULL);
+    }
+    if (rc < 0) {
+        cli_error("agent drain %s: the request is stored, but its progress is unknown: %s", name,
+                  shoal_status_text(rc));
+        exit_code = cli_exit_of(rc);
+    } else if (waits && a && (a->attempts > 0 || a->drain == SHOAL_DRAIN_NONE)) {
+        cli_error(a->drain == SHOAL_DRAIN_NONE
+                      ? "agent drain %s: another client has cancelled the drain"
+                      : "agent drain %s: timeout; tasks are still running, and the drain continues; --force stops them",
+                  name);
+        exit_code = CLI_FAILED;
+    } else {
+        print_outcome(name, a ? state_of(a) : "gone", a ? a->attempts : 0, json);
+        exit_code = cli_finish_output();
+    }
+    shoal_op_free(view);
+    return exit_code;
+}

@@ -1,0 +1,285 @@
+#include "cli/jobs/launch.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <netinet/in.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cli/proc/process.h"
+#include "crypto/check.h"
+
+#define JOB_PATH "PATH=/usr/local/bin:/usr/bin:/bin"
+#define EXIT_CANNOT_EXECUTE 126
+#define SANDBOX_READY "+"
+/* This runs inside the finished sandbox, so its report tells a failure of bubblewrap from one of the command. */
+#define SANDBOX_SCRIPT                                                                                         \
+    "command -v -- \"$1\" >/dev/null || { printf 'cannot run %s: not in the sandbox' \"$1\" >&3; exit 127; };" \
+    " printf " SANDBOX_READY " >&3; exec \"$@\" 3>&-"
+
+/* A runner that runs out of memory aborts, and the agent then fails its attempt. */
+static void __attribute__((format(printf, 2, 3))) add_word(struct launch_words *words, const char *format, ...) {
+    va_list list;
+    char **all = reallocarray(words->all, words->count + 2, sizeof(*all));
+    CHECK(all);
+    va_start(list, format);
+    CHECK(vasprintf(&all[words->count++], format, list) >= 0);
+    va_end(list);
+    all[words->count] = NULL;
+    words->all = all;
+}
+
+static void add_words(struct launch_words *words, shoal_strings more) {
+    for (; more && *more; more++) {
+        add_word(words, "%s", *more);
+    }
+}
+
+static void release_words(struct launch_words *words) {
+    for (size_t i = 0; i < words->count; i++) {
+        free(words->all[i]);
+    }
+    free(words->all);
+}
+
+/* ---- the environment --------------------------------------------------------------------------------------------- */
+
+/* Keeps only the last value of each variable, and no word that is not NAME=VALUE. */
+static void drop_overridden(struct launch_words *env) {
+    size_t kept = 0;
+    for (size_t i = 0; i < env->count; i++) {
+        const size_t size = strcspn(env->all[i], "=");
+        bool drop = size == 0 || env->all[i][size] != '=';
+        for (size_t later = i + 1; later < env->count && !drop; later++) {
+            drop = strncmp(env->all[i], env->all[later], size + 1) == 0;
+        }
+        if (drop) {
+            free(env->all[i]);
+        } else {
+            env->all[kept++] = env->all[i];
+        }
+    }
+    env->count = kept;
+    env->all[kept] = NULL;
+}
+
+/* Returns a socket that is bound to the port on all addresses, or -1 with errno. The port 0 selects a free one. */
+static int bind_port(uint16_t *port) {
+    union {
+        struct sockaddr any;
+        struct sockaddr_in v4;
+        struct sockaddr_in6 v6;
+    } address = {.v6 = {.sin6_family = AF_INET6, .sin6_port = htons(*port)}};
+    const int yes = 1, no = 0;
+    socklen_t size = sizeof(address);
+    int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0) {
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &no, sizeof(no));
+    } else {
+        address.v4 = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(*port)};
+        fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    }
+    if (fd >= 0 && ((*port != 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes)) != 0) ||
+                    bind(fd, &address.any, size) != 0 || getsockname(fd, &address.any, &size) != 0)) {
+        close(fd);
+        return -1;
+    }
+    *port = ntohs(address.any.sa_family == AF_INET ? address.v4.sin_port : address.v6.sin6_port);
+    return fd;
+}
+
+/* The sockets stay open until all ports are chosen, so that they differ. */
+static bool add_ports(struct launch *l, const struct job_settings *settings, char message[JOB_MESSAGE_SIZE]) {
+    int fds[JOB_PORTS_MAX];
+    size_t count = 0;
+    for (; count < settings->port_count; count++) {
+        uint16_t port = settings->ports[count].number;
+        if ((fds[count] = bind_port(&port)) < 0) {
+            (void)job_fail(message, "cannot use port %u: %s", port, strerror(errno));
+            break;
+        }
+        add_word(&l->environment, "SHOAL_PORT_%s=%u", settings->ports[count].name, port);
+        if (count == 0) {
+            l->first_port = port;
+            add_word(&l->environment, "SHOAL_PORT=%u", port);
+            add_word(&l->environment, "PORT=%u", port);
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        close(fds[i]);
+    }
+    return count == settings->port_count;
+}
+
+static void add_variables(struct launch *l, const struct shoal_attempt *a, const struct job_settings *settings) {
+    const struct workspace *w = l->workspace;
+    struct launch_words *env = &l->environment;
+    add_words(env, (const char *const[]){JOB_PATH, "LANG=C.UTF-8", NULL});
+    add_word(env, "USER=%s", w->site->account.name);
+    add_word(env, "HOME=%s", l->directory);
+    add_word(env, "TMPDIR=%s/tmp", w->path);
+    add_words(env, a->spec->environment);
+    add_word(env, "SHOAL_POOL=%s", a->pool);
+    add_word(env, "SHOAL_JOB=%s", a->spec->name);
+    add_word(env, "SHOAL_AGENT=%s", w->site->name);
+    add_word(env, "SHOAL_HOST=%s", w->site->host);
+    add_word(env, "SHOAL_RANK=%" PRIu64, a->task);
+    add_word(env, "SHOAL_COUNT=%" PRIu64, a->task_count);
+    add_word(env, "SHOAL_TRY=%" PRIu32, a->number);
+    add_word(env, "SHOAL_TOKEN=%" PRIu64, a->token);
+    add_word(env, "SHOAL_STATE=%s/state", w->path);
+    if (a->item[0] != '\0') {
+        add_word(env, "SHOAL_ITEM=%s", a->item);
+    }
+    if (a->tick_ms != 0) {
+        add_word(env, "SHOAL_TICK=%" PRIu64, a->tick_ms / 1000);
+    }
+    if (settings->grant_count > 0) {
+        add_word(env, "SHOAL_CREDENTIALS_FILE=%s/" LAUNCH_CREDENTIALS_NAME, w->path);
+    }
+}
+
+/* ---- the sandbox ------------------------------------------------------------------------------------------------- */
+
+/* Bubblewrap itself does not get the job's environment, where PATH or LD_PRELOAD could replace it. */
+static void add_sandbox(struct launch *l) {
+    static const char *const visible[] = {
+        "/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/opt", "/etc", "/run/systemd/resolve"};
+    const char *const path = l->workspace->path;
+    struct launch_words *words = &l->wrapper;
+    add_words(words, (const char *const[]){l->workspace->site->bwrap, "--unshare-all", "--share-net", "--new-session",
+                                           "--proc", "/proc", "--dev", "/dev", "--tmpfs", "/tmp", NULL});
+    for (size_t i = 0; i < sizeof(visible) / sizeof(visible[0]); i++) {
+        add_words(words, (const char *const[]){"--ro-bind-try", visible[i], visible[i], NULL});
+    }
+    add_words(words, (const char *const[]){"--bind", path, path, "--chdir", l->directory, NULL});
+    for (char **variable = l->environment.all; *variable; variable++) {
+        const int size = (int)strcspn(*variable, "=");
+        add_word(words, "--setenv");
+        add_word(words, "%.*s", size, *variable);
+        add_word(words, "%s", *variable + size + 1);
+    }
+    add_words(words, (const char *const[]){"--", "/bin/sh", "-c", SANDBOX_SCRIPT, "sandbox", NULL});
+    add_word(&l->wrapper_environment, JOB_PATH);
+    l->confinement.wrapper = words->all;
+    l->confinement.environment = l->wrapper_environment.all;
+}
+
+bool launch_init(struct launch *l, const struct workspace *w, const struct shoal_attempt *attempt,
+                 const struct job_settings *settings, char message[JOB_MESSAGE_SIZE]) {
+    const struct job_account *a = &w->site->account;
+    *l = (struct launch){.workspace = w};
+    (void)snprintf(l->directory, sizeof(l->directory), "%s/work", w->path);
+    add_variables(l, attempt, settings);
+    if (!add_ports(l, settings, message)) {
+        return false;
+    }
+    drop_overridden(&l->environment);
+    l->confinement = (struct confinement){.uid = a->uid,
+                                          .gid = a->gid,
+                                          .groups = a->groups,
+                                          .group_count = a->group_count,
+                                          .environment = l->environment.all,
+                                          .directory = l->directory,
+                                          .cgroup = w->cgroup};
+    if (settings->sandbox || w->site->always_sandbox) {
+        add_sandbox(l);
+    }
+    return true;
+}
+
+void launch_release(struct launch *l) {
+    release_words(&l->environment);
+    release_words(&l->wrapper);
+    release_words(&l->wrapper_environment);
+}
+
+/* ---- starting ---------------------------------------------------------------------------------------------------- */
+
+/* Reads once, and keeps the first line as printable ASCII. */
+static void read_line(int fd, char out[JOB_MESSAGE_SIZE]) {
+    const ssize_t size = read(fd, out, JOB_MESSAGE_SIZE - 1);
+    out[size > 0 ? size : 0] = '\0';
+    out[strcspn(out, "\n")] = '\0';
+    for (char *c = out; *c != '\0'; c++) {
+        *c = isascii(*c) && isprint(*c) ? *c : '?';
+    }
+}
+
+bool launch_start(const struct launch *l, shoal_strings command, struct supervisor_params params, int error_fd,
+                  struct supervisor *out, char message[JOB_MESSAGE_SIZE]) {
+    struct confinement confinement = l->confinement;
+    struct launch_words argv = {0};
+    char report[JOB_MESSAGE_SIZE];
+    int ends[2];
+    if (pipe2(ends, O_CLOEXEC) != 0) {
+        return job_fail(message, "cannot create a pipe: %s", strerror(errno));
+    }
+    add_words(&argv, command);
+    confinement.report_fd = ends[1];
+    params.argv = argv.all;
+    params.confinement = &confinement;
+    params.hold_fd = l->workspace->fd;
+    const int error = supervisor_start(out, &params) == 0 ? 0 : errno;
+    release_words(&argv);
+    close(ends[1]);
+    read_line(ends[0], report);
+    close(ends[0]);
+    if (error != 0) {
+        return job_fail(message, "cannot start a process: %s", strerror(error));
+    }
+    if (strcmp(report, confinement.wrapper ? SANDBOX_READY : "") == 0) {
+        return true;
+    }
+    if (report[0] != '\0') {
+        supervisor_wait(out);
+        return job_fail(message, "%s", report);
+    }
+    supervisor_set_deadline(out, (struct supervisor_deadline){0});
+    supervisor_wait(out);
+    out->result.status = W_EXITCODE(EXIT_CANNOT_EXECUTE, 0);
+    read_line(error_fd, report);
+    return job_fail(message, "the sandbox has failed: %s", report[0] != '\0' ? report : "no reason was given");
+}
+
+static bool run_with(const struct launch *l, shoal_strings command, const int stdio[3], int error_fd,
+                     char message[JOB_MESSAGE_SIZE]) {
+    const struct supervisor_params params = {.stdio = {stdio[0], stdio[1], stdio[2]},
+                                             .deadline = {SUPERVISOR_NEVER, SUPERVISOR_NEVER},
+                                             .background = SUPERVISOR_KILL};
+    struct supervisor supervisor = {0};
+    char line[JOB_MESSAGE_SIZE];
+    if (!launch_start(l, command, params, error_fd, &supervisor, message)) {
+        return false;
+    }
+    supervisor_wait(&supervisor);
+    read_line(error_fd, line);
+    return supervisor.result.status == 0 || job_fail(message, "%s exited with status %d: %s", command[0],
+                                                     process_exit_code(supervisor.result.status), line);
+}
+
+/* Both ends of the pipe are non-blocking, so the command cannot wait for ever to write its errors. */
+bool launch_run(const struct launch *l, shoal_strings command, int input, int output, char message[JOB_MESSAGE_SIZE]) {
+    int ends[2];
+    bool succeeded;
+    const int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    if (null < 0 || pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0) {
+        succeeded = job_fail(message, "cannot run %s: %s", command[0], strerror(errno));
+    } else {
+        const int stdio[] = {input >= 0 ? input : null, output >= 0 ? output : null, ends[1]};
+        succeeded = run_with(l, command, stdio, ends[0], message);
+        close(ends[0]);
+        close(ends[1]);
+    }
+    if (null >= 0) {
+        close(null);
+    }
+    return succeeded;
+}

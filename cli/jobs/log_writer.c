@@ -1,0 +1,149 @@
+#include "cli/jobs/log_writer.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/jobs/log_format.h"
+#include "cli/jobs/polled.h"
+#include "crypto/check.h"
+
+#define CLOSE_SIZE ((size_t)16 * 1024) /* a smaller segment is stored again with the next output */
+#define RETRY_MS 500
+#define STALL_MS 5000
+
+static void begin_segment(struct log_writer *w, uint64_t number) {
+    uint8_t header[LOG_SEGMENT_HEADER_SIZE] = {LOG_FORMAT};
+    put_u64(header + LOG_AT_SEGMENT, number);
+    buf_clear(&w->segment);
+    buf_append(&w->segment, header, sizeof(header));
+    CHECK(!w->segment.error);
+    w->number = number;
+    w->stored_size = sizeof(header);
+    w->knows_version = number < LOG_RING_SEGMENTS;
+    w->version = (struct shoal_version){0};
+}
+
+void log_writer_init(struct log_writer *w, const struct log_writer_params *params) {
+    CHECK(params->segment_bytes >= CLOSE_SIZE);
+    CHECK(params->segment_bytes + LOG_FRAME_HEADER_SIZE + LOG_FRAME_MAX <= LOG_SEGMENT_MAX);
+    *w = (struct log_writer){
+        .params = *params, .spool = {.directory = params->spool_directory, .fd = -1, .capacity = params->spool_bytes}};
+    buf_init(&w->segment, LOG_SEGMENT_MAX);
+    begin_segment(w, 0);
+}
+
+void log_writer_release(struct log_writer *w) {
+    shoal_op_free(w->op);
+    buf_release(&w->segment);
+    log_spool_close(&w->spool);
+}
+
+static bool segment_has_space(const struct log_writer *w) {
+    return !w->segment.bytes[LOG_AT_CLOSED] && !w->segment.error && w->segment.size < w->params.segment_bytes;
+}
+
+static bool has_backlog(const struct log_writer *w) {
+    return w->segment.size > w->stored_size || !log_spool_is_empty(&w->spool);
+}
+
+ssize_t log_writer_read(struct log_writer *w, enum log_stream stream, int fd) {
+    uint8_t frame[LOG_FRAME_HEADER_SIZE + LOG_FRAME_MAX];
+    const ssize_t size = read(fd, frame + LOG_FRAME_HEADER_SIZE, LOG_FRAME_MAX);
+    if (size <= 0) {
+        return size;
+    }
+    if (!has_backlog(w)) {
+        w->progress_ms = shoal_now_ms();
+        w->due_ms = w->progress_ms + w->params.delay_ms;
+    }
+    frame[0] = (uint8_t)stream;
+    put_u32(frame + LOG_AT_SIZE, (uint32_t)size);
+    put_u64(frame + LOG_AT_OFFSET, w->size_bytes);
+    w->size_bytes += (uint64_t)size;
+    if (log_spool_is_empty(&w->spool) && segment_has_space(w)) {
+        buf_append(&w->segment, frame, LOG_FRAME_HEADER_SIZE + (size_t)size);
+    } else {
+        log_spool_push(&w->spool, frame, LOG_FRAME_HEADER_SIZE + (size_t)size);
+    }
+    return size;
+}
+
+bool log_writer_is_busy(const struct log_writer *w) {
+    return log_spool_is_full(&w->spool) && shoal_now_ms() < w->progress_ms + STALL_MS;
+}
+
+/* Every put is conditional, so one that has timed out cannot later replace a longer segment. */
+static void start_request(struct log_writer *w) {
+    static const struct shoal_version none;
+    char name[LOG_FILE_NAME_SIZE];
+    log_segment_name(w->params.folder, w->number, name);
+    if (!w->knows_version) {
+        w->op = polled(shoal_stat(w->params.shoal, name, NULL));
+        return;
+    }
+    w->segment.bytes[LOG_AT_CLOSED] = w->segment.size >= CLOSE_SIZE || w->segment.error;
+    w->sent_size = w->segment.size;
+    w->op = polled(shoal_put_bytes(w->params.shoal, name, w->segment.bytes, w->segment.size,
+                                   SHOAL_OPTIONS(shoal_change_options, .if_version = w->version,
+                                                 .if_absent = memcmp(&w->version, &none, sizeof(none)) == 0)));
+}
+
+static void poll_request(struct log_writer *w) {
+    const struct shoal_file *file;
+    const bool is_put = w->knows_version;
+    const int rc = shoal_file_info(w->op, &file);
+    if (rc == SHOAL_PENDING) {
+        return;
+    }
+    w->version = rc == 0 ? file->version : (struct shoal_version){0};
+    w->status = !is_put && rc == SHOAL_ERR_NOT_FOUND ? 0 : rc;
+    w->knows_version = w->status == 0;
+    shoal_op_free(w->op);
+    w->op = NULL;
+    if (w->status != 0) {
+        w->due_ms = shoal_now_ms() + RETRY_MS;
+    } else if (is_put) {
+        w->progress_ms = shoal_now_ms();
+        w->due_ms = w->progress_ms + w->params.delay_ms;
+        w->stored_size = w->sent_size;
+        if (w->segment.bytes[LOG_AT_CLOSED]) {
+            begin_segment(w, w->number + 1);
+        }
+    }
+}
+
+uint64_t log_writer_step(struct log_writer *w) {
+    if (w->op) {
+        poll_request(w);
+    }
+    while (!log_spool_is_empty(&w->spool) && segment_has_space(w)) {
+        log_spool_pop(&w->spool, &w->segment);
+    }
+    if (!has_backlog(w)) {
+        return SHOAL_FOREVER;
+    }
+    if (!w->op && (shoal_now_ms() >= w->due_ms || (w->status == 0 && !segment_has_space(w)))) {
+        w->due_ms = shoal_now_ms() + (w->knows_version ? RETRY_MS : 0);
+        start_request(w);
+    }
+    return earlier_ms(w->op ? SHOAL_FOREVER : w->due_ms,
+                      log_writer_is_busy(w) ? w->progress_ms + STALL_MS : SHOAL_FOREVER);
+}
+
+static bool is_refused(int status) {
+    return status == SHOAL_ERR_FULL || status == SHOAL_ERR_DENIED || status == SHOAL_ERR_AUTH ||
+           status == SHOAL_ERR_NO_SPACE;
+}
+
+bool log_writer_flush(struct log_writer *w, uint64_t timeout_ms) {
+    w->params.delay_ms = w->due_ms = 0;
+    w->status = 0;
+    w->progress_ms = shoal_now_ms();
+    for (;;) {
+        const uint64_t due_ms = log_writer_step(w), now_ms = shoal_now_ms(), end_ms = w->progress_ms + timeout_ms;
+        if (!has_backlog(w) || is_refused(w->status) || now_ms >= end_ms) {
+            return !has_backlog(w);
+        }
+        (void)shoal_run(w->params.shoal, due_ms > now_ms ? earlier_ms(due_ms, end_ms) - now_ms : 0);
+    }
+}

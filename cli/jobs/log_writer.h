@@ -1,0 +1,45 @@
+/* Stores an attempt's output in the swarm, as log_format.h describes. See polled.h. */
+#ifndef SHOAL_JOB_LOG_WRITER_H
+#define SHOAL_JOB_LOG_WRITER_H
+
+#include <sys/types.h>
+
+#include "cli/jobs/log_reader.h"
+#include "cli/jobs/log_spool.h"
+
+struct log_writer_params {
+    struct shoal *shoal;
+    const char *folder;
+    int spool_directory;
+    uint64_t spool_bytes;
+    size_t segment_bytes; /* a segment takes no further frame once it has this size */
+    uint64_t delay_ms;    /* output waits for this long, so that more can join it */
+};
+
+struct log_writer {
+    struct log_writer_params params;
+    struct log_spool spool;
+    uint64_t size_bytes; /* of all output so far */
+    /* The current segment: */
+    uint64_t number;
+    struct buf segment;
+    size_t sent_size, stored_size;
+    bool knows_version;
+    struct shoal_version version; /* of its file */
+    struct shoal_op *op;          /* a put if the version is known, otherwise a stat */
+    uint64_t due_ms, progress_ms;
+    int status; /* of the last request */
+};
+
+void log_writer_init(struct log_writer *w, const struct log_writer_params *params);
+void log_writer_release(struct log_writer *w);
+/* Reads once from a pipe. Returns as read(2). */
+ssize_t log_writer_read(struct log_writer *w, enum log_stream stream, int fd);
+/* Whether the caller should leave the pipes unread: the spool is full, but the swarm is taking output. A job is thus
+ * slowed to the swarm's speed, but loses its oldest output rather than wait for a swarm that is unavailable. */
+bool log_writer_is_busy(const struct log_writer *w);
+uint64_t log_writer_step(struct log_writer *w);
+/* Waits until all output is stored. Returns false if the swarm refuses it, or takes none for `timeout_ms`. */
+bool log_writer_flush(struct log_writer *w, uint64_t timeout_ms);
+
+#endif

@@ -1,0 +1,57 @@
+/* The `settings` of a job's specification: the NAME=VALUE strings that only agents interpret.
+ *
+ *     port=NAME[:NUMBER]  A TCP port; the agent picks a free number unless one is given. Repeatable. A service is
+ *                         listed in service discovery under the job's name, with its first port.
+ *     check=CHECK         "tcp", "http", "http:/PATH" (all on the first port), or a shell command.
+ *     check-every=DURATION
+ *     timeout=DURATION    The longest run of one attempt.
+ *     signal=NAME         The stop signal, such as TERM (the default), SIGINT or usr1.
+ *     pids=NUMBER         The most processes and threads.
+ *     grant=PREFIX        Client credentials with write access to this prefix. Repeatable.
+ *     sandbox=yes         Run under bubblewrap.
+ *     stdin=yes           Pass on standard input; see stdin_stream.h. */
+#ifndef SHOAL_JOB_SETTINGS_H
+#define SHOAL_JOB_SETTINGS_H
+
+#include "cli/lib/shoal_jobs.h"
+
+#define JOB_PORTS_MAX 16
+#define JOB_PORT_NAME_MAX 32
+#define JOB_GRANTS_MAX 16
+#define JOB_CHECK_MAX 1024
+#define JOB_NEEDS_MAX 4
+#define JOB_SETTINGS_ERROR_SIZE 201
+
+/* The features that agents offer and jobs need. */
+#define FEATURE_MEMORY_LIMIT "memory-limit"
+#define FEATURE_PIDS_LIMIT "pids-limit"
+#define FEATURE_CREDENTIALS "credentials"
+#define FEATURE_SANDBOX "sandbox"
+
+struct job_port {
+    char name[JOB_PORT_NAME_MAX + 1]; /* as in its environment variable */
+    uint16_t number;                  /* 0: any */
+};
+
+/* The strings point into the specification. */
+struct job_settings {
+    struct job_port ports[JOB_PORTS_MAX];
+    const char *grants[JOB_GRANTS_MAX];
+    size_t port_count, grant_count;
+    const char *check;                         /* or NULL */
+    uint64_t check_every_ms, timeout_ms, pids; /* the last two may be 0, for no limit */
+    int stop_signal;
+    bool sandbox, has_stdin;
+    const char *needs[JOB_NEEDS_MAX + 1]; /* for the specification; ends with NULL */
+};
+
+/* Parses the settings, and checks the names of inputs and outputs. An unknown setting is an error, so that no agent
+ * ignores a limit of a later release. Returns false with a message that names the setting as an option. */
+bool job_settings_parse(const struct shoal_job_spec *spec, struct job_settings *out,
+                        char error[JOB_SETTINGS_ERROR_SIZE]);
+/* Whether a stored file's name is also a relative path that stays below a directory. */
+bool job_path_is_safe(const char *name);
+/* The path of an HTTP check, or NULL for any other check. */
+const char *job_check_path(const char *check);
+
+#endif

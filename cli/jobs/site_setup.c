@@ -1,0 +1,261 @@
+#include "cli/jobs/site_setup.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/coord/health_check.h"
+#include "cli/jobs/grant.h"
+#include "cli/term/connect.h"
+#include "crypto/check.h"
+
+#define CGROUP_RECORD "cgroup" /* a symbolic link to the agent's cgroup */
+#define CGROUP_PREFIX "shoal-agent-"
+#define NODE_SOCKET "shoal.sock"
+#define PROBE_TOKEN 0 /* no claim has this revision */
+
+/* ---- the directory and the user ---------------------------------------------------------------------------------- */
+
+static bool open_directory(struct site *site, const char *dir) {
+    char path[PATH_MAX];
+    if ((mkdir(dir, 0711) != 0 && errno != EEXIST) || !realpath(dir, path) ||
+        (site->dir_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) {
+        cli_error("agent: cannot use the directory %s: %s; choose another with --dir", dir, strerror(errno));
+        return false;
+    }
+    if (snprintf(site->dir, sizeof(site->dir), "%s", path) >= (int)sizeof(site->dir)) {
+        cli_error("agent: the path of the directory %s is too long; choose another with --dir", dir);
+    } else if (flock(site->dir_fd, LOCK_EX | LOCK_NB) != 0) {
+        cli_error("agent: another agent is using %s; give each agent its own --dir", path);
+    } else if (!site->account.is_own && account_controls(&site->account, path)) {
+        cli_error("agent: the user %s can change %s or a directory above it; choose a --dir that only root can change",
+                  site->account.name, path);
+    } else if (!account_may(&site->account, path, X_OK)) {
+        cli_error("agent: the user %s cannot enter %s; run 'chmod o+x' on it and on the directories above it",
+                  site->account.name, path);
+    } else if ((mkdirat(site->dir_fd, "attempts", 0711) != 0 && errno != EEXIST) ||
+               (site->attempts_fd = openat(site->dir_fd, "attempts", O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) {
+        cli_error("agent: cannot create %s/attempts: %s", path, strerror(errno));
+    } else {
+        return true;
+    }
+    return false;
+}
+
+static bool check_account(const struct site *site, const struct agent_options *o) {
+    const struct job_account *a = &site->account;
+    char socket_path[CLI_DIR_MAX + sizeof(NODE_SOCKET)];
+    (void)snprintf(socket_path, sizeof(socket_path), "%s/" NODE_SOCKET, o->args->dir);
+    if (!o->args->remote && (account_controls(a, o->args->dir) || account_may(a, socket_path, W_OK))) {
+        cli_error("agent: the user %s has access to the node in %s, so its jobs would have too; use another --user",
+                  a->name, o->args->dir);
+        return false;
+    }
+    if (!a->is_own && account_controls(a, o->trust)) {
+        cli_error("agent: the user %s can change the trust file %s; make it and its directories writable only by root",
+                  a->name, o->trust);
+        return false;
+    }
+    if (a->is_own && !o->sandbox) {
+        site_log("warning", "jobs run as the agent's own user, so they can use its login and change its trust file; "
+                            "add --sandbox, or start the agent as root");
+    }
+    return true;
+}
+
+/* ---- what an earlier agent has left ------------------------------------------------------------------------------ */
+
+/* Without a handle this only kills, which must not wait for the swarm. */
+static void sweep(const struct site *site, struct shoal *s) {
+    const int fd = openat(site->attempts_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
+    for (const struct dirent *e; dir && (e = readdir(dir));) {
+        struct workspace w;
+        workspace_init(&w, site, strtoull(e->d_name, NULL, 16));
+        if (strcmp(w.name, e->d_name) != 0) {
+            continue;
+        }
+        if (!s) {
+            site_log("info", "ending the attempt in %s, which an earlier agent has left", w.path);
+        }
+        workspace_reclaim(&w);
+        if (s && grant_revoke(s, &w)) {
+            workspace_remove(&w);
+        } else if (w.fd >= 0) {
+            close(w.fd);
+        }
+    }
+    if (dir) {
+        closedir(dir);
+    }
+}
+
+/* The name is random, so after a reboot the recorded path cannot belong to another program. */
+static void replace_cgroup(struct site *site) {
+    char name[sizeof(CGROUP_PREFIX) + 16];
+    uint64_t unique;
+    (void)(readlinkat(site->dir_fd, CGROUP_RECORD, site->cgroup, sizeof(site->cgroup) - 1) > 0);
+    sweep(site, NULL);
+    if (strstr(site->cgroup, "/" CGROUP_PREFIX)) {
+        cgroup_remove(site->cgroup);
+    }
+    (void)unlinkat(site->dir_fd, CGROUP_RECORD, 0);
+    CHECK(getrandom(&unique, sizeof(unique), 0) == sizeof(unique));
+    (void)snprintf(name, sizeof(name), CGROUP_PREFIX "%016" PRIx64, unique);
+    cgroup_create(name, site->cgroup);
+    if (site->cgroup[0] != '\0' && symlinkat(site->cgroup, site->dir_fd, CGROUP_RECORD) != 0) {
+        cgroup_remove(site->cgroup);
+        site->cgroup[0] = '\0';
+    }
+    site->controllers = cgroup_delegate(site->cgroup);
+}
+
+/* ---- features ---------------------------------------------------------------------------------------------------- */
+
+/* Runs a command that does nothing, exactly as a job would run. */
+static bool probe(const struct site *site, bool sandbox, char message[JOB_MESSAGE_SIZE]) {
+    static const char *const command[] = {"/bin/sh", "-c", ":", NULL};
+    const struct shoal_job_spec spec = {.name = "probe"};
+    const struct shoal_attempt attempt = {.spec = &spec, .pool = "", .item = "", .token = PROBE_TOKEN};
+    struct workspace w;
+    struct launch l = {0};
+    workspace_init(&w, site, PROBE_TOKEN);
+    const bool works = workspace_create(&w, &(const struct cgroup_limits){0}, message) &&
+                       launch_init(&l, &w, &attempt, &(const struct job_settings){.sandbox = sandbox}, message) &&
+                       launch_run(&l, command, -1, -1, message);
+    launch_release(&l);
+    workspace_remove(&w);
+    return works;
+}
+
+static void offer(struct site_offer *out, const char *feature, bool works, const char *reason) {
+    size_t count = 0;
+    while (out->features[count]) {
+        count++;
+    }
+    if (works) {
+        out->features[count] = feature;
+    } else {
+        site_log("info", "jobs that need the feature %s will not run here: %s", feature, reason);
+    }
+}
+
+static bool find_features(const struct site *site, struct shoal *s, struct site_offer *out) {
+    static const char no_controller[] = "the agent has no cgroup (version 2) of its own with that controller";
+    char message[JOB_MESSAGE_SIZE];
+    const struct shoal_client *client;
+    if (!probe(site, false, message)) {
+        cli_error("agent: cannot run jobs: %s", message);
+        return false;
+    }
+    struct shoal_op *op = shoal_is_remote(s) ? shoal_whoami(s) : NULL;
+    const bool is_admin =
+        !shoal_is_remote(s) || (shoal_whoami_result(op, &client) == 0 && client->access == SHOAL_ACCESS_ADMIN);
+    shoal_op_free(op);
+    offer(out, FEATURE_MEMORY_LIMIT, site->controllers.memory, no_controller);
+    offer(out, FEATURE_PIDS_LIMIT, site->controllers.pids, no_controller);
+    offer(out, FEATURE_CREDENTIALS, is_admin, "the agent's login lacks admin access");
+    offer(out, FEATURE_SANDBOX, site->always_sandbox || probe(site, true, message), message);
+    return true;
+}
+
+/* ---- the address ------------------------------------------------------------------------------------------------- */
+
+static void set_host(struct site *site, const char *host) {
+    const bool needs_brackets = strchr(host, ':') && host[0] != '[';
+    (void)snprintf(site->host, sizeof(site->host), needs_brackets ? "[%.190s]" : "%.190s", host);
+}
+
+/* Connecting a datagram socket selects the local address, and sends nothing. */
+static void use_route_to(struct site *site, const char *host, const char *port) {
+    struct addrinfo *found;
+    struct sockaddr_storage own;
+    socklen_t size = sizeof(own);
+    char text[NI_MAXHOST];
+    if (getaddrinfo(host, port, &(const struct addrinfo){.ai_socktype = SOCK_DGRAM}, &found) != 0) {
+        return;
+    }
+    const int fd = socket(found->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && connect(fd, found->ai_addr, found->ai_addrlen) == 0 &&
+        getsockname(fd, (struct sockaddr *)&own, &size) == 0 &&
+        getnameinfo((struct sockaddr *)&own, size, text, sizeof(text), NULL, 0, NI_NUMERICHOST) == 0) {
+        set_host(site, text);
+    }
+    if (fd >= 0) {
+        close(fd);
+    }
+    freeaddrinfo(found);
+}
+
+static bool find_location(struct site *site, const struct agent_options *o, struct shoal *s, struct site_offer *out) {
+    char host[HEALTH_ADDRESS_MAX], port[HEALTH_ADDRESS_MAX];
+    const struct shoal_swarm *swarm;
+    struct shoal_op *op = shoal_status_get(s, false);
+    const int rc = shoal_status_result(op, &swarm);
+    for (size_t i = 0; rc == 0 && i < swarm->node_count; i++) {
+        const struct shoal_node *node = swarm->nodes[i];
+        if (node->number != swarm->self || !health_split_address(node->address, host, port)) {
+            continue;
+        }
+        if (shoal_is_remote(s)) {
+            use_route_to(site, host, port);
+        } else {
+            set_host(site, host);
+            (void)snprintf(out->zone, sizeof(out->zone), "%s", node->zone);
+        }
+    }
+    if (o->address) {
+        set_host(site, o->address);
+    }
+    if (o->zone) {
+        (void)snprintf(out->zone, sizeof(out->zone), "%s", o->zone);
+    }
+    if (site->host[0] == '\0') {
+        cli_error("agent: cannot determine this machine's address (%s); give it with --address",
+                  rc != 0 ? shoal_op_error(op) : "no route to a node");
+    }
+    shoal_op_free(op);
+    return site->host[0] != '\0';
+}
+
+int site_open(struct site *site, const struct agent_options *o, struct site_offer *out) {
+    struct shoal *s;
+    *site = (struct site){.args = o->args,
+                          .name = o->name,
+                          .dir_fd = -1,
+                          .attempts_fd = -1,
+                          .bwrap = o->bwrap,
+                          .always_sandbox = o->sandbox};
+    *out = (struct site_offer){0};
+    if (!account_adopt(o->user, &site->account) || !check_account(site, o) || !open_directory(site, o->dir)) {
+        return CLI_USAGE;
+    }
+    replace_cgroup(site);
+    int exit_code = cli_connect(o->args, &(const struct cli_connect_params){.no_thread = true}, -1, &s);
+    if (exit_code == CLI_DONE) {
+        sweep(site, s);
+        exit_code = find_location(site, o, s, out) && find_features(site, s, out) ? CLI_DONE : CLI_FAILED;
+        shoal_close(s);
+    }
+    return exit_code;
+}
+
+void site_close(struct site *site) {
+    cgroup_remove(site->cgroup);
+    if (site->attempts_fd >= 0) {
+        close(site->attempts_fd);
+    }
+    if (site->dir_fd >= 0) {
+        close(site->dir_fd);
+    }
+}

@@ -1,0 +1,163 @@
+#include "cli/jobs/task_files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/jobs/input_pin.h"
+
+#define STATE_ARCHIVE "state.tar"
+#define UPLOAD_BLOCK_SIZE ((size_t)128 * 1024)
+
+static const struct shoal_job_pin unpinned;
+
+static bool fetch_input(struct task_files *t, const char *name, const struct shoal_job_pin *pin,
+                        char message[JOB_MESSAGE_SIZE]) {
+    const struct workspace *w = t->launch->workspace;
+    char error[INPUT_ERROR_SIZE];
+    struct shoal_digest digest;
+    const int fd = workspace_make_parents(w, name) ? workspace_open(w, name, O_WRONLY | O_CREAT | O_TRUNC) : -1;
+    if (fd < 0) {
+        return job_fail(message, "cannot create the input %.120s: %s", name, strerror(errno));
+    }
+    const bool pinned = memcmp(&pin->digest, &unpinned.digest, sizeof(digest)) != 0;
+    int rc = input_fetch(t->shoal, name, pin->version, fd, &digest, error);
+    if (rc == SHOAL_ERR_NOT_FOUND && pinned) { /* the same content may have been stored again */
+        rc = input_fetch(t->shoal, name, unpinned.version, fd, &digest, error);
+    }
+    close(fd);
+    if (rc != 0) {
+        t->permanent = rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_INVALID;
+        return job_fail(message, "input: %s", error);
+    }
+    t->permanent = pinned && memcmp(&digest, &pin->digest, sizeof(digest)) != 0;
+    return !t->permanent ||
+           job_fail(message, "input %.100s does not match the digest that the job has signed; submit the job again",
+                    name);
+}
+
+bool task_files_fetch(struct task_files *t, char message[JOB_MESSAGE_SIZE]) {
+    const struct shoal_job_spec *spec = t->attempt->spec;
+    for (size_t i = 0; spec->inputs && spec->inputs[i]; i++) {
+        if (!fetch_input(t, spec->inputs[i], spec->pins ? &spec->pins[i] : &unpinned, message)) {
+            return false;
+        }
+    }
+    for (shoal_strings name = spec->outputs; name && *name; name++) {
+        if (!workspace_make_parents(t->launch->workspace, *name)) {
+            return job_fail(message, "cannot create the directory of the output %.120s: %s", *name, strerror(errno));
+        }
+    }
+    return true;
+}
+
+/* Returns as the library does, or SHOAL_ERR_IO with *ret_error. */
+static int send_content(struct shoal_op *op, int fd, off_t size, int *ret_error) {
+    uint8_t block[UPLOAD_BLOCK_SIZE];
+    int rc = 0;
+    for (off_t at = 0; rc == 0 && at < size;) {
+        const ssize_t got =
+            pread(fd, block, size - at < (off_t)sizeof(block) ? (size_t)(size - at) : sizeof(block), at);
+        if (got <= 0) {
+            *ret_error = got < 0 ? errno : ENODATA;
+            return SHOAL_ERR_IO;
+        }
+        rc = shoal_write(op, block, (size_t)got, NULL);
+        at += got;
+    }
+    rc = rc ? rc : shoal_write_end(op);
+    return rc ? rc : shoal_wait(op);
+}
+
+static bool upload(struct shoal *s, int fd, const char *name, const char *label, char message[JOB_MESSAGE_SIZE]) {
+    struct stat st;
+    int rc, error = 0;
+    if (fstat(fd, &st) != 0) {
+        return job_fail(message, "cannot read %.120s: %s", label, strerror(errno));
+    }
+    struct shoal_op *op = shoal_put(
+        s, name, SHOAL_OPTIONS(shoal_change_options, .expected_size = (uint64_t)st.st_size, .rewindable = true));
+    do {
+        rc = send_content(op, fd, st.st_size, &error);
+    } while (rc == SHOAL_REWIND);
+    if (rc != 0) {
+        (void)job_fail(message, "cannot store %.60s: %s", label, error ? strerror(error) : shoal_status_text(rc));
+    }
+    shoal_op_free(op);
+    return rc == 0;
+}
+
+static const char *output_problem(int error) {
+    switch (error) {
+    case ENOENT:
+        return "the command did not create it";
+    case ELOOP:
+    case ENOTDIR:
+        return "its path contains a symbolic link or another file in place of a directory";
+    case EINVAL:
+    case ENXIO:
+        return "it is not a regular file";
+    default:
+        return strerror(error);
+    }
+}
+
+bool task_files_collect(const struct task_files *t, char message[JOB_MESSAGE_SIZE]) {
+    shoal_strings outputs = t->attempt->spec->outputs;
+    bool stored = true;
+    for (size_t i = 0; stored && outputs && outputs[i]; i++) {
+        char name[SHOAL_NAME_MAX + 1];
+        const int fd = workspace_open(t->launch->workspace, outputs[i], O_RDONLY);
+        if (fd < 0) {
+            return job_fail(message, "output %.100s: %s", outputs[i], output_problem(errno));
+        }
+        (void)snprintf(name, sizeof(name), "%sout/%zu", t->attempt->files, i);
+        stored = upload(t->shoal, fd, name, outputs[i], message);
+        close(fd);
+    }
+    return stored;
+}
+
+/* ---- the state directory ----------------------------------------------------------------------------------------- */
+
+static int open_archive(const struct task_files *t) {
+    const int directory = t->launch->workspace->fd;
+    const int fd = openat(directory, STATE_ARCHIVE, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd >= 0) {
+        (void)unlinkat(directory, STATE_ARCHIVE, 0);
+    }
+    return fd;
+}
+
+bool task_files_restore_state(const struct task_files *t, char message[JOB_MESSAGE_SIZE]) {
+    static const char *const unpack[] = {"/bin/tar", "-C", "../state", "-xpf", "-", NULL};
+    char name[SHOAL_NAME_MAX + 1], error[INPUT_ERROR_SIZE];
+    struct shoal_digest digest;
+    const int fd = open_archive(t);
+    if (fd < 0) {
+        return job_fail(message, "cannot restore the state: %s", strerror(errno));
+    }
+    (void)snprintf(name, sizeof(name), "%s" STATE_ARCHIVE, t->attempt->state_from);
+    const bool restored = input_fetch(t->shoal, name, unpinned.version, fd, &digest, error) == 0
+                              ? lseek(fd, 0, SEEK_SET) == 0 && launch_run(t->launch, unpack, fd, -1, message)
+                              : job_fail(message, "cannot restore the state: %s", error);
+    close(fd);
+    return restored;
+}
+
+bool task_files_store_state(const struct task_files *t, char message[JOB_MESSAGE_SIZE]) {
+    static const char *const pack[] = {"/bin/tar", "-C", "../state", "-cf", "-", ".", NULL};
+    char name[SHOAL_NAME_MAX + 1];
+    const int fd = open_archive(t);
+    if (fd < 0) {
+        return job_fail(message, "cannot store the state: %s", strerror(errno));
+    }
+    (void)snprintf(name, sizeof(name), "%s" STATE_ARCHIVE, t->attempt->state_to);
+    const bool stored =
+        launch_run(t->launch, pack, -1, fd, message) && upload(t->shoal, fd, name, "the state", message);
+    close(fd);
+    return stored;
+}

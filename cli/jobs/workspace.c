@@ -1,0 +1,168 @@
+#include "cli/jobs/workspace.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/tree/safe_path.h"
+
+#define WORK_PATH_SIZE (SHOAL_NAME_MAX + 8)
+#define REMOVE_DEPTH_MAX 32
+
+static const char *const job_directories[] = {"work", "state", "tmp"};
+#define JOB_DIRECTORY_COUNT (sizeof(job_directories) / sizeof(job_directories[0]))
+
+void workspace_init(struct workspace *w, const struct site *site, uint64_t token) {
+    *w = (struct workspace){.site = site, .fd = -1};
+    (void)snprintf(w->name, sizeof(w->name), "%016" PRIx64, token);
+    (void)snprintf(w->path, sizeof(w->path), "%s/attempts/%s", site->dir, w->name);
+    if (site->cgroup[0] != '\0') {
+        (void)snprintf(w->cgroup, sizeof(w->cgroup), "%s/%s", site->cgroup, w->name);
+    }
+}
+
+static int open_directory(int at, const char *name) {
+    return openat(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+}
+
+bool workspace_create(struct workspace *w, const struct cgroup_limits *limits, char message[JOB_MESSAGE_SIZE]) {
+    const struct job_account *a = &w->site->account;
+    bool made = mkdirat(w->site->attempts_fd, w->name, 0711) == 0 &&
+                (w->fd = open_directory(w->site->attempts_fd, w->name)) >= 0 && flock(w->fd, LOCK_EX) == 0;
+    for (size_t i = 0; made && i < JOB_DIRECTORY_COUNT; i++) {
+        made = mkdirat(w->fd, job_directories[i], 0700) == 0 &&
+               (a->is_own || fchownat(w->fd, job_directories[i], a->uid, a->gid, AT_SYMLINK_NOFOLLOW) == 0);
+    }
+    if (!made) {
+        return job_fail(message, "cannot create %s: %s", w->path, strerror(errno));
+    }
+    if (w->cgroup[0] != '\0' && mkdir(w->cgroup, 0755) != 0) {
+        return job_fail(message, "cannot create the cgroup %s: %s", w->cgroup, strerror(errno));
+    }
+    const char *setting = cgroup_limit(w->cgroup, limits);
+    return !setting || job_fail(message, "cannot enforce the limit %s: %s", setting, strerror(errno));
+}
+
+void workspace_reclaim(struct workspace *w) {
+    w->fd = open_directory(w->site->attempts_fd, w->name);
+    (void)cgroup_kill(w->cgroup);
+    while (w->fd >= 0 && flock(w->fd, LOCK_EX) != 0 && errno == EINTR) {
+    }
+    if (cgroup_kill(w->cgroup)) {
+        cgroup_wait_empty(w->cgroup);
+    }
+}
+
+void workspace_unlock(const struct workspace *w) {
+    (void)flock(w->fd, LOCK_UN);
+}
+
+/* ---- removing ---------------------------------------------------------------------------------------------------- */
+
+/* Removes the entries of a directory, and returns whether it has changed anything. Directories that lie too deep are
+ * moved to `top`, where a later pass finds them. */
+static bool remove_entries(int top, int at, const char *name, unsigned depth) {
+    bool changed = false;
+    (void)fchmodat(at, name, 0700, 0);
+    const int fd = open_directory(at, name);
+    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
+    for (const struct dirent *e; dir && (e = readdir(dir));) {
+        char moved[TEMP_NAME_SIZE];
+        if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0) {
+            continue;
+        }
+        if (unlinkat(fd, e->d_name, 0) == 0) {
+            changed = true;
+        } else if (errno == EISDIR && depth < REMOVE_DEPTH_MAX) {
+            changed |= remove_entries(depth == 0 ? fd : top, fd, e->d_name, depth + 1);
+            changed |= unlinkat(fd, e->d_name, AT_REMOVEDIR) == 0;
+        } else if (errno == EISDIR) {
+            temp_name(moved);
+            (void)fchmodat(fd, e->d_name, 0700, 0);
+            changed |= renameat(fd, e->d_name, top, moved) == 0;
+        }
+    }
+    if (dir) {
+        closedir(dir);
+    } else if (fd >= 0) {
+        close(fd);
+    }
+    return changed;
+}
+
+static void remove_job_directory(const struct workspace *w, const char *name) {
+    for (bool changed = true; changed && unlinkat(w->fd, name, AT_REMOVEDIR) != 0 && errno != ENOENT;) {
+        account_enter(&w->site->account);
+        changed = remove_entries(-1, w->fd, name, 0);
+        account_leave(&w->site->account);
+    }
+}
+
+void workspace_remove(struct workspace *w) {
+    cgroup_remove(w->cgroup);
+    if (w->fd < 0) {
+        return;
+    }
+    for (size_t i = 0; i < JOB_DIRECTORY_COUNT; i++) {
+        remove_job_directory(w, job_directories[i]);
+    }
+    DIR *dir = fdopendir(w->fd);
+    for (const struct dirent *e; dir && (e = readdir(dir));) {
+        (void)unlinkat(w->fd, e->d_name, 0);
+    }
+    (void)(dir ? closedir(dir) : close(w->fd));
+    w->fd = -1;
+    if (unlinkat(w->site->attempts_fd, w->name, AT_REMOVEDIR) != 0 && errno != ENOENT) {
+        site_log("warning", "cannot remove %s: %s", w->path, strerror(errno));
+    }
+}
+
+/* ---- the job's files --------------------------------------------------------------------------------------------- */
+
+bool workspace_make_parents(const struct workspace *w, const char *path) {
+    char full[WORK_PATH_SIZE];
+    int error = 0;
+    (void)snprintf(full, sizeof(full), "work/%s", path);
+    account_enter(&w->site->account);
+    for (char *slash = strchr(full, '/'); error == 0 && (slash = strchr(slash + 1, '/'));) {
+        const char *base;
+        *slash = '\0';
+        const int parent = safe_open_parent(w->fd, full, &base);
+        error = parent < 0 || (mkdirat(parent, base, 0755) != 0 && errno != EEXIST) ? errno : 0;
+        if (parent >= 0) {
+            close(parent);
+        }
+        *slash = '/';
+    }
+    account_leave(&w->site->account);
+    errno = error;
+    return error == 0;
+}
+
+int workspace_open(const struct workspace *w, const char *path, int flags) {
+    char full[WORK_PATH_SIZE];
+    const char *base;
+    struct stat st;
+    (void)snprintf(full, sizeof(full), "work/%s", path);
+    account_enter(&w->site->account);
+    const int parent = safe_open_parent(w->fd, full, &base);
+    int fd = parent >= 0 ? openat(parent, base, flags | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0755) : -1;
+    int error = errno;
+    account_leave(&w->site->account);
+    if (fd >= 0 && (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode))) {
+        close(fd);
+        fd = -1;
+        error = EINVAL;
+    }
+    if (parent >= 0) {
+        close(parent);
+    }
+    errno = error;
+    return fd;
+}
