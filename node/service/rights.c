@@ -42,18 +42,32 @@ static bool begins_with(struct space_text name, const char *start) {
     return name.size >= strlen(start) && memcmp(name.bytes, start, strlen(start)) == 0;
 }
 
-/* Clients keep the lock NAME in the space lock/NAME, and likewise for the other recipes. */
-bool rights_cover_space(const struct access_rights *rights, struct space_text name) {
+/* Clients keep the lock NAME in the space lock/NAME, and likewise for the other recipes. Returns NAME, or the whole
+ * name of any other space. */
+static struct space_text without_recipe(struct space_text name) {
     static const char *const recipes[] = {"lock/",  "semaphore/", "elect/",   "barrier/",
                                           "queue/", "counter/",   "service/", "known-service/"};
-    char txn_ids[ACCESS_TXN_IDS_SIZE];
-    if (access_covers(rights, name.bytes, name.size)) {
-        return true;
-    }
     for (size_t i = 0; i < sizeof(recipes) / sizeof(recipes[0]); i++) {
         if (begins_with(name, recipes[i])) {
-            return access_covers(rights, name.bytes + strlen(recipes[i]), name.size - strlen(recipes[i]));
+            return (struct space_text){name.bytes + strlen(recipes[i]), name.size - strlen(recipes[i])};
         }
+    }
+    return name;
+}
+
+/* The S3 gateways keep secret keys and bucket policies in these spaces. */
+static bool is_admin_space(struct space_text name) {
+    return begins_with(without_recipe(name), "s3-system/");
+}
+
+bool rights_cover_space(const struct access_rights *rights, struct space_text name) {
+    const struct space_text inner = without_recipe(name);
+    char txn_ids[ACCESS_TXN_IDS_SIZE];
+    if (rights->access < ACCESS_ADMIN && is_admin_space(name)) {
+        return false;
+    }
+    if (access_covers(rights, name.bytes, name.size) || access_covers(rights, inner.bytes, inner.size)) {
+        return true;
     }
     access_txn_ids_prefix(rights, txn_ids);
     return begins_with(name, txn_ids);
@@ -100,7 +114,8 @@ static bool file_allowed(struct rights_check *c, struct client_text name) {
 }
 
 static bool space_allowed(struct rights_check *c, struct space_text name) {
-    return rights_cover_space(c->rights, name) || deny_name(c, name.bytes, name.size);
+    return (!is_admin_space(name) || has_class(c, ACCESS_ADMIN)) &&
+           (rights_cover_space(c->rights, name) || deny_name(c, name.bytes, name.size));
 }
 
 /* ---- the names of each request, for a client with prefixes ------------------------------------------------------ */
@@ -269,14 +284,18 @@ enum access_class rights_class_of(const struct client_message *m) {
 
 int rights_check(const struct access_rights *rights, const struct client_message *m, char why[CLIENT_MESSAGE_MAX]) {
     struct rights_check c = {.rights = rights, .why = why};
+    const struct rule *rule = rule_of(m->kind);
     why[0] = '\0';
-    bool allowed =
-        has_class(&c, rights_class_of(m)) && (!rights_have_prefixes(rights) || rule_of(m->kind)->names(&c, m));
+    bool checks_names = rights_have_prefixes(rights) || rule->names == named_space;
+    bool allowed = has_class(&c, rights_class_of(m)) && (!checks_names || rule->names(&c, m));
     return allowed ? 0 : ERR_DENIED;
 }
 
-/* The steps of a transaction decide its class, and the other bodies hold names. */
+/* The steps of a transaction decide its class, and the other bodies hold names. A commit can name an admin's space. */
 bool rights_need_body(const struct access_rights *rights, enum client_kind kind) {
+    if (kind == CLIENT_COMMIT && rights->access < ACCESS_ADMIN) {
+        return true;
+    }
     return rule_of(kind)->body &&
            (kind == CLIENT_TRANSACT ? rights->access == ACCESS_READ : rights_have_prefixes(rights));
 }

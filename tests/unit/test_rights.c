@@ -271,6 +271,34 @@ static void every_committed_name_is_checked(void **state) {
     assert_int_equal(check_body(&app_writer, CLIENT_COMMIT, &body), ERR_INVALID);
 }
 
+static void only_an_admin_reaches_the_spaces_of_s3(void **state) {
+    static const enum client_kind kinds[] = {CLIENT_KEYS, CLIENT_WATCH, CLIENT_TRANSACT, CLIENT_RENEW,
+                                             CLIENT_SPACE_SET};
+    static const char *const names[] = {"s3-system/config", "elect/s3-system/lifecycle", "s3-systems/x"};
+    const struct access_rights clients[] = {
+        {ACCESS_ADMIN, ""}, {ACCESS_WRITE, ""}, {ACCESS_WRITE, "elect/\ns3-system/\n"}};
+    struct buf body;
+    (void)state;
+    buf_init(&body, RIGHTS_BODY_MAX);
+    for (size_t i = 0; i < COUNT(clients) * COUNT(names); i++) {
+        const struct access_rights *rights = &clients[i / COUNT(names)];
+        const struct space_text name = {names[i % COUNT(names)], strlen(names[i % COUNT(names)])};
+        bool expected = rights == &clients[0] || (rights == &clients[1] && name.bytes == names[2]);
+        for (size_t k = 0; k < COUNT(kinds); k++) {
+            const struct client_message m = {.kind = kinds[k], .u.space = {.name = name, .removes = true}};
+            assert_int_equal(allows(rights, &m), expected);
+        }
+        assert_int_equal(rights_cover_space(rights, name), expected);
+        if (rights->access < ACCESS_ADMIN) {
+            client_parts_encode(&(struct client_part){.kind = CLIENT_PART_SPACE, .name = {name.bytes, name.size}}, 1,
+                                &body);
+            assert_int_equal(check_body(rights, CLIENT_COMMIT, &body), expected ? 0 : ERR_DENIED);
+        }
+    }
+    const struct client_message read = {.kind = CLIENT_KEYS, .u.space.name = {names[0], strlen(names[0])}};
+    assert_false(allows(&(const struct access_rights){ACCESS_READ, ""}, &read));
+}
+
 static void a_reader_may_only_compare_and_get(void **state) {
     const struct access_rights reader = {ACCESS_READ, ""};
     struct buf body;
@@ -299,6 +327,7 @@ int main(void) {
         cmocka_unit_test(listings_visit_the_remaining_prefixes_in_order),
         cmocka_unit_test(every_composed_name_is_checked),
         cmocka_unit_test(every_committed_name_is_checked),
+        cmocka_unit_test(only_an_admin_reaches_the_spaces_of_s3),
         cmocka_unit_test(a_reader_may_only_compare_and_get),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
