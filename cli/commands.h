@@ -14,6 +14,7 @@
     COMMAND(login) \
     COMMAND(logout) \
     COMMAND(client) \
+    COMMAND(key) \
     TOPIC("Store files") \
     COMMAND(put) \
     COMMAND(get) \

@@ -1,0 +1,399 @@
+/* shoal key: manages the access keys of the S3 gateways. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <time.h>
+
+#include "cli/s3/access_key.h"
+#include "cli/term/connect.h"
+#include "cli/term/format.h"
+#include "cli/term/verb_options.h"
+
+#define UPDATE_ATTEMPTS_MAX 20
+#define UPPERCASE_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+
+enum { OPTION_JSON = 256, OPTION_CREATE_BUCKETS, OPTION_SECRET, OPTION_READ, OPTION_WRITE, OPTION_OWNER };
+#define RIGHT_OPTIONS (OPTION_BIT(OPTION_READ) | OPTION_BIT(OPTION_WRITE) | OPTION_BIT(OPTION_OWNER))
+
+struct key_command {
+    struct shoal *s;
+    const char *verb, *name;
+    char row[sizeof(S3_KEY_ROW) + S3_USER_MAX];
+    uint32_t options;
+    char bucket[SHOAL_BUCKET_MAX + 1]; /* empty if the command names none */
+    const char *prefix;
+};
+
+static bool has(const struct key_command *c, int option) {
+    return (c->options & OPTION_BIT(option)) != 0;
+}
+
+/* ---- output ----------------------------------------------------------------------------------------------------- */
+
+static void print_rights(unsigned rights, const char *quote) {
+    for (unsigned right = 1; right < S3_RIGHTS_ALL; right <<= 1) {
+        if (rights & right) {
+            printf("%s%s%s%s", rights & (right - 1) ? "," : "", quote, s3_right_name(right), quote);
+        }
+    }
+}
+
+static void print_json(const struct s3_key *key, bool with_secret) {
+    char created[FORMAT_TIME_MAX];
+    format_time(key->created_ms, created);
+    printf("{\"name\":\"%s\",", key->name);
+    format_json_pair(stdout, "access_key", key->access_key, S3_ACCESS_KEY_SIZE);
+    if (with_secret) {
+        putchar(',');
+        format_json_pair(stdout, "secret_key", key->secret_key, S3_SECRET_KEY_SIZE);
+    }
+    printf(",\"created\":\"%s\",\"create_buckets\":%s,\"rights\":[", created, key->creates_buckets ? "true" : "false");
+    for (size_t i = 0; i < key->rule_count; i++) {
+        const struct s3_key_rule *rule = &key->rules[i];
+        fputs(i > 0 ? ",{" : "{", stdout);
+        format_json_pair(stdout, "bucket", rule->bucket, strlen(rule->bucket));
+        putchar(',');
+        format_json_pair(stdout, "prefix", rule->prefix, strlen(rule->prefix));
+        fputs(",\"allow\":[", stdout);
+        print_rights(rule->allowed, "\"");
+        fputs("],\"deny\":[", stdout);
+        print_rights(rule->denied, "\"");
+        fputs("]}", stdout);
+    }
+    fputs("]}", stdout);
+}
+
+static void print_rule(const char *label, const struct s3_key_rule *rule, unsigned rights) {
+    if (rights != 0) {
+        printf("%-16s", label);
+        print_rights(rights, "");
+        fputs(" on ", stdout);
+        format_name(stdout, rule->bucket, strlen(rule->bucket));
+        fputs(rule->prefix[0] ? "/" : "", stdout);
+        format_name(stdout, rule->prefix, strlen(rule->prefix));
+        putchar('\n');
+    }
+}
+
+static void print_key(const struct key_command *c, const struct s3_key *key, bool with_secret) {
+    char created[FORMAT_TIME_MAX];
+    if (has(c, OPTION_JSON)) {
+        print_json(key, with_secret);
+        putchar('\n');
+        return;
+    }
+    format_time(key->created_ms, created);
+    printf("name            %s\naccess key      %s\n", key->name, key->access_key);
+    if (with_secret) {
+        printf("secret key      %s\n", key->secret_key);
+    }
+    printf("created         %s\ncreate buckets  %s\n", created, key->creates_buckets ? "yes" : "no");
+    for (size_t i = 0; i < key->rule_count; i++) {
+        print_rule("allow", &key->rules[i], key->rules[i].allowed);
+        print_rule("deny", &key->rules[i], key->rules[i].denied);
+    }
+}
+
+/* ---- records ---------------------------------------------------------------------------------------------------- */
+
+static int report_missing(const struct key_command *c) {
+    cli_error("key %s: there is no key named %s; see 'shoal key ls'", c->verb, c->name);
+    return CLI_NOT_FOUND;
+}
+
+static int decode(const struct shoal_key *row, struct s3_key *out) {
+    if (s3_key_decode(row->value, row->value_size, out)) {
+        return CLI_DONE;
+    }
+    cli_error("key %s: its record is corrupt or from a later release; upgrade shoal, or remove it with 'shoal key rm'",
+              row->key + strlen(S3_KEY_ROW));
+    return CLI_FAILED;
+}
+
+static int load(const struct key_command *c, struct s3_key *out, uint64_t *ret_revision) {
+    const struct shoal_key *row;
+    struct shoal_op *op = shoal_kv_get(c->s, S3_CONFIG_SPACE, c->row, NULL);
+    int rc = shoal_key_next(op, &row);
+    int exit_code = rc == 0 ? decode(row, out) : rc == SHOAL_ERR_NOT_FOUND ? report_missing(c) : cli_report(op, rc);
+    *ret_revision = rc == 0 ? row->revision : 0;
+    shoal_op_free(op);
+    return exit_code;
+}
+
+/* Revision 0 creates the key. A conflict returns CLI_PRECONDITION and prints nothing. */
+static int store(const struct key_command *c, const struct s3_key *key, uint64_t revision) {
+    char *json = s3_key_encode(key);
+    if (!json || strlen(json) > SHOAL_VALUE_MAX || key->rule_count > S3_KEY_RULES_MAX) {
+        cli_error("key %s: a key can have %d rules in 32 KiB; use shorter prefixes or another key", c->name,
+                  S3_KEY_RULES_MAX);
+        free(json);
+        return CLI_FAILED;
+    }
+    int rc = shoal_finish(
+        shoal_kv_put(c->s, S3_CONFIG_SPACE, c->row, json, strlen(json),
+                     SHOAL_OPTIONS(shoal_write_options, .if_absent = revision == 0, .if_revision = revision)));
+    free(json);
+    return rc == SHOAL_ERR_PRECONDITION ? CLI_PRECONDITION : cli_report_last(rc);
+}
+
+/* Rejection sampling keeps the characters uniform. */
+static bool random_text(const char *alphabet, char *out, size_t size) {
+    for (size_t at = 0; at < size;) {
+        uint8_t byte;
+        if (getrandom(&byte, 1, 0) != 1) {
+            return false;
+        }
+        if (byte % 64 < strlen(alphabet)) {
+            out[at++] = alphabet[byte % 64];
+        }
+    }
+    return true;
+}
+
+/* ---- subcommands ------------------------------------------------------------------------------------------------ */
+
+static int new_key(const struct key_command *c) {
+    struct s3_key key = {.access_key = "SH",
+                         .created_ms = (uint64_t)time(NULL) * 1000,
+                         .creates_buckets = has(c, OPTION_CREATE_BUCKETS)};
+    memcpy(key.name, c->name, strlen(c->name));
+    if (!random_text(UPPERCASE_AND_DIGITS, key.access_key + 2, S3_ACCESS_KEY_SIZE - 2) ||
+        !random_text(UPPERCASE_AND_DIGITS "abcdefghijklmnopqrstuvwxyz", key.secret_key, S3_SECRET_KEY_SIZE)) {
+        cli_error("key new: cannot get random bytes: %s", strerror(errno));
+        return CLI_FAILED;
+    }
+    int exit_code = store(c, &key, 0);
+    if (exit_code == CLI_PRECONDITION) {
+        cli_error("key new: a key named %s exists; see 'shoal key show --secret %s'", c->name, c->name);
+    } else if (exit_code == CLI_DONE && has(c, OPTION_JSON)) {
+        printf("{\"access_key\":\"%s\",\"secret_key\":\"%s\"}\n", key.access_key, key.secret_key);
+    } else if (exit_code == CLI_DONE) {
+        print_key(c, &key, true);
+    }
+    s3_key_release(&key);
+    return exit_code;
+}
+
+static void print_row(const struct s3_key *key) {
+    char created[FORMAT_TIME_MAX];
+    format_time(key->created_ms, created);
+    printf("%-24s  %s  %s  %-14s  %zu\n", key->name, key->access_key, created, key->creates_buckets ? "yes" : "no",
+           key->rule_count);
+}
+
+static int list_keys(const struct key_command *c) {
+    const char *heading =
+        "name                      access key            created               create buckets  rules\n";
+    const struct shoal_key *row;
+    struct shoal_op *op = shoal_kv_list(c->s, S3_CONFIG_SPACE, S3_KEY_ROW, NULL);
+    bool json = has(c, OPTION_JSON), first = true;
+    int exit_code = CLI_DONE, rc = shoal_key_next(op, &row);
+    rc = rc == SHOAL_ERR_NOT_FOUND ? SHOAL_DONE : rc;
+    fputs(rc < 0 ? "" : json ? "[" : heading, stdout);
+    for (; rc == 0; rc = shoal_key_next(op, &row)) {
+        struct s3_key key;
+        if (decode(row, &key) != CLI_DONE) {
+            exit_code = CLI_FAILED;
+        } else if (json) {
+            fputs(first ? "" : ",", stdout);
+            print_json(&key, false);
+            first = false;
+        } else {
+            print_row(&key);
+        }
+        s3_key_release(&key);
+    }
+    fputs(json && rc >= 0 ? "]\n" : "", stdout);
+    exit_code = rc < 0 ? cli_report(op, rc) : exit_code;
+    shoal_op_free(op);
+    return exit_code;
+}
+
+static int show_key(const struct key_command *c) {
+    struct s3_key key = {0};
+    uint64_t revision;
+    int exit_code = load(c, &key, &revision);
+    if (exit_code == CLI_DONE) {
+        print_key(c, &key, has(c, OPTION_SECRET));
+    }
+    s3_key_release(&key);
+    return exit_code;
+}
+
+/* An owner also reads and writes, so allowing that right includes the others. Denying it takes only that right. */
+static unsigned chosen_rights(const struct key_command *c, bool allows) {
+    unsigned rights = (has(c, OPTION_READ) ? S3_RIGHT_READ : 0) | (has(c, OPTION_WRITE) ? S3_RIGHT_WRITE : 0);
+    if (has(c, OPTION_OWNER)) {
+        return allows ? S3_RIGHTS_ALL : rights | S3_RIGHT_OWNER;
+    }
+    return rights != 0 ? rights : allows || c->prefix[0] ? S3_RIGHT_READ | S3_RIGHT_WRITE : S3_RIGHTS_ALL;
+}
+
+static int change_rights(const struct key_command *c) {
+    bool allows = strcmp(c->verb, "allow") == 0;
+    int exit_code = CLI_PRECONDITION;
+    for (int attempt = 0; attempt < UPDATE_ATTEMPTS_MAX && exit_code == CLI_PRECONDITION; attempt++) {
+        struct s3_key key = {0};
+        uint64_t revision;
+        exit_code = load(c, &key, &revision);
+        if (exit_code == CLI_DONE) {
+            key.creates_buckets = has(c, OPTION_CREATE_BUCKETS) ? allows : key.creates_buckets;
+            if (c->bucket[0]) {
+                s3_key_set_rights(&key, c->bucket, c->prefix, chosen_rights(c, allows), allows);
+            }
+            exit_code = store(c, &key, revision);
+        }
+        if (exit_code == CLI_DONE) {
+            print_key(c, &key, false);
+        }
+        s3_key_release(&key);
+    }
+    if (exit_code == CLI_PRECONDITION) {
+        cli_error("key %s: other commands keep changing the key %s; retry", c->verb, c->name);
+    }
+    return exit_code;
+}
+
+static int remove_key(const struct key_command *c) {
+    const struct shoal_txn_result *result;
+    struct shoal_op *op = shoal_kv_remove(c->s, S3_CONFIG_SPACE, c->row, NULL);
+    int rc = shoal_txn_result(op, &result);
+    bool missing = rc == SHOAL_ERR_NOT_FOUND || (rc == 0 && result->changes == 0);
+    int exit_code = missing ? report_missing(c) : cli_report(op, rc);
+    if (exit_code == CLI_DONE) {
+        printf(has(c, OPTION_JSON) ? "{\"name\":\"%s\",\"removed\":true}\n" : "key %s is removed\n", c->name);
+    }
+    shoal_op_free(op);
+    return exit_code;
+}
+
+/* ---- arguments -------------------------------------------------------------------------------------------------- */
+
+static const struct key_verb {
+    const char *name;
+    int operands_min, operands_max; /* including the verb */
+    uint32_t options;
+    int (*run)(const struct key_command *c);
+} verbs[] = {
+    {"new", 2, 2, OPTION_BIT(OPTION_CREATE_BUCKETS), new_key},
+    {"ls", 1, 1, 0, list_keys},
+    {"show", 2, 2, OPTION_BIT(OPTION_SECRET), show_key},
+    {"allow", 2, 3, RIGHT_OPTIONS | OPTION_BIT(OPTION_CREATE_BUCKETS), change_rights},
+    {"deny", 2, 3, RIGHT_OPTIONS | OPTION_BIT(OPTION_CREATE_BUCKETS), change_rights},
+    {"rm", 2, 2, 0, remove_key},
+};
+
+/* Accepts BUCKET, BUCKET/PREFIX and '*', also after "s3://". */
+static int read_target(struct cli_args *args, const char *text, struct key_command *c) {
+    char probe[SHOAL_NAME_MAX + 2];
+    text += strncmp(text, "s3://", 5) == 0 ? 5 : 0;
+    int size = (int)strcspn(text, "/");
+    c->prefix = text + size + (text[size] == '/');
+    (void)snprintf(probe, sizeof(probe), "%.*s/%s", size, text, c->prefix[0] ? c->prefix : "x");
+    if (strcmp(text, S3_ALL_BUCKETS) != 0 && (size == 0 || shoal_check_name(probe, strlen(probe), NULL) != 0)) {
+        return cli_refuse(args, "key %s: '%s' is not BUCKET, BUCKET/PREFIX or '*'", c->verb, text);
+    }
+    if (c->prefix[0] && c->prefix[strlen(c->prefix) - 1] == '*') {
+        return cli_refuse(args, "key %s: a prefix is not a pattern; leave out the '*' of '%s'", c->verb, text);
+    }
+    if (c->prefix[0] && has(c, OPTION_OWNER)) {
+        return cli_refuse(args, "key %s: --owner applies to a whole bucket; leave out the prefix", c->verb);
+    }
+    (void)snprintf(c->bucket, sizeof(c->bucket), "%.*s", size, text);
+    return CLI_END;
+}
+
+static int read_operands(struct cli_args *args, const struct key_verb *verb, struct key_command *c) {
+    char where[32];
+    (void)snprintf(where, sizeof(where), "with '%s'", verb->name);
+    if (cli_expect_operands(args, verb->operands_min, verb->operands_max) == CLI_STOP ||
+        verb_options_check(args, where, c->options & ~(verb->options | OPTION_BIT(OPTION_JSON)), 0) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (args->operand_count == 1) {
+        return CLI_END;
+    }
+    c->name = args->operands[1];
+    if (!s3_user_is_valid(c->name) || strcmp(c->name, S3_SWARM_USER) == 0) {
+        return cli_refuse(args,
+                          "key %s: '%s' is not a key name; use up to %d letters, digits and . _ @ -, other than '%s'",
+                          c->verb, c->name, S3_USER_MAX, S3_SWARM_USER);
+    }
+    (void)snprintf(c->row, sizeof(c->row), S3_KEY_ROW "%s", c->name);
+    if (args->operand_count == 3) {
+        return read_target(args, args->operands[2], c);
+    }
+    if (verb->run == change_rights && (!has(c, OPTION_CREATE_BUCKETS) || (c->options & RIGHT_OPTIONS))) {
+        return cli_refuse(args, "key %s: expected BUCKET, BUCKET/PREFIX or '*' after the key's name", c->verb);
+    }
+    return CLI_END;
+}
+
+static int key_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS,
+                                            {"json", no_argument, NULL, OPTION_JSON},
+                                            {"create-buckets", no_argument, NULL, OPTION_CREATE_BUCKETS},
+                                            {"secret", no_argument, NULL, OPTION_SECRET},
+                                            {"read", no_argument, NULL, OPTION_READ},
+                                            {"write", no_argument, NULL, OPTION_WRITE},
+                                            {"owner", no_argument, NULL, OPTION_OWNER},
+                                            {0}};
+    struct cli_args args = {.command = &command_key,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS,
+                            .long_options = options};
+    struct key_command c = {.prefix = ""};
+    const struct key_verb *verb = NULL;
+    int option;
+    while ((option = cli_next(&args)) >= OPTION_JSON) {
+        c.options |= OPTION_BIT(option);
+    }
+    if (option == CLI_STOP) {
+        return args.exit;
+    }
+    c.verb = args.operand_count > 0 ? args.operands[0] : "";
+    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
+        verb = strcmp(c.verb, verbs[i].name) == 0 ? &verbs[i] : verb;
+    }
+    if (!verb) {
+        (void)cli_refuse(&args, "key: expected new, ls, show, allow, deny or rm");
+        return args.exit;
+    }
+    if (read_operands(&args, verb, &c) == CLI_STOP) {
+        return args.exit;
+    }
+    int exit_code = cli_connect(&args, NULL, -1, &c.s);
+    exit_code = exit_code ? exit_code : verb->run(&c);
+    shoal_close(c.s);
+    return exit_code ? exit_code : cli_finish_output();
+}
+
+const struct cli_command command_key = {
+    .name = "key",
+    .summary = "manage access keys for S3 clients",
+    .usage = "  shoal key [-d DIR] new [--create-buckets] [--json] NAME\n"
+             "  shoal key [-d DIR] ls [--json]\n"
+             "  shoal key [-d DIR] show [--secret] [--json] NAME\n"
+             "  shoal key [-d DIR] allow [--read] [--write] [--owner] [--json] NAME BUCKET[/PREFIX]\n"
+             "  shoal key [-d DIR] deny [--read] [--write] [--owner] [--json] NAME BUCKET[/PREFIX]\n"
+             "  shoal key [-d DIR] allow|deny --create-buckets [--json] NAME\n"
+             "  shoal key [-d DIR] rm [--json] NAME\n\n"
+             "  --create-buckets  Let the key create buckets, which it then owns.\n"
+             "  --read            Allow or deny getting and listing objects.\n"
+             "  --write           Allow or deny putting and deleting objects.\n"
+             "  --owner           Allow or deny creating, configuring and deleting the bucket. Allowing this\n"
+             "                    includes --read and --write.\n"
+             "  --secret          Print the secret key too.\n"
+             "  --json            Print {access_key, secret_key} for new, and {name, removed} for rm. Otherwise\n"
+             "                    print {name, access_key, created, create_buckets, rights}, or an array of these.\n"
+             "  -d, --data DIR    Use the node with this data directory.\n\n"
+             "A new key has no rights. Without options, 'allow' grants reading and writing, and 'deny' takes all\n"
+             "rights. The bucket '*' means all buckets. Each command replaces earlier rules for the same or a\n"
+             "longer prefix, and the rule with the longest matching prefix applies. A denial overrides ownership,\n"
+             "ACLs and bucket policies.\n\n"
+             "Changes reach all gateways (see 'shoal s3') within seconds. Buckets belong to a key's name, so 'rm'\n"
+             "and then 'new' replaces the secret and keeps the buckets. These commands need admin access.\n",
+    .run = key_run,
+};
