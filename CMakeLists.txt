@@ -33,6 +33,10 @@ pkg_check_modules(CBOR REQUIRED IMPORTED_TARGET libcbor)
 pkg_check_modules(BSD REQUIRED IMPORTED_TARGET libbsd)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(CURL REQUIRED libcurl) # headers only: cli/coord/http_check.c loads the library when it is needed
+pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
+# Headers only: the S3 gateway loads these two when it starts, so that no other command pays for them.
+pkg_check_modules(MICROHTTPD REQUIRED libmicrohttpd>=0.9.71)
+pkg_check_modules(OPENSSL REQUIRED libcrypto>=3)
 
 add_library(shoal_options INTERFACE)
 target_include_directories(shoal_options INTERFACE ${CMAKE_CURRENT_SOURCE_DIR})
@@ -120,8 +124,9 @@ shoal_library(shoal_scenarios simnet/scenarios shoal_runner)
 file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c)
 list(FILTER cli_sources EXCLUDE REGEX "/cli/(main\\.c$|lib/|python/)")
 add_library(shoal_cli STATIC ${cli_sources})
-target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_node shoal_uv shoal_import PRIVATE shoal_options PkgConfig::JANSSON)
-target_include_directories(shoal_cli SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})
+target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_node shoal_uv shoal_import PRIVATE shoal_options PkgConfig::JANSSON
+                      PkgConfig::EXPAT)
+target_include_directories(shoal_cli SYSTEM PRIVATE ${CURL_INCLUDE_DIRS} ${MICROHTTPD_INCLUDE_DIRS} ${OPENSSL_INCLUDE_DIRS})
 target_link_libraries(shoal_cli PRIVATE ${CMAKE_DL_LIBS})
 include(cli/source_commit.cmake)
 add_executable(shoal cli/main.c)

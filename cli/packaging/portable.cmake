@@ -1,4 +1,4 @@
-# shoal-portable is the program in the tarball. It needs only the C library from the system.
+# shoal-portable is the program in the tarball. Except for `shoal s3`, it needs only the C library from the system.
 #
 # Every other library is linked statically if its static archive is installed. Debian has none for libcbor and ISA-L,
 # so the tarball carries their shared objects in lib/shoal, where the program finds them through its RUNPATH. Either
@@ -34,6 +34,11 @@ foreach(name ${portable_names})
   mark_as_advanced(SHOAL_PORTABLE_${name})
   list(APPEND portable_libraries ${SHOAL_PORTABLE_${name}})
 endforeach()
+
+# The S3 gateway loads this one at run time, together with the system's GnuTLS and libcrypto. Those two are not carried,
+# so that they get the system's security updates.
+find_library(SHOAL_PORTABLE_microhttpd NAMES libmicrohttpd.so REQUIRED)
+mark_as_advanced(SHOAL_PORTABLE_microhttpd)
 
 add_executable(shoal-portable EXCLUDE_FROM_ALL cli/main.c)
 add_dependencies(shoal-portable ${portable_targets})

@@ -80,6 +80,7 @@ enum s3_error {
 #define S3_ERROR_CONSTANT(code, status, message) S3_##code,
     S3_ERRORS(S3_ERROR_CONSTANT)
 #undef S3_ERROR_CONSTANT
+        S3_ERROR_COUNT
 };
 
 struct s3_error_info {
@@ -87,6 +88,14 @@ struct s3_error_info {
     unsigned status;
     const char *message;
 };
+/* The result of a parser or a check. A NULL message stands for the default one. */
+struct s3_refusal {
+    enum s3_error error;
+    const char *message;
+};
+#define S3_REFUSE(code, text) ((struct s3_refusal){S3_##code, text})
+#define S3_ACCEPT ((struct s3_refusal){S3_OK, NULL})
+
 const struct s3_error_info *s3_error_info(enum s3_error error);
 /* The usual error for a failure of libshoal. SHOAL_ERR_NOT_FOUND gives S3_NoSuchKey. */
 enum s3_error s3_error_of(int status);

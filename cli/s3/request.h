@@ -83,7 +83,7 @@ void s3_defer(struct s3_request *r, void (*cleanup)(void *ctx), void *ctx);
 
 /* ---- waiting ---------------------------------------------------------------------------------------------------- */
 
-/* Both functions take over `op`, which may be NULL, and call `step` from the loop, never at once. Calling either again
+/* Both functions take over `op`, and call `step` from the loop, never at once. Calling either again
  * with the same operation replaces its step. Any number of operations may be in progress. */
 typedef void s3_op_step(struct s3_request *r, struct shoal_op *op, int status);
 /* Calls `step` once, with the status of shoal_wait. Results stay valid until the request ends, or until s3_drop. */
@@ -124,6 +124,8 @@ void s3_send_stream(struct s3_request *r, unsigned status, uint64_t size, s3_sou
 /* Sends an error document, with the default message or with this one. */
 void s3_fail(struct s3_request *r, enum s3_error error);
 void s3_failf(struct s3_request *r, enum s3_error error, const char *format, ...) __attribute__((format(printf, 3, 4)));
+/* Sends the error, if there is one, and returns whether there is. */
+bool s3_refuse(struct s3_request *r, struct s3_refusal refusal);
 /* Sends s3_error_of(status) with the message of the operation. */
 void s3_fail_op(struct s3_request *r, const struct shoal_op *op, int status);
 /* Adds an element to the error document that follows. `name` is a constant. */

@@ -15,6 +15,13 @@ struct s3_pair {
     const char *name, *value;
 };
 
+/* The value of the first pair with this name, or NULL. */
+const char *s3_pair_value(const struct s3_pair *pairs, size_t count, const char *name);
+bool s3_starts_with(const char *text, const char *prefix);
+/* These two return a copy: in lowercase, or without spaces and tabs at its ends. */
+char *s3_lowercase(struct s3_arena *a, const char *text, size_t size);
+char *s3_trim(struct s3_arena *a, const char *text, size_t size);
+
 /* Writes 2 * size lowercase digits and a terminator. */
 void s3_hex(const void *bytes, size_t size, char *out);
 /* Returns false unless `text` begins with 2 * size digits. */
@@ -32,6 +39,8 @@ char *s3_url_decode(struct s3_arena *a, const char *text, size_t size, bool plus
 bool s3_parse_query(struct s3_arena *a, const char *text, size_t count_max, struct s3_pair **ret_pairs,
                     size_t *ret_count);
 
+/* The size of the UTF-8 character at the start of the text, or 0 if there is none. */
+size_t s3_utf8_size(const char *text, size_t size);
 bool s3_is_utf8(const char *text, size_t size);
 /* Accepts only decimal digits, up to INT64_MAX. */
 bool s3_parse_number(const char *text, uint64_t *ret_number);

@@ -1,0 +1,148 @@
+#include "cli/s3/head.h"
+
+#include <string.h>
+#include <strings.h>
+
+#define QUERY_PAIRS_MAX 128
+
+static void read_headers(struct s3_request *r, const struct http_request *http) {
+    struct s3_pair *headers = s3_alloc(r, http->header_count * sizeof(*headers));
+    size_t count = 0;
+    for (size_t i = 0; i < http->header_count; i++) {
+        const struct http_header *h = &http->headers[i];
+        struct s3_pair pair = {s3_lowercase(&r->arena, h->name, strlen(h->name)),
+                               s3_trim(&r->arena, h->value, strlen(h->value))};
+        size_t at = 0;
+        while (at < count && strcmp(headers[at].name, pair.name) != 0) {
+            at++;
+        }
+        pair.value = at < count ? s3_printf(r, "%s,%s", headers[at].value, pair.value) : pair.value;
+        headers[at] = pair;
+        count += at == count;
+    }
+    r->headers = headers;
+    r->header_count = count;
+}
+
+/* The longest domain decides, so that one domain may lie within another. */
+static const char *bucket_of_host(struct s3_request *r, const char *const *domains, size_t domain_count) {
+    const char *host = s3_header(r, "host");
+    size_t host_size = host ? strcspn(host, ":") : 0, best = 0;
+    for (size_t i = 0; i < domain_count && host; i++) {
+        size_t size = strlen(domains[i]);
+        if (size > best && size <= host_size && strncasecmp(host + host_size - size, domains[i], size) == 0 &&
+            (size == host_size || host[host_size - size - 1] == '.')) {
+            best = size;
+        }
+    }
+    return best > 0 && host_size > best + 1 ? s3_lowercase(&r->arena, host, host_size - best - 1) : NULL;
+}
+
+struct s3_refusal s3_set_key(struct s3_request *r, const char *key) {
+    size_t size = strlen(key);
+    if (size > SHOAL_FILE_KEY_MAX) {
+        return S3_REFUSE(KeyTooLongError, NULL);
+    }
+    if (!s3_is_utf8(key, size)) {
+        return S3_REFUSE(InvalidURI, "The key is not UTF-8.");
+    }
+    r->key = key;
+    r->name = s3_printf(r, "%s/%s", r->bucket, key);
+    return S3_ACCEPT;
+}
+
+static struct s3_refusal read_path(struct s3_request *r, const char *raw_path) {
+    const char *path = s3_url_decode(&r->arena, raw_path, strlen(raw_path), false);
+    if (!path || raw_path[0] != '/') {
+        return S3_REFUSE(InvalidURI, NULL);
+    }
+    path++;
+    if (!r->virtual_host && path[0]) {
+        size_t size = strcspn(path, "/");
+        r->bucket = s3_arena_copy(&r->arena, path, size);
+        path += size + (path[size] == '/');
+    }
+    if (r->bucket && (!r->bucket[0] || strchr(r->bucket, '/'))) {
+        return S3_REFUSE(InvalidBucketName, NULL);
+    }
+    return path[0] ? s3_set_key(r, path) : S3_ACCEPT;
+}
+
+/* A client of a proxy sends the whole URL (RFC 9112 §3.2.2). */
+static const char *skip_authority(const char *target) {
+    if (strncasecmp(target, "http://", strlen("http://")) != 0 &&
+        strncasecmp(target, "https://", strlen("https://")) != 0) {
+        return target;
+    }
+    target = strchr(target, '/') + 2;
+    return target + strcspn(target, "/?");
+}
+
+struct s3_refusal s3_parse_head(struct s3_request *r, const struct http_request *http, const char *const *domains,
+                                size_t domain_count, const char **ret_raw_path) {
+    const char *target = skip_authority(http->target);
+    size_t path_size = strcspn(target, "?");
+    struct s3_pair *query;
+    if (http->head_too_large) {
+        return S3_REFUSE(RequestHeaderSectionTooLarge, "The request's head exceeds 32 KiB or 256 headers.");
+    }
+    read_headers(r, http);
+    if (target[path_size]) {
+        if (!s3_parse_query(&r->arena, target + path_size + 1, QUERY_PAIRS_MAX, &query, &r->query_count)) {
+            return S3_REFUSE(InvalidURI, "The query has a zero byte, or more than 128 parameters.");
+        }
+        r->query = query;
+    }
+    r->bucket = bucket_of_host(r, domains, domain_count);
+    r->virtual_host = r->bucket != NULL;
+    *ret_raw_path = path_size > 0 ? s3_arena_copy(&r->arena, target, path_size) : "/";
+    return read_path(r, *ret_raw_path);
+}
+
+/* ---- other sources of headers ----------------------------------------------------------------------------------- */
+
+static void add_new(struct s3_request *r, struct s3_pair *headers, const char *name, const char *value) {
+    if (value && !s3_pair_value(headers, r->header_count, name)) {
+        headers[r->header_count++] = (struct s3_pair){name, value};
+    }
+    r->headers = headers;
+}
+
+void s3_take_presigned_headers(struct s3_request *r) {
+    struct s3_pair *headers = s3_alloc(r, (r->header_count + r->query_count) * sizeof(*headers));
+    memcpy(headers, r->headers, r->header_count * sizeof(*headers));
+    for (size_t i = 0; i < r->query_count; i++) {
+        const char *name = s3_lowercase(&r->arena, r->query[i].name, strlen(r->query[i].name));
+        if (s3_starts_with(name, "x-amz-")) {
+            add_new(r, headers, name, r->query[i].value);
+        }
+    }
+}
+
+/* The policy covers only the fields, so no header that affects the object may remain. */
+void s3_take_form_headers(struct s3_request *r, const struct s3_pair *fields, size_t count) {
+    static const char *const kept[] = {"host", "origin", "referer", "user-agent"};
+    const size_t kept_count = sizeof(kept) / sizeof(kept[0]), sent_count = r->header_count;
+    const struct s3_pair *sent = r->headers;
+    struct s3_pair *headers = s3_alloc(r, (kept_count + count + 1) * sizeof(*headers));
+    r->header_count = 0;
+    for (size_t i = 0; i < kept_count; i++) {
+        add_new(r, headers, kept[i], s3_pair_value(sent, sent_count, kept[i]));
+    }
+    add_new(r, headers, "x-amz-acl", s3_pair_value(fields, count, "acl"));
+    for (size_t i = 0; i < count; i++) {
+        add_new(r, headers, fields[i].name, fields[i].value);
+    }
+}
+
+void s3_replace_header(struct s3_request *r, const char *name, const char *value) {
+    struct s3_pair *headers = s3_alloc(r, (r->header_count + 1) * sizeof(*headers));
+    size_t count = 0;
+    for (size_t i = 0; i < r->header_count; i++) {
+        if (strcmp(r->headers[i].name, name) != 0) {
+            headers[count++] = r->headers[i];
+        }
+    }
+    r->header_count = count;
+    add_new(r, headers, name, value);
+}
