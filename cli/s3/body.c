@@ -22,46 +22,46 @@ struct s3_body *s3_body_of(struct s3_call *c) {
     return c->body;
 }
 
-static struct s3_refusal too_large(struct s3_call *c) {
+static struct s3_verdict too_large(struct s3_call *c) {
     bool is_object = c->request.route->body == S3_BODY_STREAM || c->body->form;
-    return (struct s3_refusal){
+    return (struct s3_verdict){
         is_object ? S3_EntityTooLarge : S3_MaxMessageLengthExceeded,
         s3_printf(&c->request, "The body is larger than the limit of %" PRIu64 " bytes.", c->body->size_max)};
 }
 
 /* ---- the end ---------------------------------------------------------------------------------------------------- */
 
-static struct s3_refusal verify_framing(struct s3_call *c) {
+static struct s3_verdict verify_framing(struct s3_call *c) {
     struct s3_body *b = c->body;
-    struct s3_refusal refusal = b->form      ? s3_form_finish(b->form)
+    struct s3_verdict verdict = b->form      ? s3_form_finish(b->form)
                                 : b->chunked ? s3_chunked_finish(b->chunked)
                                              : S3_ACCEPT;
-    if (refusal.error) {
-        return refusal;
+    if (verdict.error) {
+        return verdict;
     }
     if (b->payload.size != S3_SIZE_UNKNOWN && b->size != b->payload.size) {
-        return S3_REFUSE(IncompleteBody, NULL);
+        return S3_REJECT(IncompleteBody, NULL);
     }
     if (b->size < b->size_min) {
-        return S3_REFUSE(EntityTooSmall, NULL);
+        return S3_REJECT(EntityTooSmall, NULL);
     }
     return b->chunked && b->chunked->trailer_name
                ? s3_parse_checksum_value(&c->request, b->chunked->trailer_value, &b->payload.checksum)
                : S3_ACCEPT;
 }
 
-static struct s3_refusal verify_digests(struct s3_call *c, uint8_t digests[S3_ALGORITHMS][S3_HASH_MAX]) {
+static struct s3_verdict verify_digests(struct s3_call *c, uint8_t digests[S3_ALGORITHMS][S3_HASH_MAX]) {
     const struct s3_payload *p = &c->body->payload;
     const struct s3_algorithm_info *info = s3_algorithm_info(p->checksum.algorithm);
     if (p->has_sha256 && memcmp(p->sha256, digests[S3_SHA256], S3_SHA256_SIZE) != 0) {
-        return S3_REFUSE(XAmzContentSHA256Mismatch, NULL);
+        return S3_REJECT(XAmzContentSHA256Mismatch, NULL);
     }
     if (p->has_md5 && memcmp(p->md5, digests[S3_MD5], S3_MD5_SIZE) != 0) {
-        return S3_REFUSE(BadDigest, "The body does not match Content-MD5.");
+        return S3_REJECT(BadDigest, "The body does not match Content-MD5.");
     }
     if (p->checksum_place != S3_VALUE_ABSENT &&
         memcmp(p->checksum.bytes, digests[p->checksum.algorithm], info->size) != 0) {
-        return S3_REFUSE(BadDigest, s3_printf(&c->request, "The body does not match its %s checksum.", info->name));
+        return S3_REJECT(BadDigest, s3_printf(&c->request, "The body does not match its %s checksum.", info->name));
     }
     return S3_ACCEPT;
 }
@@ -75,7 +75,7 @@ static void complete_if_hashed(struct s3_call *c) {
     }
     s3_digester_free(b->digester);
     b->digester = NULL;
-    if (s3_refuse(r, verify_digests(c, digests))) {
+    if (s3_rejected(r, verify_digests(c, digests))) {
         return;
     }
     memcpy(b->digests.md5, digests[S3_MD5], S3_MD5_SIZE);
@@ -102,7 +102,7 @@ static void digester_progressed(void *ctx) {
 /* A form whose file is incomplete can end before the handler has started. */
 void s3_body_ended(struct s3_call *c) {
     c->body->ended = true;
-    if (!s3_refuse(&c->request, verify_framing(c))) {
+    if (!s3_rejected(&c->request, verify_framing(c))) {
         CHECK(c->body->sink);
         complete_if_hashed(c);
     }
@@ -115,7 +115,7 @@ static size_t data_decoded(void *ctx, const uint8_t *bytes, size_t size) {
     struct s3_body *b = c->body;
     size_t used = 0;
     if (size > b->size_max - b->size) {
-        (void)s3_refuse(&c->request, too_large(c));
+        (void)s3_rejected(&c->request, too_large(c));
     } else if (size > b->payload.size - b->size) {
         s3_failf(&c->request, S3_IncompleteBody, "The body is longer than x-amz-decoded-content-length.");
     }
@@ -139,7 +139,7 @@ size_t s3_body_arrived(struct s3_call *c, const uint8_t *bytes, size_t size) {
     size_t used = 0;
     if (b->form && b->form->state < S3_FORM_FILE) {
         used = s3_form_feed_fields(b->form, bytes, size);
-        if (!s3_refuse(&c->request, b->form->refusal) && b->form->state == S3_FORM_FILE) {
+        if (!s3_rejected(&c->request, b->form->verdict) && b->form->state == S3_FORM_FILE) {
             b->fields_read(&c->request);
         }
     }
@@ -148,10 +148,10 @@ size_t s3_body_arrived(struct s3_call *c, const uint8_t *bytes, size_t size) {
     }
     if (b->form) {
         used += s3_form_feed_file(b->form, bytes + used, size - used, data_decoded, c);
-        (void)s3_refuse(&c->request, b->form->refusal);
+        (void)s3_rejected(&c->request, b->form->verdict);
     } else if (b->chunked) {
         used = s3_chunked_feed(b->chunked, bytes, size, data_decoded, c);
-        (void)s3_refuse(&c->request, b->chunked->refusal);
+        (void)s3_rejected(&c->request, b->chunked->verdict);
     } else {
         used = data_decoded(c, bytes, size);
     }
@@ -166,7 +166,7 @@ void s3_read_form_fields(struct s3_call *c, s3_step *next) {
     b->form = s3_alloc(r, sizeof(*b->form));
     b->fields_read = next;
     s3_form_init(b->form, &r->arena, s3_header(r, "content-type"));
-    if (!s3_refuse(r, b->form->refusal)) {
+    if (!s3_rejected(r, b->form->verdict)) {
         http_read_body(c->http);
     }
 }
@@ -178,7 +178,7 @@ void s3_stream_body(struct s3_request *r, const struct s3_body_options *options,
     const struct s3_payload *p = &b->payload;
     b->size_max = options->size_max < b->size_max ? options->size_max : b->size_max;
     if (p->size != S3_SIZE_UNKNOWN && p->size > b->size_max) {
-        (void)s3_refuse(r, too_large(c));
+        (void)s3_rejected(r, too_large(c));
         return;
     }
     b->sink = sink;

@@ -17,7 +17,7 @@ void s3_chunked_init(struct s3_chunked *d, const struct s3_credentials *credenti
 }
 
 /* Each signature covers the one before it, so chunks cannot be dropped, repeated or reordered. */
-static struct s3_refusal verify(struct s3_chunked *d, bool trailer, const char *claimed) {
+static struct s3_verdict verify(struct s3_chunked *d, bool trailer, const char *claimed) {
     uint8_t digest[S3_SHA256_SIZE];
     if (!d->credentials) {
         return S3_ACCEPT;
@@ -26,22 +26,22 @@ static struct s3_refusal verify(struct s3_chunked *d, bool trailer, const char *
     s3_hash_init(&d->hash, S3_SHA256);
     s3_sign_chunk(d->credentials, trailer, d->previous, digest, d->previous);
     if (strlen(claimed) != S3_SIGNATURE_SIZE - 1 || !s3_secrets_equal(claimed, d->previous, S3_SIGNATURE_SIZE)) {
-        return S3_REFUSE(SignatureDoesNotMatch, trailer ? "The signature of the trailer does not match."
+        return S3_REJECT(SignatureDoesNotMatch, trailer ? "The signature of the trailer does not match."
                                                         : "The signature of a chunk does not match.");
     }
     return S3_ACCEPT;
 }
 
-static struct s3_refusal read_head(struct s3_chunked *d) {
+static struct s3_verdict read_head(struct s3_chunked *d) {
     size_t digits = strspn(d->line, "0123456789abcdefABCDEF");
     const char *rest = d->line + digits;
     if (digits == 0 || digits > SIZE_DIGITS_MAX || (rest[0] && rest[0] != ';')) {
-        return S3_REFUSE(IncompleteBody, "The body is not in the aws-chunked encoding that its headers declare.");
+        return S3_REJECT(IncompleteBody, "The body is not in the aws-chunked encoding that its headers declare.");
     }
     if (d->credentials) {
         if (!s3_starts_with(rest, SIGNATURE_PREFIX) ||
             strlen(rest + strlen(SIGNATURE_PREFIX)) != S3_SIGNATURE_SIZE - 1) {
-            return S3_REFUSE(SignatureDoesNotMatch, "A chunk has no signature.");
+            return S3_REJECT(SignatureDoesNotMatch, "A chunk has no signature.");
         }
         memcpy(d->claimed, rest + strlen(SIGNATURE_PREFIX), S3_SIGNATURE_SIZE);
         s3_hash_init(&d->hash, S3_SHA256);
@@ -52,10 +52,10 @@ static struct s3_refusal read_head(struct s3_chunked *d) {
 }
 
 /* Clients differ in the empty lines around the trailer's signature, so all of those are ignored. */
-static struct s3_refusal read_trailer(struct s3_chunked *d) {
+static struct s3_verdict read_trailer(struct s3_chunked *d) {
     char *value = strchr(d->line, ':');
     if (++d->trailer_lines > TRAILER_LINES_MAX || (d->line[0] && (!value || d->trailer_signed))) {
-        return S3_REFUSE(MalformedTrailerError, NULL);
+        return S3_REJECT(MalformedTrailerError, NULL);
     }
     if (!value) {
         return S3_ACCEPT;
@@ -67,7 +67,7 @@ static struct s3_refusal read_trailer(struct s3_chunked *d) {
         return verify(d, true, value);
     }
     if (!d->trailer_name || strcasecmp(d->line, d->trailer_name) != 0 || d->trailer_value[0] || !value[0]) {
-        return S3_REFUSE(MalformedTrailerError, "The trailer is not the one that x-amz-trailer declares.");
+        return S3_REJECT(MalformedTrailerError, "The trailer is not the one that x-amz-trailer declares.");
     }
     memcpy(d->trailer_value, value, strlen(value) + 1);
     if (d->credentials) {
@@ -79,7 +79,7 @@ static struct s3_refusal read_trailer(struct s3_chunked *d) {
     return S3_ACCEPT;
 }
 
-static struct s3_refusal read_line(struct s3_chunked *d) {
+static struct s3_verdict read_line(struct s3_chunked *d) {
     size_t size = d->line_size - (d->line_size > 0 && d->line[d->line_size - 1] == '\r');
     d->line[size] = '\0';
     d->line_size = 0;
@@ -91,12 +91,12 @@ static struct s3_refusal read_line(struct s3_chunked *d) {
     }
     d->state = S3_CHUNK_HEAD;
     return size == 0 ? verify(d, false, d->claimed)
-                     : S3_REFUSE(IncompleteBody, "A chunk does not have its declared size.");
+                     : S3_REJECT(IncompleteBody, "A chunk does not have its declared size.");
 }
 
 size_t s3_chunked_feed(struct s3_chunked *d, const uint8_t *bytes, size_t size, s3_data_callback *data, void *ctx) {
     size_t used = 0;
-    while (used < size && !d->refusal.error) {
+    while (used < size && !d->verdict.error) {
         if (d->state == S3_CHUNK_DATA) {
             size_t offered = size - used < d->left ? size - used : (size_t)d->left;
             size_t taken = data(ctx, bytes + used, offered);
@@ -111,28 +111,28 @@ size_t s3_chunked_feed(struct s3_chunked *d, const uint8_t *bytes, size_t size, 
             }
         } else if (bytes[used] == '\n') {
             used++;
-            d->refusal = read_line(d);
+            d->verdict = read_line(d);
         } else if (d->line_size + 1 < sizeof(d->line) && bytes[used] != '\0') {
             d->line[d->line_size++] = (char)bytes[used++];
         } else {
-            d->refusal = S3_REFUSE(IncompleteBody, "The aws-chunked framing of the body is malformed.");
+            d->verdict = S3_REJECT(IncompleteBody, "The aws-chunked framing of the body is malformed.");
         }
     }
     return used;
 }
 
-struct s3_refusal s3_chunked_finish(struct s3_chunked *d) {
-    if (d->refusal.error) {
-        return d->refusal;
+struct s3_verdict s3_chunked_finish(struct s3_chunked *d) {
+    if (d->verdict.error) {
+        return d->verdict;
     }
     if (d->state != S3_CHUNK_TRAILERS || d->line_size > 0) {
-        return S3_REFUSE(IncompleteBody, "The body ends before its last chunk.");
+        return S3_REJECT(IncompleteBody, "The body ends before its last chunk.");
     }
     if (d->trailer_name && !d->trailer_value[0]) {
-        return S3_REFUSE(MalformedTrailerError, "The trailer that x-amz-trailer declares is missing.");
+        return S3_REJECT(MalformedTrailerError, "The trailer that x-amz-trailer declares is missing.");
     }
     if (d->trailer_name && d->credentials && !d->trailer_signed) {
-        return S3_REFUSE(SignatureDoesNotMatch, "The trailer has no signature.");
+        return S3_REJECT(SignatureDoesNotMatch, "The trailer has no signature.");
     }
     return S3_ACCEPT;
 }

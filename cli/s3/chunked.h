@@ -18,7 +18,7 @@ struct s3_chunked {
     const struct s3_credentials *credentials; /* NULL if the chunks are not signed */
     const char *trailer_name;                 /* the one trailer that is expected, or NULL */
     char trailer_value[S3_CHUNK_LINE_MAX];
-    struct s3_refusal refusal; /* sticky */
+    struct s3_verdict verdict; /* sticky */
 
     enum { S3_CHUNK_HEAD, S3_CHUNK_DATA, S3_CHUNK_END, S3_CHUNK_TRAILERS } state;
     uint64_t left; /* of the chunk's data */
@@ -33,6 +33,6 @@ struct s3_chunked {
 void s3_chunked_init(struct s3_chunked *d, const struct s3_credentials *credentials, const char *trailer_name);
 /* Returns the number of bytes used. That is less than `size` after a refusal, or if `data` has taken less. */
 size_t s3_chunked_feed(struct s3_chunked *d, const uint8_t *bytes, size_t size, s3_data_callback *data, void *ctx);
-struct s3_refusal s3_chunked_finish(struct s3_chunked *d);
+struct s3_verdict s3_chunked_finish(struct s3_chunked *d);
 
 #endif

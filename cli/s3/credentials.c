@@ -12,15 +12,15 @@
 #define EXPIRES_S_MAX 604800
 #define EMPTY_SHA256 "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
-static struct s3_refusal malformed(const struct s3_credentials *c, const char *message) {
+static struct s3_verdict malformed(const struct s3_credentials *c, const char *message) {
     static const enum s3_error errors[] = {[S3_IN_HEADER] = S3_AuthorizationHeaderMalformed,
                                            [S3_IN_QUERY] = S3_AuthorizationQueryParametersError,
                                            [S3_IN_FORM] = S3_InvalidArgument};
-    return (struct s3_refusal){errors[c->place], message};
+    return (struct s3_verdict){errors[c->place], message};
 }
 
 /* Any region is accepted, because many clients sign for us-east-1 whatever they are told. */
-static struct s3_refusal read_scope(struct s3_request *r, const char *credential, struct s3_credentials *c) {
+static struct s3_verdict read_scope(struct s3_request *r, const char *credential, struct s3_credentials *c) {
     const char *slash = strchr(credential, '/');
     size_t size = slash ? strlen(slash + 1) : 0, end_size = strlen(V4_SCOPE_END);
     if (size <= V4_DAY_SIZE + end_size || size > S3_SCOPE_MAX || slash[1 + V4_DAY_SIZE] != '/' ||
@@ -39,18 +39,18 @@ static bool parse_v4_date(const char *text, uint64_t *ret_time_ms) {
     return text && strlen(text) == V4_DATE_SIZE && text[V4_DAY_SIZE] == 'T' && s3_parse_iso_date(text, ret_time_ms);
 }
 
-static struct s3_refusal check_skew(struct s3_request *r, uint64_t signed_ms) {
+static struct s3_verdict check_skew(struct s3_request *r, uint64_t signed_ms) {
     char now[S3_DATE_SIZE];
     if (signed_ms <= r->time_ms + SKEW_MS_MAX && r->time_ms <= signed_ms + SKEW_MS_MAX) {
         return S3_ACCEPT;
     }
     s3_iso_date(r->time_ms, now);
-    return S3_REFUSE(RequestTimeTooSkewed,
+    return S3_REJECT(RequestTimeTooSkewed,
                      s3_printf(r, "The time of the request is more than 15 minutes from %s; check both clocks.", now));
 }
 
-static struct s3_refusal missing_date(void) {
-    return S3_REFUSE(AccessDenied, "A signed request needs a valid Date or x-amz-date header.");
+static struct s3_verdict missing_date(void) {
+    return S3_REJECT(AccessDenied, "A signed request needs a valid Date or x-amz-date header.");
 }
 
 static bool lists_name(const char *list, const char *name) {
@@ -64,7 +64,7 @@ static bool lists_name(const char *list, const char *name) {
 }
 
 /* Otherwise the holder of a presigned PUT could add x-amz-copy-source or x-amz-acl to it. */
-static struct s3_refusal check_signed_headers(struct s3_request *r, const struct s3_credentials *c) {
+static struct s3_verdict check_signed_headers(struct s3_request *r, const struct s3_credentials *c) {
     const char *missing = lists_name(c->signed_headers, "host") ? NULL : "host";
     for (size_t i = 0; i < r->header_count && !missing; i++) {
         const char *name = r->headers[i].name;
@@ -73,7 +73,7 @@ static struct s3_refusal check_signed_headers(struct s3_request *r, const struct
             missing = name;
         }
     }
-    return missing ? S3_REFUSE(AccessDenied, s3_printf(r, "The header %s must be signed.", missing)) : S3_ACCEPT;
+    return missing ? S3_REJECT(AccessDenied, s3_printf(r, "The header %s must be signed.", missing)) : S3_ACCEPT;
 }
 
 /* Returns the value of `name`, which ends with '=', in "A=1, B=2". */
@@ -88,7 +88,7 @@ static const char *header_parameter(struct s3_request *r, const char *text, cons
     return NULL;
 }
 
-static struct s3_refusal parse_v4_header(struct s3_request *r, const char *text, struct s3_credentials *c) {
+static struct s3_verdict parse_v4_header(struct s3_request *r, const char *text, struct s3_credentials *c) {
     const char *credential = header_parameter(r, text, "Credential="), *date = s3_header(r, "date");
     uint64_t signed_ms;
     c->signed_headers = header_parameter(r, text, "SignedHeaders=");
@@ -108,15 +108,15 @@ static struct s3_refusal parse_v4_header(struct s3_request *r, const char *text,
         return missing_date();
     }
     if (!c->payload_hash && r->body_size > 0) {
-        return S3_REFUSE(InvalidRequest, "A signed request with a body needs the header x-amz-content-sha256.");
+        return S3_REJECT(InvalidRequest, "A signed request with a body needs the header x-amz-content-sha256.");
     }
     c->payload_hash = c->payload_hash ? c->payload_hash : EMPTY_SHA256;
-    struct s3_refusal refusal = check_skew(r, signed_ms);
-    refusal = refusal.error ? refusal : read_scope(r, credential, c);
-    return refusal.error ? refusal : check_signed_headers(r, c);
+    struct s3_verdict verdict = check_skew(r, signed_ms);
+    verdict = verdict.error ? verdict : read_scope(r, credential, c);
+    return verdict.error ? verdict : check_signed_headers(r, c);
 }
 
-static struct s3_refusal parse_v4_query(struct s3_request *r, struct s3_credentials *c) {
+static struct s3_verdict parse_v4_query(struct s3_request *r, struct s3_credentials *c) {
     const char *algorithm = s3_query(r, "X-Amz-Algorithm"), *credential = s3_query(r, "X-Amz-Credential");
     const char *expires = s3_query(r, "X-Amz-Expires");
     uint64_t signed_ms, expires_s;
@@ -129,27 +129,27 @@ static struct s3_refusal parse_v4_query(struct s3_request *r, struct s3_credenti
                             "X-Amz-Expires, X-Amz-SignedHeaders and X-Amz-Signature.");
     }
     if (!s3_parse_number(expires, &expires_s) || expires_s > EXPIRES_S_MAX) {
-        return S3_REFUSE(AccessDenied, "X-Amz-Expires must be at most 604800 seconds (a week), and not negative.");
+        return S3_REJECT(AccessDenied, "X-Amz-Expires must be at most 604800 seconds (a week), and not negative.");
     }
     if (signed_ms > r->time_ms + SKEW_MS_MAX) {
-        return S3_REFUSE(AccessDenied, "Request is not yet valid");
+        return S3_REJECT(AccessDenied, "Request is not yet valid");
     }
     if (r->time_ms >= signed_ms + expires_s * 1000) {
-        return S3_REFUSE(AccessDenied, "Request has expired"); /* clients look for these words */
+        return S3_REJECT(AccessDenied, "Request has expired"); /* clients look for these words */
     }
     c->payload_hash = lists_name(c->signed_headers, "x-amz-content-sha256") ? s3_header(r, "x-amz-content-sha256")
                                                                             : s3_query(r, "X-Amz-Content-Sha256");
     c->payload_hash = c->payload_hash ? c->payload_hash : "UNSIGNED-PAYLOAD";
-    struct s3_refusal refusal = read_scope(r, credential, c);
-    return refusal.error ? refusal : check_signed_headers(r, c);
+    struct s3_verdict verdict = read_scope(r, credential, c);
+    return verdict.error ? verdict : check_signed_headers(r, c);
 }
 
-static struct s3_refusal parse_v2_header(struct s3_request *r, const char *text, struct s3_credentials *c) {
+static struct s3_verdict parse_v2_header(struct s3_request *r, const char *text, struct s3_credentials *c) {
     const char *colon = strrchr(text, ':'), *amz_date = s3_header(r, "x-amz-date");
     const char *date = amz_date ? amz_date : s3_header(r, "date");
     uint64_t signed_ms;
     if (!colon) {
-        return S3_REFUSE(InvalidArgument, "The Authorization header must be 'AWS ACCESS_KEY:SIGNATURE'.");
+        return S3_REJECT(InvalidArgument, "The Authorization header must be 'AWS ACCESS_KEY:SIGNATURE'.");
     }
     c->access_key = s3_trim(&r->arena, text, (size_t)(colon - text));
     c->signature = colon + 1;
@@ -160,32 +160,32 @@ static struct s3_refusal parse_v2_header(struct s3_request *r, const char *text,
     return check_skew(r, signed_ms);
 }
 
-static struct s3_refusal parse_v2_query(struct s3_request *r, struct s3_credentials *c) {
+static struct s3_verdict parse_v2_query(struct s3_request *r, struct s3_credentials *c) {
     uint64_t expires_s;
     c->access_key = s3_query(r, "AWSAccessKeyId");
     c->signature = s3_query(r, "Signature");
     c->date = s3_query(r, "Expires");
     if (!c->signature || !c->date || !s3_parse_number(c->date, &expires_s)) {
-        return S3_REFUSE(AccessDenied, "A presigned URL needs AWSAccessKeyId, Expires and Signature.");
+        return S3_REJECT(AccessDenied, "A presigned URL needs AWSAccessKeyId, Expires and Signature.");
     }
-    return r->time_ms / 1000 >= expires_s ? S3_REFUSE(AccessDenied, "Request has expired") : S3_ACCEPT;
+    return r->time_ms / 1000 >= expires_s ? S3_REJECT(AccessDenied, "Request has expired") : S3_ACCEPT;
 }
 
-static struct s3_refusal check_access_key(const struct s3_credentials *c, struct s3_refusal refusal) {
-    if (!refusal.error && c->version != S3_ANONYMOUS && (!c->access_key[0] || strlen(c->access_key) > ACCESS_KEY_MAX)) {
-        return S3_REFUSE(InvalidAccessKeyId, NULL);
+static struct s3_verdict check_access_key(const struct s3_credentials *c, struct s3_verdict verdict) {
+    if (!verdict.error && c->version != S3_ANONYMOUS && (!c->access_key[0] || strlen(c->access_key) > ACCESS_KEY_MAX)) {
+        return S3_REJECT(InvalidAccessKeyId, NULL);
     }
-    return refusal;
+    return verdict;
 }
 
-struct s3_refusal s3_parse_credentials(struct s3_request *r, struct s3_credentials *out) {
+struct s3_verdict s3_parse_credentials(struct s3_request *r, struct s3_credentials *out) {
     const char *header = s3_header(r, "authorization");
     bool v4_query = s3_query(r, "X-Amz-Algorithm") || s3_query(r, "X-Amz-Credential");
     bool v2_query = s3_query(r, "AWSAccessKeyId") != NULL;
     header = header && header[0] ? header : NULL;
     *out = (struct s3_credentials){.place = v4_query || v2_query ? S3_IN_QUERY : S3_IN_HEADER};
     if ((header != NULL) + v4_query + v2_query > 1) {
-        return S3_REFUSE(InvalidArgument, "The request has more than one signature.");
+        return S3_REJECT(InvalidArgument, "The request has more than one signature.");
     }
     if (v4_query || (header && s3_starts_with(header, V4_ALGORITHM " "))) {
         out->version = S3_SIGV4;
@@ -195,11 +195,11 @@ struct s3_refusal s3_parse_credentials(struct s3_request *r, struct s3_credentia
         out->version = S3_SIGV2;
         return check_access_key(out, header ? parse_v2_header(r, strchr(header, ' '), out) : parse_v2_query(r, out));
     }
-    return header ? S3_REFUSE(InvalidArgument, "The Authorization header must use " V4_ALGORITHM " or AWS.")
+    return header ? S3_REJECT(InvalidArgument, "The Authorization header must use " V4_ALGORITHM " or AWS.")
                   : S3_ACCEPT;
 }
 
-struct s3_refusal s3_parse_form_credentials(struct s3_request *r, const struct s3_pair *fields, size_t count,
+struct s3_verdict s3_parse_form_credentials(struct s3_request *r, const struct s3_pair *fields, size_t count,
                                             struct s3_credentials *out) {
     const char *credential = s3_pair_value(fields, count, "x-amz-credential");
     const char *algorithm = s3_pair_value(fields, count, "x-amz-algorithm");

@@ -15,23 +15,23 @@
 #define DOCUMENT_SIZE_MAX ((uint64_t)2 << 20)
 #define FILENAME_VARIABLE "${filename}"
 
-static struct s3_refusal read_payload(struct s3_call *c) {
+static struct s3_verdict read_payload(struct s3_call *c) {
     struct s3_request *r = &c->request;
     struct s3_body *b = s3_body_of(c);
     if (r->route->body == S3_BODY_STREAM && r->body_size == 0 && !s3_header(r, "content-length")) {
-        return S3_REFUSE(MissingContentLength, NULL);
+        return S3_REJECT(MissingContentLength, NULL);
     }
-    struct s3_refusal refusal = s3_parse_payload(r, r->route->body != S3_BODY_PARTS, &b->payload);
-    if (!refusal.error && b->form && b->payload.chunked) {
-        return S3_REFUSE(InvalidRequest, "The file of a form cannot be aws-chunked.");
+    struct s3_verdict verdict = s3_parse_payload(r, r->route->body != S3_BODY_PARTS, &b->payload);
+    if (!verdict.error && b->form && b->payload.chunked) {
+        return S3_REJECT(InvalidRequest, "The file of a form cannot be aws-chunked.");
     }
     r->body_size = b->payload.size;
-    return refusal;
+    return verdict;
 }
 
 static void authorized(struct s3_request *r) {
     const char *encoding = s3_header(r, "content-encoding");
-    if (r->route->body != S3_BODY_NONE && s3_refuse(r, read_payload(s3_call_of(r)))) {
+    if (r->route->body != S3_BODY_NONE && s3_rejected(r, read_payload(s3_call_of(r)))) {
         return;
     }
     if (encoding && strcasestr(encoding, "aws-chunked")) {
@@ -44,7 +44,7 @@ static void authorized(struct s3_request *r) {
     }
 }
 
-static struct s3_refusal accept_form(struct s3_call *c) {
+static struct s3_verdict accept_form(struct s3_call *c) {
     struct s3_request *r = &c->request;
     struct s3_body *b = c->body;
     struct s3_form_check check = {.arena = &r->arena,
@@ -53,12 +53,12 @@ static struct s3_refusal accept_form(struct s3_call *c) {
                                   .field_count = b->form->field_count,
                                   .time_ms = r->time_ms,
                                   .size_max = UINT64_MAX};
-    struct s3_refusal refusal = c->credentials.policy ? s3_check_form_policy(&check, c->credentials.policy) : S3_ACCEPT;
+    struct s3_verdict verdict = c->credentials.policy ? s3_check_form_policy(&check, c->credentials.policy) : S3_ACCEPT;
     b->size_min = check.size_min;
     b->size_max = check.size_max;
     r->body_size = S3_SIZE_UNKNOWN;
     s3_take_form_headers(r, check.fields, check.field_count);
-    return refusal;
+    return verdict;
 }
 
 static bool route(struct s3_request *r) {
@@ -74,7 +74,7 @@ static void authenticated(struct s3_call *c) {
     struct s3_request *r = &c->request;
     r->signature = c->credentials.version;
     r->signed_in = c->credentials.place;
-    if (r->signed_in == S3_IN_FORM && s3_refuse(r, accept_form(c))) {
+    if (r->signed_in == S3_IN_FORM && s3_rejected(r, accept_form(c))) {
         return;
     }
     if (r->signed_in == S3_IN_QUERY) {
@@ -88,20 +88,20 @@ static void authenticated(struct s3_call *c) {
 
 static void key_loaded(struct s3_request *r) {
     struct s3_call *c = s3_call_of(r);
-    struct s3_refusal refusal =
+    struct s3_verdict verdict =
         s3_verify_signature(r, c->raw_path, &c->credentials, s3_key_secret(r->caller), &c->service->signing_keys);
-    if (refusal.error) {
+    if (verdict.error) {
         s3_add_error_detail(r, "StringToSign", c->credentials.string_to_sign);
         s3_add_error_detail(r, "CanonicalRequest", c->credentials.canonical_request);
-        (void)s3_refuse(r, refusal);
+        (void)s3_rejected(r, verdict);
         return;
     }
     c->access_key = c->credentials.access_key;
     authenticated(c);
 }
 
-static void authenticate(struct s3_call *c, struct s3_refusal parsed) {
-    if (s3_refuse(&c->request, parsed)) {
+static void authenticate(struct s3_call *c, struct s3_verdict parsed) {
+    if (s3_rejected(&c->request, parsed)) {
         return;
     }
     if (c->credentials.version == S3_ANONYMOUS) {
@@ -112,7 +112,7 @@ static void authenticate(struct s3_call *c, struct s3_refusal parsed) {
 }
 
 /* Browsers may send a whole path as the file's name. The policy applies to the key after the substitution. */
-static struct s3_refusal read_form_key(struct s3_request *r, struct s3_form *form) {
+static struct s3_verdict read_form_key(struct s3_request *r, struct s3_form *form) {
     const char *filename = form->filename ? form->filename : "";
     while (strpbrk(filename, "/\\")) {
         filename = strpbrk(filename, "/\\") + 1;
@@ -130,13 +130,13 @@ static struct s3_refusal read_form_key(struct s3_request *r, struct s3_form *for
             return s3_set_key(r, key);
         }
     }
-    return S3_REFUSE(InvalidArgument, "The form needs a field named 'key' before its file.");
+    return S3_REJECT(InvalidArgument, "The form needs a field named 'key' before its file.");
 }
 
 static void form_fields_read(struct s3_request *r) {
     struct s3_call *c = s3_call_of(r);
     struct s3_form *form = c->body->form;
-    if (!s3_refuse(r, read_form_key(r, form))) {
+    if (!s3_rejected(r, read_form_key(r, form))) {
         authenticate(c, s3_parse_form_credentials(r, form->fields, form->field_count, &c->credentials));
     }
 }

@@ -89,12 +89,12 @@ struct s3_error_info {
     const char *message;
 };
 /* The result of a parser or a check. A NULL message stands for the default one. */
-struct s3_refusal {
+struct s3_verdict {
     enum s3_error error;
     const char *message;
 };
-#define S3_REFUSE(code, text) ((struct s3_refusal){S3_##code, text})
-#define S3_ACCEPT ((struct s3_refusal){S3_OK, NULL})
+#define S3_REJECT(code, text) ((struct s3_verdict){S3_##code, text})
+#define S3_ACCEPT ((struct s3_verdict){S3_OK, NULL})
 
 const struct s3_error_info *s3_error_info(enum s3_error error);
 /* The usual error for a failure of libshoal. SHOAL_ERR_NOT_FOUND gives S3_NoSuchKey. */

@@ -31,7 +31,7 @@ void s3_form_init(struct s3_form *f, struct s3_arena *a, const char *content_typ
     /* The first delimiter needs no line break before it. */
     *f = (struct s3_form){.arena = a, .head = "\r\n", .head_size = 2};
     if (!boundary || !boundary[0] || strlen(boundary) > S3_FORM_BOUNDARY_MAX) {
-        f->refusal = S3_REFUSE(MalformedPOSTRequest, "A POST to a bucket must be multipart/form-data with a boundary.");
+        f->verdict = S3_REJECT(MalformedPOSTRequest, "A POST to a bucket must be multipart/form-data with a boundary.");
         return;
     }
     f->delimiter_size = (size_t)snprintf(f->delimiter, sizeof(f->delimiter), "\r\n--%s", boundary);
@@ -63,12 +63,12 @@ static void part_head_ended(struct s3_form *f) {
     const char *disposition = strcasestr(f->head + f->start, DISPOSITION);
     const char *name = disposition ? parameter(f->arena, disposition + strlen(DISPOSITION), "name") : NULL;
     if (!name) {
-        f->refusal = S3_REFUSE(MalformedPOSTRequest, "A part of the form has no name.");
+        f->verdict = S3_REJECT(MalformedPOSTRequest, "A part of the form has no name.");
     } else if (strcasecmp(name, "file") == 0) {
         f->filename = parameter(f->arena, disposition + strlen(DISPOSITION), "filename");
         f->state = S3_FORM_FILE;
     } else if (++f->part_count > S3_FORM_FIELDS_MAX) {
-        f->refusal = S3_REFUSE(MaxPostPreDataLengthExceededError, "The form has more than 128 fields.");
+        f->verdict = S3_REJECT(MaxPostPreDataLengthExceededError, "The form has more than 128 fields.");
     } else {
         f->name = s3_lowercase(f->arena, name, strlen(name));
         f->start = f->head_size;
@@ -78,11 +78,11 @@ static void part_head_ended(struct s3_form *f) {
 
 size_t s3_form_feed_fields(struct s3_form *f, const uint8_t *bytes, size_t size) {
     size_t used = 0;
-    while (used < size && f->state < S3_FORM_FILE && !f->refusal.error) {
+    while (used < size && f->state < S3_FORM_FILE && !f->verdict.error) {
         if (f->head_size + 1 == sizeof(f->head)) {
-            f->refusal = S3_REFUSE(MaxPostPreDataLengthExceededError, NULL);
+            f->verdict = S3_REJECT(MaxPostPreDataLengthExceededError, NULL);
         } else if (bytes[used] == '\0') {
-            f->refusal = S3_REFUSE(MalformedPOSTRequest, "A field before the one named 'file' has a zero byte.");
+            f->verdict = S3_REJECT(MalformedPOSTRequest, "A field before the one named 'file' has a zero byte.");
         } else {
             f->head[f->head_size++] = (char)bytes[used++];
             if (f->state == S3_FORM_VALUE && head_ends_with(f, f->delimiter, f->delimiter_size)) {
@@ -131,15 +131,15 @@ size_t s3_form_feed_file(struct s3_form *f, const uint8_t *bytes, size_t size, s
     }
     f->rest_size += size - used;
     if (f->rest_size > S3_FORM_HEAD_MAX) {
-        f->refusal = S3_REFUSE(MalformedPOSTRequest, "The file must be the last large field of the form.");
+        f->verdict = S3_REJECT(MalformedPOSTRequest, "The file must be the last large field of the form.");
     }
     return size;
 }
 
-struct s3_refusal s3_form_finish(const struct s3_form *f) {
-    if (f->refusal.error || f->state == S3_FORM_REST) {
-        return f->refusal;
+struct s3_verdict s3_form_finish(const struct s3_form *f) {
+    if (f->verdict.error || f->state == S3_FORM_REST) {
+        return f->verdict;
     }
-    return f->state == S3_FORM_PART_HEAD ? S3_REFUSE(InvalidArgument, "The form has no field named 'file'.")
-                                         : S3_REFUSE(MalformedPOSTRequest, NULL);
+    return f->state == S3_FORM_PART_HEAD ? S3_REJECT(InvalidArgument, "The form has no field named 'file'.")
+                                         : S3_REJECT(MalformedPOSTRequest, NULL);
 }

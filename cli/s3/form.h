@@ -16,7 +16,7 @@ struct s3_form {
     struct s3_pair fields[S3_FORM_FIELDS_MAX]; /* names are in lowercase, and repeated fields are joined with commas */
     size_t field_count;
     const char *filename;
-    struct s3_refusal refusal; /* sticky */
+    struct s3_verdict verdict; /* sticky */
 
     enum { S3_FORM_VALUE, S3_FORM_PART_HEAD, S3_FORM_FILE, S3_FORM_REST } state;
     struct s3_arena *arena;
@@ -37,6 +37,6 @@ void s3_form_init(struct s3_form *f, struct s3_arena *a, const char *content_typ
 size_t s3_form_feed_fields(struct s3_form *f, const uint8_t *bytes, size_t size);
 /* Continues from there. It uses less than `size` after a refusal, or if `data` has taken less than it was offered. */
 size_t s3_form_feed_file(struct s3_form *f, const uint8_t *bytes, size_t size, s3_data_callback *data, void *ctx);
-struct s3_refusal s3_form_finish(const struct s3_form *f);
+struct s3_verdict s3_form_finish(const struct s3_form *f);
 
 #endif

@@ -11,8 +11,8 @@ struct policy_walk {
     const char *failed; /* the field of the first condition that does not hold */
 };
 
-static struct s3_refusal invalid(const char *message) {
-    return S3_REFUSE(InvalidPolicyDocument, message);
+static struct s3_verdict invalid(const char *message) {
+    return S3_REJECT(InvalidPolicyDocument, message);
 }
 
 /* Each type in a list must have the prefix, because a browser uses the last one. */
@@ -26,7 +26,7 @@ static bool all_start_with(const char *list, const char *prefix) {
 }
 
 /* A missing field counts as empty. */
-static struct s3_refusal compare(struct policy_walk *w, const char *name, const char *wanted, bool prefix) {
+static struct s3_verdict compare(struct policy_walk *w, const char *name, const char *wanted, bool prefix) {
     const struct s3_form_check *c = w->check;
     const char *value = "";
     if (!wanted) {
@@ -59,7 +59,7 @@ static bool read_size(const json_t *value, uint64_t *ret_size) {
     return json_is_integer(value) && json_integer_value(value) >= 0;
 }
 
-static struct s3_refusal check_array(struct policy_walk *w, const json_t *condition) {
+static struct s3_verdict check_array(struct policy_walk *w, const json_t *condition) {
     const char *verb = json_string_value(json_array_get(condition, 0));
     const json_t *first = json_array_get(condition, 1), *second = json_array_get(condition, 2);
     const char *name = json_string_value(first);
@@ -82,17 +82,17 @@ static struct s3_refusal check_array(struct policy_walk *w, const json_t *condit
     return compare(w, name + 1, json_string_value(second), prefix);
 }
 
-static struct s3_refusal check_condition(struct policy_walk *w, json_t *condition) {
-    struct s3_refusal refusal = S3_ACCEPT;
+static struct s3_verdict check_condition(struct policy_walk *w, json_t *condition) {
+    struct s3_verdict verdict = S3_ACCEPT;
     const char *name;
     json_t *value;
     if (json_object_size(condition) == 0) {
         return check_array(w, condition);
     }
     json_object_foreach(condition, name, value) {
-        refusal = refusal.error ? refusal : compare(w, name, json_string_value(value), false);
+        verdict = verdict.error ? verdict : compare(w, name, json_string_value(value), false);
     }
-    return refusal;
+    return verdict;
 }
 
 static bool needs_condition(const char *name) {
@@ -100,7 +100,7 @@ static bool needs_condition(const char *name) {
            strcmp(name, "awsaccesskeyid") != 0 && !s3_starts_with(name, "x-ignore-");
 }
 
-static struct s3_refusal check_document(struct s3_form_check *c, const json_t *document) {
+static struct s3_verdict check_document(struct s3_form_check *c, const json_t *document) {
     struct policy_walk w = {.check = c, .covered = s3_arena_alloc(c->arena, c->field_count * sizeof(bool))};
     const char *expiration = json_string_value(json_object_get(document, "expiration"));
     const json_t *conditions = json_object_get(document, "conditions");
@@ -111,33 +111,33 @@ static struct s3_refusal check_document(struct s3_form_check *c, const json_t *d
                        "2030-01-01T12:00:00Z, and the array 'conditions'.");
     }
     for (size_t i = 0; i < json_array_size(conditions); i++) {
-        struct s3_refusal refusal = check_condition(&w, json_array_get(conditions, i));
-        if (refusal.error) {
-            return refusal;
+        struct s3_verdict verdict = check_condition(&w, json_array_get(conditions, i));
+        if (verdict.error) {
+            return verdict;
         }
     }
     if (c->time_ms >= expires_ms) {
-        return S3_REFUSE(AccessDenied, "The policy of the form has expired.");
+        return S3_REJECT(AccessDenied, "The policy of the form has expired.");
     }
     if (w.failed) {
-        return S3_REFUSE(AccessDenied,
+        return S3_REJECT(AccessDenied,
                          s3_arena_printf(c->arena, "The field %s does not satisfy the policy.", w.failed));
     }
     const char *extra = w.bucket_covered ? NULL : "bucket";
     for (size_t i = 0; i < c->field_count && !extra; i++) {
         extra = !w.covered[i] && needs_condition(c->fields[i].name) ? c->fields[i].name : NULL;
     }
-    return extra ? S3_REFUSE(AccessDenied, s3_arena_printf(c->arena, "The policy has no condition for %s.", extra))
+    return extra ? S3_REJECT(AccessDenied, s3_arena_printf(c->arena, "The policy has no condition for %s.", extra))
                  : S3_ACCEPT;
 }
 
-struct s3_refusal s3_check_form_policy(struct s3_form_check *c, const char *policy) {
+struct s3_verdict s3_check_form_policy(struct s3_form_check *c, const char *policy) {
     size_t size = strlen(policy);
     uint8_t *text = s3_arena_alloc(c->arena, size);
     json_t *document = s3_parse_base64(policy, size, text, &size)
                            ? json_loadb((const char *)text, size, JSON_REJECT_DUPLICATES, NULL)
                            : NULL;
-    struct s3_refusal refusal = check_document(c, document);
+    struct s3_verdict verdict = check_document(c, document);
     json_decref(document);
-    return refusal;
+    return verdict;
 }

@@ -38,23 +38,23 @@ static const char *bucket_of_host(struct s3_request *r, const char *const *domai
     return best > 0 && host_size > best + 1 ? s3_lowercase(&r->arena, host, host_size - best - 1) : NULL;
 }
 
-struct s3_refusal s3_set_key(struct s3_request *r, const char *key) {
+struct s3_verdict s3_set_key(struct s3_request *r, const char *key) {
     size_t size = strlen(key);
     if (size > SHOAL_FILE_KEY_MAX) {
-        return S3_REFUSE(KeyTooLongError, NULL);
+        return S3_REJECT(KeyTooLongError, NULL);
     }
     if (!s3_is_utf8(key, size)) {
-        return S3_REFUSE(InvalidURI, "The key is not UTF-8.");
+        return S3_REJECT(InvalidURI, "The key is not UTF-8.");
     }
     r->key = key;
     r->name = s3_printf(r, "%s/%s", r->bucket, key);
     return S3_ACCEPT;
 }
 
-static struct s3_refusal read_path(struct s3_request *r, const char *raw_path) {
+static struct s3_verdict read_path(struct s3_request *r, const char *raw_path) {
     const char *path = s3_url_decode(&r->arena, raw_path, strlen(raw_path), false);
     if (!path || raw_path[0] != '/') {
-        return S3_REFUSE(InvalidURI, NULL);
+        return S3_REJECT(InvalidURI, NULL);
     }
     path++;
     if (!r->virtual_host && path[0]) {
@@ -63,7 +63,7 @@ static struct s3_refusal read_path(struct s3_request *r, const char *raw_path) {
         path += size + (path[size] == '/');
     }
     if (r->bucket && (!r->bucket[0] || strchr(r->bucket, '/'))) {
-        return S3_REFUSE(InvalidBucketName, NULL);
+        return S3_REJECT(InvalidBucketName, NULL);
     }
     return path[0] ? s3_set_key(r, path) : S3_ACCEPT;
 }
@@ -78,18 +78,18 @@ static const char *skip_authority(const char *target) {
     return target + strcspn(target, "/?");
 }
 
-struct s3_refusal s3_parse_head(struct s3_request *r, const struct http_request *http, const char *const *domains,
+struct s3_verdict s3_parse_head(struct s3_request *r, const struct http_request *http, const char *const *domains,
                                 size_t domain_count, const char **ret_raw_path) {
     const char *target = skip_authority(http->target);
     size_t path_size = strcspn(target, "?");
     struct s3_pair *query;
     if (http->head_too_large) {
-        return S3_REFUSE(RequestHeaderSectionTooLarge, "The request's head exceeds 32 KiB or 256 headers.");
+        return S3_REJECT(RequestHeaderSectionTooLarge, "The request's head exceeds 32 KiB or 256 headers.");
     }
     read_headers(r, http);
     if (target[path_size]) {
         if (!s3_parse_query(&r->arena, target + path_size + 1, QUERY_PAIRS_MAX, &query, &r->query_count)) {
-            return S3_REFUSE(InvalidURI, "The query has a zero byte, or more than 128 parameters.");
+            return S3_REJECT(InvalidURI, "The query has a zero byte, or more than 128 parameters.");
         }
         r->query = query;
     }

@@ -6,10 +6,10 @@
 #include "cli/s3/request.h"
 
 /* A Host of the form BUCKET.DOMAIN names the bucket. *ret_raw_path is the path as it was sent. */
-struct s3_refusal s3_parse_head(struct s3_request *r, const struct http_request *http, const char *const *domains,
+struct s3_verdict s3_parse_head(struct s3_request *r, const struct http_request *http, const char *const *domains,
                                 size_t domain_count, const char **ret_raw_path);
 /* Sets r->key and r->name. */
-struct s3_refusal s3_set_key(struct s3_request *r, const char *key);
+struct s3_verdict s3_set_key(struct s3_request *r, const char *key);
 
 /* These change the headers after the signature has been verified. */
 void s3_take_presigned_headers(struct s3_request *r);

@@ -23,7 +23,7 @@ const char *s3_stored_encoding(struct s3_arena *a, const char *encoding) {
 
 /* Some clients send aws-chunked bodies as UNSIGNED-PAYLOAD. Their x-amz-decoded-content-length tells them from plain
  * bodies with that Content-Encoding, so that the framing is never stored as content. */
-static struct s3_refusal parse_framing(struct s3_request *r, struct s3_payload *p) {
+static struct s3_verdict parse_framing(struct s3_request *r, struct s3_payload *p) {
     const char *hash = s3_header(r, "x-amz-content-sha256"), *encoding = s3_header(r, "content-encoding");
     const char *decoded_size = s3_header(r, "x-amz-decoded-content-length");
     if (!hash || strcmp(hash, "UNSIGNED-PAYLOAD") == 0) {
@@ -36,45 +36,45 @@ static struct s3_refusal parse_framing(struct s3_request *r, struct s3_payload *
     } else if (strlen(hash) == 2 * sizeof(p->sha256) && s3_parse_hex(hash, sizeof(p->sha256), p->sha256)) {
         p->has_sha256 = true;
     } else {
-        return S3_REFUSE(InvalidArgument, "x-amz-content-sha256 must be a SHA-256 in hexadecimal, UNSIGNED-PAYLOAD, "
+        return S3_REJECT(InvalidArgument, "x-amz-content-sha256 must be a SHA-256 in hexadecimal, UNSIGNED-PAYLOAD, "
                                           "STREAMING-UNSIGNED-PAYLOAD-TRAILER or STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
                                           "[-TRAILER].");
     }
     if (p->chunks_signed && r->signature != S3_SIGV4) {
-        return S3_REFUSE(InvalidRequest, "Signed chunks need a request with Signature Version 4.");
+        return S3_REJECT(InvalidRequest, "Signed chunks need a request with Signature Version 4.");
     }
     p->size = p->chunked ? S3_SIZE_UNKNOWN : r->body_size;
     if (p->chunked && decoded_size && !s3_parse_number(decoded_size, &p->size)) {
-        return S3_REFUSE(InvalidArgument, "x-amz-decoded-content-length must be a number.");
+        return S3_REJECT(InvalidArgument, "x-amz-decoded-content-length must be a number.");
     }
     return S3_ACCEPT;
 }
 
-struct s3_refusal s3_parse_checksum_value(struct s3_request *r, const char *text, struct s3_checksum *checksum) {
+struct s3_verdict s3_parse_checksum_value(struct s3_request *r, const char *text, struct s3_checksum *checksum) {
     const struct s3_algorithm_info *info = s3_algorithm_info(checksum->algorithm);
     size_t size;
     if (!s3_parse_base64(text, S3_HASH_MAX, checksum->bytes, &size) || size != info->size) {
-        return S3_REFUSE(BadDigest, s3_printf(r, "%s is not the base64 of %zu bytes.", info->header, info->size));
+        return S3_REJECT(BadDigest, s3_printf(r, "%s is not the base64 of %zu bytes.", info->header, info->size));
     }
     return S3_ACCEPT;
 }
 
-static struct s3_refusal set_algorithm(struct s3_request *r, const char *name, struct s3_payload *p) {
+static struct s3_verdict set_algorithm(struct s3_request *r, const char *name, struct s3_payload *p) {
     enum s3_algorithm algorithm = s3_checksum_named(name);
     if (algorithm == S3_NO_CHECKSUM) {
-        return S3_REFUSE(InvalidRequest, s3_printf(r,
+        return S3_REJECT(InvalidRequest, s3_printf(r,
                                                    "The checksum algorithm %s is not supported; use CRC32, CRC32C, "
                                                    "CRC64NVME, SHA1 or SHA256.",
                                                    name));
     }
     if (p->checksum.algorithm != S3_NO_CHECKSUM && p->checksum.algorithm != algorithm) {
-        return S3_REFUSE(InvalidRequest, "The request names more than one checksum algorithm.");
+        return S3_REJECT(InvalidRequest, "The request names more than one checksum algorithm.");
     }
     p->checksum.algorithm = algorithm;
     return S3_ACCEPT;
 }
 
-static struct s3_refusal parse_checksum_header(struct s3_request *r, const struct s3_pair *h, struct s3_payload *p) {
+static struct s3_verdict parse_checksum_header(struct s3_request *r, const struct s3_pair *h, struct s3_payload *p) {
     if (strcmp(h->name, "x-amz-sdk-checksum-algorithm") == 0) {
         return set_algorithm(r, h->value, p);
     }
@@ -82,30 +82,30 @@ static struct s3_refusal parse_checksum_header(struct s3_request *r, const struc
     if (!name || strcmp(name, "algorithm") == 0 || strcmp(name, "type") == 0 || strcmp(name, "mode") == 0) {
         return S3_ACCEPT;
     }
-    struct s3_refusal refusal = set_algorithm(r, name, p);
+    struct s3_verdict verdict = set_algorithm(r, name, p);
     p->checksum_place = S3_VALUE_IN_HEADER;
-    return refusal.error ? refusal : s3_parse_checksum_value(r, h->value, &p->checksum);
+    return verdict.error ? verdict : s3_parse_checksum_value(r, h->value, &p->checksum);
 }
 
-static struct s3_refusal parse_trailer(struct s3_request *r, const char *trailer, struct s3_payload *p) {
+static struct s3_verdict parse_trailer(struct s3_request *r, const char *trailer, struct s3_payload *p) {
     if (!p->chunked || p->checksum_place != S3_VALUE_ABSENT ||
         strncasecmp(trailer, CHECKSUM_PREFIX, strlen(CHECKSUM_PREFIX)) != 0) {
-        return S3_REFUSE(InvalidRequest, "x-amz-trailer must name the only checksum of an aws-chunked body.");
+        return S3_REJECT(InvalidRequest, "x-amz-trailer must name the only checksum of an aws-chunked body.");
     }
     p->checksum_place = S3_VALUE_IN_TRAILER;
     return set_algorithm(r, trailer + strlen(CHECKSUM_PREFIX), p);
 }
 
-struct s3_refusal s3_parse_payload(struct s3_request *r, bool with_checksum, struct s3_payload *out) {
+struct s3_verdict s3_parse_payload(struct s3_request *r, bool with_checksum, struct s3_payload *out) {
     const char *md5 = s3_header(r, "content-md5"), *trailer = s3_header(r, "x-amz-trailer");
     size_t size;
     *out = (struct s3_payload){.has_md5 = md5 != NULL};
     if (md5 && (!s3_parse_base64(md5, S3_MD5_SIZE, out->md5, &size) || size != S3_MD5_SIZE)) {
-        return S3_REFUSE(InvalidDigest, NULL);
+        return S3_REJECT(InvalidDigest, NULL);
     }
-    struct s3_refusal refusal = parse_framing(r, out);
-    for (size_t i = 0; i < r->header_count && with_checksum && !refusal.error; i++) {
-        refusal = parse_checksum_header(r, &r->headers[i], out);
+    struct s3_verdict verdict = parse_framing(r, out);
+    for (size_t i = 0; i < r->header_count && with_checksum && !verdict.error; i++) {
+        verdict = parse_checksum_header(r, &r->headers[i], out);
     }
-    return refusal.error || !trailer ? refusal : parse_trailer(r, trailer, out);
+    return verdict.error || !trailer ? verdict : parse_trailer(r, trailer, out);
 }

@@ -15,9 +15,9 @@ struct s3_payload {
 };
 
 /* Without `with_checksum`, the x-amz-checksum- headers are left to the handler. */
-struct s3_refusal s3_parse_payload(struct s3_request *r, bool with_checksum, struct s3_payload *out);
+struct s3_verdict s3_parse_payload(struct s3_request *r, bool with_checksum, struct s3_payload *out);
 /* Decodes the base64 of a checksum whose algorithm is set. */
-struct s3_refusal s3_parse_checksum_value(struct s3_request *r, const char *text, struct s3_checksum *checksum);
+struct s3_verdict s3_parse_checksum_value(struct s3_request *r, const char *text, struct s3_checksum *checksum);
 /* Returns a Content-Encoding without "aws-chunked", or NULL if nothing else is in it. */
 const char *s3_stored_encoding(struct s3_arena *a, const char *encoding);
 

@@ -125,7 +125,7 @@ void s3_send_stream(struct s3_request *r, unsigned status, uint64_t size, s3_sou
 void s3_fail(struct s3_request *r, enum s3_error error);
 void s3_failf(struct s3_request *r, enum s3_error error, const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* Sends the error, if there is one, and returns whether there is. */
-bool s3_refuse(struct s3_request *r, struct s3_refusal refusal);
+bool s3_rejected(struct s3_request *r, struct s3_verdict verdict);
 /* Sends s3_error_of(status) with the message of the operation. */
 void s3_fail_op(struct s3_request *r, const struct shoal_op *op, int status);
 /* Adds an element to the error document that follows. `name` is a constant. */

@@ -169,12 +169,12 @@ void s3_failf(struct s3_request *r, enum s3_error error, const char *format, ...
     va_end(list);
 }
 
-bool s3_refuse(struct s3_request *r, struct s3_refusal refusal) {
-    if (refusal.error) {
-        fail_with(s3_call_of(r), refusal.error,
-                  refusal.message ? refusal.message : s3_error_info(refusal.error)->message);
+bool s3_rejected(struct s3_request *r, struct s3_verdict verdict) {
+    if (verdict.error) {
+        fail_with(s3_call_of(r), verdict.error,
+                  verdict.message ? verdict.message : s3_error_info(verdict.error)->message);
     }
-    return refusal.error != S3_OK;
+    return verdict.error != S3_OK;
 }
 
 void s3_fail_op(struct s3_request *r, const struct shoal_op *op, int status) {

@@ -251,7 +251,7 @@ static bool verify_v2(struct s3_request *r, const char *raw_path, struct s3_cred
 
 /* ---- both ------------------------------------------------------------------------------------------------------- */
 
-struct s3_refusal s3_verify_signature(struct s3_request *r, const char *raw_path, struct s3_credentials *c,
+struct s3_verdict s3_verify_signature(struct s3_request *r, const char *raw_path, struct s3_credentials *c,
                                       const char *secret, struct s3_signing_cache *cache) {
     char expected[S3_SIGNATURE_SIZE];
     bool valid;
@@ -267,11 +267,11 @@ struct s3_refusal s3_verify_signature(struct s3_request *r, const char *raw_path
         valid = verify_v4(r, raw_path, c);
     }
     if (!valid && c->signed_headers) {
-        return S3_REFUSE(SignatureDoesNotMatch,
+        return S3_REJECT(SignatureDoesNotMatch,
                          s3_printf(r,
                                    "The signature does not match; check the secret key, and that no proxy changes the "
                                    "signed headers: %s",
                                    c->signed_headers));
     }
-    return valid ? S3_ACCEPT : S3_REFUSE(SignatureDoesNotMatch, NULL);
+    return valid ? S3_ACCEPT : S3_REJECT(SignatureDoesNotMatch, NULL);
 }

@@ -32,11 +32,11 @@ struct s3_signing_cache {
 };
 
 /* Reads the credentials, and checks everything that needs no secret, such as the time. */
-struct s3_refusal s3_parse_credentials(struct s3_request *r, struct s3_credentials *out);
+struct s3_verdict s3_parse_credentials(struct s3_request *r, struct s3_credentials *out);
 /* The same for the fields of a form, whose names are in lowercase. */
-struct s3_refusal s3_parse_form_credentials(struct s3_request *r, const struct s3_pair *fields, size_t count,
+struct s3_verdict s3_parse_form_credentials(struct s3_request *r, const struct s3_pair *fields, size_t count,
                                             struct s3_credentials *out);
-struct s3_refusal s3_verify_signature(struct s3_request *r, const char *raw_path, struct s3_credentials *c,
+struct s3_verdict s3_verify_signature(struct s3_request *r, const char *raw_path, struct s3_credentials *c,
                                       const char *secret, struct s3_signing_cache *cache);
 
 /* Writes the signature of the next chunk, or of the trailer, of an aws-chunked body. `previous` and `out` may be the
