@@ -1,0 +1,9 @@
+#!/bin/sh
+# test_s3.sh [PYTEST-ARGUMENT...]: the quick tests of the S3 gateway. Paths are relative to tests/s3.
+# shellcheck source=tests/e2e/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/e2e/s3_lib.sh
+. "$e2e/s3_lib.sh"
+
+[ $# -gt 0 ] || set -- -m 'not slow'
+run_s3_tests "$@"

@@ -1,0 +1,245 @@
+"""Real nodes and gateways for the S3 tests. Everything listens on the loopback address."""
+
+import dataclasses
+import functools
+import http.client
+import json
+import os
+import pathlib
+import re
+import signal
+import socket
+import ssl
+import subprocess
+import time
+import xml.etree.ElementTree as ElementTree
+
+import boto3
+import botocore.config
+import botocore.exceptions
+
+import signing
+
+SHOAL = os.environ["SHOAL"]
+LIMIT_S = 360 if os.environ.get("SANITIZE") else 60
+SESSION = boto3.session.Session()
+
+
+def wait_for(what, condition):
+    """Returns the first true result of condition()."""
+    deadline = time.monotonic() + LIMIT_S
+    while not (result := condition()):
+        assert time.monotonic() < deadline, f"timeout: {what}"
+        time.sleep(0.02)
+    return result
+
+
+def error_of(call, *args, **kwargs):
+    """The HTTP status and the error code of a boto3 call that must fail."""
+    try:
+        call(*args, **kwargs)
+    except botocore.exceptions.ClientError as error:
+        return error.response["ResponseMetadata"]["HTTPStatusCode"], error.response["Error"]["Code"]
+    raise AssertionError("the request succeeded")
+
+
+@dataclasses.dataclass(frozen=True)
+class Key:
+    name: str
+    access_key: str
+    secret_key: str
+
+
+@dataclasses.dataclass
+class Response:
+    status: int
+    headers: http.client.HTTPMessage
+    body: bytes
+
+    def text_of(self, element):
+        return ElementTree.fromstring(self.body).findtext("{*}" + element)
+
+    @property
+    def error(self):
+        """The status and the error code, as from error_of."""
+        return self.status, self.text_of("Code") if self.status >= 300 and self.body else None
+
+
+def read_response(connection, method="GET"):
+    response = http.client.HTTPResponse(connection, method=method)
+    response.begin()
+    return Response(response.status, response.headers, response.read())
+
+
+class Process:
+    """A node or a gateway. The constructor returns when it has printed its ready line."""
+
+    def __init__(self, stem, *args):
+        self.out, self.log = stem.with_suffix(".out"), stem.with_suffix(".log")
+        with self.out.open("w") as out, self.log.open("a") as log:
+            self.process = subprocess.Popen([SHOAL, *map(str, args)], stdin=subprocess.DEVNULL, stdout=out, stderr=log)
+        try:
+            self.port = int(wait_for(f"{stem.name} is ready", self.ready)[1])
+        except BaseException:
+            self.kill()
+            raise
+
+    def ready(self):
+        assert self.process.poll() is None, self.log.read_text()
+        return re.search(r"^ready:.*127\.0\.0\.1:(\d+).*\n", self.out.read_text(), re.MULTILINE)
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+        self.process.returncode = 0
+
+    def stop(self):
+        """Fails if the process has crashed, or does not stop cleanly."""
+        self.process.send_signal(signal.SIGCONT)
+        self.process.terminate()
+        try:
+            status = self.process.wait(LIMIT_S)
+        finally:
+            self.process.kill()
+        assert status == 0, f"{self.log.name}: exit status {status}\n{self.log.read_text()[-4000:]}"
+
+    def memory_bytes(self):
+        status = pathlib.Path(f"/proc/{self.process.pid}/status").read_text()
+        return int(re.search(r"^VmHWM:\s*(\d+)", status, re.MULTILINE)[1]) * 1024
+
+
+class Gateway(Process):
+    def __init__(self, stem, data, key, certificate, options):
+        tls = ["--cert", certificate, "--key", certificate.with_suffix(".key")] if certificate else []
+        super().__init__(stem, "s3", "-d", data, "--listen", "127.0.0.1:0", *tls, *options)
+        self.key, self.certificate = key, certificate and str(certificate)
+        self.host = f"127.0.0.1:{self.port}"
+        self.url = f"{'https' if certificate else 'http'}://{self.host}"
+
+    def client(self, key=..., **config):
+        """A boto3 client that does not retry. The default is the key "main", and None is anonymous."""
+        key = self.key if key is ... else key
+        config = {"retries": {"total_max_attempts": 1}, "read_timeout": LIMIT_S, "max_pool_connections": 64, **config}
+        if key is None:
+            config["signature_version"] = botocore.UNSIGNED
+        return SESSION.client(
+            "s3",
+            endpoint_url=self.url,
+            region_name=config.pop("region_name", "us-east-1"),
+            aws_access_key_id=key and key.access_key,
+            aws_secret_access_key=key and key.secret_key,
+            verify=self.certificate,
+            config=botocore.config.Config(**config),
+        )
+
+    def connect(self):
+        connection = socket.create_connection(("127.0.0.1", self.port), LIMIT_S)
+        if self.certificate:
+            context = ssl.create_default_context(cafile=self.certificate)
+            return context.wrap_socket(connection, server_hostname="127.0.0.1")
+        return connection
+
+    def head(self, method, target, headers=None, body=b"", key=..., **options):
+        """The bytes of a request's head, with Signature Version 4 unless the key is None. The target is encoded already.
+        A header with the value None is left out. The options are those of signing.sign."""
+        key = self.key if key is ... else key
+        given = {name.lower(): value for name, value in (headers or {}).items()}
+        headers = {"host": self.host, "content-length": str(len(body)), **given}
+        headers = {name: value for name, value in headers.items() if value is not None}
+        if key:
+            signing.sign(key, method, target, headers, body, **options)
+        return signing.head_bytes(method, target, headers)
+
+    def exchange(self, data):
+        """Sends these bytes on a new connection, and reads one response."""
+        with self.connect() as connection:
+            connection.sendall(data)
+            return read_response(connection, data[:8].split()[0].decode())
+
+    def raw(self, method, target, headers=None, body=b"", key=..., **options):
+        """Sends one request exactly as it is given; see head."""
+        return self.exchange(self.head(method, target, headers, body, key, **options) + body)
+
+    def metric(self, name):
+        text = self.raw("GET", "/_shoal/metrics", key=None).body.decode()
+        return next((float(line.split()[-1]) for line in text.splitlines() if line.startswith(name + " ")), 0)
+
+
+class Swarm:
+    """Nodes are numbered from 1. As a context manager it stops all of its processes, and fails if one has crashed."""
+
+    def __init__(self, folder, node_count=1):
+        self.folder, self.node_count = pathlib.Path(folder), node_count
+        self.nodes, self.gateways = {}, []
+
+    def __enter__(self):
+        try:
+            self.shoal("init", "--arcs", "4")
+            self.start(1)
+            for n in range(2, self.node_count + 1):
+                self.start(n, "--join", self.shoal("invite").strip())
+            wait_for("the swarm is healthy", self.is_healthy)
+            self.main = self.new_key("main", "--create-buckets")
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_):
+        processes = [*self.gateways, *self.nodes.values()]
+        try:
+            for process in processes:
+                process.stop()
+        finally:
+            for process in processes:
+                process.kill()
+
+    def data(self, n):
+        return self.folder.with_name(f"{self.folder.name}-{n}")
+
+    def run(self, *args, node=1, stdin=b""):
+        command = [SHOAL, "-d", self.data(node), *args]
+        return subprocess.run(command, input=stdin, capture_output=True, timeout=LIMIT_S, check=False)
+
+    def shoal(self, *args, node=1, stdin=b""):
+        """Runs a command that must succeed, and returns its output as text."""
+        result = self.run(*args, node=node, stdin=stdin)
+        assert result.returncode == 0, result.stderr.decode()
+        return result.stdout.decode()
+
+    def is_healthy(self):
+        status = json.loads(self.run("status", "--json", "--all").stdout or "null")
+        up = status and sum(member["alive"] and member["state"] == "up" for member in status["members"])
+        return up == self.node_count and 0 < status["arcs"]["total"] == status["arcs"]["healthy"]
+
+    def new_key(self, name, *flags):
+        key = json.loads(self.shoal("key", "new", name, *flags, "--json"))
+        return Key(name, key["access_key"], key["secret_key"])
+
+    def start(self, n, *options):
+        port = self.nodes[n].port if n in self.nodes else 0
+        self.nodes[n] = Process(self.data(n), "node", "-d", self.data(n), "--listen", f"127.0.0.1:{port}", *options)
+
+    def kill(self, n):
+        self.nodes[n].kill()
+
+    def pause(self, n):
+        self.nodes[n].process.send_signal(signal.SIGSTOP)
+
+    def resume(self, n):
+        self.nodes[n].process.send_signal(signal.SIGCONT)
+
+    @functools.cached_property
+    def certificate(self):
+        path = self.folder.with_suffix(".pem")
+        command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=localhost"
+        names = "subjectAltName=IP:127.0.0.1,DNS:localhost"
+        files = ["-out", path, "-keyout", path.with_suffix(".key")]
+        subprocess.run([*command.split(), "-addext", names, *files], check=True, capture_output=True)
+        return path
+
+    def start_gateway(self, *options, node=1, tls=False):
+        stem = self.data(f"gateway{len(self.gateways) + 1}")
+        gateway = Gateway(stem, self.data(node), self.main, self.certificate if tls else None, options)
+        self.gateways.append(gateway)
+        return gateway
