@@ -36,7 +36,9 @@
     X(-28, NOT_THERE, "the node is unreachable at its advertised address")               \
     X(-29, FULL, "quota or size limit reached")                                          \
     X(-30, UNSURE, "outcome unknown: the change may have been applied, or may still be") \
-    X(-31, DENIED, "permission denied")
+    X(-31, DENIED, "permission denied")                                                  \
+    X(-32, LOCKED, "protected by an object lock")                                        \
+    X(-33, NO_BUCKET, "no such bucket")
 
 enum shoal_error {
     ERR_NONE = 0,

@@ -11,7 +11,9 @@
 
 _Static_assert(SHOAL_NAME_MAX == NAME_TEXT_MAX && SHOAL_BUCKET_MAX == NAME_BUCKET_MAX &&
                    SHOAL_FILE_KEY_MAX == NAME_KEY_MAX && SHOAL_ATTRIBUTES_MAX == ATTRIBUTES_USER_MAX &&
-                   SHOAL_VERSIONS_MAX == BUCKET_VERSIONS_MAX && SHOAL_FENCE_NONE == FENCE_NONE,
+                   SHOAL_VERSIONS_MAX == BUCKET_VERSIONS_MAX && SHOAL_FENCE_NONE == FENCE_NONE &&
+                   SHOAL_SUMMARY_MAX == SYSTEM_SUMMARY_MAX && SHOAL_DETAILS_MAX == SYSTEM_DETAILS_MAX &&
+                   (int)SHOAL_RETENTION_COMPLIANCE == RETENTION_COMPLIANCE,
                "the public limits are those of the protocol");
 
 int shoal_check_name(const char *name, size_t size, char out[SHOAL_NAME_MAX + 1]) {
@@ -47,11 +49,36 @@ static const char *apply_fence(const struct shoal_change_options *o, struct fenc
     return NULL;
 }
 
+static struct attributes attributes_of(const struct shoal_attributes *a) {
+    return (struct attributes){
+        .mode = a->mode, .changed_ns = a->mtime_ns, .user = a->user, .user_size = a->user ? a->user_size : 0};
+}
+
+const char *lib_apply_system(const struct shoal_system *system, const struct shoal_object_lock *lock,
+                             struct system_part *out) {
+    *out = (struct system_part){.summary = system->summary,
+                                .summary_size = system->summary ? system->summary_size : 0,
+                                .details = system->details,
+                                .details_size = system->details ? system->details_size : 0};
+    if (out->summary_size > SYSTEM_SUMMARY_MAX || out->details_size > SYSTEM_DETAILS_MAX) {
+        return "the system part is too large: the limits are 512 bytes for the summary and 15872 for the details";
+    }
+    if (!lock) {
+        return NULL;
+    }
+    if (lock->retention < 0 || lock->retention > RETENTION_COMPLIANCE ||
+        (lock->retention == RETENTION_NONE) != (lock->until_ms == 0)) {
+        return "a retention needs both a mode and a date";
+    }
+    out->lock = (struct object_lock){(uint8_t)lock->retention, lock->until_ms, lock->legal_hold};
+    return NULL;
+}
+
 static const char *apply_attributes(const struct shoal_change_options *o, struct attributes *out, struct buf *space) {
     const struct shoal_attributes *a = &o->attributes;
     struct cbor_reader r;
     size_t size;
-    *out = (struct attributes){a->mode, a->mtime_ns, a->user, a->user ? a->user_size : 0};
+    *out = attributes_of(a);
     if (o->meta_count == 0) {
         return out->user_size > ATTRIBUTES_USER_MAX ? "the attributes take more than 2048 bytes" : NULL;
     }
@@ -83,13 +110,20 @@ static bool supports(const struct shoal_change_options *o, enum client_kind kind
     return !(o->if_absent && (removes || is_set(&o->if_version))) && (stores || removes || !is_set(&o->if_version)) &&
            (o->fence_token == 0 || (kind != CLIENT_COMPOSE && kind != CLIENT_RESTORE)) && (stores || !has_attributes) &&
            (removes || !o->purge) && (removes || kind == CLIENT_RESTORE || !is_set(&o->version)) && selections <= 1 &&
-           !(is_set(&o->version) && is_set(&o->if_version));
+           (o->as_object || !(is_set(&o->version) && is_set(&o->if_version)));
+}
+
+static bool supports_object_options(const struct shoal_change_options *o, enum client_kind kind) {
+    bool stores = kind == CLIENT_PUT || kind == CLIENT_COMPOSE, removes = kind == CLIENT_RM;
+    bool has_system = o->system.summary_size || o->system.details_size || o->lock.retention || o->lock.legal_hold;
+    return (stores || removes || !o->as_object) && (stores || !has_system) &&
+           (!o->bypass_governance || (removes && (o->as_object || !is_set(&o->version))));
 }
 
 const char *lib_apply_change_options(const struct shoal_change_options *o, struct client_message *m,
                                      struct buf *space) {
     uint8_t condition = o->if_absent ? CLIENT_ABSENT : is_set(&o->if_version) ? CLIENT_MATCH : CLIENT_ANY;
-    if (!supports(o, m->kind)) {
+    if (!supports(o, m->kind) || !supports_object_options(o, m->kind)) {
         return "an option does not apply to this operation, or conflicts with another";
     }
     if (m->kind == CLIENT_RESTORE) {
@@ -102,16 +136,51 @@ const char *lib_apply_change_options(const struct shoal_change_options *o, struc
         return apply_fence(o, &m->u.copy.fence);
     }
     m->u.put.condition = condition;
-    m->u.put.removal = o->purge ? CLIENT_RM_NOW : is_set(&o->version) ? CLIENT_RM_VERSION : CLIENT_RM_KEPT;
-    memcpy(m->u.put.match, is_set(&o->version) ? o->version.bytes : o->if_version.bytes, sizeof(m->u.put.match));
+    bool forgets = is_set(&o->version) && !o->as_object;
+    m->u.put.removal = o->purge ? CLIENT_RM_NOW : forgets ? CLIENT_RM_VERSION : CLIENT_RM_KEPT;
+    memcpy(m->u.put.match, forgets ? o->version.bytes : o->if_version.bytes, sizeof(m->u.put.match));
+    if (o->as_object) {
+        memcpy(m->u.put.version, o->version.bytes, sizeof(m->u.put.version));
+    }
+    m->u.put.as_object = o->as_object;
+    m->u.put.bypass_governance = o->bypass_governance;
     const char *reason = apply_fence(o, &m->u.put.fence);
-    return reason ? reason : apply_attributes(o, &m->u.put.attributes, space);
+    reason = reason ? reason : apply_attributes(o, &m->u.put.attributes, space);
+    return reason ? reason : lib_apply_system(&o->system, &o->lock, &m->u.put.attributes.system);
+}
+
+const char *lib_apply_update_options(const struct shoal_update_options *o, struct client_message *m) {
+    struct attributes_update *u = &m->u.update.change;
+    memcpy(m->u.update.version, o->version.bytes, sizeof(m->u.update.version));
+    m->u.update.as_object = o->as_object;
+    *u = (struct attributes_update){
+        .parts = (uint8_t)((o->attributes ? UPDATE_ATTRIBUTES : 0) | (o->system ? UPDATE_SYSTEM : 0) |
+                           (o->retention ? UPDATE_RETENTION : 0) | (o->legal_hold ? UPDATE_LEGAL_HOLD : 0)),
+        .to = o->attributes ? attributes_of(o->attributes) : (struct attributes){0},
+        .if_revision = o->if_revision,
+        .bypass_governance = o->bypass_governance};
+    if (u->parts == 0 || u->to.user_size > ATTRIBUTES_USER_MAX) {
+        return u->parts == 0 ? "the update changes nothing" : "the attributes take more than 2048 bytes";
+    }
+    const char *reason =
+        lib_apply_system(o->system ? o->system : &(const struct shoal_system){0}, o->retention, &u->to.system);
+    u->to.system.lock.legal_hold = o->legal_hold && *o->legal_hold;
+    u->to.system.revision = o->revision;
+    return reason;
 }
 
 /* ---- descriptions ----------------------------------------------------------------------------------------------- */
 
 struct shoal_attributes lib_attributes(const struct attributes *a) {
     return (struct shoal_attributes){a->mode, a->changed_ns, a->user, a->user_size};
+}
+
+void lib_describe_system(struct shoal_file *f, const struct system_part *system) {
+    f->system = (struct shoal_system){system->summary, system->summary_size, system->details, system->details_size};
+    f->lock = (struct shoal_object_lock){system->lock.retention, system->lock.until_ms, system->lock.legal_hold};
+    f->revision = system->revision;
+    f->is_versioned = (system->flags & SYSTEM_VERSIONED) != 0;
+    f->is_marker = (system->flags & SYSTEM_MARKER) != 0;
 }
 
 /* A terminated text is no longer than its encoding. Nodes do not validate the pairs, so a malformed one ends them. */

@@ -145,13 +145,34 @@ struct shoal_op *shoal_compose(struct shoal *s, const char *name, const char *co
     return i == part_count || !op ? op : lib_refuse(op, ERR_INVALID, "compose: part %zu is not a valid name", i + 1);
 }
 
-struct shoal_op *shoal_stat(struct shoal *s, const char *name, const struct shoal_version *version) {
-    struct client_message m = {.kind = CLIENT_STAT, .u.get.name = text_of(name)};
+struct shoal_op *shoal_update(struct shoal *s, const char *name, const struct shoal_update_options *options) {
+    struct client_message m = {.kind = CLIENT_UPDATE, .u.update.name = text_of(name)};
+    struct shoal_update_options o;
+    struct shoal_op *op;
+    if (!begin(s, m.kind, name, &op)) {
+        return op;
+    }
+    const char *reason = lib_options(options, &o, sizeof(o)) ? lib_apply_update_options(&o, &m) : LIB_BAD_OPTIONS;
+    return reason ? lib_refuse(op, ERR_INVALID, "%s: %s", name, reason)
+                  : lib_started(op, client_file_request(s->core, NULL, &m, NULL));
+}
+
+static struct shoal_op *begin_stat(struct shoal *s, const char *name, const struct shoal_version *version,
+                                   bool as_object) {
+    struct client_message m = {.kind = CLIENT_STAT, .u.get = {.name = text_of(name), .as_object = as_object}};
     struct shoal_op *op;
     if (version) {
         memcpy(m.u.get.version, version->bytes, sizeof(m.u.get.version));
     }
     return begin(s, m.kind, name, &op) ? lib_started(op, client_file_request(s->core, NULL, &m, NULL)) : op;
+}
+
+struct shoal_op *shoal_stat(struct shoal *s, const char *name, const struct shoal_version *version) {
+    return begin_stat(s, name, version, false);
+}
+
+struct shoal_op *shoal_head(struct shoal *s, const char *name, const struct shoal_version *version) {
+    return begin_stat(s, name, version, true);
 }
 
 struct shoal_op *shoal_get(struct shoal *s, const char *name, const struct shoal_get_options *options) {
@@ -165,6 +186,7 @@ struct shoal_op *shoal_get(struct shoal *s, const char *name, const struct shoal
         return lib_refuse(op, ERR_INVALID, "get: " LIB_BAD_OPTIONS);
     }
     m.u.get.offset = o.offset;
+    m.u.get.as_object = o.as_object;
     m.u.get.length = o.length ? o.length : CLIENT_SIZE_UNKNOWN;
     memcpy(m.u.get.version, o.version.bytes, sizeof(m.u.get.version));
     const struct client_get_params p = {
@@ -181,6 +203,7 @@ static struct client_text describe(struct lib_file_op *op) {
         *f = (struct shoal_file){
             .size = m->u.result.size, .modified_ms = m->u.result.modified_ms, .deduplicated = m->u.result.before};
         memcpy(f->version.bytes, m->u.result.version, sizeof(f->version.bytes));
+        lib_describe_system(f, &(const struct system_part){.flags = m->u.result.flags});
     } else if (m->kind == CLIENT_HEAD) {
         *f = (struct shoal_file){.size = m->u.head.size,
                                  .modified_ms = m->u.head.modified_ms,
@@ -188,6 +211,7 @@ static struct client_text describe(struct lib_file_op *op) {
                                  .composed = m->u.head.composed};
         memcpy(f->version.bytes, m->u.head.version, sizeof(f->version.bytes));
         memcpy(f->digest.bytes, m->u.head.digest, sizeof(f->digest.bytes));
+        lib_describe_system(f, &m->u.head.attributes.system);
     } else {
         *f = (struct shoal_file){.size = m->u.stat_reply.size,
                                  .modified_ms = m->u.stat_reply.modified_ms,
@@ -202,6 +226,7 @@ static struct client_text describe(struct lib_file_op *op) {
                                  .replica_count = m->u.stat_reply.replica_count};
         memcpy(f->version.bytes, m->u.stat_reply.version, sizeof(f->version.bytes));
         memcpy(f->digest.bytes, m->u.stat_reply.digest, sizeof(f->digest.bytes));
+        lib_describe_system(f, &m->u.stat_reply.attributes.system);
         return m->u.stat_reply.name;
     }
     return client_text_of(op->name);
@@ -264,13 +289,22 @@ int shoal_write(struct shoal_op *op, const void *bytes, size_t size, size_t *ret
 }
 
 static int write_end(struct shoal_op *op, void *arg) {
+    struct system_part system;
     int rc = check_kind(op, CLIENT_PUT);
-    (void)arg;
-    return rc ? rc : client_put_end(op->core);
+    const char *reason = rc ? NULL : lib_apply_system(arg, NULL, &system);
+    if (reason) {
+        return lib_fail(op, ERR_INVALID, "put: %s", reason);
+    }
+    return rc ? rc : client_put_end(op->core, &system);
+}
+
+int shoal_write_end_with(struct shoal_op *op, const struct shoal_system *system) {
+    struct shoal_system given = system ? *system : (struct shoal_system){0};
+    return lib_wait(op, &file_family, write_end, &given);
 }
 
 int shoal_write_end(struct shoal_op *op) {
-    return lib_wait(op, &file_family, write_end, NULL);
+    return shoal_write_end_with(op, NULL);
 }
 
 static int read_some(struct shoal_op *op, void *arg) {

@@ -10,7 +10,13 @@ extern const struct client_hasher lib_threaded_hasher;
 /* Encodes the options of a change into a PUT, COMPOSE, RM, RESTORE or COPY. The attributes may point into `space`,
  * which the caller releases. Returns NULL, or the reason why the options are invalid. */
 const char *lib_apply_change_options(const struct shoal_change_options *o, struct client_message *m, struct buf *space);
+const char *lib_apply_update_options(const struct shoal_update_options *o, struct client_message *m);
+/* Sets the summary and the details, and the lock unless it is NULL. Returns as above. */
+const char *lib_apply_system(const struct shoal_system *system, const struct shoal_object_lock *lock,
+                             struct system_part *out);
 struct shoal_attributes lib_attributes(const struct attributes *a);
+/* Sets the members of `f` that come from the system part. They point to the same bytes. */
+void lib_describe_system(struct shoal_file *f, const struct system_part *system);
 /* Decodes the pairs of f->attributes into the operation's scratch space, and copies the name there. ERR_NOMEM. */
 int lib_describe_file(struct shoal_op *op, struct shoal_file *f, struct client_text name);
 

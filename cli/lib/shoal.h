@@ -73,7 +73,9 @@ enum shoal_status {
     SHOAL_ERR_STALE = -25,       /* a fencing token or a revision is too old */
     SHOAL_ERR_FULL = -29,        /* a quota or a size limit is reached */
     SHOAL_ERR_UNSURE = -30,      /* the change may have been applied, or may still be */
-    SHOAL_ERR_DENIED = -31       /* the client's rights do not allow it */
+    SHOAL_ERR_DENIED = -31,      /* the client's rights do not allow it */
+    SHOAL_ERR_LOCKED = -32,      /* an object lock protects the version */
+    SHOAL_ERR_NO_BUCKET = -33    /* the bucket has no record */
 };
 
 /* A sentence for a status, and its name, such as "NOT_FOUND". Both are constants. */
@@ -194,6 +196,32 @@ struct shoal_attributes {
     size_t user_size;
 };
 
+/* OBJECTS. With the option `as_object`, a request sees a bucket as S3 does. The bucket must have a record, or the error
+ * is SHOAL_ERR_NO_BUCKET; a read reports that only if the name is missing too. Delete markers are visible, and versions
+ * that are kept only for undo are not. SHOAL_VERSION_NULL then selects the `null` version, which is the one that was
+ * written without versioning. That version also has an ordinary id, and results report this id. */
+#define SHOAL_VERSION_NULL \
+    ((struct shoal_version){{255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255}})
+#define SHOAL_SUMMARY_MAX 512 /* bytes, as are the next two */
+#define SHOAL_DETAILS_MAX 15872
+#define SHOAL_OWNER_MAX 127
+
+/* A gateway's data about a version, which the swarm does not interpret. Copies and moves keep it. */
+struct shoal_system {       /* its layout never changes */
+    const uint8_t *summary; /* listings with `as_object` return it */
+    size_t summary_size;
+    const uint8_t *details;
+    size_t details_size;
+};
+enum shoal_retention { SHOAL_RETENTION_NONE, SHOAL_RETENTION_GOVERNANCE, SHOAL_RETENTION_COMPLIANCE };
+/* No request can remove a version under a legal hold, or before the end of its retention. `bypass_governance` overrides
+ * a governance retention. That option, and lifting a legal hold, need admin access. */
+struct shoal_object_lock { /* its layout never changes */
+    int retention;
+    uint64_t until_ms; /* since 1970; 0 exactly without a retention */
+    bool legal_hold;
+};
+
 struct shoal_file {
     const char *name;
     uint64_t size;
@@ -217,6 +245,13 @@ struct shoal_file {
     uint32_t arc, leader; /* of its name; the leader is a node's number, or 0 */
     const uint32_t *replicas;
     size_t replica_count;
+    struct shoal_system system;
+    struct shoal_object_lock lock;
+    uint32_t revision; /* counts the calls of shoal_update for this version */
+    /* Also from a change with `as_object`. After a removal, `version` is the new marker, or else the removed version.
+     */
+    bool is_versioned; /* it is not the `null` version */
+    bool is_marker;    /* a delete marker, without content */
 };
 
 /* Returns 0, SHOAL_ERR_INVALID or SHOAL_ERR_TOO_LARGE. Unless `out` is NULL, writes the name as listings show it. */
@@ -240,6 +275,12 @@ struct shoal_change_options {
     bool rewindable;              /* shoal_put: the caller handles SHOAL_REWIND */
     bool purge;                   /* remove: keep no old version of the name */
     struct shoal_version version; /* restore: this old version, not the latest; remove: only this old version */
+    /* put, compose, remove. In a bucket with versioning, a removal then adds a marker even if the name does not exist.
+     * Its `version` may also be the current one or a marker, and may be combined with `if_version`. */
+    bool as_object;
+    struct shoal_system system;    /* put, compose */
+    struct shoal_object_lock lock; /* put, compose: SHOAL_ERR_INVALID in a bucket without object lock */
+    bool bypass_governance;        /* remove; with `version`, it needs `as_object` */
 };
 
 /* Waits for the description of the file. For a change, that is the end of the operation. */
@@ -256,6 +297,8 @@ struct shoal_op *shoal_put(struct shoal *s, const char *name, const struct shoal
  * upload that is silent for ten minutes. Writing 0 bytes prevents that, and sends any buffered bytes. */
 int shoal_write(struct shoal_op *op, const void *bytes, size_t size, size_t *ret_written);
 int shoal_write_end(struct shoal_op *op);
+/* Also replaces the system part of the options, unless this one is empty. */
+int shoal_write_end_with(struct shoal_op *op, const struct shoal_system *system);
 
 struct shoal_get_options {
     size_t size;
@@ -263,6 +306,7 @@ struct shoal_get_options {
     uint64_t offset;
     uint64_t length; /* 0: to the end */
     bool resume;     /* the caller has the bytes before `offset`, and passes them to shoal_get_have before it reads */
+    bool as_object;  /* a marker, or an offset past the end, gives the description and no bytes */
 };
 /* Reads a file. All bytes come from one version. The node verifies each chunk. For a whole file that was not composed,
  * the library verifies the digest again at the end, so treat the content as provisional until SHOAL_DONE. */
@@ -272,6 +316,8 @@ int shoal_read(struct shoal_op *op, const uint8_t **ret_bytes, size_t *ret_size)
 int shoal_get_have(struct shoal_op *op, const void *bytes, size_t size);
 
 struct shoal_op *shoal_stat(struct shoal *s, const char *name, const struct shoal_version *version /* or NULL */);
+/* As shoal_stat with `as_object`. It leaves `chunk_replicas_min` at 0. */
+struct shoal_op *shoal_head(struct shoal *s, const char *name, const struct shoal_version *version /* or NULL */);
 struct shoal_op *shoal_remove(struct shoal *s, const char *name, const struct shoal_change_options *options);
 /* Makes an old version current again. */
 struct shoal_op *shoal_restore(struct shoal *s, const char *name, const struct shoal_change_options *options);
@@ -284,6 +330,23 @@ struct shoal_op *shoal_move(struct shoal *s, const char *from, const char *to,
                             const struct shoal_change_options *options);
 struct shoal_op *shoal_compose(struct shoal *s, const char *name, const char *const *parts, size_t part_count,
                                const struct shoal_change_options *options);
+
+struct shoal_update_options {
+    size_t size;
+    struct shoal_version version; /* the default is the current one */
+    bool as_object;
+    bool if_revision; /* SHOAL_ERR_PRECONDITION unless the version has this `revision` */
+    uint32_t revision;
+    /* NULL leaves a part unchanged. */
+    const struct shoal_attributes *attributes;
+    const struct shoal_system *system;
+    const struct shoal_object_lock *retention; /* without its legal hold */
+    const bool *legal_hold;
+    bool bypass_governance;
+};
+/* Changes the current version, or one that versioning keeps, in place: its id and date stay. SHOAL_ERR_LOCKED if that
+ * would weaken a retention that has not ended, and SHOAL_ERR_INVALID for a lock in a bucket without object lock. */
+struct shoal_op *shoal_update(struct shoal *s, const char *name, const struct shoal_update_options *options);
 
 struct shoal_list_options {
     size_t size;
@@ -303,16 +366,50 @@ struct shoal_bucket_settings {
     uint64_t files_max, bytes_max; /* the quota; 0: none */
 };
 #define SHOAL_BUCKET_DEFAULTS ((struct shoal_bucket_settings){.versions = 1, .keep_ms = 3600000})
+enum shoal_versioning { SHOAL_VERSIONING_OFF, SHOAL_VERSIONING_ENABLED, SHOAL_VERSIONING_SUSPENDED };
+/* A bucket exists from its first file on, and has a record once shoal_bucket_create has given it one. */
+struct shoal_bucket_record { /* its layout never changes */
+    uint64_t created_ms;     /* since 1970; 0: there is no record */
+    const char *owner;       /* may be empty */
+    int versioning;          /* while it is enabled, all versions are kept, whatever the settings are */
+    bool object_lock;
+    int default_retention; /* of new versions; it has either days, or years of 365.25 days */
+    uint32_t default_days, default_years;
+};
 struct shoal_bucket {
     const char *name;
     struct shoal_bucket_settings settings;
     uint64_t files, bytes, old_versions, old_bytes;
+    struct shoal_bucket_record record;
+    uint64_t retained; /* the old versions and markers that versioning keeps; part of `old_versions` */
 };
 /* Lists all buckets, or only the one with this name. */
 struct shoal_op *shoal_bucket_list(struct shoal *s, const char *name /* or NULL */);
 int shoal_bucket_next(struct shoal_op *op, const struct shoal_bucket **ret_bucket); /* or SHOAL_DONE */
 /* Pass the `changed_ms` that was read, or 0; the new settings get a later time. NULL restores the defaults. */
 struct shoal_op *shoal_bucket_set(struct shoal *s, const char *name, const struct shoal_bucket_settings *settings);
+/* Reads only the record, with one query. shoal_bucket_next returns it without counts, or SHOAL_ERR_NO_BUCKET. */
+struct shoal_op *shoal_bucket_head(struct shoal *s, const char *name);
+
+/* `created_ms`, `versioning` and `object_lock` need admin access. */
+struct shoal_bucket_options {
+    size_t size;
+    const char *owner;      /* of a new record */
+    uint64_t created_ms;    /* of a new record; the default is the present time */
+    bool adopt;             /* create: the bucket may have files. update: create a missing record */
+    uint64_t if_created_ms; /* update, delete: SHOAL_ERR_NO_BUCKET if the record has another date */
+    int versioning;         /* OFF leaves it unchanged; SHOAL_ERR_LOCKED for SUSPENDED with object lock */
+    /* Turns object lock on for ever, and replaces the default retention. shoal_bucket_create also enables versioning;
+     * shoal_bucket_update fails with SHOAL_ERR_PRECONDITION without it. */
+    bool object_lock;
+    int default_retention;
+    uint32_t default_days, default_years;
+};
+/* Each changes the record atomically. The first fails with SHOAL_ERR_EXISTS, and the others with SHOAL_ERR_NO_BUCKET.
+ * A deletion fails with SHOAL_ERR_IN_USE while there are files, or versions or markers that versioning keeps. */
+struct shoal_op *shoal_bucket_create(struct shoal *s, const char *name, const struct shoal_bucket_options *options);
+struct shoal_op *shoal_bucket_update(struct shoal *s, const char *name, const struct shoal_bucket_options *options);
+struct shoal_op *shoal_bucket_delete(struct shoal *s, const char *name, const struct shoal_bucket_options *options);
 
 /* Computes the digest that the swarm would have for a content. Large ones are hashed on up to four threads. */
 struct shoal_hasher;

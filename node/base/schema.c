@@ -101,38 +101,59 @@ static void put_field(const struct field *f, const void *value, struct buf *out)
     }
 }
 
-/* How many of the fields that came later are left out. */
-static unsigned count_blank(const struct schema *s, const void *value) {
-    unsigned blank = 0;
-    for (; blank < s->later; blank++) {
-        const struct field *f = &s->fields[s->count - blank - 1];
-        const void *member = (const uint8_t *)value + f->at;
-        CHECK(f->type == FIELD_UINT || f->type == FIELD_STRING);
-        if (f->type == FIELD_UINT ? load(member, f->size) != 0 : *(const char *)member != '\0') {
-            break;
-        }
+static bool field_is_blank(const struct field *f, const void *value) {
+    const uint8_t *member = (const uint8_t *)value + f->at;
+    switch (f->type) {
+    case FIELD_BYTES:
+    case FIELD_TEXT:
+    case FIELD_NUMBERS:
+        return load((const uint8_t *)value + f->count_at, f->count_size) == 0;
+    case FIELD_STRING:
+        return *member == 0;
+    case FIELD_PART:
+    case FIELD_STRUCT:
+        return schema_is_blank(f->schema, member);
+    default:
+        CHECK(f->type != FIELD_OWN);
+        return *member == 0 && memcmp(member, member + 1, f->size - 1u) == 0;
     }
-    return blank;
 }
 
-static void put_fields(const struct schema *s, const void *value, unsigned count, struct buf *out) {
+bool schema_is_blank(const struct schema *s, const void *value) {
+    unsigned i = 0;
+    while (i < s->count && field_is_blank(&s->fields[i], value)) {
+        i++;
+    }
+    return i == s->count;
+}
+
+unsigned schema_omitted(const struct schema *s, const void *value) {
+    unsigned omitted = 0;
+    while (omitted < s->later && field_is_blank(&s->fields[s->count - omitted - 1], value)) {
+        omitted++;
+    }
+    return omitted;
+}
+
+void schema_put_without(const struct schema *s, const void *value, unsigned omitted, struct buf *out) {
+    CHECK(omitted <= s->later);
     if (s->valid && !s->valid(value) && !out->error) {
         out->error = ERR_INVALID;
     }
-    for (unsigned i = 0; i < count; i++) {
+    for (unsigned i = 0; i < s->count - omitted; i++) {
         put_field(&s->fields[i], value, out);
     }
 }
 
 void schema_put(const struct schema *s, const void *value, struct buf *out) {
-    put_fields(s, value, s->count, out);
+    schema_put_without(s, value, 0, out);
 }
 
 void schema_encode(const struct schema *s, const void *value, struct buf *out) {
-    unsigned blank = count_blank(s, value);
+    unsigned omitted = schema_omitted(s, value);
     CHECK(!s->rows);
-    cbor_put_array(out, schema_items(s) - blank);
-    put_fields(s, value, s->count - blank, out);
+    cbor_put_array(out, schema_items(s) - omitted);
+    schema_put_without(s, value, omitted, out);
 }
 
 void schema_put_rows(const struct schema *s, const void *rows, uint32_t count, struct buf *out) {
@@ -222,12 +243,15 @@ void schema_get(const struct schema *s, struct cbor_reader *r, void *out) {
 }
 
 /* Equal structs are equal bytes, so nothing is there that would have been left out. */
+void schema_get_without(const struct schema *s, struct cbor_reader *r, unsigned omitted, void *out) {
+    cbor_require(r, omitted <= s->later);
+    get_fields(s, r, s->count - (r->error ? 0 : omitted), out);
+    cbor_require(r, !r->error && schema_omitted(s, out) == omitted);
+}
+
 void schema_get_array(const struct schema *s, struct cbor_reader *r, void *out) {
     unsigned most = schema_items(s), items = (unsigned)cbor_get_array(r, most);
-    cbor_require(r, items + s->later >= most);
-    unsigned blank = r->error ? 0 : most - items;
-    get_fields(s, r, s->count - blank, out);
-    cbor_require(r, !r->error && count_blank(s, out) == blank);
+    schema_get_without(s, r, most - items, out);
 }
 
 int schema_decode(const struct schema *s, const uint8_t *bytes, size_t size, void *out) {

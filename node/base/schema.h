@@ -49,8 +49,8 @@ struct field {
 struct schema {
     const struct field *fields;
     uint8_t count;
-    /* So many of the last fields, numbers and strings, came later. As long as they are zero they are left out at the
-     * end of the array, so what was written before is read, and written again as it was. Not in frames and parts. */
+    /* The number of trailing fields that a later release added, each one CBOR item. They are omitted from the end of
+     * the array while they are blank, so older encodings stay valid. Not in parts, nor before rows. */
     uint8_t later;
     uint32_t size; /* of the struct */
     /* What holds between fields. NULL: nothing more. */
@@ -97,6 +97,13 @@ struct schema {
 unsigned schema_items(const struct schema *s);
 void schema_put(const struct schema *s, const void *value, struct buf *out); /* without the head of the array */
 void schema_get(const struct schema *s, struct cbor_reader *r, void *out);
+
+/* Whether every field is zero or empty. */
+bool schema_is_blank(const struct schema *s, const void *value);
+/* For an array whose head the caller handles. `omitted` is the number of later fields that it lacks. */
+unsigned schema_omitted(const struct schema *s, const void *value);
+void schema_put_without(const struct schema *s, const void *value, unsigned omitted, struct buf *out);
+void schema_get_without(const struct schema *s, struct cbor_reader *r, unsigned omitted, void *out);
 
 /* The whole array; a schema without rows. The output is not to be read after a failure. */
 void schema_encode(const struct schema *s, const void *value, struct buf *out);

@@ -53,3 +53,11 @@ struct client_op *client_buckets(struct client *c, struct client_op *parent, con
         (struct client_message){.kind = CLIENT_BUCKETS, .u.bucket = {.bucket = {b->last, size}, .one = name != NULL}};
     return &b->op;
 }
+
+struct client_op *client_bucket_head(struct client *c, struct client_op *parent, const char *name) {
+    struct client_op *op = client_buckets(c, parent, name);
+    if (op) {
+        ((struct client_buckets *)op)->pager.request.u.bucket.record_only = true;
+    }
+    return op;
+}

@@ -79,7 +79,8 @@ static bool is_unknown_to_node(const struct client_call *call) {
  * refusals do not. */
 static bool leaves_earlier_open(const struct client_call *call, int status) {
     bool is_recorded =
-        status == ERR_PRECONDITION || status == ERR_NOT_FOUND || status == ERR_STALE ||
+        status == ERR_PRECONDITION || status == ERR_NOT_FOUND || status == ERR_STALE || status == ERR_LOCKED ||
+        (status == ERR_NO_BUCKET && call->kind != CLIENT_BUCKET_CHANGE) ||
         (call->kind == CLIENT_TRANSACT && (status == ERR_FULL || status == ERR_EXPIRED || status == ERR_TOO_LARGE));
     return !is_recorded && !client_is_node_failure(status);
 }
@@ -216,9 +217,10 @@ static void request_sent(struct client_call *call, bool carried_key) {
     }
 }
 
-static void end_stream(struct client_call *call) {
+static void end_stream(struct client_call *call, const struct system_part *system) {
+    const struct client_message end = {.kind = CLIENT_END, .u.end.system = system ? *system : (struct system_part){0}};
     request_sent(call, call->key != 0 && !call->channel.conn->plain);
-    client_channel_send(&call->channel, &(const struct client_message){.kind = CLIENT_END});
+    client_channel_send(&call->channel, &end);
 }
 
 static void send_request(struct client_call *call) {
@@ -256,7 +258,7 @@ static void send_body(struct client_call *call) {
         call->body_sent += send_data(ch, call->body.bytes + call->body_sent, call->body.size - call->body_sent);
     }
     if (call->body_sent == call->body.size && ch->state == CHANNEL_OPEN) {
-        end_stream(call);
+        end_stream(call, NULL);
     }
 }
 
@@ -440,10 +442,10 @@ int client_call_write(struct client_op *op, const uint8_t *bytes, size_t size, s
     return rc;
 }
 
-int client_call_end(struct client_op *op) {
+int client_call_end(struct client_op *op, const struct system_part *system) {
     int rc = stream_state(call_of(op));
     if (rc == 0) {
-        end_stream(call_of(op));
+        end_stream(call_of(op), system);
         client_op_schedule(op);
     }
     return rc;

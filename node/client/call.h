@@ -50,7 +50,7 @@ void client_call_fail_over(struct client_op *call, int status, const char *messa
 /* Sends part of the stream, and sets *ret_size to the bytes that were accepted. A size of 0 shows the node that the
  * client is alive. Returns 0, CLIENT_PENDING, CLIENT_RESTART or the error of the call. */
 int client_call_write(struct client_op *call, const uint8_t *bytes, size_t size, size_t *ret_size);
-/* Ends the stream. Returns as client_call_write. */
-int client_call_end(struct client_op *call);
+/* Ends the stream, with a system part unless that is NULL. Returns as client_call_write. */
+int client_call_end(struct client_op *call, const struct system_part *system);
 
 #endif

@@ -7,7 +7,8 @@
 
 /* ---- files.c: one request with one response; take it with client_call_next ---- */
 
-/* STAT, RM, RESTORE, COPY, BUCKET_SET or GUARD; or PUT or COMPOSE with its whole stream in `body`. */
+/* STAT, RM, RESTORE, COPY, UPDATE, BUCKET_SET, BUCKET_CHANGE or GUARD; or PUT or COMPOSE with its whole stream in
+ * `body`. */
 struct client_op *client_file_request(struct client *c, struct client_op *parent, const struct client_message *request,
                                       const struct buf *body);
 /* Makes a file refuse writes with a lower token than this one. `space` is that of the lock. */
@@ -23,7 +24,7 @@ struct client_op *client_put(struct client *c, struct client_op *parent, const s
                              bool rewindable);
 /* These three return 0, CLIENT_PENDING or an error. CLIENT_RESTART asks for the content again, from its start. */
 int client_put_write(struct client_op *op, const uint8_t *bytes, size_t size, size_t *ret_size);
-int client_put_end(struct client_op *op);
+int client_put_end(struct client_op *op, const struct system_part *system /* or NULL */);
 int client_put_result(struct client_op *op, const struct client_message **ret_result);
 
 /* ---- get.c: a verified download that resumes on another node ---- */
@@ -75,6 +76,8 @@ int client_name_order(struct client_text a, struct client_text b);
 
 /* `name` selects one bucket, or is NULL. */
 struct client_op *client_buckets(struct client *c, struct client_op *parent, const char *name);
+/* The record of one bucket, without its counts. */
+struct client_op *client_bucket_head(struct client *c, struct client_op *parent, const char *name);
 int client_buckets_next(struct client_op *op, struct client_bucket *out);
 
 #endif

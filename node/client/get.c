@@ -16,7 +16,7 @@ struct client_get {
     bool resumes;
     bool has_head;
     struct client_message head;
-    uint8_t *user; /* the copy to which the head's attributes point */
+    struct buf head_frame; /* the copy into which `head` points */
     uint64_t hashed;
     const struct client_hasher *hasher;
     void *hasher_state;
@@ -79,7 +79,9 @@ static void verify(struct client_get *g) {
 /* ---- responses -------------------------------------------------------------------------------------------------- */
 
 static void take_head(struct client_get *g, const struct client_message *m) {
-    const struct attributes *a = &m->u.head.attributes;
+    if (g->request.u.get.offset > m->u.head.size && g->request.u.get.as_object) {
+        g->request.u.get.offset = m->u.head.size;
+    }
     if (g->request.u.get.offset > m->u.head.size) {
         client_op_fail_protocol(&g->op);
         return;
@@ -87,16 +89,16 @@ static void take_head(struct client_get *g, const struct client_message *m) {
     uint64_t rest = m->u.head.size - g->request.u.get.offset;
     g->request.u.get.length = g->request.u.get.length < rest ? g->request.u.get.length : rest;
     memcpy(g->request.u.get.version, m->u.head.version, sizeof(m->u.head.version));
-    g->head = *m;
-    g->user = a->user_size > 0 ? malloc(a->user_size) : NULL;
-    if ((a->user_size > 0 && !g->user) || begin_digest(g) != 0) {
+    /* A replaced version leaves the object view, but can still be read to its end. */
+    g->request.u.get.as_object = (m->u.head.attributes.system.flags & SYSTEM_MARKER) != 0;
+    struct buf *frame = &g->head_frame;
+    client_encode(m, frame);
+    if (frame->error ||
+        client_decode(frame->bytes + FRAME_PREFIX_SIZE, frame->size - FRAME_PREFIX_SIZE, &g->head, NULL) != 0 ||
+        begin_digest(g) != 0) {
         client_op_fail_as(&g->op, NULL);
         return;
     }
-    if (g->user) {
-        memcpy(g->user, a->user, a->user_size);
-    }
-    g->head.u.head.attributes.user = g->user;
     g->has_head = true;
 }
 
@@ -173,7 +175,7 @@ static void get_release(struct client_op *op) {
         (void)g->hasher->finish(g->hasher_state, NULL);
     }
     free(g->digester);
-    free(g->user);
+    buf_release(&g->head_frame);
 }
 
 struct client_op *client_get(struct client *c, struct client_op *parent, const struct client_get_params *params) {
@@ -183,6 +185,7 @@ struct client_op *client_get(struct client *c, struct client_op *parent, const s
     if (!g) {
         return NULL;
     }
+    buf_init(&g->head_frame, SIZE_MAX);
     g->resumes = params->resumes;
     g->hasher = params->hasher;
     g->call = client_call(c, &g->op,

@@ -13,6 +13,8 @@ struct client_put {
     size_t resent; /* of `kept`, in the current attempt */
     bool written;  /* the caller has written something */
     bool ended, end_sent;
+    struct system_part system; /* for the END; it points into `system_bytes` */
+    struct buf system_bytes;
     const struct client_message *result;
 };
 
@@ -40,7 +42,7 @@ static int catch_up(struct client_put *p) {
         p->resent += size;
     }
     if (rc == 0 && p->ended && !p->end_sent) {
-        rc = client_call_end(p->call);
+        rc = client_call_end(p->call, &p->system);
         p->end_sent = rc == 0;
     }
     return rc;
@@ -103,9 +105,20 @@ int client_put_write(struct client_op *op, const uint8_t *bytes, size_t size, si
     return 0;
 }
 
-int client_put_end(struct client_op *op) {
+static int keep_system(struct client_put *p, const struct system_part *system) {
+    buf_clear(&p->system_bytes);
+    schema_encode(&system_schema, system ? system : &(const struct system_part){0}, &p->system_bytes);
+    int rc = p->system_bytes.error;
+    return rc ? rc : schema_decode(&system_schema, p->system_bytes.bytes, p->system_bytes.size, &p->system);
+}
+
+int client_put_end(struct client_op *op, const struct system_part *system) {
     struct client_put *p = (struct client_put *)op;
     int rc = caller_state(p);
+    if ((rc == 0 || rc == CLIENT_PENDING) && keep_system(p, system) != 0) {
+        client_op_fail_as(op, NULL);
+        return op->status;
+    }
     if (rc == 0 || rc == CLIENT_PENDING) {
         p->ended = true;
         client_op_schedule(op);
@@ -126,6 +139,7 @@ int client_put_result(struct client_op *op, const struct client_message **ret_re
 
 static void put_release(struct client_op *op) {
     buf_release(&((struct client_put *)op)->kept);
+    buf_release(&((struct client_put *)op)->system_bytes);
 }
 
 struct client_op *client_put(struct client *c, struct client_op *parent, const struct client_message *request,
@@ -138,6 +152,7 @@ struct client_op *client_put(struct client *c, struct client_op *parent, const s
     }
     p->rewindable = rewindable;
     p->keeps = !rewindable && client_may_retry(c);
+    buf_init(&p->system_bytes, SIZE_MAX);
     buf_init(&p->kept, CLIENT_PUT_KEPT_MAX);
     p->call = client_call(c, &p->op,
                           &(const struct client_call_params){

@@ -21,8 +21,9 @@ struct bucket_work {
     struct timer timer; /* reports what went wrong before anything was asked */
     const char *verb;
     struct name bucket; /* the one that it is about; of all: the last one that the caller knows */
-    bool all, sets;
-    uint64_t timeout_ms; /* of each question */
+    bool all, sets, record_only;
+    enum bucket_action action; /* of a change of the record */
+    uint64_t timeout_ms;       /* of each question */
     struct bucket_settings settings;
     uint32_t next, places; /* to be asked: groups, or shards */
     uint32_t open;
@@ -113,6 +114,14 @@ static void add_row(struct bucket_work *w, const struct bucket_row *row) {
     if (row->settings.changed_ms > b->settings.changed_ms) {
         b->settings = row->settings;
     }
+    if (row->record.created_ms > b->record.created_ms) {
+        b->record = row->record;
+    }
+    if (w->record_only) {
+        return;
+    }
+    b->count.retained += row->count.retained;
+    b->count.retained_bytes += row->count.retained_bytes;
     b->count.names += row->count.names;
     b->count.bytes += row->count.bytes;
     b->count.past += row->count.past;
@@ -207,6 +216,9 @@ static void ask_on(struct bucket_work *w) {
     if (w->open > 0) {
         return;
     }
+    if (w->record_only && (w->count == 0 || w->rows[0].record.created_ms == 0)) {
+        fail(w, ERR_NO_BUCKET, NULL);
+    }
     if (!w->all && !w->sets && !w->result.status && w->count == 0) {
         fail(w, ERR_NOT_FOUND, "no such bucket; see 'shoal bucket ls'");
     }
@@ -262,6 +274,14 @@ void files_bucket_stat(struct files *f, const char *bucket, size_t size, files_b
     list_begin(w, 1, done, ctx);
 }
 
+/* A read of any shard waits for a change of the record that is in progress. */
+void files_bucket_head(struct files *f, const char *bucket, size_t size, files_buckets_cb *done, void *ctx) {
+    struct bucket_work *w = work_new(f, "bucket stat", bucket, size, false);
+    w->record_only = true;
+    w->places = 1;
+    list_begin(w, 1, done, ctx);
+}
+
 void bucket_count(struct files *f, const struct name *in, uint64_t timeout_ms, files_buckets_cb *done, void *ctx) {
     struct bucket_work *w = work_new(f, "bucket stat", in->bucket, in->bucket_size, false);
     w->timeout_ms = timeout_ms;
@@ -282,6 +302,63 @@ void files_bucket_set(struct files *f, const char *bucket, size_t size, const st
     if (!w->result.status) {
         ask_on(w);
     }
+}
+
+/* ---- changes of the record --------------------------------------------------------------------------------------- */
+
+static const char *change_remedy(int status) {
+    switch (status) {
+    case ERR_EXISTS:
+        return "the bucket already exists";
+    case ERR_IN_USE:
+        return "the bucket is not empty; remove its files, versions and delete markers (see 'shoal ls --versions')";
+    case ERR_LOCKED:
+        return "versioning cannot be suspended in a bucket with object lock";
+    case ERR_PRECONDITION:
+        return "object lock needs versioning; enable versioning first";
+    default:
+        return NULL;
+    }
+}
+
+static void record_changed(void *ctx, int status, uint32_t which, const struct command_result *results) {
+    struct bucket_work *w = ctx;
+    bool existed = false;
+    (void)which;
+    for (unsigned shard = 0; shard < NAME_SHARDS; shard++) {
+        existed = existed || results[shard].modified_ms != 0;
+    }
+    status = status == 0 && w->action == BUCKET_DELETE && !existed ? ERR_NO_BUCKET : status;
+    if (status) {
+        fail(w, status, change_remedy(status));
+    }
+    report(w);
+}
+
+void files_bucket_change(struct files *f, const char *bucket, size_t size, const struct bucket_change *change,
+                         files_done_cb *done, void *ctx) {
+    static const char *const verbs[] = {
+        [BUCKET_CREATE] = "bucket create", [BUCKET_UPDATE] = "bucket set", [BUCKET_DELETE] = "bucket rm"};
+    struct bucket_work *w = work_new(f, verbs[change->action], bucket, size, false);
+    struct bucket_change dated = *change;
+    w->action = (enum bucket_action)change->action;
+    w->done = done;
+    w->ctx = ctx;
+    if (w->result.status) {
+        return;
+    }
+    if (dated.record.created_ms == 0) {
+        uint64_t now = clock_wall_ms(f->params.clock);
+        dated.record.created_ms = now > 0 ? now : 1;
+    }
+    struct command *commands = calloc(NAME_SHARDS, sizeof(*commands));
+    CHECK(commands);
+    for (unsigned shard = 0; shard < NAME_SHARDS; shard++) {
+        commands[shard] = (struct command){.kind = COMMAND_BUCKET_CHANGE,
+                                           .u.bucket = {.bucket = w->bucket, .shard = shard, .change = dated}};
+    }
+    txns_commit(f->params.txns, commands, NAME_SHARDS, record_changed, w);
+    free(commands);
 }
 
 void buckets_release(struct files *f) {

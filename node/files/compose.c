@@ -399,6 +399,7 @@ struct composing *files_compose_begin(struct files *f, const struct files_compos
                                                                  .size_hint = UINT64_MAX,
                                                                  .attributes = params->attributes,
                                                                  .fence = params->fence,
+                                                                 .as_object = params->as_object,
                                                                  .hides_deduplication = params->hides_deduplication,
                                                                  .key = params->key,
                                                                  .more = put_wants,

@@ -52,6 +52,7 @@ struct files_result {
     struct version version;
     uint64_t size, modified_ms;
     uint64_t before; /* put: bytes of it that were stored already */
+    uint8_t flags;   /* with as_object: those of the version's system part */
 };
 typedef void files_done_cb(void *ctx, const struct files_result *result);
 
@@ -78,6 +79,7 @@ struct files_put_params {
     uint64_t size_hint; /* UINT64_MAX: unknown */
     struct attributes attributes;
     struct fence fence;
+    bool as_object;           /* node/machine/OBJECTS.md */
     bool hides_deduplication; /* see struct chunk_writer; `before` of the result stays 0 */
     struct idempotency_key key;
     void (*more)(void *ctx);
@@ -88,6 +90,7 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
 void files_put_data(struct files_put *p, const uint8_t *bytes, size_t size);
 bool files_put_wants(const struct files_put *p);
 size_t files_put_held(const struct files_put *p); /* bytes that are not enough for a chunk yet */
+void files_put_set_system(struct files_put *p, const struct system_part *system); /* its summary and details only */
 void files_put_end(struct files_put *p);
 void files_put_abandon(struct files_put *p);
 
@@ -114,6 +117,7 @@ struct files_get_params {
     size_t name_size;
     struct version version;  /* zeros: the one under the name */
     uint64_t offset, length; /* length UINT64_MAX: to the end */
+    bool as_object;          /* a marker, or an offset past the end, gives a head and no data */
     void (*head)(void *ctx, const struct files_head *head);
     void (*data)(void *ctx, const uint8_t *bytes, size_t size);
     files_done_cb *done;
@@ -130,7 +134,8 @@ enum files_change {
     FILES_REMOVE_NOW, /* with all that was kept of the name */
     FILES_RESTORE,    /* `match`, which was kept, or the last one that was: zeros */
     FILES_FORGET,     /* `match` is kept no more */
-    FILES_GUARD       /* writers with a lower token than `fence` are refused from here on */
+    FILES_GUARD,      /* writers with a lower token than `fence` are refused from here on */
+    FILES_UPDATE      /* `update` is applied to `version` */
 };
 struct files_change_params {
     enum files_change change;
@@ -139,6 +144,9 @@ struct files_change_params {
     enum name_condition condition; /* to remove: ANY or MATCH; to restore: ANY or ABSENT */
     struct version match;
     struct fence fence;
+    bool as_object, bypass_governance;
+    struct version version; /* to remove as an object: only this one; zeros: none */
+    struct attributes_update update;
     struct idempotency_key key;
     files_done_cb *done;
     void *ctx;
@@ -163,8 +171,9 @@ struct files_compose_params {
     struct version match;
     struct attributes attributes; /* COMPOSE */
     struct fence fence;           /* of both names */
-    bool hides_deduplication;     /* as for a put */
-    struct idempotency_key key;   /* not for a move */
+    bool as_object;
+    bool hides_deduplication;   /* as for a put */
+    struct idempotency_key key; /* not for a move */
     files_done_cb *done;
     void *ctx;
 };
@@ -188,8 +197,9 @@ struct files_stat {
     uint8_t chunk_replicas_min;
 };
 typedef void files_stat_cb(void *ctx, const struct files_stat *stat);
-void files_stat(struct files *f, const char *name, size_t name_size, const struct version *version, files_stat_cb *done,
-                void *ctx); /* version: as of a get */
+void files_stat(struct files *f, const char *name, size_t name_size, const struct version *version, bool as_object,
+                files_stat_cb *done,
+                void *ctx); /* version and as_object: as for a get; an object's chunk_replicas_min is 0 */
 
 /* One page of a listing: names (as users write them) with the prefix, strictly after `after`, in order; or the versions
  * of them that were replaced or removed and are kept, the last one of each name first. */
@@ -221,6 +231,7 @@ struct files_bucket {
     char name[NAME_BUCKET_MAX + 1];
     struct bucket_settings settings;
     struct bucket_count count;
+    struct bucket_record record;
 };
 typedef void files_buckets_cb(void *ctx, const struct files_result *result, const struct files_bucket *buckets,
                               uint32_t count, bool more);
@@ -228,6 +239,11 @@ void files_buckets(struct files *f, const char *after, size_t after_size, uint32
                    void *ctx);
 /* One of them: ERR_NOT_FOUND. */
 void files_bucket_stat(struct files *f, const char *bucket, size_t size, files_buckets_cb *done, void *ctx);
+/* Its record, without counts, from one shard: ERR_NO_BUCKET. */
+void files_bucket_head(struct files *f, const char *bucket, size_t size, files_buckets_cb *done, void *ctx);
+/* Changes the record in all shards, or in none. A new record without a date gets the present one. */
+void files_bucket_change(struct files *f, const char *bucket, size_t size, const struct bucket_change *change,
+                         files_done_cb *done, void *ctx);
 /* changed_ms: 0 in order to forget that the bucket had settings; else it was not changed after that, whatever clocks
  * say, and the time is filled in. */
 void files_bucket_set(struct files *f, const char *bucket, size_t size, const struct bucket_settings *settings,

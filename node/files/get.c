@@ -64,6 +64,7 @@ static void get_free(struct files_get *g) {
         free(g->slots[i].bytes);
     }
     free(g->inline_bytes);
+    attributes_release(&g->attributes);
     sequence_reader_release(&g->asking);
     g->magic = 0;
     free(g);
@@ -349,11 +350,11 @@ static int take_row(struct files_get *g, const struct name_row *row, struct sequ
     g->head.composed = name_row_composed(row);
     attributes_keep(&g->attributes, &row->attributes);
     g->head.attributes = g->attributes.are;
-    if (g->params.offset > row->size) {
+    if (g->params.offset > row->size && !g->params.as_object) {
         return ERR_INVALID;
     }
-    uint64_t left = row->size - g->params.offset;
-    g->at = g->params.offset;
+    g->at = g->params.offset < row->size ? g->params.offset : row->size;
+    uint64_t left = row->size - g->at;
     g->end = g->at + (g->params.length < left ? g->params.length : left);
     sequence_read(&g->asking, chunks);
     sequence_seek(&g->asking, g->at);
@@ -442,7 +443,9 @@ static void named(void *ctx, int status, const struct raft_config *config, const
 /* A version that was announced is read to its end for as long as it is kept, whatever has the name by then. */
 static void get_name(struct files_get *g) {
     struct groups *groups = g->files->params.groups;
-    const struct query q = files_query_of(&g->name, g->headed ? &g->head.version : &g->params.version);
+    const struct query q = g->params.as_object && !g->headed
+                               ? files_object_query(&g->name, &g->params.version)
+                               : files_query_of(&g->name, g->headed ? &g->head.version : &g->params.version);
     CHECK(!g->looking);
     g->looking = true;
     g->refs++;

@@ -53,19 +53,13 @@ struct files {
     struct settle *settle;
 };
 
-/* Attributes that somebody keeps: what users attached lies in them. */
+/* attributes.c: a copy of attributes, with everything that they point to. It begins as zeros. */
 struct kept_attributes {
     struct attributes are;
-    uint8_t user[ATTRIBUTES_USER_MAX];
+    uint8_t *bytes;
 };
-static inline void attributes_keep(struct kept_attributes *k, const struct attributes *from) {
-    CHECK(from->user_size <= sizeof(k->user));
-    k->are = *from;
-    if (from->user_size > 0) {
-        memcpy(k->user, from->user, from->user_size);
-    }
-    k->are.user = k->user;
-}
+void attributes_keep(struct kept_attributes *k, const struct attributes *from); /* `from` may point into the copy */
+void attributes_release(struct kept_attributes *k);
 
 /* settle.c: a version that takes so long to come that its references would be taken for given up. The group of its name
  * is told from time to time that it is still written. */
@@ -133,6 +127,9 @@ void quota_release(struct files *f);
 
 /* The version of a name; zeros: what lies under it. */
 struct query files_query_of(const struct name *name, const struct version *version);
+/* The same in the object view. */
+struct query files_object_query(const struct name *name, const struct version *version);
+#define FILES_NO_OBJECT_LOCK "the bucket has no object lock; turn it on with 'shoal bucket set --object-lock'"
 #define FILES_NO_VERSION "no such version is kept; see 'shoal ls --versions'"
 
 /* outbox.c: removals on their way from names to chunks */

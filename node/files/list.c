@@ -81,7 +81,10 @@ static void to_entry(const struct list *l, const struct list_entry *from, struct
     out->modified_ms = from->modified_ms;
     out->digest = from->digest;
     out->ended_ms = from->ended_ms;
-    out->attributes = (struct attributes){.mode = from->attributes.mode, .changed_ns = from->attributes.changed_ns};
+    out->attributes =
+        (struct attributes){.mode = from->attributes.mode,
+                            .changed_ns = from->attributes.changed_ns,
+                            .system = {.flags = from->attributes.system.flags, .lock = from->attributes.system.lock}};
 }
 
 static bool is_dry(const struct list_stream *s) {

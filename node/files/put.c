@@ -74,6 +74,7 @@ static void put_free(struct files_put *p) {
     TAILQ_REMOVE(&p->files->puts, p, link);
     timer_stop(p->files->params.timers, &p->timer);
     buf_release(&p->fill);
+    attributes_release(&p->attributes);
     sequence_writer_release(&p->sequence);
     walk_release(&p->stored);
     while (!TAILQ_EMPTY(&p->chunks)) {
@@ -200,15 +201,21 @@ static void put_answered(struct files_put *p, int status, bool raced, const stru
         if (r->status && status != ERR_UNAVAILABLE && !forgotten) {
             take_back(p); /* refused for good: the version will never be */
         }
-        put_fail(p, raced ? ERR_STALE : status, raced ? PUT_RACED : NULL);
+        put_fail(p, raced ? ERR_STALE : status,
+                 raced                                                                            ? PUT_RACED
+                 : r->status == ERR_INVALID && object_lock_is_set(&p->attributes.are.system.lock) ? FILES_NO_OBJECT_LOCK
+                                                                                                  : NULL);
         p->result.version = r->version;
     } else {
         if (memcmp(&r->version, &p->version, sizeof(p->version)) != 0) {
             take_back(p); /* another attempt with the same key was applied, so this version never will be */
             p->lookup = LOOKUP_SIZE;
         }
-        p->result = (struct files_result){
-            .version = r->version, .size = p->size, .before = p->before, .modified_ms = r->modified_ms};
+        p->result = (struct files_result){.version = r->version,
+                                          .size = p->size,
+                                          .before = p->before,
+                                          .modified_ms = r->modified_ms,
+                                          .flags = r->flags};
         put_over(p);
     }
     put_unref(p);
@@ -237,6 +244,7 @@ static void put_name(struct files_put *p) {
     c.u.put.attributes = p->attributes.are;
     c.u.put.is_inline = !p->cut;
     c.u.put.fence = p->params.fence;
+    c.u.put.as_object = p->params.as_object;
     if (p->cut) {
         c.u.put.since_ms = p->writer.since_ms;
         c.u.put.chunks = sequence_row(&p->sequence)->chunks;
@@ -380,6 +388,13 @@ size_t put_keeps(const struct files_put *p) {
     return p->fill.size + p->storing;
 }
 
+void files_put_set_system(struct files_put *p, const struct system_part *system) {
+    struct attributes attributes = p->attributes.are;
+    attributes.system = *system;
+    attributes.system.lock = p->attributes.are.system.lock;
+    attributes_keep(&p->attributes, &attributes);
+}
+
 void files_put_end(struct files_put *p) {
     CHECK(p->magic == PUT_MAGIC);
     if (p->state != PUT_FILLING) {
@@ -493,8 +508,10 @@ void put_chunks(struct files_put *p, struct chunk_ref *chunks, uint32_t count) {
     reference_stored(p);
 }
 
+/* A lock belongs to one version, so a copy does not inherit it. */
 void put_describe(struct files_put *p, const struct attributes *attributes) {
     attributes_keep(&p->attributes, attributes);
+    p->attributes.are.system.lock = (struct object_lock){0};
 }
 
 /* The old name keeps the moved version, so that undo restores that one and not an older one. */
@@ -546,7 +563,8 @@ static void outcome_found(void *ctx, int status, const struct raft_config *confi
     struct files_put *p = ctx;
     (void)config;
     if (status == 0) {
-        p->result = (struct files_result){.version = r->version, .size = p->size, .modified_ms = r->modified_ms};
+        p->result = (struct files_result){
+            .version = r->version, .size = p->size, .modified_ms = r->modified_ms, .flags = r->flags};
     } else if (status != r->status) {
         files_fail_at(p->files, &p->name, &p->result, ERR_UNAVAILABLE, p->params.verb, p->text, p->text_size);
     }
@@ -634,8 +652,8 @@ static void put_checked(void *ctx, int status, const struct raft_config *config,
 /* Whoever cannot win need not send. The name_put decides in the end. */
 static void check_condition(struct files_put *p) {
     struct groups *g = p->files->params.groups;
-    struct query q = {.kind = QUERY_NAME, .name = p->name};
-    if (p->params.condition == CONDITION_ANY || p->params.size_hint <= INLINE_MAX) {
+    struct query q = {.kind = p->params.as_object ? QUERY_OBJECT : QUERY_NAME, .name = p->name};
+    if ((p->params.condition == CONDITION_ANY && !p->params.as_object) || p->params.size_hint <= INLINE_MAX) {
         return;
     }
     p->refs++;
@@ -648,12 +666,13 @@ static void put_checked(void *ctx, int status, const struct raft_config *config,
     struct sequence chunks = {0};
     (void)config;
     int rc = status ? status : sequence_of_answer(result, size, &chunks, &row);
+    rc = rc == 0 && (row.attributes.system.flags & SYSTEM_MARKER) ? ERR_NOT_FOUND : rc;
     bool absent = rc == ERR_NOT_FOUND;
     bool lost = p->params.condition == CONDITION_ABSENT
                     ? rc == 0
                     : absent || (rc == 0 && memcmp(&row.version, &p->params.match, sizeof(row.version)) != 0);
-    if (lost && p->state != PUT_NAMING) {
-        put_fail(p, ERR_PRECONDITION, NULL);
+    if (((lost && p->params.condition != CONDITION_ANY) || rc == ERR_NO_BUCKET) && p->state != PUT_NAMING) {
+        put_fail(p, rc == ERR_NO_BUCKET ? rc : ERR_PRECONDITION, NULL);
     }
     sequence_release(&chunks);
     put_unref(p);

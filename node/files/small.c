@@ -6,6 +6,9 @@
 #include "node/files/sequence_internal.h"
 #include "node/machine/row_digest.h"
 
+#define TOO_MANY_VERSIONS "the name has more than 256 old versions; remove some with 'shoal rm --version' first"
+_Static_assert(PURGE_VERSIONS_MAX == 256, "the message states the limit");
+
 struct small {
     struct files *files;
     TAILQ_ENTRY(small) link;
@@ -13,6 +16,7 @@ struct small {
     const char *verb;
     const char *missing; /* what to tell when there is nothing of the kind; NULL: as usual */
     struct name name;
+    bool as_object;
     char text[NAME_TEXT_MAX + 1];
     size_t text_size;
     struct files_result result;
@@ -56,6 +60,9 @@ static struct small *small_new(struct files *f, const char *verb, const char *na
 static void small_fail(struct small *s, int status, struct files_result *result) {
     if (status == ERR_NOT_FOUND && s->missing) {
         files_fail(result, status, s->verb, s->text, s->text_size, s->missing);
+    } else if (status == ERR_INVALID || status == ERR_TOO_LARGE) {
+        files_fail(result, status, s->verb, s->text, s->text_size,
+                   status == ERR_INVALID ? FILES_NO_OBJECT_LOCK : TOO_MANY_VERSIONS);
     } else {
         files_fail_at(s->files, &s->name, result, status, s->verb, s->text, s->text_size);
     }
@@ -70,6 +77,8 @@ static void changed(void *ctx, int status, const struct raft_config *config, con
         small_fail(s, status, &s->result);
     }
     s->result.version = r->version;
+    s->result.modified_ms = s->as_object ? r->modified_ms : 0;
+    s->result.flags = r->flags;
     s->done(s->ctx, &s->result);
     small_free(s);
 }
@@ -80,12 +89,21 @@ static struct command command_of(const struct small *s, const struct files_chang
         c.kind = COMMAND_NAME_FENCE;
         c.u.fence.name = s->name;
         c.u.fence.fence = p->fence;
+    } else if (p->change == FILES_UPDATE) {
+        c.kind = COMMAND_NAME_UPDATE;
+        c.u.update.name = s->name;
+        c.u.update.version = p->version;
+        c.u.update.as_object = p->as_object;
+        c.u.update.change = p->update;
     } else if (p->change == FILES_REMOVE || p->change == FILES_REMOVE_NOW) {
         c.kind = COMMAND_NAME_RM;
         c.u.rm.name = s->name;
         c.u.rm.condition = p->condition;
         c.u.rm.match = p->match;
         c.u.rm.fence = p->fence;
+        c.u.rm.as_object = p->as_object;
+        c.u.rm.version = p->version;
+        c.u.rm.bypass_governance = p->bypass_governance;
         c.u.rm.removal = p->change == FILES_REMOVE_NOW                 ? REMOVAL_NOW
                          : groups_room_scarce(s->files->params.groups) ? REMOVAL_NO_ROOM
                                                                        : REMOVAL_KEEPS;
@@ -99,15 +117,14 @@ static struct command command_of(const struct small *s, const struct files_chang
 
 void files_change(struct files *f, const struct files_change_params *params) {
     struct groups *g = f->params.groups;
-    bool undoes = params->change == FILES_RESTORE;
-    struct small *s = small_new(f,
-                                undoes                          ? "undo"
-                                : params->change == FILES_GUARD ? "guard"
-                                                                : "rm",
-                                params->name, params->name_size);
+    static const char *const verbs[] = {[FILES_REMOVE] = "rm", [FILES_REMOVE_NOW] = "rm", [FILES_RESTORE] = "undo",
+                                        [FILES_FORGET] = "rm", [FILES_GUARD] = "guard",   [FILES_UPDATE] = "update"};
+    struct small *s = small_new(f, verbs[params->change], params->name, params->name_size);
+    s->as_object = params->as_object;
     s->done = params->done;
     s->ctx = params->ctx;
-    if (undoes || params->change == FILES_FORGET) {
+    if (params->change == FILES_RESTORE || params->change == FILES_FORGET ||
+        files_query_of(&s->name, &params->version).kind == QUERY_VERSION) {
         s->missing = FILES_NO_VERSION;
     }
     if (s->result.status) {
@@ -136,8 +153,8 @@ static void fill_stat(struct small *s, const struct name_row *row, const struct 
     out->arc = group - 1;
     out->route = *groups_route(g, group);
     out->route.leader = groups_known_leader(g, group);
-    out->chunk_replicas_min = out->route.count;
-    for (uint32_t i = 0; i < chunks->count; i++) {
+    out->chunk_replicas_min = s->as_object ? 0 : out->route.count;
+    for (uint32_t i = 0; i < chunks->count && !s->as_object; i++) {
         uint8_t count = groups_route(g, chunks_group_of(s->files->params.chunks, &chunks->chunks[i].digest))->count;
         out->chunk_replicas_min = i == 0 || count < out->chunk_replicas_min ? count : out->chunk_replicas_min;
     }
@@ -166,17 +183,23 @@ struct query files_query_of(const struct name *name, const struct version *versi
     return (struct query){.kind = any ? QUERY_NAME : QUERY_VERSION, .name = *name, .version = *version};
 }
 
-void files_stat(struct files *f, const char *name, size_t name_size, const struct version *version, files_stat_cb *done,
-                void *ctx) {
+struct query files_object_query(const struct name *name, const struct version *version) {
+    return (struct query){.kind = QUERY_OBJECT, .name = *name, .version = *version};
+}
+
+void files_stat(struct files *f, const char *name, size_t name_size, const struct version *version, bool as_object,
+                files_stat_cb *done, void *ctx) {
     struct groups *g = f->params.groups;
     struct small *s = small_new(f, "stat", name, name_size);
     s->stat_done = done;
+    s->as_object = as_object;
     s->ctx = ctx;
     if (s->result.status) {
         return;
     }
-    const struct query q = files_query_of(&s->name, version);
+    struct query q = files_query_of(&s->name, version);
     s->missing = q.kind == QUERY_VERSION ? FILES_NO_VERSION : NULL;
+    q.kind = as_object ? QUERY_OBJECT : q.kind;
     groups_query(g, groups_of(g, name_position(&s->name)), &q, FILES_TIMEOUT_MS, stated, s);
 }
 

@@ -31,6 +31,10 @@ const char *files_remedy(int status) {
     case ERR_REFUSED:
         return "the name is guarded by a lock; hold the lock and write with --fence, or use --fence none to remove the "
                "guard";
+    case ERR_LOCKED:
+        return "an object lock protects this version; 'shoal stat' shows its retention and legal hold";
+    case ERR_NO_BUCKET:
+        return "no such bucket; create it with 'shoal bucket create'";
     case ERR_BUSY:
         return "the node is overloaded; retry later";
     default:

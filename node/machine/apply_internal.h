@@ -78,15 +78,14 @@ struct shard_bucket {
     bool unsure; /* something went of which nobody knows how much it was */
 };
 int machine_shard_get(struct applying *a, const char *bucket, size_t size, unsigned shard, struct shard_bucket *out);
+int machine_shard_of(struct applying *a, const struct name *n, struct shard_bucket *out);
 int machine_shard_put(struct applying *a, struct shard_bucket *s);
 /* To and from a count that a damaged row may have left too low. */
 void machine_count_less(uint64_t *count, uint64_t by);
 
-/* past.c: versions that were replaced or removed. `row` is what lies under the name, and `head` points into it. */
+/* past.c: versions that are kept for undo. `row` is what lies under the name, and `head` points into it. */
 int machine_past_add(struct applying *a, const struct name *n, struct slice row, const struct name_head *head,
                      struct shard_bucket *s);
-/* Where it lies; a version of zeros: the last one. ERR_NOT_FOUND. */
-int machine_past_find(struct applying *a, const struct name *n, const struct version *v, struct row_key *ret_key);
 /* Whether one is kept whose time is not over. */
 int machine_past_holds(struct applying *a, const struct name *n, const struct shard_bucket *s, bool *ret_holds);
 /* It is kept no more, and its chunks are to be released; or somebody takes them with the row. */
@@ -96,6 +95,10 @@ int machine_past_take(struct applying *a, const struct name *n, const struct row
 /* All of the name; to be looked at before anything is changed, for one of them may be damaged. */
 int machine_past_look(struct applying *a, const struct name *n, struct shard_bucket *s);
 int machine_past_clear(struct applying *a, const struct name *n, struct shard_bucket *s);
+
+/* version_remove.c: NAME_RM with a version, and PAST_DROP of a version that is not kept for undo. */
+int machine_remove_version(struct applying *a, const struct command *c, struct command_result *r);
+int machine_drop_retained(struct applying *a, const struct name *n, const struct version *v, struct command_result *r);
 
 /* clients.c: exactly once, after Lee et al., "Implementing Linearizability at Large Scale and Low Latency" (RIFL),
  * SOSP 2015, §3. *ret_known: the command was seen before and its answer is in `result`. */

@@ -9,10 +9,22 @@ void machine_count_less(uint64_t *count, uint64_t by) {
     *count -= by < *count ? by : *count;
 }
 
-static int count_rows(struct applying *a, enum txn_table table, const struct row_key *shard, uint64_t *ret_count,
-                      uint64_t *ret_bytes) {
+static void count_row(struct bucket_count *c, enum txn_table table, struct slice key, uint64_t size) {
+    if (table == TABLE_NAMES) {
+        c->names++;
+        c->bytes += size;
+        return;
+    }
+    c->past++;
+    c->past_bytes += size;
+    if (past_key_is_retained(key)) {
+        c->retained++;
+        c->retained_bytes += size;
+    }
+}
+
+static int count_rows(struct applying *a, enum txn_table table, const struct row_key *shard, struct bucket_count *c) {
     struct slice key, value;
-    *ret_count = *ret_bytes = 0;
     int rc = txn_seek(a->t, table, row_key_slice(shard), &key, &value);
     while ((rc == 0 || rc == ERR_DAMAGED) && slice_starts(key, row_key_slice(shard))) {
         struct name_head head = {0};
@@ -22,8 +34,7 @@ static int count_rows(struct applying *a, enum txn_table table, const struct row
         if (rc != 0 && !applying_alone(a, rc)) {
             return rc;
         }
-        ++*ret_count;
-        *ret_bytes += head.size;
+        count_row(c, table, key, head.size);
         txn_forget(a->t);
         rc = txn_next(a->t, table, key, &key, &value);
     }
@@ -32,8 +43,9 @@ static int count_rows(struct applying *a, enum txn_table table, const struct row
 
 static int count_anew(struct applying *a, struct shard_bucket *s) {
     struct bucket_count *c = &s->value.count;
-    int rc = count_rows(a, TABLE_NAMES, &s->key, &c->names, &c->bytes);
-    return rc == 0 ? count_rows(a, TABLE_PAST, &s->key, &c->past, &c->past_bytes) : rc;
+    *c = (struct bucket_count){0};
+    int rc = count_rows(a, TABLE_NAMES, &s->key, c);
+    return rc == 0 ? count_rows(a, TABLE_PAST, &s->key, c) : rc;
 }
 
 int machine_shard_get(struct applying *a, const char *bucket, size_t size, unsigned shard, struct shard_bucket *out) {
@@ -52,13 +64,17 @@ int machine_shard_get(struct applying *a, const char *bucket, size_t size, unsig
     return rc;
 }
 
+int machine_shard_of(struct applying *a, const struct name *n, struct shard_bucket *out) {
+    return machine_shard_get(a, n->bucket, n->bucket_size, name_shard(n), out);
+}
+
 int machine_shard_put(struct applying *a, struct shard_bucket *s) {
     const struct bucket_value *v = &s->value;
     int rc = s->unsure ? count_anew(a, s) : 0;
     if (rc != 0) {
         return rc;
     }
-    if (v->settings.changed_ms == 0 && v->count.names == 0 && v->count.past == 0) {
+    if (v->settings.changed_ms == 0 && v->record.created_ms == 0 && v->count.names == 0 && v->count.past == 0) {
         return applying_del(a, TABLE_BUCKETS, &s->key);
     }
     bucket_value_encode(v, &a->row);
@@ -81,6 +97,59 @@ static int bucket_set(struct applying *a, const struct command *c, struct comman
     }
     s.value.settings = forgets ? BUCKET_SETTINGS_DEFAULT : *to;
     return machine_shard_put(a, &s);
+}
+
+/* ---- the record ---- */
+
+static int apply_modes(const struct bucket_record *to, struct bucket_record *record) {
+    record->versioning = to->versioning != VERSIONING_OFF ? to->versioning : record->versioning;
+    if (record->versioning != VERSIONING_ENABLED && (record->object_lock || to->object_lock)) {
+        return record->object_lock ? ERR_LOCKED : ERR_PRECONDITION;
+    }
+    if (to->object_lock) {
+        record->object_lock = true;
+        record->default_retention = to->default_retention;
+        record->default_days = to->default_days;
+        record->default_years = to->default_years;
+    }
+    return 0;
+}
+
+/* Returns the command's status. A shard may have lost its copy of the record to corruption or in a rescue, so a
+ * deletion accepts a missing one. */
+static int change_record(const struct bucket_change *change, struct bucket_value *v) {
+    struct bucket_record *record = &v->record;
+    bool exists = record->created_ms != 0, empty = v->count.names == 0 && v->count.retained == 0;
+    if (change->action == BUCKET_CREATE && (exists || !(empty || change->adopt))) {
+        return ERR_EXISTS;
+    }
+    if (exists ? change->if_created_ms != 0 && change->if_created_ms != record->created_ms
+               : change->action == BUCKET_UPDATE && !change->adopt) {
+        return ERR_NO_BUCKET;
+    }
+    if (change->action == BUCKET_DELETE) {
+        *record = (struct bucket_record){0};
+        return empty ? 0 : ERR_IN_USE;
+    }
+    if (!exists) {
+        record->created_ms = change->record.created_ms;
+        memcpy(record->owner, change->record.owner, sizeof(record->owner));
+    }
+    return apply_modes(&change->record, record);
+}
+
+/* The claim keeps the shard unchanged between the two phases, so a prepared change cannot be refused later. */
+static int bucket_change(struct applying *a, const struct command *c, struct command_result *r) {
+    const struct name *n = &c->u.bucket.bucket;
+    struct shard_bucket s;
+    CHECK(c->kind == COMMAND_BUCKET_CHANGE);
+    int rc = machine_shard_get(a, n->bucket, n->bucket_size, c->u.bucket.shard, &s);
+    if (rc != 0) {
+        return rc;
+    }
+    r->modified_ms = s.value.record.created_ms;
+    r->status = change_record(&c->u.bucket.change, &s.value);
+    return r->status != 0 || a->prepares ? 0 : machine_shard_put(a, &s);
 }
 
 bool bucket_has_room(const struct bucket_settings *s, const struct bucket_count *held, bool one_more, uint64_t bytes) {
@@ -141,6 +210,30 @@ static void get_set(struct cbor_reader *r, struct chunk_ref *space, struct comma
     fields_get_bucket_settings(r, &out->u.bucket.settings);
 }
 
+static void put_change(const struct command *c, struct buf *out) {
+    const struct name *n = &c->u.bucket.bucket;
+    cbor_put_text(out, n->bucket, n->bucket_size);
+    cbor_put_uint(out, c->u.bucket.shard);
+    schema_encode(&bucket_change_schema, &c->u.bucket.change, out);
+}
+
+static void get_change(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
+    const struct bucket_change *change = &out->u.bucket.change;
+    (void)space;
+    fields_get_bucket(r, &out->u.bucket.bucket);
+    out->u.bucket.shard = (unsigned)cbor_get_uint(r, NAME_SHARDS - 1);
+    schema_get_array(&bucket_change_schema, r, &out->u.bucket.change);
+    cbor_require(r, change->record.created_ms != 0 && bucket_record_valid(&change->record));
+}
+
+static void claim_change(const struct command *c, struct claims *out) {
+    claims_bucket(&c->u.bucket.bucket, c->u.bucket.shard, true, out);
+}
+
+static bool change_adds_bytes(const struct command *c) {
+    return c->u.bucket.change.action == BUCKET_CREATE;
+}
+
 static bool set_belongs(const struct machine_arc *arc, const struct command *c) {
     const struct name *n = &c->u.bucket.bucket;
     return machine_arc_holds(arc, name_shard_position(n->bucket, n->bucket_size, c->u.bucket.shard));
@@ -148,3 +241,10 @@ static bool set_belongs(const struct machine_arc *arc, const struct command *c) 
 
 const struct command_row command_bucket_set = {
     .fields = 3, .put = put_set, .get = get_set, .belongs = set_belongs, .apply = bucket_set};
+const struct command_row command_bucket_change = {.fields = 3,
+                                                  .put = put_change,
+                                                  .get = get_change,
+                                                  .belongs = set_belongs,
+                                                  .apply = bucket_change,
+                                                  .adds_bytes = change_adds_bytes,
+                                                  .claims = claim_change};

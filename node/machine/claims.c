@@ -12,6 +12,13 @@ void claims_name(const struct name *n, bool changes, struct claims *out) {
     out->of[0] = (struct claim){.keys = {.span = SPACE_ONE, .key = {n->key, n->key_size}}, .changes = changes};
 }
 
+void claims_bucket(const struct name *bucket, unsigned shard, bool changes, struct claims *out) {
+    out->position = name_shard_position(bucket->bucket, bucket->bucket_size, shard);
+    out->count = 1;
+    out->of[0] =
+        (struct claim){.keys = {.span = changes ? SPACE_PREFIX : SPACE_ONE, .key = {"", 0}}, .changes = changes};
+}
+
 static bool conflict(const struct claims *a, const struct claims *b) {
     for (uint32_t i = 0; i < a->count; i++) {
         for (uint32_t j = 0; j < b->count; j++) {

@@ -39,6 +39,10 @@
 struct version {
     uint8_t bytes[VERSION_SIZE];
 };
+/* In a command or a query of the object view, an id of all ones selects S3's `null` version. */
+#define VERSION_NULL \
+    ((const struct version){{255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255}})
+#define PURGE_VERSIONS_MAX 256 /* retained versions that one REMOVAL_NOW removes; with more it is refused */
 
 enum name_condition { CONDITION_ANY, CONDITION_ABSENT, CONDITION_MATCH };
 
@@ -89,7 +93,9 @@ enum name_removal {
     X(CLIENT_LOGIN, client_login)       /* registers a remote client with a ticket */                                  \
     X(CLIENT_REVOKE, client_revoke)     /* deletes the record of a remote client */                                    \
     X(ERA_RAISE, era_raise)             /* after a restore, revisions continue above those of the old swarm */         \
-    X(FENCE_LOAD, fence_load)           /* as NAME_FENCE, for a fence from a backup */
+    X(FENCE_LOAD, fence_load)           /* as NAME_FENCE, for a fence from a backup */                                 \
+    X(NAME_UPDATE, name_update)         /* changes the attributes or the lock of a version in place */                 \
+    X(BUCKET_CHANGE, bucket_change)     /* changes one shard's copy of a bucket record, within a transaction */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -148,6 +154,7 @@ struct command {
             struct attributes attributes;
             uint64_t since_ms; /* of chunks: when it was sure to be no aborted one, as the results say; 0: not known */
             struct fence fence;
+            bool as_object; /* OBJECTS.md */
         } put;
         struct {
             struct name name;
@@ -155,7 +162,16 @@ struct command {
             struct version match;
             enum name_removal removal;
             struct fence fence;
+            bool as_object;
+            struct version version; /* with as_object: removes only this version or marker; zeros: none */
+            bool bypass_governance;
         } rm;
+        struct {
+            struct name name;
+            struct version version; /* zeros: the current one */
+            bool as_object;
+            struct attributes_update change;
+        } update;
         struct {
             struct name name;
             struct fence fence;
@@ -180,6 +196,7 @@ struct command {
             struct name bucket; /* its key is not used */
             unsigned shard;
             struct bucket_settings settings; /* never changed: the bucket has none any more */
+            struct bucket_change change;     /* BUCKET_CHANGE, which has no settings */
         } bucket;
         struct {
             struct space_text name;
@@ -293,6 +310,7 @@ struct command_result {
                                was decided; TXN_DECIDE, with ERR_ABORTED: by somebody who waited for it; TXN_RESOLVE:
                                it waited still, and was carried out */
     struct space_bytes answer; /* SPACE_TXN: space_answer_decode; in the input */
+    uint8_t flags;             /* with as_object: those of the version's system part */
 };
 void command_result_encode(const struct command_result *r, struct buf *out);
 int command_result_decode(const uint8_t *bytes, size_t size, struct command_result *out);
@@ -329,6 +347,7 @@ enum query_kind {
     QUERY_CLIENTS, /* as CLIENT, with a page of records in the order of their keys */
     QUERY_FENCES,  /* -> page_fence_next: the fences of the arc, in the order of their ids (FEATURE_BACKUP) */
     QUERY_ERA,     /* -> page_number_next: the era of the arc (FEATURE_BACKUP) */
+    QUERY_OBJECT,  /* as NAME or VERSION, in the object view: a marker, or ERR_NO_BUCKET (FEATURE_OBJECTS) */
     QUERY_KINDS
 };
 
@@ -432,7 +451,8 @@ int page_past_next(struct page_reader *p, struct past_row *out);
 /* What there is in one shard. */
 struct bucket_count {
     uint64_t names, bytes;
-    uint64_t past, past_bytes; /* versions that are kept */
+    uint64_t past, past_bytes;         /* versions that are kept */
+    uint64_t retained, retained_bytes; /* the part of those that versioning keeps, with its markers */
 };
 /* What a file adds: whether it is one more, and how many bytes. */
 bool bucket_has_room(const struct bucket_settings *s, const struct bucket_count *held, bool one_more, uint64_t bytes);
@@ -442,6 +462,7 @@ struct bucket_row {
     unsigned shard;
     struct bucket_settings settings;
     struct bucket_count count;
+    struct bucket_record record;
 };
 int page_bucket_next(struct page_reader *p, struct bucket_row *out);
 

@@ -18,15 +18,18 @@ void command_get_version(struct cbor_reader *r, struct chunk_ref *space, struct 
 
 void command_result_encode(const struct command_result *r, struct buf *out) {
     CHECK(err_known(r->status));
-    cbor_put_array(out, RESULT_FIELDS + (r->answer.size > 0));
+    cbor_put_array(out, RESULT_FIELDS + (r->flags != 0 ? 2u : r->answer.size > 0));
     cbor_put_int(out, r->status);
     fields_put_version(out, &r->version);
     cbor_put_uint(out, r->modified_ms);
     cbor_put_uint(out, r->node);
     cbor_put_uint(out, r->epoch);
     cbor_put_bool(out, r->live);
-    if (r->answer.size > 0) {
+    if (r->answer.size > 0 || r->flags != 0) {
         cbor_put_bytes(out, r->answer.bytes, r->answer.size);
+    }
+    if (r->flags != 0) {
+        cbor_put_uint(out, r->flags);
     }
 }
 
@@ -34,7 +37,7 @@ int command_result_decode(const uint8_t *bytes, size_t size, struct command_resu
     struct cbor_reader r;
     struct command_result result = {0};
     cbor_reader_init(&r, bytes, size);
-    uint64_t fields = cbor_get_array(&r, RESULT_FIELDS + 1);
+    uint64_t fields = cbor_get_array(&r, RESULT_FIELDS + 2);
     cbor_require(&r, fields >= RESULT_FIELDS);
     result.status = field_get_status(&r);
     fields_get_version(&r, &result.version);
@@ -44,7 +47,11 @@ int command_result_decode(const uint8_t *bytes, size_t size, struct command_resu
     result.live = cbor_get_bool(&r);
     if (fields > RESULT_FIELDS) {
         result.answer.bytes = cbor_get_bytes(&r, MACHINE_ROW_MAX, &result.answer.size);
-        cbor_require(&r, result.answer.size > 0);
+        cbor_require(&r, result.answer.size > 0 || fields > RESULT_FIELDS + 1);
+    }
+    if (fields > RESULT_FIELDS + 1) {
+        result.flags = (uint8_t)cbor_get_uint(&r, SYSTEM_FLAGS);
+        cbor_require(&r, result.flags != 0);
     }
     int rc = cbor_finish(&r);
     if (rc == 0) {

@@ -23,6 +23,8 @@ struct claims {
     } of[SPACE_STEPS_MAX];
 };
 void claims_name(const struct name *n, bool changes, struct claims *out); /* points into the name */
+/* A change of the bucket's record conflicts with every name of the shard, and a read of it with none. */
+void claims_bucket(const struct name *bucket, unsigned shard, bool changes, struct claims *out);
 
 struct command_row {
     uint8_t fields;                    /* CBOR items behind the head; the array is exactly as long */

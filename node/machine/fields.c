@@ -135,6 +135,12 @@ void fields_put_attributes(struct buf *b, const struct attributes *a) {
 void fields_get_attributes(struct cbor_reader *r, struct attributes *out) {
     cbor_expect_array(r, attributes_schema.count);
     schema_get(&attributes_schema, r, out);
+    out->system = (struct system_part){0};
+}
+
+void fields_get_system(struct cbor_reader *r, struct system_part *out) {
+    schema_get_array(&system_schema, r, out);
+    cbor_require(r, !system_is_blank(out));
 }
 
 void fields_get_fence(struct cbor_reader *r, struct fence *out) {

@@ -43,6 +43,7 @@ void fields_get_content(struct cbor_reader *r, uint64_t size, struct chunk_ref *
 /* One item. */
 void fields_put_attributes(struct buf *b, const struct attributes *a);
 void fields_get_attributes(struct cbor_reader *r, struct attributes *out); /* the users' lie in the input */
+void fields_get_system(struct cbor_reader *r, struct system_part *out);    /* one item, of system_schema; never blank */
 
 void fields_get_fence(struct cbor_reader *r, struct fence *out); /* one item, of fence_schema; never token 0 */
 

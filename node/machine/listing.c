@@ -47,7 +47,10 @@ void list_entry_set(struct list_entry *e, const struct name_head *h) {
     e->modified_ms = h->modified_ms;
     e->digest = h->digest;
     e->ended_ms = 0;
-    e->attributes = (struct attributes){.mode = h->attributes.mode, .changed_ns = h->attributes.changed_ns};
+    e->attributes = (struct attributes){
+        .mode = h->attributes.mode, .changed_ns = h->attributes.changed_ns, .system = h->attributes.system};
+    e->attributes.system.details = NULL;
+    e->attributes.system.details_size = 0;
 }
 
 /* ---- a run ---- */

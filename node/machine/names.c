@@ -2,66 +2,9 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/machine/command_row_internal.h"
-#include "node/machine/past_internal.h"
+#include "node/machine/current_internal.h"
 
 #define ABORTED_LOOKS 2
-
-/* What lies under a name, or nothing. */
-struct current {
-    bool exists;
-    bool damaged;          /* what it is nobody can tell any more */
-    struct slice row;      /* valid until the next write, */
-    struct name_head head; /* like its slices */
-};
-
-static int current_get(struct applying *a, const struct name *n, struct row_key *ret_key, struct current *out) {
-    *out = (struct current){0};
-    row_key_name(n, ret_key);
-    int rc = applying_get(a, TABLE_NAMES, ret_key, &out->row);
-    if (rc == ERR_NOT_FOUND) {
-        return 0;
-    }
-    if (rc == 0 && name_head_decode(out->row, &out->head) != 0) {
-        rc = ERR_CORRUPT;
-    }
-    out->damaged = applying_alone(a, rc);
-    rc = out->damaged ? 0 : rc;
-    out->exists = rc == 0;
-    return rc;
-}
-
-/* The answer tells what is under the name, so that a refused caller knows what to match. */
-static void answer_current(const struct current *now, struct command_result *r) {
-    if (now->exists && !now->damaged) {
-        r->version = now->head.version;
-        r->modified_ms = now->head.modified_ms;
-    }
-}
-
-static bool is_current(const struct current *now, const struct version *v) {
-    return now->exists && !now->damaged && version_equal(&now->head.version, v);
-}
-
-static bool condition_holds(const struct current *now, enum name_condition condition, const struct version *match) {
-    switch (condition) {
-    case CONDITION_ANY:
-        return true;
-    case CONDITION_ABSENT:
-        return !now->exists;
-    case CONDITION_MATCH:
-        return is_current(now, match);
-    }
-    return false;
-}
-
-/* Of a damaged row it is known that it is there, and that it will go when it is replaced whatever it is. */
-static int refusal(const struct current *now, enum name_condition condition, const struct version *match) {
-    if (now->damaged && condition != CONDITION_ANY) {
-        return ERR_DAMAGED;
-    }
-    return condition_holds(now, condition, match) ? 0 : ERR_PRECONDITION;
-}
 
 /* What is known of a version that is not under the name. */
 static int version_get(struct applying *a, const struct name *n, const struct version *v, struct row_key *ret_key,
@@ -79,7 +22,8 @@ static int version_record(struct applying *a, const struct row_key *key, const s
 
 static int is_past(struct applying *a, const struct name *n, const struct version *v, bool *ret_past) {
     struct row_key key;
-    int rc = machine_past_find(a, n, v, &key);
+    int rc = machine_undo_find(a->t, n, v, &key);
+    rc = rc == ERR_NOT_FOUND ? machine_retained_find(a->t, n, v, &key) : rc;
     *ret_past = rc == 0;
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
@@ -102,43 +46,30 @@ static int version_close(struct applying *a, const struct name *n, const struct 
     return rc == ERR_NOT_FOUND ? is_past(a, n, v, ret_closed) : rc;
 }
 
-/* The version under the name is about to go, and is kept for a while. Invalidates the slices of `now`. What it was that
- * is damaged is not known: its chunks stay. */
-static int retire(struct applying *a, const struct name *n, const struct current *now, struct shard_bucket *s) {
-    if (!now->exists) {
-        return 0;
+/* The system part of a new version. */
+static struct system_part system_of(const struct applying *a, const struct command *c,
+                                    const struct bucket_record *record) {
+    struct system_part system = c->u.put.attributes.system;
+    system.flags = record->versioning == VERSIONING_ENABLED ? SYSTEM_VERSIONED : 0;
+    system.revision = 0;
+    if (system.lock.retention == RETENTION_NONE && record->default_retention != RETENTION_NONE) {
+        system.lock.retention = record->default_retention;
+        system.lock.until_ms = a->wall_ms + bucket_retention_ms(record);
     }
-    machine_count_less(&s->value.count.names, 1);
-    machine_count_less(&s->value.count.bytes, now->head.size);
-    s->unsure = s->unsure || now->damaged;
-    return now->damaged ? 0 : machine_past_add(a, n, now->row, &now->head, s);
+    return system;
 }
 
-/* What there is goes without being kept; all: with what was kept of it before. */
-static int drop(struct applying *a, const struct name *n, const struct current *now, bool all, struct shard_bucket *s) {
-    const struct bucket_settings kept = s->value.settings;
-    int rc = all ? machine_past_look(a, n, s) : 0;
-    s->value.settings.versions = 0;
-    rc = rc ? rc : retire(a, n, now, s);
-    s->value.settings = kept;
-    return rc == 0 && all ? machine_past_clear(a, n, s) : rc;
+/* While versioning is suspended, a new version or marker is the `null` version, and replaces a retained one. */
+static int find_replaced_null(struct applying *a, const struct name *n, const struct shard_bucket *s,
+                              struct retained *out) {
+    *out = (struct retained){0};
+    int rc = s->value.record.versioning == VERSIONING_SUSPENDED ? retained_get(a, n, &VERSION_NULL, out) : 0;
+    out->exists = out->exists && retained_refusal(a, out, s, false) == 0;
+    return rc;
 }
 
-/* Of a file that is written again and again, the version from before is of more use than those that nobody has seen:
- * unless somebody asked for all of them, it stays, and they go at once. */
-static int replace(struct applying *a, const struct name *n, const struct current *now, struct shard_bucket *s) {
-    bool brief = now->exists && !past_is_asked_for(&s->value.settings) && a->wall_ms >= now->head.modified_ms &&
-                 a->wall_ms - now->head.modified_ms < PAST_BRIEF_MS;
-    bool has = false;
-    int rc = brief ? machine_past_holds(a, n, s, &has) : 0;
-    return rc ? rc : has ? drop(a, n, now, false, s) : retire(a, n, now, s);
-}
-
-static int shard_of(struct applying *a, const struct name *n, struct shard_bucket *out) {
-    return machine_shard_get(a, n->bucket, n->bucket_size, name_shard(n), out);
-}
-
-static int write_name(struct applying *a, const struct command *c, const struct row_key *key) {
+static int write_name(struct applying *a, const struct command *c, const struct system_part *system,
+                      const struct row_key *key) {
     const struct name *n = &c->u.put.name;
     struct name_row row = {
         .key_size = n->key_size,
@@ -152,6 +83,7 @@ static int write_name(struct applying *a, const struct command *c, const struct 
         .chunks = c->u.put.chunks,
         .attributes = c->u.put.attributes,
     };
+    row.attributes.system = *system;
     memcpy(row.key, n->key, n->key_size);
     name_row_encode(&row, &a->row);
     return applying_put_row(a, TABLE_NAMES, key);
@@ -171,6 +103,11 @@ static int forget_aborted(struct applying *a, const struct row_key *from) {
         struct version_value v;
         int rc = txn_next(a->t, TABLE_ABORTED, row_key_slice(&at), &key, &value);
         rc = rc == 0 && !machine_arc_holds(a->arc, get_u64(key.bytes)) ? ERR_NOT_FOUND : rc;
+        if (rc == 0 && key.size == RETAINED_KEY_SIZE) {
+            row_key_set(&at, key);
+            memset(at.bytes + sizeof(uint64_t), UINT8_MAX, at.size - sizeof(uint64_t));
+            continue; /* after the index of this position */
+        }
         rc = rc == 0 && version_value_decode(value, &v) != 0 ? ERR_CORRUPT : rc;
         if (rc != 0) {
             return rc == ERR_NOT_FOUND || applying_alone(a, rc) ? 0 : rc;
@@ -187,7 +124,8 @@ static int forget_aborted(struct applying *a, const struct row_key *from) {
 }
 
 /* Whether the version may not come under the name, now or ever. */
-static int refuse_put(struct applying *a, const struct command *c, const struct current *now, int *ret_status) {
+static int refuse_put(struct applying *a, const struct command *c, const struct current *now,
+                      const struct bucket_record *record, int *ret_status) {
     bool closed = false;
     int rc = 0;
     if (!c->u.put.is_inline) { /* one that brings its bytes has no references that somebody could have given up */
@@ -197,7 +135,13 @@ static int refuse_put(struct applying *a, const struct command *c, const struct 
         *ret_status = ERR_ABORTED;
         return rc;
     }
-    *ret_status = refusal(now, c->u.put.condition, &c->u.put.match);
+    if (c->u.put.as_object && record->created_ms == 0) {
+        *ret_status = ERR_NO_BUCKET;
+    } else if (object_lock_is_set(&c->u.put.attributes.system.lock) && !record->object_lock) {
+        *ret_status = ERR_INVALID;
+    } else {
+        *ret_status = current_refusal(now, c->u.put.condition, &c->u.put.match);
+    }
     return *ret_status ? 0 : machine_fence_check(a, &c->u.put.name, &c->u.put.fence, ret_status);
 }
 
@@ -205,27 +149,32 @@ static int name_put(struct applying *a, const struct command *c, struct command_
     struct row_key key;
     struct current now;
     struct shard_bucket s;
+    struct retained null;
     CHECK(c->kind == COMMAND_NAME_PUT);
-    int rc = shard_of(a, &c->u.put.name, &s);
+    int rc = machine_shard_of(a, &c->u.put.name, &s);
     rc = rc ? rc : current_get(a, &c->u.put.name, &key, &now);
     if (rc != 0) {
         return rc;
     }
-    answer_current(&now, r);
-    if (is_current(&now, &c->u.put.version)) {
+    current_report(&now, r);
+    if (current_is(&now, &c->u.put.version)) {
         return 0;
     }
-    rc = a->decided ? 0 : refuse_put(a, c, &now, &r->status);
+    rc = a->decided ? 0 : refuse_put(a, c, &now, &s.value.record, &r->status);
     if (rc != 0 || r->status != 0) {
         return rc;
     }
     r->version = c->u.put.version;
     r->modified_ms = a->wall_ms;
+    const struct system_part system = system_of(a, c, &s.value.record);
+    r->flags = c->u.put.as_object ? system.flags : 0;
     if (a->prepares) {
         return 0;
     }
-    rc = replace(a, &c->u.put.name, &now, &s);
-    rc = rc ? rc : write_name(a, c, &key);
+    rc = find_replaced_null(a, &c->u.put.name, &s, &null);
+    rc = rc ? rc : current_replace(a, &c->u.put.name, &now, &s);
+    rc = rc == 0 && null.exists ? retained_drop(a, &c->u.put.name, &null, &s) : rc;
+    rc = rc ? rc : write_name(a, c, &system, &key);
     s.value.count.names++;
     s.value.count.bytes += c->u.put.size;
     rc = rc ? rc : machine_shard_put(a, &s);
@@ -234,32 +183,91 @@ static int name_put(struct applying *a, const struct command *c, struct command_
     return rc || c->u.put.is_inline ? rc : forget_aborted(a, &key);
 }
 
+static int has_old_versions(struct applying *a, const struct name *n, bool *ret_has) {
+    struct row_key key;
+    int rc = machine_retained_next(a->t, n, NULL, &key);
+    rc = rc == ERR_NOT_FOUND ? machine_undo_find(a->t, n, &(const struct version){0}, &key) : rc;
+    *ret_has = rc == 0;
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+static bool adds_marker(const struct command *c, const struct current *now, const struct shard_bucket *s) {
+    return c->u.rm.removal != REMOVAL_NOW &&
+           (s->value.record.versioning != VERSIONING_OFF || current_is_retained(now, s));
+}
+
+static int refuse_purge(struct applying *a, const struct command *c, const struct current *now,
+                        const struct shard_bucket *s, int *ret_status) {
+    bool bypass = c->u.rm.bypass_governance;
+    if (object_lock_protects(&now->head.attributes.system.lock, a->wall_ms, bypass)) {
+        *ret_status = ERR_LOCKED;
+        return 0;
+    }
+    return retained_check_all(a, &c->u.rm.name, s, bypass, ret_status);
+}
+
+static int refuse_rm(struct applying *a, const struct command *c, const struct current *now,
+                     const struct shard_bucket *s, int *ret_status) {
+    bool purges = c->u.rm.removal == REMOVAL_NOW;
+    bool found = now->exists || (c->u.rm.as_object && adds_marker(c, now, s));
+    int rc = !found && purges ? has_old_versions(a, &c->u.rm.name, &found) : 0;
+    if (c->u.rm.as_object && s->value.record.created_ms == 0) {
+        *ret_status = ERR_NO_BUCKET;
+    } else {
+        *ret_status = found ? current_refusal(now, c->u.rm.condition, &c->u.rm.match) : ERR_NOT_FOUND;
+    }
+    rc = rc || *ret_status ? rc : machine_fence_check(a, &c->u.rm.name, &c->u.rm.fence, ret_status);
+    return rc || *ret_status || !purges ? rc : refuse_purge(a, c, now, s, ret_status);
+}
+
+static int purge(struct applying *a, const struct name *n, const struct current *now, struct shard_bucket *s) {
+    int rc = machine_past_look(a, n, s);
+    rc = rc ? rc : current_discard(a, n, now, s);
+    rc = rc ? rc : retained_drop_all(a, n, s);
+    return rc ? rc : machine_past_clear(a, n, s);
+}
+
+static int remove_current(struct applying *a, const struct command *c, const struct current *now,
+                          struct shard_bucket *s, struct command_result *r) {
+    const struct name *n = &c->u.rm.name;
+    struct retained null;
+    struct version marker;
+    bool marks = adds_marker(c, now, s);
+    bool all = c->u.rm.removal == REMOVAL_NO_ROOM && !past_is_asked_for(&s->value.settings);
+    int rc = find_replaced_null(a, n, s, &null);
+    if (rc == 0) {
+        rc = all || c->u.rm.removal == REMOVAL_MOVED ? current_drop(a, n, now, all, s) : current_retire(a, n, now, s);
+    }
+    rc = rc == 0 && null.exists ? retained_drop(a, n, &null, s) : rc;
+    rc = rc == 0 && marks ? retained_add_marker(a, n, s, &marker) : rc;
+    if (rc == 0 && marks && c->u.rm.as_object) {
+        r->version = marker;
+        r->modified_ms = a->wall_ms;
+        r->flags = SYSTEM_MARKER | (s->value.record.versioning == VERSIONING_ENABLED ? SYSTEM_VERSIONED : 0);
+    }
+    return rc;
+}
+
 static int name_rm(struct applying *a, const struct command *c, struct command_result *r) {
     struct row_key key;
     struct current now;
     struct shard_bucket s;
     const struct name *n = &c->u.rm.name;
-    bool past = false;
     CHECK(c->kind == COMMAND_NAME_RM);
-    int rc = shard_of(a, n, &s);
+    if (!version_is_zero(&c->u.rm.version)) {
+        return machine_remove_version(a, c, r);
+    }
+    int rc = machine_shard_of(a, n, &s);
     rc = rc ? rc : current_get(a, n, &key, &now);
-    rc = rc || now.exists || c->u.rm.removal != REMOVAL_NOW ? rc : is_past(a, n, &(const struct version){0}, &past);
     if (rc != 0) {
         return rc;
     }
-    if (!now.exists && !past) {
-        r->status = ERR_NOT_FOUND;
-        return 0;
-    }
-    answer_current(&now, r);
-    r->status = refusal(&now, c->u.rm.condition, &c->u.rm.match);
-    rc = r->status ? 0 : machine_fence_check(a, n, &c->u.rm.fence, &r->status);
+    current_report(&now, r);
+    rc = refuse_rm(a, c, &now, &s, &r->status);
     if (rc != 0 || r->status != 0 || a->prepares) {
         return rc;
     }
-    enum name_removal removal = c->u.rm.removal;
-    bool all = removal == REMOVAL_NOW || (removal == REMOVAL_NO_ROOM && !past_is_asked_for(&s.value.settings));
-    rc = all || removal == REMOVAL_MOVED ? drop(a, n, &now, all, &s) : retire(a, n, &now, &s);
+    rc = c->u.rm.removal == REMOVAL_NOW ? purge(a, n, &now, &s) : remove_current(a, c, &now, &s, r);
     rc = rc ? rc : applying_del(a, TABLE_NAMES, &key);
     rc = rc ? rc : machine_fence_see(a, n, &c->u.rm.fence);
     return rc ? rc : machine_shard_put(a, &s);
@@ -270,61 +278,95 @@ static int name_check(struct applying *a, const struct command *c, struct comman
     struct current now;
     int rc = current_get(a, &c->u.rm.name, &key, &now);
     if (rc == 0) {
-        answer_current(&now, r);
-        r->status = refusal(&now, c->u.rm.condition, &c->u.rm.match);
+        current_report(&now, r);
+        r->status = current_refusal(&now, c->u.rm.condition, &c->u.rm.match);
     }
     return rc;
 }
 
-/* What is kept of it is taken out before what lies under the name takes its place: only so many are kept. */
-static int restore(struct applying *a, const struct name *n, const struct row_key *past, struct command_result *r) {
+/* The old version is taken out before the current one takes its place, because only so many are kept. It counts as a
+ * new version for versioning, so a name never has two `null` versions. */
+static int restore_undo(struct applying *a, const struct name *n, const struct row_key *past,
+                        struct command_result *r) {
     struct row_key key;
     struct current now;
     struct shard_bucket s;
-    struct name_head head;
+    struct retained null;
     struct buf row;
     buf_init(&row, MACHINE_ROW_MAX);
-    int rc = shard_of(a, n, &s);
+    int rc = machine_shard_of(a, n, &s);
+    rc = rc ? rc : find_replaced_null(a, n, &s, &null);
     rc = rc ? rc : machine_past_take(a, n, past, &s, &row);
     rc = rc ? rc : current_get(a, n, &key, &now);
-    rc = rc ? rc : retire(a, n, &now, &s);
-    if (rc == 0) {
-        CHECK(name_head_decode((struct slice){row.bytes, row.size}, &head) == 0);
-        s.value.count.names++;
-        s.value.count.bytes += head.size;
-        r->version = head.version;
-        r->modified_ms = head.modified_ms;
-        buf_append(&a->row, row.bytes, row.size);
-        rc = applying_put_row(a, TABLE_NAMES, &key);
-    }
+    rc = rc ? rc : current_retire(a, n, &now, &s);
+    rc = rc == 0 && null.exists ? retained_drop(a, n, &null, &s) : rc;
+    rc = rc ? rc
+            : current_set(a, n, &row, s.value.record.versioning == VERSIONING_ENABLED ? SYSTEM_VERSIONED : 0, &s, r);
     buf_release(&row);
     return rc ? rc : machine_shard_put(a, &s);
+}
+
+/* Only the order of the versions changes. */
+static int restore_retained(struct applying *a, const struct name *n, const struct retained *old,
+                            struct command_result *r) {
+    struct row_key key;
+    struct current now;
+    struct shard_bucket s;
+    struct buf row;
+    buf_init(&row, MACHINE_ROW_MAX);
+    int rc = machine_shard_of(a, n, &s);
+    rc = rc ? rc : retained_take(a, n, old, &s, &row);
+    rc = rc ? rc : current_get(a, n, &key, &now);
+    rc = rc ? rc : current_retain(a, n, &now, &s);
+    rc = rc ? rc : current_set(a, n, &row, 0, &s, r);
+    buf_release(&row);
+    return rc ? rc : machine_shard_put(a, &s);
+}
+
+/* For a version of zeros, the newest one that is not a marker. */
+static int find_restorable(struct applying *a, const struct name *n, const struct version *v, struct retained *out) {
+    bool newest = version_is_zero(v);
+    int rc = newest ? retained_next(a, n, NULL, out) : retained_get(a, n, v, out);
+    for (uint32_t i = 0; rc == 0 && newest && (out->flags & SYSTEM_MARKER) && i < PAST_SCAN_MAX; i++) {
+        rc = retained_next(a, n, out, out);
+    }
+    out->exists = out->exists && !(out->flags & SYSTEM_MARKER);
+    return rc;
+}
+
+/* While versioning is suspended, the last version to end may be of either kind. */
+static bool ended_later(const struct row_key *undo, const struct retained *other) {
+    return !other->exists || past_key_ended(row_key_slice(undo)) > past_key_ended(row_key_slice(&other->key));
 }
 
 static int name_restore(struct applying *a, const struct command *c, struct command_result *r) {
     const struct name *n = &c->u.version.name;
     struct row_key key, past;
     struct current now;
+    struct retained retained = {0};
     CHECK(c->kind == COMMAND_NAME_RESTORE);
     int rc = current_get(a, n, &key, &now);
-    answer_current(&now, r);
-    if (rc != 0 || is_current(&now, &c->u.version.version)) {
+    current_report(&now, r);
+    if (rc != 0 || current_is(&now, &c->u.version.version)) {
         return rc;
     }
     if (now.exists && c->u.version.if_gone) {
         r->status = ERR_PRECONDITION;
         return 0;
     }
-    rc = machine_past_find(a, n, &c->u.version.version, &past);
-    if (rc == ERR_NOT_FOUND) {
+    rc = find_restorable(a, n, &c->u.version.version, &retained);
+    rc = rc ? rc : machine_undo_find(a->t, n, &c->u.version.version, &past);
+    bool undoes = rc == 0 && ended_later(&past, &retained);
+    if (rc == ERR_NOT_FOUND && !retained.exists) {
         r->status = rc;
         return 0;
     }
+    rc = rc == ERR_NOT_FOUND ? 0 : rc;
     rc = rc ? rc : machine_fence_check(a, n, &(const struct fence){0}, &r->status);
     if (r->status) {
         return rc;
     }
-    return rc ? rc : restore(a, n, &past, r);
+    return rc ? rc : undoes ? restore_undo(a, n, &past, r) : restore_retained(a, n, &retained, r);
 }
 
 /* Whether its references are still somebody's: of a put that is under way, or of the outbox, which finds the lists of
@@ -352,8 +394,8 @@ static int version_settle(struct applying *a, const struct command *c, struct co
     if (rc != 0) {
         return rc;
     }
-    answer_current(&now, r);
-    r->live = is_current(&now, &c->u.version.version);
+    current_report(&now, r);
+    r->live = current_is(&now, &c->u.version.version);
     r->status = now.damaged ? ERR_DAMAGED : 0; /* it may be this one */
     if (r->live || now.damaged) {
         return 0;
@@ -381,7 +423,7 @@ static int version_keep(struct applying *a, const struct command *c, struct comm
     CHECK(c->kind == COMMAND_VERSION_KEEP);
     r->modified_ms = a->wall_ms;
     int rc = current_get(a, n, &key, &now);
-    if (rc != 0 || is_current(&now, &c->u.version.version)) {
+    if (rc != 0 || current_is(&now, &c->u.version.version)) {
         return rc;
     }
     rc = version_close(a, n, &c->u.version.version, &closed);
@@ -460,7 +502,31 @@ static void put_fence(const struct command *c, struct buf *out) {
 }
 
 static void get_fence(struct cbor_reader *r, struct command *out) {
-    fields_get_fence(r, &out->u.put.fence);
+    schema_get_array(&fence_schema, r, &out->u.put.fence);
+}
+
+static bool is_object(const struct command *c) {
+    return c->u.put.as_object;
+}
+
+static void put_as_object(const struct command *c, struct buf *out) {
+    cbor_put_bool(out, c->u.put.as_object);
+}
+
+static void get_as_object(struct cbor_reader *r, struct command *out) {
+    out->u.put.as_object = cbor_get_bool(r);
+}
+
+static bool has_system(const struct command *c) {
+    return !system_is_blank(&c->u.put.attributes.system);
+}
+
+static void put_system(const struct command *c, struct buf *out) {
+    schema_encode(&system_schema, &c->u.put.attributes.system, out);
+}
+
+static void get_system(struct cbor_reader *r, struct command *out) {
+    fields_get_system(r, &out->u.put.attributes.system);
 }
 
 static bool has_removal_fence(const struct command *c) {
@@ -472,7 +538,24 @@ static void put_removal_fence(const struct command *c, struct buf *out) {
 }
 
 static void get_removal_fence(struct cbor_reader *r, struct command *out) {
-    fields_get_fence(r, &out->u.rm.fence);
+    schema_get_array(&fence_schema, r, &out->u.rm.fence);
+}
+
+static const struct field object_removal_fields[] = {F_BOOL(struct command, u.rm.as_object),
+                                                     F_FIXED(struct command, u.rm.version.bytes),
+                                                     F_BOOL(struct command, u.rm.bypass_governance)};
+static const struct schema object_removal_schema = {SCHEMA(struct command, object_removal_fields)};
+
+static bool has_object_removal(const struct command *c) {
+    return !schema_is_blank(&object_removal_schema, c);
+}
+
+static void put_object_removal(const struct command *c, struct buf *out) {
+    schema_encode(&object_removal_schema, c, out);
+}
+
+static void get_object_removal(struct cbor_reader *r, struct command *out) {
+    schema_get_array(&object_removal_schema, r, out);
 }
 
 static void put_keep(const struct command *c, struct buf *out) {
@@ -556,12 +639,15 @@ static void claim_version(const struct command *c, struct claims *out) {
  * no name yet. Without a condition nothing can refuse it. */
 static bool put_is_blind(const struct command *c, struct version *ret_version) {
     *ret_version = c->u.put.version;
-    return c->u.put.is_inline && c->u.put.condition == CONDITION_ANY && c->u.put.fence.token == 0;
+    return c->u.put.is_inline && c->u.put.condition == CONDITION_ANY && c->u.put.fence.token == 0 &&
+           !c->u.put.as_object && !object_lock_is_set(&c->u.put.attributes.system.lock);
 }
 
 static const struct command_later put_laters[] = {{has_attributes, put_attributes, get_attributes},
                                                   {has_since, put_since, get_since},
                                                   {has_fence, put_fence, get_fence},
+                                                  {is_object, put_as_object, get_as_object},
+                                                  {has_system, put_system, get_system},
                                                   {0}};
 
 const struct command_row command_name_put = {
@@ -575,8 +661,10 @@ const struct command_row command_name_put = {
     .is_blind = put_is_blind,
     .claims = claim_put,
 };
-static const struct command_later removal_laters[] = {
-    {has_removal, put_removal, get_removal}, {has_removal_fence, put_removal_fence, get_removal_fence}, {0}};
+static const struct command_later removal_laters[] = {{has_removal, put_removal, get_removal},
+                                                      {has_removal_fence, put_removal_fence, get_removal_fence},
+                                                      {has_object_removal, put_object_removal, get_object_removal},
+                                                      {0}};
 
 const struct command_row command_name_rm = {.fields = FIELDS_NAME + 2,
                                             .later = removal_laters,

@@ -66,15 +66,19 @@ static struct buf *begin_row(struct page *p, uint64_t fields) {
 }
 
 void page_put_list(struct page *p, const struct list_entry *e) {
-    struct buf *b = begin_row(p, LIST_FIELDS + (e->ended_ms > 0));
+    unsigned optional = !system_is_blank(&e->attributes.system) ? 2 : e->ended_ms > 0;
+    struct buf *b = begin_row(p, LIST_FIELDS + optional);
     cbor_put_text(b, e->key, e->key_size);
     fields_put_version(b, &e->version);
     cbor_put_uint(b, e->size);
     cbor_put_uint(b, e->modified_ms);
     fields_put_digest(b, &e->digest);
     fields_put_attributes(b, &e->attributes);
-    if (e->ended_ms > 0) {
+    if (optional > 0) {
         cbor_put_uint(b, e->ended_ms);
+    }
+    if (optional > 1) {
+        schema_encode(&system_schema, &e->attributes.system, b);
     }
 }
 
@@ -200,7 +204,7 @@ int page_list_next(struct page_reader *p, struct list_entry *out) {
     if (rc != 0) {
         return rc;
     }
-    uint64_t fields = cbor_get_array(&r, LIST_FIELDS + 1);
+    uint64_t fields = cbor_get_array(&r, LIST_FIELDS + 2);
     cbor_require(&r, fields >= LIST_FIELDS);
     fields_get_key(&r, e.key, &e.key_size);
     cbor_require(&r, e.key_size > 0);
@@ -210,7 +214,10 @@ int page_list_next(struct page_reader *p, struct list_entry *out) {
     fields_get_digest(&r, &e.digest);
     fields_get_attributes(&r, &e.attributes);
     e.ended_ms = fields > LIST_FIELDS ? cbor_get_uint(&r, UINT64_MAX) : 0;
-    cbor_require(&r, fields == LIST_FIELDS || e.ended_ms > 0);
+    cbor_require(&r, fields != LIST_FIELDS + 1 || e.ended_ms > 0);
+    if (fields > LIST_FIELDS + 1) {
+        fields_get_system(&r, &e.attributes.system);
+    }
     rc = row_end(p, &r);
     if (rc == 0) {
         *out = e;
@@ -362,8 +369,11 @@ int page_bucket_next(struct page_reader *p, struct bucket_row *out) {
     bucket_value_read(&r, &value);
     rc = row_end(p, &r);
     if (rc == 0) {
-        *out = (struct bucket_row){
-            .bucket_size = name.bucket_size, .shard = value.shard, .settings = value.settings, .count = value.count};
+        *out = (struct bucket_row){.bucket_size = name.bucket_size,
+                                   .shard = value.shard,
+                                   .settings = value.settings,
+                                   .count = value.count,
+                                   .record = value.record};
         memcpy(out->bucket, name.bucket, sizeof(out->bucket));
     }
     return rc;

@@ -6,28 +6,16 @@
 #define PAST_BYTES_MAX (1u << 20) /* of rows that one command moves to the outbox, and then no more */
 
 static int first_of(struct applying *a, const struct name *n, struct row_key *ret_name, struct slice *ret_key) {
+    struct row_key from;
     row_key_past_name(n, ret_name);
-    int rc = txn_seek(a->t, TABLE_PAST, row_key_slice(ret_name), ret_key, NULL);
+    row_key_undo(n, &from);
+    int rc = txn_seek(a->t, TABLE_PAST, row_key_slice(&from), ret_key, NULL);
     return rc == 0 && !slice_starts(*ret_key, row_key_slice(ret_name)) ? ERR_NOT_FOUND : rc;
 }
 
 static int next_of(struct applying *a, const struct row_key *name, struct slice at, struct slice *ret_key) {
     int rc = txn_next(a->t, TABLE_PAST, at, ret_key, NULL);
     return rc == 0 && !slice_starts(*ret_key, row_key_slice(name)) ? ERR_NOT_FOUND : rc;
-}
-
-int machine_past_find(struct applying *a, const struct name *n, const struct version *v, struct row_key *ret_key) {
-    struct row_key name;
-    struct slice key = {0};
-    const struct slice wanted = {v->bytes, sizeof(v->bytes)};
-    int rc = first_of(a, n, &name, &key);
-    while (rc == 0 && !version_is_zero(v) && !slice_ends(key, wanted)) {
-        rc = next_of(a, &name, key, &key);
-    }
-    if (rc == 0) {
-        row_key_set(ret_key, key);
-    }
-    return rc;
 }
 
 int machine_past_holds(struct applying *a, const struct name *n, const struct shard_bucket *s, bool *ret_holds) {
@@ -150,10 +138,9 @@ static int past_drop(struct applying *a, const struct command *c, struct command
     struct shard_bucket s;
     struct row_key key;
     CHECK(c->kind == COMMAND_PAST_DROP);
-    int rc = machine_past_find(a, n, &c->u.version.version, &key);
+    int rc = machine_undo_find(a->t, n, &c->u.version.version, &key);
     if (rc == ERR_NOT_FOUND) {
-        r->status = rc;
-        return 0;
+        return machine_drop_retained(a, n, &c->u.version.version, r);
     }
     rc = rc ? rc : machine_shard_get(a, n->bucket, n->bucket_size, name_shard(n), &s);
     rc = rc ? rc : machine_past_forget(a, n, &key, &s);

@@ -43,7 +43,20 @@ int past_walk_next(struct past_walk *w);
 /* QUERY_PAST, QUERY_OVER */
 int machine_past_list(struct txn *t, struct machine_time applied, const struct query *q, struct page *page);
 int machine_past_over(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page);
-/* QUERY_VERSION: ERR_NOT_FOUND; the value of a row of NAMES or PAST. */
+
+/* version_find.c. Each returns ERR_NOT_FOUND if the name has no such version. */
+/* The key in PAST of a retained version or marker. `v` may be VERSION_NULL. */
+int machine_retained_find(struct txn *t, const struct name *n, const struct version *v, struct row_key *ret_key);
+/* The newest one, or with `after` the next older one. `after` may be `ret_key`. */
+int machine_retained_next(struct txn *t, const struct name *n, const struct row_key *after, struct row_key *ret_key);
+/* The key of a version that is kept for undo; for a version of zeros, the newest one. */
+int machine_undo_find(struct txn *t, const struct name *n, const struct version *v, struct row_key *ret_key);
+/* Whether a row is the version `v`, which may be VERSION_NULL. */
+bool name_head_is(const struct name_head *head, const struct version *v);
+/* QUERY_VERSION: the value of a row of NAMES or PAST, but never a marker. */
 int machine_version_find(struct txn *t, const struct name *n, const struct version *v, struct slice *ret_value);
+/* QUERY_OBJECT: also a marker, but no undo version. Returns ERR_NO_BUCKET in place of ERR_NOT_FOUND without a record.
+ */
+int machine_object_find(struct txn *t, const struct name *n, const struct version *v, struct slice *ret_value);
 
 #endif

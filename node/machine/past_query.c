@@ -4,37 +4,6 @@
 #include "crypto/errors.h"
 #include "node/machine/past_internal.h"
 
-/* ---- one version ---- */
-
-static int under_name(struct txn *t, const struct name *n, const struct version *v, struct slice *ret_value) {
-    struct row_key key;
-    struct name_head head;
-    row_key_name(n, &key);
-    int rc = txn_get(t, TABLE_NAMES, row_key_slice(&key), ret_value);
-    if (rc == 0 && name_head_decode(*ret_value, &head) != 0) {
-        rc = ERR_CORRUPT;
-    }
-    return rc == 0 && !version_equal(&head.version, v) ? ERR_NOT_FOUND : rc;
-}
-
-int machine_version_find(struct txn *t, const struct name *n, const struct version *v, struct slice *ret_value) {
-    struct row_key name;
-    struct slice key = {0};
-    int rc = under_name(t, n, v, ret_value);
-    if (rc != ERR_NOT_FOUND) {
-        return rc;
-    }
-    row_key_past_name(n, &name);
-    rc = txn_seek(t, TABLE_PAST, row_key_slice(&name), &key, NULL);
-    while (rc == 0 && slice_starts(key, row_key_slice(&name))) {
-        if (slice_ends(key, (struct slice){v->bytes, sizeof(v->bytes)})) {
-            return txn_get(t, TABLE_PAST, key, ret_value);
-        }
-        rc = txn_next(t, TABLE_PAST, key, &key, NULL);
-    }
-    return rc == 0 ? ERR_NOT_FOUND : rc;
-}
-
 /* ---- what is kept, for users ---- */
 
 struct past_listing {

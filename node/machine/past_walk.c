@@ -51,8 +51,24 @@ static int read_settings(struct past_walk *w, struct slice shard) {
     return rc == ERR_NOT_FOUND || doubt ? 0 : rc;
 }
 
+/* Retained rows never expire. The walk skips to the name's undo versions, or stands at one retained row if there are
+ * none, so that it can count every name. */
+static int skip_retained(struct past_walk *w, struct slice *key) {
+    struct row_key undo;
+    struct slice found = {0};
+    size_t name_size = key->size - PAST_TAIL;
+    row_key_set(&undo, (struct slice){key->bytes, name_size + sizeof(uint64_t)});
+    put_u64(undo.bytes + name_size, PAST_RETAINED);
+    int rc = txn_seek(w->t, TABLE_PAST, row_key_slice(&undo), &found, NULL);
+    if (rc == 0 && slice_starts(found, (struct slice){undo.bytes, name_size})) {
+        *key = found;
+    }
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
 /* The walk stands at this row, if it is one of the arc. */
 static int stand_at(struct past_walk *w, int rc, struct slice key) {
+    rc = rc == 0 && past_key_is_retained(key) ? skip_retained(w, &key) : rc;
     if (rc != 0) {
         return rc;
     }
@@ -69,7 +85,8 @@ static int stand_at(struct past_walk *w, int rc, struct slice key) {
     row_key_set(&w->key, key);
     rc = read_settings(w, (struct slice){w->key.bytes, shard});
     const struct past_judgement j = {.settings = w->settings, .now_ms = w->now_ms, .no_room = w->no_room};
-    w->over = past_is_over(&j, w->nth, past_key_ended(row_key_slice(&w->key)));
+    w->over = !past_key_is_retained(row_key_slice(&w->key)) &&
+              past_is_over(&j, w->nth, past_key_ended(row_key_slice(&w->key)));
     return rc;
 }
 
@@ -99,6 +116,11 @@ int past_walk_behind(struct past_walk *w, const struct name *n) {
 
 int past_walk_next(struct past_walk *w) {
     struct slice key = {0};
+    if (past_key_is_retained(row_key_slice(&w->key))) {
+        struct row_key behind = w->key;
+        memset(behind.bytes + behind.size - PAST_TAIL, UINT8_MAX, PAST_TAIL);
+        return seek(w, &behind);
+    }
     int rc = txn_next(w->t, TABLE_PAST, row_key_slice(&w->key), &key, NULL);
     return stand_at(w, rc, key);
 }

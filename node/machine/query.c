@@ -37,8 +37,8 @@ static int answer_status(const struct asking *a, int status) {
 }
 
 static int answer_row(const struct asking *a, int rc, struct slice value) {
-    if (rc == ERR_NOT_FOUND) {
-        return answer_status(a, ERR_NOT_FOUND);
+    if (rc == ERR_NOT_FOUND || rc == ERR_NO_BUCKET) {
+        return answer_status(a, rc);
     }
     if (rc == 0) {
         cbor_put_array(a->out, NAME_ANSWER_FIELDS);
@@ -60,6 +60,12 @@ static int query_name(const struct asking *a) {
 static int query_version(const struct asking *a) {
     struct slice value = {0};
     int rc = machine_version_find(a->t, &a->q->name, &a->q->version, &value);
+    return answer_row(a, rc, value);
+}
+
+static int query_object(const struct asking *a) {
+    struct slice value = {0};
+    int rc = machine_object_find(a->t, &a->q->name, &a->q->version, &value);
     return answer_row(a, rc, value);
 }
 
@@ -699,6 +705,7 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_TICKET] = {1, put_ticket, get_ticket, NULL, page_of_ticket},
     [QUERY_TICKETS] = {3, put_tickets, get_tickets, NULL, page_of_tickets},
     [QUERY_VERSION] = {FIELDS_NAME + 1, put_of_version, get_of_version, name_belongs, query_version},
+    [QUERY_OBJECT] = {FIELDS_NAME + 1, put_of_version, get_of_version, name_belongs, query_object},
     [QUERY_PAST] = {FIELDS_NAME + 4, put_past, get_past, shard_belongs, page_of_past},
     [QUERY_OVER] = {FIELDS_NAME + 4, put_over, get_over, over_belongs, page_of_over},
     [QUERY_BUCKET] = {2, put_bucket, get_bucket, shard_belongs, page_of_buckets},
@@ -790,8 +797,12 @@ int machine_query(struct txn *t, const struct machine_arc *arc, const uint8_t *q
 
 static bool claims_of_query(const struct query *q, struct claims *out) {
     struct digest id;
-    if (q->kind == QUERY_NAME) {
+    if (q->kind == QUERY_NAME || q->kind == QUERY_OBJECT) {
         claims_name(&q->name, false, out);
+        return true;
+    }
+    if (q->kind == QUERY_BUCKET) {
+        claims_bucket(&q->name, q->shard, false, out);
         return true;
     }
     if (q->kind != QUERY_SPACE || q->revision != 0) {

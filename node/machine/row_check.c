@@ -33,11 +33,15 @@ static int check_name(enum txn_table table, struct slice key, struct slice value
     if (rc != 0 || name_set_key(&name, row.key, row.key_size) != 0) {
         return ERR_PROTOCOL;
     }
+    bool retained = table == TABLE_PAST && past_key_is_retained(key);
+    if ((row.attributes.system.flags & SYSTEM_MARKER) && (!retained || !row.is_inline || row.size > 0)) {
+        return ERR_PROTOCOL;
+    }
     if (table == TABLE_PAST) {
-        if (key.size <= PAST_TAIL || past_key_ended(key) > PAST_ENDED_MAX) {
+        if (key.size <= PAST_TAIL || (retained && past_key_ended(key) > PAST_ENDED_MAX / 2)) {
             return ERR_PROTOCOL;
         }
-        row_key_past(&name, past_key_ended(key), &row.version, &expected);
+        row_key_past(&name, past_key_ended(key) | (retained ? PAST_RETAINED : 0), &row.version, &expected);
     } else {
         row_key_name(&name, &expected);
     }
@@ -66,6 +70,15 @@ static int check_outbox(struct slice key, struct slice value, struct chunk_ref *
         rc = ERR_PROTOCOL;
     }
     return rc;
+}
+
+static int check_version(struct slice key, struct slice value) {
+    struct version_value version;
+    struct retained_value retained;
+    if (key.size == RETAINED_KEY_SIZE && memcmp(key.bytes + POSITION_SIZE, VERSION_NULL.bytes, VERSION_SIZE) == 0) {
+        return schema_decode(&retained_value_schema, value.bytes, value.size, &retained);
+    }
+    return key.size == POSITION_SIZE + VERSION_SIZE ? version_value_decode(value, &version) : ERR_PROTOCOL;
 }
 
 /* A client's row, or one of its answers: told apart by the length of the key behind `head`. */
@@ -122,7 +135,6 @@ static int check_root(struct slice key, struct slice value) {
 static int check_arc_row(const struct machine_arc *arc, enum txn_table table, struct slice key, struct slice value,
                          struct chunk_ref *space) {
     struct ref_value ref;
-    struct version_value version;
     uint64_t era;
     if (key.size < POSITION_SIZE || !machine_arc_holds(arc, get_u64(key.bytes))) {
         return ERR_PROTOCOL;
@@ -147,7 +159,7 @@ static int check_arc_row(const struct machine_arc *arc, enum txn_table table, st
     case TABLE_OUTBOX:
         return check_outbox(key, value, space);
     case TABLE_ABORTED:
-        return key.size == POSITION_SIZE + VERSION_SIZE ? version_value_decode(value, &version) : ERR_PROTOCOL;
+        return check_version(key, value);
     case TABLE_CLIENTS:
         return get_u64(key.bytes) == arc->first ? check_client(key, POSITION_SIZE, value) : ERR_PROTOCOL;
     default:

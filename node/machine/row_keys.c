@@ -113,7 +113,25 @@ void row_key_past(const struct name *n, uint64_t ended, const struct version *v,
 
 uint64_t past_key_ended(struct slice key) {
     CHECK(key.size > PAST_TAIL);
-    return UINT64_MAX - get_u64(key.bytes + key.size - PAST_TAIL);
+    return (UINT64_MAX - get_u64(key.bytes + key.size - PAST_TAIL)) & ~PAST_RETAINED;
+}
+
+bool past_key_is_retained(struct slice key) {
+    return key.size > PAST_TAIL && (get_u64(key.bytes + key.size - PAST_TAIL) & PAST_RETAINED) == 0;
+}
+
+void row_key_undo(const struct name *n, struct row_key *out) {
+    row_key_past_name(n, out);
+    add_u64(out, PAST_RETAINED);
+}
+
+void row_key_retained(const struct name *n, const struct version *v, struct row_key *out) {
+    const struct digest_part parts[] = {
+        {v->bytes, sizeof(v->bytes)}, {n->bucket, n->bucket_size}, {"/", 1}, {n->key, n->key_size}};
+    struct digest d;
+    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &d);
+    row_key_version(name_position(n), &VERSION_NULL, out);
+    add_bytes(out, d.bytes, sizeof(d.bytes));
 }
 
 void row_key_digest(const struct digest *d, struct row_key *out) {

@@ -5,11 +5,12 @@
 #include "node/machine/rows_internal.h"
 #include "node/wire/peer.h"
 
-#define NAME_ROW_FIELDS (5 + FIELDS_CONTENT) /* and one for attributes, if any are known */
+#define NAME_ROW_FIELDS (5 + FIELDS_CONTENT) /* and optionally the attributes, or those and the system part */
 #define REF_FIELDS (3 + FIELDS_NAME)
 #define OUTBOX_FIELDS (FIELDS_NAME + 1)
 #define CLIENT_FIELDS 2
 #define BUCKET_FIELDS 6
+#define BUCKET_LATER_FIELDS 3 /* omitted while they are blank */
 #define ROOT_FIELDS (FIELDS_SETTINGS + 2)
 #define TICKET_FIELDS 6
 
@@ -21,83 +22,102 @@ static struct cbor_reader reader_of(struct slice value) {
 
 /* ---- NAMES ---- */
 
+static void put_head(const struct name_head *head, struct buf *out) {
+    unsigned optional = !system_is_blank(&head->attributes.system) ? 2 : attributes_are_known(&head->attributes);
+    CHECK(head->key_size > 0 && head->key_size <= NAME_KEY_MAX);
+    cbor_put_array(out, NAME_ROW_FIELDS + optional);
+    cbor_put_text(out, head->key, head->key_size);
+    fields_put_version(out, &head->version);
+    cbor_put_uint(out, head->size);
+    cbor_put_uint(out, head->modified_ms);
+    fields_put_digest(out, &head->digest);
+    if (optional > 0) {
+        fields_put_attributes(out, &head->attributes);
+    }
+    if (optional > 1) {
+        schema_encode(&system_schema, &head->attributes.system, out);
+    }
+}
+
+/* Reads up to the content. */
+static void get_head(struct cbor_reader *r, struct name_head *out) {
+    uint64_t fields = cbor_get_array(r, NAME_ROW_FIELDS + 2);
+    cbor_require(r, fields >= NAME_ROW_FIELDS);
+    *out = (struct name_head){0};
+    out->key = cbor_get_text(r, NAME_KEY_MAX, &out->key_size);
+    cbor_require(r, out->key_size > 0);
+    fields_get_version(r, &out->version);
+    out->size = cbor_get_uint(r, UINT64_MAX);
+    out->modified_ms = cbor_get_uint(r, UINT64_MAX);
+    fields_get_digest(r, &out->digest);
+    if (fields > NAME_ROW_FIELDS) {
+        fields_get_attributes(r, &out->attributes);
+    }
+    if (fields > NAME_ROW_FIELDS + 1) {
+        fields_get_system(r, &out->attributes.system);
+    }
+    cbor_require(r, fields != NAME_ROW_FIELDS + 1 || attributes_are_known(&out->attributes));
+}
+
 void name_row_encode(const struct name_row *row, struct buf *out) {
+    const struct name_head head = {.key = row->key,
+                                   .key_size = row->key_size,
+                                   .version = row->version,
+                                   .size = row->size,
+                                   .modified_ms = row->modified_ms,
+                                   .digest = row->digest,
+                                   .attributes = row->attributes};
     const struct content content = {
         .is_inline = row->is_inline,
         .bytes = row->bytes,
         .chunk_count = row->chunk_count,
         .chunks = row->chunks,
     };
-    CHECK(row->key_size > 0 && row->key_size <= NAME_KEY_MAX);
-    bool has_attributes = attributes_are_known(&row->attributes);
-    cbor_put_array(out, NAME_ROW_FIELDS + has_attributes);
-    cbor_put_text(out, row->key, row->key_size);
-    fields_put_version(out, &row->version);
-    cbor_put_uint(out, row->size);
-    cbor_put_uint(out, row->modified_ms);
-    fields_put_digest(out, &row->digest);
-    if (has_attributes) {
-        fields_put_attributes(out, &row->attributes);
-    }
+    put_head(&head, out);
     fields_put_content(out, &content, row->size);
 }
 
-static bool name_row_begin(struct cbor_reader *r) {
-    uint64_t fields = cbor_get_array(r, NAME_ROW_FIELDS + 1);
-    cbor_require(r, fields >= NAME_ROW_FIELDS);
-    return fields > NAME_ROW_FIELDS;
-}
-
-static void get_known_attributes(struct cbor_reader *r, struct attributes *out) {
-    fields_get_attributes(r, out);
-    cbor_require(r, attributes_are_known(out));
-}
-
 int name_row_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, struct name_row *out) {
-    struct name_row row = {0};
+    struct name_head head;
     struct content content;
     struct cbor_reader r;
     CHECK(space);
     cbor_reader_init(&r, bytes, size);
-    bool has_attributes = name_row_begin(&r);
-    fields_get_key(&r, row.key, &row.key_size);
-    cbor_require(&r, row.key_size > 0);
-    fields_get_version(&r, &row.version);
-    row.size = cbor_get_uint(&r, UINT64_MAX);
-    row.modified_ms = cbor_get_uint(&r, UINT64_MAX);
-    fields_get_digest(&r, &row.digest);
-    if (has_attributes) {
-        get_known_attributes(&r, &row.attributes);
-    }
-    fields_get_content(&r, row.size, space, &content);
-    row.is_inline = content.is_inline;
-    row.bytes = content.bytes;
-    row.chunk_count = content.chunk_count;
-    row.chunks = content.chunks;
+    get_head(&r, &head);
+    fields_get_content(&r, head.size, space, &content);
     int rc = cbor_finish(&r);
     if (rc == 0) {
-        *out = row;
+        *out = (struct name_row){.key_size = head.key_size,
+                                 .version = head.version,
+                                 .size = head.size,
+                                 .modified_ms = head.modified_ms,
+                                 .digest = head.digest,
+                                 .is_inline = content.is_inline,
+                                 .bytes = content.bytes,
+                                 .chunk_count = content.chunk_count,
+                                 .chunks = content.chunks,
+                                 .attributes = head.attributes};
+        memcpy(out->key, head.key, head.key_size);
     }
     return rc;
 }
 
+void name_head_encode(const struct name_head *head, struct buf *out) {
+    put_head(head, out);
+    buf_append(out, head->content.bytes, head->content.size);
+}
+
 int name_head_decode(struct slice value, struct name_head *out) {
-    struct name_head head = {0};
+    struct name_head head;
     struct cbor_reader r = reader_of(value);
-    bool has_attributes = name_row_begin(&r);
-    head.key = cbor_get_text(&r, NAME_KEY_MAX, &head.key_size);
-    fields_get_version(&r, &head.version);
-    head.size = cbor_get_uint(&r, UINT64_MAX);
-    head.modified_ms = cbor_get_uint(&r, UINT64_MAX);
-    fields_get_digest(&r, &head.digest);
-    if (has_attributes) {
-        get_known_attributes(&r, &head.attributes);
-    }
+    get_head(&r, &head);
+    size_t content_at = r.offset;
     head.is_inline = cbor_get_bool(&r);
-    cbor_require(&r, head.key_size > 0 && r.offset < r.size);
+    cbor_require(&r, r.offset < r.size);
     if (r.error) {
         return r.error;
     }
+    head.content = (struct slice){value.bytes + content_at, value.size - content_at};
     if (!head.is_inline) {
         head.chunks = (struct slice){value.bytes + r.offset, value.size - r.offset};
     }
@@ -194,26 +214,46 @@ int version_value_decode(struct slice value, struct version_value *out) {
     return cbor_finish(&r);
 }
 
+static const struct field retained_fields[] = {F_RANGE(struct retained_value, ended, 1, PAST_ENDED_MAX),
+                                               F_FIXED(struct retained_value, version.bytes)};
+const struct schema retained_value_schema = {SCHEMA(struct retained_value, retained_fields)};
+
 /* ---- BUCKETS ---- */
 
+static bool has_later_fields(const struct bucket_value *v) {
+    return v->record.created_ms != 0 || v->count.retained != 0;
+}
+
 void bucket_value_encode(const struct bucket_value *v, struct buf *out) {
-    cbor_put_array(out, BUCKET_FIELDS);
+    cbor_put_array(out, BUCKET_FIELDS + (has_later_fields(v) ? BUCKET_LATER_FIELDS : 0));
     cbor_put_uint(out, v->shard);
     fields_put_bucket_settings(out, &v->settings);
     cbor_put_uint(out, v->count.names);
     cbor_put_uint(out, v->count.bytes);
     cbor_put_uint(out, v->count.past);
     cbor_put_uint(out, v->count.past_bytes);
+    if (has_later_fields(v)) {
+        cbor_put_uint(out, v->count.retained);
+        cbor_put_uint(out, v->count.retained_bytes);
+        schema_encode(&bucket_record_schema, &v->record, out);
+    }
 }
 
 void bucket_value_read(struct cbor_reader *r, struct bucket_value *out) {
-    cbor_expect_array(r, BUCKET_FIELDS);
+    uint64_t fields = cbor_get_array(r, BUCKET_FIELDS + BUCKET_LATER_FIELDS);
+    *out = (struct bucket_value){0};
     out->shard = (unsigned)cbor_get_uint(r, NAME_SHARDS - 1);
     fields_get_bucket_settings(r, &out->settings);
     out->count.names = cbor_get_uint(r, UINT64_MAX);
     out->count.bytes = cbor_get_uint(r, UINT64_MAX);
     out->count.past = cbor_get_uint(r, UINT64_MAX);
     out->count.past_bytes = cbor_get_uint(r, UINT64_MAX);
+    if (fields > BUCKET_FIELDS) {
+        out->count.retained = cbor_get_uint(r, UINT64_MAX);
+        out->count.retained_bytes = cbor_get_uint(r, UINT64_MAX);
+        schema_get_array(&bucket_record_schema, r, &out->record);
+    }
+    cbor_require(r, fields == BUCKET_FIELDS + (has_later_fields(out) ? BUCKET_LATER_FIELDS : 0));
 }
 
 int bucket_value_decode(struct slice value, struct bucket_value *out) {

@@ -35,7 +35,14 @@ void row_key_past_name(const struct name *n, struct row_key *out);
 void row_key_behind_past(const struct name *n, struct row_key *out); /* and before the next name's */
 void row_key_past_in(struct slice key, struct row_key *out); /* behind the key of a shard, which may be another one's */
 void row_key_past(const struct name *n, uint64_t ended, const struct version *v, struct row_key *out);
-uint64_t past_key_ended(struct slice key); /* of more than PAST_TAIL bytes */
+uint64_t past_key_ended(struct slice key); /* of more than PAST_TAIL bytes; without PAST_RETAINED */
+/* Versioning adds this to `ended`, so a name's retained versions come before those that it keeps for undo. */
+#define PAST_RETAINED (UINT64_C(1) << 63)
+bool past_key_is_retained(struct slice key);
+void row_key_undo(const struct name *n, struct row_key *out); /* where the undo versions of a name begin */
+/* The index of retained versions. It lies in ABORTED, after the other rows of its position. */
+#define RETAINED_KEY_SIZE (8 + VERSION_SIZE + DIGEST_SIZE)
+void row_key_retained(const struct name *n, const struct version *v, struct row_key *out);
 /* REFS: of one version, or where every version of the digest begins. */
 void row_key_digest(const struct digest *d, struct row_key *out);
 void row_key_ref(const struct digest *d, const struct version *v, struct row_key *out);
@@ -71,9 +78,12 @@ struct name_head {
     struct digest digest;
     struct attributes attributes;
     bool is_inline;
-    struct slice chunks; /* not inline: the encoded list */
+    struct slice chunks;  /* not inline: the encoded list */
+    struct slice content; /* both items */
 };
 int name_head_decode(struct slice value, struct name_head *out);
+/* Encodes the whole row again, after a change of the head. */
+void name_head_encode(const struct name_head *head, struct buf *out);
 
 struct ref_value {
     uint32_t size;
@@ -101,10 +111,18 @@ struct version_value {
 void version_value_encode(const struct version_value *v, struct buf *out);
 int version_value_decode(struct slice value, struct version_value *out);
 
+/* The index entry of a retained version: the tail of its key in PAST. */
+struct retained_value {
+    uint64_t ended;
+    struct version version;
+};
+extern const struct schema retained_value_schema;
+
 struct bucket_value {
     unsigned shard;
     struct bucket_settings settings;
     struct bucket_count count;
+    struct bucket_record record;
 };
 void bucket_value_encode(const struct bucket_value *v, struct buf *out);
 void bucket_value_read(struct cbor_reader *r, struct bucket_value *out);

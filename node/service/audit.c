@@ -84,6 +84,15 @@ static void describe(const struct operation *op, const struct client_message *m,
     case CLIENT_BUCKET_SET:
         describe_named("change the settings of bucket", m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, out);
         break;
+    case CLIENT_BUCKET_CHANGE:
+        describe_named("change the record of bucket", m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, out);
+        break;
+    case CLIENT_RM:
+        describe_named("bypass governance to remove", m->u.put.name.bytes, m->u.put.name.size, out);
+        break;
+    case CLIENT_UPDATE:
+        describe_named("lift the object lock of", m->u.update.name.bytes, m->u.update.name.size, out);
+        break;
     case CLIENT_SPACE_SET:
         describe_named("change the size limit of space", m->u.space.name.bytes, m->u.space.name.size, out);
         break;

@@ -8,6 +8,8 @@
 
 /* ---- the plain protocol ----------------------------------------------------------------------------------------- */
 
+#define PARTIAL_FRAMES_CLOSE (SERVICE_BODY_BYTES_MAX + SERVICE_BODY_BYTES_MAX / 8)
+
 static struct connection *connection_of(struct channel *channel) {
     return CONTAINER(channel, struct connection, plain.channel);
 }
@@ -67,11 +69,18 @@ static int connection_message(void *ctx, const struct client_message *m) {
     return c->multiplexed ? streams_receive(c, m) : plain_receive(c, m);
 }
 
+/* Long requests that have arrived in part count as bodies, so that their sum is limited too. */
+static bool charge_partial_frame(struct connection *c) {
+    size_t size = c->reader.frames.partial.size > CLIENT_QUESTION_SHORT ? c->reader.frames.partial.size : 0;
+    account_charge(&c->account, RESOURCE_BODY_BYTES, &c->partial_frame, size);
+    return size == 0 || c->account.node->used[RESOURCE_BODY_BYTES] <= PARTIAL_FRAMES_CLOSE;
+}
+
 void connection_receive(struct connection *c, const uint8_t *bytes, size_t size) {
     if (c->closing) {
         return;
     }
-    if (client_reader_add(&c->reader, bytes, size, connection_message, c) != 0) {
+    if (client_reader_add(&c->reader, bytes, size, connection_message, c) != 0 || !charge_partial_frame(c)) {
         connection_close(c);
     } else if (c->multiplexed) {
         streams_read_done(c);
@@ -137,6 +146,7 @@ static void connection_end(struct connection *c, bool discard) {
     }
     stream_release_charges(&c->plain);
     output_count(c, 0);
+    account_charge(&c->account, RESOURCE_BODY_BYTES, &c->partial_frame, 0);
     LIST_REMOVE(c, link);
     client_reader_release(&c->reader);
     free(c);

@@ -25,6 +25,12 @@ static bool hides_deduplication(const struct service_request *r) {
     return rights_have_prefixes(&r->channel->principal->rights);
 }
 
+/* The gate for the later fields of a request. Returns false after refusing it. */
+static bool may_use_later_fields(struct service_request *r, const struct client_message *m) {
+    const struct schema *s = client_schema(m->kind);
+    return schema_omitted(s, m) == s->later || request_needs(r, FEATURE_OBJECTS);
+}
+
 /* ---- put -------------------------------------------------------------------------------------------------------- */
 
 static void put_more(void *ctx) {
@@ -39,6 +45,9 @@ static void put_stored(void *ctx, const struct files_result *result) {
 }
 
 static void put_begin(struct service_request *r, const struct client_message *m) {
+    if (!may_use_later_fields(r, m)) {
+        return;
+    }
     struct files_put_params p = {.verb = "put",
                                  .name = m->u.put.name.bytes,
                                  .name_size = m->u.put.name.size,
@@ -47,6 +56,7 @@ static void put_begin(struct service_request *r, const struct client_message *m)
                                  .size_hint = m->u.put.size,
                                  .attributes = m->u.put.attributes,
                                  .fence = m->u.put.fence,
+                                 .as_object = m->u.put.as_object,
                                  .hides_deduplication = hides_deduplication(r),
                                  .key = r->channel->key,
                                  .more = put_more,
@@ -55,10 +65,22 @@ static void put_begin(struct service_request *r, const struct client_message *m)
     r->work = files_put_begin(r->node->files, &p);
 }
 
+static void put_end(struct service_request *r, const struct system_part *system) {
+    if (!system_is_blank(system) && !groups_has_feature(r->node->groups, FEATURE_OBJECTS)) {
+        files_put_abandon(r->work);
+        request_refuse_feature(r, FEATURE_OBJECTS);
+        return;
+    }
+    if (!system_is_blank(system)) {
+        files_put_set_system(r->work, system);
+    }
+    files_put_end(r->work);
+}
+
 /* What came in one read with the block that filled the window is still taken. */
 static void put_input(struct service_request *r, const struct client_message *m) {
     if (m->kind == CLIENT_END) {
-        files_put_end(r->work);
+        put_end(r, &m->u.end.system);
         return;
     }
     if (m->u.data.size > 0) { /* or it only says that it is still there */
@@ -110,11 +132,15 @@ static void get_read(void *ctx, const struct files_result *result) {
 }
 
 static void get_begin(struct service_request *r, const struct client_message *m) {
+    if (!may_use_later_fields(r, m)) {
+        return;
+    }
     struct files_get_params p = {.name = m->u.get.name.bytes,
                                  .name_size = m->u.get.name.size,
                                  .version = version_of(m->u.get.version),
                                  .offset = m->u.get.offset,
                                  .length = m->u.get.length,
+                                 .as_object = m->u.get.as_object,
                                  .head = get_head,
                                  .data = get_data,
                                  .done = get_read,
@@ -143,6 +169,9 @@ static void changed(void *ctx, const struct files_result *result) {
 static void rm_begin(struct service_request *r, const struct client_message *m) {
     static const enum files_change changes[CLIENT_REMOVALS] = {
         [CLIENT_RM_KEPT] = FILES_REMOVE, [CLIENT_RM_NOW] = FILES_REMOVE_NOW, [CLIENT_RM_VERSION] = FILES_FORGET};
+    if (!may_use_later_fields(r, m)) {
+        return;
+    }
     files_change(r->node->files,
                  &(const struct files_change_params){.change = changes[m->u.put.removal],
                                                      .name = m->u.put.name.bytes,
@@ -150,9 +179,26 @@ static void rm_begin(struct service_request *r, const struct client_message *m) 
                                                      .condition = (enum name_condition)m->u.put.condition,
                                                      .match = version_of(m->u.put.match),
                                                      .fence = m->u.put.fence,
+                                                     .as_object = m->u.put.as_object,
+                                                     .version = version_of(m->u.put.version),
+                                                     .bypass_governance = m->u.put.bypass_governance,
                                                      .key = r->channel->key,
                                                      .done = changed,
                                                      .ctx = r});
+}
+
+static void update_begin(struct service_request *r, const struct client_message *m) {
+    if (request_needs(r, FEATURE_OBJECTS)) {
+        files_change(r->node->files, &(const struct files_change_params){.change = FILES_UPDATE,
+                                                                         .name = m->u.update.name.bytes,
+                                                                         .name_size = m->u.update.name.size,
+                                                                         .as_object = m->u.update.as_object,
+                                                                         .version = version_of(m->u.update.version),
+                                                                         .update = m->u.update.change,
+                                                                         .key = r->channel->key,
+                                                                         .done = changed,
+                                                                         .ctx = r});
+    }
 }
 
 static void guard_begin(struct service_request *r, const struct client_message *m) {
@@ -192,6 +238,9 @@ static void copy_begin(struct service_request *r, const struct client_message *m
 }
 
 static void compose_begin(struct service_request *r, const struct client_message *m) {
+    if (!may_use_later_fields(r, m)) {
+        return;
+    }
     r->work = files_compose_begin(
         r->node->files, &(const struct files_compose_params){.kind = FILES_COMPOSE,
                                                              .name = m->u.put.name.bytes,
@@ -199,6 +248,7 @@ static void compose_begin(struct service_request *r, const struct client_message
                                                              .condition = (enum name_condition)m->u.put.condition,
                                                              .match = version_of(m->u.put.match),
                                                              .attributes = m->u.put.attributes,
+                                                             .as_object = m->u.put.as_object,
                                                              .hides_deduplication = hides_deduplication(r),
                                                              .key = r->channel->key,
                                                              .done = changed,
@@ -331,7 +381,9 @@ static void found(void *ctx, const struct files_stat *stat) {
 
 static void stat_begin(struct service_request *r, const struct client_message *m) {
     const struct version version = version_of(m->u.get.version);
-    files_stat(r->node->files, m->u.get.name.bytes, m->u.get.name.size, &version, found, r);
+    if (may_use_later_fields(r, m)) {
+        files_stat(r->node->files, m->u.get.name.bytes, m->u.get.name.size, &version, m->u.get.as_object, found, r);
+    }
 }
 
 /* ---- buckets ---------------------------------------------------------------------------------------------------- */
@@ -352,7 +404,9 @@ static void buckets_found(void *ctx, const struct files_result *result, const st
                                                .names = c.names,
                                                .bytes = c.bytes,
                                                .past = c.past,
-                                               .past_bytes = c.past_bytes};
+                                               .past_bytes = c.past_bytes,
+                                               .record = buckets[i].record,
+                                               .retained = c.retained};
         visible += coverage != BUCKET_HIDDEN;
     }
     if (result->status) {
@@ -369,7 +423,9 @@ static void buckets_found(void *ctx, const struct files_result *result, const st
 
 static void buckets_begin(struct service_request *r, const struct client_message *m) {
     const struct client_text *bucket = &m->u.bucket.bucket;
-    if (m->u.bucket.one) {
+    if (m->u.bucket.one && m->u.bucket.record_only) {
+        files_bucket_head(r->node->files, bucket->bytes, bucket->size, buckets_found, r);
+    } else if (m->u.bucket.one) {
         files_bucket_stat(r->node->files, bucket->bytes, bucket->size, buckets_found, r);
     } else {
         files_buckets(r->node->files, bucket->bytes, bucket->size, CLIENT_LIST_MAX, buckets_found, r);
@@ -379,6 +435,13 @@ static void buckets_begin(struct service_request *r, const struct client_message
 static void bucket_set_begin(struct service_request *r, const struct client_message *m) {
     files_bucket_set(r->node->files, m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, &m->u.bucket.settings, changed,
                      r);
+}
+
+static void bucket_change_begin(struct service_request *r, const struct client_message *m) {
+    if (request_needs(r, FEATURE_OBJECTS)) {
+        files_bucket_change(r->node->files, m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, &m->u.bucket.change,
+                            changed, r);
+    }
 }
 
 static const struct operation operations[] = {
@@ -409,5 +472,7 @@ static const struct operation operations[] = {
     {.asked = CLIENT_RESTORE, .name = "undo", .begin = restore_begin},
     {.asked = CLIENT_BUCKETS, .name = "bucket ls", .begin = buckets_begin},
     {.asked = CLIENT_BUCKET_SET, .name = "bucket set", .begin = bucket_set_begin},
+    {.asked = CLIENT_UPDATE, .name = "update", .begin = update_begin},
+    {.asked = CLIENT_BUCKET_CHANGE, .name = "bucket", .begin = bucket_change_begin},
 };
 const struct family files_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -84,6 +84,7 @@ void request_free(struct service_request *r);
 /* The gate of a feature that users request. If the feature is off, this refuses the request with the nodes to upgrade,
  * and returns false. */
 bool request_needs(struct service_request *r, enum feature feature);
+void request_refuse_feature(struct service_request *r, enum feature feature);
 /* Before there is a request; a may be NULL. */
 void channel_refuse(struct channel *a, const char *name, int status, const char *why);
 

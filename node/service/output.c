@@ -42,7 +42,9 @@ size_t output_send(struct connection *c, uint64_t id, const struct client_messag
         client_encode(&(const struct client_message){.kind = CLIENT_SELECT, .u.control.id = id}, &b);
     }
     size_t start = b.size;
-    if (client_schema(m->kind)->rows) {
+    if (!c->multiplexed) {
+        client_encode_plain(m, rows, count, &b);
+    } else if (client_schema(m->kind)->rows) {
         client_encode_rows(m, rows, count, &b);
     } else {
         client_encode(m, &b);

@@ -110,6 +110,7 @@ static struct client_message result_message(const struct files_result *result) {
     m.u.result.size = result->size;
     m.u.result.modified_ms = result->modified_ms;
     m.u.result.before = result->before;
+    m.u.result.flags = result->flags;
     return m;
 }
 
@@ -159,12 +160,16 @@ void request_reply_ticket(void *request, int status, const char *ticket) {
     }
 }
 
-bool request_needs(struct service_request *r, enum feature feature) {
+void request_refuse_feature(struct service_request *r, enum feature feature) {
     char why[CLIENT_MESSAGE_MAX];
+    roster_explain_feature(r->node->roster, feature, why, sizeof(why));
+    request_refuse(r, ERR_VERSION, why);
+}
+
+bool request_needs(struct service_request *r, enum feature feature) {
     if (roster_versions(r->node->roster)->active >= feature_version(feature)) {
         return true;
     }
-    roster_explain_feature(r->node->roster, feature, why, sizeof(why));
-    request_refuse(r, ERR_VERSION, why);
+    request_refuse_feature(r, feature);
     return false;
 }

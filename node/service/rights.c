@@ -129,6 +129,15 @@ static bool versioned_file(struct rights_check *c, const struct client_message *
     return file_allowed(c, m->u.get.name);
 }
 
+static bool updated_file(struct rights_check *c, const struct client_message *m) {
+    return file_allowed(c, m->u.update.name);
+}
+
+static bool whole_bucket(struct rights_check *c, const struct client_message *m) {
+    const struct client_text bucket = m->u.bucket.bucket;
+    return rights_cover_bucket(c->rights, bucket) == BUCKET_COVERED || deny_name(c, bucket.bytes, bucket.size);
+}
+
 static bool copied_files(struct rights_check *c, const struct client_message *m) {
     return file_allowed(c, m->u.copy.from) && file_allowed(c, m->u.copy.to);
 }
@@ -230,6 +239,8 @@ static const struct rule rules[CLIENT_KINDS] = {
     [CLIENT_RESTORE] = {ACCESS_WRITE, versioned_file, NULL},
     [CLIENT_COPY] = {ACCESS_WRITE, copied_files, NULL},
     [CLIENT_COMPOSE] = {ACCESS_WRITE, written_file, composed_files},
+    [CLIENT_UPDATE] = {ACCESS_WRITE, updated_file, NULL}, /* but see needs_admin */
+    [CLIENT_BUCKET_CHANGE] = {ACCESS_WRITE, whole_bucket, NULL},
     [CLIENT_BUCKET_SET] = {ACCESS_ADMIN, whole_swarm, NULL},
 
     [CLIENT_KEYS] = {ACCESS_READ, named_space, NULL},
@@ -277,8 +288,27 @@ bool rights_is_operational(enum client_kind kind) {
     return kind == CLIENT_HELLO || (rule_of(kind)->names == whole_swarm && kind != CLIENT_BUCKET_SET);
 }
 
+/* Versioning and object lock protect data from clients that may write, so those cannot weaken or impose them. */
+static bool needs_admin(const struct client_message *m) {
+    const struct attributes_update *u = &m->u.update.change;
+    const struct bucket_change *b = &m->u.bucket.change;
+    switch (m->kind) {
+    case CLIENT_RM:
+        return m->u.put.bypass_governance;
+    case CLIENT_UPDATE:
+        return u->bypass_governance || ((u->parts & UPDATE_LEGAL_HOLD) && !u->to.system.lock.legal_hold);
+    case CLIENT_BUCKET_CHANGE:
+        return b->record.versioning != VERSIONING_OFF || b->record.object_lock || b->record.created_ms != 0;
+    default:
+        return false;
+    }
+}
+
 /* The last holder of a lock removes its empty space. */
 enum access_class rights_class_of(const struct client_message *m) {
+    if (needs_admin(m)) {
+        return ACCESS_ADMIN;
+    }
     return m->kind == CLIENT_SPACE_SET && m->u.space.removes ? ACCESS_WRITE : rule_of(m->kind)->access;
 }
 

@@ -49,8 +49,9 @@ struct connection {
     struct clients *clients;
     struct client_reader reader;
     struct account account;
-    size_t unsent; /* as last counted */
-    size_t most;   /* as last passed to transport->read */
+    size_t unsent;        /* as last counted */
+    size_t partial_frame; /* its charge for an incomplete request */
+    size_t most;          /* as last passed to transport->read */
     bool closing;
     bool multiplexed;
     struct request_stream plain;

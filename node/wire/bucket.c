@@ -1,7 +1,34 @@
 #include "node/wire/bucket.h"
 
+#define DAY_MS ((uint64_t)24 * 3600 * 1000)
+#define YEAR_MS (DAY_MS * 1461 / 4)
+
 static const struct field fields[] = {
     F_UINT(struct bucket_settings, changed_ms), F_RANGE(struct bucket_settings, versions, 0, BUCKET_VERSIONS_MAX),
     F_UINT(struct bucket_settings, lasts_ms), F_UINT(struct bucket_settings, names_max),
     F_UINT(struct bucket_settings, bytes_max)};
 const struct schema bucket_settings_schema = {SCHEMA(struct bucket_settings, fields)};
+
+bool bucket_record_valid(const struct bucket_record *r) {
+    int periods = (r->default_days > 0) + (r->default_years > 0);
+    return r->default_retention == RETENTION_NONE ? periods == 0 : periods == 1 && r->object_lock;
+}
+
+uint64_t bucket_retention_ms(const struct bucket_record *r) {
+    return r->default_days * DAY_MS + r->default_years * YEAR_MS;
+}
+
+static const struct field record_fields[] = {
+    F_UINT(struct bucket_record, created_ms),
+    F_STRING(struct bucket_record, owner),
+    F_RANGE(struct bucket_record, versioning, 0, VERSIONING_SUSPENDED),
+    F_BOOL(struct bucket_record, object_lock),
+    F_RANGE(struct bucket_record, default_retention, 0, RETENTION_COMPLIANCE),
+    F_RANGE(struct bucket_record, default_days, 0, BUCKET_RETENTION_DAYS_MAX),
+    F_RANGE(struct bucket_record, default_years, 0, BUCKET_RETENTION_YEARS_MAX)};
+const struct schema bucket_record_schema = {SCHEMA(struct bucket_record, record_fields)};
+
+static const struct field change_fields[] = {
+    F_RANGE(struct bucket_change, action, 0, BUCKET_DELETE), F_BOOL(struct bucket_change, adopt),
+    F_UINT(struct bucket_change, if_created_ms), F_STRUCT(struct bucket_change, record, bucket_record_schema)};
+const struct schema bucket_change_schema = {SCHEMA(struct bucket_change, change_fields)};

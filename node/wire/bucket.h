@@ -2,7 +2,7 @@
 #ifndef SHOAL_BUCKET_H
 #define SHOAL_BUCKET_H
 
-#include "node/base/schema.h"
+#include "node/wire/attributes.h"
 
 #define BUCKET_VERSIONS_MAX 100 /* of one name, besides the one that is under it */
 
@@ -15,5 +15,35 @@ struct bucket_settings {
 };
 #define BUCKET_SETTINGS_DEFAULT ((struct bucket_settings){.versions = 1, .lasts_ms = (uint64_t)3600 * 1000})
 extern const struct schema bucket_settings_schema;
+
+#define BUCKET_OWNER_SIZE 128
+#define BUCKET_RETENTION_DAYS_MAX 36500
+#define BUCKET_RETENTION_YEARS_MAX 100
+
+enum versioning { VERSIONING_OFF, VERSIONING_ENABLED, VERSIONING_SUSPENDED };
+
+/* Needs FEATURE_OBJECTS. Every shard of the bucket has a copy, and one transaction changes them all. */
+struct bucket_record {
+    uint64_t created_ms; /* since 1970; 0: the bucket has no record */
+    char owner[BUCKET_OWNER_SIZE];
+    uint8_t versioning;        /* enum versioning; it never returns to OFF */
+    bool object_lock;          /* permanent, and keeps versioning enabled */
+    uint8_t default_retention; /* enum retention; it has either days or years */
+    uint32_t default_days, default_years;
+};
+extern const struct schema bucket_record_schema;
+bool bucket_record_valid(const struct bucket_record *r); /* the schema does not check this */
+uint64_t bucket_retention_ms(const struct bucket_record *r);
+
+enum bucket_action { BUCKET_CREATE, BUCKET_UPDATE, BUCKET_DELETE };
+
+struct bucket_change {
+    uint8_t action;         /* enum bucket_action */
+    bool adopt;             /* CREATE: the bucket may have files. UPDATE: it may lack a record */
+    uint64_t if_created_ms; /* UPDATE, DELETE: only the record with this date; 0: any */
+    /* UPDATE sets the versioning unless that is OFF, and the default retention with `object_lock`. */
+    struct bucket_record record;
+};
+extern const struct schema bucket_change_schema;
 
 #endif

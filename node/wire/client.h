@@ -37,7 +37,7 @@
 #define CLIENT_MESSAGES(X)                                                                                            \
     X(PUT, RESULT, "followed by DATA and END; a RESULT before END is a failure, and the rest is discarded")           \
     X(DATA, NOTHING, "at most 1 MiB")                                                                                 \
-    X(END, NOTHING, "")                                                                                               \
+    X(END, NOTHING, "system: replaces the summary and the details of a PUT")                                          \
     X(GET, HEAD, "followed by DATA and END; a RESULT at any point is a failure")                                      \
     X(HEAD, NOTHING, "digest: of the whole content, for the client to verify")                                        \
     X(RM, RESULT, "")                                                                                                 \
@@ -109,7 +109,9 @@
     X(FENCES_REPLY, NOTHING, "")                                                                                      \
     X(FENCE_LOAD, RESULT, "as GUARD, for the name with this id from FENCES_REPLY")                                    \
     X(ERA, ERA_REPLY, "raises the era of every arc to at least this one; 0 only reads")                               \
-    X(ERA_REPLY, NOTHING, "the highest era of any arc")
+    X(ERA_REPLY, NOTHING, "the highest era of any arc")                                                               \
+    X(UPDATE, RESULT, "changes the attributes or the lock of a version in place")                                     \
+    X(BUCKET_CHANGE, RESULT, "creates, updates or deletes the record of a bucket")
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, answer, about) CLIENT_##id,
@@ -214,7 +216,19 @@ struct client_message {
             struct attributes attributes; /* PUT, COMPOSE */
             uint8_t removal;              /* RM: enum client_removal */
             struct fence fence;           /* PUT, RM, GUARD */
+            bool as_object;               /* PUT, RM, COMPOSE: see node/machine/OBJECTS.md */
+            uint8_t version[16];          /* RM with as_object: removes only this one */
+            bool bypass_governance;       /* RM */
         } put;                            /* PUT, RM, COMPOSE; GUARD: name */
+        struct {
+            struct system_part system;
+        } end;
+        struct {
+            struct client_text name;
+            uint8_t version[16]; /* zeros: the current one */
+            bool as_object;
+            struct attributes_update change;
+        } update;
         struct {
             const uint8_t *bytes;
             size_t size; /* <= CLIENT_DATA_MAX; PUT sends full blocks but the last, though any cut is accepted */
@@ -224,6 +238,7 @@ struct client_message {
             uint64_t offset, length; /* length CLIENT_SIZE_UNKNOWN: to the end */
             uint8_t version[16];     /* zeros: the one under the name */
             bool if_gone;            /* RESTORE: only when nothing lies under the name */
+            bool as_object;          /* GET, STAT */
         } get;                       /* GET; STAT, RESTORE: name and version */
         struct {
             uint64_t size; /* of the whole file */
@@ -243,6 +258,8 @@ struct client_message {
             struct client_text bucket; /* BUCKETS: strictly after it, or it alone */
             bool one;
             struct bucket_settings settings; /* BUCKET_SET */
+            bool record_only;                /* BUCKETS of one: reads a single shard, and no counts */
+            struct bucket_change change;     /* BUCKET_CHANGE */
         } bucket;
         struct {
             struct client_text from, to;
@@ -378,6 +395,7 @@ struct client_message {
             uint8_t version[16];
             uint64_t size, modified_ms;
             uint64_t before; /* PUT: bytes of it that were stored already */
+            uint8_t flags;   /* with as_object: those of the version's system part */
         } result;
     } u;
 };
@@ -396,6 +414,8 @@ struct client_bucket {
     struct bucket_settings settings;
     uint64_t names, bytes;
     uint64_t past, past_bytes; /* versions that were replaced or removed, and are kept */
+    struct bucket_record record;
+    uint64_t retained; /* those of `past` that versioning keeps */
 };
 
 struct client_space {
@@ -440,6 +460,9 @@ struct client_ticket {
  * and CHANGES struct space_row, SPACES_REPLY struct client_space, UPGRADE_REPLY struct client_member_versions. */
 void client_encode(const struct client_message *m, struct buf *out);
 void client_encode_rows(const struct client_message *m, const void *rows, uint32_t count, struct buf *out);
+/* A response for a client without multiplexing, which may be of an older release: it has no later fields, and no later
+ * error codes. `rows` is ignored for a kind without rows. */
+void client_encode_plain(const struct client_message *m, const void *rows, uint32_t count, struct buf *out);
 /* ERR_PROTOCOL; texts and bytes lie in the input; ret_rows (may be NULL) is set for kinds that have rows. */
 int client_decode(const uint8_t *frame, size_t size, struct client_message *out, struct rows_reader *ret_rows);
 /* Whether the frame begins like a request of a later release: its kind is unknown, or it has additional fields. */

@@ -7,7 +7,9 @@
 
 #include "node/wire/client.h"
 
-#define CLIENT_QUESTION_MAX 4096 /* bytes of a frame that is not DATA */
+/* Bytes of a frame that is not DATA. Only a system part makes one longer than CLIENT_QUESTION_SHORT. */
+#define CLIENT_QUESTION_SHORT 4096
+#define CLIENT_QUESTION_MAX (CLIENT_QUESTION_SHORT + SYSTEM_SUMMARY_MAX + SYSTEM_DETAILS_MAX)
 
 struct client_reader {
     struct frame_reader frames;

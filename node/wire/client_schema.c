@@ -17,23 +17,38 @@ static const struct field put_fields[] = {F_TEXT(message, u.put.name, CLIENT_NAM
                                           F_FIXED(message, u.put.match),
                                           F_UINT(message, u.put.size),
                                           F_PART(message, u.put.attributes, attributes_schema),
-                                          F_PART(message, u.put.fence, fence_schema)};
+                                          F_PART(message, u.put.fence, fence_schema),
+                                          F_BOOL(message, u.put.as_object),
+                                          F_STRUCT(message, u.put.attributes.system, system_schema)};
+
+static const struct field end_fields[] = {F_STRUCT(message, u.end.system, system_schema)};
+
+static const struct field update_fields[] = {F_TEXT(message, u.update.name, CLIENT_NAME_MAX),
+                                             F_FIXED(message, u.update.version), F_BOOL(message, u.update.as_object),
+                                             F_PART(message, u.update.change, attributes_update_schema)};
 
 static const struct field guard_fields[] = {F_TEXT(message, u.put.name, CLIENT_NAME_MAX),
                                             F_PART(message, u.put.fence, fence_schema)};
 
-static const struct field compose_fields[] = {
-    F_TEXT(message, u.put.name, CLIENT_NAME_MAX), F_RANGE(message, u.put.condition, 0, CLIENT_MATCH),
-    F_FIXED(message, u.put.match), F_PART(message, u.put.attributes, attributes_schema)};
+static const struct field compose_fields[] = {F_TEXT(message, u.put.name, CLIENT_NAME_MAX),
+                                              F_RANGE(message, u.put.condition, 0, CLIENT_MATCH),
+                                              F_FIXED(message, u.put.match),
+                                              F_PART(message, u.put.attributes, attributes_schema),
+                                              F_BOOL(message, u.put.as_object),
+                                              F_STRUCT(message, u.put.attributes.system, system_schema)};
 
 /* Removing what must be absent means nothing. */
 static bool rm_valid(const void *value) {
     return ((const message *)value)->u.put.condition != CLIENT_ABSENT;
 }
-static const struct field rm_fields[] = {
-    F_TEXT(message, u.put.name, CLIENT_NAME_MAX), F_RANGE(message, u.put.condition, 0, CLIENT_MATCH),
-    F_FIXED(message, u.put.match), F_RANGE(message, u.put.removal, 0, CLIENT_REMOVALS - 1),
-    F_PART(message, u.put.fence, fence_schema)};
+static const struct field rm_fields[] = {F_TEXT(message, u.put.name, CLIENT_NAME_MAX),
+                                         F_RANGE(message, u.put.condition, 0, CLIENT_MATCH),
+                                         F_FIXED(message, u.put.match),
+                                         F_RANGE(message, u.put.removal, 0, CLIENT_REMOVALS - 1),
+                                         F_PART(message, u.put.fence, fence_schema),
+                                         F_BOOL(message, u.put.as_object),
+                                         F_FIXED(message, u.put.version),
+                                         F_BOOL(message, u.put.bypass_governance)};
 
 static const struct field copy_fields[] = {F_TEXT(message, u.copy.from, CLIENT_NAME_MAX),
                                            F_TEXT(message, u.copy.to, CLIENT_NAME_MAX), F_BOOL(message, u.copy.moves),
@@ -43,12 +58,16 @@ static const struct field copy_fields[] = {F_TEXT(message, u.copy.from, CLIENT_N
 static const struct field data_fields[] = {F_BYTES(message, u.data.bytes, u.data.size, CLIENT_DATA_MAX)};
 
 static const struct field get_fields[] = {F_TEXT(message, u.get.name, CLIENT_NAME_MAX), F_UINT(message, u.get.offset),
-                                          F_UINT(message, u.get.length), F_FIXED(message, u.get.version)};
+                                          F_UINT(message, u.get.length), F_FIXED(message, u.get.version),
+                                          F_BOOL(message, u.get.as_object)};
 
-static const struct field head_fields[] = {
-    F_UINT(message, u.head.size),     F_UINT(message, u.head.modified_ms),
-    F_FIXED(message, u.head.version), F_FIXED(message, u.head.digest),
-    F_BOOL(message, u.head.composed), F_PART(message, u.head.attributes, attributes_schema)};
+static const struct field head_fields[] = {F_UINT(message, u.head.size),
+                                           F_UINT(message, u.head.modified_ms),
+                                           F_FIXED(message, u.head.version),
+                                           F_FIXED(message, u.head.digest),
+                                           F_BOOL(message, u.head.composed),
+                                           F_PART(message, u.head.attributes, attributes_schema),
+                                           F_STRUCT(message, u.head.attributes.system, system_schema)};
 
 static const struct field ls_fields[] = {
     F_TEXT(message, u.ls.prefix, CLIENT_NAME_MAX), F_TEXT(message, u.ls.after, CLIENT_NAME_MAX),
@@ -60,25 +79,29 @@ static const struct field entry_fields[] = {F_TEXT(struct client_entry, name, CL
                                             F_UINT(struct client_entry, modified_ms),
                                             F_FIXED(struct client_entry, version),
                                             F_FIXED(struct client_entry, digest),
-                                            F_PART(struct client_entry, attributes, attributes_schema)};
-static const struct schema entry_schema = {SCHEMA(struct client_entry, entry_fields)};
+                                            F_PART(struct client_entry, attributes, attributes_schema),
+                                            F_STRUCT(struct client_entry, attributes.system, system_schema)};
+static const struct schema entry_schema = {SCHEMA(struct client_entry, entry_fields), .later = 1};
 static const struct field timed_entry_fields[] = {F_TEXT(struct client_entry, name, CLIENT_NAME_MAX),
                                                   F_UINT(struct client_entry, size),
                                                   F_UINT(struct client_entry, modified_ms),
                                                   F_FIXED(struct client_entry, version),
                                                   F_FIXED(struct client_entry, digest),
                                                   F_PART(struct client_entry, attributes, attributes_schema),
-                                                  F_UINT(struct client_entry, ended_ms)};
-static const struct schema timed_entry_schema = {SCHEMA(struct client_entry, timed_entry_fields)};
+                                                  F_UINT(struct client_entry, ended_ms),
+                                                  F_STRUCT(struct client_entry, attributes.system, system_schema)};
+static const struct schema timed_entry_schema = {SCHEMA(struct client_entry, timed_entry_fields), .later = 1};
 
 static const struct field version_fields[] = {F_TEXT(message, u.get.name, CLIENT_NAME_MAX),
-                                              F_FIXED(message, u.get.version)};
+                                              F_FIXED(message, u.get.version), F_BOOL(message, u.get.as_object)};
 
 static const struct field restore_fields[] = {F_TEXT(message, u.get.name, CLIENT_NAME_MAX),
                                               F_FIXED(message, u.get.version), F_BOOL(message, u.get.if_gone)};
 
 static const struct field buckets_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
-                                              F_BOOL(message, u.bucket.one)};
+                                              F_BOOL(message, u.bucket.one), F_BOOL(message, u.bucket.record_only)};
+static const struct field bucket_change_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
+                                                    F_PART(message, u.bucket.change, bucket_change_schema)};
 static const struct field bucket_set_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
                                                  F_PART(message, u.bucket.settings, bucket_settings_schema)};
 static const struct field bucket_fields[] = {F_TEXT(struct client_bucket, name, CLIENT_NAME_MAX),
@@ -86,8 +109,10 @@ static const struct field bucket_fields[] = {F_TEXT(struct client_bucket, name, 
                                              F_UINT(struct client_bucket, names),
                                              F_UINT(struct client_bucket, bytes),
                                              F_UINT(struct client_bucket, past),
-                                             F_UINT(struct client_bucket, past_bytes)};
-static const struct schema bucket_schema = {SCHEMA(struct client_bucket, bucket_fields)};
+                                             F_UINT(struct client_bucket, past_bytes),
+                                             F_STRUCT(struct client_bucket, record, bucket_record_schema),
+                                             F_UINT(struct client_bucket, retained)};
+static const struct schema bucket_schema = {SCHEMA(struct client_bucket, bucket_fields), .later = 2};
 
 static bool stat_reply_valid(const void *value) {
     const message *m = value;
@@ -107,6 +132,7 @@ static const struct field stat_reply_fields[] = {
     F_UINT(message, u.stat_reply.leader),
     F_NUMBERS(message, u.stat_reply.replicas, u.stat_reply.replica_count),
     F_UINT(message, u.stat_reply.chunk_replicas_min),
+    F_STRUCT(message, u.stat_reply.attributes.system, system_schema),
 };
 
 static const struct field result_fields[] = {F_OWN(message, u.result.status, field_status),
@@ -114,7 +140,8 @@ static const struct field result_fields[] = {F_OWN(message, u.result.status, fie
                                              F_FIXED(message, u.result.version),
                                              F_UINT(message, u.result.size),
                                              F_UINT(message, u.result.modified_ms),
-                                             F_UINT(message, u.result.before)};
+                                             F_UINT(message, u.result.before),
+                                             F_RANGE(message, u.result.flags, 0, SYSTEM_FLAGS)};
 
 /* ---- spaces ----------------------------------------------------------------------------------------------------- */
 
@@ -314,21 +341,23 @@ static const struct field credit_fields[] = {F_NONZERO(message, u.control.id), F
 /* ---- all of them ------------------------------------------------------------------------------------------------ */
 
 static const struct schema schemas[CLIENT_KINDS] = {
-    [CLIENT_PUT] = {SCHEMA(message, put_fields)},
+    [CLIENT_PUT] = {SCHEMA(message, put_fields), .later = 2},
     [CLIENT_DATA] = {SCHEMA(message, data_fields)},
-    [CLIENT_END] = {0},
-    [CLIENT_GET] = {SCHEMA(message, get_fields)},
-    [CLIENT_HEAD] = {SCHEMA(message, head_fields)},
+    [CLIENT_END] = {SCHEMA(message, end_fields), .later = 1},
+    [CLIENT_UPDATE] = {SCHEMA(message, update_fields)},
+    [CLIENT_BUCKET_CHANGE] = {SCHEMA(message, bucket_change_fields)},
+    [CLIENT_GET] = {SCHEMA(message, get_fields), .later = 1},
+    [CLIENT_HEAD] = {SCHEMA(message, head_fields), .later = 1},
     [CLIENT_COPY] = {SCHEMA(message, copy_fields)},
-    [CLIENT_COMPOSE] = {SCHEMA(message, compose_fields)},
-    [CLIENT_RM] = {SCHEMA(message, rm_fields), .valid = rm_valid},
+    [CLIENT_COMPOSE] = {SCHEMA(message, compose_fields), .later = 2},
+    [CLIENT_RM] = {SCHEMA(message, rm_fields), .later = 3, .valid = rm_valid},
     [CLIENT_LS] = {SCHEMA(message, ls_fields)},
     [CLIENT_LIST] = {SCHEMA(message, list_fields), .rows = &entry_schema, .rows_max = CLIENT_LIST_MAX},
     [CLIENT_LS_TIMES] = {SCHEMA(message, ls_fields)},
     [CLIENT_TIMES_LIST] = {SCHEMA(message, list_fields), .rows = &timed_entry_schema, .rows_max = CLIENT_LIST_MAX},
-    [CLIENT_STAT] = {SCHEMA(message, version_fields)},
+    [CLIENT_STAT] = {SCHEMA(message, version_fields), .later = 1},
     [CLIENT_RESTORE] = {SCHEMA(message, restore_fields)},
-    [CLIENT_BUCKETS] = {SCHEMA(message, buckets_fields)},
+    [CLIENT_BUCKETS] = {SCHEMA(message, buckets_fields), .later = 1},
     [CLIENT_BUCKETS_REPLY] = {SCHEMA(message, list_fields), .rows = &bucket_schema, .rows_max = CLIENT_LIST_MAX},
     [CLIENT_BUCKET_SET] = {SCHEMA(message, bucket_set_fields)},
     [CLIENT_TRANSACT] = {SCHEMA(message, transact_fields)},
@@ -342,7 +371,7 @@ static const struct schema schemas[CLIENT_KINDS] = {
     [CLIENT_COMMIT] = {0},
     [CLIENT_SPACES] = {SCHEMA(message, spaces_fields)},
     [CLIENT_SPACES_REPLY] = {SCHEMA(message, list_fields), .rows = &space_schema, .rows_max = CLIENT_LIST_MAX},
-    [CLIENT_STAT_REPLY] = {SCHEMA(message, stat_reply_fields), .valid = stat_reply_valid},
+    [CLIENT_STAT_REPLY] = {SCHEMA(message, stat_reply_fields), .later = 1, .valid = stat_reply_valid},
     [CLIENT_STATUS] = {0},
     [CLIENT_STATUS_REPLY] = {SCHEMA(message, status_fields), .rows = &member_schema, .rows_max = MEMBERS_MAX},
     [CLIENT_STATUS_DETAILS] = {0},
@@ -350,7 +379,7 @@ static const struct schema schemas[CLIENT_KINDS] = {
     [CLIENT_VOUCH] = {0},
     [CLIENT_INVITE] = {SCHEMA(message, invite_fields)},
     [CLIENT_TEXT] = {SCHEMA(message, text_fields)},
-    [CLIENT_RESULT] = {SCHEMA(message, result_fields)},
+    [CLIENT_RESULT] = {SCHEMA(message, result_fields), .later = 1},
     [CLIENT_MEMBER] = {SCHEMA(message, change_fields)},
     [CLIENT_TICKETS] = {SCHEMA(message, tickets_fields)},
     [CLIENT_TICKETS_REPLY] = {SCHEMA(message, list_fields), .rows = &ticket_schema, .rows_max = CLIENT_LIST_MAX},
@@ -419,30 +448,48 @@ enum client_kind client_answer(enum client_kind question) {
 
 bool client_kind_is_keyed(enum client_kind kind) {
     return kind == CLIENT_PUT || kind == CLIENT_RM || kind == CLIENT_RESTORE || kind == CLIENT_TRANSACT ||
-           kind == CLIENT_COMPOSE;
+           kind == CLIENT_COMPOSE || kind == CLIENT_UPDATE;
 }
 
 bool client_request_is_keyed(const struct client_message *m) {
     return client_kind_is_keyed(m->kind) || (m->kind == CLIENT_COPY && !m->u.copy.moves);
 }
 
-static size_t begin(const struct client_message *m, struct buf *out) {
+static size_t begin(const struct client_message *m, bool plain, struct buf *out) {
     const struct schema *s = client_schema(m->kind);
     size_t mark = frame_begin(out);
-    cbor_put_array(out, 1 + schema_items(s));
+    unsigned omitted = plain ? s->later : schema_omitted(s, m);
+    cbor_put_array(out, 1 + schema_items(s) - omitted);
     cbor_put_uint(out, m->kind);
-    schema_put(s, m, out);
+    schema_put_without(s, m, omitted, out);
     return mark;
 }
 
 void client_encode(const struct client_message *m, struct buf *out) {
     CHECK(!client_schema(m->kind)->rows);
-    frame_end(out, begin(m, out));
+    frame_end(out, begin(m, false, out));
 }
 
 void client_encode_rows(const struct client_message *m, const void *rows, uint32_t count, struct buf *out) {
-    size_t mark = begin(m, out);
+    size_t mark = begin(m, false, out);
     schema_put_rows(client_schema(m->kind), rows, count, out);
+    frame_end(out, mark);
+}
+
+void client_encode_plain(const struct client_message *m, const void *rows, uint32_t count, struct buf *out) {
+    const struct schema *row = client_schema(m->kind)->rows;
+    struct client_message older = *m;
+    if (m->kind == CLIENT_RESULT && m->u.result.status < ERR_DENIED) {
+        older.u.result.status = ERR_REFUSED;
+    }
+    size_t mark = begin(&older, true, out);
+    if (row) {
+        cbor_put_array(out, count);
+    }
+    for (uint32_t i = 0; row && i < count; i++) {
+        cbor_put_array(out, schema_items(row) - row->later);
+        schema_put_without(row, (const uint8_t *)rows + (size_t)i * row->size, row->later, out);
+    }
     frame_end(out, mark);
 }
 
@@ -454,8 +501,8 @@ int client_decode(const uint8_t *frame, size_t size, struct client_message *out,
     uint64_t items = cbor_get_array(&r, CLIENT_FIELDS_MAX);
     m.kind = (enum client_kind)cbor_get_uint(&r, CLIENT_KINDS - 1);
     const struct schema *s = client_schema(m.kind);
-    cbor_require(&r, !r.error && items == 1 + schema_items(s));
-    schema_get(s, &r, &m);
+    cbor_require(&r, !r.error && items <= 1 + schema_items(s));
+    schema_get_without(s, &r, 1 + schema_items(s) - (unsigned)items, &m);
     if (s->rows) {
         schema_get_rows(s, &r, &rows);
     }

@@ -26,6 +26,7 @@
     X(TABLE_PROOFS, 8, "signed member tables")             \
     X(REMOTE_CLIENTS, 8, "remote access")                  \
     X(STATUS_FACTS, 8, "status details from other nodes")  \
+    X(OBJECTS, 8, "S3 buckets and objects")                \
     X(BACKUP, 8, "backup and restore")
 
 enum feature {

@@ -101,7 +101,7 @@ static void write_blocks(struct paced_transfer *x) {
         rc = client_put_write(x->op, block, size, &size);
         x->at = rc == CLIENT_RESTART ? 0 : x->at + size;
     }
-    x->ended = x->ended || (x->at == FILE_SIZE && client_put_end(x->op) == 0);
+    x->ended = x->ended || (x->at == FILE_SIZE && client_put_end(x->op, NULL) == 0);
 }
 
 static void read_blocks(struct paced_transfer *x) {

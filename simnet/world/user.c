@@ -331,7 +331,7 @@ static int write_content(struct user_call *c) {
     }
     free(block);
     if (rc == 0 && c->due >= q->size + USER_BLOCK) {
-        rc = client_put_end(c->op);
+        rc = client_put_end(c->op, NULL);
         c->ended = rc == 0;
     }
     return rc;

@@ -14,7 +14,7 @@ static void make_chunks(void) {
 }
 
 #define CLIENT_SAMPLES_FROM 35
-#define SAMPLES (CLIENT_SAMPLES_FROM + 5)
+#define SAMPLES (CLIENT_SAMPLES_FROM + 7)
 
 /* Those of the root. */
 static struct command root_sample(unsigned i) {
@@ -177,6 +177,10 @@ static struct command client_sample(unsigned i) {
         {.kind = COMMAND_TICKET_ADD,
          .u.ticket = {.creator = {5}, .for_client = true, .grant = {"n", {ACCESS_WRITE, "a/\n"}, 7, "local"}}},
         {.kind = COMMAND_ERA_RAISE, .u.era = 3},
+        {.kind = COMMAND_NAME_UPDATE,
+         .u.update = {named("b/k"), versioned(1), true, {.parts = UPDATE_LEGAL_HOLD, .to.system.revision = 4}}},
+        {.kind = COMMAND_BUCKET_CHANGE,
+         .u.bucket = {.bucket = named("b/k"), .shard = 3, .change.record = {5, "alice"}}},
         {.kind = COMMAND_FENCE_LOAD,
          .u.loaded = {{(const uint8_t *)"position-name", 13}, {.lock = {{9}}, .token = 7}}}};
     return samples[i - CLIENT_SAMPLES_FROM];
@@ -392,6 +396,11 @@ static void check_space_or_upgrade(const struct command *a, const struct command
 static void check_late_kind(const struct command *a, const struct command *b) {
     if (a->kind == COMMAND_CLIENT_LOGIN) {
         assert_memory_equal(&a->u.login, &b->u.login, sizeof(a->u.login));
+    } else if (a->kind == COMMAND_NAME_UPDATE) {
+        check_name(&a->u.update.name, &b->u.update.name);
+        assert_int_equal(a->u.update.change.to.system.revision, b->u.update.change.to.system.revision);
+    } else if (a->kind == COMMAND_BUCKET_CHANGE) {
+        assert_string_equal(a->u.bucket.change.record.owner, b->u.bucket.change.record.owner);
     } else if (a->kind == COMMAND_ERA_RAISE) {
         assert_int_equal(a->u.era, b->u.era);
     } else if (a->kind == COMMAND_FENCE_LOAD) {
@@ -671,6 +680,9 @@ static bool is_of_name(enum query_kind kind) {
 }
 
 static struct query late_query_sample(enum query_kind kind) {
+    if (kind == QUERY_OBJECT) {
+        return (struct query){.kind = kind, .name = named("photos/2024"), .version = VERSION_NULL};
+    }
     if (kind == QUERY_FENCES) {
         return (struct query){.kind = kind, .after_fence = {(const uint8_t *)"position", 8}};
     }

@@ -236,6 +236,47 @@ static void golden_root_commands(struct golden *g) {
     golden_command(g, "root-rescue", &c);
 }
 
+static void golden_objects(struct golden *g) {
+    const struct system_part system = {
+        (const uint8_t *)"etag", 4, (const uint8_t *)"headers", 7, {RETENTION_COMPLIANCE, 1800000000000, true},
+        SYSTEM_VERSIONED,        3};
+    const struct bucket_record record = {1700000000000, "alice", VERSIONING_ENABLED, true, RETENTION_GOVERNANCE, 30, 0};
+    const struct name name = name_of("photos/a.jpg");
+    struct command c = {.kind = COMMAND_NAME_PUT,
+                        .u.put = {.name = name, .version = version_of(1), .is_inline = true, .as_object = true}};
+    c.u.put.attributes.system = system;
+    golden_command(g, "name-put-object", &c);
+    c = (struct command){.kind = COMMAND_NAME_RM,
+                         .u.rm = {.name = name, .as_object = true, .version = VERSION_NULL, .bypass_governance = true}};
+    golden_command(g, "name-rm-object", &c);
+    c = (struct command){
+        .kind = COMMAND_NAME_UPDATE,
+        .u.update = {name, version_of(1), true, {UPDATE_ALL, {.mode = 0644, .system = system}, true, true}}};
+    golden_command(g, "name-update", &c);
+    c = (struct command){.kind = COMMAND_BUCKET_CHANGE,
+                         .u.bucket = {.bucket = name, .shard = 15, .change = {BUCKET_UPDATE, true, 5, record}}};
+    golden_command(g, "bucket-change", &c);
+    command_result_encode(&(const struct command_result){.version = version_of(1), .flags = SYSTEM_FLAGS}, &g->buf);
+    golden_done(g, "result", "result-flags");
+    name_row_encode(
+        &(const struct name_row){
+            .key = "a", .key_size = 1, .version = version_of(1), .is_inline = true, .attributes.system = system},
+        &g->buf);
+    golden_done(g, "name-row", "name-row-system");
+
+    struct page page;
+    struct buf value;
+    buf_init(&value, GOLDEN_MAX);
+    bucket_value_encode(&(const struct bucket_value){.shard = 3, .count = {1, 2, 3, 4, 3, 4}, .record = record},
+                        &value);
+    page_init(&page, 1, PAGE_BYTES_MAX);
+    page_put_bucket(&page, (struct slice){(const uint8_t *)"photos", 6}, (struct slice){value.bytes, value.size});
+    assert_int_equal(page_finish(&page, 0, &g->buf), 0);
+    golden_done(g, "buckets-page", "buckets-page-record");
+    page_release(&page);
+    buf_release(&value);
+}
+
 static void golden_clients(struct golden *g) {
     const struct access_grant grant = {"laptop", {ACCESS_WRITE, "app/\n"}, 3600000, "local"};
     const struct access_record record = {.key = {1}, .grant = grant, .ticket = {2}, .created_ms = 1700000000000};
@@ -266,7 +307,7 @@ static void golden_queries(struct golden *g) {
     static const char *const names[QUERY_KINDS] = {
         "name",    "list",    "pending", "refs",       "ref",    "used",    "outbox", "root",    "ticket",
         "tickets", "version", "past",    "over",       "bucket", "buckets", "space",  "changes", "spaces",
-        "leases",  "renew",   "txns",    "past-times", "client", "clients", "fences", "era"};
+        "leases",  "renew",   "txns",    "past-times", "client", "clients", "fences", "era",     "object"};
     const struct lease_name lease = {.space = {{5}}, .lease = 70000};
     struct buf leases;
     buf_init(&leases, GOLDEN_MAX);
@@ -436,6 +477,7 @@ static void golden_each(struct golden *g, golden_sink *sink) {
     golden_name_commands(g);
     golden_past_commands(g);
     golden_clients(g);
+    golden_objects(g);
     golden_root_commands(g);
     golden_space_commands(g);
     golden_txn_commands(g);
@@ -485,7 +527,7 @@ static void test_encodings_are_as_checked_in(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 86);
+    assert_int_equal(g.count, 94);
     assert_int_equal(g.faults, 0);
 }
 
@@ -493,7 +535,7 @@ static void test_commands_withstand_damage(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, damage);
-    assert_int_equal(g.count, 86);
+    assert_int_equal(g.count, 94);
 }
 
 int main(void) {

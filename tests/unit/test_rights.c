@@ -17,6 +17,7 @@
 
 enum scope {
     NAMED = 1, /* a client with prefixes may send it if all names in `fields` are within them */
+    BUCKET,    /* the same, for a whole bucket */
     ANY_NAMES, /* it has no names, its response is filtered, or its names are in its body */
     SWARM      /* a client with prefixes may never send it */
 };
@@ -41,6 +42,8 @@ static const struct row {
     [CLIENT_COPY] = {NAMED, ACCESS_WRITE, {FIELD(copy.from), FIELD(copy.to)}},
     [CLIENT_COMPOSE] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},
     [CLIENT_BUCKET_SET] = {SWARM, ACCESS_ADMIN, {0}},
+    [CLIENT_UPDATE] = {NAMED, ACCESS_WRITE, {FIELD(update.name)}},
+    [CLIENT_BUCKET_CHANGE] = {BUCKET, ACCESS_WRITE, {FIELD(bucket.bucket)}},
     [CLIENT_KEYS] = {NAMED, ACCESS_READ, {FIELD(space.name)}},
     [CLIENT_WATCH] = {NAMED, ACCESS_READ, {FIELD(space.name)}},
     [CLIENT_SPACES] = {ANY_NAMES, ACCESS_READ, {0}},
@@ -115,7 +118,8 @@ static void check_row(enum client_kind kind, const struct access_rights *rights,
     struct client_message m = {.kind = kind};
     bool within = row->scope != SWARM;
     for (unsigned i = 0; i < COUNT(row->fields) && row->fields[i] != 0; i++) {
-        const struct client_text name = client_text_of(outside >> i & 1 ? "apple/x" : "app/x");
+        struct client_text name = client_text_of(outside >> i & 1 ? "apple/x" : "app/x");
+        name.size -= row->scope == BUCKET ? strlen("/x") : 0;
         memcpy((char *)&m + row->fields[i], &name, sizeof(name));
         within = within && !(outside >> i & 1);
     }

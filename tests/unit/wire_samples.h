@@ -422,12 +422,22 @@ static inline void sample_raft(struct samples *s) {
     buf_release(&config_bytes);
 }
 
-static inline void sample_client(struct samples *s, enum client_kind kind, bool most) {
+static inline void clear_later_fields(const struct schema *schema, void *value) {
+    for (unsigned i = (unsigned)schema->count - schema->later; i < schema->count; i++) {
+        memset((uint8_t *)value + schema->fields[i].at, 0, schema->fields[i].size);
+    }
+}
+
+/* Without `later`, the sample is one that the message's first release could send. */
+static inline void sample_client(struct samples *s, enum client_kind kind, bool most, bool later) {
     const struct schema *schema = client_schema(kind);
     struct client_message m = {.kind = kind};
     char name[64];
-    (void)snprintf(name, sizeof(name), "%s%s", client_kind_name(kind), most ? ".most" : "");
+    (void)snprintf(name, sizeof(name), "%s%s", client_kind_name(kind), later ? ".later" : most ? ".most" : "");
     schema_fill(schema, &m, most);
+    if (!later) {
+        clear_later_fields(schema, &m);
+    }
     if (kind == CLIENT_STATUS_REPLY) { /* by their names, so that the order in which they are sent is pinned */
         m.u.status_reply.damage[DAMAGE_STATE] = (struct damage_count){11, 1};
         m.u.status_reply.damage[DAMAGE_CHUNK] = (struct damage_count){12, 2};
@@ -442,6 +452,9 @@ static inline void sample_client(struct samples *s, enum client_kind kind, bool 
         CHECK(rows);
         schema_fill(schema->rows, rows, false);
         schema_fill(schema->rows, rows + schema->rows->size, true);
+        for (size_t i = 0; i < 2 && !later; i++) {
+            clear_later_fields(schema->rows, rows + i * schema->rows->size);
+        }
         client_encode_rows(&m, rows, most ? 2 : 0, &s->buf);
         free(rows);
     } else {
@@ -463,8 +476,12 @@ static inline void samples_each(sample_sink *sink, void *ctx) {
     sample_lacks(&s);
     sample_raft(&s);
     for (int kind = 0; kind < CLIENT_KINDS; kind++) {
-        sample_client(&s, (enum client_kind)kind, false);
-        sample_client(&s, (enum client_kind)kind, true);
+        const struct schema *schema = client_schema((enum client_kind)kind);
+        sample_client(&s, (enum client_kind)kind, false, false);
+        sample_client(&s, (enum client_kind)kind, true, false);
+        if (schema->later > 0 || (schema->rows && schema->rows->later > 0)) {
+            sample_client(&s, (enum client_kind)kind, true, true);
+        }
     }
     buf_release(&s.buf);
 }

@@ -43,6 +43,19 @@ class Attributes(Structure):
     _fields_ = [("mode", c_uint32), ("mtime_ns", c_uint64), ("user", POINTER(c_uint8)), ("user_size", c_size_t)]
 
 
+class System(Structure):
+    _fields_ = [
+        ("summary", POINTER(c_uint8)),
+        ("summary_size", c_size_t),
+        ("details", POINTER(c_uint8)),
+        ("details_size", c_size_t),
+    ]
+
+
+class ObjectLock(Structure):
+    _fields_ = [("retention", c_int), ("until_ms", c_uint64), ("legal_hold", c_bool)]
+
+
 class File(Structure):
     _fields_ = [
         ("name", c_char_p),
@@ -65,6 +78,11 @@ class File(Structure):
         ("leader", c_uint32),
         ("replicas", POINTER(c_uint32)),
         ("replica_count", c_size_t),
+        ("system", System),
+        ("lock", ObjectLock),
+        ("revision", c_uint32),
+        ("is_versioned", c_bool),
+        ("is_marker", c_bool),
     ]
 
 
@@ -82,6 +100,10 @@ class ChangeOptions(Structure):
         ("rewindable", c_bool),
         ("purge", c_bool),
         ("version", Version),
+        ("as_object", c_bool),
+        ("system", System),
+        ("lock", ObjectLock),
+        ("bypass_governance", c_bool),
     ]
 
 
@@ -92,6 +114,7 @@ class GetOptions(Structure):
         ("offset", c_uint64),
         ("length", c_uint64),
         ("resume", c_bool),
+        ("as_object", c_bool),
     ]
 
 

@@ -137,4 +137,6 @@ BY_STATUS: dict[str, type[ShoalError]] = {
     "FULL": FullError,
     "UNSURE": UnsureError,
     "DENIED": DeniedError,
+    "LOCKED": DeniedError,
+    "NO_BUCKET": NotFoundError,
 }

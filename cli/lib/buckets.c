@@ -1,0 +1,135 @@
+/* The operations of shoal.h on buckets. */
+#include <string.h>
+
+#include "cli/lib/files_internal.h"
+#include "crypto/errors.h"
+
+_Static_assert(SHOAL_OWNER_MAX == BUCKET_OWNER_SIZE - 1 && (int)SHOAL_VERSIONING_SUSPENDED == VERSIONING_SUSPENDED,
+               "the public constants are those of the protocol");
+
+struct lib_buckets_op {
+    struct shoal_op base;
+    struct shoal_bucket bucket;
+    char owner[BUCKET_OWNER_SIZE];
+};
+
+static const struct lib_family buckets_family = {.size = sizeof(struct lib_buckets_op)};
+
+struct shoal_op *shoal_bucket_list(struct shoal *s, const char *name) {
+    struct shoal_op *op = lib_begin(s, &buckets_family);
+    return op ? lib_started(op, client_buckets(s->core, NULL, name)) : NULL;
+}
+
+struct shoal_op *shoal_bucket_head(struct shoal *s, const char *name) {
+    struct shoal_op *op = lib_begin(s, &buckets_family);
+    return op ? lib_started(op, client_bucket_head(s->core, NULL, name ? name : "")) : NULL;
+}
+
+static int take_bucket(struct shoal_op *op, void *ret_bucket) {
+    struct shoal_bucket *b = &((struct lib_buckets_op *)op)->bucket;
+    char *owner = ((struct lib_buckets_op *)op)->owner;
+    struct client_bucket row;
+    int rc = lib_scratch_reset(op, CLIENT_NAME_MAX + 1);
+    rc = rc ? rc : client_buckets_next(op->core, &row);
+    if (rc != 0) {
+        return rc;
+    }
+    *b = (struct shoal_bucket){.name = lib_scratch_text(op, row.name.bytes, row.name.size),
+                               .settings = {.changed_ms = row.settings.changed_ms,
+                                            .versions = row.settings.versions,
+                                            .keep_ms = row.settings.lasts_ms,
+                                            .files_max = row.settings.names_max,
+                                            .bytes_max = row.settings.bytes_max},
+                               .files = row.names,
+                               .bytes = row.bytes,
+                               .old_versions = row.past,
+                               .old_bytes = row.past_bytes,
+                               .record = {.created_ms = row.record.created_ms,
+                                          .owner = memcpy(owner, row.record.owner, sizeof(row.record.owner)),
+                                          .versioning = row.record.versioning,
+                                          .object_lock = row.record.object_lock,
+                                          .default_retention = row.record.default_retention,
+                                          .default_days = row.record.default_days,
+                                          .default_years = row.record.default_years},
+                               .retained = row.retained};
+    *(const struct shoal_bucket **)ret_bucket = b;
+    return 0;
+}
+
+int shoal_bucket_next(struct shoal_op *op, const struct shoal_bucket **ret_bucket) {
+    return lib_wait(op, &buckets_family, take_bucket, (void *)ret_bucket);
+}
+
+struct shoal_op *shoal_bucket_set(struct shoal *s, const char *name, const struct shoal_bucket_settings *settings) {
+    struct client_message m = {.kind = CLIENT_BUCKET_SET, .u.bucket.settings = BUCKET_SETTINGS_DEFAULT};
+    struct shoal_op *op = lib_begin(s, &lib_plain_family);
+    if (!op) {
+        return NULL;
+    }
+    if (!name || (settings && settings->versions > SHOAL_VERSIONS_MAX)) {
+        return lib_refuse(op, ERR_INVALID, "bucket set: give a name, and at most %d versions", SHOAL_VERSIONS_MAX);
+    }
+    m.u.bucket.bucket = client_text_of(name);
+    if (settings) {
+        m.u.bucket.settings = (struct bucket_settings){.changed_ms = settings->changed_ms + 1,
+                                                       .versions = settings->versions,
+                                                       .lasts_ms = settings->keep_ms,
+                                                       .names_max = settings->files_max,
+                                                       .bytes_max = settings->bytes_max};
+    }
+    return lib_started(op, client_file_request(s->core, NULL, &m, NULL));
+}
+
+/* ---- records ---------------------------------------------------------------------------------------------------- */
+
+static const char *apply_options(const struct shoal_bucket_options *o, struct bucket_change *change) {
+    struct bucket_record *r = &change->record;
+    size_t owner_size = o->owner ? strlen(o->owner) : 0;
+    if (owner_size > SHOAL_OWNER_MAX || !cbor_is_text((const uint8_t *)(o->owner ? o->owner : ""), owner_size)) {
+        return "the owner must be UTF-8 of at most 127 bytes";
+    }
+    if (o->versioning < 0 || o->versioning > VERSIONING_SUSPENDED || o->default_retention < 0 ||
+        o->default_retention > RETENTION_COMPLIANCE) {
+        return "the versioning or retention mode is unknown";
+    }
+    bool enables = change->action == BUCKET_CREATE && o->object_lock && o->versioning == VERSIONING_OFF;
+    change->adopt = o->adopt;
+    change->if_created_ms = o->if_created_ms;
+    *r = (struct bucket_record){.created_ms = o->created_ms,
+                                .versioning = enables ? VERSIONING_ENABLED : (uint8_t)o->versioning,
+                                .object_lock = o->object_lock,
+                                .default_retention = (uint8_t)o->default_retention,
+                                .default_days = o->default_days,
+                                .default_years = o->default_years};
+    memcpy(r->owner, o->owner ? o->owner : "", owner_size);
+    bool valid = bucket_record_valid(r) && r->default_days <= BUCKET_RETENTION_DAYS_MAX &&
+                 r->default_years <= BUCKET_RETENTION_YEARS_MAX;
+    return valid ? NULL : "a default retention needs object lock, a mode, and either 1 to 36500 days or 1 to 100 years";
+}
+
+static struct shoal_op *change_record(struct shoal *s, const char *name, enum bucket_action action,
+                                      const struct shoal_bucket_options *options) {
+    struct client_message m = {
+        .kind = CLIENT_BUCKET_CHANGE,
+        .u.bucket = {.bucket = client_text_of(name ? name : ""), .change.action = (uint8_t)action}};
+    struct shoal_bucket_options o;
+    struct shoal_op *op = lib_begin(s, &lib_plain_family);
+    if (!op) {
+        return NULL;
+    }
+    const char *reason = lib_options(options, &o, sizeof(o)) ? apply_options(&o, &m.u.bucket.change) : LIB_BAD_OPTIONS;
+    return reason ? lib_refuse(op, ERR_INVALID, "bucket: %s", reason)
+                  : lib_started(op, client_file_request(s->core, NULL, &m, NULL));
+}
+
+struct shoal_op *shoal_bucket_create(struct shoal *s, const char *name, const struct shoal_bucket_options *options) {
+    return change_record(s, name, BUCKET_CREATE, options);
+}
+
+struct shoal_op *shoal_bucket_update(struct shoal *s, const char *name, const struct shoal_bucket_options *options) {
+    return change_record(s, name, BUCKET_UPDATE, options);
+}
+
+struct shoal_op *shoal_bucket_delete(struct shoal *s, const char *name, const struct shoal_bucket_options *options) {
+    return change_record(s, name, BUCKET_DELETE, options);
+}

@@ -1,0 +1,131 @@
+/* Changes the attributes, the system part or the lock of a current or retained version. Its id and date stay. */
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/machine/current_internal.h"
+
+struct updated_row {
+    enum txn_table table;
+    struct row_key key;
+    struct name_head head;
+};
+
+static int find_row(struct applying *a, const struct name *n, const struct version *v, struct updated_row *out) {
+    struct current now;
+    struct slice value;
+    int rc = current_get(a, n, &out->key, &now);
+    if (rc != 0 || now.damaged) {
+        return rc ? rc : ERR_DAMAGED;
+    }
+    if (now.exists && (version_is_zero(v) || name_head_is(&now.head, v))) {
+        out->table = TABLE_NAMES;
+        out->head = now.head;
+        return 0;
+    }
+    out->table = TABLE_PAST;
+    rc = machine_retained_find(a->t, n, v, &out->key);
+    rc = rc ? rc : applying_get(a, TABLE_PAST, &out->key, &value);
+    rc = rc == 0 && name_head_decode(value, &out->head) != 0 ? ERR_CORRUPT : rc;
+    return rc == 0 && (out->head.attributes.system.flags & SYSTEM_MARKER) ? ERR_NOT_FOUND : rc;
+}
+
+static int refusal(const struct applying *a, const struct attributes_update *u, const struct system_part *has,
+                   const struct bucket_record *record) {
+    if (u->if_revision && has->revision != u->to.system.revision) {
+        return ERR_PRECONDITION;
+    }
+    if ((u->parts & (UPDATE_RETENTION | UPDATE_LEGAL_HOLD)) && !record->object_lock) {
+        return ERR_INVALID;
+    }
+    bool allowed = object_lock_allows(&has->lock, &u->to.system.lock, a->wall_ms, u->bypass_governance);
+    return (u->parts & UPDATE_RETENTION) && !allowed ? ERR_LOCKED : 0;
+}
+
+static void merge(const struct attributes_update *u, struct attributes *attributes) {
+    struct system_part system = attributes->system;
+    const struct system_part *to = &u->to.system;
+    if (u->parts & UPDATE_SYSTEM) {
+        system.summary = to->summary;
+        system.summary_size = to->summary_size;
+        system.details = to->details;
+        system.details_size = to->details_size;
+    }
+    if (u->parts & UPDATE_RETENTION) {
+        system.lock.retention = to->lock.retention;
+        system.lock.until_ms = to->lock.until_ms;
+    }
+    if (u->parts & UPDATE_LEGAL_HOLD) {
+        system.lock.legal_hold = to->lock.legal_hold;
+    }
+    if (u->parts & UPDATE_ATTRIBUTES) {
+        *attributes = u->to;
+    }
+    system.revision++;
+    attributes->system = system;
+}
+
+static int name_update(struct applying *a, const struct command *c, struct command_result *r) {
+    const struct name *n = &c->u.update.name;
+    struct shard_bucket s;
+    struct updated_row row;
+    CHECK(c->kind == COMMAND_NAME_UPDATE);
+    int rc = machine_shard_of(a, n, &s);
+    if (rc == 0 && c->u.update.as_object && s.value.record.created_ms == 0) {
+        rc = ERR_NO_BUCKET;
+    }
+    rc = rc ? rc : find_row(a, n, &c->u.update.version, &row);
+    if (rc != 0) {
+        r->status = rc == ERR_NOT_FOUND || rc == ERR_NO_BUCKET ? rc : 0;
+        return r->status ? 0 : rc;
+    }
+    r->version = row.head.version;
+    r->modified_ms = row.head.modified_ms;
+    r->flags = row.head.attributes.system.flags;
+    r->status = refusal(a, &c->u.update.change, &row.head.attributes.system, &s.value.record);
+    if (r->status == 0 && (c->u.update.change.parts & (UPDATE_ATTRIBUTES | UPDATE_SYSTEM))) {
+        rc = machine_fence_check(a, n, &(const struct fence){0}, &r->status);
+    }
+    if (rc != 0 || r->status != 0 || a->prepares) {
+        return rc;
+    }
+    merge(&c->u.update.change, &row.head.attributes);
+    name_head_encode(&row.head, &a->row);
+    return applying_put_row(a, row.table, &row.key);
+}
+
+/* ---- the command's row ---- */
+
+static void put_update(const struct command *c, struct buf *out) {
+    fields_put_name(out, &c->u.update.name);
+    fields_put_version(out, &c->u.update.version);
+    cbor_put_bool(out, c->u.update.as_object);
+    schema_encode(&attributes_update_schema, &c->u.update.change, out);
+}
+
+static void get_update(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
+    (void)space;
+    fields_get_name(r, &out->u.update.name);
+    fields_get_version(r, &out->u.update.version);
+    out->u.update.as_object = cbor_get_bool(r);
+    schema_get_array(&attributes_update_schema, r, &out->u.update.change);
+}
+
+static bool update_belongs(const struct machine_arc *arc, const struct command *c) {
+    return machine_arc_holds(arc, name_position(&c->u.update.name));
+}
+
+/* A lock can be changed on a full disk, because lifting one may be the way to free space. */
+static bool update_adds_bytes(const struct command *c) {
+    return (c->u.update.change.parts & (UPDATE_ATTRIBUTES | UPDATE_SYSTEM)) != 0;
+}
+
+static void claim_update(const struct command *c, struct claims *out) {
+    claims_name(&c->u.update.name, true, out);
+}
+
+const struct command_row command_name_update = {.fields = FIELDS_NAME + 3,
+                                                .put = put_update,
+                                                .get = get_update,
+                                                .belongs = update_belongs,
+                                                .apply = name_update,
+                                                .adds_bytes = update_adds_bytes,
+                                                .claims = claim_update};

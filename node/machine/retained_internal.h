@@ -1,0 +1,41 @@
+/* The old versions and delete markers that versioning retains (OBJECTS.md). No limit, age or full disk removes them.
+ * A command reads every row that it needs before its first write, because one of them may be corrupt. */
+#ifndef SHOAL_MACHINE_RETAINED_H
+#define SHOAL_MACHINE_RETAINED_H
+
+#include "node/machine/command_row_internal.h"
+#include "node/machine/past_internal.h"
+
+/* A description of a retained row that stays valid across writes. */
+struct retained {
+    bool exists;
+    bool corrupt; /* and no other replica has it, so only its key and version are known */
+    struct row_key key;
+    struct version version;
+    uint64_t size, modified_ms;
+    uint8_t flags;
+    struct object_lock lock;
+};
+
+/* Reading. A missing row is no error. `v` may be VERSION_NULL. */
+int retained_get(struct applying *a, const struct name *n, const struct version *v, struct retained *out);
+/* The newest row, or with `after` the next older one. `after` may be `out`. */
+int retained_next(struct applying *a, const struct name *n, const struct retained *after, struct retained *out);
+/* 0, or why the row may not be removed: ERR_LOCKED, or ERR_DAMAGED if its lock is unreadable. */
+int retained_refusal(const struct applying *a, const struct retained *row, const struct shard_bucket *s, bool bypass);
+/* The same for all rows of the name, or ERR_TOO_LARGE if there are more than PURGE_VERSIONS_MAX. */
+int retained_check_all(struct applying *a, const struct name *n, const struct shard_bucket *s, bool bypass,
+                       int *ret_status);
+
+/* Writing. These update the counts in `s`. */
+int retained_add(struct applying *a, const struct name *n, const struct name_head *head, struct shard_bucket *s);
+/* The marker is the `null` version unless versioning is enabled. */
+int retained_add_marker(struct applying *a, const struct name *n, struct shard_bucket *s, struct version *ret_version);
+/* Removes a row, and releases its chunks. */
+int retained_drop(struct applying *a, const struct name *n, const struct retained *row, struct shard_bucket *s);
+int retained_drop_all(struct applying *a, const struct name *n, struct shard_bucket *s);
+/* Removes a row, and appends its value to ret_value. The caller takes over its chunks. */
+int retained_take(struct applying *a, const struct name *n, const struct retained *row, struct shard_bucket *s,
+                  struct buf *ret_value);
+
+#endif

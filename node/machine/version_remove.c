@@ -1,0 +1,105 @@
+/* Removes one version or delete marker for good. If that leaves a version on top, it becomes the current one. */
+#include "crypto/errors.h"
+#include "node/machine/current_internal.h"
+
+struct version_removal {
+    struct shard_bucket shard;
+    struct row_key key; /* in NAMES */
+    struct current now;
+    bool is_current;
+    struct retained target;    /* unless it is current */
+    struct retained successor; /* exists if it becomes current */
+};
+
+static int find_successor(struct applying *a, const struct name *n, struct version_removal *x) {
+    struct retained *next = &x->successor;
+    if (!x->is_current && (x->now.exists || !x->target.exists)) {
+        return 0;
+    }
+    int rc = retained_next(a, n, NULL, next);
+    if (rc == 0 && !x->is_current && version_equal(&next->version, &x->target.version)) {
+        rc = retained_next(a, n, next, next);
+    }
+    next->exists = next->exists && !(next->flags & SYSTEM_MARKER);
+    return rc;
+}
+
+static int plan(struct applying *a, const struct name *n, const struct version *v, struct version_removal *x) {
+    *x = (struct version_removal){0};
+    int rc = machine_shard_of(a, n, &x->shard);
+    rc = rc ? rc : current_get(a, n, &x->key, &x->now);
+    x->is_current = rc == 0 && x->now.exists && !x->now.damaged && name_head_is(&x->now.head, v);
+    rc = rc || x->is_current ? rc : retained_get(a, n, v, &x->target);
+    return rc ? rc : find_successor(a, n, x);
+}
+
+static int refusal(const struct applying *a, const struct command *c, const struct version_removal *x) {
+    bool bypass = c->u.rm.bypass_governance;
+    if (c->u.rm.as_object && x->shard.value.record.created_ms == 0) {
+        return ERR_NO_BUCKET;
+    }
+    if (!x->is_current && !x->target.exists) {
+        return x->now.damaged ? ERR_DAMAGED : ERR_NOT_FOUND;
+    }
+    int status = x->successor.corrupt ? ERR_DAMAGED : current_refusal(&x->now, c->u.rm.condition, &c->u.rm.match);
+    if (status != 0 || !x->is_current) {
+        return status ? status : retained_refusal(a, &x->target, &x->shard, bypass);
+    }
+    return object_lock_protects(&x->now.head.attributes.system.lock, a->wall_ms, bypass) ? ERR_LOCKED : 0;
+}
+
+static int promote(struct applying *a, const struct name *n, struct version_removal *x) {
+    struct buf row;
+    buf_init(&row, MACHINE_ROW_MAX);
+    int rc = retained_take(a, n, &x->successor, &x->shard, &row);
+    rc = rc ? rc : current_set(a, n, &row, 0, &x->shard, &(struct command_result){0});
+    buf_release(&row);
+    return rc;
+}
+
+/* Without versioning, the version can be undone like any other removal. */
+static int remove_current(struct applying *a, const struct command *c, struct version_removal *x) {
+    const struct name *n = &c->u.rm.name;
+    bool keeps = c->u.rm.removal == REMOVAL_KEEPS && !current_is_retained(&x->now, &x->shard);
+    int rc = keeps ? current_retire(a, n, &x->now, &x->shard) : current_discard(a, n, &x->now, &x->shard);
+    return rc ? rc : applying_del(a, TABLE_NAMES, &x->key);
+}
+
+int machine_remove_version(struct applying *a, const struct command *c, struct command_result *r) {
+    const struct name *n = &c->u.rm.name;
+    struct version_removal x;
+    int rc = plan(a, n, &c->u.rm.version, &x);
+    r->status = rc ? 0 : refusal(a, c, &x);
+    bool changes_current = x.is_current || x.successor.exists;
+    if (rc == 0 && r->status == 0 && changes_current) {
+        rc = machine_fence_check(a, n, &c->u.rm.fence, &r->status);
+    }
+    if (rc != 0 || r->status != 0) {
+        return rc;
+    }
+    r->version = x.is_current ? x.now.head.version : x.target.version;
+    r->modified_ms = x.is_current ? x.now.head.modified_ms : x.target.modified_ms;
+    r->flags = x.is_current ? x.now.head.attributes.system.flags : x.target.flags;
+    if (a->prepares) {
+        return 0;
+    }
+    rc = x.is_current ? remove_current(a, c, &x) : retained_drop(a, n, &x.target, &x.shard);
+    rc = rc == 0 && x.successor.exists ? promote(a, n, &x) : rc;
+    rc = rc == 0 && changes_current ? machine_fence_see(a, n, &c->u.rm.fence) : rc;
+    return rc ? rc : machine_shard_put(a, &x.shard);
+}
+
+/* PAST_DROP has no claims of its own, but removing a marker can change the current version. */
+int machine_drop_retained(struct applying *a, const struct name *n, const struct version *v, struct command_result *r) {
+    const struct command c = {.kind = COMMAND_NAME_RM, .u.rm = {.name = *n, .version = *v}};
+    struct row_key key;
+    struct claims mine;
+    int rc = machine_retained_find(a->t, n, v, &key);
+    if (rc == ERR_NOT_FOUND) {
+        r->status = rc;
+        return 0;
+    }
+    claims_name(n, true, &mine);
+    rc = rc ? rc : machine_claim(a, &mine, r);
+    return rc || r->status ? rc : machine_remove_version(a, &c, r);
+}
