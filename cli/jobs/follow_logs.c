@@ -1,0 +1,275 @@
+#include "cli/jobs/follow_logs.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <uthash.h>
+
+#include "cli/coord/key_format.h"
+#include "cli/term/command.h"
+#include "cli/term/format.h"
+#include "crypto/check.h"
+#include "node/base/buf.h"
+
+#define LINE_MAX_SIZE 65536 /* a longer line is printed in pieces */
+
+struct followed_attempt {
+    TAILQ_ENTRY(followed_attempt) link;
+    struct follow *follow;
+    struct attempt_id id;
+    char label[SHOAL_JOB_NAME_MAX + 1];
+    struct log_reader reader;
+    uint64_t log_size;     /* once it has ended; 0 if unknown */
+    struct buf partial[2]; /* the unfinished line of each stream */
+};
+
+struct followed_task {
+    struct attempt_id latest;
+    struct followed_attempt *open; /* or NULL */
+    UT_hash_handle hh;
+};
+
+/* ---- printing ---------------------------------------------------------------------------------------------------- */
+
+static FILE *file_of(enum log_stream stream) {
+    return stream == LOG_STDERR ? stderr : stdout;
+}
+
+static void print_line(struct followed_attempt *a, enum log_stream stream) {
+    struct buf *line = &a->partial[stream == LOG_STDERR];
+    format_name(file_of(stream), a->label, strlen(a->label));
+    fputs(": ", file_of(stream));
+    format_name(file_of(stream), (const char *)line->bytes,
+                line->size - (line->size > 0 && line->bytes[line->size - 1] == '\r'));
+    putc('\n', file_of(stream));
+    buf_clear(line);
+}
+
+static void print_lines(struct followed_attempt *a, enum log_stream stream, const uint8_t *bytes, size_t size) {
+    struct buf *line = &a->partial[stream == LOG_STDERR];
+    while (size > 0) {
+        const size_t most = size < LINE_MAX_SIZE - line->size ? size : LINE_MAX_SIZE - line->size;
+        const uint8_t *end = memchr(bytes, '\n', most);
+        const size_t taken = end ? (size_t)(end - bytes) + 1 : most;
+        buf_append(line, bytes, taken - (end != NULL));
+        CHECK(line->error == 0);
+        if (end || line->size == LINE_MAX_SIZE) {
+            print_line(a, stream);
+        }
+        bytes += taken;
+        size -= taken;
+    }
+}
+
+static void flush(struct follow *f) {
+    if ((fflush(stdout) != 0 || ferror(stdout)) && f->write_error == 0) {
+        f->write_error = errno != 0 ? errno : EIO;
+    }
+}
+
+static bool output_arrived(void *ctx, enum log_stream stream, const uint8_t *bytes, size_t size, uint64_t lost) {
+    struct followed_attempt *a = ctx;
+    struct follow *f = a->follow;
+    if (lost > 0) {
+        f->lost_bytes += lost;
+        cli_error("task %" PRIu64 ": %" PRIu64 " bytes of output are missing here: the log was full, or the agent "
+                                               "could not store it; use --out for large results",
+                  a->id.task, lost);
+    }
+    if (size == 0) {
+        return true;
+    }
+    if (f->style == FOLLOW_JSON) {
+        printf("{\"event\":\"output\",\"task\":%s,\"token\":%s,\"stream\":\"%s\",", format_json_uint(a->id.task).text,
+               format_json_uint(a->id.token).text, stream == LOG_STDERR ? "stderr" : "stdout");
+        key_format_value(stdout, (const char *)bytes, size);
+        puts("}");
+    } else if (f->style == FOLLOW_RAW) {
+        (void)fwrite(bytes, 1, size, file_of(stream));
+    } else {
+        print_lines(a, stream, bytes, size);
+    }
+    flush(f);
+    return f->write_error == 0;
+}
+
+/* ---- attempts ---------------------------------------------------------------------------------------------------- */
+
+void follow_init(struct follow *f, struct shoal *s, const char *files, enum follow_style style) {
+    *f = (struct follow){.shoal = s, .style = style};
+    (void)snprintf(f->files, sizeof(f->files), "%s", files);
+    TAILQ_INIT(&f->open);
+}
+
+static struct followed_task *find_task(struct follow *f, uint64_t task) {
+    struct followed_task *t;
+    HASH_FIND(hh, f->tasks, &task, sizeof(task), t);
+    if (!t) {
+        t = calloc(1, sizeof(*t));
+        CHECK(t);
+        t->latest.task = task;
+        HASH_ADD(hh, f->tasks, latest.task, sizeof(task), t);
+    }
+    return t;
+}
+
+static void open_attempt(struct follow *f, struct followed_task *t, const char *agent) {
+    char folder[SHOAL_NAME_MAX + 64];
+    struct followed_attempt *a = t->open = calloc(1, sizeof(*a));
+    CHECK(a);
+    a->follow = f;
+    a->id = t->latest;
+    if (f->style == FOLLOW_BY_AGENT && agent) {
+        (void)snprintf(a->label, sizeof(a->label), "%s", agent);
+    } else {
+        (void)snprintf(a->label, sizeof(a->label), "%" PRIu64, a->id.task);
+    }
+    (void)snprintf(folder, sizeof(folder), "%stask/%" PRIu64 "/%016" PRIx64 "/log/", f->files, a->id.task, a->id.token);
+    log_reader_init(&a->reader, folder);
+    buf_init(&a->partial[0], LINE_MAX_SIZE);
+    buf_init(&a->partial[1], LINE_MAX_SIZE);
+    TAILQ_INSERT_TAIL(&f->open, a, link);
+}
+
+static void close_attempt(struct follow *f, struct followed_task *t) {
+    struct followed_attempt *a = t->open;
+    for (int i = 0; i < 2; i++) {
+        if (a->partial[i].size > 0) {
+            print_line(a, i == 0 ? LOG_STDOUT : LOG_STDERR);
+        }
+        buf_release(&a->partial[i]);
+    }
+    flush(f);
+    TAILQ_REMOVE(&f->open, a, link);
+    free(a);
+    t->open = NULL;
+}
+
+static int read_log(struct follow *f, struct followed_attempt *a) {
+    const int rc = f->write_error ? 0 : log_reader_poll(&a->reader, f->shoal, output_arrived, a, f->error);
+    return f->write_error ? 0 : rc;
+}
+
+static int finish_attempt(struct follow *f, struct followed_task *t) {
+    const int rc = t->open ? read_log(f, t->open) : 0;
+    if (rc == 0 && t->open) {
+        if (f->write_error == 0 && t->open->reader.offset < t->open->log_size) {
+            (void)output_arrived(t->open, LOG_STDOUT, NULL, 0, t->open->log_size - t->open->reader.offset);
+        }
+        close_attempt(f, t);
+    }
+    return rc;
+}
+
+void follow_release(struct follow *f) {
+    struct followed_task *t = f->tasks;
+    HASH_CLEAR(hh, f->tasks);
+    for (struct followed_task *next; t; t = next) {
+        next = t->hh.next;
+        if (t->open) {
+            close_attempt(f, t);
+        }
+        free(t);
+    }
+}
+
+/* Makes the attempt the task's open one, unless it has been that before. */
+static int advance(struct follow *f, struct followed_task *t, uint64_t token, const char *agent) {
+    const int rc = token > t->latest.token ? finish_attempt(f, t) : 0;
+    if (rc == 0 && token > t->latest.token) {
+        t->latest.token = token;
+        open_attempt(f, t, agent);
+    }
+    return rc;
+}
+
+int follow_attempt(struct follow *f, struct attempt_id id, const char *agent, bool ended) {
+    struct followed_task *t = find_task(f, id.task);
+    const int rc = advance(f, t, id.token, agent);
+    if (rc != 0 || !t->open || id.token != t->latest.token) {
+        return rc;
+    }
+    return ended ? finish_attempt(f, t) : read_log(f, t->open);
+}
+
+int follow_task(struct follow *f, const struct shoal_task_info *task) {
+    struct followed_task *t = find_task(f, task->task);
+    const int rc = advance(f, t, task->token, task->agent);
+    if (rc != 0 || !t->open || task->token != t->latest.token || task->state == SHOAL_STATE_RUNNING) {
+        return rc;
+    }
+    t->open->log_size = task->log_size;
+    if (task->state == SHOAL_STATE_SUCCEEDED && task->log_size == 0) {
+        close_attempt(f, t);
+    }
+    return finish_attempt(f, t);
+}
+
+int follow_poll(struct follow *f, uint64_t *ret_next_at_ms) {
+    struct followed_attempt *a;
+    *ret_next_at_ms = SHOAL_FOREVER;
+    TAILQ_FOREACH(a, &f->open, link) {
+        const int rc = a->reader.next_at_ms <= shoal_now_ms() ? read_log(f, a) : 0;
+        if (rc != 0 || f->write_error) {
+            return rc;
+        }
+        *ret_next_at_ms = a->reader.next_at_ms < *ret_next_at_ms ? a->reader.next_at_ms : *ret_next_at_ms;
+    }
+    return 0;
+}
+
+int follow_finish(struct follow *f) {
+    int rc = 0;
+    while (rc == 0 && !TAILQ_EMPTY(&f->open)) {
+        rc = finish_attempt(f, find_task(f, TAILQ_FIRST(&f->open)->id.task));
+    }
+    return rc;
+}
+
+/* ---- stored logs ------------------------------------------------------------------------------------------------- */
+
+static int compare_ids(const void *first, const void *second) {
+    const struct attempt_id *a = first, *b = second;
+    return a->task != b->task ? (a->task > b->task) - (a->task < b->task)
+                              : (a->token > b->token) - (a->token < b->token);
+}
+
+/* Reads "TASK/TOKEN/log/". */
+static bool parse_id(const char *text, struct attempt_id *out) {
+    char *end;
+    out->task = strtoull(text, &end, 10);
+    out->token = *end == '/' ? strtoull(end + 1, &end, 16) : 0;
+    return out->token != 0 && strncmp(end, "/log/", strlen("/log/")) == 0;
+}
+
+int follow_list(struct follow *f, const char *digits, struct attempt_id **ret_list, size_t *ret_count) {
+    char prefix[SHOAL_NAME_MAX + 64];
+    const struct shoal_file *file;
+    struct attempt_id *list = NULL, id;
+    size_t count = 0;
+    int rc;
+    (void)snprintf(prefix, sizeof(prefix), "%stask/%s", f->files, digits);
+    struct shoal_op *op = shoal_list(f->shoal, prefix, NULL);
+    while ((rc = shoal_file_next(op, &file)) == 0) {
+        if (!parse_id(file->name + strlen(prefix) - strlen(digits), &id) ||
+            (count > 0 && compare_ids(&id, &list[count - 1]) == 0)) {
+            continue;
+        }
+        if ((count & (count + 1)) == 0) {
+            list = reallocarray(list, 2 * count + 2, sizeof(*list));
+            CHECK(list);
+        }
+        list[count++] = id;
+    }
+    if (rc < 0) {
+        (void)snprintf(f->error, sizeof(f->error), "%s", shoal_op_error(op));
+    } else if (list) {
+        qsort(list, count, sizeof(*list), compare_ids);
+    }
+    shoal_op_free(op);
+    *ret_list = list;
+    *ret_count = rc < 0 ? 0 : count;
+    return rc < 0 ? rc : 0;
+}

@@ -1,0 +1,92 @@
+/* A view of a large batch omits the tasks that have succeeded. Tasks are opened in order, so a task below a listed one
+ * has succeeded if it is not listed itself. Its last attempt is then found by listing the stored logs. */
+#include "cli/jobs/run_batch.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cli/jobs/job_print.h"
+#include "crypto/check.h"
+
+#define GROUP 100 /* tasks whose logs one listing finds, because their numbers differ only in the last two digits */
+
+struct batch_task {
+    uint64_t open_in; /* the last view in which it was unfinished */
+    uint64_t token;   /* its last attempt has at least this token */
+    bool has_result;  /* it was listed as finished, so `token` is exact */
+    bool has_log;
+};
+
+void run_batch_init(struct run_batch *b, uint64_t count) {
+    *b = (struct run_batch){.tasks = calloc(count + 1, sizeof(*b->tasks)), .count = count, .view = 1};
+    CHECK(b->tasks);
+}
+
+void run_batch_release(struct run_batch *b) {
+    free(b->tasks);
+}
+
+void run_batch_note(struct run_batch *b, const struct shoal_task_info *task) {
+    if (task->task >= b->count) {
+        return;
+    }
+    const bool finished = job_state_is_final(task->state);
+    const bool silent = task->token == 0 || (task->state == SHOAL_STATE_SUCCEEDED && task->log_size == 0);
+    b->tasks[task->task] = (struct batch_task){.open_in = finished ? 0 : b->view,
+                                               .token = task->token + (task->state == SHOAL_STATE_PENDING),
+                                               .has_result = finished,
+                                               .has_log = finished && !silent};
+    b->opened = task->task >= b->opened ? task->task + 1 : b->opened;
+}
+
+/* Finds the last attempts of the tasks from `printed` to `end`, which are in one group. */
+static int find_logs(struct run_batch *b, struct follow *f, uint64_t end) {
+    char digits[24] = "";
+    struct attempt_id *list;
+    size_t count;
+    if (end - b->printed == 1) {
+        (void)snprintf(digits, sizeof(digits), "%" PRIu64 "/", b->printed);
+    } else if (b->printed >= GROUP) {
+        (void)snprintf(digits, sizeof(digits), "%" PRIu64, b->printed / GROUP);
+    }
+    const int rc = follow_list(f, digits, &list, &count);
+    for (size_t i = 0; i < count; i++) {
+        struct batch_task *t = list[i].task >= b->printed && list[i].task < end ? &b->tasks[list[i].task] : NULL;
+        if (t && !t->has_result && list[i].token >= t->token) {
+            t->token = list[i].token;
+            t->has_log = true;
+        }
+    }
+    free(list);
+    return rc;
+}
+
+static int print_group(struct run_batch *b, struct follow *f, uint64_t end) {
+    bool known = true;
+    for (uint64_t i = b->printed; i < end; i++) {
+        known &= b->tasks[i].has_result;
+    }
+    int rc = known ? 0 : find_logs(b, f, end);
+    while (rc == 0 && b->printed < end) {
+        const struct batch_task *t = &b->tasks[b->printed];
+        rc = t->has_log ? follow_attempt(f, (struct attempt_id){b->printed, t->token}, NULL, true) : 0;
+        b->printed += rc == 0;
+    }
+    return rc;
+}
+
+int run_batch_print(struct run_batch *b, struct follow *f, uint64_t finished, bool ended) {
+    uint64_t end = b->printed;
+    int rc = 0;
+    b->opened = finished > b->opened && finished <= b->count ? finished : b->opened;
+    while (end < b->opened && (ended || b->tasks[end].open_in != b->view)) {
+        end++;
+    }
+    b->view++;
+    while (rc == 0 && b->printed < end) {
+        const uint64_t group_end = b->printed - b->printed % GROUP + GROUP;
+        rc = print_group(b, f, group_end < end ? group_end : end);
+    }
+    return rc;
+}

@@ -1,0 +1,260 @@
+#include "cli/jobs/run_monitor.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/signalfd.h>
+#include <unistd.h>
+
+#include "cli/jobs/job_print.h"
+#include "cli/jobs/run_batch.h"
+#include "crypto/check.h"
+
+#define TICK_MS 250              /* between checks of the deadline and of standard input */
+#define EXPLAIN_AFTER_MS 1000    /* without a running task */
+#define LOG_OUTAGE_MAX_MS 120000 /* of the logs, after the job has finished */
+
+struct task_reports {
+    uint32_t attempts; /* whose end has been reported */
+    bool finished;
+};
+
+struct run_monitor {
+    struct run_monitor_params p;
+    const char *name;
+    struct follow follow;
+    struct run_batch batch;
+    struct task_reports *reports;
+    struct run_outcome outcome;
+    bool has_view, has_started, explained;
+    bool stopping, stop_sent, gave_up;
+    uint64_t start_by_ms, idle_since_ms, logs_failing_since_ms;
+};
+
+/* ---- tasks ------------------------------------------------------------------------------------------------------- */
+
+static void report_failure(const struct run_monitor *m, const struct shoal_task_info *task) {
+    const struct task_item *item = m->p.list ? &m->p.list->items[task->task] : NULL;
+    char result[JOB_RESULT_SIZE], subject[256] = "the command";
+    job_task_result(task, result);
+    if (item) {
+        (void)snprintf(subject, sizeof(subject), "line %zu (%.200s)", item->line, item->text);
+    }
+    const char *on = task->agent[0] != '\0' ? " on " : "";
+    if (task->state == SHOAL_STATE_LOST) {
+        cli_error("%s was lost%s%s: %s; it may have run, and --tries 2 would start it again", subject, on, task->agent,
+                  result);
+    } else if (task->state == SHOAL_STATE_PENDING) {
+        cli_error("%s ended%s%s: %s; it will start again", subject, on, task->agent, result);
+    } else if (task->state == SHOAL_STATE_RUNNING) {
+        cli_error("%s has started again%s%s, after: %s", subject, on, task->agent, result);
+    } else {
+        cli_error("%s failed%s%s: %s", subject, on, task->agent, result);
+    }
+}
+
+static void report_task(struct run_monitor *m, const struct shoal_task_info *task) {
+    struct task_reports *r = &m->reports[task->task];
+    const bool finished = job_state_is_final(task->state), alone = !m->p.list && !m->p.args->spec.all;
+    const uint32_t ended = task->attempts - (task->state == SHOAL_STATE_RUNNING && task->attempts > 0);
+    /* A single command's exit status speaks for itself, as it does in a shell. */
+    const bool plain_exit = alone && finished && task->exit_status > 0 && (!task->message || task->message[0] == '\0');
+    if (r->finished || (!finished && ended <= r->attempts)) {
+        return;
+    }
+    *r = (struct task_reports){.attempts = ended, .finished = finished};
+    if (task->state == SHOAL_STATE_SUCCEEDED || task->state == SHOAL_STATE_STOPPED) {
+        return;
+    }
+    if (task->state == SHOAL_STATE_LOST || !plain_exit) {
+        report_failure(m, task);
+    }
+}
+
+static int visit_tasks(struct run_monitor *m) {
+    const struct shoal_task_info *task;
+    int rc = 0;
+    for (size_t i = 0; shoal_pool_task(m->p.view, m->name, i, &task) == 0; i++) {
+        if (task->task >= m->p.submission->task_count) {
+            continue;
+        }
+        if (m->p.list) {
+            run_batch_note(&m->batch, task);
+        } else if (rc == 0) {
+            rc = follow_task(&m->follow, task);
+        }
+        report_task(m, task);
+    }
+    return rc;
+}
+
+/* ---- the job ----------------------------------------------------------------------------------------------------- */
+
+static void print_summary(struct run_monitor *m, const struct shoal_job_info *job) {
+    const struct shoal_task_info *task;
+    const bool several = m->p.list || m->p.args->spec.all;
+    m->outcome.exit_code = job_exit_code(job);
+    if (job->state == SHOAL_STATE_STOPPED && !m->stopping) {
+        cli_error("job %s was stopped, by 'shoal job stop' or because this command had lost the swarm", m->name);
+    } else if (several && job->state != SHOAL_STATE_SUCCEEDED) {
+        cli_error("%" PRIu64 " of %" PRIu64 " tasks succeeded, %" PRIu64 " failed and %" PRIu64
+                  " were lost; see 'shoal job show %s'",
+                  job->succeeded, job->tasks, job->failed, job->lost, m->name);
+    }
+    if (m->p.args->json) {
+        fputs("{\"event\":\"finished\",", stdout);
+        job_print_members(job);
+        fputs(",\"tasks\":[", stdout);
+    }
+    for (size_t i = 0; shoal_pool_task(m->p.view, m->name, i, &task) == 0; i++) {
+        m->outcome.exit_code = several ? m->outcome.exit_code : job_task_exit_code(task);
+        if (m->p.args->json) {
+            fputs(i > 0 ? ",{" : "{", stdout);
+            job_print_task_members(task);
+            putchar('}');
+        }
+    }
+    if (m->p.args->json) {
+        puts("]}");
+    }
+}
+
+static void note_progress(struct run_monitor *m, const struct shoal_job_info *job) {
+    const uint64_t now_ms = shoal_now_ms();
+    m->has_started |= job->running + job->succeeded + job->failed + job->lost > 0;
+    if (job->running > 0 || job_state_is_final(job->state)) {
+        m->idle_since_ms = now_ms;
+    } else if (!m->explained && !m->stopping && now_ms - m->idle_since_ms >= EXPLAIN_AFTER_MS) {
+        m->explained = job_print_obstacles(m->p.view, m->name);
+    }
+    if (!m->has_started && !m->stopping && now_ms >= m->start_by_ms) {
+        m->explained = m->explained || job_print_obstacles(m->p.view, m->name);
+        cli_error("job %s has not started within the time of --wait, and is cancelled", m->name);
+        m->stopping = m->gave_up = true;
+    }
+}
+
+/* Unreadable logs are retried, and hold up the end only for a limited time. */
+static bool logs_are_settled(struct run_monitor *m, int rc, bool finished) {
+    if (rc == 0 || !finished) {
+        m->logs_failing_since_ms = 0;
+        return rc == 0;
+    }
+    m->logs_failing_since_ms = m->logs_failing_since_ms ? m->logs_failing_since_ms : shoal_now_ms();
+    if ((shoal_status_is_transient(rc) || rc == SHOAL_ERR_ABORTED) &&
+        shoal_now_ms() - m->logs_failing_since_ms < LOG_OUTAGE_MAX_MS) {
+        return false;
+    }
+    cli_error("cannot read the output: %s; retry with 'shoal job logs %s'", m->follow.error, m->name);
+    m->follow.lost_bytes++;
+    return true;
+}
+
+/* Returns true at the end. */
+static bool inspect(struct run_monitor *m, uint64_t *next_at_ms) {
+    const struct shoal_job_info *job;
+    if (shoal_pool_job(m->p.view, m->name, 0, &job) != 0 || job->id != m->p.submission->id) {
+        cli_error("job %s was removed before its result was read", m->name);
+        m->outcome.exit_code = CLI_UNSURE;
+        return true;
+    }
+    const bool finished = job_state_is_final(job->state);
+    const uint64_t finished_tasks = job->succeeded + job->failed + job->lost;
+    note_progress(m, job);
+    int rc = visit_tasks(m);
+    if (m->p.list) {
+        rc = run_batch_print(&m->batch, &m->follow, finished_tasks, finished);
+    } else if (rc == 0) {
+        rc = finished ? follow_finish(&m->follow) : follow_poll(&m->follow, next_at_ms);
+    }
+    m->outcome.finished = finished;
+    if (!logs_are_settled(m, rc, finished) || !finished) {
+        return false;
+    }
+    CHECK(shoal_pool_job(m->p.view, m->name, 0, &job) == 0);
+    print_summary(m, job);
+    return true;
+}
+
+/* ---- stopping ---------------------------------------------------------------------------------------------------- */
+
+static void explain_departure(const struct run_monitor *m, const char *cause) {
+    cli_error(m->p.args->spec.attached || m->stop_sent ? "%s; job %s will stop by itself; see 'shoal job show %s'"
+                                                       : "%s; job %s continues; see 'shoal job wait %s'",
+              cause, m->name, m->name);
+}
+
+/* The first signal stops the job. Returns false after the second, which ends the wait for that. */
+static bool take_signal(struct run_monitor *m) {
+    struct signalfd_siginfo info;
+    if (read(m->p.signal_fd, &info, sizeof(info)) != sizeof(info)) {
+        return true;
+    }
+    const bool first = m->outcome.signal == 0 && !m->outcome.finished;
+    m->outcome.signal = (int)info.ssi_signo;
+    m->stopping = true;
+    if (!first && !m->outcome.finished) {
+        explain_departure(m, "interrupted");
+    }
+    return first;
+}
+
+static void stop_if_needed(struct run_monitor *m) {
+    m->stopping |= m->follow.write_error != 0 || m->p.input->failed;
+    if (m->stopping && !m->stop_sent) {
+        const int rc = shoal_finish(shoal_job_stop(m->p.shoal, m->p.args->pool, m->name));
+        m->stop_sent = rc == 0 || rc == SHOAL_ERR_NOT_FOUND;
+    }
+}
+
+static void watch(struct run_monitor *m) {
+    for (uint64_t next_at_ms = SHOAL_FOREVER;;) {
+        const uint64_t now_ms = shoal_now_ms(), wait_ms = next_at_ms > now_ms ? next_at_ms - now_ms : 0;
+        uint64_t revision;
+        const int rc = shoal_pool_next(shoal_op_set_wait(m->p.view, wait_ms < TICK_MS ? wait_ms : TICK_MS), &revision);
+        if (rc < 0 && rc != SHOAL_ERR_ABORTED) {
+            explain_departure(m, shoal_op_error(m->p.view));
+            m->outcome.exit_code = CLI_UNSURE;
+            return;
+        }
+        m->has_view |= rc == 0 && revision >= m->p.submission->revision;
+        next_at_ms = SHOAL_FOREVER;
+        if (!take_signal(m) || (m->has_view && inspect(m, &next_at_ms))) {
+            return;
+        }
+        stop_if_needed(m);
+    }
+}
+
+struct run_outcome run_monitor(const struct run_monitor_params *params) {
+    const struct submit_args *a = params->args;
+    struct run_monitor m = {.p = *params,
+                            .name = a->spec.name,
+                            .reports = calloc(params->submission->task_count + 1, sizeof(*m.reports)),
+                            .start_by_ms = submit_args_deadline(a),
+                            .idle_since_ms = shoal_now_ms()};
+    CHECK(m.reports);
+    follow_init(&m.follow, params->shoal, params->submission->files,
+                a->json       ? FOLLOW_JSON
+                : a->spec.all ? FOLLOW_BY_AGENT
+                              : FOLLOW_RAW);
+    run_batch_init(&m.batch, params->list ? params->list->count : 0);
+    watch(&m);
+    follow_release(&m.follow);
+    run_batch_release(&m.batch);
+    free(m.reports);
+    if (m.follow.write_error == EPIPE && m.outcome.signal == 0) {
+        m.outcome.signal = SIGPIPE;
+    } else if (m.follow.write_error != 0 && m.follow.write_error != EPIPE) {
+        cli_error("cannot write to standard output: %s", strerror(m.follow.write_error));
+    }
+    if (m.outcome.exit_code == CLI_DONE && (m.follow.write_error != 0 || m.follow.lost_bytes > 0)) {
+        m.outcome.exit_code = CLI_FAILED;
+    } else if (m.gave_up && !m.has_started) {
+        m.outcome.exit_code = JOB_EXIT_TIMEOUT;
+    }
+    return m.outcome;
+}

@@ -1,0 +1,27 @@
+/* Accompanies the job of 'shoal run' to its end: prints its output and its failures, and stops it on a signal. */
+#ifndef SHOAL_CLI_JOBS_RUN_MONITOR_H
+#define SHOAL_CLI_JOBS_RUN_MONITOR_H
+
+#include "cli/jobs/run_stdin.h"
+#include "cli/jobs/submit_args.h"
+#include "cli/jobs/task_list.h"
+
+struct run_monitor_params {
+    const struct submit_args *args;
+    const struct task_list *list; /* NULL without --each */
+    struct shoal *shoal;
+    struct shoal_op *view; /* of shoal_pool_watch */
+    const struct shoal_submission *submission;
+    const struct run_stdin *input;
+    int signal_fd; /* a signalfd, which is also the handle's interrupt */
+};
+
+struct run_outcome {
+    int exit_code;
+    int signal;    /* the one that made it stop the job, or 0; SIGPIPE if standard output was closed */
+    bool finished; /* no attempt runs any more */
+};
+
+struct run_outcome run_monitor(const struct run_monitor_params *params);
+
+#endif

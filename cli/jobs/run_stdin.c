@@ -1,0 +1,125 @@
+#include "cli/jobs/run_stdin.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/term/command.h"
+#include "cli/term/interrupt.h"
+#include "crypto/check.h"
+
+#define STOP_CHECK_MS 20
+#define REMOVALS_IN_FLIGHT 32
+
+bool run_stdin_is_present(void) {
+    struct stat input, null;
+    if (fstat(STDIN_FILENO, &input) != 0 ||
+        (S_ISCHR(input.st_mode) && stat("/dev/null", &null) == 0 && input.st_rdev == null.st_rdev)) {
+        return false;
+    }
+    const pid_t foreground = tcgetpgrp(STDIN_FILENO);
+    return foreground < 0 || foreground == getpgrp();
+}
+
+/* Waits for input, and takes as much as is there. Returns false after an error, or if the thread must stop. */
+static bool read_segment(struct run_stdin *in, uint8_t *bytes, size_t *ret_size, bool *ret_ended) {
+    struct pollfd fds[] = {{.fd = STDIN_FILENO, .events = POLLIN}, {.fd = in->stop_fd, .events = POLLIN}};
+    for (*ret_size = 0; !*ret_ended && *ret_size < STDIN_SEGMENT_MAX && poll(fds, 2, *ret_size > 0 ? 1 : -1) != 0;) {
+        if (fds[1].revents != 0) {
+            return false;
+        }
+        const ssize_t got = read(STDIN_FILENO, bytes + *ret_size, STDIN_SEGMENT_MAX - *ret_size);
+        if (got < 0 && errno != EINTR && errno != EAGAIN) {
+            cli_error("run: cannot read standard input: %s; use --no-stdin if the command needs none", strerror(errno));
+            in->failed = true;
+            return false;
+        }
+        *ret_ended = got == 0;
+        *ret_size += got > 0 ? (size_t)got : 0;
+    }
+    return true;
+}
+
+static bool send_segment(struct run_stdin *in, const uint8_t *bytes, size_t size) {
+    if (in->stream.size_bytes + size > STDIN_TOTAL_MAX) {
+        cli_error("run: standard input exceeds %" PRIu64 " GiB; store it with 'shoal put', and use --in",
+                  STDIN_TOTAL_MAX >> 30);
+        in->failed = true;
+        return false;
+    }
+    struct shoal_op *op = stdin_stream_send(&in->stream, in->shoal, in->secret, bytes, size);
+    int rc;
+    shoal_op_set_wait(op, STOP_CHECK_MS);
+    do {
+        rc = shoal_wait(op);
+    } while (rc == SHOAL_PENDING && !interrupt_came(in->stop_fd));
+    if (rc < 0 && rc != SHOAL_ERR_ABORTED) {
+        cli_error("run: cannot pass on standard input: %s", shoal_op_error(op));
+    }
+    in->failed = rc < 0;
+    shoal_op_free(op);
+    return rc == 0;
+}
+
+static void *forward(void *ctx) {
+    struct run_stdin *in = ctx;
+    uint8_t *bytes = malloc(STDIN_SEGMENT_MAX);
+    bool ended = false;
+    size_t size;
+    CHECK(bytes);
+    while (read_segment(in, bytes, &size, &ended) && send_segment(in, bytes, size) && size > 0) {
+    }
+    free(bytes);
+    return NULL;
+}
+
+void run_stdin_start(struct run_stdin *in, struct shoal *s, const struct shoal_job_secret *secret, const char *files) {
+    in->shoal = s;
+    in->secret = secret;
+    in->stream = (struct stdin_stream){.files = files};
+    in->stop_fd = eventfd(0, EFD_CLOEXEC);
+    const int error = in->stop_fd < 0 ? errno : pthread_create(&in->thread, NULL, forward, in);
+    in->started = error == 0;
+    if (!in->started) {
+        cli_error("run: cannot pass on standard input: %s", strerror(error));
+        in->failed = true;
+    }
+    if (!in->started && in->stop_fd >= 0) {
+        close(in->stop_fd);
+    }
+}
+
+/* A failure is harmless: the files also go when the job is removed. */
+static void discard_input(const struct run_stdin *in) {
+    for (uint64_t segment = 0; segment < in->stream.segment;) {
+        struct shoal_op *ops[REMOVALS_IN_FLIGHT];
+        size_t count = 0;
+        for (; count < REMOVALS_IN_FLIGHT && segment < in->stream.segment; count++, segment++) {
+            char name[SHOAL_NAME_MAX + 1];
+            (void)snprintf(name, sizeof(name), "%sstdin/%" PRIu64, in->stream.files, segment);
+            ops[count] = shoal_remove(in->shoal, name, SHOAL_OPTIONS(shoal_change_options, .purge = true));
+        }
+        while (count > 0) {
+            (void)shoal_finish(ops[--count]);
+        }
+    }
+}
+
+void run_stdin_stop(struct run_stdin *in, bool discard) {
+    if (!in->started) {
+        return;
+    }
+    CHECK(eventfd_write(in->stop_fd, 1) == 0);
+    CHECK(pthread_join(in->thread, NULL) == 0);
+    close(in->stop_fd);
+    in->started = false;
+    if (discard && in->stream.size_bytes > 0) {
+        discard_input(in);
+    }
+}

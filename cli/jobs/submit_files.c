@@ -1,0 +1,144 @@
+#include "cli/jobs/submit_files.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/jobs/input_pin.h"
+#include "crypto/check.h"
+
+#define STATS_IN_FLIGHT 64
+#define PLACE_SIZE 48
+
+/* The files of one kind are numbered task by task. */
+static size_t file_count(const struct submit_list *names, const struct task_list *list) {
+    return names->count * (list ? list->count : 1);
+}
+
+static char *file_name(const struct submit_list *names, const struct task_list *list, size_t index) {
+    return task_expand(names->items[index % names->count],
+                       list ? list->items[index / names->count].text : TASK_PLACEHOLDER);
+}
+
+/* The start of an error message about this file. */
+static const char *place_of(const struct submit_list *names, const struct task_list *list, size_t index,
+                            char out[PLACE_SIZE]) {
+    if (!list) {
+        return "";
+    }
+    (void)snprintf(out, PLACE_SIZE, "line %zu of the list: ", list->items[index / names->count].line);
+    return out;
+}
+
+/* ---- checking names ---------------------------------------------------------------------------------------------- */
+
+static int check_names(struct submit_args *a, const struct submit_list *names, const struct task_list *list) {
+    int rc = CLI_END;
+    for (size_t i = 0; rc == CLI_END && i < file_count(names, list); i++) {
+        char place[PLACE_SIZE], *name = file_name(names, list, i);
+        if (shoal_check_name(name, strlen(name), NULL) != 0 || !job_path_is_safe(name)) {
+            rc = cli_refuse(&a->cli,
+                            "%s: %sinvalid name '%.200s' for --%s: use the name of a stored file, BUCKET/KEY, without "
+                            "'.' or '..' as a component",
+                            a->cli.command->name, place_of(names, list, i, place), name,
+                            names == &a->inputs ? "in" : "out");
+        }
+        free(name);
+    }
+    return rc;
+}
+
+struct output_name {
+    char *name;
+    size_t line;
+};
+
+static int compare_outputs(const void *first, const void *second) {
+    const struct output_name *a = first, *b = second;
+    const int order = strcmp(a->name, b->name);
+    return order != 0 ? order : (a->line > b->line) - (a->line < b->line);
+}
+
+static int check_outputs_differ(struct submit_args *a, const struct task_list *list) {
+    const size_t count = file_count(&a->outputs, list);
+    struct output_name *outputs = calloc(count + 1, sizeof(*outputs));
+    int rc = CLI_END;
+    CHECK(outputs);
+    for (size_t i = 0; i < count; i++) {
+        outputs[i] = (struct output_name){file_name(&a->outputs, list, i), list->items[i / a->outputs.count].line};
+    }
+    qsort(outputs, count, sizeof(*outputs), compare_outputs);
+    for (size_t i = 0; i < count; i++) {
+        if (rc == CLI_END && i + 1 < count && strcmp(outputs[i].name, outputs[i + 1].name) == 0) {
+            rc = cli_refuse(&a->cli,
+                            "%s: lines %zu and %zu of the list both write %.200s; put {} into --out, and list each "
+                            "item once",
+                            a->cli.command->name, outputs[i].line, outputs[i + 1].line, outputs[i].name);
+        }
+        free(outputs[i].name);
+    }
+    free(outputs);
+    return rc;
+}
+
+int submit_files_check(struct submit_args *a, const struct task_list *list) {
+    if (check_names(a, &a->inputs, list) == CLI_STOP || check_names(a, &a->outputs, list) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    return list ? check_outputs_differ(a, list) : CLI_END;
+}
+
+/* ---- pinning inputs ---------------------------------------------------------------------------------------------- */
+
+/* An input without a placeholder is the same for all tasks. */
+static bool repeats_first_task(const struct submit_list *inputs, size_t index) {
+    return index >= inputs->count && !strstr(inputs->items[index % inputs->count], TASK_PLACEHOLDER);
+}
+
+static int pin_one(const struct submit_args *a, const struct task_list *list, struct shoal *s, size_t index,
+                   struct shoal_op *stat, struct shoal_job_pin *out) {
+    char error[INPUT_ERROR_SIZE], place[PLACE_SIZE], *name = file_name(&a->inputs, list, index);
+    const struct shoal_file *file;
+    int rc = shoal_file_info(stat, &file);
+    if (rc == 0) {
+        out->version = file->version;
+        rc = input_pin(s, name, file, &out->digest, error);
+    } else if (rc == SHOAL_ERR_NOT_FOUND) {
+        (void)snprintf(error, sizeof(error), "the input %s is not in the swarm; store it with 'shoal put'", name);
+    } else {
+        (void)snprintf(error, sizeof(error), "%s", shoal_op_error(stat));
+    }
+    if (rc != 0) {
+        cli_error("%s: %s%s", a->cli.command->name, place_of(&a->inputs, list, index, place), error);
+    }
+    free(name);
+    return cli_exit_of(rc);
+}
+
+int submit_files_pin(const struct submit_args *a, const struct task_list *list, struct shoal *s,
+                     struct shoal_job_pin **ret_pins) {
+    const size_t count = file_count(&a->inputs, list);
+    struct shoal_op *stats[STATS_IN_FLIGHT] = {0};
+    struct shoal_job_pin *pins = *ret_pins = count > 0 ? calloc(count, sizeof(*pins)) : NULL;
+    int exit_code = CLI_DONE;
+    CHECK(pins || count == 0);
+    for (size_t i = 0, started = 0; i < count && exit_code == CLI_DONE; i++) {
+        for (; started < count && started < i + STATS_IN_FLIGHT; started++) {
+            char *name = file_name(&a->inputs, list, started);
+            stats[started % STATS_IN_FLIGHT] =
+                repeats_first_task(&a->inputs, started) ? NULL : shoal_stat(s, name, NULL);
+            free(name);
+        }
+        if (repeats_first_task(&a->inputs, i)) {
+            pins[i] = pins[i % a->inputs.count];
+        } else {
+            exit_code = pin_one(a, list, s, i, stats[i % STATS_IN_FLIGHT], &pins[i]);
+            shoal_op_free(stats[i % STATS_IN_FLIGHT]);
+            stats[i % STATS_IN_FLIGHT] = NULL;
+        }
+    }
+    for (size_t i = 0; i < STATS_IN_FLIGHT; i++) {
+        shoal_op_free(stats[i]);
+    }
+    return exit_code;
+}

@@ -1,0 +1,111 @@
+#include "cli/jobs/submit_key.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/term/command.h"
+#include "crypto/digest.h"
+
+#define TAG "shoal-job-secret"
+#define TEXT_SIZE 256
+
+static bool find_file(const char *path, char out[PATH_MAX]) {
+    const char *given = path ? path : getenv("SHOAL_JOB_KEY"), *config = getenv("XDG_CONFIG_HOME");
+    const char *home = getenv("HOME");
+    const int size = given && given[0] != '\0'    ? snprintf(out, PATH_MAX, "%s", given)
+                     : config && config[0] == '/' ? snprintf(out, PATH_MAX, "%s/shoal/job.key", config)
+                     : home && home[0] != '\0'    ? snprintf(out, PATH_MAX, "%s/.config/shoal/job.key", home)
+                                                  : -1;
+    if (size < 0 || size >= PATH_MAX) {
+        cli_error("cannot determine the file of the job key; use --key FILE or set SHOAL_JOB_KEY");
+    }
+    return size >= 0 && size < PATH_MAX;
+}
+
+static bool read_key(int fd, const char *file, struct shoal_job_secret *out) {
+    char text[TEXT_SIZE] = "", hex[TEXT_SIZE] = "";
+    struct stat st;
+    bool valid = false;
+    if (fstat(fd, &st) != 0 || read(fd, text, sizeof(text) - 1) < 0) {
+        cli_error("cannot read the job key %s: %s", file, strerror(errno));
+    } else if (sscanf(text, " " TAG " %255s", hex) != 1 || hex_decode(hex, sizeof(out->bytes), out->bytes) != 0) {
+        cli_error("%s is not a job key; give the file that 'shoal job key' has created", file);
+    } else if (S_ISREG(st.st_mode) && (st.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
+        cli_error("%s holds a secret key, but other users can access it; run 'chmod 600' on it", file);
+    } else {
+        valid = true;
+    }
+    explicit_bzero(text, sizeof(text));
+    explicit_bzero(hex, sizeof(hex));
+    return valid;
+}
+
+bool submit_key_load(const char *path, struct shoal_job_secret *out) {
+    char file[PATH_MAX];
+    if (!find_file(path, file)) {
+        return false;
+    }
+    const int fd = open(file, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    if (fd < 0) {
+        cli_error("cannot open the job key %s: %s%s", file, strerror(errno),
+                  errno == ENOENT ? "; create it with 'shoal job key'" : "");
+        return false;
+    }
+    const bool valid = read_key(fd, file, out);
+    close(fd);
+    return valid;
+}
+
+/* Creates the directory of the file and its parents, and opens it. */
+static int open_directory(const char *file) {
+    char copy[PATH_MAX];
+    (void)snprintf(copy, sizeof(copy), "%s", file);
+    for (char *slash = copy; (slash = strchr(slash + 1, '/')); *slash = '/') {
+        *slash = '\0';
+        (void)mkdir(copy, 0700);
+    }
+    return open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+/* link() shows only a complete file, and never replaces the key of a concurrent command. Returns 0 or an errno. */
+static int write_key(const char *file, const struct shoal_job_secret *secret) {
+    char temporary[PATH_MAX + 8], hex[HEX_SIZE(sizeof(secret->bytes))];
+    (void)snprintf(temporary, sizeof(temporary), "%s.XXXXXX", file);
+    hex_encode(secret->bytes, sizeof(secret->bytes), hex);
+    const int dir = open_directory(file), fd = dir < 0 ? -1 : mkostemp(temporary, O_CLOEXEC);
+    const bool written =
+        fd >= 0 && dprintf(fd, TAG " %s\n", hex) > 0 && fsync(fd) == 0 && link(temporary, file) == 0 && fsync(dir) == 0;
+    const int error = written ? 0 : errno;
+    explicit_bzero(hex, sizeof(hex));
+    if (fd >= 0) {
+        close(fd);
+        (void)unlink(temporary);
+    }
+    if (dir >= 0) {
+        close(dir);
+    }
+    return error;
+}
+
+bool submit_key_create(const char *path, char ret_path[PATH_MAX], bool *ret_created) {
+    struct shoal_job_secret secret;
+    if (!find_file(path, ret_path)) {
+        return false;
+    }
+    const int error = access(ret_path, F_OK) == 0          ? EEXIST
+                      : shoal_job_secret_new(&secret) != 0 ? EIO
+                                                           : write_key(ret_path, &secret);
+    explicit_bzero(&secret, sizeof(secret));
+    if (error != 0 && error != EEXIST) {
+        cli_error("cannot create the job key %s: %s", ret_path, strerror(error));
+        return false;
+    }
+    *ret_created = error == 0;
+    return true;
+}

@@ -1,0 +1,37 @@
+/* The list of 'shoal run --each', and the placeholders that its items replace. An item is always text: it becomes part
+ * of one argument or one name, and nothing interprets it. */
+#ifndef SHOAL_CLI_JOBS_TASK_LIST_H
+#define SHOAL_CLI_JOBS_TASK_LIST_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#define TASK_PLACEHOLDER "{}"
+#define TASK_LIST_BYTES_MAX ((size_t)128 << 20)
+#define TASK_LIST_ITEMS_MAX 1000000
+#define TASK_ITEM_MAX 4096 /* bytes */
+#define TASK_LIST_ERROR_SIZE 256
+
+struct task_item {
+    const char *text; /* UTF-8 */
+    size_t line;      /* from 1 */
+};
+
+struct task_list {
+    struct task_item *items;
+    size_t count;
+    char *text;
+};
+
+/* Reads `fd` to its end. Lines end with LF, CRLF or CR, and are UTF-8, or UTF-16 with a byte order mark. Blanks around
+ * an item and empty lines are dropped. With `nul_separated`, items end with NUL and are taken as they are. Returns
+ * false with the cause in `error`. The list must be released in both cases. */
+bool task_list_read(struct task_list *list, int fd, bool nul_separated, char error[TASK_LIST_ERROR_SIZE]);
+void task_list_release(struct task_list *list);
+
+/* Replaces each placeholder with the item. The caller frees the result. */
+char *task_expand(const char *pattern, const char *item);
+/* Whether the command gives a shell a script with a placeholder, as in "sh -c 'echo {}'". */
+bool task_reaches_shell(const char *const *argv, size_t count);
+
+#endif

@@ -1,0 +1,110 @@
+/* The submitter's inputs: task lists as people save them, their placeholders, and the names of time zones. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "cli/jobs/task_list.h"
+#include "cli/jobs/time_zone.h"
+#include "node/jobs/cron.h"
+
+#define ASSERT_LIST(text, nul_separated, expected) assert_list(text, sizeof(text) - 1, nul_separated, expected)
+#define REACHES_SHELL(...) \
+    task_reaches_shell((const char *[]){__VA_ARGS__}, sizeof((const char *[]){__VA_ARGS__}) / sizeof(char *))
+
+/* `expected` has "LINE=ITEM|" for each item, or is a part of the error. */
+static void assert_list(const char *text, size_t size, bool nul_separated, const char *expected) {
+    char got[TASK_LIST_ERROR_SIZE] = "";
+    struct task_list list;
+    const int fd = memfd_create("list", 0);
+    assert_int_equal(pwrite(fd, text, size, 0), size);
+    if (task_list_read(&list, fd, nul_separated, got)) {
+        for (size_t i = 0; i < list.count; i++) {
+            const size_t used = strlen(got);
+            (void)snprintf(got + used, sizeof(got) - used, "%zu=%s|", list.items[i].line, list.items[i].text);
+        }
+        assert_string_equal(got, expected);
+    } else if (!strstr(got, expected)) {
+        fail_msg("unexpected error: %s", got);
+    }
+    task_list_release(&list);
+    close(fd);
+}
+
+static void lists_are_read_as_people_save_them(void **state) {
+    (void)state;
+    ASSERT_LIST("", false, "");
+    ASSERT_LIST("a\nb c\nd\ne\nf", false, "1=a|2=b c|3=d|4=e|5=f|");
+    ASSERT_LIST("\xef\xbb\xbfx\r\n\r\n \ty \xc2\xa0\r\n\x1a", false, "1=x|3=y|");
+    ASSERT_LIST("a\r\rb\r", false, "1=a|3=b|");
+    ASSERT_LIST("a\r\r\nb\r\r\n", false, "1=a|2=b|");
+    ASSERT_LIST("\xff\xfe\xe4\0\r\0\n\0z\0", false, "1=\xc3\xa4|2=z|");
+    ASSERT_LIST("\xfe\xff\0x\0\n", false, "1=x|");
+    ASSERT_LIST("# $(x) 'y'\n", false, "1=# $(x) 'y'|");
+    ASSERT_LIST(" a\n\0\0b\0", true, "1= a\n|3=b|");
+}
+
+static void unreadable_lists_are_refused_with_their_line(void **state) {
+    char long_line[TASK_ITEM_MAX + 1];
+    (void)state;
+    ASSERT_LIST("a\nM\xfcller\n", false, "line 2 is not UTF-8");
+    ASSERT_LIST("a\0b\0", false, "--null");
+    ASSERT_LIST("\xff\xfex", false, "not UTF-8");
+    memset(long_line, 'x', sizeof(long_line));
+    assert_list(long_line, sizeof(long_line), false, "line 1 is longer");
+}
+
+static void placeholders_are_replaced_once(void **state) {
+    static const char *const cases[][3] = {{"{}{}", "{}$&%s", "{}$&%s{}$&%s"},
+                                           {"{x} {.} {{}} {", "i", "{x} {.} {i} {"}};
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        char *text = task_expand(cases[i][0], cases[i][1]);
+        assert_string_equal(text, cases[i][2]);
+        free(text);
+    }
+}
+
+static void a_placeholder_in_a_shell_script_is_found(void **state) {
+    (void)state;
+    assert_true(REACHES_SHELL("sh", "-c", "echo {}"));
+    assert_true(REACHES_SHELL("timeout", "5", "/bin/bash", "--norc", "-eo", "pipefail", "-lc", "--", "cat {}"));
+    assert_false(REACHES_SHELL("sh", "-c", "echo \"$1\"", "sh", "{}"));
+    assert_false(REACHES_SHELL("sh", "script.sh", "-c", "{}"));
+    assert_false(REACHES_SHELL("wc", "-c", "{}"));
+    assert_false(REACHES_SHELL("sh", "-o"));
+}
+
+static void a_zone_name_gives_the_offsets_of_tzdata(void **state) {
+    char rules[TIME_ZONE_RULES_MAX], later[TIME_ZONE_RULES_MAX], error[CRON_ERROR_MAX];
+    struct cron c;
+    (void)state;
+    assert_true(time_zone_rules("Europe/Berlin", 1600000000, rules));
+    assert_non_null(strstr(rules, " 1603587600:3600 1616893200:7200 ")); /* October 2020 and March 2021 */
+    assert_true(time_zone_rules("Europe/Berlin", 1600086400, later));
+    assert_string_equal(rules, later);
+    assert_true(time_zone_rules("Africa/Casablanca", 1600000000, rules));
+    assert_true(cron_parse("@daily", rules, &c, error));
+    assert_true(time_zone_rules("Etc/GMT+5", 1600000000, rules));
+    assert_string_equal(rules, "-18000");
+    assert_false(time_zone_rules("Europe/Atlantis", 1600000000, rules));
+    assert_false(time_zone_rules("Europe", 1600000000, rules));
+    assert_false(time_zone_rules("zone.tab", 1600000000, rules));
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(lists_are_read_as_people_save_them),
+        cmocka_unit_test(unreadable_lists_are_refused_with_their_line),
+        cmocka_unit_test(placeholders_are_replaced_once),
+        cmocka_unit_test(a_placeholder_in_a_shell_script_is_found),
+        cmocka_unit_test(a_zone_name_gives_the_offsets_of_tzdata),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
