@@ -1,0 +1,99 @@
+#include "cli/s3/tags.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define KEY_CHARACTERS_MAX 128
+#define VALUE_CHARACTERS_MAX 256
+
+/* S3 counts the code units of UTF-16. */
+static bool is_valid(const char *text, size_t characters_max) {
+    size_t characters = 0;
+    for (const unsigned char *c = (const unsigned char *)text; *c; c++) {
+        if (*c < ' ') {
+            return false;
+        }
+        characters += (size_t)((*c & 0xc0) != 0x80) + (*c >= 0xf0);
+    }
+    return characters <= characters_max && s3_is_utf8(text, strlen(text));
+}
+
+static int compare_keys(const void *a, const void *b) {
+    return strcmp(((const struct s3_pair *)a)->name, ((const struct s3_pair *)b)->name);
+}
+
+static bool sort_and_check(struct s3_request *r, struct s3_pair *tags, size_t count) {
+    const char *cause = NULL;
+    if (count > 1) {
+        qsort(tags, count, sizeof(*tags), compare_keys);
+    }
+    for (size_t i = 0; i < count && !cause; i++) {
+        if (!tags[i].name[0] || !is_valid(tags[i].name, KEY_CHARACTERS_MAX)) {
+            cause = "A tag key must have 1 to 128 characters, and no control characters.";
+        } else if (!is_valid(tags[i].value, VALUE_CHARACTERS_MAX)) {
+            cause = "A tag value must have at most 256 characters, and no control characters.";
+        } else if (i > 0 && compare_keys(&tags[i - 1], &tags[i]) == 0) {
+            cause = "Two tags have the same key.";
+        }
+    }
+    if (cause) {
+        s3_failf(r, S3_InvalidTag, "%s", cause);
+    }
+    return !cause;
+}
+
+bool s3_tags_from_xml(struct s3_request *r, const struct s3_element *tagging, size_t count_max,
+                      const struct s3_pair **ret_tags, size_t *ret_count) {
+    const struct s3_element *set = s3_xml_child(tagging, "TagSet");
+    struct s3_pair *tags = s3_alloc(r, count_max * sizeof(*tags));
+    size_t count = 0;
+    if (!set) {
+        s3_failf(r, S3_MalformedXML, "The document needs a Tagging element with a TagSet.");
+        return false;
+    }
+    for (const struct s3_element *tag = s3_xml_child(set, "Tag"); tag; tag = s3_xml_next(tag), count++) {
+        if (count == count_max) {
+            s3_failf(r, S3_InvalidTag, "There can be at most %zu tags.", count_max);
+            return false;
+        }
+        tags[count] = (struct s3_pair){s3_xml_child_text(tag, "Key"), s3_xml_child_text(tag, "Value")};
+        if (!tags[count].name || !tags[count].value) {
+            s3_failf(r, S3_MalformedXML, "A Tag needs a Key and a Value.");
+            return false;
+        }
+    }
+    *ret_tags = tags;
+    *ret_count = count;
+    return sort_and_check(r, tags, count);
+}
+
+bool s3_tags_from_text(struct s3_request *r, const char *text, const struct s3_pair **ret_tags, size_t *ret_count) {
+    struct s3_pair *tags = NULL;
+    if (!s3_parse_query(&r->arena, text, S3_OBJECT_TAGS_MAX, &tags, ret_count)) {
+        s3_failf(r, S3_InvalidTag, "x-amz-tagging must have at most %d URL-encoded tags.", S3_OBJECT_TAGS_MAX);
+        return false;
+    }
+    *ret_tags = tags;
+    return sort_and_check(r, tags, *ret_count);
+}
+
+void s3_send_tags(struct s3_request *r, const struct s3_pair *tags, size_t count) {
+    struct s3_xml *x = s3_begin_xml(r, "Tagging");
+    s3_xml_open(x, "TagSet");
+    for (size_t i = 0; i < count; i++) {
+        s3_xml_open(x, "Tag");
+        s3_xml_text(x, "Key", tags[i].name);
+        s3_xml_text(x, "Value", tags[i].value);
+        s3_xml_close(x);
+    }
+    s3_send_xml(r, 200);
+}
+
+const char *s3_tags_text(struct s3_arena *a, const struct s3_pair *tags, size_t count) {
+    const char *text = NULL;
+    for (size_t i = 0; i < count && i < S3_OBJECT_TAGS_MAX; i++) {
+        text = s3_arena_printf(a, "%s%s%s=%s", text ? text : "", text ? "&" : "", s3_url_encode(a, tags[i].name, false),
+                               s3_url_encode(a, tags[i].value, false));
+    }
+    return text;
+}
