@@ -56,7 +56,7 @@ void s3_key_set_rights(struct s3_key *key, const char *bucket, const char *prefi
     append_rule(key, bucket, prefix, allowed, denied);
 }
 
-enum s3_verdict s3_key_verdict(const struct s3_key *key, const char *bucket, const char *name, enum s3_right right) {
+enum s3_decision s3_key_verdict(const struct s3_key *key, const char *bucket, const char *name, enum s3_right right) {
     const struct s3_key_rule *best = NULL;
     for (size_t i = 0; i < key->rule_count; i++) {
         const struct s3_key_rule *rule = &key->rules[i];

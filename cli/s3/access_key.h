@@ -18,7 +18,7 @@
 #define S3_ALL_BUCKETS "*"
 
 enum s3_right { S3_RIGHT_ANY = 0, S3_RIGHT_READ = 1, S3_RIGHT_WRITE = 2, S3_RIGHT_OWNER = 4, S3_RIGHTS_ALL = 7 };
-enum s3_verdict { S3_UNDECIDED, S3_ALLOWED, S3_DENIED };
+enum s3_decision { S3_UNDECIDED, S3_ALLOWED, S3_DENIED };
 
 struct s3_key_rule {
     char *bucket, *prefix;
@@ -46,7 +46,7 @@ void s3_key_release(struct s3_key *key);
 /* Allows or denies the rights on the prefix, and on everything below it. */
 void s3_key_set_rights(struct s3_key *key, const char *bucket, const char *prefix, unsigned rights, bool allows);
 /* The most specific rule that covers `name` and mentions the right decides. */
-enum s3_verdict s3_key_verdict(const struct s3_key *key, const char *bucket, const char *name, enum s3_right right);
+enum s3_decision s3_key_verdict(const struct s3_key *key, const char *bucket, const char *name, enum s3_right right);
 /* Whether any right on any part of the bucket is allowed. */
 bool s3_key_reaches(const struct s3_key *key, const char *bucket);
 

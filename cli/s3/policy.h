@@ -31,7 +31,7 @@ struct s3_policy;
 /* Returns NULL if the policy is refused. It lives in the arena. */
 const struct s3_policy *s3_policy_parse(struct s3_arena *a, const char *bucket, const char *json, size_t size,
                                         struct s3_refusal *why);
-enum s3_verdict s3_policy_verdict(const struct s3_policy *policy, const struct s3_attempt *attempt);
+enum s3_decision s3_policy_verdict(const struct s3_policy *policy, const struct s3_attempt *attempt);
 /* Whether it allows anything to callers that it identifies neither by name nor by a narrow range of addresses. */
 bool s3_policy_is_public(const struct s3_policy *policy);
 
