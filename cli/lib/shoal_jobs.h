@@ -6,14 +6,13 @@
  *
  * The files of a job lie under jobs/POOL/NAME/ID/, and are removed with it:
  *
- *     tasks                  a long task list
+ *     tasks.DIGEST           a long task list
  *     stdin/...              standard input, in segments that shoal_job_sign_input has signed
- *     task/TASK/TOKEN/log/   the output of an attempt; the last SHOAL_ATTEMPTS_KEPT attempts of a task are kept
+ *     task/TASK/TOKEN/log/   the output of an attempt; at least the last SHOAL_ATTEMPTS_KEPT of a task are kept
  *     task/TASK/TOKEN/out/N  its output files, until they are published
  *     state/TASK/TOKEN/      the state directory that it has stored
  *
- * TASK is decimal, and TOKEN has 16 hexadecimal digits. Agents and submitters signal new segments of logs and input to
- * each other in the space jobs/POOL/io. Its keys that begin with "NAME/" are also removed with the job. */
+ * TASK is decimal, and TOKEN has 16 hexadecimal digits. */
 #ifndef SHOAL_JOBS_H
 #define SHOAL_JOBS_H
 
@@ -95,7 +94,7 @@ struct shoal_job_spec {
 
     const char *schedule;   /* periodic: as in crontab(5) */
     const char *zone;       /* its name, for display */
-    const char *zone_rules; /* its offsets from UTC, as cron.h describes them; the default is UTC */
+    const char *zone_rules; /* its offsets from UTC, in seconds: "OFFSET SINCE:OFFSET ..."; the default is UTC */
 };
 
 struct shoal_submission {
@@ -263,7 +262,7 @@ struct shoal_attempt_result {
     bool unsignalled;        /* it had ended by itself before a stop took effect, so its result counts */
     bool state_stored;       /* the state directory is complete under `state_to` */
     const char *message;     /* at most 200 bytes are kept */
-    uint64_t log_size;       /* in a unit of the caller's choice; it tells a reader when the log is complete */
+    uint64_t log_size;       /* in bytes; it tells a reader when the log is complete */
 };
 
 /* Registers an agent and claims tasks for it. It outlasts any outage of the swarm, and waits while its name is in use.

@@ -13,7 +13,8 @@ libdir=$(dirname "$library")
 export PKG_CONFIG_PATH="$libdir/pkgconfig" SHOAL_DATA="$work/1"
 
 listing=$top/tests/compat/libshoal.abi
-python3 "$top/tests/compat/libshoal_abi.py" "$prefix/include/shoal.h" "$library" >"$work/abi" || fail "listing the ABI"
+cat "$prefix"/include/shoal*.h >"$work/headers"
+python3 "$top/tests/compat/libshoal_abi.py" "$work/headers" "$library" >"$work/abi" || fail "listing the ABI"
 ! grep ' IS NOT ' "$work/abi" || fail "the header and the exported symbols differ"
 [ -z "${SHOAL_WRITE_DOCS:-}" ] || cp "$work/abi" "$listing"
 diff "$listing" "$work/abi" ||

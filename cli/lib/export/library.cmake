@@ -1,7 +1,7 @@
 # The installed library: libshoal.so, libshoal.a, the header, the pkg-config file and the man page.
 # The program links the same code through the internal archive shoal_lib.
 set(export ${CMAKE_CURRENT_LIST_DIR})
-set(library_parts shoal_client shoal_wire shoal_raft shoal_dht shoal_base shoal_crypto)
+set(library_parts shoal_jobs shoal_client shoal_wire shoal_raft shoal_dht shoal_base shoal_crypto)
 foreach(part shoal_lib ${library_parts})
   target_compile_options(${part} PRIVATE -fPIC -fno-semantic-interposition -ffunction-sections -fdata-sections)
 endforeach()
@@ -53,5 +53,5 @@ install(TARGETS shoal_shared LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONE
         NAMELINK_COMPONENT development)
 install(FILES ${CMAKE_BINARY_DIR}/libshoal.a DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
 install(FILES ${CMAKE_BINARY_DIR}/shoal.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
-install(FILES cli/lib/shoal.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT development)
+install(FILES cli/lib/shoal.h cli/lib/shoal_jobs.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT development)
 install(FILES ${CMAKE_BINARY_DIR}/shoal.3 DESTINATION ${CMAKE_INSTALL_MANDIR}/man3 COMPONENT development)

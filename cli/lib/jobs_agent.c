@@ -1,0 +1,190 @@
+/* Being an agent. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/lib/jobs_internal.h"
+#include "cli/lib/spaces_internal.h"
+#include "crypto/errors.h"
+#include "node/jobs/agent.h"
+
+#define TTL_DEFAULT_MS 10000
+#define BALANCE_DEFAULT_MS 30000
+#define CPU_MILLI_DEFAULT 1000
+
+_Static_assert((int)SHOAL_AGENT_NOTICE == JOBS_EVENT_NOTICE && (int)SHOAL_STOP_LOST == JOBS_STOP_LOST,
+               "the public events are those of the core");
+
+struct lib_started_attempt {
+    struct shoal_attempt attempt;
+    struct jobs_start *core;
+    struct shoal_job_spec spec;
+    struct lib_arena arena;
+    LIST_ENTRY(lib_started_attempt) link;
+};
+
+struct lib_agent {
+    struct shoal_op base;
+    struct shoal_agent_event event;
+    LIST_HEAD(, lib_started_attempt) attempts;
+};
+
+struct lib_attempt_report {
+    struct shoal_attempt *attempt;
+    bool ready;
+    const struct shoal_attempt_result *result;
+};
+
+static void attempt_free(struct lib_started_attempt *at) {
+    LIST_REMOVE(at, link);
+    lib_arena_release(&at->arena);
+    free(at);
+}
+
+static void agent_release(struct shoal_op *op) {
+    for (struct lib_started_attempt *at = LIST_FIRST(&((struct lib_agent *)op)->attempts), *next; at; at = next) {
+        next = LIST_NEXT(at, link);
+        attempt_free(at);
+    }
+}
+
+static const struct lib_family agent_family = {.size = sizeof(struct lib_agent), .release = agent_release};
+
+const char *shoal_stop_reason_text(int reason) {
+    return jobs_stop_text((enum jobs_stop)reason);
+}
+
+struct shoal_op *shoal_agent_join(struct shoal *s, const char *pool, const struct shoal_agent_options *options) {
+    struct shoal_op *op = lib_begin(s, &agent_family);
+    struct shoal_agent_options o;
+    struct lib_arena arena = {0};
+    if (!op || !lib_options(options, &o, sizeof(o))) {
+        return op ? lib_refuse(op, ERR_INVALID, "agent: " LIB_BAD_OPTIONS) : NULL;
+    }
+    if (o.trusted_count > JOBS_KEYS_MAX || (o.trusted_count > 0 && !o.trusted) || (o.marks_size > 0 && !o.marks)) {
+        return lib_refuse(op, ERR_INVALID, "agent: it has more than %d trusted keys, or a pointer is NULL",
+                          JOBS_KEYS_MAX);
+    }
+    struct jobs_agent_params p = {
+        .pool = lib_pool_name(pool),
+        .name = o.name,
+        .record = {.labels = lib_arena_list(&arena, o.labels),
+                   .features = lib_arena_list(&arena, o.features),
+                   .keys = {(const uint8_t *)o.trusted, o.trusted_count * sizeof(*o.trusted)},
+                   .capacity = {o.cpu_milli ? o.cpu_milli : CPU_MILLI_DEFAULT, o.memory_bytes}},
+        .marks = {o.marks, o.marks_size},
+        .ttl_ms = o.ttl_ms ? o.ttl_ms : TTL_DEFAULT_MS,
+        .balance_ms = o.balance_ms ? o.balance_ms : BALANCE_DEFAULT_MS,
+        .wall_ms = lib_wall_ms()};
+    jobs_copy_text(p.record.host, sizeof(p.record.host), o.host ? o.host : o.name);
+    jobs_copy_text(p.record.zone, sizeof(p.record.zone), o.zone);
+    (void)lib_renewing_started(op, arena.error ? NULL : jobs_agent(s->core, NULL, &p));
+    lib_arena_release(&arena);
+    return op;
+}
+
+/* Returns NULL if memory runs out. */
+static struct lib_started_attempt *attempt_new(struct lib_agent *agent, struct jobs_start *start) {
+    const struct jobs_spec *spec = &start->job.spec;
+    struct lib_started_attempt *at = calloc(1, sizeof(*at));
+    if (!at) {
+        return NULL;
+    }
+    struct lib_arena *arena = &at->arena;
+    LIST_INSERT_HEAD(&agent->attempts, at, link);
+    at->core = start;
+    lib_job_spec(arena, spec, start->item, &at->spec);
+    at->spec.pins = (const struct shoal_job_pin *)start->pins;
+    at->attempt = (struct shoal_attempt){
+        .spec = &at->spec,
+        .pool = spec->pool,
+        .item = start->item ? start->item : "",
+        .id = spec->id,
+        .generation = spec->generation,
+        .task = start->task,
+        .task_count = spec->count,
+        .token = start->token,
+        .number = start->number,
+        .tick_ms = start->tick_ms,
+        .fenced = start->fenced,
+        .job_files = lib_arena_text(arena, jobs_files(spec->pool, spec->name, spec->id).text),
+        .files = lib_arena_text(arena, jobs_attempt_files(spec, "task", start->task, start->token).text),
+        .state_to = lib_arena_text(arena, jobs_attempt_files(spec, "state", start->task, start->token).text)};
+    if (start->state_token != 0) {
+        at->attempt.state_from =
+            lib_arena_text(arena, jobs_attempt_files(spec, "state", start->task, start->state_token).text);
+    }
+    memcpy(at->attempt.key.bytes, start->job.key, sizeof(at->attempt.key.bytes));
+    return arena->error ? NULL : at;
+}
+
+static int take_event(struct shoal_op *op, void *ret_event) {
+    struct lib_agent *agent = (struct lib_agent *)op;
+    struct jobs_event e;
+    const int rc = jobs_agent_next(op->core, lib_wall_ms(), &e);
+    if (rc != 0) {
+        return rc;
+    }
+    if (e.kind == JOBS_EVENT_START && (e.attempt->driver = attempt_new(agent, e.attempt)) == NULL) {
+        client_op_fail_as(op->core, NULL);
+        return ERR_NOMEM;
+    }
+    agent->event = (struct shoal_agent_event){.kind = (int)e.kind,
+                                              .attempt = e.attempt ? e.attempt->driver : NULL,
+                                              .reason = (int)e.reason,
+                                              .grace_ms = e.grace_ms,
+                                              .deadline_at_ms = e.deadline_ms,
+                                              .bytes = e.bytes.bytes,
+                                              .size = e.bytes.size,
+                                              .replace = e.replace,
+                                              .message = e.message};
+    *(const struct shoal_agent_event **)ret_event = &agent->event;
+    return 0;
+}
+
+int shoal_agent_next(struct shoal_op *op, const struct shoal_agent_event **ret_event) {
+    return lib_wait(op, &agent_family, take_event, (void *)ret_event);
+}
+
+static int report_ready(struct shoal_op *op, void *arg) {
+    const struct lib_attempt_report *report = arg;
+    jobs_attempt_ready(op->core, ((struct lib_started_attempt *)report->attempt)->core, report->ready);
+    return 0;
+}
+
+int shoal_attempt_ready(struct shoal_op *op, struct shoal_attempt *attempt, bool ready) {
+    return lib_wait(op, &agent_family, report_ready, &(struct lib_attempt_report){.attempt = attempt, .ready = ready});
+}
+
+static int report_end(struct shoal_op *op, void *arg) {
+    const struct lib_attempt_report *report = arg;
+    struct lib_started_attempt *at = (struct lib_started_attempt *)report->attempt;
+    struct shoal_attempt_result r;
+    if (!lib_options(report->result, &r, sizeof(r))) {
+        return lib_fail(op, ERR_INVALID, "attempt: " LIB_BAD_OPTIONS);
+    }
+    const struct jobs_result result = {.exit_status = r.exit_status,
+                                       .signal = r.signal,
+                                       .failed = r.failed || r.not_started,
+                                       .not_started = r.not_started,
+                                       .permanent = r.permanent,
+                                       .unsignalled = r.unsignalled,
+                                       .state_stored = r.state_stored,
+                                       .message = r.message,
+                                       .log_size = r.log_size};
+    jobs_attempt_ended(op->core, at->core, &result);
+    attempt_free(at);
+    return 0;
+}
+
+int shoal_attempt_ended(struct shoal_op *op, struct shoal_attempt *attempt, const struct shoal_attempt_result *result) {
+    return lib_wait(op, &agent_family, report_end, &(struct lib_attempt_report){.attempt = attempt, .result = result});
+}
+
+static int begin_leaving(struct shoal_op *op, void *wait_ms) {
+    jobs_agent_leave(op->core, *(const uint64_t *)wait_ms);
+    return 0;
+}
+
+int shoal_agent_leave(struct shoal_op *op, uint64_t wait_ms) {
+    return lib_wait(op, &agent_family, begin_leaving, &wait_ms);
+}

@@ -1,0 +1,96 @@
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "cli/lib/jobs_internal.h"
+#include "crypto/errors.h"
+
+struct lib_arena_block {
+    struct lib_arena_block *next;
+    _Alignas(void *) char bytes[];
+};
+
+static void *allocate(struct lib_arena *arena, size_t size) {
+    struct lib_arena_block *block = calloc(1, sizeof(*block) + size);
+    if (!block) {
+        arena->error = ERR_NOMEM;
+        return NULL;
+    }
+    block->next = arena->blocks;
+    arena->blocks = block;
+    return block->bytes;
+}
+
+void lib_arena_release(struct lib_arena *arena) {
+    for (struct lib_arena_block *block = arena->blocks, *next; block; block = next) {
+        next = block->next;
+        free(block);
+    }
+    *arena = (struct lib_arena){0};
+}
+
+const char *lib_arena_text(struct lib_arena *arena, const char *text) {
+    char *copy = allocate(arena, strlen(text) + 1);
+    return copy ? memcpy(copy, text, strlen(text) + 1) : NULL;
+}
+
+shoal_strings lib_arena_strings(struct lib_arena *arena, struct space_bytes list, const char *item) {
+    const char **strings = (const char **)allocate(arena, (jobs_string_count(list) + (size_t)1) * sizeof(*strings));
+    struct buf text;
+    size_t count = 0;
+    buf_init(&text, SIZE_MAX);
+    for (const char *s = NULL; strings && (s = jobs_string_next(list, s)) != NULL;) {
+        buf_clear(&text);
+        jobs_expand(s, item, &text);
+        arena->error = text.error ? text.error : arena->error;
+        strings[count++] = text.error ? NULL : lib_arena_text(arena, (const char *)text.bytes);
+    }
+    buf_release(&text);
+    return strings;
+}
+
+struct space_bytes lib_arena_list(struct lib_arena *arena, shoal_strings strings) {
+    size_t size = 0, used = 0;
+    for (size_t i = 0; strings && strings[i]; i++) {
+        size += strlen(strings[i]) + 1;
+    }
+    uint8_t *bytes = allocate(arena, size);
+    for (size_t i = 0; bytes && used < size; i++) {
+        memcpy(bytes + used, strings[i], strlen(strings[i]) + 1);
+        used += strlen(strings[i]) + 1;
+    }
+    return (struct space_bytes){bytes, used};
+}
+
+void lib_job_spec(struct lib_arena *arena, const struct jobs_spec *spec, const char *item, struct shoal_job_spec *out) {
+    *out = (struct shoal_job_spec){.size = sizeof(*out),
+                                   .name = spec->name,
+                                   .kind = spec->kind,
+                                   .command = lib_arena_strings(arena, spec->command, item),
+                                   .environment = lib_arena_strings(arena, spec->environment, NULL),
+                                   .settings = lib_arena_strings(arena, spec->settings, NULL),
+                                   .needs = lib_arena_strings(arena, spec->needs, NULL),
+                                   .selector = lib_arena_strings(arena, spec->selector, NULL),
+                                   .inputs = lib_arena_strings(arena, spec->inputs, item),
+                                   .outputs = lib_arena_strings(arena, spec->outputs, item),
+                                   .cpu_milli = (uint32_t)spec->reserves.cpu_milli,
+                                   .memory_bytes = spec->reserves.memory_bytes,
+                                   .grace_ms = spec->grace_ms,
+                                   .tries = spec->tries,
+                                   .movable = spec->movable,
+                                   .item_count = spec->has_items ? spec->count : 0,
+                                   .all = spec->targets.size > 0,
+                                   .attached = spec->attached,
+                                   .lifetime_ms = spec->expires_ms ? spec->expires_ms - spec->submitted_ms : 0,
+                                   .count = spec->kind == JOBS_SERVICE ? spec->count : 0,
+                                   .exclusive = spec->exclusive,
+                                   .schedule = jobs_string_at(spec->schedule, 0),
+                                   .zone = jobs_string_at(spec->schedule, 1),
+                                   .zone_rules = jobs_string_at(spec->schedule, 2)};
+}
+
+uint64_t lib_wall_ms(void) {
+    struct timespec now;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
