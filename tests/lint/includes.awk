@@ -85,7 +85,7 @@ BEGIN {
     allow("tests/e2e", "cli cli/daemon node/uv simnet")
     allow("tests/e2e/powercut", "")
     allow("tests/e2e/preload", "")
-    allow("tests/bench", "node/uv simnet")
+    allow("tests/bench", "node/uv simnet cli/s3")
 
     foreign("^uv\\.h$", "node/uv cli/lib cli/http cli/s3 tests/unit tests/port tests/e2e tests/bench")
     foreign("^jansson\\.h$", commands)

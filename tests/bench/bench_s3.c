@@ -1,0 +1,357 @@
+/* A light load generator for an S3 server on the loopback address; s3.sh uses it. Each client is a thread with one
+ * connection. Requests have Signature Version 4 and an unsigned payload. Any status but 200 or 206 ends the run.
+ *
+ *     bench_s3 PORT create BUCKET
+ *     bench_s3 PORT put BUCKET CLIENTS SECONDS COUNT SIZE    objects with distinct content, in 1,000 folders
+ *     bench_s3 PORT get BUCKET CLIENTS SECONDS COUNT SIZE    the first COUNT of those, in rounds
+ *     bench_s3 PORT list BUCKET QUERY COUNT                  the query is in canonical form
+ *     bench_s3 PORT upload BUCKET CLIENTS FILE               a multipart upload
+ *     bench_s3 PORT download BUCKET CLIENTS FILE             in ranges; only the size of the file is used
+ *
+ * The keys are in $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY. It prints one line of JSON. */
+#include <bsd/stdlib.h>
+#include <err.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "cli/s3/hash.h"
+#include "cli/s3/text.h"
+
+#define CLIENTS_MAX 256
+#define FOLDERS 1000
+#define PART_SIZE ((size_t)16 << 20)
+#define PARTS_MAX 10000
+#define SAMPLES_MAX 1000000
+#define BUFFER_SIZE ((size_t)256 * 1024)
+#define LINE_SIZE 2048
+#define ETAG_SIZE 80
+#define SIGNED_HEADERS "host;x-amz-content-sha256;x-amz-date"
+
+struct client;
+struct load {
+    unsigned port;
+    const char *access_key, *bucket, *query;
+    char date[17], scope[64];
+    uint8_t signing_key[S3_SHA256_SIZE];
+    void (*step)(struct client *c, uint64_t index);
+    uint64_t requests_max, objects, until_us;
+    size_t size;
+    uint8_t *content;
+    atomic_uint_fast64_t next, done;
+    uint32_t latencies_us[SAMPLES_MAX];
+    char etags[PARTS_MAX][ETAG_SIZE];
+};
+
+struct client {
+    struct load *load;
+    pthread_t thread;
+    FILE *in;
+    uint8_t *content;
+    char etag[ETAG_SIZE];
+    size_t received;
+    char body[BUFFER_SIZE + 1]; /* a longer response overwrites its start */
+};
+
+static uint64_t now_us(void) {
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+}
+
+/* ---- HTTP ------------------------------------------------------------------------------------------------------- */
+
+static void derive_key(struct load *l, const char *secret) {
+    char first[LINE_SIZE];
+    struct tm t;
+    time_t now = time(NULL);
+    strftime(l->date, sizeof(l->date), "%Y%m%dT%H%M%SZ", gmtime_r(&now, &t));
+    snprintf(l->scope, sizeof(l->scope), "%.8s/us-east-1/s3/aws4_request", l->date);
+    snprintf(first, sizeof(first), "AWS4%s", secret);
+    s3_hmac(S3_SHA256, first, strlen(first), l->date, 8, l->signing_key);
+    for (const char *at = l->scope; (at = strchr(at, '/')) != NULL; at++) {
+        s3_hmac(S3_SHA256, l->signing_key, S3_SHA256_SIZE, at + 1, strcspn(at + 1, "/"), l->signing_key);
+    }
+}
+
+static void sign(const struct load *l, const char *method, const char *key, const char *query, char out[65]) {
+    char text[LINE_SIZE];
+    uint8_t digest[S3_SHA256_SIZE];
+    snprintf(text, sizeof(text),
+             "%s\n/%s%s\n%s\nhost:127.0.0.1:%u\nx-amz-content-sha256:UNSIGNED-PAYLOAD\nx-amz-date:%s\n\n" SIGNED_HEADERS
+             "\nUNSIGNED-PAYLOAD",
+             method, l->bucket, key, query, l->port, l->date);
+    s3_hash_bytes(S3_SHA256, text, strlen(text), digest);
+    s3_hex(digest, sizeof(digest), out);
+    snprintf(text, sizeof(text), "AWS4-HMAC-SHA256\n%s\n%s\n%s", l->date, l->scope, out);
+    s3_hmac(S3_SHA256, l->signing_key, S3_SHA256_SIZE, text, strlen(text), digest);
+    s3_hex(digest, sizeof(digest), out);
+}
+
+static struct client *client_new(struct load *l) {
+    struct sockaddr_in address = {AF_INET, htons((uint16_t)l->port), {htonl(INADDR_LOOPBACK)}, {0}};
+    struct client *c = calloc(1, sizeof(*c));
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+    if (!c || fd < 0 || connect(fd, (struct sockaddr *)&address, sizeof(address)) != 0 ||
+        setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)) != 0 || !(c->in = fdopen(fd, "r"))) {
+        err(1, "cannot connect to port %u", l->port);
+    }
+    setvbuf(c->in, malloc(16384), _IOFBF, 16384);
+    c->load = l;
+    return c;
+}
+
+static const char *read_line(struct client *c, char line[LINE_SIZE]) {
+    if (!fgets(line, LINE_SIZE, c->in)) {
+        errx(1, "the server has closed the connection");
+    }
+    line[strcspn(line, "\r\n")] = '\0';
+    return line;
+}
+
+static void read_bytes(struct client *c, size_t size) {
+    while (size > 0) {
+        size_t at = c->received % BUFFER_SIZE, step = size < BUFFER_SIZE - at ? size : BUFFER_SIZE - at;
+        if (fread(c->body + at, 1, step, c->in) != step) {
+            errx(1, "a response ends early");
+        }
+        c->body[at + step] = '\0';
+        c->received += step;
+        size -= step;
+    }
+}
+
+static unsigned long read_response(struct client *c) {
+    char line[LINE_SIZE];
+    unsigned long status = strtoul(read_line(c, line) + strlen("HTTP/1.1"), NULL, 10);
+    size_t size = 0;
+    bool chunked = false;
+    while (read_line(c, line)[0]) {
+        const char *value = line + strcspn(line, " ");
+        chunked |= strcasecmp(line, "transfer-encoding: chunked") == 0;
+        if (strncasecmp(line, "content-length:", strlen("content-length:")) == 0) {
+            size = strtoull(value, NULL, 10);
+        } else if (strncasecmp(line, "etag: ", strlen("etag: ")) == 0) {
+            snprintf(c->etag, sizeof(c->etag), "%.79s", value + 1);
+        }
+    }
+    c->received = 0;
+    c->body[0] = '\0';
+    read_bytes(c, size);
+    while (chunked) {
+        size = strtoull(read_line(c, line), NULL, 16);
+        read_bytes(c, size);
+        read_line(c, line);
+        chunked = size > 0;
+    }
+    return status;
+}
+
+/* `key` is empty or begins with a slash. `header` is empty or a whole line. */
+static void request(struct client *c, const char *method, const char *key, const char *query, const char *header,
+                    void *body, size_t size) {
+    const struct load *l = c->load;
+    char head[LINE_SIZE], signature[65];
+    sign(l, method, key, query, signature);
+    snprintf(
+        head, sizeof(head),
+        "%s /%s%s%s%s HTTP/1.1\r\nHost: 127.0.0.1:%u\r\nx-amz-content-sha256: UNSIGNED-PAYLOAD\r\nx-amz-date: %s\r\n"
+        "Authorization: AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=" SIGNED_HEADERS ", Signature=%s\r\n"
+        "Content-Length: %zu\r\n%s\r\n",
+        method, l->bucket, key, query[0] ? "?" : "", query, l->port, l->date, l->access_key, l->scope, signature, size,
+        header);
+    struct iovec parts[] = {{head, strlen(head)}, {body, size}};
+    ssize_t sent = sendmsg(fileno(c->in), &(struct msghdr){.msg_iov = parts, .msg_iovlen = 2}, MSG_NOSIGNAL);
+    unsigned long status = read_response(c);
+    if ((status != 200 && status != 206) || sent != (ssize_t)(strlen(head) + size)) {
+        errx(1, "%s /%s%s: status %lu: %.500s", method, l->bucket, key, status, c->body);
+    }
+}
+
+/* ---- workloads -------------------------------------------------------------------------------------------------- */
+
+static void object_key(uint64_t index, char out[64]) {
+    snprintf(out, 64, "/%03u/%09" PRIu64, (unsigned)(index % FOLDERS), index);
+}
+
+static void put_object(struct client *c, uint64_t index) {
+    size_t size = c->load->size;
+    char key[64];
+    if (!c->content) {
+        c->content = malloc(size + sizeof(index));
+        arc4random_buf(c->content, size);
+    }
+    memcpy(c->content, &index, sizeof(index));
+    object_key(index, key);
+    request(c, "PUT", key, "", "", c->content, size);
+}
+
+static void get_object(struct client *c, uint64_t index) {
+    char key[64];
+    index %= c->load->objects;
+    object_key(index, key);
+    request(c, "GET", key, "", "", NULL, 0);
+    if (c->received != c->load->size ||
+        (c->received >= sizeof(index) && c->received <= BUFFER_SIZE && memcmp(c->body, &index, sizeof(index)) != 0)) {
+        errx(1, "%s has the wrong content", key);
+    }
+}
+
+static void list_page(struct client *c, uint64_t index) {
+    (void)index;
+    request(c, "GET", "", c->load->query, "", NULL, 0);
+}
+
+static size_t part_size(const struct load *l, uint64_t index) {
+    return l->size - index * PART_SIZE < PART_SIZE ? l->size - index * PART_SIZE : PART_SIZE;
+}
+
+static void upload_part(struct client *c, uint64_t index) {
+    struct load *l = c->load;
+    char query[LINE_SIZE / 2];
+    snprintf(query, sizeof(query), "partNumber=%" PRIu64 "&%s", index + 1, l->query);
+    request(c, "PUT", "/large", query, "", l->content + index * PART_SIZE, part_size(l, index));
+    memcpy(l->etags[index], c->etag, ETAG_SIZE);
+}
+
+static void download_part(struct client *c, uint64_t index) {
+    char range[96];
+    size_t offset = index * PART_SIZE, size = part_size(c->load, index);
+    snprintf(range, sizeof(range), "Range: bytes=%zu-%zu\r\n", offset, offset + size - 1);
+    request(c, "GET", "/large", "", range, NULL, 0);
+    if (c->received != size) {
+        errx(1, "a range has %zu bytes, not %zu", c->received, size);
+    }
+}
+
+static void *client_run(void *ctx) {
+    struct client *c = ctx;
+    struct load *l = c->load;
+    uint64_t index;
+    for (uint64_t start_us; (start_us = now_us()) < l->until_us && (index = l->next++) < l->requests_max;) {
+        l->step(c, index);
+        l->latencies_us[l->done++ % SAMPLES_MAX] = (uint32_t)(now_us() - start_us);
+    }
+    return NULL;
+}
+
+static void run_clients(struct load *l, size_t count) {
+    struct client *clients[CLIENTS_MAX];
+    for (size_t i = 0; i < count; i++) {
+        clients[i] = client_new(l);
+        if (pthread_create(&clients[i]->thread, NULL, client_run, clients[i]) != 0) {
+            errx(1, "cannot start a thread");
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        pthread_join(clients[i]->thread, NULL);
+    }
+}
+
+static void upload(struct load *l, size_t clients) {
+    struct s3_arena arena = {0};
+    struct client *c = client_new(l);
+    char *document;
+    size_t size;
+    request(c, "POST", "/large", "uploads=", "", NULL, 0);
+    const char *id = strstr(c->body, "<UploadId>");
+    id = id ? id + strlen("<UploadId>") : "";
+    id = s3_url_encode(&arena, s3_arena_copy(&arena, id, strcspn(id, "<")), false);
+    l->query = s3_arena_printf(&arena, "uploadId=%s", id);
+    run_clients(l, clients);
+    FILE *out = open_memstream(&document, &size);
+    fputs("<CompleteMultipartUpload>", out);
+    for (uint64_t i = 0; i < l->requests_max; i++) {
+        fprintf(out, "<Part><PartNumber>%" PRIu64 "</PartNumber><ETag>%s</ETag></Part>", i + 1, l->etags[i]);
+    }
+    fputs("</CompleteMultipartUpload>", out);
+    fclose(out);
+    c = client_new(l); /* the first connection may have timed out */
+    request(c, "POST", "/large", l->query, "", document, size);
+    if (strstr(c->body, "<Error")) {
+        errx(1, "the upload has failed: %.500s", c->body);
+    }
+}
+
+/* ---- the program ------------------------------------------------------------------------------------------------ */
+
+static uint64_t number(const char *text, uint64_t least, uint64_t most) {
+    uint64_t value;
+    if (!s3_parse_number(text, &value) || value < least || value > most) {
+        errx(2, "'%s' is not a number from %" PRIu64 " to %" PRIu64, text, least, most);
+    }
+    return value;
+}
+
+static void map_file(struct load *l, const char *path) {
+    int fd = open(path, O_RDONLY);
+    l->size = (size_t)lseek(fd, 0, SEEK_END);
+    l->requests_max = (l->size + PART_SIZE - 1) / PART_SIZE;
+    l->content = mmap(NULL, l->size, PROT_READ, MAP_SHARED, fd, 0);
+    if (l->content == MAP_FAILED || l->requests_max > PARTS_MAX) {
+        err(1, "cannot use %s", path);
+    }
+}
+
+static void run_mode(struct load *l, const char *mode, int count, char **args) {
+    if (strcmp(mode, "create") == 0) {
+        request(client_new(l), "PUT", "", "", "", NULL, 0);
+    } else if ((strcmp(mode, "put") == 0 || strcmp(mode, "get") == 0) && count == 4) {
+        l->step = mode[0] == 'p' ? put_object : get_object;
+        l->until_us = now_us() + number(args[1], 1, 900) * 1000000; /* the signatures expire then */
+        l->objects = number(args[2], 1, INT64_MAX);
+        l->requests_max = mode[0] == 'p' ? l->objects : UINT64_MAX;
+        l->size = number(args[3], 0, INT32_MAX / 2);
+        run_clients(l, number(args[0], 1, CLIENTS_MAX));
+    } else if (strcmp(mode, "list") == 0 && count == 2) {
+        l->step = list_page;
+        l->query = args[0];
+        l->requests_max = number(args[1], 1, SAMPLES_MAX);
+        run_clients(l, 1);
+    } else if (strcmp(mode, "upload") == 0 && count == 2) {
+        l->step = upload_part;
+        map_file(l, args[1]);
+        upload(l, number(args[0], 1, CLIENTS_MAX));
+    } else if (strcmp(mode, "download") == 0 && count == 2) {
+        l->step = download_part;
+        map_file(l, args[1]);
+        run_clients(l, number(args[0], 1, CLIENTS_MAX));
+    } else {
+        errx(2, "unknown mode or wrong arguments; see the top of tests/bench/bench_s3.c");
+    }
+}
+
+static int compare_latencies(const void *a, const void *b) {
+    return (*(const uint32_t *)a > *(const uint32_t *)b) - (*(const uint32_t *)a < *(const uint32_t *)b);
+}
+
+int main(int argc, char **argv) {
+    static struct load l = {.until_us = UINT64_MAX};
+    const char *secret = getenv("AWS_SECRET_ACCESS_KEY");
+    l.access_key = getenv("AWS_ACCESS_KEY_ID");
+    if (argc < 4 || !secret || !l.access_key) {
+        errx(2, "usage: bench_s3 PORT MODE BUCKET ...; see the top of tests/bench/bench_s3.c");
+    }
+    l.port = (unsigned)number(argv[1], 1, UINT16_MAX);
+    l.bucket = argv[3];
+    derive_key(&l, secret);
+    uint64_t start_us = now_us();
+    run_mode(&l, argv[2], argc - 4, argv + 4);
+    double seconds = (double)(now_us() - start_us) / 1e6;
+    uint64_t done = l.done;
+    size_t samples = done < SAMPLES_MAX ? done : SAMPLES_MAX, median = samples / 2, p99 = samples * 99 / 100;
+    qsort(l.latencies_us, samples, sizeof(l.latencies_us[0]), compare_latencies);
+    printf("{\"requests\":%" PRIu64 ",\"seconds\":%.3f,\"per_second\":%.0f,\"p50_ms\":%.2f,\"p99_ms\":%.2f}\n", done,
+           seconds, (double)done / seconds, l.latencies_us[median] / 1e3, l.latencies_us[p99] / 1e3);
+    return 0;
+}
