@@ -10,10 +10,11 @@ function(shoal_unit name unit_description unit_suffix)
 endfunction()
 shoal_unit(shoal.service "Shoal storage node" "")
 shoal_unit(shoal@.service "Shoal storage node %i" "-%i")
-set(units ${packaging_out}/shoal.service ${packaging_out}/shoal@.service)
+set(units ${packaging_out}/shoal.service ${packaging_out}/shoal@.service ${packaging}/shoal-agent.service)
+set(configurations ${packaging}/node.conf ${packaging}/agent.conf)
 
 # `shoal setup` looks for these templates in ../share/shoal, relative to the program.
-install(FILES ${units} ${packaging}/node.conf DESTINATION share/shoal)
+install(FILES ${units} ${configurations} DESTINATION share/shoal)
 
 install(DIRECTORY cli/manual DESTINATION ${CMAKE_INSTALL_DOCDIR} FILES_MATCHING PATTERN "*.md")
 install(FILES README.md DESTINATION ${CMAKE_INSTALL_DOCDIR})

@@ -4,7 +4,7 @@ set(SHOAL_MAINTAINER "The Shoal authors <maintainers@shoal.invalid>" CACHE STRIN
 set(SHOAL_PACKAGE_REVISION "" CACHE STRING "Suffix for the version of the Debian package, such as +local1")
 
 install(FILES ${units} DESTINATION /lib/systemd/system COMPONENT debian EXCLUDE_FROM_ALL)
-install(FILES ${packaging}/node.conf DESTINATION /etc/shoal COMPONENT debian EXCLUDE_FROM_ALL)
+install(FILES ${configurations} DESTINATION /etc/shoal COMPONENT debian EXCLUDE_FROM_ALL)
 install(FILES LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright COMPONENT debian EXCLUDE_FROM_ALL)
 install(FILES ${packaging}/debian/lintian-overrides DESTINATION share/lintian/overrides RENAME shoal
         COMPONENT debian EXCLUDE_FROM_ALL)
