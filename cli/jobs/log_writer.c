@@ -11,7 +11,7 @@
 #define RETRY_MS 500
 #define STALL_MS 5000
 
-static void begin_segment(struct log_writer *w, uint64_t number) {
+static void begin_segment(struct job_log *w, uint64_t number) {
     uint8_t header[LOG_SEGMENT_HEADER_SIZE] = {LOG_FORMAT};
     put_u64(header + LOG_AT_SEGMENT, number);
     buf_clear(&w->segment);
@@ -23,30 +23,30 @@ static void begin_segment(struct log_writer *w, uint64_t number) {
     w->version = (struct shoal_version){0};
 }
 
-void log_writer_init(struct log_writer *w, const struct log_writer_params *params) {
+void job_log_init(struct job_log *w, const struct job_log_params *params) {
     CHECK(params->segment_bytes >= CLOSE_SIZE);
     CHECK(params->segment_bytes + LOG_FRAME_HEADER_SIZE + LOG_FRAME_MAX <= LOG_SEGMENT_MAX);
-    *w = (struct log_writer){
-        .params = *params, .spool = {.directory = params->spool_directory, .fd = -1, .capacity = params->spool_bytes}};
+    *w = (struct job_log){.params = *params,
+                          .spool = {.directory = params->spool_directory, .fd = -1, .capacity = params->spool_bytes}};
     buf_init(&w->segment, LOG_SEGMENT_MAX);
     begin_segment(w, 0);
 }
 
-void log_writer_release(struct log_writer *w) {
+void job_log_release(struct job_log *w) {
     shoal_op_free(w->op);
     buf_release(&w->segment);
     log_spool_close(&w->spool);
 }
 
-static bool segment_has_space(const struct log_writer *w) {
+static bool segment_has_space(const struct job_log *w) {
     return !w->segment.bytes[LOG_AT_CLOSED] && !w->segment.error && w->segment.size < w->params.segment_bytes;
 }
 
-static bool has_backlog(const struct log_writer *w) {
+static bool has_backlog(const struct job_log *w) {
     return w->segment.size > w->stored_size || !log_spool_is_empty(&w->spool);
 }
 
-ssize_t log_writer_read(struct log_writer *w, enum log_stream stream, int fd) {
+ssize_t job_log_read(struct job_log *w, enum log_stream stream, int fd) {
     uint8_t frame[LOG_FRAME_HEADER_SIZE + LOG_FRAME_MAX];
     const ssize_t size = read(fd, frame + LOG_FRAME_HEADER_SIZE, LOG_FRAME_MAX);
     if (size <= 0) {
@@ -68,12 +68,12 @@ ssize_t log_writer_read(struct log_writer *w, enum log_stream stream, int fd) {
     return size;
 }
 
-bool log_writer_is_busy(const struct log_writer *w) {
+bool job_log_is_busy(const struct job_log *w) {
     return log_spool_is_full(&w->spool) && shoal_now_ms() < w->progress_ms + STALL_MS;
 }
 
 /* Every put is conditional, so one that has timed out cannot later replace a longer segment. */
-static void start_request(struct log_writer *w) {
+static void start_request(struct job_log *w) {
     static const struct shoal_version none;
     char name[LOG_FILE_NAME_SIZE];
     log_segment_name(w->params.folder, w->number, name);
@@ -88,7 +88,7 @@ static void start_request(struct log_writer *w) {
                                                  .if_absent = memcmp(&w->version, &none, sizeof(none)) == 0)));
 }
 
-static void poll_request(struct log_writer *w) {
+static void poll_request(struct job_log *w) {
     const struct shoal_file *file;
     const bool is_put = w->knows_version;
     const int rc = shoal_file_info(w->op, &file);
@@ -112,7 +112,7 @@ static void poll_request(struct log_writer *w) {
     }
 }
 
-uint64_t log_writer_step(struct log_writer *w) {
+uint64_t job_log_step(struct job_log *w) {
     if (w->op) {
         poll_request(w);
     }
@@ -127,7 +127,7 @@ uint64_t log_writer_step(struct log_writer *w) {
         start_request(w);
     }
     return earlier_ms(w->op ? SHOAL_FOREVER : w->due_ms,
-                      log_writer_is_busy(w) ? w->progress_ms + STALL_MS : SHOAL_FOREVER);
+                      job_log_is_busy(w) ? w->progress_ms + STALL_MS : SHOAL_FOREVER);
 }
 
 static bool is_refused(int status) {
@@ -135,12 +135,12 @@ static bool is_refused(int status) {
            status == SHOAL_ERR_NO_SPACE;
 }
 
-bool log_writer_flush(struct log_writer *w, uint64_t timeout_ms) {
+bool job_log_flush(struct job_log *w, uint64_t timeout_ms) {
     w->params.delay_ms = w->due_ms = 0;
     w->status = 0;
     w->progress_ms = shoal_now_ms();
     for (;;) {
-        const uint64_t due_ms = log_writer_step(w), now_ms = shoal_now_ms(), end_ms = w->progress_ms + timeout_ms;
+        const uint64_t due_ms = job_log_step(w), now_ms = shoal_now_ms(), end_ms = w->progress_ms + timeout_ms;
         if (!has_backlog(w) || is_refused(w->status) || now_ms >= end_ms) {
             return !has_backlog(w);
         }

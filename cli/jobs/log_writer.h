@@ -7,7 +7,7 @@
 #include "cli/jobs/log_reader.h"
 #include "cli/jobs/log_spool.h"
 
-struct log_writer_params {
+struct job_log_params {
     struct shoal *shoal;
     const char *folder;
     int spool_directory;
@@ -16,8 +16,8 @@ struct log_writer_params {
     uint64_t delay_ms;    /* output waits for this long, so that more can join it */
 };
 
-struct log_writer {
-    struct log_writer_params params;
+struct job_log {
+    struct job_log_params params;
     struct log_spool spool;
     uint64_t size_bytes; /* of all output so far */
     /* The current segment: */
@@ -31,15 +31,15 @@ struct log_writer {
     int status; /* of the last request */
 };
 
-void log_writer_init(struct log_writer *w, const struct log_writer_params *params);
-void log_writer_release(struct log_writer *w);
+void job_log_init(struct job_log *w, const struct job_log_params *params);
+void job_log_release(struct job_log *w);
 /* Reads once from a pipe. Returns as read(2). */
-ssize_t log_writer_read(struct log_writer *w, enum log_stream stream, int fd);
+ssize_t job_log_read(struct job_log *w, enum log_stream stream, int fd);
 /* Whether the caller should leave the pipes unread: the spool is full, but the swarm is taking output. A job is thus
  * slowed to the swarm's speed, but loses its oldest output rather than wait for a swarm that is unavailable. */
-bool log_writer_is_busy(const struct log_writer *w);
-uint64_t log_writer_step(struct log_writer *w);
+bool job_log_is_busy(const struct job_log *w);
+uint64_t job_log_step(struct job_log *w);
 /* Waits until all output is stored. Returns false if the swarm refuses it, or takes none for `timeout_ms`. */
-bool log_writer_flush(struct log_writer *w, uint64_t timeout_ms);
+bool job_log_flush(struct job_log *w, uint64_t timeout_ms);
 
 #endif

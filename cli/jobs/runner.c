@@ -25,9 +25,9 @@
 #define ATTACHED_LOG_DELAY_MS 20
 #define LOG_DELAY_MS 1000
 #define LOG_FLUSH_TIMEOUT_MS 15000
-#define PIPE_READS_MAX 64        /* after the command's end; another job of the same user could keep writing */
-#define FENCE_KILL_MARGIN_MS 200 /* before the end of the lease */
-#define FENCE_TERM_MARGIN_MS 1000
+#define PIPE_READS_MAX 64     /* after the command's end; another job of the same user could keep writing */
+#define FENCE_TERM_DIVISOR 10 /* the signals come this fraction of the lease's time before its end */
+#define FENCE_KILL_DIVISOR 50
 #define REVOKE_RETRY_MS 5000
 #define CPU_WEIGHT_MAX 10000
 #define MILLI_PER_WEIGHT 10 /* one CPU gets the kernel's default weight, 100 */
@@ -42,7 +42,7 @@ struct runner {
     struct launch launch;
     struct task_files files;
     char log_folder[SHOAL_NAME_MAX + 1];
-    struct log_writer log;
+    struct job_log log;
     struct stdin_feeder feeder;
     struct job_instance instance;
     struct supervisor supervisor;
@@ -131,8 +131,8 @@ static struct supervisor_deadline deadline_of(const struct runner *r) {
     const uint64_t lease_ms = o->deadline_at_ms;
     struct supervisor_deadline d = {SUPERVISOR_NEVER, SUPERVISOR_NEVER};
     if (r->params.attempt->fenced) {
-        d.term_ms = lease_ms - earlier_ms(lease_ms, FENCE_TERM_MARGIN_MS);
-        d.kill_ms = lease_ms - earlier_ms(lease_ms, FENCE_KILL_MARGIN_MS);
+        d.term_ms = lease_ms - earlier_ms(lease_ms, r->params.site->ttl_ms / FENCE_TERM_DIVISOR);
+        d.kill_ms = lease_ms - earlier_ms(lease_ms, r->params.site->ttl_ms / FENCE_KILL_DIVISOR);
     }
     if (r->signalled_ms != 0 && o->stop_reason != 0 && o->grace_ms < r->spec->grace_ms) {
         d.kill_ms = earlier_ms(d.kill_ms, r->signalled_ms + o->grace_ms);
@@ -218,7 +218,7 @@ static uint64_t step_stop(struct runner *r) {
 
 static uint64_t step(struct runner *r) {
     (void)shoal_run(r->shoal, 0);
-    const uint64_t due_ms = earlier_ms(log_writer_step(&r->log), stdin_feeder_step(&r->feeder));
+    const uint64_t due_ms = earlier_ms(job_log_step(&r->log), stdin_feeder_step(&r->feeder));
     const uint64_t stop_ms = step_stop(r);
     if (r->spec->kind == SHOAL_SERVICE && r->instance.ready != r->reported_ready) {
         r->reported_ready = r->instance.ready;
@@ -230,7 +230,7 @@ static uint64_t step(struct runner *r) {
 /* Returns whether it has read something. */
 static bool read_output(struct runner *r, int index) {
     int *fd = &r->output_fds[index];
-    const ssize_t size = *fd >= 0 ? log_writer_read(&r->log, index == 0 ? LOG_STDOUT : LOG_STDERR, *fd) : -1;
+    const ssize_t size = *fd >= 0 ? job_log_read(&r->log, index == 0 ? LOG_STDOUT : LOG_STDERR, *fd) : -1;
     if (size == 0) {
         close(*fd);
         *fd = -1;
@@ -242,7 +242,7 @@ static void watch_command(struct runner *r) {
     enum { SUPERVISOR, STOP, DEADLINE, OUTPUT, ERROR, INPUT, SWARM, INSTANCE, COUNT = INSTANCE + INSTANCE_FDS };
     for (;;) {
         const uint64_t due_ms = step(r);
-        const bool reads = !log_writer_is_busy(&r->log);
+        const bool reads = !job_log_is_busy(&r->log);
         struct signalfd_siginfo taken;
         struct pollfd fds[COUNT] = {[SUPERVISOR] = {.fd = r->supervisor.fd, .events = POLLIN},
                                     [STOP] = {.fd = r->stop_fd, .events = POLLIN},
@@ -261,7 +261,7 @@ static void watch_command(struct runner *r) {
             }
         }
         for (int i = OUTPUT; i <= ERROR; i++) {
-            (void)(fds[i].revents && !log_writer_is_busy(&r->log) && read_output(r, i - OUTPUT));
+            (void)(fds[i].revents && !job_log_is_busy(&r->log) && read_output(r, i - OUTPUT));
         }
     }
 }
@@ -301,7 +301,7 @@ static void finish_streams(struct runner *r) {
     instance_release(&r->instance);
     for (int index = 0; index < 2; index++) {
         for (int reads = 0; reads < PIPE_READS_MAX; reads++) {
-            (void)(log_writer_is_busy(&r->log) && log_writer_flush(&r->log, LOG_FLUSH_TIMEOUT_MS));
+            (void)(job_log_is_busy(&r->log) && job_log_flush(&r->log, LOG_FLUSH_TIMEOUT_MS));
             if (!read_output(r, index)) {
                 break;
             }
@@ -325,7 +325,7 @@ static void store_files(struct runner *r) {
         !(may_commit ? task_files_collect(&r->files, message) : job_fail(message, "the agent has lost its lease"))) {
         fail(r, message);
     }
-    if (!log_writer_flush(&r->log, LOG_FLUSH_TIMEOUT_MS)) {
+    if (!job_log_flush(&r->log, LOG_FLUSH_TIMEOUT_MS)) {
         site_log("warning", "job %s: the end of its output was not stored: %s", r->spec->name,
                  shoal_status_text(r->log.status ? r->log.status : SHOAL_ERR_TIMEOUT));
     }
@@ -350,20 +350,20 @@ static _Noreturn void finish(struct runner *r) {
 
 static void run_command(struct runner *r) {
     (void)snprintf(r->log_folder, sizeof(r->log_folder), "%slog/", r->params.attempt->files);
-    log_writer_init(&r->log,
-                    &(const struct log_writer_params){
-                        .shoal = r->shoal,
-                        .folder = r->log_folder,
-                        .spool_directory = r->workspace.fd,
-                        .spool_bytes = SPOOL_BYTES,
-                        .segment_bytes = r->spec->kind == SHOAL_SERVICE ? SERVICE_SEGMENT_BYTES : BATCH_SEGMENT_BYTES,
-                        .delay_ms = r->spec->attached ? ATTACHED_LOG_DELAY_MS : LOG_DELAY_MS});
+    job_log_init(&r->log,
+                 &(const struct job_log_params){.shoal = r->shoal,
+                                                .folder = r->log_folder,
+                                                .spool_directory = r->workspace.fd,
+                                                .spool_bytes = SPOOL_BYTES,
+                                                .segment_bytes = r->spec->kind == SHOAL_SERVICE ? SERVICE_SEGMENT_BYTES
+                                                                                                : BATCH_SEGMENT_BYTES,
+                                                .delay_ms = r->spec->attached ? ATTACHED_LOG_DELAY_MS : LOG_DELAY_MS});
     instance_init(&r->instance, r->shoal, r->spec, &r->settings, &r->launch);
     watch_command(r);
     take_result(r);
     finish_streams(r);
     store_files(r);
-    log_writer_release(&r->log);
+    job_log_release(&r->log);
 }
 
 void runner_run(const struct runner_params *params) {

@@ -14,6 +14,7 @@
 struct site {
     const struct cli_args *args; /* they select the swarm */
     const char *name;
+    uint64_t ttl_ms;           /* of the agent's lease */
     char host[SITE_HOST_SIZE]; /* at which others reach the jobs; an IPv6 address has brackets */
     struct job_account account;
     char dir[SITE_DIR_SIZE]; /* absolute */

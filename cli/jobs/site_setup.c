@@ -232,6 +232,7 @@ int site_open(struct site *site, const struct agent_options *o, struct site_offe
     struct shoal *s;
     *site = (struct site){.args = o->args,
                           .name = o->name,
+                          .ttl_ms = o->ttl_ms,
                           .dir_fd = -1,
                           .attempts_fd = -1,
                           .bwrap = o->bwrap,
