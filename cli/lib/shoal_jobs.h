@@ -257,7 +257,7 @@ struct shoal_attempt_result {
     size_t size;
     int exit_status, signal; /* it has succeeded if both are 0, `failed` is false, and it was not stopped */
     bool failed;             /* the start, a limit, a health check or an output has failed; see `message` */
-    bool not_started;        /* the command was never executed, so there is no exit status; implies `failed` */
+    bool not_started;        /* the command was never executed, so the status is 126, 127 or -1; implies `failed` */
     bool permanent;          /* another try cannot succeed, as with an input that does not match its digest */
     bool unsignalled;        /* it had ended by itself before a stop took effect, so its result counts */
     bool state_stored;       /* the state directory is complete under `state_to` */

@@ -58,7 +58,7 @@ static void record_result(const struct jobs_agent *a, const struct jobs_attempt 
     r->move = JOBS_MOVE_NONE;
     r->ready = false;
     r->ended_ms = jobs_swarm_time_ms(a);
-    r->exit_status = result->not_started || result->exit_status < 0 ? -1 : result->exit_status & UINT8_MAX;
+    r->exit_status = result->exit_status < 0 ? -1 : result->exit_status & UINT8_MAX;
     r->signal = (uint8_t)result->signal;
     r->log_size = result->log_size;
     r->state_token = result->state_stored ? at->start.token : r->state_token;
