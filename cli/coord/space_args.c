@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/term/name_escape.h"
 #include "cli/term/parse.h"
 #include "node/base/codec.h"
 
@@ -20,7 +21,7 @@ int space_args_check_name(struct cli_args *args, const char *space) {
     if (size > SHOAL_SPACE_NAME_MAX) {
         return refuse_name(args, space, size);
     }
-    return shoal_check_name(space, size, NULL) == 0
+    return shoal_check_name(space, size, NULL) == 0 && name_is_plain(space)
                ? CLI_END
                : cli_refuse(args, "invalid space name '%s': spaces follow the naming rules of files", space);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/daemon/rescue_internal.h"
+#include "cli/term/format.h"
 #include "cli/term/interrupt.h"
 #include "crypto/check.h"
 
@@ -61,11 +62,13 @@ int rescue_watch_wait(struct rescue_watch *w) {
     return w->status;
 }
 
-/* Stored names have no control characters. */
 static void print_name(const void *node, VISIT visit, int depth) {
     (void)depth;
     if (visit == postorder || visit == leaf) {
-        printf("  %s\n", *(char *const *)node);
+        const char *name = *(char *const *)node;
+        fputs("  ", stdout);
+        format_name(stdout, name, strlen(name));
+        putchar('\n');
     }
 }
 

@@ -12,8 +12,9 @@
 _Static_assert(SHOAL_NAME_MAX == NAME_TEXT_MAX && SHOAL_BUCKET_MAX == NAME_BUCKET_MAX &&
                    SHOAL_FILE_KEY_MAX == NAME_KEY_MAX && SHOAL_ATTRIBUTES_MAX == ATTRIBUTES_USER_MAX &&
                    SHOAL_VERSIONS_MAX == BUCKET_VERSIONS_MAX && SHOAL_FENCE_NONE == FENCE_NONE &&
-                   SHOAL_SUMMARY_MAX == SYSTEM_SUMMARY_MAX && SHOAL_DETAILS_MAX == SYSTEM_DETAILS_MAX &&
-                   (int)SHOAL_RETENTION_COMPLIANCE == RETENTION_COMPLIANCE,
+                   SHOAL_PARTS_MAX == UPLOAD_PARTS_MAX && SHOAL_PIECES_MAX == PIECES_MAX &&
+                   SHOAL_TO_END == PIECE_TO_END && SHOAL_SUMMARY_MAX == SYSTEM_SUMMARY_MAX &&
+                   SHOAL_DETAILS_MAX == SYSTEM_DETAILS_MAX && (int)SHOAL_RETENTION_COMPLIANCE == RETENTION_COMPLIANCE,
                "the public limits are those of the protocol");
 
 int shoal_check_name(const char *name, size_t size, char out[SHOAL_NAME_MAX + 1]) {
@@ -33,6 +34,14 @@ int shoal_compare_names(const char *a, const char *b) {
 
 static bool is_set(const struct shoal_version *v) {
     return memcmp(v, &(const struct shoal_version){0}, sizeof(*v)) != 0;
+}
+
+bool lib_version_is_set(const struct shoal_version *v) {
+    return v && is_set(v);
+}
+
+static bool stores_file(enum client_kind kind) {
+    return kind == CLIENT_PUT || kind == CLIENT_COMPOSE || kind == CLIENT_COMPOSE_PIECES || kind == CLIENT_UPLOAD_BEGIN;
 }
 
 static const char *apply_fence(const struct shoal_change_options *o, struct fence *out) {
@@ -104,7 +113,7 @@ static const char *apply_attributes(const struct shoal_change_options *o, struct
 
 /* An option that a request cannot carry is refused, because ignoring a condition or a fence would be unsafe. */
 static bool supports(const struct shoal_change_options *o, enum client_kind kind) {
-    bool stores = kind == CLIENT_PUT || kind == CLIENT_COMPOSE, removes = kind == CLIENT_RM;
+    bool stores = stores_file(kind), removes = kind == CLIENT_RM;
     bool has_attributes = o->attributes.mode || o->attributes.mtime_ns || o->attributes.user_size || o->meta_count;
     int selections = o->purge + is_set(&o->version);
     return !(o->if_absent && (removes || is_set(&o->if_version))) && (stores || removes || !is_set(&o->if_version)) &&
@@ -114,16 +123,26 @@ static bool supports(const struct shoal_change_options *o, enum client_kind kind
 }
 
 static bool supports_object_options(const struct shoal_change_options *o, enum client_kind kind) {
-    bool stores = kind == CLIENT_PUT || kind == CLIENT_COMPOSE, removes = kind == CLIENT_RM;
+    bool stores = stores_file(kind), removes = kind == CLIENT_RM;
     bool has_system = o->system.summary_size || o->system.details_size || o->lock.retention || o->lock.legal_hold;
     return (stores || removes || !o->as_object) && (stores || !has_system) &&
            (!o->bypass_governance || (removes && (o->as_object || !is_set(&o->version))));
 }
 
+/* A completion has its upload in `m` already. */
+static bool supports_upload_options(const struct shoal_change_options *o, const struct client_message *m) {
+    bool is_plain = !o->if_absent && !is_set(&o->if_version) && o->fence_token == 0;
+    if (!is_set(&o->upload) && o->part == 0) {
+        return is_plain || m->kind != CLIENT_UPLOAD_BEGIN;
+    }
+    return (m->kind == CLIENT_PUT || (m->kind == CLIENT_COMPOSE_PIECES && !upload_ref_is_set(&m->u.put.upload))) &&
+           is_plain;
+}
+
 const char *lib_apply_change_options(const struct shoal_change_options *o, struct client_message *m,
                                      struct buf *space) {
     uint8_t condition = o->if_absent ? CLIENT_ABSENT : is_set(&o->if_version) ? CLIENT_MATCH : CLIENT_ANY;
-    if (!supports(o, m->kind) || !supports_object_options(o, m->kind)) {
+    if (!supports(o, m->kind) || !supports_object_options(o, m->kind) || !supports_upload_options(o, m)) {
         return "an option does not apply to this operation, or conflicts with another";
     }
     if (m->kind == CLIENT_RESTORE) {
@@ -134,6 +153,13 @@ const char *lib_apply_change_options(const struct shoal_change_options *o, struc
     if (m->kind == CLIENT_COPY) {
         m->u.copy.condition = condition;
         return apply_fence(o, &m->u.copy.fence);
+    }
+    if (is_set(&o->upload) || o->part > 0) {
+        if (!is_set(&o->upload) || o->part == 0 || o->part > SHOAL_PARTS_MAX) {
+            return "a part needs the id of an upload, and a number from 1 to 10000";
+        }
+        memcpy(m->u.put.upload.id, o->upload.bytes, sizeof(m->u.put.upload.id));
+        m->u.put.upload.part = o->part;
     }
     m->u.put.condition = condition;
     bool forgets = is_set(&o->version) && !o->as_object;
@@ -194,6 +220,7 @@ int lib_describe_file(struct shoal_op *op, struct shoal_file *f, struct client_t
     }
     struct shoal_meta *meta = count > 0 ? (void *)buf_extend(&op->scratch, count * sizeof(*meta)) : NULL;
     f->name = lib_scratch_text(op, name.bytes, name.size);
+    f->key = strchr(f->name, '/') ? strchr(f->name, '/') + 1 : f->name;
     f->meta = meta;
     for (f->meta_count = 0; f->meta_count < count; f->meta_count++) {
         const char *key = cbor_get_text(&r, user_size, &key_size), *value = cbor_get_text(&r, user_size, &value_size);

@@ -130,20 +130,116 @@ struct shoal_op *shoal_move(struct shoal *s, const char *from, const char *to,
     return change(s, to, &m, NULL, options);
 }
 
+static struct shoal_op *refuse(struct shoal *s, int status, const char *message) {
+    struct shoal_op *op = lib_begin(s, &file_family);
+    return op ? lib_refuse(op, status, "%s", message) : NULL;
+}
+
+static void encode_piece(const struct shoal_piece *p, struct buf *body) {
+    struct piece piece = {
+        .name = {p->name, p->name ? strlen(p->name) : 0}, .offset = p->offset, .length = p->length, .part = p->part};
+    memcpy(piece.version, p->version.bytes, sizeof(piece.version));
+    if (p->part > SHOAL_PARTS_MAX || (piece.name.size == 0) == (p->part == 0) ||
+        (p->name && shoal_check_name(p->name, piece.name.size, NULL) != 0)) {
+        body->error = body->error ? body->error : ERR_INVALID;
+    } else {
+        schema_encode(&piece_schema, &piece, body);
+    }
+}
+
+/* Releases the body. */
+static struct shoal_op *compose(struct shoal *s, const char *name, struct client_message *m, struct buf *body,
+                                const struct shoal_change_options *options) {
+    struct shoal_op *op =
+        body->error == 0 ? change(s, name, m, body, options)
+        : body->error == ERR_INVALID
+            ? refuse(s, ERR_INVALID, "compose: each piece needs either a valid name, or a part number from 1 to 10000")
+            : refuse(s, body->error,
+                     body->error == ERR_NOMEM ? "out of memory"
+                                              : "compose: the list of pieces exceeds 1 MiB; compose them in batches");
+    buf_release(body);
+    return op;
+}
+
+/* Older nodes take only a line for each name, and no fence. */
 struct shoal_op *shoal_compose(struct shoal *s, const char *name, const char *const *parts, size_t part_count,
                                const struct shoal_change_options *options) {
-    struct client_message m = {.kind = CLIENT_COMPOSE, .u.put.name = text_of(name)};
-    struct buf lines;
-    size_t i = 0;
-    buf_init(&lines, SIZE_MAX);
-    for (; i < part_count && parts && parts[i] && !strchr(parts[i], '\n'); i++) {
-        buf_append(&lines, parts[i], strlen(parts[i]));
-        buf_append(&lines, "\n", 1);
+    struct shoal_change_options o;
+    struct buf body;
+    bool as_lines = !lib_options(options, &o, sizeof(o)) || (o.fence_token == 0 && o.part == 0);
+    for (size_t i = 0; i < part_count; i++) {
+        if (!parts || !parts[i]) {
+            return refuse(s, ERR_INVALID, "compose: the name of a part is NULL");
+        }
+        as_lines = as_lines && !strchr(parts[i], '\n');
     }
-    struct shoal_op *op = i == part_count ? change(s, name, &m, &lines, options) : lib_begin(s, &file_family);
-    buf_release(&lines);
-    return i == part_count || !op ? op : lib_refuse(op, ERR_INVALID, "compose: part %zu is not a valid name", i + 1);
+    buf_init(&body, as_lines ? SIZE_MAX : PIECES_BYTES_MAX);
+    for (size_t i = 0; i < part_count; i++) {
+        if (as_lines) {
+            buf_append(&body, parts[i], strlen(parts[i]));
+            buf_append(&body, "\n", 1);
+        } else {
+            encode_piece(&(const struct shoal_piece){.name = parts[i], .length = SHOAL_TO_END}, &body);
+        }
+    }
+    struct client_message m = {.kind = as_lines ? CLIENT_COMPOSE : CLIENT_COMPOSE_PIECES, .u.put.name = text_of(name)};
+    return compose(s, name, &m, &body, options);
 }
+
+static struct shoal_op *compose_pieces(struct shoal *s, const char *name, const struct shoal_version *upload,
+                                       const struct shoal_piece *pieces, size_t count,
+                                       const struct shoal_change_options *options) {
+    struct client_message m = {.kind = CLIENT_COMPOSE_PIECES, .u.put.name = text_of(name)};
+    struct buf body;
+    memcpy(m.u.put.upload.id, upload->bytes, sizeof(m.u.put.upload.id));
+    buf_init(&body, PIECES_BYTES_MAX);
+    for (size_t i = 0; pieces && i < count && !body.error; i++) {
+        encode_piece(&pieces[i], &body);
+    }
+    return compose(s, name, &m, &body, options);
+}
+
+struct shoal_op *shoal_compose_pieces(struct shoal *s, const char *name, const struct shoal_piece *pieces, size_t count,
+                                      const struct shoal_change_options *options) {
+    return compose_pieces(s, name, &(const struct shoal_version){0}, pieces, count, options);
+}
+
+/* ---- multipart uploads ------------------------------------------------------------------------------------------ */
+
+#define NO_UPLOAD_ID "the id of the upload is missing"
+
+struct shoal_op *shoal_upload_begin(struct shoal *s, const char *name, const struct shoal_change_options *options) {
+    struct client_message m = {.kind = CLIENT_UPLOAD_BEGIN, .u.put.name = text_of(name)};
+    return change(s, name, &m, NULL, options);
+}
+
+struct shoal_op *shoal_upload_complete(struct shoal *s, const char *name, const struct shoal_version *id,
+                                       const struct shoal_piece *pieces, size_t count,
+                                       const struct shoal_change_options *options) {
+    return lib_version_is_set(id) ? compose_pieces(s, name, id, pieces, count, options)
+                                  : refuse(s, ERR_INVALID, "compose: " NO_UPLOAD_ID);
+}
+
+struct shoal_op *shoal_upload_abort(struct shoal *s, const char *name, const struct shoal_version *id) {
+    struct client_message m = {.kind = CLIENT_UPLOAD_ABORT, .u.put.name = text_of(name)};
+    if (!lib_version_is_set(id)) {
+        return refuse(s, ERR_INVALID, "abort: " NO_UPLOAD_ID);
+    }
+    memcpy(m.u.put.upload.id, id->bytes, sizeof(m.u.put.upload.id));
+    return change(s, name, &m, NULL, NULL);
+}
+
+struct shoal_op *shoal_upload_stat(struct shoal *s, const char *name, const struct shoal_version *id, uint32_t part) {
+    struct client_message m = {.kind = CLIENT_STAT, .u.get = {.name = text_of(name), .upload.part = part}};
+    struct shoal_op *op;
+    if (!lib_version_is_set(id) || part > SHOAL_PARTS_MAX) {
+        return refuse(s, ERR_INVALID, "stat: " NO_UPLOAD_ID ", or the part number exceeds 10000");
+    }
+    memcpy(m.u.get.upload.id, id->bytes, sizeof(m.u.get.upload.id));
+    return begin(s, m.kind, name, &op) ? lib_started(op, client_file_request(s->core, NULL, &m, NULL)) : op;
+}
+
+/* ---- one version ------------------------------------------------------------------------------------------------ */
 
 struct shoal_op *shoal_update(struct shoal *s, const char *name, const struct shoal_update_options *options) {
     struct client_message m = {.kind = CLIENT_UPDATE, .u.update.name = text_of(name)};

@@ -14,6 +14,7 @@ const char *lib_apply_update_options(const struct shoal_update_options *o, struc
 /* Sets the summary and the details, and the lock unless it is NULL. Returns as above. */
 const char *lib_apply_system(const struct shoal_system *system, const struct shoal_object_lock *lock,
                              struct system_part *out);
+bool lib_version_is_set(const struct shoal_version *v /* or NULL */);
 struct shoal_attributes lib_attributes(const struct attributes *a);
 /* Sets the members of `f` that come from the system part. They point to the same bytes. */
 void lib_describe_system(struct shoal_file *f, const struct system_part *system);

@@ -1,4 +1,4 @@
-/* The listing of files in shoal.h. */
+/* The listings of files, versions, uploads and parts in shoal.h. */
 #include <string.h>
 
 #include "cli/lib/files_internal.h"
@@ -20,11 +20,35 @@ struct shoal_op *shoal_list(struct shoal *s, const char *prefix, const struct sh
     if (!lib_options(options, &o, sizeof(o))) {
         return lib_refuse(op, ERR_INVALID, "ls: " LIB_BAD_OPTIONS);
     }
-    const struct client_list_params p = {.prefix = client_text_of(prefix ? prefix : ""),
-                                         .page_size = o.page_size < CLIENT_LIST_MAX ? o.page_size : 0,
-                                         .folders = o.folders,
-                                         .old_versions = o.old_versions,
-                                         .end_times = o.end_times};
+    if (o.uploads && o.old_versions) {
+        return lib_refuse(op, ERR_INVALID, "ls: uploads have no old versions");
+    }
+    const char *delimiter = o.delimiter && o.delimiter[0] != '\0' ? o.delimiter : o.folders ? "/" : "";
+    struct client_list_params p = {.scope = o.uploads                       ? LISTING_UPLOADS
+                                            : o.old_versions && o.as_object ? LISTING_VERSIONS
+                                                                            : LISTING_FILES,
+                                   .prefix = client_text_of(prefix ? prefix : ""),
+                                   .delimiter = {delimiter, strlen(delimiter)},
+                                   .after = {o.after, o.after ? strlen(o.after) : 0},
+                                   .page_size = o.page_size,
+                                   .old_versions = o.old_versions && !o.as_object,
+                                   .end_times = o.end_times};
+    memcpy(p.after_version, o.after_version.bytes, sizeof(p.after_version));
+    return lib_started(op, client_list(s->core, NULL, &p));
+}
+
+struct shoal_op *shoal_upload_parts(struct shoal *s, const char *name, const struct shoal_version *id, uint32_t after) {
+    struct shoal_op *op = lib_begin(s, &list_family);
+    if (!op) {
+        return NULL;
+    }
+    if (!name || !lib_version_is_set(id)) {
+        return lib_refuse(op, ERR_INVALID, "ls: give the name and the id of the upload");
+    }
+    struct client_list_params p = {.scope = LISTING_PARTS,
+                                   .prefix = client_text_of(name),
+                                   .after_part = after < SHOAL_PARTS_MAX ? after : SHOAL_PARTS_MAX};
+    memcpy(p.after_version, id->bytes, sizeof(p.after_version));
     return lib_started(op, client_list(s->core, NULL, &p));
 }
 
@@ -40,7 +64,8 @@ static int take_file(struct shoal_op *op, void *ret_file) {
                              .attributes = lib_attributes(&l.entry.attributes),
                              .is_folder = l.is_folder,
                              .is_old = l.is_old,
-                             .ended_ms = l.entry.ended_ms};
+                             .ended_ms = l.entry.ended_ms,
+                             .part = l.entry.part};
     memcpy(f->version.bytes, l.entry.version, sizeof(f->version.bytes));
     memcpy(f->digest.bytes, l.entry.digest, sizeof(f->digest.bytes));
     lib_describe_system(f, &l.entry.attributes.system);

@@ -174,7 +174,7 @@ int shoal_attach_uv(struct shoal *s, struct uv_loop_s *loop);
 
 #define SHOAL_NAME_MAX 1088       /* bytes of a name: BUCKET/KEY, or a key without a slash in the bucket "default" */
 #define SHOAL_BUCKET_MAX 63       /* of a bucket: lowercase letters, digits, '.' and '-' */
-#define SHOAL_FILE_KEY_MAX 1024   /* of a key: UTF-8 without control characters */
+#define SHOAL_FILE_KEY_MAX 1024   /* of a key: UTF-8; control characters need protocol 8 */
 #define SHOAL_ATTRIBUTES_MAX 2048 /* of the encoded metadata of a file */
 #define SHOAL_VERSIONS_MAX 100    /* old versions that a bucket can keep for each name */
 #define SHOAL_FENCE_NONE UINT64_MAX
@@ -208,7 +208,7 @@ struct shoal_attributes {
 
 /* A gateway's data about a version, which the swarm does not interpret. Copies and moves keep it. */
 struct shoal_system {       /* its layout never changes */
-    const uint8_t *summary; /* listings with `as_object` return it */
+    const uint8_t *summary; /* listings return it */
     size_t summary_size;
     const uint8_t *details;
     size_t details_size;
@@ -234,7 +234,7 @@ struct shoal_file {
     size_t meta_count;
     bool composed; /* the digest covers its parts, so shoal_hasher cannot reproduce it */
     /* From shoal_list: */
-    bool is_folder;    /* only `name` is set, and ends with a slash */
+    bool is_folder;    /* only `name` and `key` are set, and end with the delimiter */
     bool is_old;       /* a version that was replaced or removed */
     uint64_t ended_ms; /* when that happened, with the option `end_times` */
     /* From shoal_put: */
@@ -252,6 +252,8 @@ struct shoal_file {
      */
     bool is_versioned; /* it is not the `null` version */
     bool is_marker;    /* a delete marker, without content */
+    const char *key;   /* `name` without its bucket */
+    uint32_t part;     /* from shoal_upload_parts */
 };
 
 /* Returns 0, SHOAL_ERR_INVALID or SHOAL_ERR_TOO_LARGE. Unless `out` is NULL, writes the name as listings show it. */
@@ -264,8 +266,8 @@ struct shoal_change_options {
     size_t size;
     bool if_absent;                  /* put, compose, copy, move, restore: only if the name does not exist */
     struct shoal_version if_version; /* put, compose, remove: only if this is the current version */
-    /* put, copy, move, remove: SHOAL_ERR_STALE if the name has been written with a higher token of this lock. The token
-     * SHOAL_FENCE_NONE removes that protection. */
+    /* put, compose, copy, move, remove: SHOAL_ERR_STALE if the name has been written with a higher token of this lock.
+     * The token SHOAL_FENCE_NONE removes that protection. */
     const char *fence_lock;
     uint64_t fence_token;
     struct shoal_attributes attributes; /* put, compose */
@@ -281,6 +283,9 @@ struct shoal_change_options {
     struct shoal_system system;    /* put, compose */
     struct shoal_object_lock lock; /* put, compose: SHOAL_ERR_INVALID in a bucket without object lock */
     bool bypass_governance;        /* remove; with `version`, it needs `as_object` */
+    /* put, compose: store this part of an upload to the name, in place of an earlier one with that number. */
+    struct shoal_version upload;
+    uint32_t part;
 };
 
 /* Waits for the description of the file. For a change, that is the end of the operation. */
@@ -308,8 +313,9 @@ struct shoal_get_options {
     bool resume;     /* the caller has the bytes before `offset`, and passes them to shoal_get_have before it reads */
     bool as_object;  /* a marker, or an offset past the end, gives the description and no bytes */
 };
-/* Reads a file. All bytes come from one version. The node verifies each chunk. For a whole file that was not composed,
- * the library verifies the digest again at the end, so treat the content as provisional until SHOAL_DONE. */
+/* Reads a file. All bytes come from one version, which stays readable on that node even if it is replaced or removed.
+ * The node verifies each chunk. For a whole file that was not composed, the library verifies the digest again at the
+ * end, so treat the content as provisional until SHOAL_DONE. */
 struct shoal_op *shoal_get(struct shoal *s, const char *name, const struct shoal_get_options *options);
 /* Returns the next bytes without copying them, or SHOAL_DONE. */
 int shoal_read(struct shoal_op *op, const uint8_t **ret_bytes, size_t *ret_size);
@@ -348,12 +354,45 @@ struct shoal_update_options {
  * would weaken a retention that has not ended, and SHOAL_ERR_INVALID for a lock in a bucket without object lock. */
 struct shoal_op *shoal_update(struct shoal *s, const char *name, const struct shoal_update_options *options);
 
+#define SHOAL_PIECES_MAX 10000 /* of one file; each takes about 30 bytes and its name, of at most 1 MiB in all */
+#define SHOAL_TO_END UINT64_MAX
+struct shoal_piece {              /* its layout never changes */
+    const char *name;             /* NULL: a part of the upload that the request completes */
+    struct shoal_version version; /* current or old; zeros: the current one */
+    uint64_t offset, length;      /* the length may be 0 or SHOAL_TO_END; a range past the end is SHOAL_ERR_INVALID */
+    uint32_t part;
+};
+/* Concatenates ranges of stored versions, also of `name` itself. The attributes come from the options alone. */
+struct shoal_op *shoal_compose_pieces(struct shoal *s, const char *name, const struct shoal_piece *pieces, size_t count,
+                                      const struct shoal_change_options *options);
+
+/* A multipart upload collects the parts of one file, in any order and from any clients. They are stored with the
+ * options `upload` and `part`. They count in the bucket's quota, but are not listed as files. The swarm aborts an
+ * upload after 7 days without a new part. An upload that has ended gives SHOAL_ERR_NOT_FOUND. */
+#define SHOAL_PARTS_MAX 10000
+/* The version in the result of `begin` is the id. `stat` describes a part, or with part 0 the upload and the attributes
+ * that it began with. After `parts`, shoal_file_next returns those with a number above `after`, in order. */
+struct shoal_op *shoal_upload_begin(struct shoal *s, const char *name, const struct shoal_change_options *options);
+struct shoal_op *shoal_upload_stat(struct shoal *s, const char *name, const struct shoal_version *id, uint32_t part);
+struct shoal_op *shoal_upload_parts(struct shoal *s, const char *name, const struct shoal_version *id, uint32_t after);
+/* As shoal_compose_pieces, and ends the upload in the same step. After a failure it stays open. For 24 hours, a
+ * repetition with the same pieces returns the first result. */
+struct shoal_op *shoal_upload_complete(struct shoal *s, const char *name, const struct shoal_version *id,
+                                       const struct shoal_piece *pieces, size_t count,
+                                       const struct shoal_change_options *options);
+struct shoal_op *shoal_upload_abort(struct shoal *s, const char *name, const struct shoal_version *id);
+
 struct shoal_list_options {
     size_t size;
-    bool folders;       /* report each folder below the prefix once, instead of the files in it */
-    bool old_versions;  /* follow each name with its old versions, newest first; not with `folders` */
-    bool end_times;     /* set their `ended_ms` */
-    uint32_t page_size; /* names in one request, at most 500; lower it to read only the first few */
+    bool folders;                       /* the same as the delimiter "/" */
+    bool old_versions;                  /* follow each name with its old versions, newest first */
+    bool end_times;                     /* set their `ended_ms`; not with `as_object` */
+    uint32_t page_size;                 /* entries in one request, at most 1001; lower it to read only the first few */
+    const char *delimiter;              /* any bytes; keys that have it after the prefix are reported as folders */
+    const char *after;                  /* any bytes; begin after this key, and after its folder if it has one */
+    struct shoal_version after_version; /* begin within `after`, behind this version or upload if it exists */
+    bool as_object; /* `old_versions` then lists the versions and markers that S3 sees, and allows the three above */
+    bool uploads;   /* list open uploads instead of files, by key and then by start; `version` is the id */
 };
 /* Lists the names that begin with `prefix`, in one bucket and in order. The listing is not a snapshot. */
 struct shoal_op *shoal_list(struct shoal *s, const char *prefix, const struct shoal_list_options *options);

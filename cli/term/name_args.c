@@ -50,6 +50,20 @@ static int refuse_long(struct cli_args *args, const char *text) {
     return CLI_STOP;
 }
 
+/* Returns 1 if a name has the prefix, 0 if none has, or an error, which the listing that follows will report. */
+static int has_names(const struct cli_args *args, const char *prefix, bool with_old) {
+    const struct shoal_file *first;
+    struct shoal *s;
+    if (cli_connect(args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &s) != CLI_DONE) {
+        return ERR_UNREACHABLE;
+    }
+    int rc = shoal_file_next(
+        shoal_list(s, prefix, SHOAL_OPTIONS(shoal_list_options, .old_versions = with_old, .page_size = 1)), &first);
+    shoal_close(s);
+    return rc == 0 ? 1 : rc == SHOAL_DONE ? 0 : rc;
+}
+
+/* A control character is usually a mistake, such as a line end from Windows, so it may only name what is stored. */
 int names_check(struct cli_args *args, const char *text, const char **ret_name) {
     CHECK(text && ret_name);
     bool is_bucket = names_is_folder(text) && !strchr(without_scheme(text), '/');
@@ -59,7 +73,7 @@ int names_check(struct cli_args *args, const char *text, const char **ret_name) 
         return cli_refuse(args, "%s: 's3://%s' is a bucket: give s3://BUCKET/KEY", args->command->name, text);
     }
     int rc = shoal_check_name(text, size, NULL);
-    if (rc == 0) {
+    if (rc == 0 && (name_is_plain(text) || has_names(args, text, true) == 1)) {
         *ret_name = text;
         return CLI_END;
     }
@@ -77,6 +91,11 @@ int names_check_file(struct cli_args *args, const char *text, const char *remedy
     return names_check(args, text, ret_name);
 }
 
+/* The library and S3 store control characters as they are. */
+static bool is_stored_literally(const struct cli_args *args, const char *name, const char *escaped) {
+    return has_names(args, name, true) == 1 && has_names(args, escaped, false) != 1;
+}
+
 int names_read(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE]) {
     const char *name = without_scheme(text);
     char raw[NAMES_TEXT_SIZE];
@@ -89,7 +108,8 @@ int names_read(struct cli_args *args, const char *text, char out[NAMES_TEXT_SIZE
     if (!name_escape(raw, out, NAMES_TEXT_SIZE - 1)) {
         return refuse_long(args, name);
     }
-    if (!needs_slash && shoal_check_name(name, strlen(name), NULL) == 0) {
+    if (!needs_slash && shoal_check_name(name, strlen(name), NULL) == 0 &&
+        (name_is_plain(name) || is_stored_literally(args, name, out))) {
         memcpy(out, name, strlen(name) + 1);
     }
     return CLI_END;
@@ -114,19 +134,6 @@ int names_read_folder(struct cli_args *args, const char *text, char out[NAMES_TE
     }
     (void)snprintf(below, sizeof(below), "%s%s", out, strchr(out, '/')[1] == '\0' ? "KEY" : "");
     return names_check(args, below, &checked);
-}
-
-/* Returns 1 if a name has the prefix, 0 if none has, or an error, which the listing that follows will report. */
-static int has_names(const struct cli_args *args, const char *prefix, bool with_old) {
-    const struct shoal_file *first;
-    struct shoal *s;
-    if (cli_connect(args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &s) != CLI_DONE) {
-        return ERR_UNREACHABLE;
-    }
-    int rc = shoal_file_next(
-        shoal_list(s, prefix, SHOAL_OPTIONS(shoal_list_options, .old_versions = with_old, .page_size = 1)), &first);
-    shoal_close(s);
-    return rc == 0 ? 1 : rc == SHOAL_DONE ? 0 : rc;
 }
 
 static bool is_bucket_name(const char *word, size_t size) {

@@ -66,3 +66,13 @@ bool name_has_escapes(const char *name) {
     }
     return false;
 }
+
+bool name_is_plain(const char *name) {
+    for (size_t size; *name != '\0'; name += size) {
+        size = escaped_byte((const uint8_t *)name) != 0 ? ESCAPE_SIZE : plain_size((const uint8_t *)name);
+        if (size == 0) {
+            return false;
+        }
+    }
+    return true;
+}

@@ -1,5 +1,5 @@
-/* Stored names are UTF-8 without control characters, but a local name may hold any byte. Each byte that a stored name
- * cannot hold becomes the private-use character U+EF00 plus that byte, so that 255 bytes still fit into a key. Those
+/* The commands store names as UTF-8 without control characters, but a local name may hold any byte. Each other byte
+ * becomes the private-use character U+EF00 plus that byte, so that 255 bytes still fit into a key. Those
  * characters are themselves escaped byte by byte, which makes the mapping reversible.
  *
  * Only names whose metadata carries METADATA_ESCAPED are decoded. Any other name means exactly what it spells. */
@@ -14,5 +14,7 @@ bool name_escape(const char *path, char *out, size_t out_size);
 /* Decodes in place. It never produces NUL, '/' or '.', so the result has the same path components. */
 void name_unescape(char *name);
 bool name_has_escapes(const char *name);
+/* Whether the text is UTF-8 without control characters. */
+bool name_is_plain(const char *name);
 
 #endif

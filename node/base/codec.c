@@ -278,6 +278,11 @@ uint64_t cbor_get_array(struct cbor_reader *r, uint64_t max) {
     return get_argument(r, ITEM_ARRAY, max);
 }
 
+/* The major type is the top three bits, RFC 8949 §3.1. */
+bool cbor_next_is_array(const struct cbor_reader *r) {
+    return !r->error && r->offset < r->size && r->bytes[r->offset] >> 5 == 4;
+}
+
 void cbor_expect_array(struct cbor_reader *r, uint64_t count) {
     cbor_require(r, cbor_get_array(r, count) == count);
 }

@@ -38,6 +38,7 @@ const char *cbor_get_text(struct cbor_reader *r, size_t max, size_t *ret_size);
 bool cbor_is_text(const uint8_t *bytes, size_t size); /* of that kind */
 bool cbor_get_bool(struct cbor_reader *r);
 uint64_t cbor_get_array(struct cbor_reader *r, uint64_t max); /* number of items that follow */
+bool cbor_next_is_array(const struct cbor_reader *r);
 void cbor_expect_array(struct cbor_reader *r, uint64_t count);
 /* A condition on what was read. */
 void cbor_require(struct cbor_reader *r, bool holds);

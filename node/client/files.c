@@ -14,6 +14,9 @@ static const struct {
     /* The node references every chunk of the result before it responds. */
     [CLIENT_COPY] = {"cp", CLIENT_EFFECT_ONCE, CLIENT_LONG_SILENCE_MS},
     [CLIENT_COMPOSE] = {"compose", CLIENT_EFFECT_ONCE, CLIENT_LONG_SILENCE_MS},
+    [CLIENT_COMPOSE_PIECES] = {"compose", CLIENT_EFFECT_ONCE, CLIENT_LONG_SILENCE_MS},
+    [CLIENT_UPLOAD_BEGIN] = {"upload", CLIENT_EFFECT_ONCE, 0},
+    [CLIENT_UPLOAD_ABORT] = {"abort", CLIENT_EFFECT_ONCE, 0},
     [CLIENT_BUCKET_SET] = {"bucket set", CLIENT_EFFECT_IDEMPOTENT, 0},
     [CLIENT_UPDATE] = {"update", CLIENT_EFFECT_ONCE, 0},
     [CLIENT_BUCKET_CHANGE] = {"bucket", CLIENT_EFFECT_ONCE, 0},
@@ -23,7 +26,8 @@ static const struct {
 struct client_op *client_file_request(struct client *c, struct client_op *parent, const struct client_message *request,
                                       const struct buf *body) {
     enum client_kind kind = request->kind;
-    CHECK(requests[kind].verb && (body != NULL) == (kind == CLIENT_PUT || kind == CLIENT_COMPOSE));
+    CHECK(requests[kind].verb &&
+          (body != NULL) == (kind == CLIENT_PUT || kind == CLIENT_COMPOSE || kind == CLIENT_COMPOSE_PIECES));
     bool moves = kind == CLIENT_COPY && request->u.copy.moves;
     return client_call(c, parent,
                        &(const struct client_call_params){.request = request,

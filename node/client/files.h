@@ -7,8 +7,8 @@
 
 /* ---- files.c: one request with one response; take it with client_call_next ---- */
 
-/* STAT, RM, RESTORE, COPY, UPDATE, BUCKET_SET, BUCKET_CHANGE or GUARD; or PUT or COMPOSE with its whole stream in
- * `body`. */
+/* STAT, RM, RESTORE, COPY, UPDATE, BUCKET_SET, BUCKET_CHANGE, UPLOAD_BEGIN, UPLOAD_ABORT or GUARD; or PUT, COMPOSE or
+ * COMPOSE_PIECES with its whole stream in `body`. */
 struct client_op *client_file_request(struct client *c, struct client_op *parent, const struct client_message *request,
                                       const struct buf *body);
 /* Makes a file refuse writes with a lower token than this one. `space` is that of the lock. */
@@ -53,11 +53,14 @@ int client_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret
 /* ---- list.c: paged listings ---- */
 
 struct client_list_params {
-    struct client_text prefix;
-    struct client_text after; /* may be empty */
-    uint32_t page_size;       /* 0: the largest */
-    bool folders;             /* a folder stands for the names in it */
-    bool old_versions;        /* merges them in, after the current version of each name */
+    enum listing_scope scope;
+    struct client_text prefix;  /* LISTING_PARTS: the name */
+    struct key_bytes delimiter; /* may be empty */
+    struct key_bytes after;     /* a key; may be empty */
+    uint8_t after_version[16];  /* as in ENTRIES; LISTING_PARTS: the upload */
+    uint32_t after_part;
+    uint32_t page_size; /* 0: the largest */
+    bool old_versions;  /* LISTING_FILES: merges all of them in, after the current version of each name */
     bool end_times;
 };
 

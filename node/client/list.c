@@ -1,4 +1,5 @@
-/* A listing of names. The node returns current and old versions in separate listings, which this merges. */
+/* A listing. ENTRIES does all the work in the node. A swarm before protocol 8 has only LS, so folders are then formed
+ * here. The versions that are kept for undo are a separate listing, which this merges in. */
 #include <string.h>
 
 #include "crypto/errors.h"
@@ -12,7 +13,6 @@
 struct name_stream {
     struct client_pager pager;
     char last[CLIENT_NAME_MAX]; /* the cursor */
-    uint32_t same_name;         /* consecutive versions of that name */
     struct client_entry entry;
     int state; /* 0: `entry` is its next one; CLIENT_PENDING: it has yet to be read; CLIENT_DONE */
 };
@@ -20,7 +20,9 @@ struct name_stream {
 struct client_list {
     struct client_op op;
     char prefix[CLIENT_NAME_MAX];
-    bool folders, old_versions;
+    char delimiter[LISTING_DELIMITER_MAX];
+    bool may_fall_back;         /* to LS */
+    bool folders, old_versions; /* are formed, and merged in, here */
     struct name_stream current, old;
     char folder[CLIENT_NAME_MAX]; /* the last one that was reported */
     size_t folder_size;
@@ -42,36 +44,50 @@ int client_name_order(struct client_text a, struct client_text b) {
 
 /* ---- one stream ------------------------------------------------------------------------------------------------- */
 
-static void stream_init(struct name_stream *s, struct client_list *l, const struct client_list_params *p, bool old) {
+static void stream_init(struct name_stream *s, struct client_list *l, const struct client_message *request) {
     s->state = CLIENT_PENDING;
-    s->pager = (struct client_pager){.owner = &l->op, .verb = "ls"};
-    s->pager.request = (struct client_message){.kind = old && p->end_times ? CLIENT_LS_TIMES : CLIENT_LS,
-                                               .u.ls = {.prefix = {l->prefix, p->prefix.size},
-                                                        .after = {s->last, p->after.size},
-                                                        .limit = p->page_size ? p->page_size : CLIENT_LIST_MAX,
-                                                        .past = old}};
-    if (p->after.size > 0) {
-        memcpy(s->last, p->after.bytes, p->after.size);
+    s->pager = (struct client_pager){.owner = &l->op, .verb = "ls", .request = *request};
+    s->pager.request.u.ls.after.bytes = s->last;
+    if (request->u.ls.after.size > 0) {
+        memcpy(s->last, request->u.ls.after.bytes, request->u.ls.after.size);
     }
 }
 
-/* The order of old versions depends on the length and the digest of the key alone. */
+static struct client_message plain_request(struct client_text prefix, uint32_t limit) {
+    return (struct client_message){
+        .kind = CLIENT_LS, .u.ls = {.prefix = prefix, .limit = limit < CLIENT_LIST_MAX ? limit : CLIENT_LIST_MAX}};
+}
+
 static struct client_text without_bucket(struct client_text name) {
     const char *slash = name.size > 0 ? memchr(name.bytes, '/', name.size) : NULL;
     return slash ? (struct client_text){slash + 1, name.size - (size_t)(slash + 1 - name.bytes)} : name;
 }
 
 /* A node that broke the order could make the listing endless. */
-static bool advances(struct name_stream *s) {
-    struct client_text name = s->entry.name, after = s->pager.request.u.ls.after;
-    if (!s->pager.request.u.ls.past) {
-        return after.size == 0 || client_name_order(name, after) > 0;
+static bool advances(const struct name_stream *s) {
+    const struct client_message *m = &s->pager.request;
+    const struct client_text key = without_bucket(s->entry.name);
+    const struct client_text after = m->kind == CLIENT_ENTRIES ? m->u.ls.after : without_bucket(m->u.ls.after);
+    if (m->u.ls.scope == LISTING_PARTS) {
+        return s->entry.part > m->u.ls.after_part;
     }
-    bool same = name.size == after.size && memcmp(name.bytes, after.bytes, name.size) == 0;
-    s->same_name = same ? s->same_name + 1 : 0;
-    struct client_text x = without_bucket(name), y = without_bucket(after);
-    return same ? s->same_name <= 2 * BUCKET_VERSIONS_MAX
-                : after.size == 0 || name_past_order(x.bytes, x.size, y.bytes, y.size) > 0;
+    int order = (m->u.ls.past ? name_past_order : name_key_order)(key.bytes, key.size, after.bytes, after.size);
+    bool has_versions = m->u.ls.past || m->u.ls.scope != LISTING_FILES;
+    return key.size <= NAME_KEY_MAX &&
+           (order > 0 || (order == 0 && has_versions &&
+                          memcmp(s->entry.version, m->u.ls.after_version, sizeof(s->entry.version)) != 0));
+}
+
+static void move_cursor(struct name_stream *s) {
+    struct client_message *m = &s->pager.request;
+    const struct client_text after = m->kind == CLIENT_ENTRIES ? without_bucket(s->entry.name) : s->entry.name;
+    if (m->u.ls.scope == LISTING_PARTS) {
+        m->u.ls.after_part = s->entry.part;
+        return;
+    }
+    memcpy(s->last, after.bytes, after.size);
+    m->u.ls.after.size = after.size;
+    memcpy(m->u.ls.after_version, s->entry.version, sizeof(s->entry.version));
 }
 
 static void stream_fill(struct name_stream *s) {
@@ -83,9 +99,7 @@ static void stream_fill(struct name_stream *s) {
     if (s->state == 0 && !advances(s)) {
         client_op_fail_protocol(s->pager.owner);
     } else if (s->state == 0) {
-        memcpy(s->last, s->entry.name.bytes, s->entry.name.size);
-        s->pager.request.u.ls.after.size = s->entry.name.size;
-        memcpy(s->pager.request.u.ls.after_version, s->entry.version, sizeof(s->entry.version));
+        move_cursor(s);
     }
 }
 
@@ -123,9 +137,22 @@ static bool fold(struct client_list *l, struct client_listed *e) {
 
 /* ---- the operation ---------------------------------------------------------------------------------------------- */
 
+static void fall_back_if_refused(struct client_list *l) {
+    struct client_pager *p = &l->current.pager;
+    if (l->may_fall_back && p->call && p->call->status == ERR_VERSION && p->request.u.ls.after.size == 0) {
+        const struct client_message request = plain_request(p->request.u.ls.prefix, p->request.u.ls.limit);
+        l->may_fall_back = false;
+        l->folders = p->request.u.ls.delimiter.size > 0;
+        client_op_free(p->call);
+        stream_init(&l->current, l, &request);
+        client_op_schedule(&l->op);
+    }
+}
+
 int client_list_next(struct client_op *op, struct client_listed *out) {
     struct client_list *l = (struct client_list *)op;
     struct name_stream *current = &l->current, *old = &l->old;
+    fall_back_if_refused(l);
     while (op->status == CLIENT_PENDING) {
         stream_fill(current);
         stream_fill(old);
@@ -140,7 +167,9 @@ int client_list_next(struct client_op *op, struct client_listed *out) {
             current->state != 0 || (old->state == 0 && client_name_order(old->entry.name, current->entry.name) < 0);
         struct name_stream *s = is_old ? old : current;
         s->state = CLIENT_PENDING;
-        *out = (struct client_listed){.entry = s->entry, .is_old = is_old};
+        *out = (struct client_listed){.entry = s->entry,
+                                      .is_folder = s->entry.kind == ENTRY_FOLDER,
+                                      .is_old = is_old || s->entry.kind == ENTRY_OLD};
         if (!l->folders || fold(l, out)) {
             return 0;
         }
@@ -150,10 +179,44 @@ int client_list_next(struct client_op *op, struct client_listed *out) {
 
 static void list_step(struct client_op *op) {
     struct client_list *l = (struct client_list *)op;
+    fall_back_if_refused(l);
     client_pager_step(&l->current.pager);
     if (l->old_versions && op->status == CLIENT_PENDING) {
         client_pager_step(&l->old.pager);
     }
+}
+
+static void begin_with_undo(struct client_list *l, const struct client_list_params *p, uint32_t limit) {
+    struct client_message request = plain_request((struct client_text){l->prefix, p->prefix.size}, limit);
+    l->old_versions = true;
+    stream_init(&l->current, l, &request);
+    request.kind = p->end_times ? CLIENT_LS_TIMES : CLIENT_LS;
+    request.u.ls.past = true;
+    stream_init(&l->old, l, &request);
+}
+
+/* No key is longer than NAME_KEY_MAX, so the same keys sort after a longer `after` as after its start. */
+static void begin_entries(struct client_list *l, const struct client_list_params *p, uint32_t limit) {
+    const bool is_cut = p->after.size > NAME_KEY_MAX;
+    struct client_message request = {.kind = CLIENT_ENTRIES,
+                                     .u.ls = {.scope = p->scope,
+                                              .prefix = {l->prefix, p->prefix.size},
+                                              .delimiter = {l->delimiter, p->delimiter.size},
+                                              .after = {p->after.bytes, is_cut ? NAME_KEY_MAX : p->after.size},
+                                              .after_part = p->after_part,
+                                              .limit = limit}};
+    if (p->delimiter.size > sizeof(l->delimiter)) {
+        request.u.ls.delimiter.size = 0; /* no key contains it */
+    } else if (p->delimiter.size > 0) {
+        memcpy(l->delimiter, p->delimiter.bytes, p->delimiter.size);
+    }
+    if (!is_cut) {
+        memcpy(request.u.ls.after_version, p->after_version, sizeof(p->after_version));
+    }
+    l->may_fall_back = p->scope == LISTING_FILES && cbor_is_text((const uint8_t *)l->prefix, p->prefix.size) &&
+                       (p->delimiter.size == 0 || (p->delimiter.size == 1 && l->delimiter[0] == '/'));
+    stream_init(&l->current, l, &request);
+    l->old.state = CLIENT_DONE;
 }
 
 struct client_op *client_list(struct client *c, struct client_op *parent, const struct client_list_params *params) {
@@ -162,17 +225,15 @@ struct client_op *client_list(struct client *c, struct client_op *parent, const 
     if (!l) {
         return NULL;
     }
-    if (params->prefix.size > CLIENT_NAME_MAX || params->after.size > CLIENT_NAME_MAX) {
+    if (params->prefix.size > CLIENT_NAME_MAX) {
         client_op_fail(&l->op, ERR_TOO_LARGE, "ls: the prefix is longer than any name (%d bytes)", CLIENT_NAME_MAX);
-    } else if ((params->folders && params->old_versions) || params->page_size > CLIENT_LIST_MAX) {
-        client_op_fail(&l->op, ERR_INVALID, "ls: folders and old versions cannot be listed together");
+    } else if (params->old_versions && (params->delimiter.size > 0 || params->after.size > 0)) {
+        client_op_fail(&l->op, ERR_INVALID, "ls: old versions cannot be listed with folders or after a key");
     } else {
+        const uint32_t size = params->page_size;
         memcpy(l->prefix, params->prefix.bytes, params->prefix.size);
-        l->folders = params->folders;
-        l->old_versions = params->old_versions;
-        stream_init(&l->current, l, params, false);
-        stream_init(&l->old, l, params, true);
-        l->old.state = params->old_versions ? CLIENT_PENDING : CLIENT_DONE;
+        (params->old_versions ? begin_with_undo : begin_entries)(
+            l, params, size > 0 && size < LISTING_PAGE_MAX ? size : LISTING_PAGE_MAX);
     }
     return &l->op;
 }

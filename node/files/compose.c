@@ -8,13 +8,17 @@
  *                       └────────────one part, which lies with its name──────────────────▲
  *
  * A few bytes that lie with a name, or at the end of a file, are read and go with the ones beside them into one chunk.
- * So of two neighbours in a composed file one has more than INLINE_MAX bytes, however often something was appended. */
+ * So of two neighbours in a composed file one has more than INLINE_MAX bytes, however often something was appended.
+ * A part may be a range of a file. The chunks at its edges are then read as well, and their bytes are stored anew. */
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/base/container.h"
 #include "node/files/sequence_internal.h"
 #include "node/machine/row_digest.h"
+#include "node/wire/pieces.h"
 
 #define PARTS_AHEAD 16                       /* names that are asked for before their turn, */
 #define PARTS_ASKED_MAX 512                  /* unless all compositions have asked for so many */
@@ -25,12 +29,12 @@ enum composing_state { COMPOSING_NAMING, COMPOSING_READING, COMPOSING_CHECKING, 
 
 struct composed_part {
     struct composing *composing;
-    const char *text;
-    size_t text_size;
-    struct version version;
+    struct piece piece;     /* as it was requested; its name lies in the composition's `names` */
+    struct version version; /* that was read */
     struct sequence chunks; /* from when it was read to its turn; or */
     uint8_t *bytes;         /* what lies with the name */
-    uint64_t size;
+    uint64_t end;           /* of its range */
+    bool is_first_use;      /* of a part of the upload, whose bytes the quota has counted */
 };
 
 struct composing {
@@ -49,14 +53,18 @@ struct composing {
     struct sequence_reader chunks; /* of the part whose turn it is */
     struct sequence gathered;      /* chunks that are to be referenced at once */
     bool referenced;               /* some were */
-    size_t few;                    /* bytes of a small chunk that is being read; 0: none is */
-    size_t kept;                   /* of the bytes that all of them keep */
-    uint64_t missed_ms;            /* since when something cannot be read; 0: all can */
+    size_t few;                    /* bytes of a chunk that is being read; 0: none is */
+    uint64_t few_start;            /* its first byte in the part */
+    bool completes;                /* the upload `completion` */
+    struct upload_completion completion;
+    size_t kept;        /* of the bytes that all of them keep */
+    uint64_t missed_ms; /* since when something cannot be read; 0: all can */
     struct files_result result;
 };
 
 static const char *verb_of(enum files_composition kind) {
-    static const char *const verbs[] = {[FILES_COMPOSE] = "compose", [FILES_COPY] = "cp", [FILES_MOVE] = "mv"};
+    static const char *const verbs[] = {
+        [FILES_COMPOSE] = "compose", [FILES_COPY] = "cp", [FILES_MOVE] = "mv", [FILES_PIECES] = "compose"};
     return verbs[kind];
 }
 
@@ -94,23 +102,49 @@ static void report(struct composing *c) {
     composing_unref(c);
 }
 
+/* The name was checked when it was given. */
 static struct name name_of(const struct composed_part *p) {
-    struct name name;
-    CHECK(name_parse(p->text, p->text_size, &name) == 0); /* it was when it was given */
+    struct name name = p->composing->to;
+    if (p->piece.part > 0) {
+        CHECK(name_set_upload(&name, p->composing->completion.upload.bytes, p->piece.part) == 0);
+    } else {
+        CHECK(name_parse(p->piece.name.bytes, p->piece.name.size, &name) == 0);
+    }
     return name;
 }
 
+static struct version requested_version(const struct composed_part *p) {
+    struct version version;
+    memcpy(version.bytes, p->piece.version, sizeof(version.bytes));
+    return version;
+}
+
+static bool has_version(const struct composed_part *p) {
+    return memcmp(p->piece.version, &(const struct version){0}, sizeof(p->piece.version)) != 0;
+}
+
 static bool is_new_name(const struct composing *c, const struct name *n) {
-    return strcmp(n->bucket, c->to.bucket) == 0 && strcmp(n->key, c->to.key) == 0;
+    return strcmp(n->bucket, c->to.bucket) == 0 && strcmp(n->key, c->to.key) == 0 && !name_is_upload(n) &&
+           !name_is_upload(&c->to);
 }
 
 static void fail(struct composing *c, const struct composed_part *p, int status, const char *remedy) {
     struct files_result why;
     const struct name name = name_of(p);
+    char text[NAME_TEXT_MAX + 1], no_part[FILES_MESSAGE_MAX / 2];
+    const size_t size = name_text(&name, text);
+    if (status == ERR_NOT_FOUND && p->piece.part > 0) {
+        (void)snprintf(no_part, sizeof(no_part),
+                       "the upload has ended, or its part %" PRIu32 " is missing or was replaced; list its parts",
+                       p->piece.part);
+        remedy = no_part;
+    } else if (status == ERR_NOT_FOUND && has_version(p)) {
+        remedy = FILES_NO_VERSION;
+    }
     if (remedy) {
-        files_fail(&why, status, verb_of(c->kind), p->text, p->text_size, remedy);
+        files_fail(&why, status, verb_of(c->kind), text, size, remedy);
     } else {
-        files_fail_at(c->files, &name, &why, status, verb_of(c->kind), p->text, p->text_size);
+        files_fail_at(c->files, &name, &why, status, verb_of(c->kind), text, size);
     }
     put_refuse(c->put, &why);
 }
@@ -142,6 +176,32 @@ static void go_on(struct composing *c);
 
 /* ---- the new file ------------------------------------------------------------------------------------------------ */
 
+static void state_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct composing *c = ctx;
+    struct name_row row;
+    struct sequence chunks = {0};
+    struct upload_state state;
+    (void)config;
+    int rc = status ? status : sequence_of_answer(result, size, &chunks, &row);
+    rc = rc ? rc : upload_state_of(&row, &state);
+    if (rc == 0 && upload_is_completed_by(&state, &c->completion.pieces)) {
+        c->result = (struct files_result){
+            .version = state.version, .size = state.size, .modified_ms = state.modified_ms, .flags = state.flags};
+    } else if (rc != 0 && rc != ERR_NOT_FOUND) {
+        files_fail(&c->result, rc, verb_of(c->kind), c->to.key, c->to.key_size, NULL);
+    }
+    sequence_release(&chunks);
+    report(c);
+}
+
+/* A repeated completion fails because of the first one, which has released the parts and taken the name. */
+static void find_first_result(struct composing *c) {
+    struct groups *g = c->files->params.groups;
+    struct query q = {.kind = QUERY_NAME, .name = c->to};
+    CHECK(name_set_upload(&q.name, c->completion.upload.bytes, UPLOAD_STATE_PART) == 0);
+    groups_query(g, groups_of(g, name_position(&q.name)), &q, FILES_TIMEOUT_MS, state_read, c);
+}
+
 static void composed(void *ctx, const struct files_result *result) {
     struct composing *c = ctx;
     bool crowded = c->files->parts_kept >= PARTS_KEPT_MAX;
@@ -152,7 +212,13 @@ static void composed(void *ctx, const struct files_result *result) {
     if (next) {
         go_on(next);
     }
-    report(c);
+    const int status = result->status;
+    if (c->completes && c->parts &&
+        (status == ERR_NOT_FOUND || status == ERR_STALE || status == ERR_PRECONDITION || status == ERR_FULL)) {
+        find_first_result(c);
+    } else {
+        report(c);
+    }
 }
 
 /* ---- parts ------------------------------------------------------------------------------------------------------- */
@@ -161,13 +227,16 @@ static void take_row(struct composing *c, struct composed_part *p, const struct 
                      struct sequence *chunks) {
     const struct name name = name_of(p);
     p->version = row->version;
-    p->size = row->size;
+    p->end = p->piece.length == PIECE_TO_END ? row->size : p->piece.offset + p->piece.length;
     if (c->kind == FILES_MOVE) {
         put_moves(c->put, &name, &row->version);
     }
-    if (c->kind != FILES_COMPOSE) {
+    if (p->is_first_use) {
+        put_frees(c->put, row->size);
+    }
+    if (c->kind == FILES_COPY || c->kind == FILES_MOVE) {
         put_describe(c->put, &row->attributes);
-    } else if (is_new_name(c, &name)) {
+    } else if (is_new_name(c, &name) && !has_version(p)) {
         put_replace(c->put, &row->version); /* what somebody else appends meanwhile is not lost */
     }
     if (!row->is_inline) {
@@ -175,11 +244,16 @@ static void take_row(struct composing *c, struct composed_part *p, const struct 
         *chunks = (struct sequence){0};
         return;
     }
-    p->bytes = malloc((size_t)row->size + 1);
+    const size_t size = (size_t)(p->end - p->piece.offset);
+    p->bytes = malloc(size + 1);
     CHECK(p->bytes);
-    if (row->size > 0) {
-        memcpy(p->bytes, row->bytes, (size_t)row->size);
+    if (size > 0) {
+        memcpy(p->bytes, row->bytes + p->piece.offset, size);
     }
+}
+
+static bool has_range(const struct piece *piece, uint64_t size) {
+    return piece->offset <= size && (piece->length == PIECE_TO_END || piece->length <= size - piece->offset);
 }
 
 static void check_row(struct composing *c, const struct composed_part *p, int rc, const struct name_row *row) {
@@ -200,12 +274,17 @@ static void part_read(void *ctx, int status, const struct raft_config *config, c
     struct sequence chunks = {0};
     (void)config;
     int rc = status ? status : sequence_of_answer(result, size, &chunks, &row);
+    if (rc == 0 && has_version(p) && memcmp(row.version.bytes, p->piece.version, sizeof(p->piece.version)) != 0) {
+        rc = ERR_NOT_FOUND; /* a part that was sent again */
+    }
     if (c->put && c->state == COMPOSING_CHECKING) {
         check_row(c, p, rc, &row);
     } else if (c->put && rc) {
         fail(c, p, rc, NULL);
     } else if (c->put && !name_row_intact(&row)) {
         fail(c, p, ERR_CORRUPT, "the stored file is corrupt: it does not match its digest");
+    } else if (c->put && !has_range(&p->piece, row.size)) {
+        fail(c, p, ERR_INVALID, "the range ends past the end of the file");
     } else if (c->put) {
         take_row(c, p, &row, &chunks);
     }
@@ -218,7 +297,9 @@ static void ask_ahead(struct composing *c) {
     struct groups *g = c->files->params.groups;
     while (c->asked < c->count && c->asked - c->taken < (c->files->parts_asked < PARTS_ASKED_MAX ? PARTS_AHEAD : 1)) {
         struct composed_part *p = &c->parts[c->asked++];
-        const struct query q = {.kind = QUERY_NAME, .name = name_of(p)};
+        const struct name name = name_of(p);
+        const struct version version = p->piece.part > 0 ? (struct version){0} : requested_version(p);
+        const struct query q = files_query_of(&name, &version);
         c->files->parts_asked++;
         c->refs++;
         groups_query(g, groups_of(g, name_position(&q.name)), &q, FILES_TIMEOUT_MS, part_read, p);
@@ -262,21 +343,30 @@ static void few_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     int rc = status || size == few + CHUNK_HEADER_SIZE ? status : ERR_CORRUPT;
     c->few = 0;
     if (c->put && rc) {
-        sequence_seek(&c->chunks, c->chunks.at - few);
         missed(c, rc);
     } else if (c->put) {
+        const uint64_t from = c->chunks.at, part_end = c->parts[c->taken].end;
+        const uint64_t end = c->few_start + few < part_end ? c->few_start + few : part_end;
         c->missed_ms = 0;
-        files_put_data(c->put, stored + CHUNK_HEADER_SIZE, few);
+        sequence_seek(&c->chunks, end);
+        files_put_data(c->put, stored + CHUNK_HEADER_SIZE + (from - c->few_start), (size_t)(end - from));
         go_on(c);
     }
     free(stored);
     composing_unref(c);
 }
 
-/* One that stands alone between large ones would do so again. */
+/* Whether the chunk's bytes are stored anew. A small one that stands alone between large ones would do so again. */
 static bool is_for_others(const struct composing *c, const struct sequence_place *at) {
-    bool alone = files_put_held(c->put) == 0 && at->next > INLINE_MAX && at->next <= CHUNK_PLAIN_MAX;
-    return c->count > 1 && at->chunk.size <= INLINE_MAX && !alone;
+    const struct composed_part *p = &c->parts[c->taken];
+    const uint64_t end = at->start + at->chunk.size;
+    if (at->start < c->chunks.at || end > p->end) {
+        return true;
+    }
+    bool alone =
+        files_put_held(c->put) == 0 && at->next > INLINE_MAX && at->next <= CHUNK_PLAIN_MAX && end + at->next <= p->end;
+    bool is_copy = c->count == 1 && p->piece.offset == 0 && p->piece.length == PIECE_TO_END;
+    return !is_copy && at->chunk.size <= INLINE_MAX && !alone;
 }
 
 /* False: it has to be waited for. */
@@ -288,13 +378,14 @@ static bool take_chunk(struct composing *c, const struct sequence_place *at) {
     if (few && !may_keep_more(c)) {
         return false;
     }
-    sequence_seek(&c->chunks, at->start + at->chunk.size);
     if (few) {
         c->few = (size_t)at->chunk.size;
+        c->few_start = at->start;
         c->refs++;
         (void)fetch_begin(c->files->params.chunks, &at->chunk.digest, false, few_fetched, c);
         return false;
     }
+    sequence_seek(&c->chunks, at->start + at->chunk.size);
     CHECK(chunk_refs_grow(&c->gathered.chunks, c->gathered.count) == 0);
     c->gathered.chunks[c->gathered.count++] = at->chunk;
     c->missed_ms = 0;
@@ -320,17 +411,18 @@ static bool take_part(struct composing *c) {
         if (!may_keep_more(c)) {
             return false;
         }
-        files_put_data(c->put, p->bytes, (size_t)p->size);
+        files_put_data(c->put, p->bytes, (size_t)(p->end - p->piece.offset));
         part_over(c);
         return true;
     }
     if (p->chunks.chunks) {
         sequence_read(&c->chunks, &p->chunks);
+        sequence_seek(&c->chunks, p->piece.offset);
     }
     if (c->chunks.level_count == 0) {
         return false; /* it was not read yet */
     }
-    if (c->chunks.at == p->size) {
+    if (c->chunks.at == p->end) {
         part_over(c);
         return true;
     }
@@ -380,6 +472,7 @@ static void list_ready(struct sequence_reader *r) {
 /* ---- begin and end ----------------------------------------------------------------------------------------------- */
 
 struct composing *files_compose_begin(struct files *f, const struct files_compose_params *params) {
+    static const struct upload_ref no_upload;
     struct composing *c = calloc(1, sizeof(*c));
     CHECK(c);
     c->files = f;
@@ -388,8 +481,13 @@ struct composing *files_compose_begin(struct files *f, const struct files_compos
     c->ctx = params->ctx;
     c->refs = 1;
     c->chunks = (struct sequence_reader){.chunks = f->params.chunks, .ready = list_ready};
-    buf_init(&c->names, FILES_PARTS_TEXT_MAX);
+    buf_init(&c->names, PIECES_BYTES_MAX);
     (void)name_parse(params->name, params->name_size, &c->to); /* of one that is none, the put tells */
+    if (params->upload.part > 0) {
+        (void)name_set_upload(&c->to, params->upload.id, params->upload.part);
+    }
+    memcpy(c->completion.upload.bytes, params->upload.id, sizeof(params->upload.id));
+    c->completes = params->upload.part == 0 && upload_ref_is_set(&params->upload);
     TAILQ_INSERT_TAIL(&f->compositions, c, link);
     c->put = files_put_begin(f, &(const struct files_put_params){.verb = verb_of(params->kind),
                                                                  .name = params->name,
@@ -400,6 +498,7 @@ struct composing *files_compose_begin(struct files *f, const struct files_compos
                                                                  .attributes = params->attributes,
                                                                  .fence = params->fence,
                                                                  .as_object = params->as_object,
+                                                                 .upload = c->completes ? no_upload : params->upload,
                                                                  .hides_deduplication = params->hides_deduplication,
                                                                  .key = params->key,
                                                                  .more = put_wants,
@@ -416,23 +515,35 @@ size_t files_compose_held(const struct composing *c) {
     return c->names.size;
 }
 
-static uint32_t count_names(const struct composing *c) {
-    uint32_t count = c->names.size > 0;
-    for (size_t i = 0; c->kind == FILES_COMPOSE && i + 1 < c->names.size; i++) {
-        count += c->names.bytes[i] == '\n';
+/* Reads the next part of the request into `out`. */
+static bool next_piece(const struct composing *c, struct cbor_reader *r, struct piece *out) {
+    if (c->kind == FILES_PIECES) {
+        return piece_next(r, out);
     }
-    return count;
+    if (r->offset >= r->size) {
+        return false;
+    }
+    const char *at = (const char *)r->bytes + r->offset;
+    const char *newline = c->kind == FILES_COMPOSE ? memchr(at, '\n', r->size - r->offset) : NULL;
+    *out = (struct piece){.name = {at, newline ? (size_t)(newline - at) : r->size - r->offset}, .length = PIECE_TO_END};
+    r->offset += out->name.size + 1;
+    return true;
 }
 
 static bool has_parts(struct composing *c) {
     struct files *f = c->files;
-    c->count = count_names(c);
-    if (c->names.error || c->count > FILES_PARTS_MAX) {
+    struct cbor_reader r;
+    struct piece piece;
+    cbor_reader_init(&r, c->names.bytes, c->names.size);
+    while (next_piece(c, &r, &piece)) {
+        c->count++;
+    }
+    if (c->names.error || c->count > PIECES_MAX) {
         put_fail(c->put, ERR_TOO_LARGE,
                  "too many parts: the limits are 10000 parts and 1 MiB of names; compose them in batches, then compose "
                  "the results");
-    } else if (c->count == 0) {
-        put_fail(c->put, ERR_INVALID, "no parts were given");
+    } else if (c->count == 0 || r.error) {
+        put_fail(c->put, ERR_INVALID, r.error ? "the list of parts is malformed" : "no parts were given");
     } else if (f->parts + c->names.size + c->count * sizeof(c->parts[0]) > PARTS_BYTES_MAX) {
         put_fail(c->put, ERR_BUSY, NULL);
     } else {
@@ -443,36 +554,55 @@ static bool has_parts(struct composing *c) {
     return c->parts != NULL;
 }
 
-/* Each is a name, and of what is copied another than the new one. */
-static bool take_names(struct composing *c) {
-    const char *at = (const char *)c->names.bytes, *end = at + c->names.size;
-    for (uint32_t i = 0; i < c->count; i++) {
-        const char *newline = c->kind == FILES_COMPOSE ? memchr(at, '\n', (size_t)(end - at)) : NULL;
-        size_t size = (size_t)((newline ? newline : end) - at);
-        struct files_result why;
-        struct name name;
-        if (files_name(at, size, &name, &why, verb_of(c->kind))) {
-            put_refuse(c->put, &why);
+static bool check_piece(struct composing *c, const struct piece *piece) {
+    struct files_result why;
+    struct name name;
+    if (piece->part > 0) {
+        if (!c->completes) {
+            put_fail(c->put, ERR_INVALID, "only the completion of an upload can use its parts");
+        }
+        return c->completes;
+    }
+    if (files_name(c->files, piece->name.bytes, piece->name.size, &name, &why, verb_of(c->kind))) {
+        put_refuse(c->put, &why);
+        return false;
+    }
+    if ((c->kind == FILES_COPY || c->kind == FILES_MOVE) && is_new_name(c, &name)) {
+        put_fail(c->put, ERR_INVALID, "the source and the destination are the same");
+        return false;
+    }
+    if (c->kind == FILES_MOVE && strcmp(name.bucket, c->to.bucket) == 0) {
+        put_in_place(c->put);
+    }
+    return true;
+}
+
+static bool take_pieces(struct composing *c) {
+    struct cbor_reader r;
+    uint32_t highest_part = 0;
+    cbor_reader_init(&r, c->names.bytes, c->names.size);
+    for (struct composed_part *p = c->parts; p < c->parts + c->count; p++) {
+        p->composing = c;
+        CHECK(next_piece(c, &r, &p->piece));
+        if (!check_piece(c, &p->piece)) {
             return false;
         }
-        if (c->kind != FILES_COMPOSE && is_new_name(c, &name)) {
-            put_fail(c->put, ERR_INVALID, "the source and the destination are the same");
-            return false;
-        }
-        if (c->kind == FILES_MOVE && strcmp(name.bucket, c->to.bucket) == 0) {
-            put_in_place(c->put);
-        }
-        c->parts[i] = (struct composed_part){.composing = c, .text = at, .text_size = size};
-        at += size + 1;
+        p->is_first_use = p->piece.part > highest_part;
+        highest_part = p->is_first_use ? p->piece.part : highest_part;
     }
     return true;
 }
 
 void files_compose_end(struct composing *c) {
-    if (c->put && has_parts(c) && take_names(c)) {
-        c->state = COMPOSING_READING;
-        go_on(c);
+    if (!c->put || put_is_over(c->put) || !has_parts(c) || !take_pieces(c)) {
+        return;
     }
+    if (c->completes) {
+        digest_of(c->names.bytes, c->names.size, &c->completion.pieces);
+        put_completes(c->put, &c->completion);
+    }
+    c->state = COMPOSING_READING;
+    go_on(c);
 }
 
 void files_compose_abandon(struct composing *c) {

@@ -20,6 +20,7 @@ int files_new(const struct files_params *params, struct files **ret_files) {
     TAILQ_INIT(&f->quota_questions);
     int rc = outbox_new(f);
     rc = rc ? rc : past_new(f);
+    rc = rc ? rc : upload_sweep_new(f);
     rc = rc ? rc : settle_new(f);
     if (rc) {
         files_free(f);
@@ -35,9 +36,11 @@ void files_free(struct files *f) {
     }
     duty_free(f->outbox);
     duty_free(f->past);
+    duty_free(f->upload_sweep);
     settle_free(f->settle);
     put_release(f);
     get_release(f);
+    pins_release(f);
     list_release(f);
     small_release(f);
     compose_release(f);
@@ -62,6 +65,7 @@ void files_leader(struct files *f, uint32_t group, bool leading) {
     if (leading && group != GROUPS_ROOT) {
         duty_due(f->outbox, group);
         duty_due(f->past, group);
+        duty_due(f->upload_sweep, group);
         settle_due(f->settle, group);
     }
 }

@@ -15,6 +15,7 @@
 #include "node/groups/idempotency.h"
 #include "node/chunks/chunks.h"
 #include "node/txns/txns.h"
+#include "node/wire/client.h"
 
 #define FILES_GET_WINDOW 8     /* chunks of one get under way or waiting to be taken */
 #define FILES_TIMEOUT_MS 20000 /* an operation without progress for this long is given up */
@@ -56,6 +57,10 @@ struct files_result {
 };
 typedef void files_done_cb(void *ctx, const struct files_result *result);
 
+/* Whether the swarm's version allows this name. */
+bool files_allow_name(const struct files *f, const struct name *name);
+#define FILES_NO_CONTROLS "a key with control characters needs release 0.3.0 on all nodes; see 'shoal upgrade'"
+
 /* A file that may lie with its name, as a command that is part of a transaction (node/txns); its bytes stay where they
  * are. */
 void files_small_put(struct files *f, const struct name *name, const uint8_t *bytes, size_t size, struct command *out);
@@ -80,6 +85,8 @@ struct files_put_params {
     struct attributes attributes;
     struct fence fence;
     bool as_object;           /* node/machine/OBJECTS.md */
+    struct upload_ref upload; /* it stores this part of an upload to the name */
+    bool begins_upload;       /* it stores the record of a new upload, whose id is the version of the result */
     bool hides_deduplication; /* see struct chunk_writer; `before` of the result stays 0 */
     struct idempotency_key key;
     void (*more)(void *ctx);
@@ -135,7 +142,8 @@ enum files_change {
     FILES_RESTORE,    /* `match`, which was kept, or the last one that was: zeros */
     FILES_FORGET,     /* `match` is kept no more */
     FILES_GUARD,      /* writers with a lower token than `fence` are refused from here on */
-    FILES_UPDATE      /* `update` is applied to `version` */
+    FILES_UPDATE,     /* `update` is applied to `version` */
+    FILES_ABORT       /* the upload with the id `match` */
 };
 struct files_change_params {
     enum files_change change;
@@ -157,11 +165,10 @@ void files_change(struct files *f, const struct files_change_params *params);
  * sizes. begin, names*, end; `done` exactly once, or files_compose_abandon, as of a put. */
 enum files_composition {
     FILES_COMPOSE,
-    FILES_COPY, /* of one file, which also says the attributes; */
-    FILES_MOVE  /* and then it has its old name no more */
+    FILES_COPY,  /* of one file, which also says the attributes; */
+    FILES_MOVE,  /* and then it has its old name no more */
+    FILES_PIECES /* of ranges of versions, or of the parts of an upload (node/wire/pieces.h) */
 };
-#define FILES_PARTS_MAX 10000              /* of one file, */
-#define FILES_PARTS_TEXT_MAX (1024 * 1024) /* and bytes of their names */
 struct composing;
 struct files_compose_params {
     enum files_composition kind;
@@ -172,13 +179,14 @@ struct files_compose_params {
     struct attributes attributes; /* COMPOSE */
     struct fence fence;           /* of both names */
     bool as_object;
+    struct upload_ref upload;   /* PIECES: the part to store, or with part 0 the upload to complete */
     bool hides_deduplication;   /* as for a put */
     struct idempotency_key key; /* not for a move */
     files_done_cb *done;
     void *ctx;
 };
 struct composing *files_compose_begin(struct files *f, const struct files_compose_params *params);
-/* Names of the parts, one a line; cut anywhere. */
+/* Names of the parts, one a line, or their pieces; cut anywhere. */
 void files_compose_names(struct composing *c, const void *text, size_t size);
 size_t files_compose_held(const struct composing *c); /* bytes of them */
 void files_compose_end(struct composing *c);
@@ -201,30 +209,40 @@ void files_stat(struct files *f, const char *name, size_t name_size, const struc
                 files_stat_cb *done,
                 void *ctx); /* version and as_object: as for a get; an object's chunk_replicas_min is 0 */
 
+/* The same for the record or a part of a multipart upload. */
+void files_stat_upload(struct files *f, const char *name, size_t name_size, const struct upload_ref *upload,
+                       files_stat_cb *done, void *ctx);
+
 /* One page of a listing: names (as users write them) with the prefix, strictly after `after`, in order; or the versions
  * of them that were replaced or removed and are kept, the last one of each name first. */
-struct files_entry {
-    char name[NAME_TEXT_MAX + 1];
-    size_t name_size;
-    struct version version;
-    uint64_t size, modified_ms;
-    struct digest digest;
-    struct attributes attributes; /* but for the users' */
-    uint64_t ended_ms;            /* with_times: when it was replaced or removed, since 1970 */
-};
-typedef void files_list_cb(void *ctx, const struct files_result *result, const struct files_entry *entries,
+typedef void files_list_cb(void *ctx, const struct files_result *result, const struct client_entry *entries,
                            uint32_t count, bool more);
 struct files_list_params {
-    const char *prefix, *after; /* prefix "" or without a slash: bucket default; "bucket/": everything in bucket */
-    size_t prefix_size, after_size;
+    struct client_text prefix,
+        after; /* prefix "" or without a slash: bucket default; "bucket/": everything in bucket */
     bool past;
     bool with_times;              /* past: also when each version ended; needs FEATURE_PAST_TIMES */
     struct version after_version; /* past: with `after` */
-    uint32_t limit;               /* at most 500 */
+    uint32_t limit;               /* 1 to LISTING_PAGE_MAX */
     files_list_cb *done;
     void *ctx;
 };
 void files_list(struct files *f, const struct files_list_params *params);
+
+/* The same for any scope, and with folders. Needs FEATURE_DELIMITERS. */
+struct files_entries_params {
+    enum listing_scope scope;
+    struct client_text prefix; /* as above; PARTS: the name */
+    struct key_bytes delimiter;
+    uint32_t folder_base;         /* as in struct key_filter */
+    struct key_bytes after;       /* a key */
+    struct version after_version; /* VERSIONS, UPLOADS: with `after`; PARTS: the upload */
+    uint32_t after_part;
+    uint32_t limit;
+    files_list_cb *done;
+    void *ctx;
+};
+void files_entries(struct files *f, const struct files_entries_params *params);
 
 /* One page of all buckets, in order. */
 struct files_bucket {

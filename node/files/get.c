@@ -1,4 +1,5 @@
-/* A get: the name once, linearizably; then its chunks in order, several ahead.
+/* A get: the name once, linearizably; then its chunks in order, several ahead. A get of more than one chunk pins its
+ * version before it delivers anything.
  *
  *   NAMING ──row──▶ READING ──last byte──▶ OVER
  *      ▲               │ a chunk is nowhere to be had: was the name replaced meanwhile?
@@ -9,10 +10,12 @@
 #include <string.h>
 
 #include "node/base/container.h"
+#include "node/files/pin_internal.h"
 #include "node/files/sequence_internal.h"
 #include "node/machine/row_digest.h"
 
 #define GET_MAGIC 0x47455421u
+#define GET_PIN_TRIES 3 /* a name may change faster than it can be pinned */
 
 enum get_state { GET_NAMING, GET_READING, GET_OVER };
 enum get_place {
@@ -47,6 +50,8 @@ struct files_get {
     TAILQ_ENTRY(files_get) line_link;
     uint32_t refs;
     struct files_head head;
+    struct pin_holder pin;
+    uint32_t pins_missed;
     struct kept_attributes attributes;
     uint8_t *inline_bytes;
     uint64_t at, end;              /* next byte to deliver, and the first one not wanted */
@@ -79,6 +84,19 @@ static void get_unref(struct files_get *g) {
 
 static void get_soon(struct files_get *g) {
     timer_start(g->files->params.timers, &g->timer, clock_now_ms(g->files->params.clock));
+}
+
+static void pin_changed(struct pin_holder *h) {
+    struct files_get *g = CONTAINER(h, struct files_get, pin);
+    if (!g->headed) {
+        get_soon(g);
+    }
+}
+
+static void pin_version(struct files_get *g) {
+    if (!g->pin.pin) {
+        pin_acquire(g->files, &g->name, &g->head.version, &g->pin);
+    }
 }
 
 /* ---- places ------------------------------------------------------------------------------------------------------ */
@@ -140,6 +158,7 @@ static void drop_slots(struct files_get *g) {
 static void give_back(struct files_get *g) {
     bool waited_for = !TAILQ_EMPTY(&g->files->gets_in_line);
     if (waited_for && g->paused && g->state == GET_READING && !g->looking && !g->recheck) {
+        pin_version(g);
         drop_slots(g);
     }
 }
@@ -173,6 +192,7 @@ static bool place_take(struct files_get *g) {
 static void get_over(struct files_get *g) {
     CHECK(!g->reported);
     g->state = GET_OVER;
+    pin_release(&g->pin);
     place_leave(g);
     let_next(g->files);
     drop_slots(g);
@@ -302,11 +322,19 @@ static void deliver_part(struct files_get *g, struct chunk_slot *s) {
 
 static void get_name(struct files_get *g);
 
+/* A version that was removed before it could be pinned has a successor, or the name is gone. */
+static bool may_deliver(struct files_get *g) {
+    if (!g->headed && pin_state(&g->pin) == PIN_TOO_LATE && g->pins_missed++ < GET_PIN_TRIES) {
+        g->recheck = true;
+    }
+    return !g->recheck && (g->headed || pin_state(&g->pin) != PIN_REQUESTED);
+}
+
 static void read_on(struct files_get *g) {
     if (g->looking) {
         return; /* what the name means decides how to go on */
     }
-    while (g->state == GET_READING && !g->abandoned && !g->paused && !g->recheck && g->at < g->end) {
+    while (g->state == GET_READING && !g->abandoned && !g->paused && g->at < g->end && may_deliver(g)) {
         struct chunk_slot *s = next_slot(g);
         if (s && s->state == SLOT_READY) {
             deliver_part(g, s);
@@ -372,8 +400,16 @@ static int take_row(struct files_get *g, const struct name_row *row, struct sequ
     return 0;
 }
 
+static bool spans_chunks(const struct files_get *g) {
+    return !g->inline_bytes && g->end > g->at &&
+           (g->head.composed || g->at / CHUNK_PLAIN_MAX != (g->end - 1) / CHUNK_PLAIN_MAX);
+}
+
 static void begin_reading(struct files_get *g) {
     g->state = GET_READING;
+    if (spans_chunks(g)) {
+        pin_version(g);
+    }
     if (g->inline_bytes) {
         announce(g);
     }
@@ -388,7 +424,8 @@ static void begin_reading(struct files_get *g) {
 
 /* The second look: the same version is tried on; another one is begun anew, if nothing was delivered of the old. */
 static void rechecked(struct files_get *g, const struct name_row *row, int rc) {
-    if (rc == 0 && memcmp(&row->version, &g->head.version, sizeof(g->head.version)) == 0) {
+    bool is_pinned = rc == ERR_NOT_FOUND && pin_state(&g->pin) == PIN_HELD;
+    if (is_pinned || (rc == 0 && memcmp(&row->version, &g->head.version, sizeof(g->head.version)) == 0)) {
         drop_slots(g);
         timer_start(g->files->params.timers, &g->timer, clock_now_ms(g->files->params.clock) + FILES_RETRY_MS);
     } else if ((rc == 0 || rc == ERR_NOT_FOUND) && g->headed) {
@@ -406,6 +443,7 @@ static const char *missing(const struct files_get *g, int status) {
 
 static void first_look(struct files_get *g, const struct name_row *row, int rc, struct sequence *chunks) {
     drop_slots(g);
+    pin_release(&g->pin);
     if (rc == 0 && !name_row_intact(row)) {
         get_fail(g, ERR_CORRUPT, "the stored file is corrupt: it does not match its digest");
         return;
@@ -440,7 +478,8 @@ static void named(void *ctx, int status, const struct raft_config *config, const
     get_unref(g);
 }
 
-/* A version that was announced is read to its end for as long as it is kept, whatever has the name by then. */
+/* A version that was announced is read to its end for as long as it is kept or pinned, whatever has the name by then.
+ */
 static void get_name(struct files_get *g) {
     struct groups *groups = g->files->params.groups;
     const struct query q = g->params.as_object && !g->headed
@@ -476,10 +515,11 @@ struct files_get *files_get_begin(struct files *f, const struct files_get_params
     g->files = f;
     g->params = *params;
     g->timer.fire = get_fire;
+    g->pin.changed = pin_changed;
     g->asking = (struct sequence_reader){.chunks = f->params.chunks, .ready = list_ready};
     g->progress_ms = clock_now_ms(f->params.clock);
     TAILQ_INSERT_TAIL(&f->gets, g, link);
-    if (files_name(params->name, params->name_size, &g->name, &g->result, "get")) {
+    if (files_name(f, params->name, params->name_size, &g->name, &g->result, "get")) {
         get_over(g);
     } else {
         g->text_size = name_text(&g->name, g->text);

@@ -49,7 +49,8 @@ struct files {
     TAILQ_HEAD(, bucket_work) buckets;
     TAILQ_HEAD(, quota_question) quota_questions;
     struct known_quota quotas[QUOTA_SETS][QUOTA_WAYS]; /* each bucket has its set, where it takes another's place */
-    struct duty *outbox, *past;
+    struct pin *pins;                                  /* by version */
+    struct duty *outbox, *past, *upload_sweep;
     struct settle *settle;
 };
 
@@ -80,7 +81,8 @@ void slow_version_end(struct files *f, struct slow_version *v); /* it will never
 void files_unheard(void *ctx, int status, const struct raft_config *config, const struct command_result *result);
 
 /* text.c */
-int files_name(const char *bytes, size_t size, struct name *out, struct files_result *result, const char *verb);
+int files_name(const struct files *f, const char *bytes, size_t size, struct name *out, struct files_result *result,
+               const char *verb);
 void files_fail(struct files_result *result, int status, const char *verb, const char *name, size_t name_size,
                 const char *remedy);
 /* The same for what was asked of the group of a name. */
@@ -94,12 +96,16 @@ void put_release(struct files *f);
 void get_release(struct files *f);
 void list_release(struct files *f);
 void small_release(struct files *f);
+void pins_release(struct files *f); /* pin.c */
 
 /* put.c: content that is stored already, in the place of data. It takes the chunks over; files_put_wants is true again
  * when the new version references all of them. */
 void put_chunks(struct files_put *p, struct chunk_ref *chunks, uint32_t count);
 void put_describe(struct files_put *p, const struct attributes *attributes);
-void put_in_place(struct files_put *p); /* it needs no room in its bucket: the same goes from there */
+void put_in_place(struct files_put *p);              /* it needs no room in its bucket: the same goes from there */
+void put_frees(struct files_put *p, uint64_t bytes); /* so many bytes leave its bucket when it is named */
+void put_completes(struct files_put *p, const struct upload_completion *completion);
+bool put_is_over(const struct files_put *p); /* it has failed or succeeded, and is about to report that */
 void put_replace(struct files_put *p, const struct version *match); /* this or nothing, unless a condition was given */
 /* When it is named, this version gives up its name: both, or none of them. */
 void put_moves(struct files_put *p, const struct name *from, const struct version *version);
@@ -131,12 +137,16 @@ struct query files_query_of(const struct name *name, const struct version *versi
 struct query files_object_query(const struct name *name, const struct version *version);
 #define FILES_NO_OBJECT_LOCK "the bucket has no object lock; turn it on with 'shoal bucket set --object-lock'"
 #define FILES_NO_VERSION "no such version is kept; see 'shoal ls --versions'"
+#define FILES_NO_UPLOAD "no such upload: it was completed or aborted, or has expired"
 
 /* outbox.c: removals on their way from names to chunks */
 int outbox_new(struct files *f);
 
 /* past.c: versions that were kept long enough */
 int past_new(struct files *f);
+
+/* upload_sweep.c */
+int upload_sweep_new(struct files *f);
 
 /* settle.c: references whose version may never have come to be */
 int settle_new(struct files *f);

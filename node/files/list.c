@@ -1,34 +1,36 @@
-/* A listing: the names of a bucket lie in NAME_SHARDS ordered streams; a page is their merge. Each stream is asked for
- * its likely part of the page; where one runs dry before the page is full, the merge waits until that one has given
- * more. */
+/* A listing. The names of a bucket lie in NAME_SHARDS ordered streams, and a page is their merge. Each stream is
+ * queried for its likely share of the page. When one runs out before the page is full, the merge waits for more of it.
+ */
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/base/container.h"
 #include "node/files/internal.h"
 
-#define LIST_LIMIT_MAX 500
-#define SPREAD 8 /* names that a stream is asked for beyond one and a half times its part: hardly any needs more */
+#define SPREAD 8 /* entries beyond one and a half times a stream's share; hardly any stream needs more */
+#define PAGE_TEXT_MAX (512 * 1024) /* bytes of names and summaries that end a page */
 
 struct list_stream {
     struct list *list;
     uint8_t *answer;
     struct page_reader page;
-    struct list_entry head; /* when there is none, still the one before */
+    struct list_entry head; /* when there is none: the last row, from which the stream continues */
     bool has_head;
+    uint32_t taken; /* of the page's entries, including the folders that other streams have too */
 };
 
 struct list {
     struct files *files;
     TAILQ_ENTRY(list) link;
     struct timer timer;
-    struct name bucket; /* key: the prefix */
-    bool past;          /* kept versions, instead of what lies under the names */
-    bool with_times;
+    struct query query; /* for all streams; the key of its name is the prefix */
+    char delimiter[LISTING_DELIMITER_MAX];
     uint32_t limit, open;
     struct list_stream streams[NAME_SHARDS];
-    struct files_entry *entries; /* of the page, so far */
+    struct client_entry *entries; /* each owns one block with its name and its summary */
+    char **texts;
     uint32_t count;
+    size_t text_size;
     struct files_result result;
     files_list_cb *done;
     void *ctx;
@@ -40,6 +42,10 @@ static void list_free(struct list *l) {
     for (int i = 0; i < NAME_SHARDS; i++) {
         free(l->streams[i].answer);
     }
+    for (uint32_t i = 0; i < l->count; i++) {
+        free(l->texts[i]);
+    }
+    free(l->texts);
     free(l->entries);
     free(l);
 }
@@ -54,44 +60,78 @@ static void list_fire(struct timer *t) {
 }
 
 static void fail(struct list *l, int status) {
+    const struct name *n = &l->query.name;
     if (!l->result.status) {
-        files_fail(&l->result, status, "ls", l->bucket.bucket, l->bucket.bucket_size, NULL);
+        files_fail(&l->result, status, "ls", n->bucket, n->bucket_size,
+                   status == ERR_NOT_FOUND ? FILES_NO_UPLOAD : NULL);
     }
 }
 
-static int compare(const struct list *l, const struct list_entry *a, const struct list_entry *b) {
-    return l->past ? name_past_order(a->key, a->key_size, b->key, b->key_size)
-                   : name_key_order(a->key, a->key_size, b->key, b->key_size);
+/* ---- streams ----------------------------------------------------------------------------------------------------- */
+
+static bool has_resume_rows(const struct list *l) {
+    return l->query.kind == QUERY_ENTRIES || l->query.kind == QUERY_PARTS;
 }
 
 static int advance(struct list_stream *s) {
-    int rc = page_list_next(&s->page, &s->head);
-    s->has_head = rc == 0;
+    int rc = (has_resume_rows(s->list) ? page_entry_next : page_list_next)(&s->page, &s->head);
+    s->has_head = rc == 0 && s->head.kind != ENTRY_RESUME;
     return rc == ERR_NOT_FOUND ? 0 : rc;
-}
-
-static void to_entry(const struct list *l, const struct list_entry *from, struct files_entry *out) {
-    struct name n = l->bucket;
-    memcpy(n.key, from->key, from->key_size);
-    n.key[from->key_size] = 0;
-    n.key_size = from->key_size;
-    out->name_size = name_text(&n, out->name);
-    out->version = from->version;
-    out->size = from->size;
-    out->modified_ms = from->modified_ms;
-    out->digest = from->digest;
-    out->ended_ms = from->ended_ms;
-    out->attributes =
-        (struct attributes){.mode = from->attributes.mode,
-                            .changed_ns = from->attributes.changed_ns,
-                            .system = {.flags = from->attributes.system.flags, .lock = from->attributes.system.lock}};
 }
 
 static bool is_dry(const struct list_stream *s) {
     return !s->has_head && s->page.more;
 }
 
-/* The next smallest; NULL when there is none. */
+static void listed(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size);
+
+/* A stream's share is even at first. It is larger where most entries are folders that every shard has. */
+static uint32_t likely_entries(const struct list *l, const struct list_stream *s) {
+    const uint32_t left = l->limit - l->count, even = left / NAME_SHARDS;
+    const uint32_t seen = l->query.kind == QUERY_PARTS ? left : l->count > 0 ? left * s->taken / l->count : 0;
+    const uint32_t likely = (seen > even ? seen : even) * 3 / 2 + SPREAD;
+    return likely <= left ? likely : left + 1;
+}
+
+static void query_stream(struct list *l, struct list_stream *s, struct query *q) {
+    struct groups *g = l->files->params.groups;
+    q->shard = (unsigned)(s - l->streams);
+    q->limit = likely_entries(l, s);
+    s->list = l;
+    l->open++;
+    groups_query(g, groups_of(g, name_shard_position(q->name.bucket, q->name.bucket_size, q->shard)), q,
+                 FILES_TIMEOUT_MS, listed, s);
+}
+
+static void continue_stream(struct list *l, struct list_stream *s) {
+    struct query q = l->query;
+    q.version = s->head.version;
+    q.name.part = s->head.part;
+    q.from = (struct key_bytes){s->head.key, s->head.key_size};
+    memcpy(q.after, s->head.key, s->head.key_size);
+    q.after_size = s->head.key_size;
+    query_stream(l, s, &q);
+}
+
+/* Whether some must be waited for, because the next entry may be among their further rows. */
+static bool continue_dry(struct list *l) {
+    for (int i = 0; i < NAME_SHARDS; i++) {
+        if (is_dry(&l->streams[i])) {
+            continue_stream(l, &l->streams[i]);
+        }
+    }
+    return l->open > 0;
+}
+
+/* ---- the merge --------------------------------------------------------------------------------------------------- */
+
+static int compare(const struct list *l, const struct list_entry *a, const struct list_entry *b) {
+    return l->query.kind == QUERY_PAST || l->query.kind == QUERY_PAST_TIMES
+               ? name_past_order(a->key, a->key_size, b->key, b->key_size)
+               : name_key_order(a->key, a->key_size, b->key, b->key_size);
+}
+
+/* NULL: all streams have ended. */
 static struct list_stream *smallest(struct list *l) {
     struct list_stream *found = NULL;
     for (int i = 0; i < NAME_SHARDS; i++) {
@@ -103,50 +143,54 @@ static struct list_stream *smallest(struct list *l) {
     return found;
 }
 
-static void listed(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size);
-
-static void ask_stream(struct list *l, struct list_stream *s, const char *after, size_t after_size,
-                       const struct version *version) {
-    struct groups *g = l->files->params.groups;
-    struct query q = {.kind = l->with_times ? QUERY_PAST_TIMES
-                              : l->past     ? QUERY_PAST
-                                            : QUERY_LIST,
-                      .name = l->bucket,
-                      .version = *version};
-    q.shard = (unsigned)(s - l->streams);
-    q.limit = (l->limit - l->count) * 3 / 2 / NAME_SHARDS + SPREAD;
-    memcpy(q.after, after, after_size);
-    q.after_size = after_size;
-    l->open++;
-    groups_query(g, groups_of(g, name_shard_position(l->bucket.bucket, l->bucket.bucket_size, q.shard)), &q,
-                 FILES_TIMEOUT_MS, listed, s);
+static void add_entry(struct list *l, const struct list_entry *from) {
+    const struct name *bucket = &l->query.name;
+    const struct system_part *system = &from->attributes.system;
+    const size_t name_max = bucket->bucket_size + 1 + from->key_size + 1;
+    char *text = l->texts[l->count] = malloc(name_max + system->summary_size);
+    CHECK(text);
+    struct client_entry *e = &l->entries[l->count++];
+    *e = (struct client_entry){.name = {text, name_text_in(bucket, from->key, from->key_size, text)},
+                               .size = from->size,
+                               .modified_ms = from->modified_ms,
+                               .attributes = from->attributes,
+                               .ended_ms = from->ended_ms,
+                               .kind = from->kind,
+                               .part = from->part};
+    memcpy(e->version, from->version.bytes, sizeof(e->version));
+    memcpy(e->digest, from->digest.bytes, sizeof(e->digest));
+    if (system->summary_size > 0) {
+        e->attributes.system.summary = memcpy(text + name_max, system->summary, system->summary_size);
+    }
+    l->text_size += name_max + system->summary_size;
 }
 
-/* Whether some must be waited for: what comes next may be among what they have not given yet. */
-static bool ask_dry(struct list *l) {
-    bool any = false;
-    for (int i = 0; i < NAME_SHARDS; i++) {
+/* A key lies in one stream, but a folder may be at the head of all of them. */
+static int take_entry(struct list *l, struct list_stream *first) {
+    int rc = 0;
+    add_entry(l, &first->head);
+    for (int i = 0; i < NAME_SHARDS && rc == 0 && first->head.kind == ENTRY_FOLDER; i++) {
         struct list_stream *s = &l->streams[i];
-        if (is_dry(s)) {
-            any = true;
-            ask_stream(l, s, s->head.key, s->head.key_size, &s->head.version);
+        if (s != first && s->has_head && compare(l, &s->head, &first->head) == 0) {
+            s->taken++;
+            rc = advance(s);
         }
     }
-    return any;
+    first->taken++;
+    return rc ? rc : advance(first);
 }
 
 static void merge(struct list *l) {
     int rc = 0;
-    while (!rc && l->count < l->limit) {
-        if (ask_dry(l)) {
+    while (!rc && l->count < l->limit && l->text_size < PAGE_TEXT_MAX) {
+        if (continue_dry(l)) {
             return;
         }
         struct list_stream *s = smallest(l);
         if (!s) {
             break;
         }
-        to_entry(l, &s->head, &l->entries[l->count++]);
-        rc = advance(s);
+        rc = take_entry(l, s);
     }
     if (rc) {
         fail(l, rc);
@@ -164,8 +208,10 @@ static int take_answer(struct list_stream *s, const uint8_t *result, size_t size
     CHECK(s->answer);
     memcpy(s->answer, result, size);
     int rc = page_open(s->answer, size, &s->page);
-    rc = rc ? rc : advance(s);
-    return rc == 0 && is_dry(s) ? ERR_PROTOCOL : rc; /* more, but nothing of it */
+    if (rc == 0 && s->page.more && s->page.left == 0) {
+        return ERR_PROTOCOL; /* the stream would not advance */
+    }
+    return rc ? rc : advance(s);
 }
 
 static void listed(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
@@ -186,54 +232,97 @@ static void listed(void *ctx, int status, const struct raft_config *config, cons
     }
 }
 
-/* "" or no slash: bucket default and a prefix of its keys; otherwise bucket/prefix. */
-static int parse_prefix(const char *prefix, size_t size, struct name *out) {
-    const char *slash = memchr(prefix, '/', size);
-    size_t bucket_size = slash ? (size_t)(slash - prefix) : strlen("default");
-    const char *bucket = slash ? prefix : "default";
-    const char *key = slash ? slash + 1 : prefix;
-    size_t key_size = size - (size_t)(key - prefix);
-    if (bucket_size == 0 || bucket_size > NAME_BUCKET_MAX || key_size > NAME_KEY_MAX) {
-        return ERR_INVALID;
+/* ---- the request ------------------------------------------------------------------------------------------------- */
+
+static struct list *list_new(struct files *f, uint32_t limit, files_list_cb *done, void *ctx) {
+    struct list *l = calloc(1, sizeof(*l));
+    CHECK(l && limit > 0 && limit <= LISTING_PAGE_MAX);
+    l->files = f;
+    l->timer.fire = list_fire;
+    l->limit = limit;
+    l->done = done;
+    l->ctx = ctx;
+    l->entries = malloc(limit * sizeof(*l->entries));
+    l->texts = malloc(limit * sizeof(*l->texts));
+    CHECK(l->entries && l->texts);
+    TAILQ_INSERT_TAIL(&f->lists, l, link);
+    return l;
+}
+
+static void refuse(struct list *l, int status, struct client_text prefix) {
+    files_fail(&l->result, status, "ls", prefix.bytes, prefix.size,
+               "invalid prefix: use '', KEY... or BUCKET/KEY..., with a bucket name from [a-z0-9.-]");
+    timer_start(l->files->params.timers, &l->timer, clock_now_ms(l->files->params.clock));
+}
+
+static void query_all(struct list *l, struct query *q) {
+    for (int i = 0; i < NAME_SHARDS; i++) {
+        query_stream(l, &l->streams[i], q);
     }
-    *out = (struct name){.bucket_size = bucket_size, .key_size = key_size};
-    memcpy(out->bucket, bucket, bucket_size);
-    memcpy(out->key, key, key_size);
-    /* A whole name is checked as a name; an empty prefix stands for one with any key. */
-    char text[NAME_TEXT_MAX + 1];
-    struct name parsed;
-    memcpy(text, bucket, bucket_size);
-    text[bucket_size] = '/';
-    memcpy(text + bucket_size + 1, key_size ? key : "x", key_size ? key_size : 1);
-    return name_parse(text, bucket_size + 1 + (key_size ? key_size : 1), &parsed);
 }
 
 void files_list(struct files *f, const struct files_list_params *params) {
-    struct list *l = calloc(1, sizeof(*l));
-    struct name from = {0};
-    CHECK(l);
-    l->files = f;
-    l->timer.fire = list_fire;
-    l->limit = params->limit == 0 || params->limit > LIST_LIMIT_MAX ? LIST_LIMIT_MAX : params->limit;
-    l->past = params->past;
-    l->with_times = params->past && params->with_times;
-    l->done = params->done;
-    l->ctx = params->ctx;
-    l->entries = calloc(l->limit, sizeof(*l->entries));
-    CHECK(l->entries);
-    TAILQ_INSERT_TAIL(&f->lists, l, link);
-    int rc = parse_prefix(params->prefix, params->prefix_size, &l->bucket);
-    rc = rc || params->after_size == 0 ? rc : name_parse(params->after, params->after_size, &from);
+    struct list *l = list_new(f, params->limit, params->done, params->ctx);
+    struct name after = {0};
+    l->query.kind = !params->past ? QUERY_LIST : params->with_times ? QUERY_PAST_TIMES : QUERY_PAST;
+    int rc = name_parse_prefix(params->prefix.bytes, params->prefix.size, &l->query.name);
+    rc = rc || params->after.size == 0 ? rc : name_parse(params->after.bytes, params->after.size, &after);
     if (rc) {
-        files_fail(&l->result, rc, "ls", params->prefix, params->prefix_size,
-                   "invalid prefix: use '', KEY... or BUCKET/KEY..., with a bucket name from [a-z0-9.-]");
-        timer_start(f->params.timers, &l->timer, clock_now_ms(f->params.clock));
-    } else {
-        for (int i = 0; i < NAME_SHARDS; i++) {
-            l->streams[i].list = l;
-            ask_stream(l, &l->streams[i], from.key, from.key_size, &params->after_version);
-        }
+        refuse(l, rc, params->prefix);
+        return;
     }
+    struct query q = l->query;
+    memcpy(q.after, after.key, after.key_size);
+    q.after_size = after.key_size;
+    q.version = params->after_version;
+    query_all(l, &q);
+}
+
+static void list_parts(struct list *l, const struct files_entries_params *params) {
+    struct name *name = &l->query.name;
+    int rc = name_parse(params->prefix.bytes, params->prefix.size, name);
+    rc = rc ? rc : name_set_upload(name, params->after_version.bytes, params->after_part);
+    if (rc) {
+        refuse(l, rc, params->prefix);
+        return;
+    }
+    l->query.kind = QUERY_PARTS;
+    query_stream(l, &l->streams[name_shard(name)], &l->query);
+}
+
+void files_entries(struct files *f, const struct files_entries_params *params) {
+    static const struct version none;
+    struct list *l = list_new(f, params->limit, params->done, params->ctx);
+    struct key_filter *filter = &l->query.filter;
+    struct key_bound bound;
+    if (params->scope == LISTING_PARTS) {
+        list_parts(l, params);
+        return;
+    }
+    int rc = name_parse_prefix(params->prefix.bytes, params->prefix.size, &l->query.name);
+    if (rc) {
+        refuse(l, rc, params->prefix);
+        return;
+    }
+    CHECK(params->delimiter.size <= sizeof(l->delimiter) && params->folder_base <= l->query.name.key_size);
+    if (params->delimiter.size > 0) {
+        memcpy(l->delimiter, params->delimiter.bytes, params->delimiter.size);
+    }
+    l->query.kind = QUERY_ENTRIES;
+    l->query.scope = params->scope;
+    *filter = (struct key_filter){.prefix = {l->query.name.key, l->query.name.key_size},
+                                  .delimiter = {l->delimiter, params->delimiter.size},
+                                  .folder_base = params->folder_base};
+    struct query q = l->query;
+    if (params->scope != LISTING_FILES && memcmp(&params->after_version, &none, sizeof(none)) != 0 &&
+        key_filter_folder_size(filter, params->after.bytes, params->after.size) == 0) {
+        key_bound_at(params->after, &bound);
+        q.version = params->after_version;
+    } else {
+        key_bound_after(filter, params->after, &bound);
+    }
+    q.from = (struct key_bytes){bound.bytes, bound.size};
+    query_all(l, &q);
 }
 
 void list_release(struct files *f) {

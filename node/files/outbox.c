@@ -2,7 +2,8 @@
  * outbox of a name's group says which; to empty it is a duty of its leader.
  *
  * Of one version: a ref_del to every group of its chunks, and once all are acknowledged, outbox_done to the name's
- * group. A list of chunks is given up after all that is in it, so that whoever begins anew finds what is left. */
+ * group. A list of chunks is given up after all that is in it, so that whoever begins anew finds what is left. A
+ * version that a reader has pinned waits for a later walk. */
 #include <stdlib.h>
 
 #include "node/base/container.h"
@@ -54,6 +55,7 @@ static int read_row(void *ctx, struct duty_page *p) {
     }
     m->name = row.name;
     m->version = row.version;
+    m->item.failed = row.pinned_until_ms > groups_stamp_ms(f->params.groups, p->group);
     m->walk = (struct walk){.files = &f->params, .referenced = &m->version, .ready = list_ready};
     walk_begin(&m->walk, space, row.chunk_count);
     TAILQ_INSERT_TAIL(&p->items, &m->item, link);

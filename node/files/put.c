@@ -51,6 +51,8 @@ struct files_put {
     bool replaces;   /* what was read: that is its condition, and not the user's */
     bool moves;      /* `from`, a version of the file, is removed at the same time */
     struct command from;
+    uint64_t freed; /* bytes that leave its bucket when it is named */
+    struct upload_completion completes;
     TAILQ_HEAD(, put_chunk) chunks;
     struct sequence_writer sequence;
     struct digest digest; /* of the content */
@@ -190,6 +192,14 @@ void put_refuse(struct files_put *p, const struct files_result *why) {
 
 /* ---- the name ---------------------------------------------------------------------------------------------------- */
 
+/* NULL: the usual one for this status. */
+static const char *remedy_of(const struct files_put *p, int status) {
+    if (status == ERR_NOT_FOUND && !p->moves) {
+        return FILES_NO_UPLOAD;
+    }
+    return status == ERR_INVALID && object_lock_is_set(&p->attributes.are.system.lock) ? FILES_NO_OBJECT_LOCK : NULL;
+}
+
 static void put_answered(struct files_put *p, int status, bool raced, const struct command_result *r) {
     if (p->state == PUT_OVER) {
         put_unref(p);
@@ -201,10 +211,7 @@ static void put_answered(struct files_put *p, int status, bool raced, const stru
         if (r->status && status != ERR_UNAVAILABLE && !forgotten) {
             take_back(p); /* refused for good: the version will never be */
         }
-        put_fail(p, raced ? ERR_STALE : status,
-                 raced                                                                            ? PUT_RACED
-                 : r->status == ERR_INVALID && object_lock_is_set(&p->attributes.are.system.lock) ? FILES_NO_OBJECT_LOCK
-                                                                                                  : NULL);
+        put_fail(p, raced ? ERR_STALE : status, raced ? PUT_RACED : remedy_of(p, r->status));
         p->result.version = r->version;
     } else {
         if (memcmp(&r->version, &p->version, sizeof(p->version)) != 0) {
@@ -245,6 +252,7 @@ static void put_name(struct files_put *p) {
     c.u.put.is_inline = !p->cut;
     c.u.put.fence = p->params.fence;
     c.u.put.as_object = p->params.as_object;
+    c.u.put.completes = p->completes;
     if (p->cut) {
         c.u.put.since_ms = p->writer.since_ms;
         c.u.put.chunks = sequence_row(&p->sequence)->chunks;
@@ -275,13 +283,14 @@ static void put_has_room(void *ctx, const char *full) {
 }
 
 static void ask_room(struct files_put *p) {
+    const uint64_t added = p->size > p->freed ? p->size - p->freed : 0;
     p->state = PUT_ASKING;
-    if (p->in_place || quota_allows(p->files, &p->name, p->size)) {
+    if (p->in_place || quota_allows(p->files, &p->name, added)) {
         put_name(p);
         return;
     }
     p->refs++;
-    quota_ask(p->files, &p->name, p->size, put_has_room, p);
+    quota_ask(p->files, &p->name, added, put_has_room, p);
 }
 
 /* Every chunk is durable. The last lists of them may have yet to be. */
@@ -530,6 +539,18 @@ void put_in_place(struct files_put *p) {
     p->in_place = true;
 }
 
+void put_frees(struct files_put *p, uint64_t bytes) {
+    p->freed += bytes;
+}
+
+void put_completes(struct files_put *p, const struct upload_completion *completion) {
+    p->completes = *completion;
+}
+
+bool put_is_over(const struct files_put *p) {
+    return p->state == PUT_OVER;
+}
+
 void put_replace(struct files_put *p, const struct version *match) {
     if (p->params.condition == CONDITION_ANY) {
         p->params.condition = CONDITION_MATCH;
@@ -583,8 +604,9 @@ static void look_up(struct files_put *p) {
         groups_query(g, group, &q, FILES_TIMEOUT_MS, size_found, p);
         return;
     }
-    struct command c = {.kind = COMMAND_NAME_RM,
-                        .u.rm = {.name = p->name, .condition = CONDITION_MATCH, .match = p->version}};
+    struct command c = {
+        .kind = COMMAND_NAME_RM,
+        .u.rm = {.name = name_without_upload(&p->name), .condition = CONDITION_MATCH, .match = p->version}};
     groups_command_once(g, group, &c, &p->params.key, FILES_TIMEOUT_MS, outcome_found, p);
 }
 
@@ -687,6 +709,43 @@ static void check_room(struct files_put *p) {
     }
 }
 
+static void upload_checked(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                           size_t size) {
+    struct files_put *p = ctx;
+    struct name_row row;
+    struct sequence chunks = {0};
+    (void)config;
+    if (status == 0 && sequence_of_answer(result, size, &chunks, &row) == ERR_NOT_FOUND && p->state != PUT_NAMING) {
+        put_fail(p, ERR_NOT_FOUND, FILES_NO_UPLOAD);
+    }
+    sequence_release(&chunks);
+    put_unref(p);
+}
+
+/* Nor whoever sends a large part to an upload that has ended. */
+static void check_upload(struct files_put *p) {
+    struct groups *g = p->files->params.groups;
+    struct query q = {.kind = QUERY_NAME, .name = p->name};
+    if (p->params.size_hint > INLINE_MAX) {
+        q.name.part = 0;
+        p->refs++;
+        groups_query(g, groups_of(g, name_position(&p->name)), &q, FILES_TIMEOUT_MS, upload_checked, p);
+    }
+}
+
+/* The id of an upload begins with its time, so that the uploads of a key are listed in the order of their starts. */
+static bool name_upload_row(struct files_put *p) {
+    const struct files_put_params *params = &p->params;
+    if (params->begins_upload) {
+        put_u64(p->version.bytes,
+                clock_wall_ms(p->files->params.clock) << 16 | (get_u64(p->version.bytes) & UINT16_MAX));
+        return name_set_upload(&p->name, p->version.bytes, 0) == 0;
+    }
+    return !upload_ref_is_set(&params->upload) ||
+           (params->upload.part > 0 && params->condition == CONDITION_ANY && params->fence.token == 0 &&
+            name_set_upload(&p->name, params->upload.id, params->upload.part) == 0);
+}
+
 struct files_put *files_put_begin(struct files *f, const struct files_put_params *params) {
     struct files_put *p = calloc(1, sizeof(*p));
     CHECK(p);
@@ -710,14 +769,18 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
     TAILQ_INIT(&p->chunks);
     TAILQ_INSERT_TAIL(&f->puts, p, link);
     timer_start(f->params.timers, &p->timer, p->writer.progress_ms + FILES_WATCH_MS);
-    if (files_name(params->name, params->name_size, &p->name, &p->result, params->verb)) {
+    if (files_name(f, params->name, params->name_size, &p->name, &p->result, params->verb)) {
         put_over(p);
         return p;
     }
     p->text_size = name_text(&p->name, p->text);
+    if (!name_upload_row(p)) {
+        put_fail(p, ERR_INVALID, "a part needs a number from 1 to 10000, and takes no condition or fence");
+        return p;
+    }
     p->writer.reference = (struct command){.kind = COMMAND_REF_ADD, .u.refs = {.version = p->version, .name = p->name}};
     if (!params->key.retry) { /* the earlier attempt may be what breaks the condition or fills the bucket */
-        check_condition(p);
+        (p->name.part > 0 ? check_upload : check_condition)(p);
         check_room(p);
     }
     return p;

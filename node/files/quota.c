@@ -73,6 +73,11 @@ static void learn(struct files *f, const struct name *n) {
     groups_query(g, groups_of(g, name_position(n)), &shard, QUOTA_TIMEOUT_MS, quota_learned, question_new(f, n));
 }
 
+/* A part of an upload adds bytes, but no file. */
+static bool adds_file(const struct name *n) {
+    return n->part == 0;
+}
+
 bool quota_allows(struct files *f, const struct name *n, uint64_t size) {
     struct known_quota *k = quota_known(f, n);
     bool holds = clock_now_ms(f->params.clock) < k->until_ms;
@@ -82,10 +87,10 @@ bool quota_allows(struct files *f, const struct name *n, uint64_t size) {
         }
         return true;
     }
-    if (!holds || k->names == 0 || k->bytes < size) {
+    if (!holds || (adds_file(n) && k->names == 0) || k->bytes < size) {
         return false;
     }
-    k->names -= k->names != UINT64_MAX;
+    k->names -= adds_file(n) && k->names != UINT64_MAX;
     k->bytes -= k->bytes != UINT64_MAX ? size : 0;
     return true;
 }
@@ -114,7 +119,7 @@ static void refuse(struct quota_question *q, bool one_more) {
     answer(q, text);
 }
 
-/* A file that is there already, and does not grow, needs no room. */
+/* A file that is there already, and does not grow, needs no room, unless versioning retains it. */
 static void quota_replaced(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
                            size_t size) {
     struct quota_question *q = ctx;
@@ -122,13 +127,16 @@ static void quota_replaced(void *ctx, int status, const struct raft_config *conf
     struct sequence chunks = {0};
     (void)config;
     int rc = status ? status : sequence_of_answer(result, size, &chunks, &row);
-    uint64_t old = rc ? 0 : row.size;
+    bool is_retained = adds_file(&q->name) && (q->bucket.record.versioning == VERSIONING_ENABLED ||
+                                               (row.attributes.system.flags & SYSTEM_VERSIONED));
+    uint64_t old = rc || is_retained ? 0 : row.size;
+    bool one_more = rc != 0 && adds_file(&q->name);
     sequence_release(&chunks);
     if ((rc && rc != ERR_NOT_FOUND) ||
-        bucket_has_room(&q->bucket.settings, &q->bucket.count, rc != 0, q->size > old ? q->size - old : 0)) {
+        bucket_has_room(&q->bucket.settings, &q->bucket.count, one_more, q->size > old ? q->size - old : 0)) {
         answer(q, NULL);
     } else {
-        refuse(q, rc != 0);
+        refuse(q, one_more);
     }
 }
 
@@ -144,15 +152,17 @@ static void quota_counted(void *ctx, const struct files_result *result, const st
         return;
     }
     q->bucket = *buckets;
+    q->bucket.count.bytes += buckets->count.retained_bytes;
     const struct bucket_settings *s = &buckets->settings;
     struct known_quota *k = remember(f, &q->name, s->names_max > 0 || s->bytes_max > 0, QUOTA_COUNT_MS);
     k->names = left(s->names_max, buckets->count.names);
-    k->bytes = left(s->bytes_max, buckets->count.bytes);
+    k->bytes = left(s->bytes_max, q->bucket.count.bytes);
     if (quota_allows(f, &q->name, q->size)) {
         answer(q, NULL);
         return;
     }
-    const struct query name = {.kind = QUERY_NAME, .name = q->name};
+    const struct query name = {.kind = QUERY_NAME,
+                               .name = adds_file(&q->name) ? name_without_upload(&q->name) : q->name};
     groups_query(g, groups_of(g, name_position(&q->name)), &name, QUOTA_TIMEOUT_MS, quota_replaced, q);
 }
 

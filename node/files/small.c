@@ -49,7 +49,7 @@ static struct small *small_new(struct files *f, const char *verb, const char *na
     s->verb = verb;
     s->timer.fire = small_fire;
     TAILQ_INSERT_TAIL(&f->smalls, s, link);
-    if (files_name(name, name_size, &s->name, &s->result, verb)) {
+    if (files_name(f, name, name_size, &s->name, &s->result, verb)) {
         timer_start(f->params.timers, &s->timer, clock_now_ms(f->params.clock));
     } else {
         s->text_size = name_text(&s->name, s->text);
@@ -65,6 +65,14 @@ static void small_fail(struct small *s, int status, struct files_result *result)
                    status == ERR_INVALID ? FILES_NO_OBJECT_LOCK : TOO_MANY_VERSIONS);
     } else {
         files_fail_at(s->files, &s->name, result, status, s->verb, s->text, s->text_size);
+    }
+}
+
+static void name_upload(struct small *s, const uint8_t id[UPLOAD_ID_SIZE], uint32_t part) {
+    s->missing = part > 0 ? "no such upload, or it has no such part" : FILES_NO_UPLOAD;
+    if (!s->result.status && name_set_upload(&s->name, id, part) != 0) {
+        small_fail(s, ERR_NOT_FOUND, &s->result);
+        timer_start(s->files->params.timers, &s->timer, clock_now_ms(s->files->params.clock));
     }
 }
 
@@ -89,6 +97,10 @@ static struct command command_of(const struct small *s, const struct files_chang
         c.kind = COMMAND_NAME_FENCE;
         c.u.fence.name = s->name;
         c.u.fence.fence = p->fence;
+    } else if (p->change == FILES_ABORT) {
+        c.kind = COMMAND_UPLOAD_END;
+        c.u.upload.name = s->name;
+        c.u.upload.aborts = true;
     } else if (p->change == FILES_UPDATE) {
         c.kind = COMMAND_NAME_UPDATE;
         c.u.update.name = s->name;
@@ -117,8 +129,9 @@ static struct command command_of(const struct small *s, const struct files_chang
 
 void files_change(struct files *f, const struct files_change_params *params) {
     struct groups *g = f->params.groups;
-    static const char *const verbs[] = {[FILES_REMOVE] = "rm", [FILES_REMOVE_NOW] = "rm", [FILES_RESTORE] = "undo",
-                                        [FILES_FORGET] = "rm", [FILES_GUARD] = "guard",   [FILES_UPDATE] = "update"};
+    static const char *const verbs[] = {
+        [FILES_REMOVE] = "rm",   [FILES_REMOVE_NOW] = "rm", [FILES_RESTORE] = "undo", [FILES_FORGET] = "rm",
+        [FILES_GUARD] = "guard", [FILES_UPDATE] = "update", [FILES_ABORT] = "abort"};
     struct small *s = small_new(f, verbs[params->change], params->name, params->name_size);
     s->as_object = params->as_object;
     s->done = params->done;
@@ -126,6 +139,9 @@ void files_change(struct files *f, const struct files_change_params *params) {
     if (params->change == FILES_RESTORE || params->change == FILES_FORGET ||
         files_query_of(&s->name, &params->version).kind == QUERY_VERSION) {
         s->missing = FILES_NO_VERSION;
+    }
+    if (params->change == FILES_ABORT) {
+        name_upload(s, params->match.bytes, 0);
     }
     if (s->result.status) {
         return;
@@ -201,6 +217,19 @@ void files_stat(struct files *f, const char *name, size_t name_size, const struc
     s->missing = q.kind == QUERY_VERSION ? FILES_NO_VERSION : NULL;
     q.kind = as_object ? QUERY_OBJECT : q.kind;
     groups_query(g, groups_of(g, name_position(&s->name)), &q, FILES_TIMEOUT_MS, stated, s);
+}
+
+void files_stat_upload(struct files *f, const char *name, size_t name_size, const struct upload_ref *upload,
+                       files_stat_cb *done, void *ctx) {
+    struct groups *g = f->params.groups;
+    struct small *s = small_new(f, "stat", name, name_size);
+    s->stat_done = done;
+    s->ctx = ctx;
+    name_upload(s, upload->id, upload->part);
+    if (!s->result.status) {
+        const struct query q = {.kind = QUERY_NAME, .name = s->name};
+        groups_query(g, groups_of(g, name_position(&s->name)), &q, FILES_TIMEOUT_MS, stated, s);
+    }
 }
 
 void small_release(struct files *f) {

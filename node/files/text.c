@@ -5,8 +5,6 @@
 
 #include "node/files/internal.h"
 
-#define SHOWN_NAME_MAX 200
-
 const char *files_remedy(int status) {
     switch (status) {
     case ERR_UNAVAILABLE:
@@ -44,13 +42,11 @@ const char *files_remedy(int status) {
 
 void files_fail(struct files_result *result, int status, const char *verb, const char *name, size_t name_size,
                 const char *remedy) {
-    int shown = name_size < SHOWN_NAME_MAX ? (int)name_size : SHOWN_NAME_MAX;
-    while (shown > 0 && (size_t)shown < name_size && ((uint8_t)name[shown] & 0xc0) == 0x80) {
-        shown--; /* not in the middle of a character */
-    }
+    char shown[NAME_SHOWN_SIZE];
+    name_show(name, name_size, shown);
     *result = (struct files_result){.status = status};
-    (void)snprintf(result->message, sizeof(result->message), "%s %.*s%s: %s", verb, shown, name,
-                   name_size > SHOWN_NAME_MAX ? "..." : "", remedy ? remedy : files_remedy(status));
+    (void)snprintf(result->message, sizeof(result->message), "%s %s: %s", verb, shown,
+                   remedy ? remedy : files_remedy(status));
 }
 
 /* Where the damage is: nobody else can say. */
@@ -69,16 +65,23 @@ void files_fail_at(const struct files *f, const struct name *at, struct files_re
     files_fail(result, status, verb, name, name_size, remedy);
 }
 
+bool files_allow_name(const struct files *f, const struct name *name) {
+    return groups_has_feature(f->params.groups, FEATURE_CONTROL_KEYS) || !name_has_controls(name);
+}
+
 /* A name that is refused may not be fit to print. */
-int files_name(const char *bytes, size_t size, struct name *out, struct files_result *result, const char *verb) {
+int files_name(const struct files *f, const char *bytes, size_t size, struct name *out, struct files_result *result,
+               const char *verb) {
     int rc = name_parse(bytes, size, out);
-    if (rc == ERR_TOO_LARGE) {
+    if (rc == 0 && !files_allow_name(f, out)) {
+        rc = ERR_INVALID;
+        files_fail(result, rc, verb, bytes, size, FILES_NO_CONTROLS);
+    } else if (rc == ERR_TOO_LARGE) {
         files_fail(result, rc, verb, "", 0,
                    "the name is too long: the limits are 63 bytes for the bucket and 1024 for the key");
     } else if (rc) {
         files_fail(result, rc, verb, "", 0,
-                   "invalid name: use KEY or BUCKET/KEY, in UTF-8 without control characters, with a bucket name from "
-                   "[a-z0-9.-]");
+                   "invalid name: use KEY or BUCKET/KEY, in UTF-8, with a bucket name from [a-z0-9.-]");
     }
     return rc;
 }

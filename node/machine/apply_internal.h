@@ -70,6 +70,9 @@ int machine_claim_lease(struct applying *a, const struct digest *space, uint64_t
 /* outbox.c: the chunks of a version that is no longer under its name. */
 int machine_outbox_add(struct applying *a, const struct name *n, const struct version *v, struct slice chunks);
 
+/* pins.c */
+int machine_pins_clear(struct applying *a, uint64_t position, const struct version *v);
+
 /* bucket.c: what there is in the shard that a name is in, or a shard by its number. It is counted as it changes; when
  * nothing was counted yet, from all that is there. */
 struct shard_bucket {

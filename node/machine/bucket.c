@@ -10,6 +10,10 @@ void machine_count_less(uint64_t *count, uint64_t by) {
 }
 
 static void count_row(struct bucket_count *c, enum txn_table table, struct slice key, uint64_t size) {
+    if (row_key_region(key) == REGION_PARTS) {
+        c->bytes += get_u32(key.bytes + key.size - PART_NUMBER_SIZE) == UPLOAD_STATE_PART ? 0 : size;
+        return;
+    }
     if (table == TABLE_NAMES) {
         c->names++;
         c->bytes += size;
@@ -44,7 +48,10 @@ static int count_rows(struct applying *a, enum txn_table table, const struct row
 static int count_anew(struct applying *a, struct shard_bucket *s) {
     struct bucket_count *c = &s->value.count;
     *c = (struct bucket_count){0};
+    struct row_key parts = s->key;
+    parts.bytes[sizeof(uint64_t)] |= REGION_PARTS;
     int rc = count_rows(a, TABLE_NAMES, &s->key, c);
+    rc = rc ? rc : count_rows(a, TABLE_NAMES, &parts, c);
     return rc == 0 ? count_rows(a, TABLE_PAST, &s->key, c) : rc;
 }
 
@@ -74,7 +81,8 @@ int machine_shard_put(struct applying *a, struct shard_bucket *s) {
     if (rc != 0) {
         return rc;
     }
-    if (v->settings.changed_ms == 0 && v->record.created_ms == 0 && v->count.names == 0 && v->count.past == 0) {
+    if (v->settings.changed_ms == 0 && v->record.created_ms == 0 && v->count.names == 0 && v->count.bytes == 0 &&
+        v->count.past == 0) {
         return applying_del(a, TABLE_BUCKETS, &s->key);
     }
     bucket_value_encode(v, &a->row);

@@ -14,6 +14,7 @@
 #include "node/wire/access.h"
 #include "node/wire/attributes.h"
 #include "node/wire/bucket.h"
+#include "node/wire/listing.h"
 #include "node/wire/protocol.h"
 #include "node/wire/space.h"
 
@@ -30,6 +31,9 @@
 #define VERSION_ABORTED_MS ((uint64_t)72 * 3600 * 1000) /* that it was aborted is remembered no longer than this */
 #define PAST_SCAN_MAX 4096 /* rows looked at by one command or one query that looks for what is over */
 #define PAST_BRIEF_MS 5000 /* what was replaced sooner need not be kept, if one before it is */
+#define UPLOAD_IDLE_MS ((uint64_t)7 * 24 * 3600 * 1000) /* without a new part, a multipart upload is aborted */
+#define UPLOAD_RESULT_MS ((uint64_t)24 * 3600 * 1000)   /* its completion can be repeated */
+#define PIN_LASTS_MAX_MS ((uint64_t)3600 * 1000)
 #define BUCKETS_PAGE_MAX 500
 #define SPACES_PAGE_MAX 500
 #define FENCES_PAGE_MAX 500
@@ -43,6 +47,11 @@ struct version {
 #define VERSION_NULL \
     ((const struct version){{255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255}})
 #define PURGE_VERSIONS_MAX 256 /* retained versions that one REMOVAL_NOW removes; with more it is refused */
+
+struct upload_completion {
+    struct version upload; /* its id; zeros: none */
+    struct digest pieces;  /* of the request's body, by which a repetition is recognized */
+};
 
 enum name_condition { CONDITION_ANY, CONDITION_ABSENT, CONDITION_MATCH };
 
@@ -95,7 +104,9 @@ enum name_removal {
     X(ERA_RAISE, era_raise)             /* after a restore, revisions continue above those of the old swarm */         \
     X(FENCE_LOAD, fence_load)           /* as NAME_FENCE, for a fence from a backup */                                 \
     X(NAME_UPDATE, name_update)         /* changes the attributes or the lock of a version in place */                 \
-    X(BUCKET_CHANGE, bucket_change)     /* changes one shard's copy of a bucket record, within a transaction */
+    X(BUCKET_CHANGE, bucket_change)     /* changes one shard's copy of a bucket record, within a transaction */        \
+    X(UPLOAD_END, upload_end)           /* aborts a multipart upload, or releases one that has ended */                \
+    X(VERSION_PIN, version_pin)         /* a node reads the version, so its chunks must stay */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -155,7 +166,18 @@ struct command {
             uint64_t since_ms; /* of chunks: when it was sure to be no aborted one, as the results say; 0: not known */
             struct fence fence;
             bool as_object; /* OBJECTS.md */
-        } put;
+            struct upload_completion completes;
+        } put; /* with the name of an upload's record or part, it stores that row */
+        struct {
+            struct name name; /* of its record */
+            bool aborts;      /* otherwise an open upload ends only if it is idle */
+        } upload;
+        struct {
+            struct name name;
+            struct version version;
+            uint64_t reader;
+            uint64_t lasts_ms; /* from the stamp of this command on; 0 releases the pin */
+        } pin;
         struct {
             struct name name;
             enum name_condition condition; /* ANY or MATCH */
@@ -308,7 +330,7 @@ struct command_result {
     uint64_t epoch;         /* root commands: epoch after it */
     bool live;              /* VERSION_SETTLE; SPACE_SET: it is not gone yet, and is to be removed again; TXN_PUSH: it
                                was decided; TXN_DECIDE, with ERR_ABORTED: by somebody who waited for it; TXN_RESOLVE:
-                               it waited still, and was carried out */
+                               it waited still, and was carried out; UPLOAD_END: parts remain to be released */
     struct space_bytes answer; /* SPACE_TXN: space_answer_decode; in the input */
     uint8_t flags;             /* with as_object: those of the version's system part */
 };
@@ -348,6 +370,9 @@ enum query_kind {
     QUERY_FENCES,  /* -> page_fence_next: the fences of the arc, in the order of their ids (FEATURE_BACKUP) */
     QUERY_ERA,     /* -> page_number_next: the era of the arc (FEATURE_BACKUP) */
     QUERY_OBJECT,  /* as NAME or VERSION, in the object view: a marker, or ERR_NO_BUCKET (FEATURE_OBJECTS) */
+    QUERY_ENTRIES, /* -> page_entry_next: a listing of one shard of a bucket (FEATURE_DELIMITERS) */
+    QUERY_PARTS,   /* -> page_entry_next: the parts of an open upload after name.part (FEATURE_UPLOADS) */
+    QUERY_UPLOADS_OVER, /* as OVER: the uploads that need an UPLOAD_END; only for a node's own replica */
     QUERY_KINDS
 };
 
@@ -378,6 +403,9 @@ struct query {
     struct space_bytes after_fence; /* FENCES: strictly after this id; empty: from the start */
     struct txn_intent after_txn;    /* TXNS: strictly after this intent, */
     bool after_decision;            /* or this decision */
+    enum listing_scope scope;       /* ENTRIES, with the bucket of `name` */
+    struct key_filter filter;
+    struct key_bytes from; /* the least key; of this one, only the rows after `version` unless that is zero */
 };
 void query_encode(const struct query *q, struct buf *out);
 int query_decode(const uint8_t *bytes, size_t size, struct query *out);
@@ -402,6 +430,20 @@ struct name_row {
 void name_row_encode(const struct name_row *row, struct buf *out);
 int name_row_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, struct name_row *out);
 
+/* The content of the row UPLOAD_STATE_PART (upload_internal.h). */
+enum upload_phase { UPLOAD_OPEN, UPLOAD_ABORTED, UPLOAD_COMPLETED };
+struct upload_state {
+    enum upload_phase phase;
+    uint64_t deadline_ms; /* a stamp */
+    /* The request that completed it, and the result: */
+    struct digest pieces;
+    struct version version;
+    uint64_t size, modified_ms;
+    uint8_t flags;
+};
+int upload_state_of(const struct name_row *row, struct upload_state *out); /* ERR_PROTOCOL */
+bool upload_is_completed_by(const struct upload_state *state, const struct digest *pieces);
+
 struct list_entry {
     char key[NAME_KEY_MAX + 1];
     size_t key_size;
@@ -410,6 +452,8 @@ struct list_entry {
     struct digest digest;
     struct attributes attributes; /* but for the users' */
     uint64_t ended_ms;            /* QUERY_PAST_TIMES: when it was replaced or removed, since 1970; otherwise 0 */
+    enum entry_kind kind;         /* a folder has only a key; ENTRY_RESUME has a key, a version and a part */
+    uint32_t part;
 };
 /* Pages are written row by row: a page is CBOR [status, more, count, rows...]; readers walk it with a cursor so that
  * nobody needs the whole page as structs. */
@@ -422,6 +466,7 @@ struct page_reader {
 };
 int page_open(const uint8_t *bytes, size_t size, struct page_reader *out); /* ERR_PROTOCOL, or the status carried */
 int page_list_next(struct page_reader *p, struct list_entry *out);         /* ERR_NOT_FOUND at the end */
+int page_entry_next(struct page_reader *p, struct list_entry *out);
 
 struct ref_row {
     struct digest digest;
@@ -439,6 +484,7 @@ struct outbox_row {
     struct version version;
     uint32_t chunk_count;
     struct chunk_ref *chunks; /* in the caller's space (COMMAND_CHUNKS_MAX) */
+    uint64_t pinned_until_ms; /* a stamp; 0: it has no pin */
 };
 int page_outbox_next(struct page_reader *p, struct chunk_ref *space, struct outbox_row *out);
 

@@ -11,7 +11,7 @@ void command_put_version(const struct command *c, struct buf *out) {
 
 void command_get_version(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
     (void)space;
-    fields_get_name(r, &out->u.version.name);
+    fields_get_any_name(r, &out->u.version.name);
     fields_get_version(r, &out->u.version.version);
     cbor_require(r, !version_is_zero(&out->u.version.version));
 }

@@ -10,9 +10,17 @@
 
 /* ---- names ---- */
 
+/* The row of an upload has [id, part, bucket] in place of the bucket. */
+#define UPLOAD_NAME_FIELDS 3
+
 void fields_put_name(struct buf *b, const struct name *n) {
     CHECK(n->bucket_size <= NAME_BUCKET_MAX);
     CHECK(n->key_size <= NAME_KEY_MAX);
+    if (name_is_upload(n)) {
+        cbor_put_array(b, UPLOAD_NAME_FIELDS);
+        cbor_put_bytes(b, n->upload, sizeof(n->upload));
+        cbor_put_uint(b, n->part);
+    }
     cbor_put_text(b, n->bucket, n->bucket_size);
     cbor_put_text(b, n->key, n->key_size);
 }
@@ -29,6 +37,19 @@ void fields_get_name(struct cbor_reader *r, struct name *out) {
     fields_get_bucket(r, out);
     const char *key = cbor_get_text(r, NAME_KEY_MAX, &size);
     cbor_require(r, !r->error && name_set_key(out, key, size) == 0);
+}
+
+void fields_get_any_name(struct cbor_reader *r, struct name *out) {
+    uint8_t id[UPLOAD_ID_SIZE];
+    if (!cbor_next_is_array(r)) {
+        fields_get_name(r, out);
+        return;
+    }
+    cbor_expect_array(r, UPLOAD_NAME_FIELDS);
+    cbor_get_fixed(r, id, sizeof(id));
+    uint32_t part = (uint32_t)cbor_get_uint(r, UPLOAD_STATE_PART);
+    fields_get_name(r, out);
+    cbor_require(r, name_set_upload(out, id, part) == 0);
 }
 
 void fields_get_prefix(struct cbor_reader *r, struct name *out) {

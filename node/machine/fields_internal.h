@@ -9,7 +9,8 @@
 #define FIELDS_NAME 2
 void fields_put_name(struct buf *b, const struct name *n);
 void fields_get_name(struct cbor_reader *r, struct name *out);
-void fields_get_bucket(struct cbor_reader *r, struct name *out); /* one item; the key stays as it is */
+void fields_get_any_name(struct cbor_reader *r, struct name *out); /* also that of a row of an upload */
+void fields_get_bucket(struct cbor_reader *r, struct name *out);   /* one item; the key stays as it is */
 /* The bucket and any text of at most NAME_KEY_MAX bytes, also an empty one, for its key. */
 void fields_get_prefix(struct cbor_reader *r, struct name *out);
 /* A terminated key in a caller's array. */

@@ -1,41 +1,27 @@
-#include <stdlib.h>
+/* One page of the listing of a bucket shard. Cursors supply the keys and folders in order; the scope decides which rows
+ * each key has. */
 #include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/machine/page_internal.h"
+#include "node/machine/key_cursor_internal.h"
+#include "node/machine/past_internal.h"
 
-/* Keys longer than NAME_INDEX_KEY that share their first NAME_INDEX_KEY bytes lie in the table in the order of their
- * digests: a run. A page takes the smallest of a run by whole key, reading it once and keeping no more entries than
- * fit a page, since each is longer than NAME_INDEX_KEY. */
-#define RUN_KEEP_MAX (PAGE_BYTES_MAX / NAME_INDEX_KEY + 1)
-#define RUN_KEY_SIZE(base) ((base) + NAME_INDEX_KEY + DIGEST_SIZE)
+#define RUN_KEYS_MAX (PAGE_BYTES_MAX / NAME_PAST_KEY + 2) /* a page holds fewer keys of a run */
+#define CURSORS_MAX 2
 
 struct listing {
     struct txn *t;
+    const struct query *q;
     struct page *page;
-    struct row_key base; /* what every row of the shard begins with */
-    struct slice prefix, after;
+    struct key_filter filter;
+    struct row_key base;
+    struct key_cursor cursors[CURSORS_MAX];
+    size_t cursor_count;
+    struct cursor_key key; /* that is being listed */
+    struct version last;   /* its last row in the page, or the one to begin after; zeros: none */
+    int (*list_key)(struct listing *l);
 };
-
-struct key_run {
-    struct list_entry *entries; /* storage */
-    struct list_entry **order;  /* the smallest so far, ascending */
-    size_t count, capacity;
-    bool cut; /* some did not fit */
-};
-
-static struct slice entry_key(const struct list_entry *e) {
-    return (struct slice){(const uint8_t *)e->key, e->key_size};
-}
-
-static struct slice head_key(const struct name_head *h) {
-    return (struct slice){(const uint8_t *)h->key, h->key_size};
-}
-
-static bool wanted(const struct listing *l, const struct name_head *h) {
-    return slice_starts(head_key(h), l->prefix) && slice_compare(head_key(h), l->after) > 0;
-}
 
 void list_entry_set(struct list_entry *e, const struct name_head *h) {
     CHECK(h->key_size <= NAME_KEY_MAX);
@@ -47,149 +33,216 @@ void list_entry_set(struct list_entry *e, const struct name_head *h) {
     e->modified_ms = h->modified_ms;
     e->digest = h->digest;
     e->ended_ms = 0;
+    e->kind = ENTRY_CURRENT;
+    e->part = 0;
     e->attributes = (struct attributes){
         .mode = h->attributes.mode, .changed_ns = h->attributes.changed_ns, .system = h->attributes.system};
     e->attributes.system.details = NULL;
     e->attributes.system.details_size = 0;
 }
 
-/* ---- a run ---- */
+/* ---- the page ---- */
 
-static int run_init(struct key_run *run, const struct page *page) {
-    uint64_t room = page->count_max - page->count;
-    *run = (struct key_run){.capacity = room < RUN_KEEP_MAX ? (size_t)room : RUN_KEEP_MAX};
-    CHECK(run->capacity > 0);
-    run->entries = malloc(run->capacity * sizeof(*run->entries));
-    run->order = malloc(run->capacity * sizeof(struct list_entry *));
-    return run->entries && run->order ? 0 : ERR_NOMEM;
+static void put_key(struct listing *l, enum entry_kind kind) {
+    struct list_entry e = {.kind = kind, .key_size = l->key.size, .version = l->last};
+    memcpy(e.key, l->key.bytes, l->key.size);
+    page_put_entry(l->page, &e);
 }
 
-static void run_release(struct key_run *run) {
-    free(run->entries);
-    free(run->order);
+static void end_page(struct listing *l) {
+    put_key(l, ENTRY_RESUME);
+    l->page->more = true;
 }
 
-static void run_add(struct key_run *run, const struct name_head *h) {
-    size_t low = 0, high = run->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (slice_compare(entry_key(run->order[middle]), head_key(h)) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
+/* The last row of a page of QUERY_ENTRIES is reserved for its ENTRY_RESUME. */
+static bool has_room(struct listing *l) {
+    if (l->q->kind == QUERY_LIST) {
+        return page_room(l->page);
     }
-    bool full = run->count == run->capacity;
-    run->cut = run->cut || full;
-    if (low == run->capacity) {
-        return;
+    if (!l->page->more && page_is_nearly_full(l->page)) {
+        end_page(l);
     }
-    /* A full run gives up its largest entry. */
-    struct list_entry *e = full ? run->order[run->capacity - 1] : &run->entries[run->count];
-    run->count += full ? 0 : 1;
-    CHECK(low < run->count);
-    memmove(run->order + low + 1, run->order + low, (run->count - 1 - low) * sizeof(struct list_entry *));
-    run->order[low] = e;
-    list_entry_set(e, h);
+    return !l->page->more;
 }
 
-static void run_write(const struct key_run *run, struct page *page) {
-    for (size_t i = 0; i < run->count && page_room(page); i++) {
-        page_put_list(page, run->order[i]);
-    }
-    page->more = page->more || run->cut;
-}
-
-/* A row of another bucket is not asked about, damaged or not. */
-static int of_bucket(const struct listing *l, int rc, const struct slice *key) {
-    return rc == ERR_DAMAGED && !slice_starts(*key, row_key_slice(&l->base)) ? ERR_NOT_FOUND : rc;
-}
-
-/* Reads the run that begins at `key`; *key and *value are the first row behind it (or ERR_NOT_FOUND is returned). */
-static int list_run(const struct listing *l, struct slice *key, struct slice *value) {
-    struct key_run run;
-    struct row_key shared = {.size = l->base.size + NAME_INDEX_KEY};
-    CHECK(key->size == RUN_KEY_SIZE(l->base.size));
-    memcpy(shared.bytes, key->bytes, shared.size);
-    int rc = run_init(&run, l->page);
-    while (rc == 0 && slice_starts(*key, row_key_slice(&shared))) {
-        struct name_head head;
-        if (key->size != RUN_KEY_SIZE(l->base.size) || name_head_decode(*value, &head) != 0) {
-            rc = ERR_CORRUPT;
-            break;
-        }
-        if (wanted(l, &head)) {
-            run_add(&run, &head);
-        }
-        rc = of_bucket(l, txn_next(l->t, TABLE_NAMES, *key, key, value), key);
-    }
-    if (rc == 0 || rc == ERR_NOT_FOUND) {
-        run_write(&run, l->page);
-    }
-    run_release(&run);
-    return rc;
-}
-
-/* ---- rows in order ---- */
-
-static void list_row(const struct listing *l, const struct name_head *h) {
+static void put_row(struct listing *l, enum entry_kind kind, const struct name_head *head) {
     struct list_entry e;
-    if (wanted(l, h) && page_room(l->page)) {
-        list_entry_set(&e, h);
-        page_put_list(l->page, &e);
+    if (has_room(l)) {
+        list_entry_set(&e, head);
+        e.kind = kind;
+        (l->q->kind == QUERY_LIST ? page_put_list : page_put_entry)(l->page, &e);
+        l->last = head->version;
     }
 }
 
-/* The indexed part of a row's key agrees with the prefix as far as both go. */
-static bool in_prefix(const struct listing *l, struct slice key) {
-    struct slice indexed = {key.bytes + l->base.size, key.size - l->base.size};
-    indexed.size = indexed.size < NAME_INDEX_KEY ? indexed.size : NAME_INDEX_KEY;
-    struct slice prefix = l->prefix;
-    prefix.size = prefix.size < NAME_INDEX_KEY ? prefix.size : NAME_INDEX_KEY;
-    return slice_starts(indexed, prefix);
+/* ---- the rows of one key ---- */
+
+static int read_current(const struct listing *l, struct name_head *out) {
+    struct row_key key = l->base;
+    struct slice value;
+    row_key_name_in(cursor_key_slice(&l->key), &key);
+    int rc = txn_get(l->t, TABLE_NAMES, row_key_slice(&key), &value);
+    return rc == 0 && name_head_decode(value, out) != 0 ? ERR_CORRUPT : rc;
 }
 
-static int list_from(const struct listing *l, struct slice key, struct slice value) {
-    int rc = 0;
-    while (rc == 0 && slice_starts(key, row_key_slice(&l->base)) && in_prefix(l, key)) {
-        struct name_head head;
-        if (l->page->more) {
+static int list_file(struct listing *l) {
+    struct name_head head;
+    int rc = read_current(l, &head);
+    if (rc == 0) {
+        put_row(l, ENTRY_CURRENT, &head);
+    }
+    return rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc; /* the cursor has found its key under another row key */
+}
+
+/* Lists the rows after `at` that belong to the key and pass the cursor's test. */
+static int list_rows(struct listing *l, const struct key_cursor *c, struct row_key at, enum entry_kind first,
+                     enum entry_kind others) {
+    struct row_key name = c->base;
+    struct slice key = {0}, value;
+    struct name_head head;
+    row_key_past_in(cursor_key_slice(&l->key), &name);
+    for (enum entry_kind kind = first; !l->page->more; kind = others) {
+        txn_forget(l->t);
+        int rc = txn_next(l->t, c->table, row_key_slice(&at), &key, &value);
+        if ((rc == 0 || rc == ERR_DAMAGED) && !slice_starts(key, row_key_slice(&name))) {
             return 0;
         }
-        if (key.size > l->base.size + NAME_INDEX_KEY) {
-            if (!page_room(l->page)) {
-                return 0;
-            }
-            rc = list_run(l, &key, &value);
-            continue;
+        if (rc != 0) {
+            return rc == ERR_NOT_FOUND ? 0 : rc;
         }
-        if (name_head_decode(value, &head) != 0) {
+        if (key.size != name.size + c->tail || name_head_decode(value, &head) != 0) {
             return ERR_CORRUPT;
         }
-        list_row(l, &head);
-        rc = of_bucket(l, txn_next(l->t, TABLE_NAMES, key, &key, &value), &key);
+        if (c->is_listed && !c->is_listed(key)) {
+            return 0;
+        }
+        row_key_set(&at, key);
+        put_row(l, kind, &head);
+    }
+    return 0;
+}
+
+static int find_retained(const struct listing *l, struct row_key *ret_key) {
+    struct name name = l->q->name;
+    int rc = version_is_zero(&l->last) || name_set_key(&name, l->key.bytes, l->key.size) != 0 ? ERR_NOT_FOUND : 0;
+    return rc ? rc : machine_retained_find(l->t, &name, &l->last, ret_key);
+}
+
+/* If the version to begin after is gone, the key is listed from its start: a client that deletes each page before it
+ * requests the next one must not miss the remaining versions. */
+static int list_versions(struct listing *l) {
+    const struct key_cursor *retained = &l->cursors[1];
+    struct row_key at;
+    struct name_head head;
+    int rc = find_retained(l, &at);
+    if (rc != ERR_NOT_FOUND) {
+        return rc ? rc : list_rows(l, retained, at, ENTRY_OLD, ENTRY_OLD);
+    }
+    rc = read_current(l, &head);
+    if (rc != 0 && rc != ERR_NOT_FOUND) {
+        return rc;
+    }
+    if (rc == 0 && !name_head_is(&head, &l->last)) {
+        put_row(l, ENTRY_CURRENT, &head);
+    }
+    at = l->base;
+    row_key_past_in(cursor_key_slice(&l->key), &at);
+    return list_rows(l, retained, at, rc == 0 ? ENTRY_OLD : ENTRY_CURRENT, ENTRY_OLD);
+}
+
+static int list_uploads(struct listing *l) {
+    struct row_key at = l->base;
+    row_key_upload_in(cursor_key_slice(&l->key), l->last.bytes, &at);
+    return list_rows(l, &l->cursors[0], at, ENTRY_CURRENT, ENTRY_CURRENT);
+}
+
+/* ---- keys in order ---- */
+
+static const struct key_cursor *smallest(const struct listing *l) {
+    const struct key_cursor *found = NULL;
+    for (size_t i = 0; i < l->cursor_count; i++) {
+        const struct key_cursor *c = &l->cursors[i];
+        int order = found ? slice_compare(cursor_key_slice(&c->key), cursor_key_slice(&found->key)) : -1;
+        if (c->state != CURSOR_AT_END && (order < 0 || (order == 0 && c->state == CURSOR_PAUSED))) {
+            found = c;
+        }
+    }
+    return found;
+}
+
+static int seek_all(struct listing *l, const struct key_bound *bound, bool is_first) {
+    const struct slice from = {(const uint8_t *)bound->bytes, bound->size};
+    int rc = 0;
+    for (size_t i = 0; i < l->cursor_count && rc == 0; i++) {
+        struct key_cursor *c = &l->cursors[i];
+        if (is_first || (c->state != CURSOR_AT_END && slice_compare(cursor_key_slice(&c->key), from) < 0)) {
+            rc = key_cursor_seek(c, from);
+        }
     }
     return rc;
+}
+
+static int list_from(struct listing *l, struct key_bound bound, const struct version *after) {
+    const struct key_cursor *c;
+    int rc = seek_all(l, &bound, true);
+    for (; rc == 0 && !l->page->more && (c = smallest(l)) != NULL; after = NULL) {
+        l->key = c->key;
+        bool resumes = after && name_key_order(l->key.bytes, l->key.size, bound.bytes, bound.size) == 0;
+        l->last = resumes ? *after : (struct version){0};
+        if (c->state == CURSOR_PAUSED) {
+            end_page(l);
+        } else if (!l->key.is_folder) {
+            rc = l->list_key(l);
+        } else if (has_room(l)) {
+            put_key(l, ENTRY_FOLDER);
+        }
+        key_bound_after(&l->filter, (struct key_bytes){l->key.bytes, l->key.size}, &bound);
+        rc = rc || l->page->more ? rc : seek_all(l, &bound, false);
+    }
+    for (size_t i = 0; i < l->cursor_count; i++) {
+        key_cursor_release(&l->cursors[i]);
+    }
+    return rc;
+}
+
+static struct key_cursor *add_cursor(struct listing *l, enum txn_table table, size_t indexed, size_t tail) {
+    CHECK(l->cursor_count < CURSORS_MAX);
+    struct key_cursor *c = &l->cursors[l->cursor_count++];
+    *c = (struct key_cursor){.t = l->t,
+                             .table = table,
+                             .base = l->base,
+                             .indexed = indexed,
+                             .tail = tail,
+                             .filter = &l->filter,
+                             .run_max = l->page->count_max < RUN_KEYS_MAX ? l->page->count_max + 1 : RUN_KEYS_MAX};
+    return c;
 }
 
 int machine_list(struct txn *t, const struct query *q, struct page *page) {
     struct listing l = {
-        .t = t,
-        .page = page,
-        .prefix = {(const uint8_t *)q->name.key, q->name.key_size},
-        .after = {(const uint8_t *)q->after, q->after_size},
-    };
-    struct row_key from;
-    struct slice key = {0}, value;
+        .t = t, .q = q, .page = page, .filter.prefix = {q->name.key, q->name.key_size}, .list_key = list_file};
+    struct key_bound bound;
     row_key_bucket(q->name.bucket, q->name.bucket_size, q->shard, &l.base);
-    struct slice start = slice_compare(l.prefix, l.after) > 0 ? l.prefix : l.after;
-    from = l.base;
-    size_t indexed = start.size < NAME_INDEX_KEY ? start.size : NAME_INDEX_KEY;
-    memcpy(from.bytes + from.size, start.bytes, indexed);
-    from.size += indexed;
-    int rc = of_bucket(&l, txn_seek(t, TABLE_NAMES, row_key_slice(&from), &key, &value), &key);
-    if (rc == 0) {
-        rc = list_from(&l, key, value);
+    (void)add_cursor(&l, TABLE_NAMES, NAME_INDEX_KEY, 0);
+    key_bound_after(&l.filter, (struct key_bytes){q->after, q->after_size}, &bound);
+    return list_from(&l, bound, NULL);
+}
+
+int machine_entries(struct txn *t, const struct query *q, struct page *page) {
+    struct listing l = {.t = t, .q = q, .page = page, .filter = q->filter};
+    struct key_bound bound;
+    if (q->scope == LISTING_UPLOADS) {
+        row_key_uploads(q->name.bucket, q->name.bucket_size, q->shard, &l.base);
+        (void)add_cursor(&l, TABLE_NAMES, NAME_PAST_KEY, UPLOAD_ID_SIZE);
+        l.list_key = list_uploads;
+    } else {
+        row_key_bucket(q->name.bucket, q->name.bucket_size, q->shard, &l.base);
+        (void)add_cursor(&l, TABLE_NAMES, NAME_INDEX_KEY, 0);
+        l.list_key = q->scope == LISTING_VERSIONS ? list_versions : list_file;
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    if (q->scope == LISTING_VERSIONS) {
+        add_cursor(&l, TABLE_PAST, NAME_PAST_KEY, PAST_TAIL)->is_listed = past_key_is_retained;
+    }
+    key_bound_at(q->from, &bound);
+    return list_from(&l, bound, &q->version);
 }

@@ -3,6 +3,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/current_internal.h"
+#include "node/machine/upload_internal.h"
 
 #define ABORTED_LOOKS 2
 
@@ -145,6 +146,21 @@ static int refuse_put(struct applying *a, const struct command *c, const struct 
     return *ret_status ? 0 : machine_fence_check(a, &c->u.put.name, &c->u.put.fence, ret_status);
 }
 
+static bool completes_upload(const struct command *c) {
+    return !version_is_zero(&c->u.put.completes.upload);
+}
+
+/* The record or a part of an upload has no old versions, and its lock has no effect. */
+static int put_upload_row(struct applying *a, const struct command *c, const struct row_key *key,
+                          struct shard_bucket *s) {
+    struct system_part system = c->u.put.attributes.system;
+    system.flags = 0;
+    system.revision = 0;
+    int rc = machine_upload_add(a, c, s);
+    rc = rc ? rc : write_name(a, c, &system, key);
+    return rc ? rc : machine_shard_put(a, s);
+}
+
 static int name_put(struct applying *a, const struct command *c, struct command_result *r) {
     struct row_key key;
     struct current now;
@@ -160,12 +176,22 @@ static int name_put(struct applying *a, const struct command *c, struct command_
     if (current_is(&now, &c->u.put.version)) {
         return 0;
     }
+    bool repeats = false;
+    if (name_is_upload(&c->u.put.name) || completes_upload(c)) {
+        rc = machine_upload_check(a, c, r, &repeats);
+    }
+    if (rc != 0 || r->status != 0 || repeats) {
+        return rc;
+    }
     rc = a->decided ? 0 : refuse_put(a, c, &now, &s.value.record, &r->status);
     if (rc != 0 || r->status != 0) {
         return rc;
     }
     r->version = c->u.put.version;
     r->modified_ms = a->wall_ms;
+    if (name_is_upload(&c->u.put.name)) {
+        return put_upload_row(a, c, &key, &s);
+    }
     const struct system_part system = system_of(a, c, &s.value.record);
     r->flags = c->u.put.as_object ? system.flags : 0;
     if (a->prepares) {
@@ -177,6 +203,7 @@ static int name_put(struct applying *a, const struct command *c, struct command_
     rc = rc ? rc : write_name(a, c, &system, &key);
     s.value.count.names++;
     s.value.count.bytes += c->u.put.size;
+    rc = rc == 0 && completes_upload(c) ? machine_upload_complete(a, c, r, &s) : rc;
     rc = rc ? rc : machine_shard_put(a, &s);
     rc = rc ? rc : machine_fence_see(a, &c->u.put.name, &c->u.put.fence);
     row_key_version(name_position(&c->u.put.name), &c->u.put.version, &key);
@@ -455,7 +482,7 @@ static void put_name_put(const struct command *c, struct buf *out) {
 
 static void get_name_put(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
     struct content content;
-    fields_get_name(r, &out->u.put.name);
+    fields_get_any_name(r, &out->u.put.name);
     fields_get_version(r, &out->u.put.version);
     cbor_require(r, !version_is_zero(&out->u.put.version));
     out->u.put.size = cbor_get_uint(r, UINT64_MAX);
@@ -467,6 +494,10 @@ static void get_name_put(struct cbor_reader *r, struct chunk_ref *space, struct 
     out->u.put.bytes = content.bytes;
     out->u.put.chunk_count = content.chunk_count;
     out->u.put.chunks = content.chunks;
+    const struct name *n = &out->u.put.name;
+    cbor_require(r, n->part <= UPLOAD_PARTS_MAX);
+    cbor_require(r, !name_is_upload(n) || n->part > 0 ||
+                        (out->u.put.size == 0 && memcmp(n->upload, &out->u.put.version, sizeof(n->upload)) == 0));
 }
 
 static bool has_attributes(const struct command *c) {
@@ -526,7 +557,20 @@ static void put_system(const struct command *c, struct buf *out) {
 }
 
 static void get_system(struct cbor_reader *r, struct command *out) {
-    fields_get_system(r, &out->u.put.attributes.system);
+    schema_get_array(&system_schema, r, &out->u.put.attributes.system);
+}
+
+static void put_completion(const struct command *c, struct buf *out) {
+    cbor_put_array(out, 2);
+    fields_put_version(out, &c->u.put.completes.upload);
+    fields_put_digest(out, &c->u.put.completes.pieces);
+}
+
+static void get_completion(struct cbor_reader *r, struct command *out) {
+    cbor_expect_array(r, 2);
+    fields_get_version(r, &out->u.put.completes.upload);
+    fields_get_digest(r, &out->u.put.completes.pieces);
+    cbor_require(r, !name_is_upload(&out->u.put.name));
 }
 
 static bool has_removal_fence(const struct command *c) {
@@ -640,7 +684,8 @@ static void claim_version(const struct command *c, struct claims *out) {
 static bool put_is_blind(const struct command *c, struct version *ret_version) {
     *ret_version = c->u.put.version;
     return c->u.put.is_inline && c->u.put.condition == CONDITION_ANY && c->u.put.fence.token == 0 &&
-           !c->u.put.as_object && !object_lock_is_set(&c->u.put.attributes.system.lock);
+           !name_is_upload(&c->u.put.name) && !completes_upload(c) && !c->u.put.as_object &&
+           !object_lock_is_set(&c->u.put.attributes.system.lock);
 }
 
 static const struct command_later put_laters[] = {{has_attributes, put_attributes, get_attributes},
@@ -648,6 +693,7 @@ static const struct command_later put_laters[] = {{has_attributes, put_attribute
                                                   {has_fence, put_fence, get_fence},
                                                   {is_object, put_as_object, get_as_object},
                                                   {has_system, put_system, get_system},
+                                                  {completes_upload, put_completion, get_completion},
                                                   {0}};
 
 const struct command_row command_name_put = {

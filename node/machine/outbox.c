@@ -15,7 +15,8 @@ static int outbox_done(struct applying *a, const struct command *c, struct comma
     CHECK(c->kind == COMMAND_OUTBOX_DONE);
     CHECK(r->status == 0);
     row_key_version(name_position(&c->u.version.name), &c->u.version.version, &key);
-    return applying_del(a, TABLE_OUTBOX, &key);
+    int rc = machine_pins_clear(a, name_position(&c->u.version.name), &c->u.version.version);
+    return rc ? rc : applying_del(a, TABLE_OUTBOX, &key);
 }
 
 /* ---- as they travel, and where they belong ---- */

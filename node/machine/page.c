@@ -42,6 +42,11 @@ bool page_room(struct page *p) {
     return !p->more;
 }
 
+bool page_is_nearly_full(const struct page *p) {
+    CHECK(p->count_max > 1);
+    return p->count + 1 >= p->count_max || p->rows.size >= p->bytes_max;
+}
+
 int page_finish(struct page *p, int status, struct buf *out) {
     CHECK(err_known(status));
     if (p->rows.error) {
@@ -82,6 +87,33 @@ void page_put_list(struct page *p, const struct list_entry *e) {
     }
 }
 
+static uint64_t entry_fields(enum entry_kind kind) {
+    return kind == ENTRY_FOLDER ? 2 : kind == ENTRY_RESUME ? 4 : 9;
+}
+
+void page_put_entry(struct page *p, const struct list_entry *e) {
+    struct buf *b = begin_row(p, entry_fields(e->kind));
+    cbor_put_uint(b, e->kind);
+    cbor_put_bytes(b, e->key, e->key_size);
+    if (e->kind != ENTRY_FOLDER) {
+        fields_put_version(b, &e->version);
+        cbor_put_uint(b, e->part);
+    }
+    if (e->kind < ENTRY_FOLDER) {
+        cbor_put_uint(b, e->size);
+        cbor_put_uint(b, e->modified_ms);
+        fields_put_digest(b, &e->digest);
+        fields_put_attributes(b, &e->attributes);
+        schema_encode(&system_schema, &e->attributes.system, b);
+    }
+}
+
+void page_put_upload(struct page *p, const struct past_row *row) {
+    struct buf *b = begin_row(p, PAST_ROW_FIELDS);
+    fields_put_name(b, &row->name);
+    cbor_put_bool(b, row->over);
+}
+
 void page_put_ref(struct page *p, const struct digest *d, const struct version *v, const struct ref_value *value) {
     struct buf *b = begin_row(p, REF_FIELDS);
     fields_put_digest(b, d);
@@ -92,12 +124,16 @@ void page_put_ref(struct page *p, const struct digest *d, const struct version *
     fields_put_name(b, &value->name);
 }
 
-void page_put_outbox(struct page *p, uint64_t position, const struct version *v, struct slice value) {
-    struct buf *b = begin_row(p, OUTBOX_FIELDS);
+void page_put_outbox(struct page *p, uint64_t position, const struct version *v, struct slice value,
+                     uint64_t pinned_until_ms) {
+    struct buf *b = begin_row(p, OUTBOX_FIELDS + (pinned_until_ms > 0));
     CHECK(value.size > 0);
     cbor_put_uint(b, position);
     fields_put_version(b, v);
     buf_append(b, value.bytes, value.size);
+    if (pinned_until_ms > 0) {
+        cbor_put_uint(b, pinned_until_ms);
+    }
 }
 
 void page_put_settings(struct page *p, const struct root_value *root) {
@@ -199,7 +235,7 @@ static int row_end(struct page_reader *p, const struct cbor_reader *r) {
 
 int page_list_next(struct page_reader *p, struct list_entry *out) {
     struct cbor_reader r;
-    struct list_entry e;
+    struct list_entry e = {0};
     int rc = row_begin(p, &r);
     if (rc != 0) {
         return rc;
@@ -225,6 +261,40 @@ int page_list_next(struct page_reader *p, struct list_entry *out) {
     return rc;
 }
 
+int page_entry_next(struct page_reader *p, struct list_entry *out) {
+    struct cbor_reader r;
+    struct list_entry e = {0};
+    int rc = row_begin(p, &r);
+    if (rc != 0) {
+        return rc;
+    }
+    uint64_t fields = cbor_get_array(&r, UINT8_MAX);
+    e.kind = (enum entry_kind)cbor_get_uint(&r, ENTRY_RESUME);
+    const char *key = (const char *)cbor_get_bytes(&r, NAME_KEY_MAX, &e.key_size);
+    cbor_require(&r, fields == entry_fields(e.kind) && key_bytes_valid((struct key_bytes){key, e.key_size}));
+    cbor_require(&r, (e.kind == ENTRY_RESUME) == (p->more && p->left == 1));
+    cbor_require(&r, e.kind == ENTRY_RESUME || e.key_size > 0);
+    if (e.key_size > 0) {
+        memcpy(e.key, key, e.key_size);
+    }
+    if (e.kind != ENTRY_FOLDER) {
+        fields_get_version(&r, &e.version);
+        e.part = (uint32_t)cbor_get_uint(&r, UPLOAD_PARTS_MAX);
+    }
+    if (e.kind < ENTRY_FOLDER) {
+        e.size = cbor_get_uint(&r, UINT64_MAX);
+        e.modified_ms = cbor_get_uint(&r, UINT64_MAX);
+        fields_get_digest(&r, &e.digest);
+        fields_get_attributes(&r, &e.attributes);
+        schema_get_array(&system_schema, &r, &e.attributes.system);
+    }
+    rc = row_end(p, &r);
+    if (rc == 0) {
+        *out = e;
+    }
+    return rc;
+}
+
 int page_ref_next(struct page_reader *p, struct ref_row *out) {
     struct cbor_reader r;
     struct ref_row row;
@@ -238,7 +308,7 @@ int page_ref_next(struct page_reader *p, struct ref_row *out) {
     row.size = field_get_u32(&r);
     row.pending = cbor_get_bool(&r);
     row.stamp_ms = cbor_get_uint(&r, UINT64_MAX);
-    fields_get_name(&r, &row.name);
+    fields_get_any_name(&r, &row.name);
     rc = row_end(p, &r);
     if (rc == 0) {
         *out = row;
@@ -253,10 +323,12 @@ int page_outbox_next(struct page_reader *p, struct chunk_ref *space, struct outb
     if (rc != 0) {
         return rc;
     }
-    cbor_expect_array(&r, OUTBOX_FIELDS);
+    uint64_t fields = cbor_get_array(&r, OUTBOX_FIELDS + 1);
     row.position = cbor_get_uint(&r, UINT64_MAX);
     fields_get_version(&r, &row.version);
     outbox_value_read(&r, space, &row.name, &row.chunk_count);
+    row.pinned_until_ms = fields > OUTBOX_FIELDS ? cbor_get_uint(&r, UINT64_MAX) : 0;
+    cbor_require(&r, fields == OUTBOX_FIELDS + (row.pinned_until_ms > 0));
     rc = row_end(p, &r);
     if (rc == 0) {
         *out = row;
@@ -347,7 +419,7 @@ int page_past_next(struct page_reader *p, struct past_row *out) {
         return rc;
     }
     cbor_expect_array(&r, PAST_ROW_FIELDS);
-    fields_get_name(&r, &row.name);
+    fields_get_any_name(&r, &row.name);
     row.over = cbor_get_bool(&r);
     rc = row_end(p, &r);
     if (rc == 0) {

@@ -19,14 +19,19 @@ void page_init(struct page *p, uint64_t count_max, size_t bytes_max);
 void page_release(struct page *p);
 /* Room for one more row? If not, the page says that more follow. */
 bool page_room(struct page *p);
+/* Whether only one more row fits, and the page has another one already. */
+bool page_is_nearly_full(const struct page *p);
 /* Appends the whole page. An error of the rows is an error of out. */
 int page_finish(struct page *p, int status, struct buf *out);
 
 /* Rows; only after page_room. */
 void page_put_list(struct page *p, const struct list_entry *e);
+void page_put_entry(struct page *p, const struct list_entry *e);
+void page_put_upload(struct page *p, const struct past_row *row);
 void page_put_ref(struct page *p, const struct digest *d, const struct version *v, const struct ref_value *value);
 /* The value is what lies in the table: name and chunks are copied as they are encoded. */
-void page_put_outbox(struct page *p, uint64_t position, const struct version *v, struct slice value);
+void page_put_outbox(struct page *p, uint64_t position, const struct version *v, struct slice value,
+                     uint64_t pinned_until_ms);
 void page_put_settings(struct page *p, const struct root_value *root);
 void page_put_member(struct page *p, struct slice value);
 void page_put_number(struct page *p, uint64_t number);
@@ -39,9 +44,13 @@ void page_put_fence(struct page *p, const struct fence_entry *e);
 void page_put_txn(struct page *p, const struct txn_row *row);
 void page_put_lease(struct page *p, const struct lease_name *name, struct slice value);
 
-/* listing.c: QUERY_LIST over a bucket's shard. */
+/* listing.c: QUERY_LIST and QUERY_ENTRIES */
+int machine_entries(struct txn *t, const struct query *q, struct page *page);
 int machine_list(struct txn *t, const struct query *q, struct page *page);
 void list_entry_set(struct list_entry *e, const struct name_head *h);
+
+/* pins.c: the stamp at which the last pin of a version expires, or 0. */
+int machine_pinned_until(struct txn *t, uint64_t position, const struct version *v, uint64_t *ret_stamp_ms);
 
 /* fence.c: QUERY_FENCES */
 int machine_fences(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page);

@@ -16,19 +16,23 @@ struct past_listing {
     struct slice prefix;
 };
 
+static int find_version(struct txn *t, const struct name *n, const struct version *v, struct row_key *ret_key) {
+    int rc = version_is_zero(v) ? ERR_NOT_FOUND : machine_undo_find(t, n, v, ret_key);
+    return rc == ERR_NOT_FOUND ? machine_retained_find(t, n, v, ret_key) : rc;
+}
+
 /* The first row behind (after, version); where the version is kept no more, behind all of its name. */
 static int behind(const struct past_listing *l, const struct query *q, struct slice *ret_key) {
-    struct row_key name = l->shard, next;
-    row_key_past_in((struct slice){(const uint8_t *)q->after, q->after_size}, &name);
-    next = name;
+    struct row_key next = l->shard;
+    row_key_past_in((struct slice){(const uint8_t *)q->after, q->after_size}, &next);
     next.bytes[next.size - 1] = 1;
-    int rc = txn_seek(l->t, TABLE_PAST, row_key_slice(&name), ret_key, NULL);
-    while (rc == 0 && slice_starts(*ret_key, row_key_slice(&name))) {
-        bool found = slice_ends(*ret_key, (struct slice){q->version.bytes, sizeof(q->version.bytes)});
-        rc = txn_next(l->t, TABLE_PAST, *ret_key, ret_key, NULL);
-        if (found) {
-            return rc;
-        }
+    struct name after = q->name;
+    struct row_key from;
+    int rc = name_set_key(&after, q->after, q->after_size) == 0 && name_shard(&after) == q->shard
+                 ? find_version(l->t, &after, &q->version, &from)
+                 : ERR_NOT_FOUND;
+    if (rc != ERR_NOT_FOUND) {
+        return rc ? rc : txn_next(l->t, TABLE_PAST, row_key_slice(&from), ret_key, NULL);
     }
     return txn_seek(l->t, TABLE_PAST, row_key_slice(&next), ret_key, NULL);
 }

@@ -8,6 +8,7 @@
 #include "node/machine/root_clients_internal.h"
 #include "node/machine/space_internal.h"
 #include "node/machine/txns_internal.h"
+#include "node/machine/upload_internal.h"
 
 #define STATUS_ANSWER_FIELDS 1
 #define NAME_ANSWER_FIELDS 2 /* status, row */
@@ -195,8 +196,10 @@ static int fill_outbox(const struct asking *a, struct page *page) {
             return ERR_CORRUPT;
         }
         memcpy(version.bytes, key.bytes + sizeof(uint64_t), sizeof(version.bytes));
-        page_put_outbox(page, get_u64(key.bytes), &version, value);
-        rc = of_arc(a->arc, txn_next(a->t, TABLE_OUTBOX, key, &key, &value), &key);
+        uint64_t pinned_until_ms = 0;
+        rc = machine_pinned_until(a->t, get_u64(key.bytes), &version, &pinned_until_ms);
+        page_put_outbox(page, get_u64(key.bytes), &version, value, pinned_until_ms);
+        rc = rc ? rc : of_arc(a->arc, txn_next(a->t, TABLE_OUTBOX, key, &key, &value), &key);
     }
     return rc;
 }
@@ -270,8 +273,8 @@ static int answer_page(const struct asking *a, fill_page *fill, uint64_t count_m
     page_init(&page, count_max, bytes_max);
     int rc = fill(a, &page);
     if (rc == 0 || rc == ERR_NOT_FOUND) {
-        /* Only the root can lack what every page of it begins with: the settings. */
-        bool absent = a->q->kind == QUERY_ROOT && page.count == 0;
+        /* The root may lack the settings with which its page begins, and an upload may have ended. */
+        bool absent = a->q->kind == QUERY_ROOT ? page.count == 0 : a->q->kind == QUERY_PARTS && rc == ERR_NOT_FOUND;
         rc = page_finish(&page, absent ? ERR_NOT_FOUND : 0, a->out);
     }
     page_release(&page);
@@ -413,7 +416,7 @@ static void put_name(const struct query *q, struct buf *out) {
 }
 
 static void get_name(struct cbor_reader *r, struct query *q) {
-    fields_get_name(r, &q->name);
+    fields_get_any_name(r, &q->name);
 }
 
 static void put_list(const struct query *q, struct buf *out) {
@@ -437,7 +440,7 @@ static void put_of_version(const struct query *q, struct buf *out) {
 }
 
 static void get_of_version(struct cbor_reader *r, struct query *q) {
-    fields_get_name(r, &q->name);
+    fields_get_any_name(r, &q->name);
     fields_get_version(r, &q->version);
 }
 
@@ -476,7 +479,7 @@ static void get_over(struct cbor_reader *r, struct query *q) {
         get_nothing(r);
         get_nothing(r);
     } else {
-        fields_get_name(r, &q->name);
+        fields_get_any_name(r, &q->name);
     }
 }
 
@@ -693,6 +696,54 @@ static int page_of_era(const struct asking *a) {
     return answer_page(a, fill_era, 1, PAGE_BYTES_MAX);
 }
 
+/* ---- listings and uploads ---- */
+
+static void put_entries(const struct query *q, struct buf *out) {
+    put_bucket(q, out);
+    cbor_put_uint(out, q->scope);
+    schema_encode(&key_filter_schema, &q->filter, out);
+    cbor_put_bytes(out, q->from.bytes, q->from.size);
+    fields_put_version(out, &q->version);
+    cbor_put_uint(out, q->limit);
+}
+
+static void get_entries(struct cbor_reader *r, struct query *q) {
+    get_bucket(r, q);
+    q->scope = (enum listing_scope)cbor_get_uint(r, LISTING_UPLOADS);
+    schema_get_array(&key_filter_schema, r, &q->filter);
+    q->from.bytes = (const char *)cbor_get_bytes(r, KEY_BOUND_MAX, &q->from.size);
+    cbor_require(r, key_bytes_valid(q->from));
+    fields_get_version(r, &q->version);
+    q->limit = field_get_u32(r);
+}
+
+static void put_parts(const struct query *q, struct buf *out) {
+    fields_put_name(out, &q->name);
+    cbor_put_uint(out, q->limit);
+}
+
+static void get_parts(struct cbor_reader *r, struct query *q) {
+    fields_get_any_name(r, &q->name);
+    cbor_require(r, name_is_upload(&q->name) && q->name.part <= UPLOAD_PARTS_MAX);
+    q->limit = field_get_u32(r);
+}
+
+static int fill_entries(const struct asking *a, struct page *page) {
+    return (a->q->kind == QUERY_PARTS ? machine_parts : machine_entries)(a->t, a->q, page);
+}
+
+static int page_of_entries(const struct asking *a) {
+    return answer_page(a, fill_entries, page_limit(a->q, LISTING_PAGE_MAX) + 1, PAGE_BYTES_MAX);
+}
+
+static int fill_uploads_over(const struct asking *a, struct page *page) {
+    return machine_uploads_over(a->t, a->arc, a->q, page);
+}
+
+static int page_of_uploads_over(const struct asking *a) {
+    return answer_page(a, fill_uploads_over, page_limit(a->q, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
+}
+
 static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_NAME] = {FIELDS_NAME, put_name, get_name, name_belongs, query_name},
     [QUERY_LIST] = {FIELDS_NAME + 3, put_list, get_list, shard_belongs, page_of_names},
@@ -705,6 +756,9 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_TICKET] = {1, put_ticket, get_ticket, NULL, page_of_ticket},
     [QUERY_TICKETS] = {3, put_tickets, get_tickets, NULL, page_of_tickets},
     [QUERY_VERSION] = {FIELDS_NAME + 1, put_of_version, get_of_version, name_belongs, query_version},
+    [QUERY_ENTRIES] = {7, put_entries, get_entries, shard_belongs, page_of_entries},
+    [QUERY_PARTS] = {FIELDS_NAME + 1, put_parts, get_parts, name_belongs, page_of_entries},
+    [QUERY_UPLOADS_OVER] = {FIELDS_NAME + 4, put_over, get_over, over_belongs, page_of_uploads_over},
     [QUERY_OBJECT] = {FIELDS_NAME + 1, put_of_version, get_of_version, name_belongs, query_object},
     [QUERY_PAST] = {FIELDS_NAME + 4, put_past, get_past, shard_belongs, page_of_past},
     [QUERY_OVER] = {FIELDS_NAME + 4, put_over, get_over, over_belongs, page_of_over},

@@ -110,7 +110,7 @@ static void get_refs(struct cbor_reader *r, struct chunk_ref *space, struct comm
     }
     out->u.refs.chunks = space;
     if (out->kind == COMMAND_REF_ADD) {
-        fields_get_name(r, &out->u.refs.name);
+        fields_get_any_name(r, &out->u.refs.name);
     }
 }
 

@@ -7,6 +7,7 @@
 #include "node/machine/root_clients_internal.h"
 #include "node/machine/space_internal.h"
 #include "node/machine/txns_internal.h"
+#include "node/machine/upload_internal.h"
 #include "node/wire/peer.h"
 
 #define POSITION_SIZE 8
@@ -29,6 +30,9 @@ static int check_name(enum txn_table table, struct slice key, struct slice value
     struct name name = {0};
     struct row_key expected;
     int rc = name_row_decode(value.bytes, value.size, space, &row);
+    if (rc == 0 && table == TABLE_NAMES && row_key_region(key) != REGION_FILES) {
+        return row.attributes.system.flags == 0 ? upload_name_of(key, value, &name) : ERR_PROTOCOL;
+    }
     rc = rc ? rc : bucket_of(key, &name);
     if (rc != 0 || name_set_key(&name, row.key, row.key_size) != 0) {
         return ERR_PROTOCOL;
@@ -78,7 +82,8 @@ static int check_version(struct slice key, struct slice value) {
     if (key.size == RETAINED_KEY_SIZE && memcmp(key.bytes + POSITION_SIZE, VERSION_NULL.bytes, VERSION_SIZE) == 0) {
         return schema_decode(&retained_value_schema, value.bytes, value.size, &retained);
     }
-    return key.size == POSITION_SIZE + VERSION_SIZE ? version_value_decode(value, &version) : ERR_PROTOCOL;
+    bool is_pin = key.size == POSITION_SIZE + VERSION_SIZE + PIN_READER_SIZE;
+    return is_pin || key.size == POSITION_SIZE + VERSION_SIZE ? version_value_decode(value, &version) : ERR_PROTOCOL;
 }
 
 /* A client's row, or one of its answers: told apart by the length of the key behind `head`. */

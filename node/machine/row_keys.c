@@ -68,17 +68,58 @@ void row_key_bucket(const char *bucket, size_t bucket_size, unsigned shard, stru
     key_bucket(name_shard_position(bucket, bucket_size, shard), bucket, bucket_size, out);
 }
 
-void row_key_name(const struct name *n, struct row_key *out) {
-    CHECK(n->key_size > 0 && n->key_size <= NAME_KEY_MAX);
-    key_bucket(name_position(n), n->bucket, n->bucket_size, out);
-    if (n->key_size <= NAME_INDEX_KEY) {
-        add_bytes(out, n->key, n->key_size);
+void row_key_name_in(struct slice key, struct row_key *out) {
+    CHECK(key.size > 0 && key.size <= NAME_KEY_MAX);
+    if (key.size <= NAME_INDEX_KEY) {
+        add_bytes(out, key.bytes, key.size);
         return;
     }
     struct digest d;
-    digest_of(n->key, n->key_size, &d);
-    add_bytes(out, n->key, NAME_INDEX_KEY);
+    digest_of(key.bytes, key.size, &d);
+    add_bytes(out, key.bytes, NAME_INDEX_KEY);
     add_bytes(out, d.bytes, sizeof(d.bytes));
+}
+
+void row_key_name(const struct name *n, struct row_key *out) {
+    const struct slice key = {(const uint8_t *)n->key, n->key_size};
+    key_bucket(name_position(n), n->bucket, n->bucket_size, out);
+    if (!name_is_upload(n)) {
+        row_key_name_in(key, out);
+    } else if (n->part == 0) {
+        out->bytes[POSITION_SIZE] |= REGION_UPLOADS;
+        row_key_upload_in(key, n->upload, out);
+    } else {
+        row_key_part(n, n->part, out);
+    }
+}
+
+_Static_assert(NAME_BUCKET_MAX < REGION_UPLOADS, "a region leaves the length of the bucket intact");
+
+uint8_t row_key_region(struct slice key) {
+    return key.size > POSITION_SIZE ? key.bytes[POSITION_SIZE] & (REGION_UPLOADS | REGION_PARTS) : REGION_FILES;
+}
+
+void row_key_uploads(const char *bucket, size_t bucket_size, unsigned shard, struct row_key *out) {
+    row_key_bucket(bucket, bucket_size, shard, out);
+    out->bytes[POSITION_SIZE] |= REGION_UPLOADS;
+}
+
+void row_key_upload_in(struct slice key, const uint8_t id[UPLOAD_ID_SIZE], struct row_key *out) {
+    row_key_past_in(key, out);
+    add_bytes(out, id, UPLOAD_ID_SIZE);
+}
+
+/* With the digest, an id gives no access to the upload of another key. */
+void row_key_part(const struct name *upload, uint32_t part, struct row_key *out) {
+    struct digest d;
+    uint8_t number[PART_NUMBER_SIZE];
+    digest_of(upload->key, upload->key_size, &d);
+    put_u32(number, part);
+    key_bucket(name_position(upload), upload->bucket, upload->bucket_size, out);
+    out->bytes[POSITION_SIZE] |= REGION_PARTS;
+    add_bytes(out, d.bytes, sizeof(d.bytes));
+    add_bytes(out, upload->upload, sizeof(upload->upload));
+    add_bytes(out, number, sizeof(number));
 }
 
 /* No name has a zero byte, so no key of a name is the beginning of another one's. */
@@ -99,7 +140,7 @@ void row_key_past_name(const struct name *n, struct row_key *out) {
     row_key_past_in((struct slice){(const uint8_t *)n->key, n->key_size}, out);
 }
 
-/* No name has such a byte either. */
+/* The rows of a key that continues with this byte sort after it. */
 void row_key_behind_past(const struct name *n, struct row_key *out) {
     row_key_past_name(n, out);
     out->bytes[out->size - 1] = 1;

@@ -142,7 +142,7 @@ int ref_value_decode(struct slice value, struct ref_value *out) {
     v.size = field_get_u32(&r);
     v.pending = cbor_get_bool(&r);
     v.stamp_ms = cbor_get_uint(&r, UINT64_MAX);
-    fields_get_name(&r, &v.name);
+    fields_get_any_name(&r, &v.name);
     int rc = cbor_finish(&r);
     if (rc == 0) {
         *out = v;
@@ -162,7 +162,7 @@ void outbox_value_encode(const struct name *n, struct slice chunks, struct buf *
 void outbox_value_read(struct cbor_reader *r, struct chunk_ref *space, struct name *ret_name, uint32_t *ret_count) {
     CHECK(space);
     cbor_expect_array(r, OUTBOX_FIELDS);
-    fields_get_name(r, ret_name);
+    fields_get_any_name(r, ret_name);
     *ret_count = fields_get_chunks(r, FIELDS_ANY_SIZE, space);
     cbor_require(r, *ret_count > 0);
 }

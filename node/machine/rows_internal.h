@@ -27,6 +27,16 @@ bool machine_arc_holds(const struct machine_arc *arc, uint64_t position);
 /* NAMES. bucket: what every key of one shard begins with. */
 void row_key_bucket(const char *bucket, size_t bucket_size, unsigned shard, struct row_key *out);
 void row_key_name(const struct name *n, struct row_key *out);
+void row_key_name_in(struct slice key, struct row_key *out); /* behind the key of a shard */
+/* The rows of uploads follow the files of their position: the region is added to the length of the bucket.
+ *   record       as in PAST up to the zero, then the id
+ *   part, state  after the bucket: the digest of the key, the id, the part number */
+enum { REGION_FILES = 0, REGION_UPLOADS = 0x40, REGION_PARTS = 0x80 };
+#define PART_NUMBER_SIZE 4
+uint8_t row_key_region(struct slice key);
+void row_key_uploads(const char *bucket, size_t bucket_size, unsigned shard, struct row_key *out);
+void row_key_upload_in(struct slice key, const uint8_t id[UPLOAD_ID_SIZE], struct row_key *out);
+void row_key_part(const struct name *upload, uint32_t part, struct row_key *out);
 /* PAST: of one version, or where all of a name begin. The last that ended comes first: `ended` is counted down. Of
  * keys from NAME_PAST_KEY bytes on, so many of them and their digest. */
 #define PAST_TAIL (8 + VERSION_SIZE)
@@ -46,7 +56,8 @@ void row_key_retained(const struct name *n, const struct version *v, struct row_
 /* REFS: of one version, or where every version of the digest begins. */
 void row_key_digest(const struct digest *d, struct row_key *out);
 void row_key_ref(const struct digest *d, const struct version *v, struct row_key *out);
-/* OUTBOX and ABORTED. */
+/* OUTBOX and ABORTED. A pin in ABORTED has its reader after this. */
+#define PIN_READER_SIZE 8
 void row_key_version(uint64_t position, const struct version *v, struct row_key *out);
 
 /* Exactly-once rows. The root group keeps its own in ROOT: in CLIENTS they would lie among those of the first arc. */

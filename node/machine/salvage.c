@@ -7,6 +7,7 @@
 #include "node/wire/name.h"
 #include "node/machine/rows_internal.h"
 #include "node/machine/space_internal.h"
+#include "node/machine/upload_internal.h"
 
 #define REF_KEY_SIZE (DIGEST_SIZE + VERSION_SIZE)
 
@@ -93,6 +94,36 @@ int salvage_doubt_refs(struct txn *t, const struct machine_arc *arc) {
            machine_arc_holds(arc, get_u64(cursor.key))) {
         value.pending = true;
         rc = put_ref(t, (struct slice){cursor.key, cursor.key_size}, &value);
+    }
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+static int abort_upload(struct txn *t, struct name *upload) {
+    struct row_key key;
+    struct buf row;
+    buf_init(&row, MACHINE_ROW_MAX);
+    upload_state_row(upload, &(const struct upload_state){.phase = UPLOAD_ABORTED}, &key, &row);
+    int rc = row.error ? row.error : txn_put(t, TABLE_NAMES, row_key_slice(&key), (struct slice){row.bytes, row.size});
+    buf_release(&row);
+    upload->part = 0;
+    row_key_name(upload, &key);
+    rc = rc ? rc : txn_del(t, TABLE_NAMES, row_key_slice(&key));
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+int salvage_abort_uploads(struct txn *t, const struct machine_arc *arc) {
+    struct row_key at, last;
+    struct slice value;
+    struct name upload;
+    int rc = arc->root ? ERR_NOT_FOUND : 0;
+    machine_range(arc, &at, &last);
+    while (rc == 0 && (rc = upload_seek(t, arc, at, &at)) == 0) {
+        rc = txn_get(t, TABLE_NAMES, row_key_slice(&at), &value);
+        rc = rc ? rc : upload_name_of(row_key_slice(&at), value, &upload);
+        rc = rc ? rc : abort_upload(t, &upload);
+        if (rc == 0) {
+            row_key_part(&upload, UINT32_MAX, &at);
+        }
     }
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }

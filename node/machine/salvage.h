@@ -32,6 +32,8 @@ int salvage_next_ref(struct txn *t, struct salvage_cursor *cursor, struct salvag
 
 /* Makes every reference of the arc pending, so that its leader checks it against the file's group. */
 int salvage_doubt_refs(struct txn *t, const struct machine_arc *arc);
+/* Aborts the multipart uploads of the arc, whose parts may have lost chunks. The leader then releases them. */
+int salvage_abort_uploads(struct txn *t, const struct machine_arc *arc);
 /* Writes a confirmed reference. size_bytes is that of the chunk's own content. */
 int salvage_put_ref(struct txn *t, const struct salvage_ref *ref, uint32_t size_bytes);
 int salvage_delete_ref(struct txn *t, const struct salvage_ref *ref);

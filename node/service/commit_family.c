@@ -150,8 +150,12 @@ static const char *make_command(struct files *f, const struct client_part *p, st
     struct name name;
     struct version match;
     memcpy(match.bytes, p->match, sizeof(match.bytes));
-    if (name_parse(p->name.bytes, p->name.size, &name) != 0) {
+    if (name_parse(p->name.bytes, p->name.size, &name) != 0 ||
+        (p->kind == CLIENT_PART_SPACE && name_has_controls(&name))) {
         return "invalid name";
+    }
+    if (!files_allow_name(f, &name)) {
+        return FILES_NO_CONTROLS;
     }
     if (p->kind == CLIENT_PART_SPACE) {
         *out = (struct command){.kind = COMMAND_SPACE_TXN,

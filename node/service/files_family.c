@@ -57,6 +57,7 @@ static void put_begin(struct service_request *r, const struct client_message *m)
                                  .attributes = m->u.put.attributes,
                                  .fence = m->u.put.fence,
                                  .as_object = m->u.put.as_object,
+                                 .upload = m->u.put.upload,
                                  .hides_deduplication = hides_deduplication(r),
                                  .key = r->channel->key,
                                  .more = put_more,
@@ -238,17 +239,20 @@ static void copy_begin(struct service_request *r, const struct client_message *m
 }
 
 static void compose_begin(struct service_request *r, const struct client_message *m) {
-    if (!may_use_later_fields(r, m)) {
+    const bool has_pieces = m->kind == CLIENT_COMPOSE_PIECES;
+    if (has_pieces ? !request_needs(r, FEATURE_UPLOADS) : !may_use_later_fields(r, m)) {
         return;
     }
     r->work = files_compose_begin(
-        r->node->files, &(const struct files_compose_params){.kind = FILES_COMPOSE,
+        r->node->files, &(const struct files_compose_params){.kind = has_pieces ? FILES_PIECES : FILES_COMPOSE,
                                                              .name = m->u.put.name.bytes,
                                                              .name_size = m->u.put.name.size,
                                                              .condition = (enum name_condition)m->u.put.condition,
                                                              .match = version_of(m->u.put.match),
                                                              .attributes = m->u.put.attributes,
                                                              .as_object = m->u.put.as_object,
+                                                             .fence = m->u.put.fence,
+                                                             .upload = m->u.put.upload,
                                                              .hides_deduplication = hides_deduplication(r),
                                                              .key = r->channel->key,
                                                              .done = changed,
@@ -271,88 +275,31 @@ static void compose_abandon(struct service_request *r) {
     files_compose_abandon(r->work);
 }
 
-static void listed(void *ctx, const struct files_result *result, const struct files_entry *entries, uint32_t count,
-                   bool more) {
-    struct client_entry *rows = calloc(count ? count : 1, sizeof(*rows));
-    if (result->status || !rows) {
-        free(rows);
-        if (result->status) {
-            request_result(ctx, result);
-        } else {
-            request_refuse(ctx, ERR_NOMEM, err_text(ERR_NOMEM));
-        }
-        return;
+static void upload_begin(struct service_request *r, const struct client_message *m) {
+    if (request_needs(r, FEATURE_UPLOADS)) {
+        files_put_end(
+            files_put_begin(r->node->files, &(const struct files_put_params){.verb = "upload",
+                                                                             .name = m->u.put.name.bytes,
+                                                                             .name_size = m->u.put.name.size,
+                                                                             .attributes = m->u.put.attributes,
+                                                                             .as_object = m->u.put.as_object,
+                                                                             .begins_upload = true,
+                                                                             .key = r->channel->key,
+                                                                             .done = changed,
+                                                                             .ctx = r}));
     }
-    for (uint32_t i = 0; i < count; i++) {
-        rows[i].name = (struct client_text){.bytes = entries[i].name, .size = entries[i].name_size};
-        rows[i].size = entries[i].size;
-        rows[i].modified_ms = entries[i].modified_ms;
-        memcpy(rows[i].version, entries[i].version.bytes, sizeof(rows[i].version));
-        memcpy(rows[i].digest, entries[i].digest.bytes, sizeof(rows[i].digest));
-        rows[i].attributes = entries[i].attributes;
-        rows[i].ended_ms = entries[i].ended_ms;
-    }
-    const struct service_request *r = ctx;
-    request_reply_rows(ctx, &(struct client_message){.kind = client_answer(r->operation->asked), .u.list.more = more},
-                       rows, count);
-    free(rows);
 }
 
-static void list_page(struct service_request *r, const struct client_message *m, struct client_text prefix,
-                      files_list_cb *done) {
-    files_list(r->node->files, &(const struct files_list_params){.prefix = prefix.bytes,
-                                                                 .prefix_size = prefix.size,
-                                                                 .after = m->u.ls.after.bytes,
-                                                                 .after_size = m->u.ls.after.size,
-                                                                 .past = m->u.ls.past,
-                                                                 .with_times = m->kind == CLIENT_LS_TIMES,
-                                                                 .after_version = version_of(m->u.ls.after_version),
-                                                                 .limit = m->u.ls.limit,
-                                                                 .done = done,
-                                                                 .ctx = r});
-}
-
-/* A listing that the client's rights cover only in part. Its prefixes are sorted and disjoint, so a page comes from
- * the first of them that has names after the cursor. */
-struct partial_listing {
-    struct client_message request; /* its texts are the copies below */
-    char prefix[CLIENT_NAME_MAX], after[CLIENT_NAME_MAX];
-    struct access_prefix at; /* in the principal's rights, and so valid while the request has a channel */
-};
-
-static void part_listed(void *ctx, const struct files_result *result, const struct files_entry *entries, uint32_t count,
-                        bool more) {
-    struct service_request *r = ctx;
-    struct partial_listing *l = r->work;
-    const struct client_message *m = &l->request;
-    bool next = !result->status && !more && r->channel &&
-                rights_next_listed(&r->channel->principal->rights, m->u.ls.prefix, m->u.ls.after, &l->at);
-    if (next && count == 0) {
-        list_page(r, m, (struct client_text){l->at.bytes, l->at.size}, part_listed);
-        return;
+static void upload_abort(struct service_request *r, const struct client_message *m) {
+    if (request_needs(r, FEATURE_UPLOADS)) {
+        files_change(r->node->files, &(const struct files_change_params){.change = FILES_ABORT,
+                                                                         .name = m->u.put.name.bytes,
+                                                                         .name_size = m->u.put.name.size,
+                                                                         .match = version_of(m->u.put.upload.id),
+                                                                         .key = r->channel->key,
+                                                                         .done = changed,
+                                                                         .ctx = r});
     }
-    free(l);
-    listed(r, result, entries, count, more || next);
-}
-
-static void ls_begin(struct service_request *r, const struct client_message *m) {
-    if (m->kind == CLIENT_LS_TIMES && !request_needs(r, FEATURE_PAST_TIMES)) {
-        return;
-    }
-    if (access_covers(&r->channel->principal->rights, m->u.ls.prefix.bytes, m->u.ls.prefix.size)) {
-        list_page(r, m, m->u.ls.prefix, listed);
-        return;
-    }
-    struct partial_listing *l = r->work = calloc(1, sizeof(*l));
-    CHECK(l);
-    l->request = *m;
-    l->request.u.ls.prefix.bytes = memcpy(l->prefix, m->u.ls.prefix.bytes, m->u.ls.prefix.size);
-    l->request.u.ls.after.bytes = memcpy(l->after, m->u.ls.after.bytes, m->u.ls.after.size);
-    part_listed(r, &(const struct files_result){0}, NULL, 0, false);
-}
-
-static void ls_release(struct service_request *r) {
-    free(r->work);
 }
 
 static void found(void *ctx, const struct files_stat *stat) {
@@ -381,7 +328,12 @@ static void found(void *ctx, const struct files_stat *stat) {
 
 static void stat_begin(struct service_request *r, const struct client_message *m) {
     const struct version version = version_of(m->u.get.version);
-    if (may_use_later_fields(r, m)) {
+    if (!may_use_later_fields(r, m)) {
+        return;
+    }
+    if (upload_ref_is_set(&m->u.get.upload)) {
+        files_stat_upload(r->node->files, m->u.get.name.bytes, m->u.get.name.size, &m->u.get.upload, found, r);
+    } else {
         files_stat(r->node->files, m->u.get.name.bytes, m->u.get.name.size, &version, m->u.get.as_object, found, r);
     }
 }
@@ -466,8 +418,14 @@ static const struct operation operations[] = {
      .input = compose_input,
      .held = compose_held,
      .abandon = compose_abandon},
-    {.asked = CLIENT_LS, .name = "ls", .begin = ls_begin, .release = ls_release},
-    {.asked = CLIENT_LS_TIMES, .name = "ls", .begin = ls_begin, .release = ls_release},
+    {.asked = CLIENT_COMPOSE_PIECES,
+     .name = "compose",
+     .begin = compose_begin,
+     .input = compose_input,
+     .held = compose_held,
+     .abandon = compose_abandon},
+    {.asked = CLIENT_UPLOAD_BEGIN, .name = "upload begin", .begin = upload_begin},
+    {.asked = CLIENT_UPLOAD_ABORT, .name = "upload abort", .begin = upload_abort},
     {.asked = CLIENT_STAT, .name = "stat", .begin = stat_begin},
     {.asked = CLIENT_RESTORE, .name = "undo", .begin = restore_begin},
     {.asked = CLIENT_BUCKETS, .name = "bucket ls", .begin = buckets_begin},

@@ -35,8 +35,8 @@ struct family {
     const struct operation *operations;
     size_t count;
 };
-extern const struct family files_family, spaces_family, commit_family, swarm_family, versions_family, access_family,
-    backup_family;
+extern const struct family files_family, listing_family, spaces_family, commit_family, swarm_family, versions_family,
+    access_family, backup_family;
 /* Returns NULL for a kind that is not a request. */
 const struct operation *service_operation(enum client_kind asked);
 

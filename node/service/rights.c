@@ -6,8 +6,6 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
-#define SHOWN_NAME_MAX 200
-
 /* One check in progress. The functions below return false after writing the reason. */
 struct rights_check {
     const struct access_rights *rights;
@@ -16,13 +14,10 @@ struct rights_check {
 };
 
 static bool deny_name(struct rights_check *c, const char *name, size_t size) {
-    size_t shown = size < SHOWN_NAME_MAX ? size : SHOWN_NAME_MAX;
-    while (shown > 0 && !cbor_is_text((const uint8_t *)name, shown)) {
-        shown--;
-    }
+    char shown[NAME_SHOWN_SIZE];
+    name_show(name, size, shown);
     (void)snprintf(c->why, CLIENT_MESSAGE_MAX,
-                   "permission denied: '%.*s' is outside this client's prefixes; see 'shoal login --status'",
-                   (int)shown, shown > 0 ? name : "");
+                   "permission denied: '%s' is outside this client's prefixes; see 'shoal login --status'", shown);
     return false;
 }
 
@@ -79,9 +74,8 @@ static struct client_text key_of(const char *name, size_t size) {
                  : (struct client_text){name, size};
 }
 
-bool rights_next_listed(const struct access_rights *rights, struct client_text listed, struct client_text after,
+bool rights_next_listed(const struct access_rights *rights, struct client_text listed, struct client_text last,
                         struct access_prefix *at) {
-    const struct client_text last = key_of(after.bytes, after.size);
     while (access_next_prefix(rights, at)) {
         const struct client_text key = key_of(at->bytes, at->size);
         bool passed = name_key_order(last.bytes, last.size < key.size ? last.size : key.size, key.bytes, key.size) > 0;
@@ -144,7 +138,9 @@ static bool copied_files(struct rights_check *c, const struct client_message *m)
 
 /* An empty result would make a mirroring client delete its copies, so only the top level may be entirely hidden. */
 static bool listed_files(struct rights_check *c, const struct client_message *m) {
-    return m->u.ls.prefix.size == 0 || overlaps(c->rights, m->u.ls.prefix) || file_allowed(c, m->u.ls.prefix);
+    bool is_prefix = m->u.ls.scope != LISTING_PARTS;
+    return (is_prefix && (m->u.ls.prefix.size == 0 || overlaps(c->rights, m->u.ls.prefix))) ||
+           file_allowed(c, m->u.ls.prefix);
 }
 
 static bool listed_buckets(struct rights_check *c, const struct client_message *m) {
@@ -192,6 +188,18 @@ static bool composed_files(struct rights_check *c, struct space_bytes body) {
     return true;
 }
 
+/* A part belongs to the name of the request. */
+static bool composed_pieces(struct rights_check *c, struct space_bytes body) {
+    struct cbor_reader r;
+    struct piece piece;
+    bool allowed = true;
+    cbor_reader_init(&r, body.bytes, body.size);
+    while (allowed && piece_next(&r, &piece)) {
+        allowed = piece.part > 0 || file_allowed(c, (struct client_text){piece.name.bytes, piece.name.size});
+    }
+    return allowed; /* the operation refuses a malformed body as a whole */
+}
+
 static bool committed_names(struct rights_check *c, struct space_bytes body) {
     struct client_part parts[CLIENT_PARTS_MAX];
     uint32_t count = 0;
@@ -232,6 +240,7 @@ static const struct rule rules[CLIENT_KINDS] = {
     [CLIENT_STAT] = {ACCESS_READ, versioned_file, NULL},
     [CLIENT_LS] = {ACCESS_READ, listed_files, NULL},
     [CLIENT_LS_TIMES] = {ACCESS_READ, listed_files, NULL},
+    [CLIENT_ENTRIES] = {ACCESS_READ, listed_files, NULL},
     [CLIENT_BUCKETS] = {ACCESS_READ, listed_buckets, NULL},
     [CLIENT_PUT] = {ACCESS_WRITE, written_file, NULL},
     [CLIENT_RM] = {ACCESS_WRITE, written_file, NULL},
@@ -241,6 +250,9 @@ static const struct rule rules[CLIENT_KINDS] = {
     [CLIENT_COMPOSE] = {ACCESS_WRITE, written_file, composed_files},
     [CLIENT_UPDATE] = {ACCESS_WRITE, updated_file, NULL}, /* but see needs_admin */
     [CLIENT_BUCKET_CHANGE] = {ACCESS_WRITE, whole_bucket, NULL},
+    [CLIENT_COMPOSE_PIECES] = {ACCESS_WRITE, written_file, composed_pieces},
+    [CLIENT_UPLOAD_BEGIN] = {ACCESS_WRITE, written_file, NULL},
+    [CLIENT_UPLOAD_ABORT] = {ACCESS_WRITE, written_file, NULL},
     [CLIENT_BUCKET_SET] = {ACCESS_ADMIN, whole_swarm, NULL},
 
     [CLIENT_KEYS] = {ACCESS_READ, named_space, NULL},

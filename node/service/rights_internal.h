@@ -31,8 +31,8 @@ bool rights_cover_space(const struct access_rights *rights, struct space_text na
 enum bucket_coverage { BUCKET_HIDDEN, BUCKET_PARTLY_COVERED, BUCKET_COVERED };
 enum bucket_coverage rights_cover_bucket(const struct access_rights *rights, struct client_text bucket);
 /* For a listing of `listed`, which the rights cover only in part: advances to their next prefix within it that can
- * have keys from `after` on. Start with a zeroed `at`. Returns false at the end. */
-bool rights_next_listed(const struct access_rights *rights, struct client_text listed, struct client_text after,
+ * have keys from the key `last` on. Start with a zeroed `at`. Returns false at the end. */
+bool rights_next_listed(const struct access_rights *rights, struct client_text listed, struct client_text last,
                         struct access_prefix *at);
 
 #endif

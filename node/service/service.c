@@ -8,8 +8,8 @@
 #include "crypto/errors.h"
 #include "node/service/operation_internal.h"
 
-static const struct family *const families[] = {&files_family,    &spaces_family, &commit_family, &swarm_family,
-                                                &versions_family, &access_family, &backup_family};
+static const struct family *const families[] = {&files_family, &listing_family,  &spaces_family, &commit_family,
+                                                &swarm_family, &versions_family, &access_family, &backup_family};
 
 struct service {
     struct service_params params;

@@ -35,10 +35,11 @@ static void refuse(struct service_request *r, int status) {
 /* Spaces are named as files are, so that whoever may use a prefix may use both. */
 static bool makes_sense(struct service_request *r, const struct client_message *m) {
     struct name name;
-    bool valid = name_parse(m->u.space.name.bytes, m->u.space.name.size, &name) == 0;
+    bool valid = name_parse(m->u.space.name.bytes, m->u.space.name.size, &name) == 0 && !name_has_controls(&name);
     bool asks = m->kind == CLIENT_KEYS || m->kind == CLIENT_WATCH;
     if (!valid) {
-        request_refuse(r, ERR_INVALID, "invalid space name: it must be a valid file name of at most 96 bytes");
+        request_refuse(r, ERR_INVALID,
+                       "invalid space name: it must be a file name of at most 96 bytes, without control characters");
     } else if (asks && !space_keys_valid(&m->u.space.keys)) {
         request_refuse(r, ERR_INVALID, "invalid key or range: the end of a range must sort after its start");
         valid = false;

@@ -77,14 +77,14 @@ static bool next_row(struct txn *t, bool is_first, struct unreadable_file *file)
 /* Only the first scan walks all rows, to count them. */
 static void scan_names(struct txn *t, struct unreadable_scan *s) {
     struct unreadable_file file;
-    char text[NAME_TEXT_MAX + 1];
+    char text[NAME_TEXT_MAX + 1], shown[NAME_SHOWN_SIZE];
     s->name_count = 0;
     for (bool is_first = true; (!s->is_counted || s->name_count < NAMES_REPORTED) && next_row(t, is_first, &file);
          is_first = false) {
         s->count += !s->is_counted;
         if (s->name_count < NAMES_REPORTED) {
-            name_text(&file.name, text);
-            fact_set_text(&s->names[s->name_count++], text);
+            name_show(text, name_text(&file.name, text), shown);
+            fact_set_text(&s->names[s->name_count++], shown);
         }
     }
     s->is_counted = true;

@@ -17,7 +17,9 @@
 #include "node/wire/bucket.h"
 #include "node/wire/facts.h"
 #include "node/wire/frame.h"
+#include "node/wire/listing.h"
 #include "node/wire/multiplex.h"
+#include "node/wire/pieces.h"
 #include "node/wire/protocol.h"
 #include "node/wire/scrubbed.h"
 #include "node/wire/space.h"
@@ -111,7 +113,12 @@
     X(ERA, ERA_REPLY, "raises the era of every arc to at least this one; 0 only reads")                               \
     X(ERA_REPLY, NOTHING, "the highest era of any arc")                                                               \
     X(UPDATE, RESULT, "changes the attributes or the lock of a version in place")                                     \
-    X(BUCKET_CHANGE, RESULT, "creates, updates or deletes the record of a bucket")
+    X(BUCKET_CHANGE, RESULT, "creates, updates or deletes the record of a bucket")                                    \
+    X(ENTRIES, ENTRIES_REPLY, "one page of a listing (listing.h); continue with its last key, version and part")      \
+    X(ENTRIES_REPLY, NOTHING, "kind: 0 current, 1 old, 2 folder")                                                     \
+    X(COMPOSE_PIECES, RESULT, "like COMPOSE, with pieces (pieces.h); upload: stores that part, or completes it")      \
+    X(UPLOAD_BEGIN, RESULT, "begins a multipart upload; the version of the RESULT is its id")                         \
+    X(UPLOAD_ABORT, RESULT, "")
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, answer, about) CLIENT_##id,
@@ -219,6 +226,7 @@ struct client_message {
             bool as_object;               /* PUT, RM, COMPOSE: see node/machine/OBJECTS.md */
             uint8_t version[16];          /* RM with as_object: removes only this one */
             bool bypass_governance;       /* RM */
+            struct upload_ref upload;     /* PUT, COMPOSE_PIECES, UPLOAD_ABORT */
         } put;                            /* PUT, RM, COMPOSE; GUARD: name */
         struct {
             struct system_part system;
@@ -235,11 +243,12 @@ struct client_message {
         } data;
         struct {
             struct client_text name;
-            uint64_t offset, length; /* length CLIENT_SIZE_UNKNOWN: to the end */
-            uint8_t version[16];     /* zeros: the one under the name */
-            bool if_gone;            /* RESTORE: only when nothing lies under the name */
-            bool as_object;          /* GET, STAT */
-        } get;                       /* GET; STAT, RESTORE: name and version */
+            uint64_t offset, length;  /* length CLIENT_SIZE_UNKNOWN: to the end */
+            uint8_t version[16];      /* zeros: the one under the name */
+            bool if_gone;             /* RESTORE: only when nothing lies under the name */
+            bool as_object;           /* GET, STAT */
+            struct upload_ref upload; /* STAT */
+        } get;                        /* GET; STAT, RESTORE: name and version */
         struct {
             uint64_t size; /* of the whole file */
             uint64_t modified_ms;
@@ -253,6 +262,10 @@ struct client_message {
             uint32_t limit;
             bool past;                 /* versions that were replaced or removed, */
             uint8_t after_version[16]; /* and then behind this one of `after` */
+            /* ENTRIES, whose `after` is a key, and whose prefix for LISTING_PARTS is a name: */
+            enum listing_scope scope;
+            struct key_bytes delimiter;
+            uint32_t after_part;
         } ls;
         struct {
             struct client_text bucket; /* BUCKETS: strictly after it, or it alone */
@@ -407,6 +420,8 @@ struct client_entry {
     uint8_t digest[32];
     struct attributes attributes; /* but for the users' */
     uint64_t ended_ms;            /* TIMES_LIST only: when a kept version was replaced or removed, since 1970 */
+    enum entry_kind kind;         /* ENTRIES_REPLY only, as is the next */
+    uint32_t part;
 };
 
 struct client_bucket {

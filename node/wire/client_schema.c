@@ -19,7 +19,8 @@ static const struct field put_fields[] = {F_TEXT(message, u.put.name, CLIENT_NAM
                                           F_PART(message, u.put.attributes, attributes_schema),
                                           F_PART(message, u.put.fence, fence_schema),
                                           F_BOOL(message, u.put.as_object),
-                                          F_STRUCT(message, u.put.attributes.system, system_schema)};
+                                          F_STRUCT(message, u.put.attributes.system, system_schema),
+                                          F_STRUCT(message, u.put.upload, upload_ref_schema)};
 
 static const struct field end_fields[] = {F_STRUCT(message, u.end.system, system_schema)};
 
@@ -36,6 +37,22 @@ static const struct field compose_fields[] = {F_TEXT(message, u.put.name, CLIENT
                                               F_PART(message, u.put.attributes, attributes_schema),
                                               F_BOOL(message, u.put.as_object),
                                               F_STRUCT(message, u.put.attributes.system, system_schema)};
+
+static const struct field pieces_fields[] = {F_TEXT(message, u.put.name, CLIENT_NAME_MAX),
+                                             F_RANGE(message, u.put.condition, 0, CLIENT_MATCH),
+                                             F_FIXED(message, u.put.match),
+                                             F_PART(message, u.put.attributes, attributes_schema),
+                                             F_PART(message, u.put.fence, fence_schema),
+                                             F_BOOL(message, u.put.as_object),
+                                             F_STRUCT(message, u.put.attributes.system, system_schema),
+                                             F_STRUCT(message, u.put.upload, upload_ref_schema)};
+
+static const struct field upload_begin_fields[] = {
+    F_TEXT(message, u.put.name, CLIENT_NAME_MAX), F_PART(message, u.put.attributes, attributes_schema),
+    F_BOOL(message, u.put.as_object), F_STRUCT(message, u.put.attributes.system, system_schema)};
+
+static const struct field upload_abort_fields[] = {F_TEXT(message, u.put.name, CLIENT_NAME_MAX),
+                                                   F_FIXED(message, u.put.upload.id)};
 
 /* Removing what must be absent means nothing. */
 static bool rm_valid(const void *value) {
@@ -92,8 +109,33 @@ static const struct field timed_entry_fields[] = {F_TEXT(struct client_entry, na
                                                   F_STRUCT(struct client_entry, attributes.system, system_schema)};
 static const struct schema timed_entry_schema = {SCHEMA(struct client_entry, timed_entry_fields), .later = 1};
 
+static bool entries_valid(const void *value) {
+    const message *m = value;
+    return key_bytes_valid(m->u.ls.delimiter) &&
+           key_bytes_valid((struct key_bytes){m->u.ls.after.bytes, m->u.ls.after.size});
+}
+static const struct field entries_fields[] = {
+    F_BYTES(message, u.ls.prefix.bytes, u.ls.prefix.size, CLIENT_NAME_MAX),
+    F_RANGE(message, u.ls.scope, 0, LISTING_SCOPES - 1),
+    F_BYTES(message, u.ls.delimiter.bytes, u.ls.delimiter.size, LISTING_DELIMITER_MAX),
+    F_BYTES(message, u.ls.after.bytes, u.ls.after.size, NAME_KEY_MAX),
+    F_FIXED(message, u.ls.after_version),
+    F_RANGE(message, u.ls.after_part, 0, UPLOAD_PARTS_MAX),
+    F_RANGE(message, u.ls.limit, 1, LISTING_PAGE_MAX)};
+static const struct field listed_fields[] = {F_BYTES(struct client_entry, name.bytes, name.size, CLIENT_NAME_MAX),
+                                             F_RANGE(struct client_entry, kind, 0, ENTRY_FOLDER),
+                                             F_RANGE(struct client_entry, part, 0, UPLOAD_PARTS_MAX),
+                                             F_UINT(struct client_entry, size),
+                                             F_UINT(struct client_entry, modified_ms),
+                                             F_FIXED(struct client_entry, version),
+                                             F_FIXED(struct client_entry, digest),
+                                             F_PART(struct client_entry, attributes, attributes_schema),
+                                             F_STRUCT(struct client_entry, attributes.system, system_schema)};
+static const struct schema listed_schema = {SCHEMA(struct client_entry, listed_fields)};
+
 static const struct field version_fields[] = {F_TEXT(message, u.get.name, CLIENT_NAME_MAX),
-                                              F_FIXED(message, u.get.version), F_BOOL(message, u.get.as_object)};
+                                              F_FIXED(message, u.get.version), F_BOOL(message, u.get.as_object),
+                                              F_STRUCT(message, u.get.upload, upload_ref_schema)};
 
 static const struct field restore_fields[] = {F_TEXT(message, u.get.name, CLIENT_NAME_MAX),
                                               F_FIXED(message, u.get.version), F_BOOL(message, u.get.if_gone)};
@@ -341,7 +383,7 @@ static const struct field credit_fields[] = {F_NONZERO(message, u.control.id), F
 /* ---- all of them ------------------------------------------------------------------------------------------------ */
 
 static const struct schema schemas[CLIENT_KINDS] = {
-    [CLIENT_PUT] = {SCHEMA(message, put_fields), .later = 2},
+    [CLIENT_PUT] = {SCHEMA(message, put_fields), .later = 3},
     [CLIENT_DATA] = {SCHEMA(message, data_fields)},
     [CLIENT_END] = {SCHEMA(message, end_fields), .later = 1},
     [CLIENT_UPDATE] = {SCHEMA(message, update_fields)},
@@ -355,7 +397,12 @@ static const struct schema schemas[CLIENT_KINDS] = {
     [CLIENT_LIST] = {SCHEMA(message, list_fields), .rows = &entry_schema, .rows_max = CLIENT_LIST_MAX},
     [CLIENT_LS_TIMES] = {SCHEMA(message, ls_fields)},
     [CLIENT_TIMES_LIST] = {SCHEMA(message, list_fields), .rows = &timed_entry_schema, .rows_max = CLIENT_LIST_MAX},
-    [CLIENT_STAT] = {SCHEMA(message, version_fields), .later = 1},
+    [CLIENT_ENTRIES] = {SCHEMA(message, entries_fields), .valid = entries_valid},
+    [CLIENT_ENTRIES_REPLY] = {SCHEMA(message, list_fields), .rows = &listed_schema, .rows_max = LISTING_PAGE_MAX},
+    [CLIENT_COMPOSE_PIECES] = {SCHEMA(message, pieces_fields)},
+    [CLIENT_UPLOAD_BEGIN] = {SCHEMA(message, upload_begin_fields)},
+    [CLIENT_UPLOAD_ABORT] = {SCHEMA(message, upload_abort_fields)},
+    [CLIENT_STAT] = {SCHEMA(message, version_fields), .later = 2},
     [CLIENT_RESTORE] = {SCHEMA(message, restore_fields)},
     [CLIENT_BUCKETS] = {SCHEMA(message, buckets_fields), .later = 1},
     [CLIENT_BUCKETS_REPLY] = {SCHEMA(message, list_fields), .rows = &bucket_schema, .rows_max = CLIENT_LIST_MAX},
@@ -448,7 +495,8 @@ enum client_kind client_answer(enum client_kind question) {
 
 bool client_kind_is_keyed(enum client_kind kind) {
     return kind == CLIENT_PUT || kind == CLIENT_RM || kind == CLIENT_RESTORE || kind == CLIENT_TRANSACT ||
-           kind == CLIENT_COMPOSE || kind == CLIENT_UPDATE;
+           kind == CLIENT_COMPOSE || kind == CLIENT_UPDATE || kind == CLIENT_COMPOSE_PIECES ||
+           kind == CLIENT_UPLOAD_BEGIN || kind == CLIENT_UPLOAD_ABORT;
 }
 
 bool client_request_is_keyed(const struct client_message *m) {

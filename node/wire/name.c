@@ -1,6 +1,7 @@
 #include "node/wire/name.h"
 
 #include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "crypto/check.h"
@@ -39,8 +40,7 @@ static bool key_valid(const char *key, size_t size) {
     while (at < size) {
         uint32_t point = 0;
         size_t length = utf8_point(p + at, size - at, &point);
-        bool control = point < 0x20 || (point >= 0x7f && point < 0xa0); /* C0, DEL and C1 */
-        if (length == 0 || control) {
+        if (length == 0 || point == 0) {
             return false;
         }
         at += length;
@@ -84,10 +84,11 @@ int name_set_bucket(struct name *n, const char *bucket, size_t size) {
     return part_set(n->bucket, NAME_BUCKET_MAX, &n->bucket_size, bucket, size);
 }
 
-static unsigned shard_of(const struct name *n) {
+static void locate(struct name *n) {
     struct digest d;
     digest_of(n->key, n->key_size, &d);
-    return (unsigned)(ring_position(&d) % NAME_SHARDS);
+    n->shard = (unsigned)(ring_position(&d) % NAME_SHARDS);
+    n->position = name_shard_position(n->bucket, n->bucket_size, n->shard);
 }
 
 /* Its bucket is set already: both say where it lies. */
@@ -97,41 +98,114 @@ int name_set_key(struct name *n, const char *key, size_t size) {
     }
     int rc = part_set(n->key, NAME_KEY_MAX, &n->key_size, key, size);
     if (rc == 0) {
-        n->shard = shard_of(n);
-        n->position = name_shard_position(n->bucket, n->bucket_size, n->shard);
+        locate(n);
     }
     return rc;
 }
 
-int name_parse(const char *text, size_t size, struct name *out) {
+int name_parse_prefix(const char *text, size_t size, struct name *out) {
     struct name n = {.bucket = BUCKET_DEFAULT, .bucket_size = sizeof(BUCKET_DEFAULT) - 1};
     CHECK(text || size == 0);
     const char *slash = size > 0 ? memchr(text, '/', size) : NULL;
     const char *key = slash ? slash + 1 : text;
     size_t key_size = slash ? size - (size_t)(key - text) : size;
     int rc = slash ? name_set_bucket(&n, text, (size_t)(slash - text)) : 0;
-    if (rc == 0) {
-        rc = name_set_key(&n, key, key_size);
+    if (rc == 0 && key_size > 0 && memchr(key, '\0', key_size)) {
+        rc = ERR_INVALID;
     }
+    rc = rc ? rc : part_set(n.key, NAME_KEY_MAX, &n.key_size, key, key_size);
     if (rc == 0) {
         *out = n;
     }
     return rc;
 }
 
-size_t name_text(const struct name *n, char out[NAME_TEXT_MAX + 1]) {
+int name_parse(const char *text, size_t size, struct name *out) {
+    struct name n;
+    int rc = name_parse_prefix(text, size, &n);
+    if (rc != 0 || !key_valid(n.key, n.key_size)) {
+        return rc ? rc : ERR_INVALID;
+    }
+    locate(&n);
+    *out = n;
+    return 0;
+}
+
+static const uint8_t no_upload[UPLOAD_ID_SIZE];
+
+int name_set_upload(struct name *n, const uint8_t id[UPLOAD_ID_SIZE], uint32_t part) {
+    if (memcmp(id, no_upload, sizeof(no_upload)) == 0 || (part > UPLOAD_PARTS_MAX && part != UPLOAD_STATE_PART)) {
+        return ERR_INVALID;
+    }
+    memcpy(n->upload, id, sizeof(n->upload));
+    n->part = part;
+    return 0;
+}
+
+bool name_is_upload(const struct name *n) {
+    return memcmp(n->upload, no_upload, sizeof(no_upload)) != 0;
+}
+
+struct name name_without_upload(const struct name *n) {
+    struct name target = *n;
+    memset(target.upload, 0, sizeof(target.upload));
+    target.part = 0;
+    return target;
+}
+
+size_t name_control_size(const char *text, size_t size) {
+    uint32_t point = ' ';
+    size_t length = size > 0 ? utf8_point((const uint8_t *)text, size, &point) : 0;
+    return point < 0x20 || (point >= 0x7f && point < 0xa0) ? length : 0;
+}
+
+bool name_has_controls(const struct name *n) {
+    for (size_t at = 0; at < n->key_size; at++) {
+        if (name_control_size(n->key + at, n->key_size - at) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void name_show(const char *text, size_t size, char out[NAME_SHOWN_SIZE]) {
+    size_t at = 0, used = 0;
+    while (at < size) {
+        char escaped[sizeof("\\u0000")] = "?";
+        uint32_t point = 0;
+        const size_t length = utf8_point((const uint8_t *)text + at, size - at, &point);
+        const bool is_plain = length > 0 && name_control_size(text + at, size - at) == 0;
+        if (length > 0 && !is_plain) {
+            (void)snprintf(escaped, sizeof(escaped), "\\u%04x", (uint8_t)point);
+        }
+        const size_t shown = is_plain ? length : strlen(escaped);
+        if (used + shown > NAME_SHOWN_SIZE - sizeof("...")) {
+            break;
+        }
+        memcpy(out + used, is_plain ? text + at : escaped, shown);
+        used += shown;
+        at += length > 0 ? length : 1;
+    }
+    (void)snprintf(out + used, NAME_SHOWN_SIZE - used, "%s", at < size ? "..." : "");
+}
+
+size_t name_text_in(const struct name *n, const char *key, size_t key_size, char *out) {
     CHECK(n->bucket_size > 0 && n->bucket_size <= NAME_BUCKET_MAX);
-    CHECK(n->key_size <= NAME_KEY_MAX);
+    CHECK(key_size <= NAME_KEY_MAX);
     size_t at = 0;
-    bool bare = strcmp(n->bucket, BUCKET_DEFAULT) == 0 && !memchr(n->key, '/', n->key_size);
+    bool bare = strcmp(n->bucket, BUCKET_DEFAULT) == 0 && !memchr(key, '/', key_size);
     if (!bare) {
         memcpy(out, n->bucket, n->bucket_size);
         out[n->bucket_size] = '/';
         at = n->bucket_size + 1;
     }
-    memcpy(out + at, n->key, n->key_size);
-    out[at + n->key_size] = 0;
-    return at + n->key_size;
+    memcpy(out + at, key, key_size);
+    out[at + key_size] = 0;
+    return at + key_size;
+}
+
+size_t name_text(const struct name *n, char out[NAME_TEXT_MAX + 1]) {
+    return name_text_in(n, n->key, n->key_size, out);
 }
 
 int name_key_order(const char *a, size_t a_size, const char *b, size_t b_size) {

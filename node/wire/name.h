@@ -2,6 +2,7 @@
 #ifndef SHOAL_NAME_H
 #define SHOAL_NAME_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -11,22 +12,45 @@
 #define NAME_PAST_KEY 360 /* kept versions of keys from this size on: see name_past_order */
 #define NAME_SHARDS 16    /* of every bucket: listings merge this many ordered streams */
 
+#define UPLOAD_ID_SIZE 16
+#define UPLOAD_PARTS_MAX 10000
+#define UPLOAD_STATE_PART 65535 /* the row that holds an upload's state */
+
 struct name {
     char bucket[NAME_BUCKET_MAX + 1]; /* terminated */
     char key[NAME_KEY_MAX + 1];       /* terminated; any UTF-8 without NUL */
     size_t bucket_size, key_size;
     uint64_t position; /* where it lies on the ring: digests, so known once rather than asked for again and again */
     unsigned shard;
+    /* With an id, this names a row of a multipart upload to bucket/key: its record (part 0), a part, or its state. */
+    uint8_t upload[UPLOAD_ID_SIZE];
+    uint32_t part;
 };
 
-/* ERR_INVALID: empty, not UTF-8, a control character, a bucket that is not [a-z0-9][a-z0-9.-]* ; ERR_TOO_LARGE.
+/* ERR_INVALID: empty, not UTF-8, a NUL, a bucket that is not [a-z0-9][a-z0-9.-]* ; ERR_TOO_LARGE.
  * A leading slash is refused. Text whose part before the first slash is no valid bucket name is ERR_INVALID. */
 int name_parse(const char *text, size_t size, struct name *out);
+/* The same for the prefix of a listing. Its key may be empty, and may hold any bytes but NUL. It has no position. */
+int name_parse_prefix(const char *text, size_t size, struct name *out);
 /* Set the parts one by one, the bucket first. They return as name_parse does. */
 int name_set_bucket(struct name *n, const char *bucket, size_t size);
 int name_set_key(struct name *n, const char *key, size_t size);
+/* ERR_INVALID: the id is all zeros, or there is no such part. */
+int name_set_upload(struct name *n, const uint8_t id[UPLOAD_ID_SIZE], uint32_t part);
+bool name_is_upload(const struct name *n);
+struct name name_without_upload(const struct name *n);
+/* The size of the control character (C0, DEL or C1) with which the text begins, or 0. */
+size_t name_control_size(const char *text, size_t size);
+/* Spaces have none in their names, and files only with FEATURE_CONTROL_KEYS. */
+bool name_has_controls(const struct name *n);
 /* "bucket/key", or "key" alone in bucket default when the key has no slash. Returns the length. */
 size_t name_text(const struct name *n, char out[NAME_TEXT_MAX + 1]);
+/* The same for another key in the bucket of `n`. `out` needs space for both, a slash and a terminator. */
+size_t name_text_in(const struct name *n, const char *key, size_t key_size, char *out);
+/* Any bytes as one line of UTF-8 for a message: control characters become \uXXXX, and invalid bytes '?'. After about
+ * 200 bytes the rest becomes "...". */
+#define NAME_SHOWN_SIZE 204
+void name_show(const char *text, size_t size, char out[NAME_SHOWN_SIZE]);
 /* The order of keys: by their bytes. */
 int name_key_order(const char *a, size_t a_size, const char *b, size_t b_size);
 /* The order in which kept versions are listed: that of their keys; but long ones that share their first NAME_PAST_KEY

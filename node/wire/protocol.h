@@ -16,17 +16,21 @@
 
 /* X(id, first protocol version, name in error messages). A feature stays off until the swarm's active version reaches
  * its row (I16). */
-#define FEATURES(X)                                        \
-    X(VERSION_CHECKS, 7, "checking the versions of peers") \
-    X(PAST_TIMES, 7, "reading files as of a past time")    \
-    X(CHUNK_FILES, 8, "storing chunks in several files")   \
-    X(RELAYS, 8, "relaying between nodes behind NAT")      \
-    X(HOSTS, 8, "placement by host")                       \
-    X(REPLICA_COUNT, 8, "changing the replica count")      \
-    X(TABLE_PROOFS, 8, "signed member tables")             \
-    X(REMOTE_CLIENTS, 8, "remote access")                  \
-    X(STATUS_FACTS, 8, "status details from other nodes")  \
-    X(OBJECTS, 8, "S3 buckets and objects")                \
+#define FEATURES(X)                                         \
+    X(VERSION_CHECKS, 7, "checking the versions of peers")  \
+    X(PAST_TIMES, 7, "reading files as of a past time")     \
+    X(CHUNK_FILES, 8, "storing chunks in several files")    \
+    X(RELAYS, 8, "relaying between nodes behind NAT")       \
+    X(HOSTS, 8, "placement by host")                        \
+    X(REPLICA_COUNT, 8, "changing the replica count")       \
+    X(TABLE_PROOFS, 8, "signed member tables")              \
+    X(REMOTE_CLIENTS, 8, "remote access")                   \
+    X(STATUS_FACTS, 8, "status details from other nodes")   \
+    X(OBJECTS, 8, "S3 buckets and objects")                 \
+    X(DELIMITERS, 8, "listing with a delimiter")            \
+    X(CONTROL_KEYS, 8, "control characters in keys")        \
+    X(UPLOADS, 8, "composing ranges and multipart uploads") \
+    X(PINS, 8, "pinning versions for readers")              \
     X(BACKUP, 8, "backup and restore")
 
 enum feature {

@@ -299,6 +299,7 @@
     X(client_registry, "client-registry", "service instances that lose their leases and their nodes")                 \
     X(client_txns, "client-txns", "I5, transactions and watches of clients that lose connections")                    \
     X(client_files, "client-files", "I5, puts and gets that continue through another node")                           \
+    X(client_uploads, "client-uploads", "multipart uploads and composed ranges of clients that crash and fail over")  \
     X(crowd, "crowd", "I13, I14, programs that send half of a file and fall silent, beside one that works")           \
     X(retried, "retried", "I5, I6, requests with an idempotency key that are retried through another node")           \
     X(retry_overtakes, "retry-overtakes", "I5, I6, a put whose node learns the result only after the client's retry") \

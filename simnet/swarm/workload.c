@@ -19,7 +19,7 @@
 #define BOUND_CHANCE 200000 /* of the buckets that get other settings: so many names at most */
 #define BOUND_NAMES 20
 #define PIECES_CHANCE 80000      /* of a million: of a put in pieces, */
-#define PIECES_MAX 3             /* so many at most */
+#define WORKLOAD_PIECES_MAX 3    /* so many at most */
 #define CONTENTS 3               /* that are stored again and again, */
 #define SLOW_CHANCE 50000        /* of a million: of a put whose content takes its time, */
 #define SLOW_US (TIMEOUT_US / 2) /* so long at most */
@@ -137,7 +137,7 @@ static void draw_again(struct worker *w) {
 static void draw_pieces(struct worker *w) {
     struct user_request *q = &w->request;
     if (q->gap_us == 0 && prng_chance(&w->prng, PIECES_CHANCE)) {
-        q->pieces = (uint32_t)prng_range(&w->prng, 1, PIECES_MAX);
+        q->pieces = (uint32_t)prng_range(&w->prng, 1, WORKLOAD_PIECES_MAX);
     }
 }
 

@@ -77,6 +77,18 @@ static inline int list_page_pass(const uint8_t *bytes, size_t size) {
     return open && rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
+static inline int entries_page_pass(const uint8_t *bytes, size_t size) {
+    struct page_reader page;
+    struct list_entry entry;
+    int rc = page_open(bytes, size, &page);
+    bool open = rc == 0;
+    while (rc == 0 && (rc = page_entry_next(&page, &entry)) == 0) {
+        CHECK(entry.key_size <= NAME_KEY_MAX);
+        family_touch(entry.attributes.system.summary, entry.attributes.system.summary_size);
+    }
+    return open && rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
 static inline int refs_page_pass(const uint8_t *bytes, size_t size) {
     struct page_reader page;
     struct ref_row row;
@@ -211,6 +223,7 @@ static const struct wire_family machine_families[] = {
     {"past-page", past_page_pass},       {"buckets-page", buckets_page_pass},
     {"spaces-page", spaces_page_pass},   {"leases-page", leases_page_pass},
     {"space-answer", space_answer_pass}, {"clients-page", clients_page_pass},
+    {"entries-page", entries_page_pass},
 };
 
 #endif

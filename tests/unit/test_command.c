@@ -14,7 +14,7 @@ static void make_chunks(void) {
 }
 
 #define CLIENT_SAMPLES_FROM 35
-#define SAMPLES (CLIENT_SAMPLES_FROM + 7)
+#define SAMPLES (CLIENT_SAMPLES_FROM + 9)
 
 /* Those of the root. */
 static struct command root_sample(unsigned i) {
@@ -169,6 +169,12 @@ static struct command txn_sample(unsigned i) {
     return c;
 }
 
+static struct name upload_named(const char *text, uint32_t part) {
+    struct name n = named(text);
+    assert_int_equal(name_set_upload(&n, versioned(6).bytes, part), 0);
+    return n;
+}
+
 static struct command client_sample(unsigned i) {
     const struct command samples[] = {
         {.kind = COMMAND_CLIENT_LOGIN,
@@ -181,6 +187,8 @@ static struct command client_sample(unsigned i) {
          .u.update = {named("b/k"), versioned(1), true, {.parts = UPDATE_LEGAL_HOLD, .to.system.revision = 4}}},
         {.kind = COMMAND_BUCKET_CHANGE,
          .u.bucket = {.bucket = named("b/k"), .shard = 3, .change.record = {5, "alice"}}},
+        {.kind = COMMAND_UPLOAD_END, .u.upload = {upload_named("b/k", 0), true}},
+        {.kind = COMMAND_VERSION_PIN, .u.pin = {named("b/k"), versioned(1), 7, 60000}},
         {.kind = COMMAND_FENCE_LOAD,
          .u.loaded = {{(const uint8_t *)"position-name", 13}, {.lock = {{9}}, .token = 7}}}};
     return samples[i - CLIENT_SAMPLES_FROM];
@@ -401,6 +409,11 @@ static void check_late_kind(const struct command *a, const struct command *b) {
         assert_int_equal(a->u.update.change.to.system.revision, b->u.update.change.to.system.revision);
     } else if (a->kind == COMMAND_BUCKET_CHANGE) {
         assert_string_equal(a->u.bucket.change.record.owner, b->u.bucket.change.record.owner);
+    } else if (a->kind == COMMAND_UPLOAD_END) {
+        assert_memory_equal(a->u.upload.name.upload, b->u.upload.name.upload, UPLOAD_ID_SIZE);
+        assert_int_equal(a->u.upload.aborts, b->u.upload.aborts);
+    } else if (a->kind == COMMAND_VERSION_PIN) {
+        assert_true(a->u.pin.reader == b->u.pin.reader && a->u.pin.lasts_ms == b->u.pin.lasts_ms);
     } else if (a->kind == COMMAND_ERA_RAISE) {
         assert_int_equal(a->u.era, b->u.era);
     } else if (a->kind == COMMAND_FENCE_LOAD) {
@@ -588,7 +601,9 @@ static void test_rm_of_the_absent(void **state) {
 static void test_bad_names(void **state) {
     (void)state;
     struct command c = rm("a");
-    c.u.rm.name.key[0] = '\n';
+    c.u.rm.name.key[0] = '\0';
+    refused(&c);
+    c.u.rm.name = upload_named("a", 1);
     refused(&c);
     c = rm("a");
     c.u.rm.name.key_size = 0;
@@ -682,6 +697,17 @@ static bool is_of_name(enum query_kind kind) {
 static struct query late_query_sample(enum query_kind kind) {
     if (kind == QUERY_OBJECT) {
         return (struct query){.kind = kind, .name = named("photos/2024"), .version = VERSION_NULL};
+    }
+    if (kind == QUERY_ENTRIES) {
+        return (struct query){.kind = kind,
+                              .name = {.bucket = "photos", .bucket_size = 6},
+                              .shard = 3,
+                              .filter = {{"a\xff", 2}, {"/", 1}, 1},
+                              .from = {"ab", 2},
+                              .limit = 9};
+    }
+    if (kind == QUERY_PARTS || kind == QUERY_UPLOADS_OVER) {
+        return (struct query){.kind = kind, .name = upload_named("photos/2024", 7), .limit = 9};
     }
     if (kind == QUERY_FENCES) {
         return (struct query){.kind = kind, .after_fence = {(const uint8_t *)"position", 8}};

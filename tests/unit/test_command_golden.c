@@ -304,7 +304,8 @@ static void golden_clients(struct golden *g) {
 }
 
 static void golden_queries(struct golden *g) {
-    static const char *const names[QUERY_KINDS] = {
+    static const char *const names[QUERY_ENTRIES] = {
+        /* later ones are in golden_uploads */
         "name",    "list",    "pending", "refs",       "ref",    "used",    "outbox", "root",    "ticket",
         "tickets", "version", "past",    "over",       "bucket", "buckets", "space",  "changes", "spaces",
         "leases",  "renew",   "txns",    "past-times", "client", "clients", "fences", "era",     "object"};
@@ -312,7 +313,7 @@ static void golden_queries(struct golden *g) {
     struct buf leases;
     buf_init(&leases, GOLDEN_MAX);
     leases_encode(&lease, 1, &leases);
-    for (int kind = 0; kind < QUERY_KINDS; kind++) {
+    for (int kind = 0; kind < QUERY_ENTRIES; kind++) {
         struct query q = {.kind = (enum query_kind)kind, .name = name_of("photos/a"), .limit = 100};
         q.shard = NAME_SHARDS - 1;
         memcpy(q.after, "b", 2);
@@ -354,6 +355,45 @@ static void golden_page(struct golden *g, struct page *page, const char *family)
     assert_int_equal(page_finish(page, 0, &g->buf), 0);
     page_release(page);
     golden_done(g, family, "two");
+}
+
+static void golden_uploads(struct golden *g) {
+    const struct name name = name_of("photos/Icon\r");
+    struct name record = name, part = name;
+    assert_int_equal(name_set_upload(&record, version_of(6).bytes, 0), 0);
+    assert_int_equal(name_set_upload(&part, version_of(6).bytes, UPLOAD_PARTS_MAX), 0);
+    struct command c = {.kind = COMMAND_NAME_PUT, .u.put = {.name = part, .version = version_of(1), .is_inline = true}};
+    golden_command(g, "name-put-part", &c);
+    c.u.put.name = name;
+    c.u.put.completes = (struct upload_completion){version_of(6), {{7}}};
+    golden_command(g, "name-put-completes", &c);
+    golden_command(g, "upload-end", &(const struct command){.kind = COMMAND_UPLOAD_END, .u.upload = {record, true}});
+    golden_command(g, "version-pin",
+                   &(const struct command){.kind = COMMAND_VERSION_PIN, .u.pin = {name, version_of(1), 7, 60000}});
+    query_encode(&(const struct query){.kind = QUERY_ENTRIES,
+                                       .name = name,
+                                       .shard = 2,
+                                       .scope = LISTING_VERSIONS,
+                                       .filter = {{"a\xc3", 2}, {"/", 1}, 1},
+                                       .from = {"ab", 2},
+                                       .version = version_of(1),
+                                       .limit = 9},
+                 &g->buf);
+    golden_done(g, "query", "entries");
+    query_encode(&(const struct query){.kind = QUERY_PARTS, .name = part, .limit = 9}, &g->buf);
+    golden_done(g, "query", "parts");
+    query_encode(&(const struct query){.kind = QUERY_UPLOADS_OVER, .name = record, .before_ms = 5000}, &g->buf);
+    golden_done(g, "query", "uploads-over");
+
+    struct page page;
+    struct list_entry e = {.key = "a/", .key_size = 2, .version = version_of(5), .size = 6, .part = 3};
+    e.attributes.system = (struct system_part){.summary = (const uint8_t *)"etag", .summary_size = 4};
+    page_init(&page, 4, PAGE_BYTES_MAX);
+    for (e.kind = ENTRY_CURRENT; e.kind <= ENTRY_RESUME; e.kind++) {
+        page_put_entry(&page, &e);
+    }
+    page.more = true;
+    golden_page(g, &page, "entries-page");
 }
 
 static void golden_rows(struct golden *g) {
@@ -398,8 +438,8 @@ static void golden_more_rows(struct golden *g) {
     outbox_value_encode(&name, (struct slice){list.bytes, list.size}, &value);
     buf_release(&list);
     page_init(&page, 2, PAGE_OUTBOX_BYTES_MAX);
-    page_put_outbox(&page, 1, &version, (struct slice){value.bytes, value.size});
-    page_put_outbox(&page, UINT64_MAX, &version, (struct slice){value.bytes, value.size});
+    page_put_outbox(&page, 1, &version, (struct slice){value.bytes, value.size}, 0);
+    page_put_outbox(&page, UINT64_MAX, &version, (struct slice){value.bytes, value.size}, 0);
     golden_page(g, &page, "outbox-page");
 
     struct root_value root = {.settings = {.bits = 10, .replicas = 3}, .epoch = 4};
@@ -478,6 +518,7 @@ static void golden_each(struct golden *g, golden_sink *sink) {
     golden_past_commands(g);
     golden_clients(g);
     golden_objects(g);
+    golden_uploads(g);
     golden_root_commands(g);
     golden_space_commands(g);
     golden_txn_commands(g);
@@ -527,7 +568,7 @@ static void test_encodings_are_as_checked_in(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 94);
+    assert_int_equal(g.count, 102);
     assert_int_equal(g.faults, 0);
 }
 
@@ -535,7 +576,7 @@ static void test_commands_withstand_damage(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, damage);
-    assert_int_equal(g.count, 94);
+    assert_int_equal(g.count, 102);
 }
 
 int main(void) {

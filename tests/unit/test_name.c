@@ -39,6 +39,26 @@ static void test_parts(void **state) {
                  "b/h\xc3\xa9\xe2\x82\xac\xf0\x9f\x90\x9f");
 }
 
+static void test_control_characters_are_taken_and_shown_escaped(void **state) {
+    (void)state;
+    static const char *const cases[][2] = {
+        {"Icon\r", "Icon\\u000d"}, {"a\x7f", "a\\u007f"}, {"\x01", "\\u0001"}, {"b/\xc2\x85z", "b/\\u0085z"}};
+    char shown[NAME_SHOWN_SIZE], newlines[NAME_KEY_MAX];
+    struct name n;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        assert_int_equal(parse(cases[i][0], &n), 0);
+        assert_true(name_has_controls(&n));
+        name_show(cases[i][0], strlen(cases[i][0]), shown);
+        assert_string_equal(shown, cases[i][1]);
+    }
+    assert_int_equal(parse("b/\xe2\x80\x85", &n), 0);
+    assert_false(name_has_controls(&n));
+    name_show("a\xff", 2, shown);
+    assert_string_equal(shown, "a?");
+    name_show(memset(newlines, '\n', sizeof(newlines)), sizeof(newlines), shown);
+    assert_string_equal(shown + strlen(shown) - 9, "\\u000a...");
+}
+
 static void test_refused(void **state) {
     (void)state;
     static const char *const refused[] = {
@@ -52,10 +72,6 @@ static void test_refused(void **state) {
         "a_b/c",
         "sp ace/a",
         "caf\xc3\xa9/a",
-        "a\nb",
-        "a\x7f",
-        "a\x01",
-        "b/\xc2\x85",         /* C1: NEXT LINE */
         "b/\xc0\xaf",         /* overlong */
         "b/\xe0\x80\xaf",     /* overlong */
         "b/\xed\xa0\x80",     /* surrogate */
@@ -125,8 +141,12 @@ static void test_positions_pinned(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_parts),  cmocka_unit_test(test_refused),          cmocka_unit_test(test_limits),
-        cmocka_unit_test(test_shards), cmocka_unit_test(test_positions_pinned),
+        cmocka_unit_test(test_parts),
+        cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_limits),
+        cmocka_unit_test(test_shards),
+        cmocka_unit_test(test_positions_pinned),
+        cmocka_unit_test(test_control_characters_are_taken_and_shown_escaped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -41,6 +41,10 @@ static const struct row {
     [CLIENT_RESTORE] = {NAMED, ACCESS_WRITE, {FIELD(get.name)}},
     [CLIENT_COPY] = {NAMED, ACCESS_WRITE, {FIELD(copy.from), FIELD(copy.to)}},
     [CLIENT_COMPOSE] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},
+    [CLIENT_ENTRIES] = {NAMED, ACCESS_READ, {FIELD(ls.prefix)}},
+    [CLIENT_COMPOSE_PIECES] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},
+    [CLIENT_UPLOAD_BEGIN] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},
+    [CLIENT_UPLOAD_ABORT] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},
     [CLIENT_BUCKET_SET] = {SWARM, ACCESS_ADMIN, {0}},
     [CLIENT_UPDATE] = {NAMED, ACCESS_WRITE, {FIELD(update.name)}},
     [CLIENT_BUCKET_CHANGE] = {BUCKET, ACCESS_WRITE, {FIELD(bucket.bucket)}},
@@ -215,8 +219,8 @@ static void listings_visit_the_remaining_prefixes_in_order(void **state) {
     static const struct {
         const char *listed, *after, *visited;
     } cases[] = {{"b/", "", "b/k/ b/m/ b/z "},
-                 {"b/", "b/m/7", "b/m/ b/z "},
-                 {"b/", "b/n", "b/z "},
+                 {"b/", "m/7", "b/m/ b/z "},
+                 {"b/", "n", "b/z "},
                  {"b/m", "", "b/m/ "},
                  {"", "", "default/q "},
                  {"", "r", ""},
@@ -246,6 +250,27 @@ static int check_body(const struct access_rights *rights, enum client_kind kind,
     int rc = rights_check_body(rights, kind, (struct space_bytes){body->bytes, body->size}, why);
     buf_release(body);
     return rc;
+}
+
+static void every_named_piece_is_checked(void **state) {
+    (void)state;
+    for (int secret = 0; secret < 2; secret++) {
+        struct buf body;
+        buf_init(&body, RIGHTS_BODY_MAX);
+        schema_encode(&piece_schema, &(const struct piece){.part = 1}, &body);
+        schema_encode(&piece_schema, &(const struct piece){.name = {secret ? "sec/a" : "app/a", 5}}, &body);
+        assert_int_equal(check_body(&app_writer, CLIENT_COMPOSE_PIECES, &body), secret ? ERR_DENIED : 0);
+    }
+}
+
+static void parts_need_the_right_to_their_name(void **state) {
+    const struct access_rights rights = {ACCESS_READ, "b/key/\n"};
+    struct client_message m = {.kind = CLIENT_ENTRIES, .u.ls = {.prefix = {"b/k", 3}, .scope = LISTING_UPLOADS}};
+    char why[CLIENT_MESSAGE_MAX];
+    (void)state;
+    assert_int_equal(rights_check(&rights, &m, why), 0);
+    m.u.ls.scope = LISTING_PARTS;
+    assert_int_equal(rights_check(&rights, &m, why), ERR_DENIED);
 }
 
 static void every_composed_name_is_checked(void **state) {
@@ -329,6 +354,8 @@ int main(void) {
         cmocka_unit_test(transaction_ids_are_private_to_equal_prefixes),
         cmocka_unit_test(prefixes_are_sorted_and_merged),
         cmocka_unit_test(listings_visit_the_remaining_prefixes_in_order),
+        cmocka_unit_test(every_named_piece_is_checked),
+        cmocka_unit_test(parts_need_the_right_to_their_name),
         cmocka_unit_test(every_composed_name_is_checked),
         cmocka_unit_test(every_committed_name_is_checked),
         cmocka_unit_test(only_an_admin_reaches_the_spaces_of_s3),

@@ -83,6 +83,8 @@ class File(Structure):
         ("revision", c_uint32),
         ("is_versioned", c_bool),
         ("is_marker", c_bool),
+        ("key", c_char_p),
+        ("part", c_uint32),
     ]
 
 
@@ -104,6 +106,8 @@ class ChangeOptions(Structure):
         ("system", System),
         ("lock", ObjectLock),
         ("bypass_governance", c_bool),
+        ("upload", Version),
+        ("part", c_uint32),
     ]
 
 
@@ -125,6 +129,11 @@ class ListOptions(Structure):
         ("old_versions", c_bool),
         ("end_times", c_bool),
         ("page_size", c_uint32),
+        ("delimiter", c_char_p),
+        ("after", c_char_p),
+        ("after_version", Version),
+        ("as_object", c_bool),
+        ("uploads", c_bool),
     ]
 
 

@@ -66,7 +66,7 @@ class Writer(io.BufferedIOBase):
         if handle.lib.shoal_check_name(encoded, len(encoded), None) != 0:  # the node would report it only later
             raise InvalidError(
                 f"{name[:80]!r} is not a valid name; use BUCKET/KEY, with a bucket of lowercase letters, digits, '.' "
-                "and '-', and a key of at most 1024 bytes without control characters"
+                "and '-', and a key of at most 1024 bytes"
             )
         self._op = handle.start("shoal_put", encoded, options)
         self.write(b"")
