@@ -14,7 +14,6 @@
     COMMAND(login) \
     COMMAND(logout) \
     COMMAND(client) \
-    COMMAND(key) \
     TOPIC("Store files") \
     COMMAND(put) \
     COMMAND(get) \
@@ -30,6 +29,9 @@
     COMMAND(bucket) \
     COMMAND(stat) \
     COMMAND(digest) \
+    TOPIC("Serve S3 clients") \
+    COMMAND(s3) \
+    COMMAND(key) \
     TOPIC("Coordinate programs") \
     COMMAND(kv) \
     COMMAND(counter) \

@@ -2,16 +2,17 @@
  *
  * A watch keeps a copy of the space S3_CONFIG_SPACE, which has these rows:
  *
- *     key/NAME              an access key (access_key.h)
- *     bucket/NAME/SETTING   "CREATED DOCUMENT"; it applies only to the bucket whose record has this creation time, so a
- *                           later bucket of the same name inherits nothing
- *     bucket/NAME/record    empty; written after each change of the record, so that other gateways read that again
+ *     key/NAME                      an access key (access_key.h)
+ *     bucket/NAME/CREATED/SETTING   a document (bucket.h). CREATED is the creation time in the bucket's record, so a
+ *                                   later bucket of the same name inherits nothing.
+ *     bucket/NAME/CREATED/record    empty; written after each change of the record, so that gateways read that again
  *
  * The copy is used only while the leader has confirmed it within S3_CONFIG_TRUST_MS. A record is cached for a few
  * seconds, because commands change it without a gateway. */
 #ifndef SHOAL_S3_CONFIG_H
 #define SHOAL_S3_CONFIG_H
 
+#include <inttypes.h>
 #include <uv.h>
 
 #include "cli/s3/access_key.h"
@@ -19,6 +20,7 @@
 
 #define S3_CONFIG_TRUST_MS 12000 /* an idle watch is confirmed every 5 seconds */
 #define S3_BUCKET_ROW "bucket/"
+#define S3_BUCKET_ROW_FORMAT S3_BUCKET_ROW "%s/%" PRIu64 "/%s"
 
 struct s3_config;
 struct s3_config *s3_config_open(struct shoal *s, uv_loop_t *loop);
@@ -44,7 +46,7 @@ void s3_config_forget_bucket(struct s3_config *c, const char *name);
 
 /* Finds the first bucket after `name`, which may be empty, that has a row for the setting. Overwrites `name`. */
 bool s3_config_next_with(const struct s3_config *c, enum s3_setting setting, char name[SHOAL_BUCKET_MAX + 1]);
-/* The revision of the latest change of this setting in any bucket. */
-uint64_t s3_config_changed(const struct s3_config *c, enum s3_setting setting);
+/* Counts the changes of this setting in all buckets. */
+uint64_t s3_config_changes_of(const struct s3_config *c, enum s3_setting setting);
 
 #endif

@@ -1,9 +1,8 @@
-/* Validation of the documents that configure a bucket. Pure. */
+/* Validation of the documents that configure a bucket. */
 #ifndef SHOAL_S3_DOCUMENT_H
 #define SHOAL_S3_DOCUMENT_H
 
-#include "cli/s3/errors.h"
-#include "cli/s3/xml.h"
+#include "cli/s3/request.h"
 
 struct s3_refusal {
     enum s3_error error;
@@ -12,6 +11,9 @@ struct s3_refusal {
 /* Fills in `why`, and returns false. So do the other functions here when they fail. */
 bool s3_refuse(struct s3_refusal *why, enum s3_error error, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* Responds with the refusal. */
+void s3_fail_as(struct s3_request *r, const struct s3_refusal *why);
 
 /* Checks the children of an element, which may be NULL, against a list such as "ID? Status Rule+ Tag*". A name without
  * a suffix occurs exactly once. A name that begins with a slash may have children; the others hold only text. */

@@ -13,10 +13,9 @@ void s3_load_bucket(struct s3_request *r, const char *name, const struct s3_buck
 void s3_refresh_config(struct s3_request *r, s3_step *next);
 /* Changes the configuration space, and waits until the cache has the change. */
 void s3_change_config(struct s3_request *r, const struct shoal_step *steps, size_t count, s3_step *next);
-/* A step that stores a setting of the request's bucket, or removes it if `document` is NULL. */
-struct shoal_step s3_setting_step(struct s3_request *r, uint64_t created_ms, enum s3_setting setting,
-                                  const char *document);
-/* A step that makes all gateways read the record of the request's bucket again. */
-struct shoal_step s3_record_step(struct s3_request *r);
+/* A step that stores a row of the request's bucket, or removes it if `value` is NULL. The row "" stands for all. */
+struct shoal_step s3_bucket_row_step(struct s3_request *r, uint64_t created_ms, const char *row, const char *value);
+/* Stores or removes a setting of the request's bucket, and responds with `status`. */
+void s3_store_setting(struct s3_request *r, enum s3_setting setting, const char *document, unsigned status);
 
 #endif

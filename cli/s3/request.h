@@ -61,6 +61,7 @@ struct s3_request {
     const struct s3_key *caller;      /* NULL if anonymous; set by s3_load_key */
     const struct s3_bucket *settings; /* NULL if there is no such bucket; set by s3_authorize */
     void *access;                     /* for the functions of access.h */
+    struct s3_lookup *lookup;         /* for those of lookup.h */
 
     uint64_t body_size;  /* without aws-chunked framing; S3_SIZE_UNKNOWN if it is not declared and not yet received */
     const uint8_t *body; /* once it has been read whole; also terminated */

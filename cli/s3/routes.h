@@ -21,6 +21,42 @@ enum s3_body_kind {
  * checked by s3_authorize before the handler starts. */
 /* clang-format off */
 #define S3_BUCKET_ROUTES(X) \
+    X(ListBuckets, "GET", S3_ON_SERVICE, "", S3_ACTION_NONE, S3_BODY_NONE, s3_list_buckets) \
+    X(CreateBucket, "PUT", S3_ON_BUCKET, "", S3_ACTION_NONE, S3_BODY_DOCUMENT, s3_create_bucket) \
+    X(HeadBucket, "HEAD", S3_ON_BUCKET, "", S3_HEAD_BUCKET, S3_BODY_NONE, s3_head_bucket) \
+    X(DeleteBucket, "DELETE", S3_ON_BUCKET, "", S3_DELETE_BUCKET, S3_BODY_NONE, s3_delete_bucket) \
+    X(GetBucketLocation, "GET", S3_ON_BUCKET, "location", S3_GET_BUCKET_LOCATION, S3_BODY_NONE, s3_get_bucket_location) \
+    X(GetBucketVersioning, "GET", S3_ON_BUCKET, "versioning", S3_GET_BUCKET_VERSIONING, S3_BODY_NONE, s3_get_bucket_versioning) \
+    X(PutBucketVersioning, "PUT", S3_ON_BUCKET, "versioning", S3_PUT_BUCKET_VERSIONING, S3_BODY_DOCUMENT, s3_put_bucket_versioning) \
+    X(GetObjectLockConfiguration, "GET", S3_ON_BUCKET, "object-lock", S3_GET_BUCKET_OBJECT_LOCK, S3_BODY_NONE, s3_get_bucket_object_lock) \
+    X(PutObjectLockConfiguration, "PUT", S3_ON_BUCKET, "object-lock", S3_PUT_BUCKET_OBJECT_LOCK, S3_BODY_DOCUMENT, s3_put_bucket_object_lock) \
+    X(GetBucketAcl, "GET", S3_ON_BUCKET, "acl", S3_GET_BUCKET_ACL, S3_BODY_NONE, s3_get_bucket_acl) \
+    X(PutBucketAcl, "PUT", S3_ON_BUCKET, "acl", S3_PUT_BUCKET_ACL, S3_BODY_DOCUMENT, s3_put_bucket_acl) \
+    X(GetObjectAcl, "GET", S3_ON_OBJECT, "acl", S3_ACTION_NONE, S3_BODY_NONE, s3_get_object_acl) \
+    X(PutObjectAcl, "PUT", S3_ON_OBJECT, "acl", S3_ACTION_NONE, S3_BODY_DOCUMENT, s3_put_object_acl) \
+    X(GetBucketPolicy, "GET", S3_ON_BUCKET, "policy", S3_GET_BUCKET_POLICY, S3_BODY_NONE, s3_get_setting) \
+    X(PutBucketPolicy, "PUT", S3_ON_BUCKET, "policy", S3_PUT_BUCKET_POLICY, S3_BODY_DOCUMENT, s3_put_setting) \
+    X(DeleteBucketPolicy, "DELETE", S3_ON_BUCKET, "policy", S3_DELETE_BUCKET_POLICY, S3_BODY_NONE, s3_delete_setting) \
+    X(GetBucketPolicyStatus, "GET", S3_ON_BUCKET, "policyStatus", S3_GET_BUCKET_POLICY_STATUS, S3_BODY_NONE, s3_get_policy_status) \
+    X(GetPublicAccessBlock, "GET", S3_ON_BUCKET, "publicAccessBlock", S3_GET_PUBLIC_ACCESS_BLOCK, S3_BODY_NONE, s3_get_setting) \
+    X(PutPublicAccessBlock, "PUT", S3_ON_BUCKET, "publicAccessBlock", S3_PUT_PUBLIC_ACCESS_BLOCK, S3_BODY_DOCUMENT, s3_put_setting) \
+    X(DeletePublicAccessBlock, "DELETE", S3_ON_BUCKET, "publicAccessBlock", S3_PUT_PUBLIC_ACCESS_BLOCK, S3_BODY_NONE, s3_delete_setting) \
+    X(GetBucketOwnershipControls, "GET", S3_ON_BUCKET, "ownershipControls", S3_GET_OWNERSHIP_CONTROLS, S3_BODY_NONE, s3_get_setting) \
+    X(PutBucketOwnershipControls, "PUT", S3_ON_BUCKET, "ownershipControls", S3_PUT_OWNERSHIP_CONTROLS, S3_BODY_DOCUMENT, s3_put_setting) \
+    X(DeleteBucketOwnershipControls, "DELETE", S3_ON_BUCKET, "ownershipControls", S3_PUT_OWNERSHIP_CONTROLS, S3_BODY_NONE, s3_delete_setting) \
+    X(GetBucketCors, "GET", S3_ON_BUCKET, "cors", S3_GET_BUCKET_CORS, S3_BODY_NONE, s3_get_setting) \
+    X(PutBucketCors, "PUT", S3_ON_BUCKET, "cors", S3_PUT_BUCKET_CORS, S3_BODY_DOCUMENT, s3_put_setting) \
+    X(DeleteBucketCors, "DELETE", S3_ON_BUCKET, "cors", S3_PUT_BUCKET_CORS, S3_BODY_NONE, s3_delete_setting) \
+    X(PreflightBucket, "OPTIONS", S3_ON_BUCKET, "", S3_ACTION_NONE, S3_BODY_NONE, s3_preflight) \
+    X(PreflightObject, "OPTIONS", S3_ON_OBJECT, "", S3_ACTION_NONE, S3_BODY_NONE, s3_preflight) \
+    X(GetBucketLifecycleConfiguration, "GET", S3_ON_BUCKET, "lifecycle", S3_GET_LIFECYCLE, S3_BODY_NONE, s3_get_setting) \
+    X(PutBucketLifecycleConfiguration, "PUT", S3_ON_BUCKET, "lifecycle", S3_PUT_LIFECYCLE, S3_BODY_DOCUMENT, s3_put_setting) \
+    X(DeleteBucketLifecycle, "DELETE", S3_ON_BUCKET, "lifecycle", S3_PUT_LIFECYCLE, S3_BODY_NONE, s3_delete_setting) \
+    X(GetBucketTagging, "GET", S3_ON_BUCKET, "tagging", S3_GET_BUCKET_TAGGING, S3_BODY_NONE, s3_get_bucket_tagging) \
+    X(PutBucketTagging, "PUT", S3_ON_BUCKET, "tagging", S3_PUT_BUCKET_TAGGING, S3_BODY_DOCUMENT, s3_put_bucket_tagging) \
+    X(DeleteBucketTagging, "DELETE", S3_ON_BUCKET, "tagging", S3_PUT_BUCKET_TAGGING, S3_BODY_NONE, s3_delete_setting) \
+    X(GetBucketRequestPayment, "GET", S3_ON_BUCKET, "requestPayment", S3_GET_BUCKET_REQUEST_PAYMENT, S3_BODY_NONE, s3_get_request_payment) \
+    X(GetBucketEncryption, "GET", S3_ON_BUCKET, "encryption", S3_GET_ENCRYPTION, S3_BODY_NONE, s3_get_bucket_encryption) \
     /* The end of the operations on the service and on buckets. */
 
 #define S3_OBJECT_ROUTES(X) \

@@ -58,7 +58,7 @@ BEGIN {
     allow("cli/backup", "cli/tree")
     allow("cli/jobs", "cli/tree cli/coord")
     allow("cli/http", "node/base")
-    allow("cli/s3", "cli/http cli/term")
+    allow("cli/s3", "cli/http cli/term cli/proc")
     allow("cli/cmd", "cli/jobs cli/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
     allow("cli", "cli/cmd")
     allow("cli/daemon", "node/uv cli/daemon/import cli/lib cli/tree cli/coord")

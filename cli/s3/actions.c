@@ -1,0 +1,13 @@
+#include "cli/s3/actions.h"
+
+#include "cli/s3/access_key.h"
+#include "cli/s3/acl.h"
+#include "crypto/check.h"
+
+const struct s3_action_info *s3_action_info(enum s3_action action) {
+#define ACTION_ROW(constant, name, resource, right, acl, permission) \
+    [S3_##constant] = {name, S3_RESOURCE_##resource, S3_RIGHT_##right, S3_RESOURCE_##acl, S3_PERMISSION_##permission},
+    static const struct s3_action_info actions[S3_ACTION_COUNT] = {S3_ACTIONS(ACTION_ROW)};
+    CHECK(action > S3_ACTION_NONE && action < S3_ACTION_COUNT);
+    return &actions[action];
+}
