@@ -60,6 +60,34 @@ enum s3_body_kind {
     /* The end of the operations on the service and on buckets. */
 
 #define S3_OBJECT_ROUTES(X) \
+    X(PutObject, "PUT", S3_ON_OBJECT, "", S3_PUT_OBJECT, S3_BODY_STREAM, s3_put_object) \
+    X(PostObject, "POST", S3_ON_BUCKET, "", S3_PUT_OBJECT, S3_BODY_FORM, s3_post_object) \
+    X(CopyObject, "PUT", S3_ON_OBJECT, "+copy", S3_PUT_OBJECT, S3_BODY_NONE, s3_copy_object) \
+    X(GetObject, "GET", S3_ON_OBJECT, "", S3_ACTION_NONE, S3_BODY_NONE, s3_get_object) \
+    X(HeadObject, "HEAD", S3_ON_OBJECT, "", S3_ACTION_NONE, S3_BODY_NONE, s3_head_object) \
+    X(GetObjectAttributes, "GET", S3_ON_OBJECT, "attributes", S3_ACTION_NONE, S3_BODY_NONE, s3_get_object_attributes) \
+    X(DeleteObject, "DELETE", S3_ON_OBJECT, "", S3_ACTION_NONE, S3_BODY_NONE, s3_delete_object) \
+    X(DeleteObjects, "POST", S3_ON_BUCKET, "delete", S3_ACTION_NONE, S3_BODY_DOCUMENT, s3_delete_objects) \
+    X(GetObjectTagging, "GET", S3_ON_OBJECT, "tagging", S3_ACTION_NONE, S3_BODY_NONE, s3_get_object_tagging) \
+    X(PutObjectTagging, "PUT", S3_ON_OBJECT, "tagging", S3_ACTION_NONE, S3_BODY_DOCUMENT, s3_put_object_tagging) \
+    X(DeleteObjectTagging, "DELETE", S3_ON_OBJECT, "tagging", S3_ACTION_NONE, S3_BODY_NONE, s3_delete_object_tagging) \
+    X(GetObjectRetention, "GET", S3_ON_OBJECT, "retention", S3_ACTION_NONE, S3_BODY_NONE, s3_get_object_retention) \
+    X(PutObjectRetention, "PUT", S3_ON_OBJECT, "retention", S3_ACTION_NONE, S3_BODY_DOCUMENT, \
+      s3_put_object_retention) \
+    X(GetObjectLegalHold, "GET", S3_ON_OBJECT, "legal-hold", S3_ACTION_NONE, S3_BODY_NONE, s3_get_object_legal_hold) \
+    X(PutObjectLegalHold, "PUT", S3_ON_OBJECT, "legal-hold", S3_ACTION_NONE, S3_BODY_DOCUMENT, \
+      s3_put_object_legal_hold) \
+    X(CreateMultipartUpload, "POST", S3_ON_OBJECT, "uploads", S3_PUT_OBJECT, S3_BODY_NONE, \
+      s3_create_multipart_upload) \
+    X(UploadPart, "PUT", S3_ON_OBJECT, "uploadId", S3_PUT_OBJECT, S3_BODY_STREAM, s3_upload_part) \
+    X(UploadPartCopy, "PUT", S3_ON_OBJECT, "uploadId+copy", S3_PUT_OBJECT, S3_BODY_NONE, s3_upload_part_copy) \
+    X(CompleteMultipartUpload, "POST", S3_ON_OBJECT, "uploadId", S3_PUT_OBJECT, S3_BODY_PARTS, \
+      s3_complete_multipart_upload) \
+    X(AbortMultipartUpload, "DELETE", S3_ON_OBJECT, "uploadId", S3_ABORT_MULTIPART_UPLOAD, S3_BODY_NONE, \
+      s3_abort_multipart_upload) \
+    X(ListParts, "GET", S3_ON_OBJECT, "uploadId", S3_LIST_MULTIPART_UPLOAD_PARTS, S3_BODY_NONE, s3_list_parts) \
+    X(ListMultipartUploads, "GET", S3_ON_BUCKET, "uploads", S3_LIST_BUCKET_MULTIPART_UPLOADS, S3_BODY_NONE, \
+      s3_list_multipart_uploads) \
     /* The end of the operations on objects. */
 /* clang-format on */
 

@@ -1,0 +1,147 @@
+/* The stored formats of S3 objects. The encodings in this file are stored data, and must stay readable. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "cli/s3/call_internal.h"
+#include "cli/s3/encryption.h"
+#include "cli/s3/part_table.h"
+
+#define SUMMARY_HEX "8901500102030405060708090a0b0c0d0e0f10020144aabbccddf563616e6ef40c"
+#define DETAILS_HEX "87018241684176824174404040404440000206"
+#define PART_SIZE ((uint64_t)5 << 20)
+
+static struct s3_arena arena;
+
+static const uint8_t *bytes_of(const char *hex) {
+    uint8_t *bytes = s3_arena_alloc(&arena, strlen(hex) / 2);
+    assert_true(s3_parse_hex(hex, strlen(hex) / 2, bytes));
+    return bytes;
+}
+
+static struct shoal_file stored_file(const char *summary, const char *details) {
+    return (struct shoal_file){
+        .size = 12, .system = {bytes_of(summary), strlen(summary) / 2, bytes_of(details), strlen(details) / 2}};
+}
+
+static void format_1_is_read_and_written_unchanged(void **state) {
+    const struct shoal_file file = stored_file(SUMMARY_HEX, DETAILS_HEX);
+    struct shoal_system again;
+    struct s3_object o;
+    char etag[S3_ETAG_SIZE];
+    (void)state;
+    assert_int_equal(s3_object_decode(&arena, &file, &o), 0);
+    s3_etag_text(&o.summary, etag);
+    assert_string_equal(etag, "\"0102030405060708090a0b0c0d0e0f10-2\"");
+    assert_string_equal(s3_checksum_text(&arena, &o.summary), "qrvM3Q==-2");
+    assert_string_equal(o.summary.owner, "ann");
+    assert_string_equal(o.headers[0].value, "v");
+    assert_string_equal(o.tags[0].name, "t");
+    assert_true(s3_object_encode(&arena, &o, &again));
+    assert_int_equal(again.summary_size, file.system.summary_size);
+    assert_int_equal(again.details_size, file.system.details_size);
+    assert_memory_equal(again.summary, file.system.summary, again.summary_size);
+    assert_memory_equal(again.details, file.system.details, again.details_size);
+}
+
+static void a_truncated_or_later_record_is_refused(void **state) {
+    const struct shoal_file whole = stored_file(SUMMARY_HEX, DETAILS_HEX), later = stored_file("8102", DETAILS_HEX);
+    struct s3_object o;
+    (void)state;
+    for (struct shoal_file file = whole; --file.system.summary_size > 0;) {
+        assert_int_equal(s3_object_decode(&arena, &file, &o), SHOAL_ERR_CORRUPT);
+    }
+    for (struct shoal_file file = whole; file.system.details_size-- > 0;) {
+        assert_int_equal(s3_object_decode(&arena, &file, &o), SHOAL_ERR_CORRUPT);
+    }
+    assert_int_equal(s3_object_decode(&arena, &later, &o), SHOAL_ERR_VERSION);
+}
+
+/* Returns the number of parts that are read back with a checksum, or -1 if the table does not fit. */
+static int round_trip(size_t count, size_t run_length, uint32_t stride) {
+    struct s3_part *parts = s3_arena_alloc(&arena, count * sizeof(*parts));
+    struct s3_object o = {.summary = {.part_count = (uint32_t)count, .checksum.algorithm = S3_CRC32}};
+    struct s3_part_cursor cursor;
+    int with_checksum = 0;
+    for (size_t i = 0; i < count; i++) {
+        parts[i] = (struct s3_part){(uint32_t)(i + 1) * stride, 1000 * PART_SIZE + i / run_length,
+                                    (const uint8_t *)&parts[i].number};
+        o.summary.size += parts[i].size;
+    }
+    if (!s3_part_table_encode(&arena, parts, count, &o)) {
+        return -1;
+    }
+    s3_part_cursor_init(&cursor, &o);
+    for (uint64_t i = 0, offset = 0; i < count; offset += parts[i++].size) {
+        assert_true(s3_part_cursor_next(&cursor));
+        assert_int_equal(cursor.part.number, parts[i].number);
+        assert_int_equal(cursor.part.size, parts[i].size);
+        assert_int_equal(cursor.offset, offset);
+        with_checksum += cursor.part.checksum && memcmp(cursor.part.checksum, parts[i].checksum, 4) == 0;
+    }
+    assert_false(s3_part_cursor_next(&cursor));
+    return with_checksum;
+}
+
+static void a_part_table_gives_up_its_checksums_before_its_sizes(void **state) {
+    (void)state;
+    assert_int_equal(round_trip(1000, 300, 1), 1000);
+    assert_int_equal(round_trip(S3_PARTS_MAX, 20, 1), 0);
+    assert_int_equal(round_trip(500, 1, 20), 0);
+    assert_int_equal(round_trip(S3_PARTS_MAX, 1, 1), -1);
+}
+
+static bool opens(struct s3_cipher *cipher, struct s3_segment segment, size_t flipped) {
+    uint8_t bytes[5 + S3_SEGMENT_OVERHEAD + 1] = {0};
+    memcpy(bytes, bytes_of("6e6e6e6e6e6e6e6e6e6e6e6eae0285f95eea59f606acc167e1fb926df5b3b2dd28"), sizeof(bytes) - 1);
+    bytes[flipped] ^= 1;
+    return s3_cipher_open(cipher, &segment, bytes) && memcmp(bytes + S3_SEGMENT_NONCE_SIZE, "shoal", 5) == 0;
+}
+
+/* The segment was encrypted with Python's cryptography package. */
+static void a_segment_opens_only_unchanged_and_at_its_position(void **state) {
+    static const struct s3_pair headers[] = {
+        {"x-amz-server-side-encryption-customer-algorithm", "AES256"},
+        {"x-amz-server-side-encryption-customer-key", "YWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWE="},
+        {"x-amz-server-side-encryption-customer-key-md5", "Xsqb0+sHwAbNQ65I395/0w=="}};
+    const size_t none = 5 + S3_SEGMENT_OVERHEAD;
+    struct s3_service service = {0};
+    struct s3_call *call = s3_call_new(&service, &(struct http_request){0});
+    struct s3_object o = {.summary.encrypted = true};
+    struct s3_cipher *cipher = NULL;
+    (void)state;
+    call->request.headers = headers;
+    call->request.header_count = 3;
+    memcpy(&o.encryption, bytes_of("000102030405060708090a0b0c0d0e0f8466d970170cfabdb5ec892fe8990bda"),
+           sizeof(o.encryption));
+    assert_null(s3_hash_load());
+    assert_true(s3_cipher_unlock(&call->request, &o, false, &cipher));
+    for (size_t at = 0; at < none; at++) {
+        assert_false(opens(cipher, (struct s3_segment){3, 7, true, 5}, at));
+    }
+    assert_false(opens(cipher, (struct s3_segment){4, 7, true, 5}, none));
+    assert_false(opens(cipher, (struct s3_segment){3, 8, true, 5}, none));
+    assert_false(opens(cipher, (struct s3_segment){3, 7, false, 5}, none));
+    assert_true(opens(cipher, (struct s3_segment){3, 7, true, 5}, none));
+    s3_call_free(call);
+}
+
+static int release_arena(void **state) {
+    (void)state;
+    s3_arena_release(&arena);
+    return 0;
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(format_1_is_read_and_written_unchanged),
+        cmocka_unit_test(a_truncated_or_later_record_is_refused),
+        cmocka_unit_test(a_part_table_gives_up_its_checksums_before_its_sizes),
+        cmocka_unit_test(a_segment_opens_only_unchanged_and_at_its_position),
+    };
+    return cmocka_run_group_tests(tests, NULL, release_arena);
+}
