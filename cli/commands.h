@@ -43,6 +43,8 @@
     COMMAND(service) \
     COMMAND(txn) \
     COMMAND(space) \
+    TOPIC("Run jobs") \
+    COMMAND(agent) \
     TOPIC("Monitor a swarm") \
     COMMAND(status) \
     COMMAND(peers) \
