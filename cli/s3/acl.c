@@ -105,11 +105,11 @@ static bool add_canned(char acl[S3_ACL_TEXT_MAX], const char *name, struct s3_ac
     for (const struct canned_acl *c = canned_acls; c < canned_acls + COUNT(canned_acls); c++) {
         if (strcmp(name, c->name) == 0) {
             const char *grantee = c->grantee ? c->grantee : owners.bucket;
-            bool added = add_grant(acl, owners.resource, S3_PERMISSION_FULL_CONTROL, why);
+            bool added = true;
             for (size_t i = 0; i < 2 && c->permissions[i] != 0 && strcmp(grantee, owners.resource) != 0; i++) {
                 added = added && add_grant(acl, grantee, c->permissions[i], why);
             }
-            return added;
+            return added && add_grant(acl, owners.resource, S3_PERMISSION_FULL_CONTROL, why);
         }
     }
     return s3_refuse(why, S3_InvalidArgument, "'%s' is not a canned ACL.", name);

@@ -190,19 +190,50 @@ void s3_create_bucket(struct s3_request *r) {
 
 /* ---- DeleteBucket ----------------------------------------------------------------------------------------------- */
 
+struct upload_sweep {
+    struct shoal_op *listing;
+    bool aborting;
+};
+
 static void send_deleted(struct s3_request *r) {
     s3_send(r, 204);
 }
 
+static void abort_next_upload(struct s3_request *r, struct shoal_op *listing, int status);
+
+static void upload_aborted(struct s3_request *r, struct shoal_op *op, int status) {
+    struct upload_sweep *sweep = r->state;
+    (void)status; /* the node sweeps an upload that remains */
+    s3_drop(r, op);
+    sweep->aborting = false;
+    abort_next_upload(r, sweep->listing, 0);
+}
+
+static void abort_next_upload(struct s3_request *r, struct shoal_op *listing, int status) {
+    struct upload_sweep *sweep = r->state;
+    const struct shoal_file *upload;
+    status = sweep->aborting ? SHOAL_PENDING : shoal_file_next(listing, &upload);
+    if (status == 0) {
+        sweep->aborting = true;
+        s3_await(r, shoal_upload_abort(r->shoal, upload->name, &upload->version), upload_aborted);
+    } else if (status != SHOAL_PENDING) {
+        const struct shoal_step step = s3_bucket_row_step(r, r->settings->record.created_ms, "", NULL);
+        s3_drop(r, listing);
+        s3_change_config(r, &step, 1, send_deleted);
+    }
+}
+
 static void bucket_deleted(struct s3_request *r, struct shoal_op *op, int status) {
-    const struct shoal_step step = s3_bucket_row_step(r, r->settings->record.created_ms, "", NULL);
+    struct upload_sweep *sweep = r->state = s3_alloc(r, sizeof(*sweep));
     s3_config_forget_bucket(r->config, r->bucket);
     if (status == SHOAL_ERR_IN_USE) {
         s3_fail(r, S3_BucketNotEmpty);
     } else if (status < 0) {
         s3_fail_op(r, op, status);
     } else {
-        s3_change_config(r, &step, 1, send_deleted);
+        sweep->listing =
+            shoal_list(r->shoal, s3_printf(r, "%s/", r->bucket), SHOAL_OPTIONS(shoal_list_options, .uploads = true));
+        s3_follow(r, sweep->listing, abort_next_upload);
     }
 }
 

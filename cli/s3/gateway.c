@@ -12,6 +12,7 @@
 #include "cli/s3/config.h"
 #include "cli/s3/dispatch_internal.h"
 #include "cli/s3/head.h"
+#include "cli/s3/lifecycle_worker.h"
 #include "cli/term/command.h"
 #include "crypto/check.h"
 
@@ -132,7 +133,7 @@ static void serve(struct s3_gateway *g, bool tls) {
     CHECK(uv_signal_start(&g->interrupt, stop_requested, SIGINT) == 0);
     CHECK(uv_signal_start(&g->terminate, stop_requested, SIGTERM) == 0);
     g->service.config = s3_config_open(g->service.shoal, &g->loop);
-    CHECK(g->service.config);
+    struct s3_lifecycle_worker *lifecycle = s3_lifecycle_worker_open(g->service.shoal, g->service.config, &g->loop);
 
     printf("ready: S3 gateway at %s://%s\n", tls ? "https" : "http", http_server_address(g->service.server));
     (void)fflush(stdout);
@@ -140,6 +141,7 @@ static void serve(struct s3_gateway *g, bool tls) {
     (void)uv_run(&g->loop, UV_RUN_DEFAULT);
 
     http_server_close(g->service.server);
+    s3_lifecycle_worker_close(lifecycle);
     s3_config_close(g->service.config);
     uv_close((uv_handle_t *)&g->interrupt, NULL);
     uv_close((uv_handle_t *)&g->terminate, NULL);

@@ -30,6 +30,9 @@ enum s3_body_kind {
     X(PutBucketVersioning, "PUT", S3_ON_BUCKET, "versioning", S3_PUT_BUCKET_VERSIONING, S3_BODY_DOCUMENT, s3_put_bucket_versioning) \
     X(GetObjectLockConfiguration, "GET", S3_ON_BUCKET, "object-lock", S3_GET_BUCKET_OBJECT_LOCK, S3_BODY_NONE, s3_get_bucket_object_lock) \
     X(PutObjectLockConfiguration, "PUT", S3_ON_BUCKET, "object-lock", S3_PUT_BUCKET_OBJECT_LOCK, S3_BODY_DOCUMENT, s3_put_bucket_object_lock) \
+    X(ListObjects, "GET", S3_ON_BUCKET, "", S3_LIST_BUCKET, S3_BODY_NONE, s3_list_objects) \
+    X(ListObjectsV2, "GET", S3_ON_BUCKET, "list-type", S3_LIST_BUCKET, S3_BODY_NONE, s3_list_objects_v2) \
+    X(ListObjectVersions, "GET", S3_ON_BUCKET, "versions", S3_LIST_BUCKET_VERSIONS, S3_BODY_NONE, s3_list_object_versions) \
     X(GetBucketAcl, "GET", S3_ON_BUCKET, "acl", S3_GET_BUCKET_ACL, S3_BODY_NONE, s3_get_bucket_acl) \
     X(PutBucketAcl, "PUT", S3_ON_BUCKET, "acl", S3_PUT_BUCKET_ACL, S3_BODY_DOCUMENT, s3_put_bucket_acl) \
     X(GetObjectAcl, "GET", S3_ON_OBJECT, "acl", S3_ACTION_NONE, S3_BODY_NONE, s3_get_object_acl) \

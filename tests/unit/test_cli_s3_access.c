@@ -113,8 +113,8 @@ static void acl_headers_become_grants(void **state) {
         struct s3_pair header;
         const char *acl; /* NULL: refused */
     } cases[] = {{{"x-amz-acl", "private"}, ""},
-                 {{"x-amz-acl", "public-read-write"}, "alice=f *all=1 *all=2"},
-                 {{"x-amz-acl", "bucket-owner-read"}, "alice=f owner=1"},
+                 {{"x-amz-acl", "public-read-write"}, "*all=1 *all=2 alice=f"},
+                 {{"x-amz-acl", "bucket-owner-read"}, "owner=1 alice=f"},
                  {{"x-amz-acl", "public"}, NULL},
                  {{"x-amz-grant-read-acp", "id=\"bob\", id = carol"}, "bob=4 carol=4"},
                  {{"x-amz-grant-write", "uri=http://acs.amazonaws.com/groups/global/AuthenticatedUsers"}, "*keys=2"},

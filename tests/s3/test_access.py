@@ -1,0 +1,98 @@
+"""Access keys, ACLs and bucket policies through gateways. tests/unit/test_cli_s3_access.c has the decision tables."""
+
+import json
+import re
+
+import pytest
+
+from harness import error_of, wait_for
+
+DENIED = (403, "AccessDenied")
+
+
+def policy(bucket, *statements):
+    resources = [f"arn:aws:s3:::{bucket}", f"arn:aws:s3:::{bucket}/*"]
+    full = [{"Effect": "Allow", "Principal": "*", "Resource": resources, **statement} for statement in statements]
+    return json.dumps({"Version": "2012-10-17", "Statement": full})
+
+
+def test_mistake_33_secrets_have_only_letters_and_digits(swarm):
+    for n in range(5):
+        key = swarm.new_key(f"plain{n}")
+        assert re.fullmatch("[A-Z0-9]{20}", key.access_key) and re.fullmatch("[A-Za-z0-9]{40}", key.secret_key)
+
+
+def test_rights_apply_by_prefix(swarm, gateway, s3, bucket):
+    app = gateway.client(swarm.new_key("prefixed"))
+    for key in ["app/a", "app/secret/b", "apple"]:
+        s3.put_object(Bucket=bucket, Key=key)
+    swarm.shoal("key", "allow", "prefixed", f"{bucket}/app/")
+    swarm.shoal("key", "deny", "prefixed", f"{bucket}/app/secret/")
+    wait_for("the denial applies", lambda: app.list_objects_v2(Bucket=bucket, Prefix="app/")["KeyCount"] == 1)
+    app.put_object(Bucket=bucket, Key="app/c")
+    assert s3.get_object_acl(Bucket=bucket, Key="app/c")["Owner"]["ID"] == "main"
+    assert error_of(app.get_object, Bucket=bucket, Key="app/missing") == (404, "NoSuchKey")
+    for key in ["apple", "missing", "app/secret/b"]:
+        assert error_of(app.get_object, Bucket=bucket, Key=key) == DENIED
+        assert error_of(app.put_object, Bucket=bucket, Key=key) == DENIED
+        assert error_of(app.copy_object, Bucket=bucket, Key="app/d", CopySource=f"{bucket}/{key}") == DENIED
+    assert error_of(app.list_objects_v2, Bucket=bucket) == DENIED
+    assert error_of(app.put_bucket_acl, Bucket=bucket, ACL="public-read") == DENIED
+
+
+def test_a_new_key_and_bucket_work_at_once_and_a_removed_key_stops(swarm, gateway, tls_gateway):
+    key = swarm.new_key("short-lived", "--create-buckets")
+    assert tls_gateway.raw("HEAD", "/at-once", key=key).status == 404
+    assert gateway.raw("PUT", "/at-once", key=key).status == 200
+    assert tls_gateway.raw("PUT", "/at-once/k", key=key).status == 200
+    swarm.shoal("key", "rm", key.name)
+    for each in gateway, tls_gateway:
+        wait_for("the key stops", lambda g=each: g.raw("GET", "/at-once", key=key).error == (403, "InvalidAccessKeyId"))
+    assert gateway.raw("GET", "/at-once/k", key=swarm.new_key(key.name)).status == 200
+
+
+def test_acls_and_the_public_access_block(s3, other, anonymous, bucket):
+    s3.put_object(Bucket=bucket, Key="k", Body=b"x", Metadata={"a": "b"})
+    before = s3.head_object(Bucket=bucket, Key="k")
+    assert error_of(anonymous.get_object, Bucket=bucket, Key="k") == DENIED
+    s3.put_object_acl(Bucket=bucket, Key="k", GrantRead="id=other")
+    after = other.head_object(Bucket=bucket, Key="k")
+    assert all(after[name] == before[name] for name in ["ETag", "LastModified", "Metadata"])
+    assert error_of(other.get_object_acl, Bucket=bucket, Key="k") == DENIED
+    assert error_of(s3.put_object_acl, Bucket=bucket, Key="k", GrantRead="id=nobody") == (400, "InvalidArgument")
+    s3.put_object_acl(Bucket=bucket, Key="k", ACL="public-read")
+    assert anonymous.get_object(Bucket=bucket, Key="k")["Body"].read() == b"x"
+
+    block = {"BlockPublicAcls": True, "IgnorePublicAcls": True, "BlockPublicPolicy": True}
+    s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration=block)
+    assert error_of(anonymous.get_object, Bucket=bucket, Key="k") == DENIED
+    assert error_of(s3.put_object, Bucket=bucket, Key="k", ACL="public-read") == DENIED
+    assert error_of(s3.put_bucket_policy, Bucket=bucket, Policy=policy(bucket, {"Action": "s3:GetObject"})) == DENIED
+
+
+def test_a_policy_applies_on_every_gateway_and_a_refused_one_changes_nothing(gateway, tls_gateway, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="k")
+    assert tls_gateway.raw("GET", f"/{bucket}/k", key=None).error == DENIED
+    plain = {"Effect": "Deny", "Action": "s3:*", "Condition": {"Bool": {"aws:SecureTransport": "false"}}}
+    text = policy(bucket, {"Action": "s3:GetObject"}, plain)
+    s3.put_bucket_policy(Bucket=bucket, Policy=text)
+    assert gateway.raw("GET", f"/{bucket}/k").error == DENIED
+    wait_for("the policy applies", lambda: tls_gateway.raw("GET", f"/{bucket}/k", key=None).status == 200)
+    unknown = policy(bucket, {"Action": "s3:*", "Condition": {"StringEquals": {"aws:SourceVpc": "x"}}})
+    assert error_of(s3.put_bucket_policy, Bucket=bucket, Policy=unknown) == (400, "MalformedPolicy")
+    assert s3.get_bucket_policy(Bucket=bucket)["Policy"] == text
+    s3.delete_bucket_policy(Bucket=bucket)
+    assert gateway.raw("GET", f"/{bucket}/k").status == 200
+
+
+@pytest.mark.slow
+def test_a_gateway_that_is_cut_off_stops_trusting_its_keys(own_swarm):
+    gateway = own_swarm.start_gateway()
+    assert gateway.raw("PUT", "/cut-off").status == 200
+    own_swarm.kill(1)
+    wait_for("the key is removed", lambda: own_swarm.run("key", "rm", "main", node=2).returncode in (0, 3))
+    # Without a bucket and with an invalid argument, this request needs nothing but the key.
+    wait_for("the gateway refuses", lambda: gateway.raw("GET", "/?max-buckets=0").status == 503)
+    assert gateway.raw("GET", "/_shoal/health", key=None).status == 503
+    own_swarm.start(1)
+    wait_for("the removal arrives", lambda: gateway.raw("HEAD", "/cut-off").status == 403)

@@ -1,0 +1,172 @@
+"""Buckets, their settings and their listings."""
+
+import concurrent.futures
+import xml.etree.ElementTree as ElementTree
+
+import pytest
+
+from harness import error_of
+
+
+def put_all(s3, bucket, keys):
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda key: s3.put_object(Bucket=bucket, Key=key), keys))
+
+
+def names(s3, **query):
+    return [bucket["Name"] for bucket in s3.list_buckets(**query)["Buckets"]]
+
+
+def expected_listing(keys, prefix, delimiter):
+    entries = set()
+    for key in keys:
+        if key.startswith(prefix):
+            end = key.find(delimiter, len(prefix)) if delimiter else -1
+            entries.add(key if end < 0 else key[: end + len(delimiter)])
+    return sorted(entries, key=str.encode)
+
+
+def paged_listing(s3, operation, bucket, size, **query):
+    entries = []
+    for page in s3.get_paginator(operation).paginate(Bucket=bucket, PaginationConfig={"PageSize": size}, **query):
+        found = [row["Key"] for row in page.get("Contents", []) + page.get("Versions", [])]
+        found += [row["Prefix"] for row in page.get("CommonPrefixes", [])]
+        assert len(found) == size or not page["IsTruncated"]
+        entries += sorted(found, key=str.encode)
+    return entries
+
+
+def test_a_bucket_is_created_listed_and_deleted(s3, other, bucket):
+    assert bucket in names(s3) and bucket not in names(other)
+    assert s3.get_bucket_location(Bucket=bucket)["LocationConstraint"] is None
+    assert error_of(other.head_bucket, Bucket=bucket)[0] == 403
+    s3.put_object(Bucket=bucket, Key="a")
+    upload = s3.create_multipart_upload(Bucket=bucket, Key="b")["UploadId"]
+    assert error_of(s3.delete_bucket, Bucket=bucket) == (409, "BucketNotEmpty")
+    s3.list_parts(Bucket=bucket, Key="b", UploadId=upload)
+    s3.delete_object(Bucket=bucket, Key="a")
+    s3.delete_bucket(Bucket=bucket)
+    assert error_of(s3.list_objects_v2, Bucket=bucket) == (404, "NoSuchBucket")
+    assert bucket not in names(s3)
+    other.create_bucket(Bucket=bucket)
+    assert "Uploads" not in other.list_multipart_uploads(Bucket=bucket)
+
+
+def test_buckets_are_listed_in_pages(s3):
+    wanted = [f"paged-{n}" for n in range(3)]
+    for name in wanted:
+        s3.create_bucket(Bucket=name)
+    first = s3.list_buckets(Prefix="paged-", MaxBuckets=2)
+    assert [b["Name"] for b in first["Buckets"]] == wanted[:2]
+    assert names(s3, Prefix="paged-", ContinuationToken=first["ContinuationToken"]) == wanted[2:]
+
+
+def test_invalid_bucket_names_are_refused(gateway):
+    for name in ["ab", "a..b", "a-.b", "abc-", "1.2.3.4", "Abc", "a_b", "a" * 64]:
+        assert gateway.raw("PUT", f"/{name}").error == (400, "InvalidBucketName"), name
+
+
+def test_mistake_30_creating_an_existing_bucket_is_a_conflict_and_not_a_denial(swarm, gateway, s3, other, bucket):
+    writer = gateway.client(swarm.new_key("rclone-user"))
+    swarm.shoal("key", "allow", "rclone-user", f"{bucket}/backups/")
+    assert error_of(writer.create_bucket, Bucket=bucket) == (409, "BucketAlreadyOwnedByYou")
+    assert error_of(other.create_bucket, Bucket=bucket) == (409, "BucketAlreadyExists")
+    assert error_of(writer.create_bucket, Bucket="not-mine") == (403, "AccessDenied")
+    s3.create_bucket(Bucket=bucket)
+
+
+def test_one_of_two_keys_gets_a_bucket(swarm, gateway, tls_gateway, other_key):
+    attempts = [(gateway, swarm.main), (tls_gateway, other_key)]
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        for n in range(3):
+            statuses = pool.map(lambda a, n=n: a[0].raw("PUT", f"/contested-{n}", key=a[1]).status, attempts)
+            assert sorted(statuses) == [200, 409]
+
+
+def test_a_bucket_of_the_commands_is_visible_to_keys_with_rights(swarm, gateway, s3):
+    swarm.shoal("put", "-", "by-command/a", stdin=b"text")
+    reader = gateway.client(swarm.new_key("command-reader"))
+    assert names(reader) == []
+    swarm.shoal("key", "allow", "command-reader", "by-command", "--read")
+    assert names(reader) == ["by-command"]
+    assert reader.get_object(Bucket="by-command", Key="a")["Body"].read() == b"text"
+    assert error_of(s3.create_bucket, Bucket="by-command") == (409, "BucketAlreadyExists")
+
+
+def test_a_new_bucket_inherits_no_settings(s3, other, anonymous, bucket):
+    s3.put_bucket_acl(Bucket=bucket, ACL="public-read")
+    s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": [{"Key": "a b", "Value": "é"}]})
+    assert s3.get_bucket_tagging(Bucket=bucket)["TagSet"] == [{"Key": "a b", "Value": "é"}]
+    anonymous.list_objects_v2(Bucket=bucket)
+    s3.delete_bucket(Bucket=bucket)
+    other.create_bucket(Bucket=bucket)
+    assert error_of(anonymous.list_objects_v2, Bucket=bucket) == (403, "AccessDenied")
+    assert error_of(other.get_bucket_tagging, Bucket=bucket) == (404, "NoSuchTagSet")
+
+
+def test_object_lock_needs_versioning(s3, bucket):
+    lock = {"ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", "Years": 2}}}
+    put_lock, put_versioning = s3.put_object_lock_configuration, s3.put_bucket_versioning
+    assert error_of(put_lock, Bucket=bucket, ObjectLockConfiguration=lock) == (409, "InvalidBucketState")
+    put_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    put_lock(Bucket=bucket, ObjectLockConfiguration=lock)
+    assert s3.get_object_lock_configuration(Bucket=bucket)["ObjectLockConfiguration"] == lock
+    assert error_of(put_versioning, Bucket=bucket, VersioningConfiguration={"Status": "Suspended"})[0] == 409
+
+
+def test_cors(gateway, s3, bucket):
+    rule = {"AllowedOrigins": ["https://*.a.test"], "AllowedMethods": ["GET", "PUT"], "AllowedHeaders": ["x-amz-*"]}
+    s3.put_bucket_cors(Bucket=bucket, CORSConfiguration={"CORSRules": [rule]})
+    assert s3.get_bucket_cors(Bucket=bucket)["CORSRules"] == [rule]
+
+    def preflight(origin, method, headers=None):
+        sent = {"Origin": origin, "Access-Control-Request-Method": method, "Access-Control-Request-Headers": headers}
+        return gateway.raw("OPTIONS", f"/{bucket}/k?uploads", sent, key=None)
+
+    allowed = preflight("https://w.a.test", "PUT", "X-Amz-Date, x-amz-acl")
+    assert (allowed.status, allowed.headers["Access-Control-Allow-Methods"]) == (200, "GET, PUT")
+    assert preflight("https://w.a.test.evil", "PUT").status == 403
+    assert preflight("https://w.a.test", "DELETE").status == 403
+    assert preflight("https://w.a.test", "PUT", "x-amz-date,cookie").status == 403
+    denied = gateway.raw("GET", f"/{bucket}/k", {"Origin": "https://w.a.test"}, key=None)
+    assert (denied.status, denied.headers["Access-Control-Allow-Origin"]) == (403, "https://w.a.test")
+
+
+def test_mistake_17_url_encoding_covers_prefixes_and_markers_but_not_tokens(gateway, s3, bucket):
+    put_all(s3, bucket, ["a b+1%x", "a b+2%x", "a b+3"])
+
+    def page(query):
+        response = gateway.raw("GET", f"/{bucket}?delimiter=%25&encoding-type=url&max-keys=1&prefix=a%20b&{query}")
+        assert (response.text_of("Prefix"), response.text_of("Delimiter")) == ("a%20b", "%25")
+        return response
+
+    v1, versions = page("marker=a%20"), page("key-marker=a%20&versions=")
+    assert (v1.text_of("Marker"), v1.text_of("NextMarker")) == ("a%20", "a%20b%2B1%25")
+    assert (versions.text_of("KeyMarker"), versions.text_of("NextKeyMarker")) == ("a%20", "a%20b%2B1%25")
+    v2 = page("list-type=2&start-after=a%20")
+    assert v2.text_of("StartAfter") == "a%20"
+    assert ElementTree.fromstring(v2.body).findtext("{*}CommonPrefixes/{*}Prefix") == "a%20b%2B1%25"
+    token = v2.text_of("NextContinuationToken")
+    following = s3.list_objects_v2(Bucket=bucket, Delimiter="%", ContinuationToken=token)
+    assert following["ContinuationToken"] == token and following["CommonPrefixes"] == [{"Prefix": "a b+2%"}]
+
+
+@pytest.mark.parametrize("operation", ["list_objects", "list_objects_v2", "list_object_versions"])
+def test_mistakes_18_and_19_pages_repeat_and_lose_nothing(s3, bucket, operation):
+    keys = ["a", "a/", "a/b", "a//c", "a-b--c", "a--", "do/x", "doc", "doc/1", "doc/2/x", "docs/1", "doé/\n", "e"]
+    put_all(s3, bucket, keys)
+    for prefix, delimiter, size in [("", "/", 1), ("", "--", 2), ("", "é", 5), ("do", "/", 1), ("doc", "", 2)]:
+        listed = paged_listing(s3, operation, bucket, size, Prefix=prefix, Delimiter=delimiter)
+        assert listed == expected_listing(keys, prefix, delimiter)
+
+
+def test_versions_are_listed_newest_first_across_pages(s3, bucket):
+    s3.put_object(Bucket=bucket, Key="k")
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    changes = [s3.put_object, s3.delete_object, s3.put_object]
+    written = ["null"] + [change(Bucket=bucket, Key="k")["VersionId"] for change in changes]
+    last = s3.put_object(Bucket=bucket, Key="l")["VersionId"]
+    pages = s3.get_paginator("list_object_versions").paginate(Bucket=bucket, PaginationConfig={"PageSize": 1})
+    rows = [row for page in pages for row in page.get("Versions", []) + page.get("DeleteMarkers", [])]
+    assert [row["VersionId"] for row in rows] == [*reversed(written), last]
+    assert [row["IsLatest"] for row in rows] == [True, False, False, False, True]
