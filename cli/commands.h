@@ -44,6 +44,8 @@
     COMMAND(txn) \
     COMMAND(space) \
     TOPIC("Run jobs") \
+    COMMAND(run) \
+    COMMAND(job) \
     COMMAND(agent) \
     TOPIC("Monitor a swarm") \
     COMMAND(status) \

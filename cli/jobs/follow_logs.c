@@ -75,7 +75,7 @@ static bool output_arrived(void *ctx, enum log_stream stream, const uint8_t *byt
     if (lost > 0) {
         f->lost_bytes += lost;
         cli_error("task %" PRIu64 ": %" PRIu64 " bytes of output are missing here: the log was full, or the agent "
-                                               "could not store it; use --out for large results",
+                  "could not store it; use --out for large results",
                   a->id.task, lost);
     }
     if (size == 0) {
@@ -200,7 +200,7 @@ int follow_task(struct follow *f, const struct shoal_task_info *task) {
     if (rc != 0 || !t->open || task->token != t->latest.token || task->state == SHOAL_STATE_RUNNING) {
         return rc;
     }
-    t->open->log_size = task->log_size;
+    t->open->log_size = task->state == SHOAL_STATE_SUCCEEDED || task->state == SHOAL_STATE_FAILED ? task->log_size : 0;
     if (task->state == SHOAL_STATE_SUCCEEDED && task->log_size == 0) {
         close_attempt(f, t);
     }

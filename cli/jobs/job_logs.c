@@ -61,7 +61,8 @@ static int print_current(struct job_logs *l, uint64_t *ret_next_at_ms) {
 
 static bool is_unfinished(const struct job_logs *l) {
     const struct shoal_job_info *job;
-    return shoal_pool_job(l->view, l->name, 0, &job) == 0 && job->id == l->id && !job_state_is_final(job->state);
+    const int rc = shoal_pool_job(l->view, l->name, 0, &job);
+    return rc == SHOAL_ERR_STALE || (rc == 0 && job->id == l->id && !job_state_is_final(job->state));
 }
 
 /* Returns when the job has finished or was removed. */

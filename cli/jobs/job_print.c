@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "cli/term/command.h"
 #include "cli/term/format.h"
@@ -16,12 +17,25 @@ static const char *kind_name(int kind) {
     return kind == SHOAL_SERVICE ? "service" : kind == SHOAL_PERIODIC ? "periodic" : "batch";
 }
 
+/* An agent starts a new schedule by the swarm's clock. Until then, the local clock gives an estimate. */
+uint64_t job_next_ms(const struct shoal_job_info *job) {
+    uint64_t next_ms;
+    if (job->next_ms != 0 || job->spec->kind != SHOAL_PERIODIC || job_state_is_final(job->state)) {
+        return job->next_ms;
+    }
+    const int rc =
+        shoal_schedule_next(job->spec->schedule, job->spec->zone_rules, (uint64_t)time(NULL) * 1000, &next_ms);
+    return rc == 0 ? next_ms : 0;
+}
+
 /* ---- results ----------------------------------------------------------------------------------------------------- */
 
 void job_task_result(const struct shoal_task_info *task, char out[JOB_RESULT_SIZE]) {
     const char *message = task->message ? task->message : "", *name = sigabbrev_np(task->signal);
     char end[48] = "";
-    if (task->signal != 0 && name) {
+    if (task->state == SHOAL_STATE_LOST) {
+        end[0] = '\0'; /* the status may be that of an earlier attempt */
+    } else if (task->signal != 0 && name) {
         (void)snprintf(end, sizeof(end), "killed by SIG%s", name);
     } else if (task->signal != 0) {
         (void)snprintf(end, sizeof(end), "killed by signal %d", task->signal);
@@ -123,7 +137,7 @@ void job_print_members(const struct shoal_job_info *job) {
     if (job->spec->kind == SHOAL_PERIODIC) {
         json_text("schedule", job->spec->schedule);
         json_text("time_zone", job->spec->zone);
-        json_time("next", job->next_ms);
+        json_time("next", job_next_ms(job));
         json_number("skipped", job->skipped);
     }
 }
@@ -220,9 +234,9 @@ static void print_words(shoal_strings words) {
 
 static void describe_progress(const struct shoal_job_info *job, char *out, size_t size) {
     char next[FORMAT_TIME_MAX];
-    format_time(job->next_ms, next);
+    format_time(job_next_ms(job), next);
     if (job->spec->kind == SHOAL_PERIODIC) {
-        (void)snprintf(out, size, "next %s", job->next_ms != 0 ? next : "never");
+        (void)snprintf(out, size, "next %s", job_next_ms(job) != 0 ? next : "never");
     } else if (job->spec->kind == SHOAL_SERVICE) {
         (void)snprintf(out, size, "%" PRIu64 "/%" PRIu32 " ready", job->ready, job->spec->count);
     } else {

@@ -13,6 +13,9 @@ static inline bool job_state_is_final(int state) {
     return state >= SHOAL_STATE_SUCCEEDED;
 }
 
+/* The next tick of a periodic job, or 0. */
+uint64_t job_next_ms(const struct shoal_job_info *job);
+
 /* Without `all`, it omits the finished jobs that 'shoal run' has named. */
 void job_print_list(struct shoal_op *view, bool all, bool json);
 /* Prints the job, its tasks, and each agent with the reason why it does not fit. */

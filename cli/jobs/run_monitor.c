@@ -45,8 +45,8 @@ static void report_failure(const struct run_monitor *m, const struct shoal_task_
     }
     const char *on = task->agent[0] != '\0' ? " on " : "";
     if (task->state == SHOAL_STATE_LOST) {
-        cli_error("%s was lost%s%s: %s; it may have run, and --tries 2 would start it again", subject, on, task->agent,
-                  result);
+        cli_error("%s was lost%s%s: %s; it may have run, and is not started again without --tries", subject, on,
+                  task->agent, result);
     } else if (task->state == SHOAL_STATE_PENDING) {
         cli_error("%s ended%s%s: %s; it will start again", subject, on, task->agent, result);
     } else if (task->state == SHOAL_STATE_RUNNING) {
@@ -156,7 +156,11 @@ static bool logs_are_settled(struct run_monitor *m, int rc, bool finished) {
 /* Returns true at the end. */
 static bool inspect(struct run_monitor *m, uint64_t *next_at_ms) {
     const struct shoal_job_info *job;
-    if (shoal_pool_job(m->p.view, m->name, 0, &job) != 0 || job->id != m->p.submission->id) {
+    int rc = shoal_pool_job(m->p.view, m->name, 0, &job);
+    if (rc == SHOAL_ERR_STALE) {
+        return false; /* the watch is listing the pool again */
+    }
+    if (rc != 0 || job->id != m->p.submission->id) {
         cli_error("job %s was removed before its result was read", m->name);
         m->outcome.exit_code = CLI_UNSURE;
         return true;
@@ -164,7 +168,7 @@ static bool inspect(struct run_monitor *m, uint64_t *next_at_ms) {
     const bool finished = job_state_is_final(job->state);
     const uint64_t finished_tasks = job->succeeded + job->failed + job->lost;
     note_progress(m, job);
-    int rc = visit_tasks(m);
+    rc = visit_tasks(m);
     if (m->p.list) {
         rc = run_batch_print(&m->batch, &m->follow, finished_tasks, finished);
     } else if (rc == 0) {
@@ -174,7 +178,6 @@ static bool inspect(struct run_monitor *m, uint64_t *next_at_ms) {
     if (!logs_are_settled(m, rc, finished) || !finished) {
         return false;
     }
-    CHECK(shoal_pool_job(m->p.view, m->name, 0, &job) == 0);
     print_summary(m, job);
     return true;
 }

@@ -16,15 +16,20 @@ on_machine_of() {
     exec "$@"
 }
 
+agent_is_ready() { # NAME
+    running "$(agent_pid "$1")" || fail "agent $1 has exited"
+    grep -q '^ready:' "$work/$1.out"
+}
+
 start_agent() { # NAME [ARGUMENT...]
     local name=$1
     shift
     : >"$work/$name.out"
-    on_machine_of "$name" "$SHOAL" agent --user nobody --trust "$work/trust" --name "$name" --dir "$work/$name" "$@" \
+    on_machine_of "$name" "$SHOAL" agent --user nobody --trust "$work/trust" --name "$name" --dir "$work/$name" --drain-time 1s "$@" \
         </dev/null >>"$work/$name.out" 2>>"$work/$name.log" &
     echo $! >"$work/$name.agent"
     pids="$pids $!"
-    wait_for 60 "agent $name is ready" grep -q '^ready:' "$work/$name.out"
+    wait_for 60 "agent $name is ready" agent_is_ready "$name"
 }
 
 agent_pid() { # NAME

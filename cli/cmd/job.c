@@ -1,0 +1,504 @@
+/* shoal job: adds services and periodic jobs, and inspects and controls jobs of any kind. */
+#include <inttypes.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "cli/jobs/job_logs.h"
+#include "cli/jobs/job_print.h"
+#include "cli/jobs/submit_files.h"
+#include "cli/jobs/submit_key.h"
+#include "cli/jobs/time_zone.h"
+#include "cli/jobs/trust.h"
+#include "cli/term/connect.h"
+#include "cli/term/format.h"
+#include "cli/term/parse.h"
+#include "cli/term/verb_options.h"
+#include "crypto/check.h"
+#include "crypto/digest.h"
+
+#define EXPLAIN_AFTER_MS 2000 /* without a change in the pool */
+
+enum {
+    OPTION_COUNT = SUBMIT_OPTIONS_END,
+    OPTION_CHECK,
+    OPTION_CHECK_EVERY,
+    OPTION_EXCLUSIVE,
+    OPTION_CRON,
+    OPTION_TIME_ZONE, /* the last that describes the job */
+    OPTION_ALL,
+    OPTION_FOLLOW,
+    OPTION_TASK,
+    OPTION_TO
+};
+
+struct job_command {
+    struct submit_args args;
+    const char *name, *to;
+    uint64_t task;       /* JOB_ALL_TASKS without --task */
+    struct shoal *shoal; /* closing it frees the operations */
+    struct shoal_op *view;
+    const struct shoal_job_info *job; /* valid until the next view */
+    uint64_t revision;                /* of the view */
+    uint64_t deadline_ms;
+    uint64_t awaited; /* the token of the attempt that is being moved, or the number of the periodic run */
+    bool explained;
+};
+
+static bool is_given(const struct job_command *j, int option) {
+    return (j->args.given & OPTION_BIT(option)) != 0;
+}
+
+/* ---- the view of the pool; these and the subcommands return the exit status -------------------------------------- */
+
+static int find_job(struct job_command *j) {
+    if (shoal_pool_job(j->view, j->name, 0, &j->job) != 0) {
+        cli_error("there is no job named %s in the pool %s; 'shoal job ls --all' lists the jobs", j->name,
+                  j->args.pool ? j->args.pool : "default");
+        return CLI_NOT_FOUND;
+    }
+    return CLI_DONE;
+}
+
+/* Waits for a view of at least this revision, and finds the job in it if there is a name. */
+static int open_view(struct job_command *j, uint64_t revision) {
+    int exit_code = j->shoal ? CLI_DONE : cli_connect(&j->args.cli, NULL, -1, &j->shoal), rc;
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    j->view = shoal_pool_watch(j->shoal, j->args.pool);
+    do {
+        rc = shoal_pool_next(j->view, &j->revision);
+    } while (rc == 0 && j->revision < revision);
+    return rc ? cli_report(j->view, rc) : j->name ? find_job(j) : CLI_DONE;
+}
+
+static void explain_wait(struct job_command *j) {
+    const struct shoal_job_info *job;
+    if (!j->explained && shoal_pool_job(j->view, j->name, 0, &job) == 0 && job->pending > 0 &&
+        (job->running == 0 || job->spec->kind == SHOAL_SERVICE)) {
+        j->explained = job_print_obstacles(j->view, j->name);
+    }
+}
+
+/* `goal` completes the message "job NAME has not ...". */
+static int await(struct job_command *j, bool (*reached)(struct job_command *j), const char *goal) {
+    for (int rc = 0; rc >= 0; rc = shoal_pool_next(j->view, &j->revision)) {
+        const uint64_t now_ms = shoal_now_ms(), left_ms = j->deadline_ms > now_ms ? j->deadline_ms - now_ms : 0;
+        const int exit_code = rc == 0 ? find_job(j) : CLI_DONE;
+        if (exit_code != CLI_DONE || (rc == 0 && reached(j))) {
+            return exit_code;
+        }
+        if (rc == SHOAL_PENDING || left_ms == 0) {
+            explain_wait(j);
+        }
+        if (left_ms == 0) {
+            cli_error("job %s has not %s within the time of --wait; see 'shoal job show %s'", j->name, goal, j->name);
+            return JOB_EXIT_TIMEOUT;
+        }
+        shoal_op_set_wait(j->view, left_ms < EXPLAIN_AFTER_MS ? left_ms : EXPLAIN_AFTER_MS);
+    }
+    cli_error("%s; job %s is not affected", shoal_op_error(j->view), j->name);
+    return CLI_UNAVAILABLE;
+}
+
+/* Finds the task with this number; NULL if the view does not list it. */
+static const struct shoal_task_info *find_task(struct job_command *j, uint64_t number) {
+    const struct shoal_task_info *task;
+    for (size_t i = 0; shoal_pool_task(j->view, j->name, i, &task) == 0; i++) {
+        if (task->task == number) {
+            return task;
+        }
+    }
+    return NULL;
+}
+
+static int print_result(struct job_command *j, int exit_code) {
+    if (j->args.json) {
+        job_print_details(j->view, j->name, true);
+    }
+    return exit_code ? exit_code : cli_finish_output();
+}
+
+/* ---- key, ls, show, logs ----------------------------------------------------------------------------------------- */
+
+static int job_key(struct job_command *j) {
+    struct shoal_job_secret secret;
+    struct shoal_job_key key;
+    char path[PATH_MAX], host[HOST_NAME_MAX + 1] = "", comment[256], hex[HEX_SIZE(sizeof(key.bytes))];
+    bool created;
+    if (!submit_key_create(j->args.key_path, path, &created) || !submit_key_load(path, &secret)) {
+        return CLI_FAILED;
+    }
+    const int rc = shoal_job_key_of(&secret, &key);
+    explicit_bzero(&secret, sizeof(secret));
+    if (rc != 0) {
+        return cli_report_last(rc);
+    }
+    const struct passwd *user = getpwuid(getuid());
+    (void)gethostname(host, sizeof(host) - 1);
+    (void)snprintf(comment, sizeof(comment), "%.100s@%s", user ? user->pw_name : "", host);
+    if (j->args.json) {
+        hex_encode(key.bytes, sizeof(key.bytes), hex);
+        printf("{\"key\":\"%s\",\"line\":\"" TRUST_LINE_TAG " %s\",\"created\":%s,", hex, hex,
+               created ? "true" : "false");
+        format_json_pair(stdout, "file", path, strlen(path));
+        puts("}");
+        return cli_finish_output();
+    }
+    if (created) {
+        cli_error("created the secret key %s; add its public line to the --trust file of each agent", path);
+    }
+    trust_print_line(stdout, &key, comment);
+    return cli_finish_output();
+}
+
+static int job_ls(struct job_command *j) {
+    const int exit_code = open_view(j, 0);
+    if (exit_code == CLI_DONE) {
+        job_print_list(j->view, is_given(j, OPTION_ALL), j->args.json);
+    }
+    return exit_code ? exit_code : cli_finish_output();
+}
+
+static int job_show(struct job_command *j) {
+    job_print_details(j->view, j->name, j->args.json);
+    return cli_finish_output();
+}
+
+static int job_logs(struct job_command *j) {
+    const struct job_logs_params params = {
+        .name = j->name, .task = j->task, .follow = is_given(j, OPTION_FOLLOW), .json = j->args.json};
+    return job_logs_print(j->shoal, j->view, j->revision, &params);
+}
+
+/* ---- wait, stop, move, rm ---------------------------------------------------------------------------------------- */
+
+static bool has_finished(struct job_command *j) {
+    return job_state_is_final(j->job->state);
+}
+
+static bool is_ready(struct job_command *j) {
+    return has_finished(j) || (j->job->ready >= j->job->spec->count && j->job->running <= j->job->spec->count &&
+                               j->job->outdated == 0 && j->job->pending == 0);
+}
+
+/* Sets `task` to the first finished run from `awaited` on. */
+static bool run_has_finished(struct job_command *j) {
+    const bool stopped = has_finished(j);
+    const struct shoal_task_info *task;
+    for (size_t i = 0; shoal_pool_task(j->view, j->name, i, &task) == 0; i++) {
+        if (job_state_is_final(task->state) && task->task >= j->awaited && task->task < j->task) {
+            j->task = task->task;
+        }
+    }
+    return stopped || j->task != JOB_ALL_TASKS;
+}
+
+static int job_wait(struct job_command *j) {
+    const int kind = j->job->spec->kind;
+    const struct shoal_task_info *task;
+    char result[JOB_RESULT_SIZE] = "";
+    for (size_t i = 0; kind == SHOAL_PERIODIC && shoal_pool_task(j->view, j->name, i, &task) == 0; i++) {
+        j->awaited = job_state_is_final(task->state) && task->task >= j->awaited ? task->task + 1 : j->awaited;
+    }
+    int exit_code = kind == SHOAL_SERVICE    ? await(j, is_ready, "become ready")
+                    : kind == SHOAL_PERIODIC ? await(j, run_has_finished, "finished a run")
+                                             : await(j, has_finished, "finished");
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    int state = j->job->state;
+    exit_code = has_finished(j) ? job_exit_code(j->job) : CLI_DONE;
+    task = kind == SHOAL_PERIODIC                      ? find_task(j, j->task)
+           : kind == SHOAL_BATCH && j->job->tasks == 1 ? find_task(j, 0)
+                                                       : NULL;
+    if (task) {
+        state = task->state;
+        exit_code = job_task_exit_code(task);
+        job_task_result(task, result);
+    }
+    if (exit_code != CLI_DONE) {
+        cli_error("job %s: %s%s%s; see 'shoal job show %s'", j->name, shoal_job_state_name(state),
+                  result[0] != '\0' ? ": " : "", result, j->name);
+    }
+    return print_result(j, exit_code);
+}
+
+static int job_stop(struct job_command *j) {
+    int exit_code = cli_finish(shoal_job_stop(j->shoal, j->args.pool, j->name));
+    exit_code = exit_code ? exit_code : await(j, has_finished, "stopped");
+    return exit_code ? exit_code : print_result(j, CLI_DONE);
+}
+
+static bool has_moved(struct job_command *j) {
+    const bool is_service = j->job->spec->kind == SHOAL_SERVICE;
+    const struct shoal_task_info *task = find_task(j, j->task);
+    return !task || job_state_is_final(task->state) ||
+           (task->token > j->awaited && task->state == SHOAL_STATE_RUNNING && (task->ready || !is_service));
+}
+
+/* Without --task, the job must have one running task. */
+static int choose_task(struct job_command *j) {
+    const struct shoal_task_info *task;
+    size_t count = 0;
+    uint64_t chosen = 0;
+    for (size_t i = 0; shoal_pool_task(j->view, j->name, i, &task) == 0; i++) {
+        if (task->state == SHOAL_STATE_RUNNING && (j->task == JOB_ALL_TASKS || task->task == j->task)) {
+            chosen = task->task;
+            j->awaited = task->token;
+            count++;
+        }
+    }
+    if (count > 1) {
+        return cli_refuse(&j->args.cli, "job %s has %zu running tasks; choose one with --task", j->name, count),
+               CLI_USAGE;
+    }
+    if (count == 0) {
+        cli_error("job %s has no %srunning task; see 'shoal job show %s'", j->name,
+                  j->task == JOB_ALL_TASKS ? "" : "such ", j->name);
+        return CLI_PRECONDITION;
+    }
+    j->task = chosen;
+    return CLI_DONE;
+}
+
+static int job_move(struct job_command *j) {
+    int exit_code = choose_task(j);
+    exit_code = exit_code ? exit_code : cli_finish(shoal_job_move(j->shoal, j->args.pool, j->name, j->task, j->to));
+    exit_code = exit_code ? exit_code : await(j, has_moved, "moved");
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    const struct shoal_task_info *task = find_task(j, j->task);
+    if (!task || task->token <= j->awaited) {
+        cli_error("task %" PRIu64 " of job %s ended before it could move; see 'shoal job show %s'", j->task, j->name,
+                  j->name);
+        return CLI_PRECONDITION;
+    }
+    if (j->args.json) {
+        putchar('{');
+        job_print_task_members(task);
+        puts("}");
+    } else {
+        printf("task %" PRIu64 " of %s has moved to ", j->task, j->name);
+        format_name(stdout, task->agent, strlen(task->agent));
+        putchar('\n');
+    }
+    return cli_finish_output();
+}
+
+static int job_rm(struct job_command *j) {
+    const int exit_code = cli_finish(shoal_job_remove(j->shoal, j->args.pool, j->name));
+    if (exit_code == CLI_DONE && j->args.json) {
+        putchar('{');
+        format_json_pair(stdout, "name", j->name, strlen(j->name));
+        puts(",\"removed\":true}");
+    }
+    return exit_code ? exit_code : cli_finish_output();
+}
+
+/* ---- add --------------------------------------------------------------------------------------------------------- */
+
+static int check_kind(struct job_command *j, char zone_rules[TIME_ZONE_RULES_MAX]) {
+    const uint32_t of_service = OPTION_BIT(OPTION_COUNT) | OPTION_BIT(OPTION_CHECK) | OPTION_BIT(OPTION_CHECK_EVERY) |
+                                OPTION_BIT(OPTION_EXCLUSIVE) | OPTION_BIT(SUBMIT_WAIT);
+    const uint32_t of_periodic = OPTION_BIT(OPTION_TIME_ZONE) | OPTION_BIT(SUBMIT_TRIES) | OPTION_BIT(SUBMIT_OUT);
+    struct shoal_job_spec *spec = &j->args.spec;
+    uint64_t next_ms;
+    spec->kind = spec->schedule ? SHOAL_PERIODIC : SHOAL_SERVICE;
+    if (verb_options_check(&j->args.cli, spec->schedule ? "with --cron" : "without --cron",
+                           j->args.given & (spec->schedule ? of_service : of_periodic), 0) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (spec->zone && !time_zone_rules(spec->zone, time(NULL), zone_rules)) {
+        return cli_refuse(&j->args.cli, "job: unknown time zone '%s'; use a name from tzdata, such as Europe/Berlin",
+                          spec->zone);
+    }
+    spec->zone_rules = spec->zone ? zone_rules : NULL;
+    if (spec->schedule && shoal_schedule_next(spec->schedule, spec->zone_rules, 0, &next_ms) != 0) {
+        return cli_refuse(&j->args.cli, "job: --cron: %s", shoal_error());
+    }
+    return CLI_END;
+}
+
+static int report_added(struct job_command *j, const struct shoal_submission *submission) {
+    char next[FORMAT_TIME_MAX];
+    int exit_code = open_view(j, submission->revision);
+    if (exit_code == CLI_DONE && !j->args.json) {
+        const uint64_t next_ms = job_next_ms(j->job);
+        format_time(next_ms, next);
+        printf("%s job %s%s%s\n", submission->updated ? "updated" : "added", j->name,
+               next_ms != 0 ? "; its next run is at " : "", next_ms != 0 ? next : "");
+    }
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    return is_given(j, SUBMIT_WAIT) ? job_wait(j) : print_result(j, CLI_DONE);
+}
+
+static int job_add(struct job_command *j) {
+    struct submit_args *a = &j->args;
+    char zone_rules[TIME_ZONE_RULES_MAX];
+    struct shoal_job_secret secret;
+    struct shoal_job_pin *pins = NULL;
+    const struct shoal_submission *submission;
+    a->spec.name = j->name;
+    if (check_kind(j, zone_rules) == CLI_STOP || submit_args_finish(a, 2) == CLI_STOP ||
+        submit_files_check(a, NULL) == CLI_STOP) {
+        return a->cli.exit;
+    }
+    int exit_code = submit_key_load(a->key_path, &secret) ? cli_connect(&a->cli, NULL, -1, &j->shoal) : CLI_FAILED;
+    exit_code = exit_code ? exit_code : submit_files_pin(a, NULL, j->shoal, &pins);
+    if (exit_code == CLI_DONE) {
+        a->spec.pins = pins;
+        struct shoal_op *op = shoal_job_submit(j->shoal, a->pool, &a->spec, &secret);
+        const int rc = shoal_job_submission(op, &submission);
+        exit_code = rc ? cli_report(op, rc) : report_added(j, submission);
+        exit_code = rc == SHOAL_ERR_INVALID ? CLI_USAGE : exit_code;
+    }
+    explicit_bzero(&secret, sizeof(secret));
+    free(pins);
+    return exit_code;
+}
+
+/* ---- the command ------------------------------------------------------------------------------------------------- */
+
+#define POOL_OPTIONS (OPTION_BIT(SUBMIT_POOL) | OPTION_BIT(SUBMIT_JSON))
+#define WAIT_OPTIONS (POOL_OPTIONS | OPTION_BIT(SUBMIT_WAIT))
+
+static const struct job_verb {
+    const char *name;
+    int (*run)(struct job_command *j);
+    uint32_t options;
+    bool has_name, has_view; /* with the latter, the job has been found before `run` */
+} VERBS[] = {
+    {"key", job_key, OPTION_BIT(SUBMIT_KEY) | OPTION_BIT(SUBMIT_JSON), false, false},
+    {"add", job_add, OPTION_BIT(OPTION_ALL) - 1, true, false},
+    {"ls", job_ls, POOL_OPTIONS | OPTION_BIT(OPTION_ALL), false, false},
+    {"show", job_show, POOL_OPTIONS, true, true},
+    {"logs", job_logs, POOL_OPTIONS | OPTION_BIT(OPTION_FOLLOW) | OPTION_BIT(OPTION_TASK), true, true},
+    {"wait", job_wait, WAIT_OPTIONS, true, true},
+    {"stop", job_stop, WAIT_OPTIONS, true, true},
+    {"move", job_move, WAIT_OPTIONS | OPTION_BIT(OPTION_TASK) | OPTION_BIT(OPTION_TO), true, true},
+    {"rm", job_rm, POOL_OPTIONS, true, true},
+};
+
+static int take_option(struct job_command *j, int option) {
+    struct shoal_job_spec *spec = &j->args.spec;
+    uint64_t count;
+    if (submit_args_take(&j->args, option == 'f' ? OPTION_FOLLOW : option) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    spec->exclusive |= option == OPTION_EXCLUSIVE;
+    spec->schedule = option == OPTION_CRON ? optarg : spec->schedule;
+    spec->zone = option == OPTION_TIME_ZONE ? optarg : spec->zone;
+    j->to = option == OPTION_TO ? optarg : j->to;
+    if (option == OPTION_CHECK || option == OPTION_CHECK_EVERY) {
+        submit_args_add_setting(&j->args, option == OPTION_CHECK ? "check" : "check-every", optarg);
+    } else if (option == OPTION_TASK && parse_count(optarg, 0, INT64_MAX, &j->task) != 0) {
+        return cli_refuse(&j->args.cli, "job: invalid value '%s': --task takes a number from 'shoal job show'", optarg);
+    } else if (option == OPTION_COUNT) {
+        if (parse_count(optarg, 1, SHOAL_JOB_INSTANCES_MAX, &count) != 0) {
+            return cli_refuse(&j->args.cli, "job: invalid value '%s': --count takes a number from 1 to %d", optarg,
+                              SHOAL_JOB_INSTANCES_MAX);
+        }
+        spec->count = (uint32_t)count;
+    }
+    return CLI_END;
+}
+
+/* Returns NULL if the command is over. */
+static const struct job_verb *read_arguments(struct job_command *j) {
+    struct cli_args *cli = &j->args.cli;
+    const struct job_verb *verb = NULL;
+    char where[32];
+    for (int option; (option = cli_next(cli)) != CLI_END;) {
+        if (option == CLI_STOP || take_option(j, option) == CLI_STOP) {
+            return NULL;
+        }
+    }
+    for (size_t i = 0; cli->operand_count > 0 && i < sizeof(VERBS) / sizeof(VERBS[0]); i++) {
+        verb = strcmp(cli->operands[0], VERBS[i].name) == 0 ? &VERBS[i] : verb;
+    }
+    if (!verb) {
+        return cli_refuse(cli, "job: expected key, add, ls, show, logs, wait, stop, move or rm"), NULL;
+    }
+    if (verb->has_name && cli->operand_count - (verb->run == job_add ? j->args.command_count : 0) < 2) {
+        return cli_refuse(cli, "job %s: the name of the job is missing", verb->name), NULL;
+    }
+    (void)snprintf(where, sizeof(where), "with '%s'", verb->name);
+    j->name = verb->has_name ? cli->operands[1] : NULL;
+    return cli_expect_operands(cli, 1, verb->run == job_add ? cli->argc : 1 + verb->has_name) == CLI_END &&
+                   verb_options_check(cli, where, j->args.given & ~verb->options, 0) == CLI_END
+               ? verb
+               : NULL;
+}
+
+static int job_main(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS,
+                                            SUBMIT_LONG_OPTIONS,
+                                            {"count", required_argument, NULL, OPTION_COUNT},
+                                            {"check", required_argument, NULL, OPTION_CHECK},
+                                            {"check-every", required_argument, NULL, OPTION_CHECK_EVERY},
+                                            {"exclusive", no_argument, NULL, OPTION_EXCLUSIVE},
+                                            {"cron", required_argument, NULL, OPTION_CRON},
+                                            {"time-zone", required_argument, NULL, OPTION_TIME_ZONE},
+                                            {"all", no_argument, NULL, OPTION_ALL},
+                                            {"follow", no_argument, NULL, OPTION_FOLLOW},
+                                            {"task", required_argument, NULL, OPTION_TASK},
+                                            {"to", required_argument, NULL, OPTION_TO},
+                                            {0}};
+    struct job_command j = {.args.cli = {.command = &command_job,
+                                         .argc = argc,
+                                         .argv = argv,
+                                         .short_options = CLI_SHORT_OPTIONS "f",
+                                         .long_options = options},
+                            .task = JOB_ALL_TASKS};
+    submit_args_init(&j.args);
+    const struct job_verb *verb = read_arguments(&j);
+    int exit_code = j.args.cli.exit;
+    if (verb) {
+        j.deadline_ms = submit_args_deadline(&j.args);
+        exit_code = verb->has_view ? open_view(&j, 0) : CLI_DONE;
+        exit_code = exit_code ? exit_code : verb->run(&j);
+    }
+    shoal_close(j.shoal);
+    submit_args_release(&j.args);
+    return exit_code;
+}
+
+const struct cli_command command_job = {
+    .name = "job",
+    .summary = "keep services running, schedule commands, and manage jobs",
+    .usage = "  shoal job [--json] key [--key FILE]\n"
+             "  shoal job [-d DIR] [--json] add NAME [--count N] [--check CHECK] [OPTION...] -- COMMAND...\n"
+             "  shoal job [-d DIR] [--json] add NAME --cron SCHEDULE [--time-zone ZONE] [OPTION...] -- COMMAND...\n"
+             "  shoal job [-d DIR] [--json] ls [--all]\n"
+             "  shoal job [-d DIR] [--json] show|rm NAME\n"
+             "  shoal job [-d DIR] [--json] logs NAME [-f] [--task N]\n"
+             "  shoal job [-d DIR] [--json] wait|stop NAME [--wait TIME]\n"
+             "  shoal job [-d DIR] [--json] move NAME [--task N] [--to AGENT] [--wait TIME]\n\n"
+             "  --count N           Keep N instances of the service running (default 1).\n"
+             "  --check CHECK       Check an instance's health: tcp, http, http:/PATH or a shell command.\n"
+             "  --check-every TIME  Wait TIME between checks.\n"
+             "  --exclusive         Stop an instance whose agent loses the swarm, so that two never overlap.\n"
+             "  --cron SCHEDULE     Run COMMAND periodically: '0 3 * * *', @daily or '@every 90s'.\n"
+             "  --time-zone ZONE    Read the schedule in this zone, such as Europe/Berlin (default "
+             "UTC).\n" SUBMIT_OPTIONS_HELP "  --all               List the finished jobs of 'shoal run' too.\n"
+             "  -f, --follow        Keep printing new output until the job has finished.\n"
+             "  --task N            Select one task or instance, numbered from 0.\n"
+             "  --to AGENT          Move the task to this agent (default: any other that fits).\n"
+             "  --wait TIME         Exit with 75 after waiting for TIME. With 'add', wait as 'wait' does.\n"
+             "  --json              Print JSON.\n"
+             "  -d, --data DIR      Use the node with this data directory.\n\n"
+             "'key' creates your signing key unless it exists, and prints the line for the agents' trust file.\n\n"
+             "'add' with the name of an existing job replaces all its options and resumes it. A service is updated\n"
+             "one instance at a time. With --port, service discovery lists it under NAME.\n\n"
+             "'show' lists the tasks, and the reason of each agent that cannot take one. 'wait' returns when a\n"
+             "service is ready and up to date, when a batch has finished, or after the next run of a periodic job;\n"
+             "its exit status is that of 'shoal run'. 'stop' keeps the job and its logs, and 'rm' removes both.\n",
+    .run = job_main,
+};

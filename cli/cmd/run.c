@@ -1,0 +1,253 @@
+/* shoal run: runs a command on one agent, on all agents, or once for each item of a list. */
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#include "cli/jobs/job_print.h"
+#include "cli/jobs/run_monitor.h"
+#include "cli/jobs/submit_files.h"
+#include "cli/jobs/submit_key.h"
+#include "cli/term/connect.h"
+#include "cli/term/format.h"
+#include "cli/term/interrupt.h"
+#include "cli/term/parse.h"
+#include "cli/term/verb_options.h"
+#include "crypto/check.h"
+#include "crypto/digest.h"
+
+#define NAME_RANDOM_BYTES 6
+
+enum { OPTION_ALL = SUBMIT_OPTIONS_END, OPTION_EACH, OPTION_NULL, OPTION_NAME, OPTION_DETACH, OPTION_EXPIRES };
+
+struct run_command {
+    struct submit_args args;
+    const char *list_path; /* NULL without --each */
+    bool nul_separated, detach, no_stdin;
+    struct task_list list;
+    const char **items;
+    char name[SHOAL_JOB_NAME_MAX + 1];
+    struct shoal_job_secret secret;
+    struct shoal_job_pin *pins;
+    struct shoal *shoal; /* closing it frees the operations */
+    int signal;          /* that ends the program */
+};
+
+/* ---- arguments --------------------------------------------------------------------------------------------------- */
+
+static int take_option(struct run_command *r, int option) {
+    struct shoal_job_spec *spec = &r->args.spec;
+    if (submit_args_take(&r->args, option) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    spec->all |= option == OPTION_ALL;
+    spec->name = option == OPTION_NAME ? optarg : spec->name;
+    r->list_path = option == OPTION_EACH ? optarg : r->list_path;
+    r->nul_separated |= option == OPTION_NULL;
+    r->detach |= option == OPTION_DETACH;
+    r->no_stdin |= option == 'n';
+    if (option == OPTION_EXPIRES && (parse_duration(optarg, &spec->lifetime_ms) != 0 || spec->lifetime_ms == 0)) {
+        return cli_refuse(&r->args.cli, "run: invalid value '%s': --expires takes a time, such as 2h", optarg);
+    }
+    return CLI_END;
+}
+
+static bool any_has_placeholder(shoal_strings list) {
+    while (list && *list && !strstr(*list, TASK_PLACEHOLDER)) {
+        list++;
+    }
+    return list && *list;
+}
+
+static int read_list(struct run_command *r) {
+    struct shoal_job_spec *spec = &r->args.spec;
+    char error[TASK_LIST_ERROR_SIZE];
+    if (task_reaches_shell(spec->command, (size_t)r->args.command_count)) {
+        return cli_refuse(&r->args.cli, "run: {} is inside a shell script, where an item would run as code; pass it as "
+                                        "an argument: sh -c '... \"$1\" ...' sh {}");
+    }
+    if (!any_has_placeholder(spec->command) && !any_has_placeholder(spec->inputs) &&
+        !any_has_placeholder(spec->outputs)) {
+        return cli_refuse(&r->args.cli, "run: --each needs {} in the command, which each item replaces");
+    }
+    const bool is_stdin = strcmp(r->list_path, "-") == 0;
+    const int fd = is_stdin ? STDIN_FILENO : open(r->list_path, O_RDONLY | O_CLOEXEC);
+    const bool valid = fd >= 0 && task_list_read(&r->list, fd, r->nul_separated, error);
+    if (!valid) {
+        cli_error("run: cannot read the list %s: %s", r->list_path, fd < 0 ? strerror(errno) : error);
+        r->args.cli.exit = CLI_USAGE;
+    }
+    if (fd >= 0 && !is_stdin) {
+        close(fd);
+    }
+    spec->items = r->items = calloc(r->list.count + 1, sizeof(*r->items));
+    CHECK(r->items);
+    for (; spec->item_count < r->list.count; spec->item_count++) {
+        r->items[spec->item_count] = r->list.items[spec->item_count].text;
+    }
+    return valid ? CLI_END : CLI_STOP;
+}
+
+static void choose_name(struct run_command *r) {
+    uint8_t bytes[NAME_RANDOM_BYTES];
+    CHECK(getrandom(bytes, sizeof(bytes), 0) == sizeof(bytes));
+    hex_encode(bytes, sizeof(bytes), stpcpy(r->name, JOB_UNNAMED_PREFIX));
+    r->args.spec.name = r->name;
+}
+
+static int read_arguments(struct run_command *r) {
+    struct submit_args *a = &r->args;
+    for (int option; (option = cli_next(&a->cli)) != CLI_END;) {
+        if (option == CLI_STOP || take_option(r, option) == CLI_STOP) {
+            return CLI_STOP;
+        }
+    }
+    const uint32_t not_with_all = OPTION_BIT(OPTION_EACH) | OPTION_BIT(SUBMIT_OUT) | OPTION_BIT(SUBMIT_MOVABLE);
+    if (verb_options_check(&a->cli, "with --all", a->spec.all ? a->given & not_with_all : 0, 0) == CLI_STOP ||
+        verb_options_check(&a->cli, "with --detach", r->detach ? a->given & OPTION_BIT(SUBMIT_WAIT) : 0, 0) ==
+            CLI_STOP ||
+        verb_options_check(&a->cli, "without --each", r->list_path ? 0 : a->given & OPTION_BIT(OPTION_NULL), 0) ==
+            CLI_STOP) {
+        return CLI_STOP;
+    }
+    /* A list may take days, and must outlast an outage between this command and the swarm. */
+    a->spec.attached = !r->detach && !r->list_path;
+    if (a->spec.attached && !r->no_stdin && run_stdin_is_present()) {
+        submit_args_add_setting(a, "stdin", "yes");
+    }
+    if (!a->spec.name) {
+        choose_name(r);
+    }
+    if (submit_args_finish(a, 0) == CLI_STOP || (r->list_path && read_list(r) == CLI_STOP)) {
+        return CLI_STOP;
+    }
+    return submit_files_check(a, r->list_path ? &r->list : NULL);
+}
+
+/* ---- running ----------------------------------------------------------------------------------------------------- */
+
+static void print_submission(const struct run_command *r, const struct shoal_submission *submission) {
+    if (r->args.json) {
+        fputs("{\"event\":\"submitted\",", stdout);
+        format_json_pair(stdout, "name", r->args.spec.name, strlen(r->args.spec.name));
+        printf(",\"tasks\":%s}\n", format_json_uint(submission->task_count).text);
+        (void)fflush(stdout);
+    } else if (r->detach) {
+        puts(r->args.spec.name);
+    }
+}
+
+static int submit_and_follow(struct run_command *r, int signal_fd) {
+    const struct shoal_submission *submission;
+    struct run_stdin input = {0};
+    struct shoal_op *view = r->detach ? NULL : shoal_pool_watch(r->shoal, r->args.pool);
+    struct shoal_op *submit = shoal_job_submit(r->shoal, r->args.pool, &r->args.spec, &r->secret);
+    /* A signal waits until the submission has an outcome, so that it can stop the job. */
+    int rc = shoal_job_submission(submit, &submission);
+    if (rc != 0) {
+        (void)cli_report(submit, rc);
+        return rc == SHOAL_ERR_INVALID ? CLI_USAGE : cli_exit_of(rc);
+    }
+    print_submission(r, submission);
+    if (r->detach) {
+        return cli_finish_output();
+    }
+    CHECK(shoal_set_interrupt(r->shoal, signal_fd) == 0);
+    if (r->args.parsed.has_stdin) {
+        run_stdin_start(&input, r->shoal, &r->secret, submission->files);
+    }
+    const struct run_outcome outcome = run_monitor(&(struct run_monitor_params){.args = &r->args,
+                                                                                .list = r->list_path ? &r->list : NULL,
+                                                                                .shoal = r->shoal,
+                                                                                .view = view,
+                                                                                .submission = submission,
+                                                                                .input = &input,
+                                                                                .signal_fd = signal_fd});
+    run_stdin_stop(&input, outcome.finished);
+    r->signal = outcome.signal;
+    return outcome.exit_code != CLI_DONE || r->signal != 0 ? outcome.exit_code : cli_finish_output();
+}
+
+static int execute(struct run_command *r) {
+    struct interrupt interrupt;
+    if (!submit_key_load(r->args.key_path, &r->secret)) {
+        return CLI_FAILED;
+    }
+    if (r->list_path && r->list.count == 0) {
+        cli_error("run: warning: the list %s is empty, so nothing was run", r->list_path);
+        return CLI_DONE;
+    }
+    int exit_code = cli_connect(&r->args.cli, NULL, -1, &r->shoal);
+    exit_code = exit_code ? exit_code : submit_files_pin(&r->args, r->list_path ? &r->list : NULL, r->shoal, &r->pins);
+    if (exit_code != CLI_DONE) {
+        shoal_close(r->shoal);
+        return exit_code;
+    }
+    r->args.spec.pins = r->pins;
+    const sighandler_t on_closed_pipe = signal(SIGPIPE, SIG_IGN);
+    interrupt_open(&interrupt);
+    exit_code = submit_and_follow(r, interrupt.fd);
+    shoal_close(r->shoal);
+    (void)fflush(stdout);
+    interrupt_close(&interrupt);
+    (void)signal(SIGPIPE, on_closed_pipe);
+    if (r->signal != 0) {
+        (void)raise(r->signal); /* so that the caller's shell sees it */
+    }
+    return r->signal != 0 ? 128 + r->signal : exit_code;
+}
+
+static int run_main(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS,
+                                            SUBMIT_LONG_OPTIONS,
+                                            {"all", no_argument, NULL, OPTION_ALL},
+                                            {"each", required_argument, NULL, OPTION_EACH},
+                                            {"null", no_argument, NULL, OPTION_NULL},
+                                            {"name", required_argument, NULL, OPTION_NAME},
+                                            {"detach", no_argument, NULL, OPTION_DETACH},
+                                            {"expires", required_argument, NULL, OPTION_EXPIRES},
+                                            {"no-stdin", no_argument, NULL, 'n'},
+                                            {0}};
+    struct run_command r = {.args.cli = {.command = &command_run,
+                                         .argc = argc,
+                                         .argv = argv,
+                                         .short_options = CLI_SHORT_OPTIONS "n",
+                                         .long_options = options}};
+    submit_args_init(&r.args);
+    const int exit_code = read_arguments(&r) == CLI_STOP ? r.args.cli.exit : execute(&r);
+    explicit_bzero(&r.secret, sizeof(r.secret));
+    free(r.pins);
+    free(r.items);
+    task_list_release(&r.list);
+    submit_args_release(&r.args);
+    return exit_code;
+}
+
+const struct cli_command command_run = {
+    .name = "run",
+    .summary = "run a command on other machines",
+    .usage =
+        "  shoal run [-d DIR] [--on NAME] [--all] [OPTION...] -- COMMAND...\n"
+        "  shoal run [-d DIR] --each LIST [--in NAME]... [--out NAME]... [OPTION...] -- COMMAND...\n\n"
+        "  --all               Run COMMAND on every agent, and prefix its lines with the agent's name.\n"
+        "  --each LIST         Run one task for each line of the local file LIST, or of standard input for -.\n"
+        "                      The line replaces {} in COMMAND, --in and --out.\n"
+        "  --null              Separate the items of LIST by NUL bytes, and keep their blanks.\n" SUBMIT_OPTIONS_HELP
+        "  --name NAME         Name the job (default: run- and a random suffix).\n"
+        "  --detach            Print the job's name and exit; see 'shoal job wait' and 'shoal job logs'.\n"
+        "  --wait TIME         Cancel the job and exit with 75 if it has not started within TIME.\n"
+        "  --expires TIME      Start no task later than TIME from now (default 1d, or 7d with --each).\n"
+        "  -n, --no-stdin      Do not pass standard input to COMMAND.\n"
+        "  --json              Print lines with the events submitted, output and finished.\n"
+        "  -d, --data DIR      Use the node with this data directory.\n\n"
+        "COMMAND runs without a shell, in an empty directory, on an agent that trusts your key; see\n"
+        "'shoal help agent' and 'shoal help job'. Its output streams back; with --each, in the order of LIST.\n"
+        "Ctrl-C stops the job.\n\n"
+        "The exit status is that of COMMAND, 128 plus the number of a signal that killed it, 126 or 127 if it\n"
+        "could not start, and 8 if its agent was lost. With --all and --each it is 0 if all tasks succeeded,\n"
+        "1 if one failed, and otherwise 8.\n",
+    .run = run_main,
+};
