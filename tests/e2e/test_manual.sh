@@ -22,7 +22,7 @@ if [ $# -ne 1 ]; then
     [ $# -gt 0 ] || set -- "$top/README.md" "$top"/cli/manual/*.md
     failed=0
     for page; do
-        sh "$0" "$page" || failed=1
+        sh "$0" "$page" || [ $? -eq 77 ] || failed=1 # a page that needs root is skipped without it
     done
     exit "$failed"
 fi
