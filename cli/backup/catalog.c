@@ -98,6 +98,27 @@ void catalog_item_release(struct catalog_item *item) {
     json_decref(item->value);
 }
 
+static bool get_system(const json_t *version, struct saved_version *out) {
+    const json_t *summary = json_object_get(version, "summary"), *lock = json_object_get(version, "lock");
+    uint64_t retention = 0;
+    out->system = (struct shoal_system){.summary = out->summary, .details = out->details};
+    out->lock = (struct shoal_object_lock){.legal_hold = json_is_true(json_object_get(lock, "legal_hold"))};
+    out->is_marker = json_is_true(json_object_get(version, "marker"));
+    bool valid =
+        !summary || (record_get_bytes(summary, out->summary, sizeof(out->summary), &out->system.summary_size) &&
+                     record_get_bytes(json_object_get(version, "details"), out->details, sizeof(out->details),
+                                      &out->system.details_size));
+    valid = valid &&
+            (!lock || (record_get_number(lock, "retention", &retention) && retention <= SHOAL_RETENTION_COMPLIANCE &&
+                       record_get_number(lock, "until_ms", &out->lock.until_ms)));
+    out->lock.retention = (int)retention;
+    return valid;
+}
+
+bool catalog_ends_with_marker(const json_t *versions) {
+    return json_is_true(json_object_get(json_array_get(versions, json_array_size(versions) - 1), "marker"));
+}
+
 bool catalog_get_version(const json_t *version, struct saved_version *out) {
     uint64_t mode = 0;
     out->blocks = json_object_get(version, "blocks");
@@ -109,7 +130,7 @@ bool catalog_get_version(const json_t *version, struct saved_version *out) {
         record_get_bytes(json_object_get(version, "user"), out->user, sizeof(out->user), &out->attributes.user_size);
     out->attributes.mode = (uint32_t)mode;
     out->attributes.user = out->user;
-    return valid;
+    return valid && get_system(version, out);
 }
 
 bool catalog_get_fence(const json_t *key, const json_t *v, uint8_t id[CATALOG_FENCE_ID_MAX], struct shoal_fence *out) {
@@ -131,13 +152,30 @@ bool catalog_get_bucket(const json_t *v, struct shoal_bucket_settings *out) {
     return valid;
 }
 
+bool catalog_get_record(const json_t *v, struct shoal_bucket_options *out) {
+    const json_t *r = json_object_get(v, "record");
+    uint64_t versioning = 0, retention = 0, days = 0, years = 0;
+    *out = (struct shoal_bucket_options){.size = sizeof(*out),
+                                         .owner = json_string_value(json_object_get(r, "owner")),
+                                         .object_lock = json_is_true(json_object_get(r, "object_lock"))};
+    bool valid = !r || (out->owner && record_get_number(r, "created_ms", &out->created_ms) &&
+                        record_get_number(r, "versioning", &versioning) && versioning <= SHOAL_VERSIONING_SUSPENDED &&
+                        record_get_number(r, "retention", &retention) && retention <= SHOAL_RETENTION_COMPLIANCE &&
+                        record_get_number(r, "days", &days) && days <= UINT32_MAX &&
+                        record_get_number(r, "years", &years) && years <= UINT32_MAX);
+    out->versioning = (int)versioning;
+    out->default_retention = (int)retention;
+    out->default_days = (uint32_t)days;
+    out->default_years = (uint32_t)years;
+    return valid;
+}
+
 static bool file_is_valid(const struct catalog_item *item) {
     const json_t *versions = json_object_get(item->value, "versions"),
                  *removed = json_object_get(item->value, "removed");
     struct saved_version v;
     bool valid = shoal_check_name(item->name, strlen(item->name), NULL) == 0 && json_is_boolean(removed) &&
-                 json_array_size(versions) > 0 &&
-                 json_array_size(versions) - json_is_false(removed) <= SHOAL_VERSIONS_MAX;
+                 json_array_size(versions) > 0;
     for (size_t i = 0; valid && i < json_array_size(versions); i++) {
         valid = catalog_get_version(json_array_get(versions, i), &v);
     }
@@ -168,7 +206,8 @@ static bool item_is_valid(const struct catalog *c, const struct catalog_entry *e
         return catalog_get_fence(item->key, item->value, id, &(struct shoal_fence){0});
     }
     if (catalog_is_kind(e, "bucket")) {
-        return catalog_get_bucket(item->value, &(struct shoal_bucket_settings){0});
+        return catalog_get_bucket(item->value, &(struct shoal_bucket_settings){0}) &&
+               catalog_get_record(item->value, &(struct shoal_bucket_options){0});
     }
     return catalog_is_kind(e, "file") && file_is_valid(item);
 }

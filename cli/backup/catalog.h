@@ -40,13 +40,20 @@ struct saved_version {
     struct digest digest;
     struct shoal_attributes attributes; /* points into `user` */
     uint8_t user[SHOAL_ATTRIBUTES_MAX];
+    struct shoal_system system; /* points into `summary` and `details` */
+    uint8_t summary[SHOAL_SUMMARY_MAX], details[SHOAL_DETAILS_MAX];
+    struct shoal_object_lock lock;
+    bool is_marker;
     const json_t *blocks;
 };
 bool catalog_get_version(const json_t *version, struct saved_version *out);
+bool catalog_ends_with_marker(const json_t *versions);
 /* These decode other entries, and also return false for a malformed one. */
 #define CATALOG_FENCE_ID_MAX 512
 bool catalog_get_fence(const json_t *key, const json_t *v, uint8_t id[CATALOG_FENCE_ID_MAX], struct shoal_fence *out);
 bool catalog_get_bucket(const json_t *v, struct shoal_bucket_settings *out);
+/* Without a record, `created_ms` is 0. The owner points into `v`. */
+bool catalog_get_record(const json_t *v, struct shoal_bucket_options *out);
 
 struct catalog_totals {
     uint64_t files, bytes, old_versions, old_bytes, buckets, spaces, keys, fences;

@@ -36,9 +36,9 @@ static void add_version(struct listed_name *n, const struct shoal_file *f) {
     n->versions = versions;
     size_t at = f->is_old ? n->count : 0;
     memmove(versions + at + 1, versions + at, (n->count++ - at) * sizeof(*versions));
-    versions[at].version = f->version;
+    versions[at] = (struct listed_version){.version = f->version, .revision = f->revision, .is_marker = f->is_marker};
     memcpy(versions[at].digest.bytes, f->digest.bytes, DIGEST_SIZE);
-    n->exists = n->exists || !f->is_old;
+    n->exists = n->exists || (!f->is_old && !f->is_marker);
 }
 
 /* Current and old versions are read at different times. If the current one is among the old ones, it was replaced in
@@ -53,7 +53,7 @@ static void drop_later_versions(struct listed_name *n) {
     }
 }
 
-int listing_add_bucket(struct shoal *s, const char *bucket, struct listed_name **table) {
+int listing_add_bucket(struct shoal *s, const char *bucket, bool is_versioned, struct listed_name **table) {
     char prefix[SHOAL_BUCKET_MAX + 2];
     const struct shoal_file *f;
     int rc;
@@ -64,6 +64,7 @@ int listing_add_bucket(struct shoal *s, const char *bucket, struct listed_name *
         add_version(find_or_add(table, f->name), f);
     }
     for (struct listed_name *n = before ? before->hh.next : *table; n; n = n->hh.next) {
+        n->is_versioned = is_versioned;
         drop_later_versions(n);
     }
     rc = cli_report(op, rc);

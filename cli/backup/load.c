@@ -1,7 +1,7 @@
 /* The order of a restore:
  *
  *   1. Claim the swarm with a key that names the snapshot, and raise the era.
- *   2. Lift the limits of the buckets, and store the files.
+ *   2. Create the buckets' records, lift their limits, and store the files.
  *   3. Record that the files are complete, because the next step may expire old versions and refuse writes.
  *   4. Set the buckets' settings, the spaces and the fences.
  *   5. Remove the claim. */
@@ -104,6 +104,37 @@ static int set_bucket(struct shoal *s, const char *name, struct shoal_bucket_set
     return rc ? rc : cli_finish(shoal_bucket_set(s, name, settings));
 }
 
+/* Gateways bind a bucket's policy to the date of its record, so that date is restored. Until the files are complete,
+ * versioning is not suspended and there is no default retention. */
+static int create_record(struct shoal *s, const struct catalog_item *item) {
+    const struct shoal_bucket *b;
+    struct shoal_bucket_options saved;
+    CHECK(catalog_get_record(item->value, &saved));
+    struct shoal_op *op = shoal_bucket_list(s, item->name);
+    int status = shoal_bucket_next(op, &b);
+    const uint64_t found_ms = status == 0 ? b->record.created_ms : 0;
+    int rc = status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, status);
+    shoal_op_free(op);
+    if (rc == CLI_DONE && found_ms != 0 && found_ms != saved.created_ms) {
+        rc = cli_finish(shoal_bucket_delete(s, item->name, NULL));
+    }
+    if (rc != CLI_DONE || saved.created_ms == 0) {
+        return rc;
+    }
+    return cli_finish(shoal_bucket_update(
+        s, item->name,
+        SHOAL_OPTIONS(shoal_bucket_options, .adopt = true, .owner = saved.owner, .created_ms = saved.created_ms,
+                      .versioning = saved.versioning ? SHOAL_VERSIONING_ENABLED : SHOAL_VERSIONING_OFF,
+                      .object_lock = saved.object_lock)));
+}
+
+static int complete_record(struct shoal *s, const struct catalog_item *item) {
+    struct shoal_bucket_options saved;
+    CHECK(catalog_get_record(item->value, &saved));
+    bool differs = saved.versioning == SHOAL_VERSIONING_SUSPENDED || saved.default_retention != SHOAL_RETENTION_NONE;
+    return differs ? cli_finish(shoal_bucket_update(s, item->name, &saved)) : CLI_DONE;
+}
+
 struct key_batch {
     struct shoal_step steps[SHOAL_TXN_STEPS_MAX];
     size_t count, size;
@@ -166,7 +197,8 @@ static int lift_limits(void *ctx, struct pool_worker *w, void *job) {
     struct catalog_item item;
     (void)ctx;
     catalog_item_init(&item, job);
-    int rc = set_bucket(w->shoal, item.name, &(struct shoal_bucket_settings){.versions = SHOAL_VERSIONS_MAX});
+    int rc = create_record(w->shoal, &item);
+    rc = rc ? rc : set_bucket(w->shoal, item.name, &(struct shoal_bucket_settings){.versions = SHOAL_VERSIONS_MAX});
     catalog_item_release(&item);
     return rc;
 }
@@ -179,6 +211,7 @@ static int load_entry(void *ctx, struct pool_worker *w, void *job) {
     if (catalog_is_kind(job, "bucket")) {
         CHECK(catalog_get_bucket(item.value, &settings));
         rc = set_bucket(w->shoal, item.name, settings.changed_ms > 0 ? &settings : NULL);
+        rc = rc ? rc : complete_record(w->shoal, &item);
     } else if (catalog_is_kind(job, "fence")) {
         rc = load_fence(w->shoal, &item, new_era(ctx));
     } else if (!item.part) {

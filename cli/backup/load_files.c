@@ -41,6 +41,14 @@ static int send_content(struct file_loader *l, struct shoal_op *op, const struct
     return rc ? rc : shoal_file_info(op, &f);
 }
 
+/* A marker on top of another one has no condition. */
+static int put_marker(struct shoal *s, const char *name, struct shoal_version *version) {
+    int status = shoal_finish(
+        shoal_remove(s, name, SHOAL_OPTIONS(shoal_change_options, .as_object = true, .if_version = *version)));
+    *version = (struct shoal_version){0};
+    return status == SHOAL_ERR_PRECONDITION ? CLI_PRECONDITION : cli_report_last(status);
+}
+
 /* Replaces *version, which is zero if the name must not exist. CLI_PRECONDITION is not reported. */
 static int put_version(struct file_loader *l, struct shoal *s, const char *name, const json_t *saved,
                        struct shoal_version *version) {
@@ -48,11 +56,14 @@ static int put_version(struct file_loader *l, struct shoal *s, const char *name,
     const struct shoal_file *f;
     struct saved_version v;
     CHECK(catalog_get_version(saved, &v));
+    if (v.is_marker) {
+        return put_marker(s, name, version);
+    }
     const bool first = memcmp(version, &(const struct shoal_version){0}, sizeof(*version)) == 0;
-    struct shoal_op *op =
-        shoal_put(s, name,
-                  SHOAL_OPTIONS(shoal_change_options, .if_absent = first, .if_version = *version,
-                                .attributes = v.attributes, .expected_size = v.size, .rewindable = true));
+    struct shoal_op *op = shoal_put(s, name,
+                                    SHOAL_OPTIONS(shoal_change_options, .if_absent = first, .if_version = *version,
+                                                  .attributes = v.attributes, .system = v.system, .lock = v.lock,
+                                                  .expected_size = v.size, .rewindable = true));
     int status = SHOAL_REWIND, rc;
     for (int i = 0; status == SHOAL_REWIND && i < REWINDS_MAX; i++) {
         status = send_content(l, op, &v, fault);
@@ -74,10 +85,11 @@ static int put_version(struct file_loader *l, struct shoal *s, const char *name,
 /* Whether the swarm has the first versions of the file, and nothing else under its name. */
 static bool is_beginning(const struct listed_name *n, const json_t *versions, bool removed) {
     struct saved_version v;
-    bool same =
-        n->count <= json_array_size(versions) && (n->exists || (removed && n->count == json_array_size(versions)));
+    bool same = n->count <= json_array_size(versions) &&
+                (n->exists || n->versions[0].is_marker || (removed && n->count == json_array_size(versions)));
     for (size_t i = 0; same && i < n->count; i++) {
         same = catalog_get_version(json_array_get(versions, i), &v) &&
+               v.is_marker == n->versions[n->count - 1 - i].is_marker &&
                digest_equal(&v.digest, &n->versions[n->count - 1 - i].digest);
     }
     return same;
@@ -87,6 +99,12 @@ static int complete_name(struct file_loader *l, struct shoal *s, const struct ca
     const json_t *versions = json_object_get(file->value, "versions");
     const bool removed = json_is_true(json_object_get(file->value, "removed"));
     const struct listed_name *n = listing_find(l->stored, file->name);
+    struct listed_name unmarked;
+    if (n && removed && n->versions[0].is_marker && n->count > json_array_size(versions) &&
+        !catalog_ends_with_marker(versions)) {
+        unmarked = (struct listed_name){.count = n->count - 1, .versions = n->versions + 1};
+        n = &unmarked; /* the removal below has added that marker */
+    }
     if (n && !is_beginning(n, versions, removed)) {
         cli_error("%s differs from the backup; if no client has written it, or to discard that, run 'shoal rm --now' "
                   "on it and restore again",
@@ -96,13 +114,13 @@ static int complete_name(struct file_loader *l, struct shoal *s, const struct ca
     if (n && n->count == json_array_size(versions) && n->exists != removed) {
         return CLI_DONE;
     }
-    struct shoal_version version = n ? n->versions[0].version : (struct shoal_version){0};
+    struct shoal_version version = n && n->exists ? n->versions[0].version : (struct shoal_version){0};
     int rc = CLI_DONE;
     l->incomplete = true;
     for (size_t i = n ? n->count : 0; rc == CLI_DONE && i < json_array_size(versions); i++) {
         rc = put_version(l, s, file->name, json_array_get(versions, i), &version);
     }
-    if (rc == CLI_DONE && removed) {
+    if (rc == CLI_DONE && removed && !catalog_ends_with_marker(versions)) {
         int status =
             shoal_finish(shoal_remove(s, file->name, SHOAL_OPTIONS(shoal_change_options, .if_version = version)));
         rc = status == SHOAL_ERR_PRECONDITION || status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report_last(status);
@@ -126,7 +144,7 @@ static int list_buckets(struct file_loader *l) {
         if (catalog_is_kind(e, "bucket")) {
             struct catalog_item bucket;
             catalog_item_init(&bucket, e);
-            rc = listing_add_bucket(l->params->shoal, bucket.name, &l->stored);
+            rc = listing_add_bucket(l->params->shoal, bucket.name, false, &l->stored);
             catalog_item_release(&bucket);
         }
     }

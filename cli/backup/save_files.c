@@ -71,6 +71,29 @@ static void journal_file(struct file_saver *s, const char *key, const char *valu
 
 /* ---- one version ------------------------------------------------------------------------------------------------ */
 
+static void add_member(json_t *object, const char *name, json_t *value) {
+    CHECK(json_object_set_new(object, name, value) == 0);
+}
+
+/* These members are omitted while they are zero. */
+static void describe_system(const struct shoal_file *f, json_t *v) {
+    if (f->system.summary_size > 0 || f->system.details_size > 0) {
+        add_member(v, "summary", record_hex(f->system.summary, f->system.summary_size));
+        add_member(v, "details", record_hex(f->system.details, f->system.details_size));
+    }
+    if (f->lock.retention != SHOAL_RETENTION_NONE || f->lock.legal_hold) {
+        add_member(v, "lock",
+                   record_pack("{sisosb}", "retention", f->lock.retention, "until_ms", record_number(f->lock.until_ms),
+                               "legal_hold", f->lock.legal_hold));
+    }
+    if (f->revision > 0) {
+        add_member(v, "revision", record_number(f->revision));
+    }
+    if (f->is_marker) {
+        add_member(v, "marker", json_true());
+    }
+}
+
 static json_t *describe_version(const struct shoal_file *f) {
     json_t *v = record_pack("{sososososososos[]}", "version", record_hex(&f->version, sizeof(f->version)), "size",
                             record_number(f->size), "modified_ms", record_number(f->modified_ms), "digest",
@@ -80,6 +103,7 @@ static json_t *describe_version(const struct shoal_file *f) {
     if (f->composed) {
         CHECK(json_object_set(v, "composed", json_object_get(v, "digest")) == 0);
     }
+    describe_system(f, v);
     return v;
 }
 
@@ -110,16 +134,18 @@ static int copy_content(struct file_saver *s, struct shoal_op *op, struct block_
 
 enum download { DOWNLOAD_SAVED, DOWNLOAD_ABSENT, DOWNLOAD_DROPPED /* while it was read */ };
 
-/* Appends the version to `versions`. A zero `wanted` selects the current one. */
-static int download(struct file_saver *s, struct shoal *shoal, const char *name, struct shoal_version wanted,
+/* Appends the version to `versions`. A zero `wanted` selects the current one. Of a bucket with versioning, only
+ * the object view is saved, because a restore would turn the undo versions into retained ones. */
+static int download(struct file_saver *s, struct shoal *shoal, const struct listed_name *n, struct shoal_version wanted,
                     json_t *versions, enum download *out) {
     const struct shoal_file *f;
     struct block_writer w;
-    struct shoal_op *op = shoal_get(shoal, name, SHOAL_OPTIONS(shoal_get_options, .version = wanted));
+    struct shoal_op *op =
+        shoal_get(shoal, n->name, SHOAL_OPTIONS(shoal_get_options, .version = wanted, .as_object = n->is_versioned));
     int status = shoal_file_info(op, &f), rc = CLI_DONE;
     *out = DOWNLOAD_ABSENT;
     if (status != 0) {
-        rc = status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, status);
+        rc = status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_NO_BUCKET ? CLI_DONE : cli_report(op, status);
         shoal_op_free(op);
         return rc;
     }
@@ -131,7 +157,7 @@ static int download(struct file_saver *s, struct shoal *shoal, const char *name,
     if (rc == CLI_DONE && status == SHOAL_DONE) {
         *out = DOWNLOAD_SAVED;
         record_append(versions, json_incref(version));
-    } else if (rc == CLI_DONE && shoal_finish(shoal_stat(shoal, name, &wanted)) == SHOAL_ERR_NOT_FOUND) {
+    } else if (rc == CLI_DONE && shoal_finish(shoal_stat(shoal, n->name, &wanted)) == SHOAL_ERR_NOT_FOUND) {
         *out = DOWNLOAD_DROPPED;
     } else if (rc == CLI_DONE) {
         rc = cli_report(op, status);
@@ -141,18 +167,20 @@ static int download(struct file_saver *s, struct shoal *shoal, const char *name,
     return rc;
 }
 
-static bool is_version(const json_t *saved, const struct shoal_version *v) {
+/* A change in place keeps the id, and raises the revision. */
+static bool is_version(const json_t *saved, const struct listed_version *v) {
     struct shoal_version found;
     size_t size = 0;
     return record_get_bytes(json_object_get(saved, "version"), &found, sizeof(found), &size) && size == sizeof(found) &&
-           memcmp(&found, v, size) == 0;
+           memcmp(&found, &v->version, size) == 0 &&
+           json_integer_value(json_object_get(saved, "revision")) == v->revision;
 }
 
 /* The records of a name from which versions can be taken over. Each may be NULL. */
 enum source { SOURCE_THIS_RUN, SOURCE_PREVIOUS, SOURCE_RESUMED, SOURCES };
 
 /* The blocks of an interrupted run were not synced, so they are read. */
-static bool reuse(const struct file_saver *s, json_t *const sources[SOURCES], const struct shoal_version *v,
+static bool reuse(const struct file_saver *s, json_t *const sources[SOURCES], const struct listed_version *v,
                   json_t *versions) {
     struct saved_version saved;
     for (int source = 0; source < SOURCES; source++) {
@@ -189,7 +217,7 @@ static bool is_settled(struct file_saver *s, const struct listed_name *n, const 
     if (!saved || (n->exists && !current)) {
         return false;
     }
-    if (!n->exists || is_version(current, &n->versions[0].version)) {
+    if (!n->exists || is_version(current, &n->versions[0])) {
         return true;
     }
     pthread_mutex_lock(&s->lock);
@@ -201,20 +229,20 @@ static bool is_settled(struct file_saver *s, const struct listed_name *n, const 
 /* Fills `versions`, oldest first. If the listed current version is gone, its successor takes its place. */
 static int collect_versions(struct file_saver *s, struct shoal *shoal, const struct listed_name *n,
                             json_t *const sources[SOURCES], json_t *versions, bool *ret_exists) {
-    const size_t most = (size_t)SHOAL_VERSIONS_MAX + n->exists;
+    const size_t most = n->is_versioned ? n->count : (size_t)SHOAL_VERSIONS_MAX + n->exists;
     enum download result = DOWNLOAD_SAVED;
     int rc = CLI_DONE;
     for (size_t i = n->count < most ? n->count : most; rc == CLI_DONE && i-- > 0;) {
         result = DOWNLOAD_SAVED;
-        if (!reuse(s, sources, &n->versions[i].version, versions)) {
-            rc = download(s, shoal, n->name, n->versions[i].version, versions, &result);
+        if (!reuse(s, sources, &n->versions[i], versions)) {
+            rc = download(s, shoal, n, n->versions[i].version, versions, &result);
         }
     }
     if (rc == CLI_DONE && n->exists && result != DOWNLOAD_SAVED) {
         displace(s, &n->versions[0].digest);
         result = DOWNLOAD_DROPPED;
         for (int attempt = 0; rc == CLI_DONE && result == DOWNLOAD_DROPPED && attempt < READ_ATTEMPTS_MAX; attempt++) {
-            rc = download(s, shoal, n->name, (struct shoal_version){0}, versions, &result);
+            rc = download(s, shoal, n, (struct shoal_version){0}, versions, &result);
         }
         if (rc == CLI_DONE && result == DOWNLOAD_DROPPED) {
             cli_error("%s is replaced faster than it can be read; keep more old versions with 'shoal bucket set'",
@@ -222,7 +250,7 @@ static int collect_versions(struct file_saver *s, struct shoal *shoal, const str
             rc = CLI_FAILED;
         }
     }
-    *ret_exists = n->exists && result == DOWNLOAD_SAVED;
+    *ret_exists = n->exists && result == DOWNLOAD_SAVED && !catalog_ends_with_marker(versions);
     return rc;
 }
 
@@ -283,10 +311,20 @@ static int save_name(void *ctx, struct pool_worker *w, void *job) {
 
 /* ---- passes ----------------------------------------------------------------------------------------------------- */
 
-static json_t *describe_bucket(const struct shoal_bucket_settings *b) {
-    return record_pack("{sososososo}", "changed_ms", record_number(b->changed_ms), "versions",
-                       record_number(b->versions), "keep_ms", record_number(b->keep_ms), "files_max",
-                       record_number(b->files_max), "bytes_max", record_number(b->bytes_max));
+static json_t *describe_bucket(const struct shoal_bucket *bucket) {
+    const struct shoal_bucket_settings *b = &bucket->settings;
+    const struct shoal_bucket_record *r = &bucket->record;
+    json_t *v = record_pack("{sososososo}", "changed_ms", record_number(b->changed_ms), "versions",
+                            record_number(b->versions), "keep_ms", record_number(b->keep_ms), "files_max",
+                            record_number(b->files_max), "bytes_max", record_number(b->bytes_max));
+    if (r->created_ms != 0) {
+        add_member(v, "record",
+                   record_pack("{sosssisbsisoso}", "created_ms", record_number(r->created_ms), "owner", r->owner,
+                               "versioning", r->versioning, "object_lock", r->object_lock, "retention",
+                               r->default_retention, "days", record_number(r->default_days), "years",
+                               record_number(r->default_years)));
+    }
+    return v;
 }
 
 /* All names are listed before any is read, which keeps the time short in which a move goes unnoticed. */
@@ -295,8 +333,8 @@ static int list_names(struct file_saver *s, struct listed_name **names) {
     struct shoal_op *op = shoal_bucket_list(s->params.shoal, NULL);
     int status = 0, rc = CLI_DONE;
     while (rc == CLI_DONE && (status = shoal_bucket_next(op, &b)) == 0) {
-        catalog_set(s->catalog, catalog_key("bucket", b->name, NULL), record_text(describe_bucket(&b->settings)));
-        rc = listing_add_bucket(s->params.shoal, b->name, names);
+        catalog_set(s->catalog, catalog_key("bucket", b->name, NULL), record_text(describe_bucket(b)));
+        rc = listing_add_bucket(s->params.shoal, b->name, b->record.versioning != SHOAL_VERSIONING_OFF, names);
     }
     rc = rc ? rc : cli_report(op, status);
     shoal_op_free(op);

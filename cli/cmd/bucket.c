@@ -9,6 +9,11 @@
 #include "crypto/errors.h"
 #include "cli/term/connect.h"
 
+#define OPERANDS_MAX 8
+#define PERIOD_DIGITS_MAX 5
+#define DAYS_MAX 36500
+#define YEARS_MAX 100
+
 enum { OPTION_JSON = 256 };
 
 struct bucket_command {
@@ -16,14 +21,21 @@ struct bucket_command {
     struct shoal *shoal;
     const char *bucket;
     bool json, any;
+    bool sets_limits; /* a setting outside the record was given */
+    struct shoal_bucket_options record;
 };
 
 /* ---- settings ---------------------------------------------------------------------------------------------------- */
 
 struct bucket_setting {
     const char *key, *remedy;
+    /* One of these is set. */
     int (*take)(const char *text, struct shoal_bucket_settings *s);
+    int (*take_record)(const char *text, struct shoal_bucket_options *o);
 };
+
+static const char *const versioning_names[] = {"off", "enabled", "suspended"};
+static const char *const retention_names[] = {"none", "governance", "compliance"};
 
 static int take_versions(const char *text, struct shoal_bucket_settings *s) {
     uint64_t v;
@@ -51,11 +63,46 @@ static int take_size(const char *text, struct shoal_bucket_settings *s) {
     return parse_size(text, &s->bytes_max);
 }
 
+static int take_versioning(const char *text, struct shoal_bucket_options *o) {
+    o->versioning = strcmp(text, "enabled") == 0 || strcmp(text, "on") == 0 ? SHOAL_VERSIONING_ENABLED
+                    : strcmp(text, "suspended") == 0                        ? SHOAL_VERSIONING_SUSPENDED
+                                                                            : SHOAL_VERSIONING_OFF;
+    return o->versioning == SHOAL_VERSIONING_OFF ? ERR_INVALID : 0;
+}
+
+/* "on", or MODE:Nd or MODE:Ny */
+static int take_object_lock(const char *text, struct shoal_bucket_options *o) {
+    const size_t mode_size = strcspn(text, ":"), size = strlen(text);
+    char digits[PERIOD_DIGITS_MAX + 1];
+    uint64_t period = 0;
+    o->object_lock = true;
+    if (strcmp(text, "on") == 0) {
+        return 0;
+    }
+    for (int mode = SHOAL_RETENTION_GOVERNANCE; mode <= SHOAL_RETENTION_COMPLIANCE; mode++) {
+        if (mode_size == strlen(retention_names[mode]) && memcmp(text, retention_names[mode], mode_size) == 0) {
+            o->default_retention = mode;
+        }
+    }
+    if (o->default_retention == SHOAL_RETENTION_NONE || size < mode_size + 3 ||
+        size - mode_size - 2 > PERIOD_DIGITS_MAX || !strchr("dy", text[size - 1])) {
+        return ERR_INVALID;
+    }
+    const bool years = text[size - 1] == 'y';
+    (void)snprintf(digits, sizeof(digits), "%.*s", (int)(size - mode_size - 2), text + mode_size + 1);
+    int rc = parse_count(digits, 1, years ? YEARS_MAX : DAYS_MAX, &period);
+    *(years ? &o->default_years : &o->default_days) = (uint32_t)period;
+    return rc;
+}
+
 static const struct bucket_setting settings[] = {
-    {"versions", "give the number of old versions to keep, from 0 to 100", take_versions},
-    {"keep", "give the time to keep old versions, such as 12h, 30d or forever", take_keep},
-    {"files", "give the maximum number of files, or 0 for no limit", take_files},
-    {"size", "give a quota in whole bytes, such as 500GB, or 0 for no limit", take_size},
+    {"versions", "give the number of old versions to keep, from 0 to 100", take_versions, NULL},
+    {"keep", "give the time to keep old versions, such as 12h, 30d or forever", take_keep, NULL},
+    {"files", "give the maximum number of files, or 0 for no limit", take_files, NULL},
+    {"size", "give a quota in whole bytes, such as 500GB, or 0 for no limit", take_size, NULL},
+    {"versioning", "give enabled or suspended; versioning cannot be turned off", NULL, take_versioning},
+    {"object-lock", "give on, or a default retention of up to 100 years, such as governance:30d or compliance:7y", NULL,
+     take_object_lock},
 };
 
 static const struct bucket_setting *setting_of(const char *text, const char **ret_value) {
@@ -92,7 +139,9 @@ static int check_settings(struct bucket_command *c) {
         const char *value = NULL, *text = c->args.operands[i];
         const struct bucket_setting *setting = setting_of(text, &value);
         if (!setting) {
-            return cli_refuse(&c->args, "bucket: unknown setting '%s': use versions=, keep=, files= or size=", text);
+            return cli_refuse(
+                &c->args,
+                "bucket: unknown setting '%s': use versions=, keep=, files=, size=, versioning= or object-lock=", text);
         }
         for (int k = 2; k < i; k++) {
             const char *other = c->args.operands[k];
@@ -100,10 +149,15 @@ static int check_settings(struct bucket_command *c) {
                 return cli_refuse(&c->args, "bucket: '%s' contradicts '%s': give each setting once", text, other);
             }
         }
-        if (setting->take(value, &s) != 0) {
+        c->sets_limits |= setting->take != NULL;
+        if ((setting->take ? setting->take(value, &s) : setting->take_record(value, &c->record)) != 0) {
             return cli_refuse(&c->args, "bucket: '%s': %s", text, setting->remedy);
         }
     }
+    if (c->record.object_lock && c->record.versioning == SHOAL_VERSIONING_SUSPENDED) {
+        return cli_refuse(&c->args, "bucket: object-lock= needs versioning=enabled");
+    }
+    c->record.versioning = c->record.object_lock ? SHOAL_VERSIONING_ENABLED : c->record.versioning;
     return CLI_END;
 }
 
@@ -112,7 +166,10 @@ static void take_settings(const struct bucket_command *c, struct shoal_bucket_se
     bool unsaid = s->versions == usual.versions && s->keep_ms == usual.keep_ms;
     for (int i = 2; i < c->args.operand_count; i++) {
         const char *value = NULL;
-        (void)setting_of(c->args.operands[i], &value)->take(value, s);
+        const struct bucket_setting *setting = setting_of(c->args.operands[i], &value);
+        if (setting->take) {
+            (void)setting->take(value, s);
+        }
     }
     if (unsaid) {
         complete(c, s);
@@ -121,14 +178,50 @@ static void take_settings(const struct bucket_command *c, struct shoal_bucket_se
 
 /* ---- what there is ----------------------------------------------------------------------------------------------- */
 
+static void print_record_json(const struct shoal_bucket_record *r) {
+    char created[FORMAT_TIME_MAX];
+    if (r->created_ms == 0) {
+        return;
+    }
+    format_time(r->created_ms, created);
+    printf(",\"created\":\"%s\",", created);
+    format_json_pair(stdout, "owner", r->owner, strlen(r->owner));
+    printf(",\"versioning\":\"%s\",\"object_lock\":%s", versioning_names[r->versioning],
+           r->object_lock ? "true" : "false");
+    if (r->default_retention != SHOAL_RETENTION_NONE) {
+        printf(",\"retention\":\"%s\",\"retention_days\":%" PRIu32 ",\"retention_years\":%" PRIu32,
+               retention_names[r->default_retention], r->default_days, r->default_years);
+    }
+}
+
+static void print_record(const struct shoal_bucket_record *r) {
+    char created[FORMAT_TIME_MAX];
+    const uint32_t period = r->default_days + r->default_years;
+    if (r->created_ms == 0) {
+        return;
+    }
+    format_time(r->created_ms, created);
+    printf("created   %s%s", created, r->owner[0] ? " by " : "");
+    format_name(stdout, r->owner, strlen(r->owner));
+    putchar('\n');
+    if (r->default_retention != SHOAL_RETENTION_NONE) {
+        printf("locks     new versions in %s mode for %" PRIu32 " %s%s\n", retention_names[r->default_retention],
+               period, r->default_days ? "day" : "year", period == 1 ? "" : "s");
+    } else if (r->object_lock) {
+        puts("locks     versions on request (object lock without a default retention)");
+    }
+}
+
 static void print_json(const struct shoal_bucket *b) {
     const struct shoal_bucket_settings *s = &b->settings;
     putchar('{');
     format_json_pair(stdout, "name", b->name, strlen(b->name));
     printf(",\"files\":%" PRIu64 ",\"size\":%" PRIu64 ",\"kept_versions\":%" PRIu64 ",\"kept_size\":%" PRIu64, b->files,
            b->bytes, b->old_versions, b->old_bytes);
-    printf(",\"versions\":%" PRIu32 ",\"keep_seconds\":%" PRIu64 ",\"files_max\":%" PRIu64 ",\"size_max\":%" PRIu64 "}",
+    printf(",\"versions\":%" PRIu32 ",\"keep_seconds\":%" PRIu64 ",\"files_max\":%" PRIu64 ",\"size_max\":%" PRIu64,
            s->versions, s->keep_ms / 1000, s->files_max, s->bytes_max);
+    print_record_json(&b->record);
+    putchar('}');
 }
 
 static void print_line(struct bucket_command *c, const struct shoal_bucket *b) {
@@ -198,7 +291,14 @@ static int bucket_stat(struct bucket_command *c) {
            " version%s that %s replaced or removed, %s\n",
            b.name, b.files, b.files == 1 ? "" : "s", size, b.old_versions, b.old_versions == 1 ? "" : "s",
            b.old_versions == 1 ? "was" : "were", kept);
-    print_kept(&b.settings);
+    if (b.record.versioning == SHOAL_VERSIONING_OFF) {
+        print_kept(&b.settings);
+    } else {
+        puts(b.record.versioning == SHOAL_VERSIONING_ENABLED
+                 ? "keeps     all versions: versioning is enabled"
+                 : "keeps     the versions from before versioning was suspended");
+    }
+    print_record(&b.record);
     if (b.settings.files_max > 0) {
         printf("at most   %" PRIu64 " files\n", b.settings.files_max);
     }
@@ -219,6 +319,25 @@ static int refuse(struct bucket_command *c, int status, const char *why) {
     return cli_exit_of(status);
 }
 
+/* A shard that has lost the record, in a rescue for example, gets it back with the same date and owner. A swarm that is
+ * not upgraded yet has no records, which matters only if one of their settings was given. */
+static int send_record(struct bucket_command *c, const struct shoal_bucket_record *has) {
+    struct shoal_bucket_options o = c->record;
+    o.size = sizeof(o);
+    o.adopt = true;
+    o.created_ms = has->created_ms;
+    o.owner = has->owner;
+    o.versioning = o.versioning != SHOAL_VERSIONING_OFF ? o.versioning : has->versioning;
+    if (has->object_lock && !o.object_lock) {
+        o.object_lock = true;
+        o.default_retention = has->default_retention;
+        o.default_days = has->default_days;
+        o.default_years = has->default_years;
+    }
+    int rc = shoal_finish(shoal_bucket_update(c->shoal, c->bucket, &o));
+    return rc == SHOAL_ERR_VERSION && c->record.versioning == SHOAL_VERSIONING_OFF ? CLI_DONE : cli_report_last(rc);
+}
+
 static int change_settings(struct bucket_command *c, bool creates) {
     struct shoal_bucket b;
     bool exists;
@@ -231,7 +350,12 @@ static int change_settings(struct bucket_command *c, bool creates) {
                        : refuse(c, ERR_NOT_FOUND, "no such bucket: use 'shoal bucket create' with the same settings");
     }
     take_settings(c, &b.settings);
-    return send_settings(c, &b.settings);
+    exit_code = c->record.versioning != SHOAL_VERSIONING_OFF ? send_record(c, &b.record) : CLI_DONE;
+    if (exit_code == CLI_DONE && (creates || c->sets_limits)) {
+        exit_code = send_settings(c, &b.settings);
+    }
+    return exit_code == CLI_DONE && creates && c->record.versioning == SHOAL_VERSIONING_OFF ? send_record(c, &b.record)
+                                                                                            : exit_code;
 }
 
 static int bucket_create(struct bucket_command *c) {
@@ -251,9 +375,11 @@ static int bucket_rm(struct bucket_command *c) {
     if (b.files > 0) {
         return refuse(c, ERR_PRECONDITION, "there are files in it: remove them permanently with 'shoal rm -r --now'");
     }
-    return b.old_versions > 0
-               ? refuse(c, ERR_PRECONDITION, "it holds kept versions: remove them with 'shoal rm -r --now'")
-               : send_settings(c, NULL);
+    if (b.old_versions > 0) {
+        return refuse(c, ERR_PRECONDITION, "it holds kept versions: remove them with 'shoal rm -r --now'");
+    }
+    exit_code = b.record.created_ms != 0 ? cli_finish(shoal_bucket_delete(c->shoal, c->bucket, NULL)) : CLI_DONE;
+    return exit_code ? exit_code : send_settings(c, NULL);
 }
 
 static const struct bucket_verb {
@@ -262,8 +388,8 @@ static const struct bucket_verb {
     int (*run)(struct bucket_command *c);
 } verbs[] = {{"ls", 1, 1, bucket_ls},
              {"stat", 2, 2, bucket_stat},
-             {"create", 2, 6, bucket_create},
-             {"set", 3, 6, bucket_set},
+             {"create", 2, OPERANDS_MAX, bucket_create},
+             {"set", 3, OPERANDS_MAX, bucket_set},
              {"rm", 2, 2, bucket_rm}};
 
 static const struct bucket_verb *verb_of(const char *name) {
@@ -304,7 +430,7 @@ static int bucket_run(int argc, char **argv) {
             return c.args.exit;
         }
     }
-    if (cli_expect_operands(&c.args, 1, 6) == CLI_STOP) {
+    if (cli_expect_operands(&c.args, 1, OPERANDS_MAX) == CLI_STOP) {
         return c.args.exit;
     }
     const struct bucket_verb *verb = verb_of(c.args.operands[0]);
@@ -333,7 +459,9 @@ const struct cli_command command_bucket = {
              "  shoal bucket [-d DIR] rm BUCKET\n"
              "\n"
              "  --json                Print {name, files, size, kept_versions, kept_size, versions, keep_seconds,\n"
-             "                        files_max, size_max} for each bucket.\n"
+             "                        files_max, size_max} for each bucket. One that was created explicitly\n"
+             "                        adds {created, owner, versioning, object_lock}, and a default retention\n"
+             "                        {retention, retention_days, retention_years}.\n"
              "  -d, --data DIR        Use the node whose data directory is DIR.\n"
              "\n"
              "A bucket is the part of a name before the first slash. Names without a slash are in bucket default.\n"
@@ -347,6 +475,13 @@ const struct cli_command command_bucket = {
              "and keep= alone implies versions=100.\n"
              "\n"
              "files=N and size=SIZE set quotas, such as size=500GB; 0 means no limit. Usage is counted every few\n"
-             "seconds, so a bucket can exceed its quota briefly.\n",
+             "seconds, so a bucket can exceed its quota briefly.\n"
+             "\n"
+             "versioning=enabled keeps every version until it is removed explicitly, as in S3, whatever\n"
+             "versions= and keep= say. versioning=suspended stops adding such versions.\n"
+             "\n"
+             "object-lock=on enables versioning, and lets S3 clients lock versions. It cannot be turned off.\n"
+             "object-lock=MODE:PERIOD, such as governance:30d or compliance:7y, also locks every new version.\n"
+             "Nobody can remove a version in compliance mode before its date.\n",
     .run = bucket_run,
 };

@@ -41,6 +41,7 @@ static void ls_print_json(struct ls *ls, const struct shoal_file *e) {
     if (ls->versions) {
         printf(",\"kept\":%s", e->is_old ? "true" : "false");
     }
+    fputs(e->is_marker ? ",\"marker\":true" : "", stdout);
     putchar('}');
 }
 
@@ -62,7 +63,7 @@ static void ls_print_text(const struct ls *ls, const struct shoal_file *e) {
     }
     if (ls->versions) {
         hex_encode(e->version.bytes, sizeof(e->version.bytes), version);
-        printf("%s  %s  ", version, e->is_old ? "kept" : "    ");
+        printf("%s  %s  ", version, e->is_marker ? "mark" : e->is_old ? "kept" : "    ");
     }
     format_name(stdout, e->name, strlen(e->name));
     putchar('\n');
@@ -187,10 +188,11 @@ const struct cli_command command_ls = {
              "  -H, --human-readable  Like -l, with sizes such as 1.5 GiB. -lh is the same.\n"
              "  --digest              Print the digest of the content, as 'shoal digest' does.\n"
              "  --versions            Print versions, and also list the kept ones of replaced or removed files.\n"
+             "                        'mark' is a delete marker of a bucket with versioning.\n"
              "  --at TIME             List the files as they were at TIME, from kept versions: 2026-01-31,\n"
              "                        '2026-01-31 14:00' (local time), 2026-01-31T13:00:00Z or '2h ago'.\n"
              "  --json                Print an array of {name, size, modified, version, digest}. A folder has only\n"
-             "                        {name}. --versions adds {kept}.\n"
+             "                        {name}. --versions adds {kept}, and {marker} to a delete marker.\n"
              "  -d, --data DIR        Use the node whose data directory is DIR.\n"
              "\n"
              "Lists the names that start with PREFIX, in order. BUCKET/ lists a bucket, and / lists the buckets.\n"

@@ -43,6 +43,18 @@ static void stat_print_owner(const struct shoal_attributes *a, bool json) {
     metadata_release(&m);
 }
 
+static void stat_print_lock(const struct shoal_object_lock *lock, bool json) {
+    char until[FORMAT_TIME_MAX];
+    if (lock->retention != SHOAL_RETENTION_NONE) {
+        format_time(lock->until_ms, until);
+        printf(json ? ",\"retention\":\"%s\",\"retain_until\":\"%s\"" : "locked    in %s mode until %s\n",
+               lock->retention == SHOAL_RETENTION_COMPLIANCE ? "compliance" : "governance", until);
+    }
+    if (lock->legal_hold) {
+        fputs(json ? ",\"legal_hold\":true" : "locked    by a legal hold\n", stdout);
+    }
+}
+
 static void stat_print_attributes_json(const struct shoal_file *f) {
     const struct shoal_attributes *a = &f->attributes;
     char mode[MODE_SIZE], changed[FORMAT_TIME_MAX];
@@ -50,6 +62,7 @@ static void stat_print_attributes_json(const struct shoal_file *f) {
         printf(",\"type\":\"%s\",\"mode\":\"%s\",\"changed\":\"%s\"", stat_type(a), mode, changed);
     }
     stat_print_owner(a, true);
+    stat_print_lock(&f->lock, true);
     printf(",\"meta\":{");
     for (size_t i = 0; i < f->meta_count; i++) {
         fputs(i > 0 ? "," : "", stdout);
@@ -67,6 +80,7 @@ static void stat_print_attributes(const struct shoal_file *f) {
         printf("source    a %s of mode %s, changed %s\n", stat_type(a), mode, changed);
     }
     stat_print_owner(a, false);
+    stat_print_lock(&f->lock, false);
     for (size_t i = 0; i < f->meta_count; i++) {
         printf("meta      ");
         format_name(stdout, f->meta[i].key, strlen(f->meta[i].key));
@@ -173,6 +187,7 @@ const struct cli_command command_stat = {
              "  --version V           Show the kept version V (see 'shoal ls --versions').\n"
              "  --json                Print {name, size, modified, version, digest, composed, chunks, inline, arc,\n"
              "                        leader, replicas, chunk_replicas_min, type, mode, changed, uid, gid, meta}.\n"
+             "                        An object lock adds {retention, retain_until, legal_hold}.\n"
              "  -d, --data DIR        Use the node whose data directory is DIR.\n"
              "\n"
              "'modified' is the time of storing. 'source' gives the type, mode and modification time of the\n"

@@ -115,10 +115,9 @@ static const char *apply_attributes(const struct shoal_change_options *o, struct
 static bool supports(const struct shoal_change_options *o, enum client_kind kind) {
     bool stores = stores_file(kind), removes = kind == CLIENT_RM;
     bool has_attributes = o->attributes.mode || o->attributes.mtime_ns || o->attributes.user_size || o->meta_count;
-    int selections = o->purge + is_set(&o->version);
     return !(o->if_absent && (removes || is_set(&o->if_version))) && (stores || removes || !is_set(&o->if_version)) &&
            (o->fence_token == 0 || (kind != CLIENT_COMPOSE && kind != CLIENT_RESTORE)) && (stores || !has_attributes) &&
-           (removes || !o->purge) && (removes || kind == CLIENT_RESTORE || !is_set(&o->version)) && selections <= 1 &&
+           (removes || !o->purge) && (removes || kind == CLIENT_RESTORE || !is_set(&o->version)) &&
            (o->as_object || !(is_set(&o->version) && is_set(&o->if_version)));
 }
 
@@ -126,7 +125,7 @@ static bool supports_object_options(const struct shoal_change_options *o, enum c
     bool stores = stores_file(kind), removes = kind == CLIENT_RM;
     bool has_system = o->system.summary_size || o->system.details_size || o->lock.retention || o->lock.legal_hold;
     return (stores || removes || !o->as_object) && (stores || !has_system) &&
-           (!o->bypass_governance || (removes && (o->as_object || !is_set(&o->version))));
+           (!o->bypass_governance || (removes && (o->as_object || o->purge || !is_set(&o->version))));
 }
 
 /* A completion has its upload in `m` already. */
@@ -162,10 +161,10 @@ const char *lib_apply_change_options(const struct shoal_change_options *o, struc
         m->u.put.upload.part = o->part;
     }
     m->u.put.condition = condition;
-    bool forgets = is_set(&o->version) && !o->as_object;
+    bool forgets = is_set(&o->version) && !o->as_object && !o->purge;
     m->u.put.removal = o->purge ? CLIENT_RM_NOW : forgets ? CLIENT_RM_VERSION : CLIENT_RM_KEPT;
     memcpy(m->u.put.match, forgets ? o->version.bytes : o->if_version.bytes, sizeof(m->u.put.match));
-    if (o->as_object) {
+    if (!forgets) {
         memcpy(m->u.put.version, o->version.bytes, sizeof(m->u.put.version));
     }
     m->u.put.as_object = o->as_object;

@@ -275,14 +275,14 @@ struct shoal_change_options {
     size_t meta_count;
     uint64_t expected_size;       /* shoal_put: lets the node refuse early; 0 if unknown */
     bool rewindable;              /* shoal_put: the caller handles SHOAL_REWIND */
-    bool purge;                   /* remove: keep no old version of the name */
+    bool purge;                   /* remove: keep no old version; with `version`, remove that one, even if current */
     struct shoal_version version; /* restore: this old version, not the latest; remove: only this old version */
     /* put, compose, remove. In a bucket with versioning, a removal then adds a marker even if the name does not exist.
      * Its `version` may also be the current one or a marker, and may be combined with `if_version`. */
     bool as_object;
     struct shoal_system system;    /* put, compose */
     struct shoal_object_lock lock; /* put, compose: SHOAL_ERR_INVALID in a bucket without object lock */
-    bool bypass_governance;        /* remove; with `version`, it needs `as_object` */
+    bool bypass_governance;        /* remove; with `version`, it needs `as_object` or `purge` */
     /* put, compose: store this part of an upload to the name, in place of an earlier one with that number. */
     struct shoal_version upload;
     uint32_t part;

@@ -53,6 +53,7 @@ int cli_exit_of(int error) {
     case ERR_NONE:
         return CLI_DONE;
     case ERR_NOT_FOUND:
+    case ERR_NO_BUCKET:
         return CLI_NOT_FOUND;
     case ERR_PRECONDITION:
     case ERR_EXISTS:

@@ -126,7 +126,7 @@ static bool collect(void *ctx, const struct shoal_file *e) {
     }
     s->kept_count += e->is_old;
     s->reaches_back |= e->modified_ms <= s->at_ms || e->name[strlen(e->name) - 1] == '/';
-    if (e->modified_ms > s->at_ms || (e->is_old && e->ended_ms <= s->at_ms)) {
+    if (e->is_marker || e->modified_ms > s->at_ms || (e->is_old && e->ended_ms <= s->at_ms)) {
         return true;
     }
     if (s->count == s->capacity) {
@@ -193,14 +193,15 @@ static int read_retention(struct shoal *shoal, const char *prefix, struct snapsh
     int rc = shoal_bucket_next(op, &bucket);
     const struct shoal_bucket_settings settings = rc == 0 ? bucket->settings : (struct shoal_bucket_settings){0},
                                        *b = &settings;
+    const bool keeps_all = rc == 0 && bucket->record.versioning == SHOAL_VERSIONING_ENABLED;
     int exit_code =
         rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_INVALID || rc == SHOAL_ERR_DENIED ? CLI_DONE : cli_report(op, rc);
     shoal_op_free(op);
     if (rc != 0) {
         return exit_code;
     }
-    s->version_limit = b->versions;
-    s->is_incomplete = b->versions == 0 || (b->keep_ms > 0 && s->at_ms + b->keep_ms < wall_ms());
+    s->version_limit = keeps_all ? UINT32_MAX : b->versions;
+    s->is_incomplete = !keeps_all && (b->versions == 0 || (b->keep_ms > 0 && s->at_ms + b->keep_ms < wall_ms()));
     if (s->is_incomplete) {
         format_duration(b->keep_ms, lasts);
         cli_error("warning: bucket %s keeps %u old version%s of a file%s%s, so files that have changed since that time "

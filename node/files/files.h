@@ -153,7 +153,7 @@ struct files_change_params {
     struct version match;
     struct fence fence;
     bool as_object, bypass_governance;
-    struct version version; /* to remove as an object: only this one; zeros: none */
+    struct version version; /* to remove: only this one, current or not; zeros: none */
     struct attributes_update update;
     struct idempotency_key key;
     files_done_cb *done;

@@ -135,7 +135,7 @@ void quota_release(struct files *f);
 struct query files_query_of(const struct name *name, const struct version *version);
 /* The same in the object view. */
 struct query files_object_query(const struct name *name, const struct version *version);
-#define FILES_NO_OBJECT_LOCK "the bucket has no object lock; turn it on with 'shoal bucket set --object-lock'"
+#define FILES_NO_OBJECT_LOCK "the bucket has no object lock; turn it on with 'shoal bucket set BUCKET object-lock=on'"
 #define FILES_NO_VERSION "no such version is kept; see 'shoal ls --versions'"
 #define FILES_NO_UPLOAD "no such upload: it was completed or aborted, or has expired"
 

@@ -185,7 +185,7 @@ struct command {
             enum name_removal removal;
             struct fence fence;
             bool as_object;
-            struct version version; /* with as_object: removes only this version or marker; zeros: none */
+            struct version version; /* removes only this version or marker; zeros: none */
             bool bypass_governance;
         } rm;
         struct {

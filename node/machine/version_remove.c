@@ -65,10 +65,30 @@ static int remove_current(struct applying *a, const struct command *c, struct ve
     return rc ? rc : applying_del(a, TABLE_NAMES, &x->key);
 }
 
+static int remove_undo(struct applying *a, const struct command *c, struct version_removal *x,
+                       struct command_result *r) {
+    const struct name *n = &c->u.rm.name;
+    struct row_key key;
+    int rc = machine_undo_find(a->t, n, &c->u.rm.version, &key);
+    if (rc != 0 && rc != ERR_NOT_FOUND) {
+        return rc;
+    }
+    r->status = rc ? rc : current_refusal(&x->now, c->u.rm.condition, &c->u.rm.match);
+    if (r->status != 0 || a->prepares) {
+        return 0;
+    }
+    r->version = c->u.rm.version;
+    rc = machine_past_forget(a, n, &key, &x->shard);
+    return rc ? rc : machine_shard_put(a, &x->shard);
+}
+
 int machine_remove_version(struct applying *a, const struct command *c, struct command_result *r) {
     const struct name *n = &c->u.rm.name;
     struct version_removal x;
     int rc = plan(a, n, &c->u.rm.version, &x);
+    if (rc == 0 && !x.is_current && !x.target.exists && !c->u.rm.as_object) {
+        return remove_undo(a, c, &x, r);
+    }
     r->status = rc ? 0 : refusal(a, c, &x);
     bool changes_current = x.is_current || x.successor.exists;
     if (rc == 0 && r->status == 0 && changes_current) {

@@ -224,7 +224,7 @@ struct client_message {
             uint8_t removal;              /* RM: enum client_removal */
             struct fence fence;           /* PUT, RM, GUARD */
             bool as_object;               /* PUT, RM, COMPOSE: see node/machine/OBJECTS.md */
-            uint8_t version[16];          /* RM with as_object: removes only this one */
+            uint8_t version[16];          /* RM: removes only this one, current or not */
             bool bypass_governance;       /* RM */
             struct upload_ref upload;     /* PUT, COMPOSE_PIECES, UPLOAD_ABORT */
         } put;                            /* PUT, RM, COMPOSE; GUARD: name */

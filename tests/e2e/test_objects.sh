@@ -1,0 +1,75 @@
+#!/bin/sh
+# Bucket records, versioning and object lock through the library and the commands, and through a backup and a restore.
+# shellcheck source=tests/e2e/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/e2e/backup_lib.sh
+. "$e2e/backup_lib.sh"
+export XDG_CONFIG_HOME="$work/config"
+
+versions() { # N PREFIX FILTER
+    shoal "$1" ls --versions --json "$2" | jq -r "$3"
+}
+
+for node in 1 2; do
+    found "$node" --arcs 16 --replicas 1
+done
+expect 0 "the calls of the library" "$TOOLS/library_objects" store "$work/1"
+
+must shoal 1 bucket create docs versioning=enabled versions=0
+for text in one two; do
+    must put_text 1 docs/a "$text"
+done
+must shoal 1 rm docs/a
+refused 3 'no such file' "a name with a delete marker" shoal 1 cat docs/a
+[ "$(shoal 1 ls --versions docs/ | awk '{printf "%s ", $2}')" = "mark kept kept " ] || fail "ls does not show the marker"
+must shoal 1 rm --version "$(versions 1 docs/ '.[] | select(.marker).version')" docs/a
+[ "$(shoal 1 cat docs/a)" = two ] || fail "removing the marker does not bring the file back"
+must shoal 1 bucket set docs versioning=suspended
+refused 2 'cannot be turned off' "turning versioning off" shoal 1 bucket set docs versioning=off
+refused 2 'such as governance:30d' "a period without a unit" shoal 1 bucket set docs object-lock=compliance:30
+
+must shoal 1 bucket create vault object-lock=compliance:1d
+random_file "$work/record" 100000
+must put 1 "$work/record" vault/d/record
+version=$(versions 1 vault/ '.[0].version')
+[ "$(shoal 1 stat --json vault/d/record | jq -r .retention)" = compliance ] || fail "stat does not show the lock"
+refused 1 'object lock' "rm --now" shoal 1 rm --now vault/d/record
+refused 1 'object lock' "rm --now with a bypass" shoal 1 rm --now --bypass-governance vault/d/record
+refused 1 'object lock' "rm of the current version" shoal 1 rm --bypass-governance --version "$version" vault/d/record
+refused 1 'object lock' "suspending versioning" shoal 1 bucket set vault versioning=suspended
+must shoal 1 bucket set vault versions=0 keep=1s object-lock=on
+must shoal 1 mv vault/d/record elsewhere/record
+must shoal 1 rm --now elsewhere/record
+must shoal 1 undo vault/d/record
+must put_text 1 vault/d/record replaced
+echo '{"then":[{"file":"vault/d/record","remove":true}]}' | must shoal 1 txn
+refused 1 'object lock' "rm of the old version" shoal 1 rm --version "$version" vault/d/record
+expect 1 "rm -r --now fails for the locked version" shoal 1 rm -r --now vault/
+refused 4 'rm -r --now' "removing the bucket" shoal 1 bucket rm vault
+shoal 1 get --version "$version" vault/d/record - | cmp - "$work/record" || fail "the locked version is lost"
+ok "a locked version survives every command"
+
+must shoal 1 bucket set vault object-lock=governance:1y
+must put_text 1 vault/g text
+shoal 1 invite --client --allow write | must "$SHOAL" login --as writer
+refused 1 'admin access' "a bypass without admin access" "$SHOAL" rm -s writer --now --bypass-governance vault/g
+refused 1 'admin access' "versioning without admin access" "$SHOAL" bucket -s writer set docs versioning=enabled
+expect 0 "a bypass of governance" shoal 1 rm --now --bypass-governance vault/g
+
+must shoal 1 backup "$work/backup"
+expect 0 "a change in place" "$TOOLS/library_objects" update "$work/1"
+must shoal 1 backup "$work/backup"
+must shoal 2 bucket create lib
+expect 0 "a restore" shoal 2 restore "$work/backup"
+for node in 1 2; do
+    "$TOOLS/library_objects" check "$work/$node" >"$work/state$node" || fail "the objects of swarm $node"
+    shoal "$node" bucket --json ls >>"$work/state$node"
+    shoal "$node" stat --json vault/d/record | jq -c '[.retention, .retain_until]' >>"$work/state$node"
+done
+diff "$work/state1" "$work/state2" || fail "the restored swarm differs"
+
+refused 1 'more than 256' "rm --now of too many versions" shoal 2 rm --now many/d/k
+must shoal 2 rm many/d/k
+must shoal 2 rm -r --now many/
+expect 0 "rm -r --now empties a bucket with versioning" shoal 2 bucket rm many
+refused 3 'no such bucket' "the removed bucket" shoal 2 bucket stat many
