@@ -59,6 +59,14 @@ void scenario_client_locks(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_LOCKERS);
 }
 
+void scenario_client_versions(struct script *s) {
+    run_load(s, 1u << SPACE_LOAD_ARCHIVISTS);
+}
+
+void scenario_client_buckets(struct script *s) {
+    run_load(s, 1u << SPACE_LOAD_LANDLORDS);
+}
+
 void scenario_client_barriers(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_PARTIES);
 }

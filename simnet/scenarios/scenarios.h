@@ -168,6 +168,7 @@
     X(compose_alone, "compose-alone", "a file that is composed by a node that nobody can reach for a while")          \
     X(past_over, "past-over", "what was replaced or removed, and is over when its leader dies")                       \
     X(past_restored, "past-restored", "I7, a file replaced before its references are confirmed, and restored")        \
+    X(past_retained, "past-retained", "retained versions outlast their settings, a crash and two full disks")         \
     X(past_no_room, "past-no-room", "what is kept of removed files while two disks are full")                         \
     X(quota, "quota", "a bucket that is full")                                                                        \
     X(truncated, "truncated", "a restart after entries that nobody else had were truncated")                          \
@@ -294,6 +295,8 @@
     X(upgrade_restored, "upgrade-restored",                                                                           \
       "I16, a directory from before the upgrade, with the old and the new program")                                   \
     X(client_locks, "client-locks", "locks, semaphores and elections of clients that crash and fail over")            \
+    X(client_versions, "client-versions", "versions and object locks, under every kind of removal")                   \
+    X(client_buckets, "client-buckets", "a bucket that is created and deleted while objects are stored")              \
     X(client_barriers, "client-barriers", "barriers whose parties time out, crash and fail over")                     \
     X(client_queue, "client-queue", "a queue whose producers and workers crash and fail over")                        \
     X(client_registry, "client-registry", "service instances that lose their leases and their nodes")                 \

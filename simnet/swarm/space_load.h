@@ -9,14 +9,16 @@
 #define SPACE_LOAD_SETTLE_US (150 * (uint64_t)SIM_SECOND) /* from the end of all faults */
 
 /* X(ID, name); `name`.c defines `name`_type. New rows go at the end, because the position selects a random stream. */
-#define SPACE_LOADS(X)      \
-    X(TENANTS, tenants)     \
-    X(LOCKERS, lockers)     \
-    X(TRADERS, traders)     \
-    X(PARTIES, parties)     \
-    X(COURIERS, couriers)   \
-    X(INSTANCES, instances) \
-    X(UPLOADERS, uploaders)
+#define SPACE_LOADS(X)        \
+    X(TENANTS, tenants)       \
+    X(LOCKERS, lockers)       \
+    X(TRADERS, traders)       \
+    X(PARTIES, parties)       \
+    X(COURIERS, couriers)     \
+    X(INSTANCES, instances)   \
+    X(UPLOADERS, uploaders)   \
+    X(ARCHIVISTS, archivists) \
+    X(LANDLORDS, landlords)
 
 enum space_load_kind {
 #define SPACE_LOAD_ENUM(id, name) SPACE_LOAD_##id,
