@@ -275,6 +275,7 @@ int rows_next(struct rows_reader *rows, void *out) {
     if (rows->left == 0) {
         return rows->offset == rows->size ? ERR_NOT_FOUND : ERR_PROTOCOL;
     }
+    memset(row, 0, rows->row->size);
     cbor_reader_init(&r, rows->bytes + rows->offset, rows->size - rows->offset);
     schema_get_array(rows->row, &r, row);
     if (r.error) {

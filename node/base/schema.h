@@ -125,8 +125,8 @@ struct rows_reader {
 };
 /* After schema_get of the fields before them. */
 void schema_get_rows(const struct schema *s, struct cbor_reader *r, struct rows_reader *out);
-/* Into a struct of the rows' type, which is left alone otherwise. ERR_NOT_FOUND at the end; at a malformed one
- * ERR_PROTOCOL, again and again. */
+/* Reads into a struct of the rows' type, and zeroes its members that the schema lacks. Returns ERR_NOT_FOUND at the
+ * end, and ERR_PROTOCOL from a malformed row on; `out` is then unchanged. */
 int rows_next(struct rows_reader *rows, void *out);
 
 #endif
