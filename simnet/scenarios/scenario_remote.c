@@ -167,6 +167,23 @@ static void expect_listing(struct drill *d, struct sim_driver *c, const char *pr
     script_expect(d->script, strcmp(names, expected) == 0, "the listing of '%s' is '%s'", prefix, names);
 }
 
+/* Lists in pages of one entry. */
+static void expect_folders(struct drill *d, struct sim_driver *c, const char *delimiter, const char *expected) {
+    const struct client_text prefix = client_text_of("shared/");
+    struct client_message request = {
+        .kind = CLIENT_ENTRIES, .u.ls = {.prefix = prefix, .delimiter = {delimiter, strlen(delimiter)}, .limit = 1}};
+    char names[NAMES_SIZE] = "";
+    const struct client_message *m;
+    struct rows_reader rows;
+    struct client_entry e;
+    while (client_call_next(run(d, c, &request, NULL), &m, &rows) == 0 && rows_next(&rows, &e) == 0 &&
+           strlen(names) < strlen(expected) + 1) {
+        append_name(names, e.name);
+        request.u.ls.after = (struct client_text){e.name.bytes + prefix.size, e.name.size - prefix.size};
+    }
+    script_expect(d->script, strcmp(names, expected) == 0, "the folders by '%s' are '%s'", delimiter, names);
+}
+
 static void expect_buckets(struct drill *d, struct sim_driver *c) {
     const struct client_message request = {.kind = CLIENT_BUCKETS, .u.bucket.bucket = {"", 0}}, *m;
     char names[NAMES_SIZE] = "";
@@ -214,6 +231,8 @@ void scenario_remote_rights(struct script *s) {
     }
     expect_listing(d, c, "shared/", "shared/b/1 shared/b/2 shared/b/3 shared/e/1 ");
     expect_listing(d, c, "", "");
+    expect_folders(d, c, "/", "shared/b/ shared/e/ ");
+    expect_folders(d, c, "b", "shared/b shared/e/1 ");
     expect_buckets(d, c);
     expect_status(d, put_small(d, c, "shared/b/4"), 0, "a put within the prefixes");
     expect_status(d, put_small(d, c, "shared/c/1"), ERR_DENIED, "a put outside the prefixes");

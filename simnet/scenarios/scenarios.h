@@ -303,6 +303,11 @@
     X(client_txns, "client-txns", "I5, transactions and watches of clients that lose connections")                    \
     X(client_files, "client-files", "I5, puts and gets that continue through another node")                           \
     X(client_uploads, "client-uploads", "multipart uploads and composed ranges of clients that crash and fail over")  \
+    X(listing_model, "listing-model", "folders, versions and uploads with long keys, in pages of any size")           \
+    X(upload_swept, "upload-swept",                                                                                   \
+      "I13, the parts of a completed upload, its repetition, and the expiry of its result")                           \
+    X(upload_quota, "upload-quota", "parts that fill a bucket, and their completion")                                 \
+    X(get_pinned, "get-pinned", "a get that outlives its version and a leader, and one whose node fails")             \
     X(crowd, "crowd", "I13, I14, programs that send half of a file and fall silent, beside one that works")           \
     X(retried, "retried", "I5, I6, requests with an idempotency key that are retried through another node")           \
     X(retry_overtakes, "retry-overtakes", "I5, I6, a put whose node learns the result only after the client's retry") \

@@ -1,0 +1,454 @@
+/* Listings against a model, the end of multipart uploads, their quota, and pins. All use the shipped client. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/client/files.h"
+#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/scenarios.h"
+#include "simnet/world/content.h"
+#include "simnet/world/driver.h"
+
+#define NODES 3
+#define RESPONSE_MS 60000
+#define SWEEP_MS 130000 /* two walks of the sweeper */
+#define DAY_MS ((uint64_t)24 * 3600 * 1000)
+#define KEY_STREAM ((uint64_t)10 << 48)
+
+struct drill_client {
+    struct drill *drill;
+    struct sim_driver *driver;
+    bool is_ready;
+    struct version version; /* of the last result */
+};
+
+static void set_ready(void *ctx, struct client_op *op) {
+    (void)op;
+    ((struct drill_client *)ctx)->is_ready = true;
+}
+
+static bool is_ready(const void *ctx) {
+    return ((const struct drill_client *)ctx)->is_ready;
+}
+
+static struct drill_client *connect_to(struct drill *d, uint32_t node) {
+    struct drill_client *s = drill_alloc(d, sizeof(*s));
+    const struct sim_driver_params p = {
+        .hosts = &node, .host_count = 1, .retry_ms = CLIENT_RETRY_MS, .ready = set_ready, .ctx = s};
+    s->drill = d;
+    s->driver = sim_driver_new(d->stage.swarm.sim, &p);
+    return s;
+}
+
+/* Returns false if nothing happens. */
+static bool await_progress(struct drill_client *s) {
+    s->is_ready = false;
+    bool ready = drill_until(s->drill, RESPONSE_MS, is_ready, s);
+    script_expect(s->drill->script, ready, "a request gets no response");
+    (void)sim_driver_client(s->driver);
+    return ready;
+}
+
+static int request(struct drill_client *s, const struct client_message *m, const struct buf *body) {
+    struct client_op *op = client_file_request(sim_driver_client(s->driver), NULL, m, body);
+    const struct client_message *result;
+    while (op->status == CLIENT_PENDING && await_progress(s)) {
+    }
+    int rc = client_call_next(op, &result, NULL);
+    if (rc == 0 && result->kind == CLIENT_RESULT) {
+        memcpy(s->version.bytes, result->u.result.version, sizeof(s->version.bytes));
+    }
+    client_op_free(op);
+    return rc;
+}
+
+static void expect_status(struct drill_client *s, int status, int expected, const char *action) {
+    script_expect(s->drill->script, status == expected, "%s: status %d instead of %d", action, status, expected);
+}
+
+static struct client_message message_of(enum client_kind kind, const char *name, const struct version *upload,
+                                        uint32_t part) {
+    struct client_message m = {.kind = kind, .u.put = {.name = client_text_of(name), .upload.part = part}};
+    if (upload) {
+        memcpy(m.u.put.upload.id, upload->bytes, sizeof(upload->bytes));
+    }
+    return m;
+}
+
+static int put_content(struct drill_client *s, struct client_message m, uint64_t content, size_t size) {
+    struct buf body;
+    buf_init(&body, size + 1);
+    if (size > 0) {
+        content_fill(content, 0, buf_extend(&body, size), size);
+    }
+    m.u.put.size = size;
+    int rc = request(s, &m, &body);
+    buf_release(&body);
+    return rc;
+}
+
+static struct version begin_upload(struct drill_client *s, const char *name) {
+    const struct client_message m = message_of(CLIENT_UPLOAD_BEGIN, name, NULL, 0);
+    expect_status(s, request(s, &m, NULL), 0, "the start of an upload");
+    return s->version;
+}
+
+static int complete_upload(struct drill_client *s, struct client_message m, uint32_t parts) {
+    struct buf body;
+    buf_init(&body, PIECES_BYTES_MAX);
+    for (uint32_t i = 1; i <= parts; i++) {
+        schema_encode(&piece_schema, &(const struct piece){.part = i, .length = PIECE_TO_END}, &body);
+    }
+    int rc = request(s, &m, &body);
+    buf_release(&body);
+    return rc;
+}
+
+static void purge(struct drill_client *s, const char *name) {
+    const struct client_message m = {.kind = CLIENT_RM,
+                                     .u.put = {.name = client_text_of(name), .removal = CLIENT_RM_NOW}};
+    int rc = request(s, &m, NULL);
+    expect_status(s, rc == ERR_NOT_FOUND ? 0 : rc, 0, "a removal");
+}
+
+/* ---- listings ---------------------------------------------------------------------------------------------------- */
+
+#define BUCKET "listed/"
+#define KEYS 120
+#define ROWS_MAX 5 /* of one key */
+#define LISTINGS 50
+
+struct model_row {
+    struct version version;
+    bool is_marker;
+};
+
+struct model_key {
+    char name[NAME_TEXT_MAX + 1];
+    struct model_row versions[ROWS_MAX], uploads[ROWS_MAX]; /* in the order of listings */
+    uint32_t version_count, upload_count;
+};
+
+struct model_entry {
+    const char *key;
+    size_t size;
+    const struct model_row *row; /* NULL: a folder */
+    bool is_old;
+};
+
+struct listing_model {
+    struct model_key keys[KEYS];
+    struct model_entry expected[KEYS * ROWS_MAX];
+    size_t count;
+};
+
+static const char *key_of(const struct model_key *k) {
+    return k->name + strlen(BUCKET);
+}
+
+/* Some keys share more bytes than a row key holds, in PAST alone or in NAMES too. */
+static void draw_key(struct prng *p, char name[NAME_TEXT_MAX + 1]) {
+    static const char *const tokens[] = {"a", "b", "/", "/", "--", "\x01", "\xc3\xa9", "0"};
+    static const size_t stems[] = {0, 0, 0, 0, 358, 398, NAME_KEY_MAX - 10};
+    size_t size = strlen(BUCKET) + stems[prng_below(p, sizeof(stems) / sizeof(stems[0]))];
+    memset(name, 'k', size);
+    memcpy(name, BUCKET, strlen(BUCKET));
+    for (uint64_t left = prng_range(p, 1, 5); left > 0; left--) {
+        size += (size_t)snprintf(name + size, 3, "%s", tokens[prng_below(p, sizeof(tokens) / sizeof(tokens[0]))]);
+    }
+}
+
+static int by_name(const void *a, const void *b) {
+    return strcmp(((const struct model_key *)a)->name, ((const struct model_key *)b)->name);
+}
+
+static void add_version(struct drill_client *s, struct model_key *k, bool is_marker) {
+    struct client_message m = message_of(is_marker ? CLIENT_RM : CLIENT_PUT, k->name, NULL, 0);
+    m.u.put.as_object = true;
+    m.u.put.attributes.system = (struct system_part){.summary = (const uint8_t *)"etag", .summary_size = 4};
+    expect_status(s, is_marker ? request(s, &m, NULL) : put_content(s, m, 1, 8), 0, "a change of an object");
+    memmove(k->versions + 1, k->versions, k->version_count++ * sizeof(k->versions[0]));
+    k->versions[0] = (struct model_row){s->version, is_marker};
+}
+
+/* A key that was removed before versioning began has only a version for undo, which no listing here shows. */
+static void fill_bucket(struct drill_client *s, struct prng *p, struct listing_model *m) {
+    const struct client_message create = {
+        .kind = CLIENT_BUCKET_CHANGE,
+        .u.bucket = {.bucket = {BUCKET, strlen(BUCKET) - 1},
+                     .change = {.action = BUCKET_CREATE, .record.versioning = VERSIONING_ENABLED}}};
+    for (struct model_key *k = m->keys; k < m->keys + KEYS; k++) {
+        draw_key(p, k->name);
+        const struct client_message removal = message_of(CLIENT_RM, k->name, NULL, 0);
+        if (prng_chance(p, PRNG_MILLION / 4)) {
+            expect_status(s, put_content(s, message_of(CLIENT_PUT, k->name, NULL, 0), 1, 8), 0, "a put");
+            expect_status(s, request(s, &removal, NULL), 0, "a removal");
+        }
+    }
+    qsort(m->keys, KEYS, sizeof(m->keys[0]), by_name);
+    expect_status(s, request(s, &create, NULL), 0, "the creation of the bucket");
+    for (struct model_key *k = m->keys; k < m->keys + KEYS; k++) {
+        bool repeats = k > m->keys && by_name(k, k - 1) == 0;
+        for (uint64_t left = repeats ? 0 : prng_below(p, ROWS_MAX + 1); left > 0; left--) {
+            add_version(s, k, prng_chance(p, PRNG_MILLION / 4));
+        }
+        for (uint64_t left = repeats ? 0 : prng_below(p, 3); left > 0; left--) {
+            drill_pass(s->drill, 2);
+            k->uploads[k->upload_count++].version = begin_upload(s, k->name);
+        }
+    }
+}
+
+static void expect_rows(struct listing_model *m, const struct model_key *k, const struct client_list_params *p) {
+    static const struct version none;
+    const char *key = key_of(k), *prefix = p->prefix.bytes + strlen(BUCKET);
+    const struct model_row *rows = p->scope == LISTING_UPLOADS ? k->uploads : k->versions;
+    uint32_t count = p->scope == LISTING_UPLOADS ? k->upload_count : k->version_count;
+    count = p->scope == LISTING_FILES ? count > 0 && !rows[0].is_marker : count;
+    if (count == 0 || strncmp(key, prefix, strlen(prefix)) != 0) {
+        return;
+    }
+    const char *found = p->delimiter.size > 0 ? strstr(key + strlen(prefix), p->delimiter.bytes) : NULL;
+    const size_t size = found ? (size_t)(found - key) + p->delimiter.size : strlen(key);
+    const int order = name_key_order(key, size, p->after.bytes, p->after.size);
+    const struct model_entry *last = m->count > 0 ? &m->expected[m->count - 1] : NULL;
+    if (found && order > 0 && !(last && last->size == size && memcmp(last->key, key, size) == 0)) {
+        m->expected[m->count++] = (struct model_entry){.key = key, .size = size};
+    }
+    bool passed = order > 0;
+    for (uint32_t i = 0; i < count && !found; i++) {
+        if (passed) {
+            m->expected[m->count++] = (struct model_entry){key, size, &rows[i], p->scope == LISTING_VERSIONS && i > 0};
+        }
+        passed |= order == 0 && memcmp(p->after_version, &none, sizeof(none)) != 0 &&
+                  memcmp(p->after_version, &rows[i].version, sizeof(none)) == 0;
+    }
+}
+
+static bool is_expected(const struct client_listed *l, const struct model_entry *e, enum listing_scope scope) {
+    const struct system_part *system = &l->entry.attributes.system;
+    if (l->entry.name.size != strlen(BUCKET) + e->size ||
+        memcmp(l->entry.name.bytes + strlen(BUCKET), e->key, e->size) != 0 || l->is_folder != !e->row) {
+        return false;
+    }
+    return !e->row || (memcmp(l->entry.version, &e->row->version, VERSION_SIZE) == 0 && l->is_old == e->is_old &&
+                       e->row->is_marker == ((system->flags & SYSTEM_MARKER) != 0) &&
+                       (scope == LISTING_UPLOADS || e->row->is_marker ||
+                        (system->summary_size == 4 && memcmp(system->summary, "etag", 4) == 0)));
+}
+
+static void compare_listing(struct drill_client *s, struct listing_model *m, const struct client_list_params *p) {
+    struct client_op *op = client_list(sim_driver_client(s->driver), NULL, p);
+    struct client_listed listed;
+    size_t seen = 0;
+    int rc;
+    m->count = 0;
+    for (const struct model_key *k = m->keys; k < m->keys + KEYS; k++) {
+        expect_rows(m, k, p);
+    }
+    while ((rc = client_list_next(op, &listed)) == 0 || (rc == CLIENT_PENDING && await_progress(s))) {
+        script_expect(s->drill->script,
+                      rc != 0 || (seen < m->count && is_expected(&listed, &m->expected[seen], p->scope)),
+                      "entry %zu of a listing of scope %d differs from the model", seen, (int)p->scope);
+        seen += rc == 0;
+    }
+    script_expect(s->drill->script, rc == CLIENT_DONE && seen == m->count,
+                  "a listing of scope %d ends with %d after %zu of %zu entries", (int)p->scope, rc, seen, m->count);
+    client_op_free(op);
+}
+
+/* A prefix and `after` may end within a character. */
+static void check_random_listing(struct drill_client *s, struct prng *p, struct listing_model *m) {
+    static const char *const delimiters[] = {"", "", "/", "/", "--", "a", "\xc3", "k0"};
+    static const uint32_t page_sizes[] = {0, 0, 3, 10, 40};
+    const struct model_key *k = &m->keys[prng_below(p, KEYS)];
+    const char *delimiter = delimiters[prng_below(p, sizeof(delimiters) / sizeof(delimiters[0]))];
+    const size_t size = strlen(key_of(k));
+    char prefix[NAME_TEXT_MAX + 1];
+    const size_t cut = prng_chance(p, PRNG_MILLION / 2) ? size : 1 + prng_below(p, 6);
+    (void)snprintf(prefix, sizeof(prefix), BUCKET "%.*s", (int)(cut < size ? size - cut : 0), key_of(k));
+    struct client_list_params params = {.scope = (enum listing_scope)prng_below(p, LISTING_PARTS),
+                                        .prefix = client_text_of(prefix),
+                                        .delimiter = {delimiter, strlen(delimiter)},
+                                        .after = {key_of(k), 0},
+                                        .page_size = page_sizes[prng_below(p, 5)]};
+    const uint32_t count = params.scope == LISTING_UPLOADS ? k->upload_count : k->version_count;
+    if (prng_chance(p, PRNG_MILLION / 2)) {
+        params.after.size = size - prng_below(p, 2);
+    }
+    if (params.after.size == size && params.scope != LISTING_FILES && count > 0 && prng_chance(p, PRNG_MILLION / 2)) {
+        const struct model_row *rows = params.scope == LISTING_UPLOADS ? k->uploads : k->versions;
+        memcpy(params.after_version, &rows[prng_below(p, count)].version, VERSION_SIZE);
+    }
+    compare_listing(s, m, &params);
+}
+
+void scenario_listing_model(struct script *script) {
+    struct drill *d = drill_new(script, &(const struct drill_options){.nodes = NODES, .bits = 2});
+    if (!script->failed) {
+        struct drill_client *s = connect_to(d, 1);
+        struct listing_model *m = drill_alloc(d, sizeof(*m));
+        struct prng p;
+        prng_init(&p, script->seed, PRNG_SCENARIO, KEY_STREAM);
+        fill_bucket(s, &p, m);
+        for (int i = 0; i < LISTINGS && !script->failed; i++) {
+            check_random_listing(s, &p, m);
+        }
+        for (const struct model_key *k = m->keys; k < m->keys + KEYS; k++) {
+            purge(s, k->name);
+        }
+        sim_driver_free(s->driver);
+    }
+    drill_end(d);
+}
+
+/* ---- the end of an upload ---------------------------------------------------------------------------------------- */
+
+#define TARGET "uploads/target"
+#define MANY_PARTS 300 /* more than one command releases */
+#define CHUNKED_SIZE ((size_t)40000)
+
+static void expect_name_rows(struct drill *d, size_t expected, const char *when) {
+    size_t rows = drill_rows(d, 1, DISK_META, TABLE_NAMES);
+    script_expect(d->script, rows == expected, "%s, NAMES has %zu rows instead of %zu", when, rows, expected);
+}
+
+static void complete_many(struct drill_client *s) {
+    const struct version id = begin_upload(s, TARGET);
+    struct client_message m = message_of(CLIENT_COMPOSE_PIECES, TARGET, &id, 0);
+    for (uint32_t i = 1; i <= MANY_PARTS; i++) {
+        expect_status(s, put_content(s, message_of(CLIENT_PUT, TARGET, &id, i), i, i % 50 ? 10 : CHUNKED_SIZE), 0,
+                      "a part");
+    }
+    const struct client_message other = message_of(CLIENT_COMPOSE_PIECES, TARGET "2", &id, 0);
+    expect_status(s, complete_upload(s, other, 1), ERR_NOT_FOUND, "a completion under another name");
+    expect_status(s, complete_upload(s, m, MANY_PARTS + 1), ERR_NOT_FOUND, "a completion with a missing part");
+    m.u.put.condition = CLIENT_MATCH;
+    m.u.put.match[0] = 1;
+    expect_status(s, complete_upload(s, m, MANY_PARTS), ERR_PRECONDITION, "a completion whose condition fails");
+    m.u.put.condition = CLIENT_ABSENT;
+    expect_status(s, complete_upload(s, m, MANY_PARTS), 0, "a completion");
+    const struct version first = s->version;
+    drill_pass(s->drill, SWEEP_MS);
+    expect_name_rows(s->drill, 2, "after the sweep of a completed upload");
+    expect_status(s, complete_upload(s, m, MANY_PARTS), 0, "a repeated completion");
+    script_expect(s->drill->script, memcmp(&first, &s->version, sizeof(first)) == 0, "a repetition has another result");
+    m.u.put.condition = CLIENT_ANY;
+    expect_status(s, complete_upload(s, m, 2), ERR_NOT_FOUND, "a second completion with other parts");
+    purge(s, TARGET);
+}
+
+void scenario_upload_swept(struct script *script) {
+    struct drill *d = drill_new(script, &(const struct drill_options){.nodes = 1, .replicas = 1, .bits = 1});
+    if (!script->failed) {
+        struct drill_client *s = connect_to(d, 1);
+        complete_many(s);
+        (void)begin_upload(s, TARGET);
+        drill_pause(d, DAY_MS);
+        drill_pass(d, SWEEP_MS);
+        expect_name_rows(d, 2, "a day after a completion, beside an open upload");
+        sim_driver_free(s->driver);
+    }
+    drill_end(d);
+}
+
+/* The bucket has space for one file and three parts. */
+void scenario_upload_quota(struct script *script) {
+    const struct bucket_settings quota = {.changed_ms = 1, .names_max = 1, .bytes_max = 3 * CHUNKED_SIZE};
+    struct drill *d = drill_new(script, &(const struct drill_options){.nodes = NODES, .bits = 1});
+    script_arose(script, drill_bucket(d, 1, TARGET, &quota) == 0, "the bucket has a quota");
+    if (!script->failed) {
+        struct drill_client *s = connect_to(d, 1);
+        struct version id = begin_upload(s, TARGET);
+        const struct client_message abort = message_of(CLIENT_UPLOAD_ABORT, TARGET, &id, 0);
+        for (int round = 0; round < 2; round++) {
+            for (uint32_t part = 1; part <= 4; part++) {
+                expect_status(s, put_content(s, message_of(CLIENT_PUT, TARGET, &id, part), part, CHUNKED_SIZE),
+                              part <= 3 ? 0 : ERR_FULL, "a part");
+            }
+            expect_status(s, put_content(s, message_of(CLIENT_PUT, TARGET, &id, 2), 9, CHUNKED_SIZE), 0,
+                          "a part that replaces one");
+            if (round == 0) {
+                expect_status(s, request(s, &abort, NULL), 0, "an abort");
+                id = begin_upload(s, TARGET);
+            }
+        }
+        expect_status(s, complete_upload(s, message_of(CLIENT_COMPOSE_PIECES, TARGET, &id, 0), 3), 0,
+                      "a completion in a full bucket");
+        purge(s, TARGET);
+        sim_driver_free(s->driver);
+    }
+    drill_end(d);
+}
+
+/* ---- pins -------------------------------------------------------------------------------------------------------- */
+
+#define PINNED "pins/file"
+#define PINNED_SIZE ((size_t)20 * 1024 * 1024) /* more than the windows of the node and the client hold */
+#define PIN_MS 60000
+
+/* Returns the status of the get: CLIENT_PENDING if it stops at `end`. */
+static int read_until(struct drill_client *s, struct client_op *op, struct content_reader *r, uint64_t end) {
+    const uint8_t *bytes;
+    size_t size;
+    int rc = 0;
+    (void)sim_driver_client(s->driver);
+    while (r->got < end &&
+           ((rc = client_get_read(op, &bytes, &size)) == 0 || (rc == CLIENT_PENDING && await_progress(s)))) {
+        if (rc == 0) {
+            content_reader_add(r, bytes, size);
+        }
+    }
+    return rc == 0 ? CLIENT_PENDING : rc;
+}
+
+static struct client_op *get_removed(struct drill_client *s, uint64_t content, struct content_reader *r) {
+    const struct client_message get = {.kind = CLIENT_GET,
+                                       .u.get = {.name = client_text_of(PINNED), .length = CLIENT_SIZE_UNKNOWN}};
+    expect_status(s, put_content(s, message_of(CLIENT_PUT, PINNED, NULL, 0), content, PINNED_SIZE), 0, "a put");
+    struct client_op *op =
+        client_get(sim_driver_client(s->driver), NULL, &(const struct client_get_params){.request = &get});
+    content_reader_init(r, PINNED_SIZE);
+    expect_status(s, read_until(s, op, r, 1), CLIENT_PENDING, "the start of a get");
+    purge(s, PINNED);
+    return op;
+}
+
+static void expect_outbox(struct drill *d, uint32_t node, size_t expected, const char *when) {
+    size_t rows = drill_rows(d, node, DISK_META, TABLE_OUTBOX);
+    script_expect(d->script, rows == expected, "%s, the outbox has %zu rows instead of %zu", when, rows, expected);
+}
+
+void scenario_get_pinned(struct script *script) {
+    struct drill *d = drill_new(script, &(const struct drill_options){.nodes = NODES, .bits = 1});
+    const uint32_t leader = drill_leader(d, drill_group(d, PINNED)), reader = drill_other(d, leader, 0);
+    if (!script->failed) {
+        struct drill_client *s = connect_to(d, reader);
+        struct content_reader r;
+        struct client_op *op = get_removed(s, 1, &r);
+        drill_crash(d, leader, SIM_CRASH_PROCESS);
+        for (int i = 0; i < 4; i++) {
+            drill_pass(d, PIN_MS / 3);
+            expect_status(s, read_until(s, op, &r, r.got + 1), CLIENT_PENDING, "a slow get");
+            drill_start(d, leader);
+        }
+        expect_status(s, read_until(s, op, &r, UINT64_MAX), CLIENT_DONE, "a get of a version that was removed");
+        script_expect(script, content_reader_finish(&r) == content_identity(1, PINNED_SIZE) && !r.torn,
+                      "a get of a version that was removed returns other bytes");
+        client_op_free(op);
+        drill_pass(d, PIN_MS / 6);
+        expect_outbox(d, leader, 0, "after the get");
+
+        (void)get_removed(s, 2, &r);
+        drill_crash(d, reader, SIM_CRASH_PROCESS);
+        sim_driver_free(s->driver);
+        drill_pass(d, PIN_MS / 2);
+        expect_outbox(d, leader, 1, "while the pin of a failed node lasts");
+        drill_pass(d, PIN_MS);
+        expect_outbox(d, leader, 0, "after the pin has expired");
+    }
+    drill_end(d);
+}
