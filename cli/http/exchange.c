@@ -56,6 +56,7 @@ static void wake(struct http_exchange *x) {
     x->woken = true;
     if (x->suspended) {
         x->suspended = false;
+        x->connection->server->resumed = true;
         library_of(x)->resume_connection(x->connection->mhd);
     }
 }

@@ -56,12 +56,14 @@ struct http_server {
     char address[HTTP_ADDRESS_SIZE];
     uv_loop_t *loop;
     uv_poll_t poll;
-    uv_idle_t idle;
+    uv_prepare_t prepare;
+    uv_idle_t idle; /* active while the library has work that no socket announces */
     uv_timer_t timer;
     int open_handles;
     LIST_HEAD(, http_connection) connections;
     size_t connection_count;
     struct http_lingering lingering;
+    bool resumed; /* a connection has been resumed since the library last began to run */
     bool draining;
 };
 

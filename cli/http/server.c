@@ -84,11 +84,21 @@ static void request_ended(void *ctx, struct MHD_Connection *mhd, void **data, en
 static void work_pending(uv_idle_t *idle) {
     struct http_server *s = idle->data;
     MHD_UNSIGNED_LONG_LONG timeout_ms;
+    s->resumed = false;
     (void)s->mhd.run(s->daemon);
     if (s->mhd.get_timeout(s->daemon, &timeout_ms) == MHD_YES && timeout_ms == 0) {
         (void)uv_idle_start(idle, work_pending);
     } else {
         (void)uv_idle_stop(idle);
+    }
+}
+
+/* Without a thread of its own, the library reports a resumed connection neither on its descriptor nor in its timeout.
+ */
+static void before_poll(uv_prepare_t *prepare) {
+    struct http_server *s = prepare->data;
+    if (s->resumed) {
+        (void)uv_idle_start(&s->idle, work_pending);
     }
 }
 
@@ -198,8 +208,10 @@ struct http_server *http_server_open(uv_loop_t *loop, const struct http_options 
     }
     (void)uv_idle_init(loop, &s->idle); /* these cannot fail */
     (void)uv_timer_init(loop, &s->timer);
-    s->poll.data = s->idle.data = s->timer.data = s;
-    s->open_handles = 3;
+    (void)uv_prepare_init(loop, &s->prepare);
+    s->poll.data = s->idle.data = s->timer.data = s->prepare.data = s;
+    s->open_handles = 4;
+    (void)uv_prepare_start(&s->prepare, before_poll);
     (void)uv_poll_start(&s->poll, UV_READABLE, sockets_ready);
     (void)uv_timer_start(&s->timer, sweep_due, 0, SWEEP_INTERVAL_MS);
     return s;
@@ -231,6 +243,7 @@ void http_server_close(struct http_server *s) {
     uv_close((uv_handle_t *)&s->poll, server_handle_closed);
     uv_close((uv_handle_t *)&s->idle, server_handle_closed);
     uv_close((uv_handle_t *)&s->timer, server_handle_closed);
+    uv_close((uv_handle_t *)&s->prepare, server_handle_closed);
     s->mhd.stop_daemon(s->daemon);
     http_linger_expire(&s->lingering, UINT64_MAX);
 }
