@@ -5,6 +5,8 @@
 #include "node/jobs/agent_internal.h"
 #include "node/jobs/placement.h"
 
+#define TAKE_BACK_MS 10000 /* that other agents have to retry a failed successor */
+
 void jobs_attempt_free(struct jobs_agent *a, struct jobs_attempt *at) {
     TAILQ_REMOVE(&a->attempts, at, link);
     buf_release(&at->bytes);
@@ -200,7 +202,8 @@ static void follow_unclaimed(struct jobs_agent *a, struct jobs_attempt *at, cons
     } else if (task->phase == JOBS_RUNNING && task->record.ready) {
         stop(at, JOBS_STOP_REPLACED);
     } else if (is_free && task->phase == JOBS_WAITING && at->stop == JOBS_STOP_NONE && !jobs_is_draining(a->self) &&
-               task->record.state_token == at->start.state_token) {
+               task->record.state_token == at->start.state_token &&
+               (task->record.phase == JOBS_RUNNING || jobs_is_due(a, jobs_retry_at_ms(job, task) + TAKE_BACK_MS))) {
         struct jobs_task_record record = task->record;
         memcpy(record.agent, a->name, sizeof(record.agent));
         record.lease = a->lease;
@@ -211,7 +214,7 @@ static void follow_unclaimed(struct jobs_agent *a, struct jobs_attempt *at, cons
         record.move = JOBS_MOVE_NONE;
         record.ready = at->ready;
         record.previous[0] = record.preferred[0] = '\0';
-        record.ended_ms = 0;
+        record.ended_ms = record.delay_ms = 0;
         jobs_txn_task(&t, a, job, task, &record);
         jobs_slot_send(a, &at->slot, &t);
     }

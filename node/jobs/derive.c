@@ -91,7 +91,10 @@ void jobs_pool_derive(struct jobs_pool *pool, uint64_t now_ms) {
         m->attempts = 0;
     }
     JOBS_EACH(struct jobs_job, job, pool->jobs) {
-        derive_job(pool, job, now_ms);
+        if (!job->finished || job->has_changed) {
+            derive_job(pool, job, now_ms);
+        }
+        job->has_changed = false;
     }
 }
 

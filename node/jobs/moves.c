@@ -9,10 +9,31 @@ static bool is_mobile(const struct jobs_spec *spec) {
     return spec->kind == JOBS_SERVICE || spec->movable;
 }
 
+/* Whether the other instances that the service wants are ready, and with `updated` also of its last generation. An
+ * instance that no agent could start does not count, because it would block the others for ever. */
+static bool others_are_ready(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task,
+                             bool updated) {
+    JOBS_EACH(struct jobs_task, other, job->tasks) {
+        const struct jobs_task_record *r = &other->record;
+        const bool needs_start = other->phase == JOBS_WAITING || (updated && r->generation != job->job.spec.generation);
+        if (other == task || other->number >= job->job.spec.count ||
+            (needs_start && !jobs_has_destination(&a->pool, job, other, true))) {
+            continue;
+        }
+        if (needs_start || !r->ready || r->move == JOBS_MOVE_STOPPING || !jobs_is_due(a, other->seen_ms + SETTLE_MS)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A surplus instance serves until the remaining ones have been updated. */
 enum jobs_stop jobs_stop_reason(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
     const struct jobs_spec *spec = &job->job.spec;
     const bool is_service = spec->kind == JOBS_SERVICE;
-    if (job->stopped || (is_service && task->number >= spec->count)) {
+    const bool is_surplus = is_service && task->number >= spec->count;
+    if (job->stopped ||
+        (is_surplus && (!task->record.ready || a->record.leaving || others_are_ready(a, job, task, true)))) {
         return JOBS_STOP_REQUESTED;
     }
     if (task->record.move == JOBS_MOVE_STOPPING) {
@@ -25,22 +46,6 @@ enum jobs_stop jobs_stop_reason(struct jobs_agent *a, const struct jobs_job *job
         return JOBS_STOP_EVICT;
     }
     return JOBS_STOP_NONE;
-}
-
-/* An instance that no agent could run does not count, because it would block the others for ever. */
-static bool others_are_ready(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
-    JOBS_EACH(struct jobs_task, other, job->tasks) {
-        const struct jobs_task_record *r = &other->record;
-        if (other == task || other->number >= job->job.spec.count ||
-            (other->phase == JOBS_WAITING && !jobs_has_destination(&a->pool, job, other, false))) {
-            continue;
-        }
-        if (other->phase != JOBS_RUNNING || !r->ready || r->move == JOBS_MOVE_STOPPING ||
-            !jobs_is_due(a, other->seen_ms + SETTLE_MS)) {
-            return false;
-        }
-    }
-    return true;
 }
 
 static bool pool_is_settled(const struct jobs_pool *pool) {
@@ -68,20 +73,22 @@ static enum jobs_move next_move(struct jobs_agent *a, const struct jobs_attempt 
     const bool must_leave = r->move != JOBS_MOVE_NONE || (is_mobile(spec) && jobs_is_draining(a->self));
     const bool is_outdated = r->generation != spec->generation;
     const struct jobs_member *to = NULL;
-    if (is_outdated && !is_service) {
-        return r->move; /* a run of an earlier schedule would not start again */
+    if (is_service ? task->number >= spec->count : is_outdated) {
+        return r->move; /* a surplus instance, or a run of an earlier schedule, would not start again */
     }
-    if (must_leave && !jobs_has_destination(&a->pool, job, task, false)) {
+    const bool has_gap = is_outdated && spec->count == 1 && r->ready;
+    const bool can_leave = (must_leave || has_gap) && jobs_has_destination(&a->pool, job, task, false);
+    if (must_leave && !can_leave) {
         return JOBS_MOVE_NONE;
     }
-    if (must_leave && !at->start.fenced && !spec->movable) {
+    if (can_leave && !at->start.fenced && !spec->movable && !spec->exclusive) {
         return JOBS_MOVE_HANDOVER;
     }
     if (!must_leave && !(is_outdated && jobs_has_destination(&a->pool, job, task, true)) &&
         (to = balance_target(a, at, job, task)) == NULL) {
         return r->move;
     }
-    if (is_service && (r->ready || to) && !others_are_ready(a, job, task)) {
+    if (is_service && (r->ready || to) && !others_are_ready(a, job, task, false)) {
         return r->move;
     }
     if (to) {

@@ -156,6 +156,7 @@ static int apply_job(struct jobs_pool *pool, const char *name, char *leaf, const
     if (!job) {
         return ERR_NOMEM;
     }
+    job->has_changed = true;
     if (strcmp(leaf, "spec") == 0) {
         rc = apply_spec(job, row);
     } else if (strcmp(leaf, "progress") == 0) {

@@ -65,6 +65,7 @@ struct jobs_job {
     uint64_t next_tick_ms; /* CLIENT_NEVER unless it is periodic and its schedule has been started */
     bool has_stop, has_owner;
     struct jobs_table tasks, refusals;
+    bool has_changed; /* since the facts were derived */
     /* Derived: */
     bool stopped;                 /* by request, or because its submitter is gone */
     uint64_t counts[JOBS_PHASES]; /* of all tasks, with or without a record */
