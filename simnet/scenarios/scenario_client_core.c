@@ -79,6 +79,10 @@ void scenario_client_registry(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_INSTANCES);
 }
 
+void scenario_client_jobs(struct script *s) {
+    run_load(s, 1u << SPACE_LOAD_SUBMITTERS);
+}
+
 void scenario_client_txns(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_TENANTS | 1u << SPACE_LOAD_TRADERS);
 }

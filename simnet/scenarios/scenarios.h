@@ -308,6 +308,16 @@
       "I13, the parts of a completed upload, its repetition, and the expiry of its result")                           \
     X(upload_quota, "upload-quota", "parts that fill a bucket, and their completion")                                 \
     X(get_pinned, "get-pinned", "a get that outlives its version and a leader, and one whose node fails")             \
+    X(client_jobs, "client-jobs", "batches, services and ticks on agents that crash, pause, leave and fail over")     \
+    X(jobs_claims, "jobs-claims", "agents that lose their claims before, and after, they commit a result")            \
+    X(jobs_tries, "jobs-tries", "failures and evictions of tasks, and a finished batch on new agents")                \
+    X(jobs_history, "jobs-history", "a job whose submitter is gone, and the removal of large and of old jobs")        \
+    X(jobs_even, "jobs-even", "the shares of agents in a long batch")                                                 \
+    X(jobs_service, "jobs-service", "good and broken updates of a service, an outage, and instances that crash")      \
+    X(jobs_drain, "jobs-drain", "a drain of the only agent, and of one with all instances of a service")              \
+    X(jobs_move, "jobs-move", "load balancing to a new agent, and five moves of a task with its state")               \
+    X(jobs_periodic, "jobs-periodic", "ticks with wrong clocks, slow runs, an outage and an edited schedule")         \
+    X(jobs_trust, "jobs-trust", "jobs that a member has replayed, altered or signed, and each agent's reason")        \
     X(crowd, "crowd", "I13, I14, programs that send half of a file and fall silent, beside one that works")           \
     X(retried, "retried", "I5, I6, requests with an idempotency key that are retried through another node")           \
     X(retry_overtakes, "retry-overtakes", "I5, I6, a put whose node learns the result only after the client's retry") \

@@ -18,7 +18,8 @@
     X(INSTANCES, instances)   \
     X(UPLOADERS, uploaders)   \
     X(ARCHIVISTS, archivists) \
-    X(LANDLORDS, landlords)
+    X(LANDLORDS, landlords)   \
+    X(SUBMITTERS, submitters)
 
 enum space_load_kind {
 #define SPACE_LOAD_ENUM(id, name) SPACE_LOAD_##id,

@@ -1,0 +1,183 @@
+#include "simnet/scenarios/job_drill.h"
+
+#include <inttypes.h>
+
+#include "crypto/check.h"
+#include "simnet/world/driver.h"
+
+#define NODES 3
+#define WAIT_MS 600000
+#define STALE_MAX_MS 300
+#define EVEN_TASKS 50
+#define EVEN_TOLERANCE 5
+
+struct job_wait {
+    const struct job_drill *drill;
+    const struct sim_job *job;
+    uint64_t number;
+};
+
+static void operator_ready(void *ctx, struct client_op *op) {
+    struct job_drill *j = ctx;
+    if (op == j->watch && jobs_watch_update(op) < 0) {
+        script_fail(j->script, RUN_SPACES, "the watch fails: %s", client_op_error(op));
+    }
+}
+
+struct client *job_drill_client(struct job_drill *j) {
+    return sim_driver_client(j->client);
+}
+
+static bool has_joined(const void *agent) {
+    return ((const struct sim_agent *)agent)->joined;
+}
+
+static void await_join(struct job_drill *j, uint32_t agent) {
+    script_expect(j->script, drill_until(j->drill, WAIT_MS, has_joined, &j->pool.agents[agent - 1]),
+                  "agent %" PRIu32 " does not join", agent);
+}
+
+void job_drill_join(struct job_drill *j, uint32_t agent) {
+    sim_agent_start(&j->pool.agents[agent - 1]);
+    await_join(j, agent);
+}
+
+struct job_drill *job_drill_new(struct script *s, uint32_t agents, uint32_t started) {
+    static const uint32_t hosts[NODES] = {3, 2, 1};
+    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = NODES, .bits = 1, .near = true});
+    struct job_drill *j = drill_alloc(d, sizeof(*j));
+    const struct sim_driver_params p = {
+        .hosts = hosts, .host_count = NODES, .retry_ms = WAIT_MS, .ready = operator_ready, .ctx = j};
+    j->script = s;
+    j->drill = d;
+    sim_pool_init(&j->pool, &d->stage.swarm, agents);
+    j->client = sim_driver_new(d->stage.swarm.sim, &p);
+    j->watch = jobs_watch(job_drill_client(j), NULL, SIM_POOL);
+    CHECK(j->watch);
+    j->view = jobs_watch_pool(j->watch);
+    for (uint32_t i = 0; i < started; i++) {
+        sim_agent_start(&j->pool.agents[i]);
+    }
+    for (uint32_t i = 0; i < started; i++) {
+        await_join(j, i + 1);
+    }
+    return j;
+}
+
+void job_drill_end(struct job_drill *j) {
+    sim_pool_release(&j->pool);
+    sim_driver_free(j->client);
+    drill_end(j->drill);
+}
+
+static bool has_ended(const void *op) {
+    return ((const struct client_op *)op)->status != CLIENT_PENDING;
+}
+
+int job_drill_run(struct job_drill *j, struct client_op *op) {
+    CHECK(op);
+    client_op_free(j->last);
+    j->last = op;
+    script_expect(j->script, drill_until(j->drill, WAIT_MS, has_ended, op), "an operation does not end");
+    return op->status;
+}
+
+static void must_succeed(struct job_drill *j, struct client_op *op) {
+    const int status = job_drill_run(j, op);
+    script_expect(j->script, status == 0, "an operation fails: %s", client_op_error(op));
+}
+
+static bool view_has_revision(const void *ctx) {
+    const struct job_wait *w = ctx;
+    return w->drill->view->complete && w->drill->view->revision >= w->number;
+}
+
+void job_drill_update(struct job_drill *j, const struct sim_job *job) {
+    must_succeed(j, sim_pool_submit(&j->pool, job_drill_client(j), job, NULL));
+    const struct job_wait w = {j, job, jobs_submission(j->last) ? jobs_submission(j->last)->revision : 0};
+    script_expect(j->script, drill_until(j->drill, WAIT_MS, view_has_revision, &w), "the view lacks %s", job->name);
+}
+
+struct sim_job *job_drill_add(struct job_drill *j, const struct sim_job *job) {
+    struct sim_job *added = sim_pool_add(&j->pool, job);
+    job_drill_update(j, added);
+    return added;
+}
+
+void job_drill_control(struct job_drill *j, struct jobs_control_params params) {
+    params.pool = SIM_POOL;
+    must_succeed(j, jobs_control(job_drill_client(j), NULL, &params));
+}
+
+const struct jobs_job *job_drill_job(const struct job_drill *j, const struct sim_job *job) {
+    static const struct jobs_job none;
+    const struct jobs_job *found = j->view->complete ? jobs_find_job(j->view, job->name) : NULL;
+    return found ? found : &none;
+}
+
+const struct jobs_task_record *job_drill_task(const struct job_drill *j, const struct sim_job *job, uint64_t task) {
+    static const struct jobs_task_record none;
+    const struct jobs_task *found = jobs_find_task(job_drill_job(j, job), task);
+    return found ? &found->record : &none;
+}
+
+struct sim_agent *job_drill_agent(struct job_drill *j, const struct sim_job *job, uint64_t task) {
+    const struct judged_attempt *last = judged_job_last(&job->judged, task);
+    script_arose(j->script, last != NULL, "task %" PRIu64 " of %s starts", task, job->name);
+    return &j->pool.agents[last ? last->agent - 1 : 0];
+}
+
+static bool has_finished(const void *ctx) {
+    const struct job_wait *w = ctx;
+    return job_drill_job(w->drill, w->job)->finished;
+}
+
+void job_drill_finishes(struct job_drill *j, const struct sim_job *job, enum jobs_phase phase) {
+    const bool finishes = drill_until(j->drill, WAIT_MS, has_finished, &(const struct job_wait){j, job, 0});
+    const enum jobs_phase actual = jobs_job_phase(job_drill_job(j, job));
+    script_expect(j->script, finishes && actual == phase, "%s is in phase %d, not %d", job->name, actual, phase);
+}
+
+static bool has_started(const void *ctx) {
+    const struct job_wait *w = ctx;
+    return judged_job_count(&w->job->judged, 0).started >= w->number;
+}
+
+void job_drill_starts(struct job_drill *j, const struct sim_job *job, uint32_t count) {
+    script_expect(j->script, drill_until(j->drill, WAIT_MS, has_started, &(const struct job_wait){j, job, count}),
+                  "%s does not start %" PRIu32 " attempts", job->name, count);
+}
+
+static bool is_serving(const void *ctx) {
+    const struct job_wait *w = ctx;
+    const struct jobs_job *job = job_drill_job(w->drill, w->job);
+    return judged_job_count(&w->job->judged, job->job.spec.generation).ready == w->number &&
+           judged_job_count(&w->job->judged, 0).alive == w->number && job->counts[JOBS_RUNNING] == w->number;
+}
+
+void job_drill_serves(struct job_drill *j, const struct sim_job *job, uint32_t count) {
+    script_expect(j->script, drill_until(j->drill, WAIT_MS, is_serving, &(const struct job_wait){j, job, count}),
+                  "%s does not reach %" PRIu32 " ready instances", job->name, count);
+}
+
+/* The agents act on old views and take many changes at once, which also keeps a large simulation affordable. */
+void job_drill_even_batch(struct script *s, uint32_t agents) {
+    struct job_drill *j = job_drill_new(s, agents, agents);
+    const struct sim_job *batch =
+        job_drill_add(j, &(const struct sim_job){.name = "even", .count = EVEN_TASKS * agents, .run_ms = 2000});
+    uint32_t least = UINT32_MAX, most = 0;
+    for (uint32_t i = 0; i < agents; i++) {
+        sim_agent_slow_down(&j->pool.agents[i], STALE_MAX_MS);
+    }
+    job_drill_finishes(j, batch, JOBS_SUCCEEDED);
+    for (const struct sim_agent *a = j->pool.agents; a < j->pool.agents + agents; a++) {
+        least = a->started < least ? a->started : least;
+        most = a->started > most ? a->started : most;
+    }
+    script_tell(s, "%" PRIu32 " agents have run %" PRIu32 " to %" PRIu32 " tasks each", agents, least, most);
+    script_expect(s, least >= EVEN_TASKS - EVEN_TOLERANCE && most <= EVEN_TASKS + EVEN_TOLERANCE,
+                  "the agents have run %" PRIu32 " to %" PRIu32 " tasks each", least, most);
+    script_expect(s, judged_job_count(&batch->judged, 0).started == batch->count, "not every task has run once");
+    script_expect(s, job_drill_job(j, batch)->tasks.count == 0, "successful tasks of a large batch keep their records");
+    job_drill_end(j);
+}

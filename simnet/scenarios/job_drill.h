@@ -1,0 +1,45 @@
+/* A swarm of three nodes with agents, and an operator who submits jobs and watches the pool. */
+#ifndef SHOAL_JOB_DRILL_H
+#define SHOAL_JOB_DRILL_H
+
+#include "simnet/scenarios/drill.h"
+#include "simnet/swarm/agents.h"
+
+struct job_drill {
+    struct script *script;
+    struct drill *drill;
+    struct sim_pool pool;
+    struct sim_driver *client;
+    struct client_op *watch;
+    const struct jobs_pool *view;
+    struct client_op *last; /* the operation that job_drill_run has waited for */
+};
+
+/* The first `started` agents have joined. */
+struct job_drill *job_drill_new(struct script *s, uint32_t agents, uint32_t started);
+void job_drill_end(struct job_drill *j);
+
+struct client *job_drill_client(struct job_drill *j);
+/* Waits for an operation of the operator, and returns its status. It lasts until the next call. */
+int job_drill_run(struct job_drill *j, struct client_op *op);
+/* These must succeed. A submission waits until the view has the job. */
+struct sim_job *job_drill_add(struct job_drill *j, const struct sim_job *job);
+void job_drill_update(struct job_drill *j, const struct sim_job *job);
+void job_drill_control(struct job_drill *j, struct jobs_control_params params);
+void job_drill_join(struct job_drill *j, uint32_t agent);
+
+/* The job in the view. It is zeroed if there is none. */
+const struct jobs_job *job_drill_job(const struct job_drill *j, const struct sim_job *job);
+const struct jobs_task_record *job_drill_task(const struct job_drill *j, const struct sim_job *job, uint64_t task);
+/* These fail the script unless it happens in time: the job finishes in this phase; so many attempts have started;
+ * exactly so many processes run, and all are ready instances of the last generation. */
+void job_drill_finishes(struct job_drill *j, const struct sim_job *job, enum jobs_phase phase);
+void job_drill_starts(struct job_drill *j, const struct sim_job *job, uint32_t count);
+void job_drill_serves(struct job_drill *j, const struct sim_job *job, uint32_t count);
+/* The agent of the task's last attempt. */
+struct sim_agent *job_drill_agent(struct job_drill *j, const struct sim_job *job, uint64_t task);
+
+/* Places a batch with 50 tasks for each agent, and requires every agent's share to be within 10 % of that. */
+void job_drill_even_batch(struct script *s, uint32_t agents);
+
+#endif

@@ -1,0 +1,171 @@
+/* A member without the submitter's key writes the space of a pool. No agent may run what it writes, and every agent
+ * must publish its reason. */
+#include <inttypes.h>
+
+#include "crypto/check.h"
+#include "node/client/files.h"
+#include "node/client/spaces.h"
+#include "node/jobs/placement.h"
+#include "simnet/scenarios/job_drill.h"
+#include "simnet/scenarios/scenarios.h"
+
+#define SETTLE_MS 5000
+
+static void write_key(struct job_drill *j, struct jobs_path key, const struct buf *value) {
+    const struct space_step step = {.when = SPACE_THEN,
+                                    .kind = SPACE_PUT,
+                                    .keys.key = space_text_from(key.text),
+                                    .value = {value->bytes, value->size}};
+    const struct client_txn_params p = {.space = j->view->space.text, .steps = &step, .count = 1};
+    script_arose(j->script, job_drill_run(j, client_txn(job_drill_client(j), NULL, &p)) == 0, "a member writes %s",
+                 key.text);
+}
+
+static void write_record(struct job_drill *j, struct jobs_path key, const struct schema *schema, const void *record) {
+    struct buf value;
+    buf_init(&value, SIZE_MAX);
+    jobs_record_encode(schema, record, &value);
+    write_key(j, key, &value);
+    buf_release(&value);
+}
+
+/* Makes task 0 look new, as if it had just been submitted. */
+static void reopen(struct job_drill *j, const struct sim_job *job) {
+    write_record(j, jobs_key(job->name, "progress"), &jobs_progress_schema, &(const struct jobs_progress){.opened = 1});
+    write_record(j, jobs_task_key(job->name, 0), &jobs_task_schema, &(const struct jobs_task_record){0});
+}
+
+static struct buf copy_spec(const struct job_drill *j, const struct sim_job *job) {
+    struct buf copy;
+    buf_init(&copy, SIZE_MAX);
+    buf_append(&copy, job_drill_job(j, job)->bytes, job_drill_job(j, job)->size);
+    return copy;
+}
+
+static void expect_refusal(struct job_drill *j, const struct sim_job *job, uint32_t started, const char *words) {
+    drill_pass(j->drill, SETTLE_MS);
+    script_expect(j->script, judged_job_count(&job->judged, 0).started == started, "%s has run, although: %s",
+                  job->name, words);
+    script_arose(j->script, job_drill_job(j, job)->readable && j->view->members.count > 0, "the pool has %s and agents",
+                 job->name);
+    JOBS_EACH(struct jobs_member, m, j->view->members) {
+        char reason[JOBS_REASON_SIZE] = "it fits";
+        (void)jobs_fits(job_drill_job(j, job), m, reason);
+        script_expect(j->script, strstr(reason, words) != NULL, "the reason of %s for %s lacks '%s': %s", m->name,
+                      job->name, words, reason);
+    }
+}
+
+static void restart_agents(struct job_drill *j) {
+    for (uint32_t i = 1; i <= j->pool.agent_count; i++) {
+        job_drill_join(j, i);
+    }
+}
+
+static void stop_agents(struct job_drill *j) {
+    for (uint32_t i = 0; i < j->pool.agent_count; i++) {
+        sim_agent_crash(&j->pool.agents[i]);
+    }
+}
+
+static void replay(struct job_drill *j) {
+    const struct sim_job *done = job_drill_add(j, &(const struct sim_job){.name = "done", .tries = 2, .run_ms = 1});
+    job_drill_finishes(j, done, JOBS_SUCCEEDED);
+    drill_pass(j->drill, SETTLE_MS);
+    restart_agents(j);
+    reopen(j, done);
+    expect_refusal(j, done, 1, "has finished");
+
+    struct sim_job *web = job_drill_add(j, &(const struct sim_job){.name = "web", .kind = JOBS_SERVICE});
+    job_drill_serves(j, web, 1);
+    struct buf old = copy_spec(j, web);
+    job_drill_update(j, web);
+    job_drill_serves(j, web, 1);
+    struct buf spec = copy_spec(j, web);
+    stop_agents(j);
+    write_key(j, jobs_key(web->name, "spec"), &old);
+    restart_agents(j);
+    expect_refusal(j, web, 2, "older generation");
+    write_key(j, jobs_key(web->name, "spec"), &spec);
+    expect_refusal(j, web, 2, "earlier submission");
+    job_drill_control(j, (struct jobs_control_params){.action = JOBS_REMOVE, .name = web->name});
+    job_drill_update(j, web);
+    job_drill_serves(j, web, 1);
+    buf_release(&old);
+    buf_release(&spec);
+}
+
+/* The member takes a signed job that no agent has seen, and changes it, or puts a job of another place there. */
+static void alter(struct job_drill *j) {
+    stop_agents(j);
+    const struct sim_job *altered = job_drill_add(j, &(const struct sim_job){.name = "altered"});
+    const struct sim_job *foreign = job_drill_add(j, &(const struct sim_job){.name = "foreign"});
+    const struct sim_job *listed = job_drill_add(j, &(const struct sim_job){.name = "listed", .count = 300});
+    if (j->script->failed) {
+        return;
+    }
+    struct buf spec = copy_spec(j, altered);
+    spec.bytes[job_drill_job(j, altered)->job.spec.command.bytes - job_drill_job(j, altered)->bytes] ^= 1;
+    struct jobs_spec other = job_drill_job(j, foreign)->job.spec;
+    struct buf other_spec, list;
+    other.swarm[0] ^= 1;
+    buf_init(&other_spec, SIZE_MAX);
+    jobs_spec_sign(&other, &j->pool.signer, &other_spec);
+    buf_init(&list, SIZE_MAX);
+    for (uint32_t i = 0; i < listed->count; i++) {
+        jobs_expand(jobs_path("+%019" PRIu32, i).text, NULL, &list);
+    }
+    const struct jobs_path name = jobs_list_file(&job_drill_job(j, listed)->job.spec);
+    const struct client_message put = {.kind = CLIENT_PUT,
+                                       .u.put = {.name = client_text_of(name.text), .size = list.size}};
+    script_arose(j->script, job_drill_run(j, client_file_request(job_drill_client(j), NULL, &put, &list)) == 0,
+                 "a list is replaced");
+    write_key(j, jobs_key(altered->name, "spec"), &spec);
+    write_key(j, jobs_key(foreign->name, "spec"), &other_spec);
+    restart_agents(j);
+    expect_refusal(j, altered, 0, "signature is invalid");
+    expect_refusal(j, foreign, 0, "another swarm");
+    expect_refusal(j, listed, 0, "task list");
+    buf_release(&spec);
+    buf_release(&other_spec);
+    buf_release(&list);
+}
+
+/* The member signs with its own key, and also writes the claim for an agent. */
+static void forge_claim(struct job_drill *j) {
+    const struct sim_job *job = sim_pool_add(&j->pool, &(const struct sim_job){.name = "untrusted"});
+    struct identity stranger;
+    CHECK(identity_from_seed((const uint8_t[IDENTITY_SEED_SIZE]){1}, &stranger) == 0);
+    script_arose(j->script, job_drill_run(j, sim_pool_submit(&j->pool, job_drill_client(j), job, &stranger)) == 0,
+                 "a stranger submits");
+    expect_refusal(j, job, 0, "does not trust");
+    const struct jobs_member *m = jobs_find_member(j->view, "a1");
+    const struct jobs_task_record claim = {.phase = JOBS_RUNNING,
+                                           .agent = "a1",
+                                           .lease = m ? m->lease : 0,
+                                           .generation = job_drill_job(j, job)->job.spec.generation};
+    write_record(j, jobs_task_key(job->name, 0), &jobs_task_schema, &claim);
+    expect_refusal(j, job, 0, "does not trust");
+}
+
+static void expire(struct job_drill *j) {
+    stop_agents(j);
+    const struct sim_job *job = job_drill_add(j, &(const struct sim_job){.name = "expired", .lifetime_ms = 1000});
+    drill_pass(j->drill, SETTLE_MS);
+    restart_agents(j);
+    job_drill_finishes(j, job, JOBS_FAILED);
+    script_expect(j->script, judged_job_count(&job->judged, 0).started == 0, "an expired job has run");
+}
+
+void scenario_jobs_trust(struct script *s) {
+    struct job_drill *j = job_drill_new(s, 2, 2);
+    replay(j);
+    alter(j);
+    forge_claim(j);
+    expire(j);
+    expect_refusal(j, job_drill_add(j, &(const struct sim_job){.name = "gpu", .label = "gpu"}), 0,
+                   "no name or label 'gpu'");
+    expect_refusal(j, job_drill_add(j, &(const struct sim_job){.name = "large", .cpu_milli = 2500}), 0,
+                   "needs 2.5 CPUs");
+    job_drill_end(j);
+}

@@ -1,0 +1,79 @@
+/* Simulated machines that run the shipped agent (node/jobs), and the simulated processes of its attempts. As on a real
+ * machine, a supervisor kills fenced processes at the agent's deadline, even if the agent is suspended or dead. A
+ * process that is told to stop exits with status 0, as many programs do. A violation fails the swarm. */
+#ifndef SHOAL_SIM_AGENTS_H
+#define SHOAL_SIM_AGENTS_H
+
+#include "node/jobs/agent.h"
+#include "node/jobs/control.h"
+#include "simnet/judges/attempts.h"
+#include "simnet/swarm/swarm.h"
+
+#define SIM_POOL "sim"
+#define SIM_JOBS_MAX 128
+
+/* A job, and the behaviour of its processes. Zero is the default of every member. */
+struct sim_job {
+    char name[JOBS_NAME_SIZE];
+    enum jobs_kind kind;
+    uint32_t count, tries; /* a batch with a count has items */
+    bool movable, exclusive, attached, has_output, all;
+    const char *schedule, *label;
+    uint64_t cpu_milli, lifetime_ms;
+    uint64_t run_ms;   /* a process ends within 10 % of this time; 0: never */
+    uint32_t failures; /* the first attempts of each task fail */
+    uint32_t fails_on; /* every attempt on the agent with this number fails */
+    bool is_broken;    /* its processes never become ready */
+    struct judged_job judged;
+    uint32_t ready_min; /* the fewest ready processes since this was set */
+};
+
+struct sim_agent {
+    struct sim_pool *pool;
+    uint32_t number; /* from 1; its name is "a" and this number */
+    uint32_t hosts[3], host_count;
+    const char *machine, *label;
+    uint64_t cpu_milli, ttl_ms;
+    int64_t wall_off_ms;
+    struct sim_driver *driver; /* NULL while it is down */
+    struct client_op *op;
+    struct buf marks;
+    uint64_t resumes_us, nap_max_ms;
+    bool joined;
+    uint32_t started;
+    struct event work, deadline, nap;
+    LIST_HEAD(, sim_process) processes;
+};
+
+struct sim_pool {
+    struct swarm *swarm;
+    struct prng prng;
+    struct identity signer;
+    struct sim_agent *agents;
+    uint32_t agent_count;
+    struct sim_job jobs[SIM_JOBS_MAX];
+    uint32_t job_count;
+};
+
+/* The agents are down. Each has 2 CPUs, a lease of 4 seconds and one node. */
+void sim_pool_init(struct sim_pool *pool, struct swarm *w, uint32_t agent_count);
+/* Ends all agents and processes. It may be called twice. */
+void sim_pool_release(struct sim_pool *pool);
+struct sim_job *sim_pool_add(struct sim_pool *pool, const struct sim_job *job);
+/* `signer` is NULL for the key that the agents trust. */
+struct client_op *sim_pool_submit(struct sim_pool *pool, struct client *c, const struct sim_job *job,
+                                  const struct identity *signer);
+/* Reads the output of a task, and fails the swarm if it is wrong. sim_output_check returns 0, CLIENT_PENDING
+ * or the error of the request, such as ERR_NOT_FOUND. */
+struct client_op *sim_output_read(struct client *c, const struct sim_job *job, uint64_t task);
+int sim_output_check(struct sim_pool *pool, struct client_op *read, const struct sim_job *job, uint64_t task);
+
+/* A start first kills the processes of an earlier run, and ends that run. */
+void sim_agent_start(struct sim_agent *a);
+void sim_agent_crash(struct sim_agent *a); /* the whole machine */
+void sim_agent_suspend(struct sim_agent *a, uint64_t ms);
+/* Until its next crash it is suspended again and again, for up to this long, as on a busy machine. */
+void sim_agent_slow_down(struct sim_agent *a, uint64_t nap_max_ms);
+void sim_agent_leave(struct sim_agent *a, uint64_t wait_ms);
+
+#endif

@@ -1,0 +1,254 @@
+/* Jobs on agents that crash, are suspended, lose connections, leave and are drained. Beside the rules of
+ * judges/attempts.h, the checks are: every batch finishes; a task with retries succeeds; a task has an output if and
+ * only if it has succeeded; and each service ends with its count of instances, all of its last generation. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "crypto/errors.h"
+#include "simnet/swarm/agents.h"
+#include "simnet/swarm/space_load.h"
+#include "simnet/world/driver.h"
+
+#define AGENTS 4
+#define BATCHES_MAX 12
+#define TASKS_MAX 8
+#define INSTANCES_MAX 3
+#define SUSPEND_MAX_MS 12000
+#define CUT_CHANCE_MAX 50000
+
+enum { PLAIN_SERVICE, EXCLUSIVE_SERVICE, PERIODIC_JOB, FIRST_BATCH };
+
+struct submitters {
+    struct task_group group;
+    struct sim_pool pool;
+    struct task submitter, keeper, observer, auditor;
+    uint32_t stored; /* the jobs before this one are known to exist */
+    bool submits;
+    const char *awaited; /* by the observer */
+    enum jobs_phase phases[SIM_JOBS_MAX][TASKS_MAX];
+    uint32_t audited_job, audited_task;
+};
+
+static struct submitters *submitters_of(const struct task *t) {
+    return (struct submitters *)t->group;
+}
+
+/* ---- the operator ----------------------------------------------------------------------------------------------- */
+
+static void add_batch(struct submitters *s, struct prng *p) {
+    struct sim_job job = {.count = (uint32_t)prng_range(p, 1, TASKS_MAX),
+                          .tries = prng_chance(p, PRNG_MILLION / 3) ? 1 : 3,
+                          .has_output = true,
+                          .run_ms = prng_range(p, 1, 3000)};
+    job.failures = job.tries > 1 ? (uint32_t)prng_below(p, job.tries) : 0;
+    job.movable = job.tries > 1 && prng_chance(p, PRNG_MILLION / 3);
+    (void)snprintf(job.name, sizeof(job.name), "batch%" PRIu32, s->pool.job_count);
+    (void)sim_pool_add(&s->pool, &job);
+}
+
+static struct client_op *drain(struct client *c, uint32_t agent, enum jobs_drain kind) {
+    const struct jobs_path name = jobs_path("a%" PRIu32, agent);
+    return jobs_control(c, NULL, &(const struct jobs_control_params){JOBS_DRAIN, SIM_POOL, name.text, .drain = kind});
+}
+
+static struct client_op *change_something(struct submitters *s, struct prng *p, struct client *c) {
+    struct sim_job *job = &s->pool.jobs[prng_below(p, FIRST_BATCH)];
+    const struct jobs_control_params move = {JOBS_MOVE, SIM_POOL, job->name, .task = prng_below(p, INSTANCES_MAX)};
+    switch (prng_below(p, 3)) {
+    case 0:
+        job->count = job->kind == JOBS_SERVICE ? (uint32_t)prng_range(p, 1, INSTANCES_MAX) : 0;
+        return sim_pool_submit(&s->pool, c, job, NULL);
+    case 1:
+        return jobs_control(c, NULL, &move);
+    default: /* the last two agents are never drained, so that the work can end */
+        return drain(c, 1 + (uint32_t)prng_below(p, AGENTS - 2), (enum jobs_drain)prng_below(p, JOBS_DRAINS));
+    }
+}
+
+static struct client_op *submitter_start(struct task *t, struct client *c) {
+    struct submitters *s = submitters_of(t);
+    if (s->group.working && s->stored == s->pool.job_count && s->stored < FIRST_BATCH + BATCHES_MAX &&
+        prng_chance(&t->prng, PRNG_MILLION / 3)) {
+        add_batch(s, &t->prng);
+    }
+    s->submits = s->stored < s->pool.job_count;
+    if (s->submits) {
+        return sim_pool_submit(&s->pool, c, &s->pool.jobs[s->stored], NULL);
+    }
+    return s->group.working ? change_something(s, &t->prng, c) : NULL;
+}
+
+static void submitter_ended(struct task *t, int status) {
+    struct submitters *s = submitters_of(t);
+    if (s->submits && (status == 0 || status == ERR_EXISTS)) {
+        s->stored++;
+    } else if (status != 0 && (s->submits || (status != ERR_NOT_FOUND && status != ERR_PRECONDITION))) {
+        task_expect_fault(t, status);
+    }
+}
+
+/* ---- the agents' machines --------------------------------------------------------------------------------------- */
+
+static bool has_node(const struct sim_agent *a) {
+    return a->host_count > 0 && swarm_present(a->pool->swarm, a->hosts[0]);
+}
+
+static void start_agent(struct submitters *s, struct sim_agent *a, struct prng *p) {
+    a->host_count = (uint32_t)prng_range(p, 1, 3);
+    for (uint32_t i = 0; i < a->host_count; i++) {
+        a->hosts[i] = 1 + (uint32_t)prng_below(p, a->pool->swarm->count);
+    }
+    a->ttl_ms = task_draw_ttl_ms(&s->keeper);
+    sim_agent_start(a);
+    if (s->group.working && prng_chance(p, PRNG_MILLION / 3)) {
+        sim_driver_cut(a->driver, (uint32_t)prng_below(p, CUT_CHANCE_MAX), UINT32_MAX);
+    }
+}
+
+static struct client_op *keeper_start(struct task *t, struct client *c) {
+    struct submitters *s = submitters_of(t);
+    (void)c;
+    for (struct sim_agent *a = s->pool.agents; a < s->pool.agents + s->pool.agent_count; a++) {
+        const bool strikes = s->group.working && prng_below(&t->prng, s->group.pool->fault_gap_us) < SIM_SECOND / 2;
+        const uint64_t fault = strikes ? prng_below(&t->prng, 3) : UINT64_MAX;
+        if (!a->driver || !has_node(a)) {
+            start_agent(s, a, &t->prng);
+        } else if (fault == 0) {
+            sim_agent_crash(a);
+        } else if (fault == 1) {
+            sim_agent_suspend(a, prng_below(&t->prng, SUSPEND_MAX_MS));
+        } else if (fault == 2) {
+            sim_agent_leave(a, prng_below(&t->prng, SUSPEND_MAX_MS));
+        } else if (!s->group.working) {
+            sim_driver_cut(a->driver, 0, 0);
+        }
+    }
+    return NULL;
+}
+
+/* ---- the end ---------------------------------------------------------------------------------------------------- */
+
+static void note_batch(struct submitters *s, uint32_t index, const struct jobs_job *job) {
+    const struct sim_job *batch = &s->pool.jobs[index];
+    JOBS_EACH(struct jobs_task, task, job->tasks) {
+        enum jobs_phase *seen = &s->phases[index][task->number];
+        const bool may_be_lost = batch->tries == 1 || task->record.evictions >= JOBS_EVICTIONS_MAX;
+        if ((*seen >= JOBS_SUCCEEDED && *seen != task->phase) ||
+            (task->phase > JOBS_SUCCEEDED && !(task->phase == JOBS_LOST && may_be_lost))) {
+            task_group_fail(&s->group, "task %" PRIu64 " of %s went from phase %d to %d: %s", task->number, batch->name,
+                            *seen, task->phase, task->record.message);
+        }
+        *seen = task->phase;
+    }
+}
+
+static struct client_op *observer_start(struct task *t, struct client *c) {
+    return submitters_of(t)->awaited ? jobs_watch(c, NULL, SIM_POOL) : NULL;
+}
+
+static const char *unsettled(const struct sim_job *expected, const struct jobs_job *job) {
+    if (!job || (expected->kind == JOBS_BATCH && !job->finished)) {
+        return "the end of a batch";
+    }
+    const struct judged_counts current = judged_job_count(&expected->judged, job->job.spec.generation);
+    const bool is_complete = current.ready == job->job.spec.count && job->counts[JOBS_RUNNING] == current.ready &&
+                             judged_job_count(&expected->judged, 0).alive == current.ready;
+    return expected->kind == JOBS_SERVICE && !is_complete ? "the instances of a service" : NULL;
+}
+
+static void observer_progress(struct task *t) {
+    struct submitters *s = submitters_of(t);
+    const struct jobs_pool *view = jobs_watch_pool(t->op);
+    if (jobs_watch_update(t->op) < 0 || !view->complete || !s->awaited) {
+        return;
+    }
+    s->awaited = s->group.working || s->stored < s->pool.job_count ? "a submission" : NULL;
+    for (uint32_t i = 0; i < s->pool.job_count; i++) {
+        const struct jobs_job *job = jobs_find_job(view, s->pool.jobs[i].name);
+        if (job && i >= FIRST_BATCH) {
+            note_batch(s, i, job);
+        }
+        s->awaited = s->awaited ? s->awaited : unsettled(&s->pool.jobs[i], job);
+    }
+}
+
+static struct client_op *audit_start(struct task *t, struct client *c) {
+    const struct submitters *s = submitters_of(t);
+    const bool is_due = !s->awaited && s->audited_job < s->pool.job_count;
+    return is_due ? sim_output_read(c, &s->pool.jobs[s->audited_job], s->audited_task) : NULL;
+}
+
+static void audit_progress(struct task *t) {
+    struct submitters *s = submitters_of(t);
+    (void)sim_output_check(&s->pool, t->op, &s->pool.jobs[s->audited_job], s->audited_task);
+}
+
+static void audit_ended(struct task *t, int status) {
+    struct submitters *s = submitters_of(t);
+    const struct sim_job *job = &s->pool.jobs[s->audited_job];
+    if (status != 0 && status != ERR_NOT_FOUND) {
+        return;
+    }
+    if ((status == 0) != (s->phases[s->audited_job][s->audited_task] == JOBS_SUCCEEDED)) {
+        task_group_fail(&s->group, "task %" PRIu32 " of %s %s", s->audited_task, job->name,
+                        status == 0 ? "has an output without a success" : "has succeeded without an output");
+    }
+    s->group.completed += status == 0;
+    s->audited_task = (s->audited_task + 1) % job->count;
+    s->audited_job += s->audited_task == 0;
+}
+
+static void ignore_end(struct task *t, int status) {
+    (void)t;
+    (void)status;
+}
+
+static const char *submitters_awaited(const struct task_group *g) {
+    const struct submitters *s = (const struct submitters *)g;
+    return s->awaited ? s->awaited : s->audited_job < s->pool.job_count ? "the outputs" : NULL;
+}
+
+static void submitters_end(struct task_group *g) {
+    sim_pool_release(&((struct submitters *)g)->pool);
+}
+
+static void submitters_init(struct task_group *g) {
+    static const struct task_type submitter = {
+        .start = submitter_start, .ended = submitter_ended, .pause_us = 2 * SIM_SECOND, .background = true};
+    static const struct task_type keeper = {.start = keeper_start, .pause_us = SIM_SECOND, .background = true};
+    static const struct task_type observer = {.start = observer_start,
+                                              .progress = observer_progress,
+                                              .ended = ignore_end,
+                                              .pause_us = SIM_SECOND,
+                                              .background = true};
+    static const struct task_type auditor = {.start = audit_start,
+                                             .progress = audit_progress,
+                                             .ended = audit_ended,
+                                             .pause_us = SIM_SECOND / 10,
+                                             .background = true};
+    static const struct sim_job jobs[FIRST_BATCH] = {
+        [PLAIN_SERVICE] = {.name = "web", .kind = JOBS_SERVICE, .count = 2},
+        [EXCLUSIVE_SERVICE] = {.name = "single", .kind = JOBS_SERVICE, .count = 1, .exclusive = true, .movable = true},
+        [PERIODIC_JOB] = {.name = "tick", .kind = JOBS_PERIODIC, .schedule = "@every 4s", .run_ms = 3500}};
+    struct submitters *s = (struct submitters *)g;
+    sim_pool_init(&s->pool, g->pool->swarm, AGENTS);
+    for (size_t i = 0; i < FIRST_BATCH; i++) {
+        (void)sim_pool_add(&s->pool, &jobs[i]);
+    }
+    add_batch(s, &g->prng);
+    s->awaited = "a view";
+    s->audited_job = FIRST_BATCH;
+    task_add(g, &s->submitter, &submitter);
+    task_add(g, &s->keeper, &keeper);
+    task_add(g, &s->observer, &observer);
+    task_add(g, &s->auditor, &auditor);
+}
+
+const struct task_group_type submitters_type = {.name = "jobs",
+                                                .size = sizeof(struct submitters),
+                                                .chance = 200000,
+                                                .init = submitters_init,
+                                                .awaited = submitters_awaited,
+                                                .check = submitters_end,
+                                                .release = submitters_end};
