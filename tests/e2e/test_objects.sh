@@ -1,5 +1,5 @@
 #!/bin/sh
-# Bucket records, versioning and object lock through the library and the commands, and through a backup and a restore.
+# Bucket records, versioning and object lock through the library and the commands, and after a restore or a rescue.
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/e2e/backup_lib.sh
@@ -73,3 +73,13 @@ must shoal 2 rm many/d/k
 must shoal 2 rm -r --now many/
 expect 0 "rm -r --now empties a bucket with versioning" shoal 2 bucket rm many
 refused 3 'no such bucket' "the removed bucket" shoal 2 bucket stat many
+
+stop_node 1
+expect 0 "a rescue" shoal 3 rescue --from "$work/1" --yes
+mkdir "$work/4"
+tar -xJf "$e2e/../compat/objects-8/node.tar.xz" -C "$work/4"
+for node in 3 4; do
+    start "$node"
+    expect 0 "the objects of the rescued node, and of the fixture" "$TOOLS/library_objects" check "$work/$node"
+    refused 1 'object lock' "their legal hold" shoal "$node" rm --now lib/a
+done

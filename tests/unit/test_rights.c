@@ -154,6 +154,26 @@ static void a_writer_may_remove_its_own_empty_space(void **state) {
     assert_false(allows(&app_writer, &m));
 }
 
+static void only_an_admin_weakens_or_imposes_protection(void **state) {
+    const struct client_text name = client_text_of("app/x"), bucket = client_text_of("app");
+    const struct client_message requests[] = {
+        {.kind = CLIENT_RM, .u.put = {.name = name, .bypass_governance = true}},
+        {.kind = CLIENT_UPDATE,
+         .u.update = {.name = name, .change = {.parts = UPDATE_RETENTION, .bypass_governance = true}}},
+        {.kind = CLIENT_UPDATE, .u.update = {.name = name, .change.parts = UPDATE_LEGAL_HOLD}},
+        {.kind = CLIENT_BUCKET_CHANGE,
+         .u.bucket = {.bucket = bucket, .change.record.versioning = VERSIONING_SUSPENDED}},
+        {.kind = CLIENT_BUCKET_CHANGE, .u.bucket = {.bucket = bucket, .change.record.object_lock = true}},
+        {.kind = CLIENT_BUCKET_CHANGE, .u.bucket = {.bucket = bucket, .change.record.created_ms = 1}}};
+    (void)state;
+    for (size_t i = 0; i < COUNT(requests); i++) {
+        assert_false(allows(&app_writer, &requests[i]));
+        assert_true(allows(&(const struct access_rights){ACCESS_ADMIN, ""}, &requests[i]));
+    }
+    assert_false(allows(&(const struct access_rights){ACCESS_WRITE, "app/part/\n"},
+                        &(const struct client_message){.kind = CLIENT_BUCKET_CHANGE, .u.bucket.bucket = bucket}));
+}
+
 static void prefixes_cover_files_and_spaces(void **state) {
     static const struct {
         const char *prefixes, *name;
@@ -350,6 +370,7 @@ int main(void) {
         cmocka_unit_test(every_text_of_a_request_is_accounted_for),
         cmocka_unit_test(every_request_follows_its_row),
         cmocka_unit_test(a_writer_may_remove_its_own_empty_space),
+        cmocka_unit_test(only_an_admin_weakens_or_imposes_protection),
         cmocka_unit_test(prefixes_cover_files_and_spaces),
         cmocka_unit_test(transaction_ids_are_private_to_equal_prefixes),
         cmocka_unit_test(prefixes_are_sorted_and_merged),

@@ -23,6 +23,7 @@ class FileInfo:
     meta: Mapping[str, str] = field(hash=False)
     is_folder: bool
     is_old: bool
+    is_marker: bool = False
 
 
 class Fence(NamedTuple):
@@ -83,6 +84,7 @@ def copy_info(file: _abi.File) -> FileInfo:
         meta={_convert.decode(pair.key): _convert.decode(pair.value) for pair in file.meta[: file.meta_count]},
         is_folder=file.is_folder,
         is_old=file.is_old,
+        is_marker=file.is_marker,
     )
 
 
