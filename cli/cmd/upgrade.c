@@ -91,7 +91,8 @@ static int print_result(struct shoal_op *op, bool json) {
     const struct shoal_upgrade *upgrade;
     int rc = shoal_upgrade_result(op, &upgrade);
     if (rc != 0) {
-        return cli_report(op, rc);
+        int exit_code = cli_report(op, rc);
+        return rc == SHOAL_ERR_VERSION ? CLI_UNAVAILABLE : exit_code; /* the node awaits its restart */
     }
     print_versions(upgrade, json);
     return cli_finish_output();
