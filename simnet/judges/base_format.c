@@ -22,12 +22,12 @@ static bool read_head(const uint8_t *bytes, size_t size, size_t *ret_kind, size_
 }
 
 bool base_format_entry(const uint8_t *bytes, size_t size) {
-    size_t kind, items;
+    size_t kind = 0, items = 0;
     return !read_head(bytes, size, &kind, &items) || (kind < sizeof(items_max) && items <= items_max[kind]);
 }
 
 /* Version 7 added one kind, ROOT_UPGRADE. */
 bool version_7_entry(const uint8_t *bytes, size_t size) {
-    size_t kind, items;
+    size_t kind = 0, items = 0;
     return !read_head(bytes, size, &kind, &items) || kind <= sizeof(items_max);
 }

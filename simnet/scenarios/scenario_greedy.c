@@ -44,8 +44,9 @@ static struct raw_client *flood_gets(struct drill *d) {
     struct raw_client *c = raw_connect(d, 1, 2);
     c->next.window = 1;
     for (int i = 0; i < SERVICE_REQUESTS_MAX; i++) {
-        (void)raw_open(c, &(const struct client_message){.kind = CLIENT_GET,
-                                                         .u.get = {client_text_of("short"), 0, CLIENT_SIZE_UNKNOWN}});
+        (void)raw_open(
+            c, &(const struct client_message){
+                   .kind = CLIENT_GET, .u.get = {.name = client_text_of("short"), .length = CLIENT_SIZE_UNKNOWN}});
     }
     drill_pass(d, 5000);
     script_expect(d->script, count_refused(c) >= SERVICE_REQUESTS_MAX / 2,
@@ -60,8 +61,9 @@ static struct raw_client *get_without_reading(struct drill *d) {
         sim_client_pause(c->socket);
     }
     for (int i = 0; i < UNREAD_GETS; i++) {
-        (void)raw_open(c, &(const struct client_message){.kind = CLIENT_GET,
-                                                         .u.get = {client_text_of("file"), 0, CLIENT_SIZE_UNKNOWN}});
+        (void)raw_open(
+            c, &(const struct client_message){
+                   .kind = CLIENT_GET, .u.get = {.name = client_text_of("file"), .length = CLIENT_SIZE_UNKNOWN}});
     }
     drill_pass(d, 3000);
     return c;

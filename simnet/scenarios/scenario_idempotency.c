@@ -72,8 +72,8 @@ void scenario_retried(struct script *s) {
     struct retrying_session x = session_open(d, 1, 2);
     struct raw_client *other = raw_connect(d, 3, 2);
     const struct client_message remove = {.kind = CLIENT_RM, .u.put.name = client_text_of("keys/large")};
-    const struct client_message copy = {.kind = CLIENT_COPY,
-                                        .u.copy = {client_text_of("keys/large"), client_text_of("keys/copy")}};
+    const struct client_message copy = {
+        .kind = CLIENT_COPY, .u.copy = {.from = client_text_of("keys/large"), .to = client_text_of("keys/copy")}};
     const struct space_step add = step_add("n", 1);
     repeat_put(&x, "keys/small", CLIENT_ANY, SMALL);
     other->next.key = x.first->next.key;
@@ -141,9 +141,9 @@ void scenario_retry_overtakes(struct script *s) {
     drill_far(d, slow, false);
     script_arose(s, raw_status(first) == ERR_STALE, "the first attempt ends with %s", err_name(first->status));
     drill_pass(d, 10000);
-    (void)succeeds(
-        raw_open(x.second, &(const struct client_message){
-                               .kind = CLIENT_GET, .u.get = {client_text_of("keys/file"), 0, CLIENT_SIZE_UNKNOWN}}));
+    (void)succeeds(raw_open(x.second, &(const struct client_message){.kind = CLIENT_GET,
+                                                                     .u.get = {.name = client_text_of("keys/file"),
+                                                                               .length = CLIENT_SIZE_UNKNOWN}}));
     raw_close(x.first);
     raw_close(x.second);
     drill_end(d);

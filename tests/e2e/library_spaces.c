@@ -54,7 +54,7 @@ static void check_invalid_arguments(struct shoal *s) {
 }
 
 static void check_paging_at_one_revision(struct shoal *s) {
-    char keys[BATCH][8];
+    char keys[BATCH][12];
     struct shoal_step steps[BATCH];
     const struct shoal_key *key;
     for (int i = 0; i < PAGED_KEYS; i++) {

@@ -224,12 +224,14 @@ rewritten_with_its_old_time() {
 for change in cut_short rewritten_with_its_old_time; do
     cp -p "$work/large" "$work/shrinks"
     wait_for 10 "the clock of files has ticked" sh -c ': >"$1.tick" && find "$1.tick" -newercc "$1" | grep -q .' sh "$work/shrinks"
-    signal STOP "$(pid_of 1)" # so that the put waits after its first block
+    signal STOP "$(pid_of 2)" # without a quorum, the put waits after its first blocks
+    signal STOP "$(pid_of 3)"
     put 1 "$work/shrinks" cut/shrinks 2>"$work/stderr" &
     shrinks=$!
     wait_for 10 "a put reads" reads
     "$change"
-    signal CONT "$(pid_of 1)"
+    signal CONT "$(pid_of 2)"
+    signal CONT "$(pid_of 3)"
     wait "$shrinks" && fail "a file is stored as it never was: $change"
     said_once "was changed while" "a put of a file that changes" "$work/stderr"
 done
