@@ -314,7 +314,7 @@ struct shoal_get_options {
     bool as_object;  /* a marker, or an offset past the end, gives the description and no bytes */
 };
 /* Reads a file. All bytes come from one version, which stays readable on that node even if it is replaced or removed.
- * The node verifies each chunk. For a whole file that was not composed, the library verifies the digest again at the
+ * The node verifies each chunk. For a whole file, the library verifies the digest again at the
  * end, so treat the content as provisional until SHOAL_DONE. */
 struct shoal_op *shoal_get(struct shoal *s, const char *name, const struct shoal_get_options *options);
 /* Returns the next bytes without copying them, or SHOAL_DONE. */

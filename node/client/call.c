@@ -390,6 +390,10 @@ const struct client_message *client_call_refusal(const struct client_op *op) {
     return call->refusal ? &call->refusal->message : NULL;
 }
 
+bool client_call_is_plain(const struct client_op *op) {
+    return op->client->nodes[((const struct client_call *)op)->channel.node].plain;
+}
+
 bool client_call_needs_restart(const struct client_op *op) {
     return op->status == CLIENT_PENDING && ((const struct client_call *)op)->state == CALL_RESTARTING;
 }

@@ -40,6 +40,9 @@ int client_call_next(struct client_op *call, const struct client_message **ret_m
 /* The RESULT with which the node refused the call, or NULL. */
 const struct client_message *client_call_refusal(const struct client_op *call);
 
+/* Whether the node that has responded speaks only the socket protocol of release 0.2.0 or before. */
+bool client_call_is_plain(const struct client_op *call);
+
 /* Whether the call waits for client_call_restart. */
 bool client_call_needs_restart(const struct client_op *call);
 /* Continues after CLIENT_RESTART with another request of the same kind, or with the same one if `request` is NULL. */

@@ -5,6 +5,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/client/files.h"
+#include "node/wire/file_layout.h"
 
 #define GET_WINDOW ((uint64_t)4 * 1024 * 1024)
 
@@ -20,17 +21,68 @@ struct client_get {
     uint64_t hashed;
     const struct client_hasher *hasher;
     void *hasher_state;
-    struct file_digester *digester; /* in place of the hasher; both are NULL if the digest cannot be checked */
+    struct file_digester *digester; /* in place of the hasher */
+    struct file_layout
+        *layout; /* in place of both, for a composed file; all are NULL if the digest cannot be checked */
+    struct client_op *layout_call; /* while it exists, the caller gets neither the head nor data */
 };
 
 /* ---- verification ----------------------------------------------------------------------------------------------- */
+
+static int request_layout(struct client_get *g) {
+    struct client_message m = {.kind = CLIENT_LAYOUT,
+                               .u.get = {.name = g->request.u.get.name, .offset = g->layout->known}};
+    memcpy(m.u.get.version, g->head.u.head.version, sizeof(m.u.get.version));
+    g->layout_call =
+        client_call(g->op.client, &g->op, &(const struct client_call_params){.request = &m, .verb = "get"});
+    return g->layout_call ? 0 : ERR_NOMEM;
+}
+
+static void fail_as_corrupt(struct client_get *g) {
+    client_op_fail(&g->op, ERR_CORRUPT,
+                   "get %.*s: the received data is corrupt (its digest differs) and was discarded; retry, if "
+                   "necessary through another node",
+                   (int)g->request.u.get.name.size, g->name);
+}
+
+/* Only the node's own check of each chunk remains if the layout is not to be had: from an older node, for a version
+ * that has just been removed but is still being sent, or above the limit of chunks. */
+static void take_layout(struct client_get *g) {
+    const struct client_message *m;
+    int rc = client_call_next(g->layout_call, &m, NULL);
+    if (rc == CLIENT_PENDING) {
+        return;
+    }
+    if (rc < 0 && rc != ERR_VERSION && rc != ERR_NOT_FOUND) {
+        client_op_fail_as(&g->op, g->layout_call);
+        return;
+    }
+    rc = rc ? rc : file_layout_add_path(g->layout, m->u.data.bytes, m->u.data.size);
+    client_op_free(g->layout_call);
+    g->layout_call = NULL;
+    rc = rc == 0 && g->layout->known < g->layout->size ? request_layout(g) : rc;
+    if (rc == ERR_CORRUPT) {
+        fail_as_corrupt(g);
+    } else if (rc == ERR_NOMEM) {
+        client_op_fail_as(&g->op, NULL);
+    } else if (rc != 0) {
+        file_layout_free(g->layout);
+        g->layout = NULL;
+    }
+}
 
 static int begin_digest(struct client_get *g) {
     uint64_t size = g->head.u.head.size;
     bool is_whole =
         (g->request.u.get.offset == 0 || g->resumes) && g->request.u.get.offset + g->request.u.get.length == size;
-    if (!is_whole || g->head.u.head.composed) {
+    if (!is_whole || (g->head.u.head.composed && (size == 0 || client_call_is_plain(g->call)))) {
         return 0;
+    }
+    if (g->head.u.head.composed) {
+        struct digest digest;
+        memcpy(digest.bytes, g->head.u.head.digest, sizeof(digest.bytes));
+        g->layout = file_layout_new(size, &digest);
+        return g->layout ? request_layout(g) : ERR_NOMEM;
     }
     g->hasher_state = g->hasher ? g->hasher->begin(size) : NULL;
     if (g->hasher_state) {
@@ -50,6 +102,8 @@ static void add_to_digest(struct client_get *g, const uint8_t *bytes, size_t siz
         g->hasher->add(g->hasher_state, bytes, size);
     } else if (g->digester) {
         file_digester_add(g->digester, bytes, size);
+    } else if (g->layout) {
+        file_layout_add_content(g->layout, bytes, size);
     }
 }
 
@@ -61,14 +115,12 @@ static void verify(struct client_get *g) {
         rc = g->hasher->finish(g->hasher_state, &actual);
         rc = rc == 0 && !digest_equal(&actual, &expected) ? ERR_CORRUPT : rc;
         g->hasher_state = NULL;
-    } else if (g->digester && !file_digester_matches(g->digester, &expected)) {
+    } else if ((g->digester && !file_digester_matches(g->digester, &expected)) ||
+               (g->layout && !file_layout_matches(g->layout))) {
         rc = ERR_CORRUPT;
     }
     if (rc == ERR_CORRUPT) {
-        client_op_fail(&g->op, rc,
-                       "get %.*s: the received data is corrupt (its digest differs) and was discarded; retry, if "
-                       "necessary through another node",
-                       (int)g->request.u.get.name.size, g->name);
+        fail_as_corrupt(g);
     } else if (rc != 0) {
         client_op_fail_as(&g->op, NULL);
     } else {
@@ -102,6 +154,10 @@ static void take_head(struct client_get *g, const struct client_message *m) {
     g->has_head = true;
 }
 
+static bool is_readable(const struct client_get *g) {
+    return g->has_head && !g->layout_call;
+}
+
 /* After the first HEAD only client_get_read takes responses, because that frees the bytes that the caller is using. */
 static void get_step(struct client_op *op) {
     struct client_get *g = (struct client_get *)op;
@@ -116,7 +172,10 @@ static void get_step(struct client_op *op) {
     } else if (!g->has_head && client_call_next(g->call, &m, NULL) == 0) {
         take_head(g, m);
     }
-    if (g->has_head) {
+    if (g->layout_call && op->status == CLIENT_PENDING) {
+        take_layout(g);
+    }
+    if (is_readable(g)) {
         client_op_notify(op);
     }
 }
@@ -124,12 +183,12 @@ static void get_step(struct client_op *op) {
 int client_get_head(struct client_op *op, const struct client_message **ret_head) {
     const struct client_get *g = (const struct client_get *)op;
     *ret_head = &g->head;
-    return g->has_head ? 0 : op->status;
+    return is_readable(g) ? 0 : op->status;
 }
 
 int client_get_have(struct client_op *op, const uint8_t *bytes, size_t size) {
     struct client_get *g = (struct client_get *)op;
-    if (!g->has_head || op->status != CLIENT_PENDING) {
+    if (!is_readable(g) || op->status != CLIENT_PENDING) {
         return op->status == 0 ? ERR_INVALID : op->status;
     }
     if (!g->resumes || size > g->request.u.get.offset - g->hashed) {
@@ -149,10 +208,10 @@ static bool is_expected(const struct client_get *g, const struct client_message 
 int client_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret_size) {
     struct client_get *g = (struct client_get *)op;
     const struct client_message *m;
-    if (g->has_head && g->resumes && g->hashed != g->request.u.get.offset) {
+    if (is_readable(g) && g->resumes && g->hashed != g->request.u.get.offset) {
         client_op_fail(op, ERR_INVALID, "get: the bytes before the offset must be supplied before the rest is read");
     }
-    while (op->status == CLIENT_PENDING && g->has_head && client_call_next(g->call, &m, NULL) == 0) {
+    while (op->status == CLIENT_PENDING && is_readable(g) && client_call_next(g->call, &m, NULL) == 0) {
         if (!is_expected(g, m)) {
             client_op_fail_protocol(op);
         } else if (m->kind == CLIENT_END) {
@@ -175,6 +234,7 @@ static void get_release(struct client_op *op) {
         (void)g->hasher->finish(g->hasher_state, NULL);
     }
     free(g->digester);
+    file_layout_free(g->layout);
     buf_release(&g->head_frame);
 }
 

@@ -127,6 +127,9 @@ struct files_get_params {
     bool as_object;          /* a marker, or an offset past the end, gives a head and no data */
     void (*head)(void *ctx, const struct files_head *head);
     void (*data)(void *ctx, const uint8_t *bytes, size_t size);
+    /* If set, it receives the path to the byte at `offset` (file_layout.h), in place of the head, the data and a
+     * successful `done`. */
+    void (*layout)(void *ctx, const uint8_t *path, size_t size);
     files_done_cb *done;
     void *ctx;
 };

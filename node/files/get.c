@@ -330,9 +330,39 @@ static bool may_deliver(struct files_get *g) {
     return !g->recheck && (g->headed || pin_state(&g->pin) != PIN_REQUESTED);
 }
 
+static void deliver_layout(struct files_get *g) {
+    struct sequence_place place;
+    struct buf path;
+    if (g->inline_bytes || g->at >= g->head.size) {
+        get_fail(g, ERR_INVALID, "no chunk holds this offset");
+        return;
+    }
+    const int rc = sequence_place(&g->asking, &place);
+    buf_init(&path, CHUNK_PLAIN_MAX);
+    if (rc == 0) {
+        sequence_put_path(&g->asking, &path);
+    }
+    if (path.error) {
+        get_fail(g, path.error, NULL);
+    } else if (rc == 0) {
+        files_get_abandon(g);
+        g->params.layout(g->params.ctx, path.bytes, path.size);
+    } else if (rc != ERR_BUSY) {
+        part_failed(g, rc);
+    }
+    buf_release(&path);
+    if (g->recheck && g->state == GET_READING) {
+        get_name(g);
+    }
+}
+
 static void read_on(struct files_get *g) {
     if (g->looking) {
         return; /* what the name means decides how to go on */
+    }
+    if (g->params.layout) {
+        deliver_layout(g);
+        return;
     }
     while (g->state == GET_READING && !g->abandoned && !g->paused && g->at < g->end && may_deliver(g)) {
         struct chunk_slot *s = next_slot(g);
@@ -407,6 +437,10 @@ static bool spans_chunks(const struct files_get *g) {
 
 static void begin_reading(struct files_get *g) {
     g->state = GET_READING;
+    if (g->params.layout) {
+        read_on(g);
+        return;
+    }
     if (spans_chunks(g)) {
         pin_version(g);
     }

@@ -103,3 +103,16 @@ void sequence_writer_release(struct sequence_writer *w) {
     w->level_count = 0;
     file_sections_release(&w->sections);
 }
+
+void sequence_put_path(const struct sequence_reader *r, struct buf *out) {
+    struct buf list;
+    buf_init(&list, CHUNK_STORED_MAX);
+    cbor_put_array(out, r->level_count);
+    for (uint32_t level = 0; level < r->level_count && !out->error; level++) {
+        buf_clear(&list);
+        chunk_list_encode(r->levels[level].chunks, r->levels[level].count, &list);
+        out->error = list.error;
+        cbor_put_bytes(out, list.bytes, list.size);
+    }
+    buf_release(&list);
+}

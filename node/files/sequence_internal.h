@@ -59,6 +59,8 @@ void sequence_seek(struct sequence_reader *r, uint64_t at);
 /* The chunk that is next; sequence_seek to its end goes on. ERR_NOT_FOUND: behind the last one; ERR_BUSY: `ready` will
  * say when to ask again; else a list is not to be had: sequence_seek tries again. */
 int sequence_place(struct sequence_reader *r, struct sequence_place *out);
+/* After sequence_place has returned 0: appends the path to that chunk, as file_layout.h describes it. */
+void sequence_put_path(const struct sequence_reader *r, struct buf *out);
 void sequence_reader_release(struct sequence_reader *r);
 
 #endif

@@ -149,6 +149,20 @@ static void get_begin(struct service_request *r, const struct client_message *m)
     r->work = files_get_begin(r->node->files, &p);
 }
 
+static void layout_found(void *ctx, const uint8_t *path, size_t size) {
+    request_reply(ctx, &(struct client_message){.kind = CLIENT_LAYOUT_REPLY, .u.data = {.bytes = path, .size = size}});
+}
+
+static void layout_begin(struct service_request *r, const struct client_message *m) {
+    r->work = files_get_begin(r->node->files, &(const struct files_get_params){.name = m->u.get.name.bytes,
+                                                                               .name_size = m->u.get.name.size,
+                                                                               .version = version_of(m->u.get.version),
+                                                                               .offset = m->u.get.offset,
+                                                                               .layout = layout_found,
+                                                                               .done = get_read,
+                                                                               .ctx = r});
+}
+
 static void get_pause(struct service_request *r) {
     files_get_pause(r->work);
 }
@@ -409,6 +423,7 @@ static const struct operation operations[] = {
      .pause = get_pause,
      .drained = get_drained,
      .abandon = get_abandon},
+    {.asked = CLIENT_LAYOUT, .name = "get", .begin = layout_begin, .abandon = get_abandon},
     {.asked = CLIENT_RM, .name = "rm", .begin = rm_begin},
     {.asked = CLIENT_GUARD, .name = "guard", .begin = guard_begin},
     {.asked = CLIENT_COPY, .name = "cp", .begin = copy_begin},

@@ -237,6 +237,7 @@ static const struct rule rules[CLIENT_KINDS] = {
     [CLIENT_LOGOUT] = {ACCESS_READ, no_names, NULL},
 
     [CLIENT_GET] = {ACCESS_READ, versioned_file, NULL},
+    [CLIENT_LAYOUT] = {ACCESS_READ, versioned_file, NULL},
     [CLIENT_STAT] = {ACCESS_READ, versioned_file, NULL},
     [CLIENT_LS] = {ACCESS_READ, listed_files, NULL},
     [CLIENT_LS_TIMES] = {ACCESS_READ, listed_files, NULL},

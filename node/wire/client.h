@@ -118,7 +118,9 @@
     X(ENTRIES_REPLY, NOTHING, "kind: 0 current, 1 old, 2 folder")                                                     \
     X(COMPOSE_PIECES, RESULT, "like COMPOSE, with pieces (pieces.h); upload: stores that part, or completes it")      \
     X(UPLOAD_BEGIN, RESULT, "begins a multipart upload; the version of the RESULT is its id")                         \
-    X(UPLOAD_ABORT, RESULT, "")
+    X(UPLOAD_ABORT, RESULT, "")                                                                                       \
+    X(LAYOUT, LAYOUT_REPLY, "as GET, but returns the lists of chunks above the byte at `offset`")                     \
+    X(LAYOUT_REPLY, NOTHING, "a path of file_layout.h, with which a client verifies a composed file")
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, answer, about) CLIENT_##id,

@@ -133,6 +133,8 @@ static const struct field listed_fields[] = {F_BYTES(struct client_entry, name.b
                                              F_STRUCT(struct client_entry, attributes.system, system_schema)};
 static const struct schema listed_schema = {SCHEMA(struct client_entry, listed_fields)};
 
+static const struct field layout_fields[] = {F_TEXT(message, u.get.name, CLIENT_NAME_MAX),
+                                             F_FIXED(message, u.get.version), F_UINT(message, u.get.offset)};
 static const struct field version_fields[] = {F_TEXT(message, u.get.name, CLIENT_NAME_MAX),
                                               F_FIXED(message, u.get.version), F_BOOL(message, u.get.as_object),
                                               F_STRUCT(message, u.get.upload, upload_ref_schema)};
@@ -388,6 +390,8 @@ static const struct schema schemas[CLIENT_KINDS] = {
     [CLIENT_END] = {SCHEMA(message, end_fields), .later = 1},
     [CLIENT_UPDATE] = {SCHEMA(message, update_fields)},
     [CLIENT_BUCKET_CHANGE] = {SCHEMA(message, bucket_change_fields)},
+    [CLIENT_LAYOUT] = {SCHEMA(message, layout_fields)},
+    [CLIENT_LAYOUT_REPLY] = {SCHEMA(message, data_fields)},
     [CLIENT_GET] = {SCHEMA(message, get_fields), .later = 1},
     [CLIENT_HEAD] = {SCHEMA(message, head_fields), .later = 1},
     [CLIENT_COPY] = {SCHEMA(message, copy_fields)},

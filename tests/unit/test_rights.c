@@ -31,6 +31,7 @@ static const struct row {
     [CLIENT_MULTIPLEX] = {ANY_NAMES, ACCESS_READ, {0}},
     [CLIENT_LOGOUT] = {ANY_NAMES, ACCESS_READ, {0}},
     [CLIENT_GET] = {NAMED, ACCESS_READ, {FIELD(get.name)}},
+    [CLIENT_LAYOUT] = {NAMED, ACCESS_READ, {FIELD(get.name)}},
     [CLIENT_STAT] = {NAMED, ACCESS_READ, {FIELD(get.name)}},
     [CLIENT_LS] = {NAMED, ACCESS_READ, {FIELD(ls.prefix)}},
     [CLIENT_LS_TIMES] = {NAMED, ACCESS_READ, {FIELD(ls.prefix)}},
