@@ -32,6 +32,9 @@ enum s3_error s3_error_of(int status) {
         return S3_StorageFull;
     case SHOAL_ERR_FULL:
         return S3_QuotaExceeded;
+    case SHOAL_ERR_NO_BUCKET:
+        return S3_NoSuchBucket;
+    case SHOAL_ERR_LOCKED:
     case SHOAL_ERR_DENIED:
         return S3_AccessDenied;
     case SHOAL_ERR_AUTH: /* the gateway's own login, so another gateway may succeed */
