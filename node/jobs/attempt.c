@@ -143,12 +143,25 @@ static void discard_history(struct jobs_agent *a, const struct jobs_spec *spec, 
     }
 }
 
+/* Honest claims stay within the capacity, and instances that wait for a successor add at most as much again. */
+static bool is_overloaded(const struct jobs_agent *a) {
+    struct jobs_resources used = {0};
+    const struct jobs_attempt *at;
+    TAILQ_FOREACH(at, &a->attempts, link) {
+        if (at->state == ATTEMPT_STARTING || at->state == ATTEMPT_RUNNING) {
+            used.cpu_milli += at->start.job.spec.reserves.cpu_milli;
+            used.memory_bytes += at->start.job.spec.reserves.memory_bytes;
+        }
+    }
+    return used.cpu_milli > 2 * a->record.capacity.cpu_milli || used.memory_bytes > 2 * a->record.capacity.memory_bytes;
+}
+
 static void claim_shown(struct jobs_agent *a, struct jobs_attempt *at, const struct jobs_job *job,
                         const struct jobs_task *task) {
     const struct jobs_spec *spec = &job->job.spec;
     const struct jobs_task_record *r = &task->record;
     const char *refusal = NULL;
-    if (!job->stopped && !job->admission.refusal && !job->admission.list) {
+    if (!job->stopped && !job->admission.refusal && (!job->admission.list || is_overloaded(a))) {
         return;
     }
     at->start.token = r->token;

@@ -148,6 +148,34 @@ static void forge_claim(struct job_drill *j) {
     expect_refusal(j, job, 0, "does not trust");
 }
 
+/* The member claims all tasks of a signed batch for one agent, and invents a run of a periodic job. */
+static void forge_tasks(struct job_drill *j) {
+    const struct sim_job *flood = job_drill_add(j, &(const struct sim_job){.name = "flood", .count = 20});
+    job_drill_starts(j, flood, 2);
+    const struct jobs_member *m = jobs_find_member(j->view, "a1");
+    const struct jobs_task_record claim = {.phase = JOBS_RUNNING,
+                                           .agent = "a1",
+                                           .lease = m ? m->lease : 0,
+                                           .generation = job_drill_job(j, flood)->job.spec.generation};
+    for (uint32_t task = flood->count / 2; task < flood->count; task++) {
+        write_record(j, jobs_task_key(flood->name, task), &jobs_task_schema, &claim);
+    }
+    drill_pass(j->drill, SETTLE_MS);
+    script_expect(j->script, judged_job_count(&flood->judged, 0).alive <= 7, "forged claims overload an agent");
+    job_drill_control(j, (struct jobs_control_params){.action = JOBS_REMOVE, .name = flood->name});
+
+    const struct sim_job *yearly =
+        job_drill_add(j, &(const struct sim_job){.name = "yearly", .kind = JOBS_PERIODIC, .schedule = "@yearly"});
+    const struct jobs_spec *spec = &job_drill_job(j, yearly)->job.spec;
+    const struct jobs_task_record run = {.generation = spec->generation, .tick_ms = spec->submitted_ms + 1};
+    write_record(j, jobs_task_key(yearly->name, 0), &jobs_task_schema, &run);
+    drill_pass(j->drill, SETTLE_MS);
+    script_expect(j->script,
+                  job_drill_task(j, yearly, 0)->phase == JOBS_FAILED &&
+                      judged_job_count(&yearly->judged, 0).started == 0,
+                  "a forged tick is not refused");
+}
+
 static void expire(struct job_drill *j) {
     stop_agents(j);
     const struct sim_job *job = job_drill_add(j, &(const struct sim_job){.name = "expired", .lifetime_ms = 1000});
@@ -162,6 +190,7 @@ void scenario_jobs_trust(struct script *s) {
     replay(j);
     alter(j);
     forge_claim(j);
+    forge_tasks(j);
     expire(j);
     expect_refusal(j, job_drill_add(j, &(const struct sim_job){.name = "gpu", .label = "gpu"}), 0,
                    "no name or label 'gpu'");
