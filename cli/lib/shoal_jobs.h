@@ -111,7 +111,7 @@ struct shoal_op *shoal_job_submit(struct shoal *s, const char *pool, const struc
 /* Waits until the job is stored. An operation with `attached` continues after that. */
 int shoal_job_submission(struct shoal_op *op, const struct shoal_submission **ret_submission);
 
-/* The next four fail with SHOAL_ERR_NOT_FOUND if there is no such job, task or agent. */
+/* These three and shoal_agent_drain fail with SHOAL_ERR_NOT_FOUND if there is no such job, task or agent. */
 /* Ends when the request is stored. The job has stopped when its state is SHOAL_STATE_STOPPED. */
 struct shoal_op *shoal_job_stop(struct shoal *s, const char *pool, const char *name);
 /* Stops the job, waits until no attempt runs, and removes its records and files. */

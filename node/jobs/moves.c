@@ -1,5 +1,6 @@
-/* Voluntary stops: updates, moves, drains and load balancing. The holder of a task begins each with a transaction that
- * also changes the pool's key `turn`. So no two agents decide on the same view, and each sees the other's decision. */
+/* Voluntary stops: updates, moves, drains and load balancing. Unless a successor starts first, the holder of a task
+ * begins each with a transaction that also changes the pool's key `turn`. So no two agents decide on the same view, and
+ * each sees the other's decision. */
 #include "node/jobs/agent_internal.h"
 #include "node/jobs/placement.h"
 
