@@ -40,9 +40,9 @@ static struct shoal_op *request(struct shoal *s, const char *verb, const struct 
         return op ? lib_refuse(op, ERR_INVALID, "%s: %s", verb, refusal) : NULL;
     }
     ((struct lib_admin_op *)op)->kind = m->kind;
-    return lib_started(
-        op,
-        client_call(s->core, NULL, &(const struct client_call_params){.request = m, .verb = verb, .effect = effect}));
+    return lib_started(op,
+                       client_call(op->handle->core, NULL,
+                                   &(const struct client_call_params){.request = m, .verb = verb, .effect = effect}));
 }
 
 static int take_response(struct shoal_op *op, enum client_kind kind) {

@@ -82,7 +82,10 @@ int shoal_open(const struct shoal_open_options *options, struct shoal **ret_hand
         return lib_set_error(ERR_IO, "cannot initialize libsodium");
     }
     struct lib_target *target = calloc(1, sizeof(*target));
-    int rc = target ? lib_find_target(&o, target) : lib_set_error(ERR_NOMEM, "%s", err_text(ERR_NOMEM));
+    if (!target) {
+        return lib_set_error(ERR_NOMEM, "%s", err_text(ERR_NOMEM));
+    }
+    int rc = lib_find_target(&o, target);
     rc = rc ? rc : lib_open(&o, target, ret_handle);
     lib_target_free(target);
     return rc;

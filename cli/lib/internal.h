@@ -140,7 +140,7 @@ void lib_stop_thread(struct shoal *s); /* without the mutex */
 
 /* Carries out an output other than READY. */
 void lib_socket_output(struct shoal *s, const struct client_output *out);
-void lib_socket_ready(struct shoal *s, struct lib_socket *socket, uint32_t epoll_events);
+void lib_socket_ready(struct shoal *s, struct lib_socket *k, uint32_t epoll_events);
 /* Whether output waits for space in a socket. */
 bool lib_sockets_are_full(const struct shoal *s);
 /* Frees the closed sockets, and with `all` also closes and frees the others. */

@@ -36,24 +36,24 @@ struct client_op *client_call(struct client *c, struct client_op *parent, const 
 
 /* Takes the next response, which is valid until the next call of this function. `ret_rows` may be NULL. Returns 0,
  * CLIENT_PENDING, CLIENT_DONE after the last response, CLIENT_RESTART, or the error of the call. */
-int client_call_next(struct client_op *call, const struct client_message **ret_message, struct rows_reader *ret_rows);
+int client_call_next(struct client_op *op, const struct client_message **ret_message, struct rows_reader *ret_rows);
 /* The RESULT with which the node refused the call, or NULL. */
-const struct client_message *client_call_refusal(const struct client_op *call);
+const struct client_message *client_call_refusal(const struct client_op *op);
 
 /* Whether the node that has responded speaks only the socket protocol of release 0.2.0 or before. */
-bool client_call_is_plain(const struct client_op *call);
+bool client_call_is_plain(const struct client_op *op);
 
 /* Whether the call waits for client_call_restart. */
-bool client_call_needs_restart(const struct client_op *call);
+bool client_call_needs_restart(const struct client_op *op);
 /* Continues after CLIENT_RESTART with another request of the same kind, or with the same one if `request` is NULL. */
-void client_call_restart(struct client_op *call, const struct client_message *request);
+void client_call_restart(struct client_op *op, const struct client_message *request);
 /* Treats the current attempt as failed with this status, for a failure that only the caller can recognize. */
-void client_call_fail_over(struct client_op *call, int status, const char *message);
+void client_call_fail_over(struct client_op *op, int status, const char *message);
 
 /* Sends part of the stream, and sets *ret_size to the bytes that were accepted. A size of 0 shows the node that the
  * client is alive. Returns 0, CLIENT_PENDING, CLIENT_RESTART or the error of the call. */
-int client_call_write(struct client_op *call, const uint8_t *bytes, size_t size, size_t *ret_size);
+int client_call_write(struct client_op *op, const uint8_t *bytes, size_t size, size_t *ret_size);
 /* Ends the stream, with a system part unless that is NULL. Returns as client_call_write. */
-int client_call_end(struct client_op *call, const struct system_part *system);
+int client_call_end(struct client_op *op, const struct system_part *system);
 
 #endif

@@ -72,17 +72,17 @@ struct channel { /* embedded in its carrier */
     struct intake_source source; /* while its body is being received */
 };
 
-void channel_init(struct channel *c, struct service *s, const struct channel_events *events,
+void channel_init(struct channel *a, struct service *s, const struct channel_events *events,
                   struct principal *principal, const char *caller);
 /* Takes a request, or a part of its body. ERR_PROTOCOL: the message is out of place. */
-int channel_receive(struct channel *c, const struct client_message *m);
+int channel_receive(struct channel *a, const struct client_message *m);
 /* All messages of one read have been passed. kept: the buffered bytes of an incomplete message. */
-void channel_read_done(struct channel *c, size_t kept);
+void channel_read_done(struct channel *a, size_t kept);
 /* Pauses the responses of a get or a watch until channel_drained. Returns false for any other request. */
-bool channel_pause(struct channel *c);
-void channel_drained(struct channel *c);
+bool channel_pause(struct channel *a);
+void channel_drained(struct channel *a);
 /* The client is gone. Abandons the request if possible; otherwise it completes without a response. */
-void channel_close(struct channel *c);
+void channel_close(struct channel *a);
 
 struct service_tuning {
     uint32_t intake_bytes; /* received from all clients and not yet stored; beyond this, clients take turns */

@@ -40,9 +40,9 @@ int store_open_lmdb(const struct store_options *options, struct store_report *re
  * chunk is atomic, and not a transaction or a reader's snapshot as a whole; store_span.c has the rules. */
 int store_open_span(const struct store_options *options, struct store_report *report, struct store **ret_store);
 /* Lets the store add files, which older releases cannot read. Any thread may call this and the next function. */
-void store_span_allow_files(struct store *s);
+void store_span_allow_files(struct store *base);
 /* The bytes that the file size limit lets the store hold now; 0 if that limit is above its map size. */
-uint64_t store_span_limit_bytes(const struct store *s);
+uint64_t store_span_limit_bytes(const struct store *base);
 /* store_open_lmdb() with a write-ahead log in front, in files of segment_bytes each: a commit is one write and one
  * flush, where LMDB's takes two, one after the other, and a write for every page. TABLE_LOG is kept in the log alone,
  * so that what is put there must be deleted before long. Transactions follow one another: at no time is a write

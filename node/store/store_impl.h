@@ -57,9 +57,9 @@ int store_open_lmdb_alone(const struct store_options *options, struct store_repo
 int store_open_lmdb_file(const struct store_options *options, struct store_report *report, struct store **ret_store);
 /* The number of files that the first one records: at least 1. Recording it, durably, raises the store's format. No
  * write transaction may be open. */
-unsigned store_lmdb_recorded_files(const struct store *s);
-int store_lmdb_record_files(struct store *s, unsigned count);
-uint64_t store_lmdb_file_bytes(const struct store *s); /* up to its last page, including free pages and holes */
+unsigned store_lmdb_recorded_files(const struct store *base);
+int store_lmdb_record_files(struct store *base, unsigned count);
+uint64_t store_lmdb_file_bytes(const struct store *base); /* up to its last page, including free pages and holes */
 
 /* For implementations on top of others: what is stored under a key, with the checksum that was made above, if one was.
  * Arguments were checked. */

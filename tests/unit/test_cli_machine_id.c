@@ -38,7 +38,7 @@ static void the_name_is_a_keyed_hash_that_never_changes(void **state) {
 
 static void placeholders_of_images_name_no_host(void **state) {
     (void)state;
-    static const char *const texts[] = {"", "\n", "uninitialized\n", "00000000000000000000000000000000\n", ID ID ID};
+    static const char *const texts[] = {"", "\n", "uninitialized\n", "00000000000000000000000000000000\n", (ID ID ID)};
     char host[MEMBER_HOST_SIZE];
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         assert_int_equal(host_of(texts[i], host), ERR_NOT_FOUND);

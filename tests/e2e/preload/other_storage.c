@@ -70,13 +70,13 @@ off_t lseek(int fd, off_t offset, int whence) {
 
 static bool exceeds_quota(int fd, off_t end) {
     const char *flag = getenv("QUOTA_FILE");
-    char link[PATH_MAX], path[PATH_MAX] = "";
+    char path[PATH_MAX], target[PATH_MAX] = "";
     struct stat st;
     if (!flag || access(flag, F_OK) != 0 || fstat(fd, &st) != 0 || end <= st.st_size) {
         return false;
     }
-    (void)snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-    return readlink(link, path, sizeof(path) - 1) > 0 && strstr(path, "/chunks/");
+    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+    return readlink(path, target, sizeof(target) - 1) > 0 && strstr(target, "/chunks/");
 }
 
 ssize_t pwrite(int fd, const void *bytes, size_t size, off_t offset) {
