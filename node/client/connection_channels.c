@@ -39,6 +39,7 @@ static void close_if_unused(struct client_conn *conn) {
 
 void client_conn_remove_channel(struct client_channel *ch) {
     struct client_conn *conn = ch->conn;
+    CHECK(conn);
     if (ch->state == CHANNEL_WAITING) {
         TAILQ_REMOVE(&conn->waiting, ch, waiting_link);
     } else {
