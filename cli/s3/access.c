@@ -91,7 +91,7 @@ static void decide(struct s3_request *r) {
 static void rights_refreshed(struct s3_request *r) {
     if (!take_key(r)) {
         s3_fail(r, S3_InvalidAccessKeyId);
-    } else if (r->bucket) {
+    } else if (r->settings) {
         s3_load_bucket(r, r->bucket, &r->settings, decide);
     } else {
         decide(r);
@@ -107,7 +107,9 @@ static bool seems_allowed(const struct s3_request *r) {
 
 /* A right that was granted a moment ago may not have reached this gateway, so a key is refused only after a refresh. */
 static void bucket_loaded(struct s3_request *r) {
-    if (r->caller && !seems_allowed(r)) {
+    if (r->caller && r->bucket && !r->settings) {
+        rights_refreshed(r); /* the search for the bucket has refreshed the cache */
+    } else if (r->caller && !seems_allowed(r)) {
         s3_refresh_config(r, rights_refreshed);
     } else {
         decide(r);

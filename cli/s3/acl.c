@@ -247,8 +247,12 @@ void s3_acl_write(struct s3_xml *x, const char *acl, const char *owner) {
     if (acl[0] == '\0') {
         write_grant(x, owner, S3_PERMISSION_FULL_CONTROL);
     }
-    while (s3_acl_next(&acl, &grant)) {
-        write_grant(x, grant.grantee, grant.permission);
+    for (int groups_first = 1; groups_first >= 0; groups_first--) {
+        for (const char *at = acl; s3_acl_next(&at, &grant);) {
+            if ((grant.grantee[0] == '*') == groups_first) {
+                write_grant(x, grant.grantee, grant.permission);
+            }
+        }
     }
     s3_xml_close(x);
 }

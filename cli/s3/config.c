@@ -271,6 +271,7 @@ static void watch_ready(struct shoal_op *op, void *ctx) {
         cli_error("s3: cannot read the access keys, and will retry: %s", shoal_op_error(op));
     }
     c->failure = rc;
+    c->trusted_until_ms = 0;
     shoal_op_free(op);
     c->watch = NULL;
     (void)uv_timer_start(&c->retry, start_watch, WATCH_RETRY_MS, 0);

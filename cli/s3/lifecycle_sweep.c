@@ -101,6 +101,31 @@ static void send_removal(struct sweep_removal *removal) {
     CHECK(removal->op);
 }
 
+static void latest_read(struct shoal_op *op, void *ctx) {
+    struct sweep_removal *removal = ctx;
+    const struct shoal_file *latest;
+    int rc = shoal_file_info(op, &latest);
+    if (rc == 0 && memcmp(&latest->version, &removal->target.version, sizeof(latest->version)) != 0) {
+        shoal_op_free(op);
+        send_removal(removal);
+    } else if (rc != SHOAL_PENDING) {
+        end_removal(removal, rc);
+    }
+}
+
+/* A removal cannot depend on a delete marker. Since the listing, a client may have restored the version by deleting
+ * that marker, so the latest version is read again. */
+static void confirm_removal(struct sweep_removal *removal) {
+    const struct sweep_target *t = &removal->target;
+    if (t->item.kind != S3_ITEM_NONCURRENT ||
+        memcmp(&t->if_current, &(struct shoal_version){0}, sizeof(t->if_current)) != 0) {
+        send_removal(removal);
+        return;
+    }
+    removal->op = shoal_op_notify(shoal_head(removal->sweep->shoal, t->name, NULL), latest_read, removal);
+    CHECK(removal->op);
+}
+
 static void tags_read(struct shoal_op *op, void *ctx) {
     struct sweep_removal *removal = ctx;
     struct s3_arena arena = {0};
@@ -112,7 +137,7 @@ static void tags_read(struct shoal_op *op, void *ctx) {
     s3_arena_release(&arena);
     if (due) {
         shoal_op_free(op);
-        send_removal(removal);
+        confirm_removal(removal);
     } else if (rc != SHOAL_PENDING) {
         end_removal(removal, rc);
     }
@@ -132,7 +157,7 @@ static bool consider(struct s3_sweep *sweep, const struct sweep_target *target, 
     *removal = (struct sweep_removal){.sweep = sweep, .target = *target};
     sweep->removal_count++;
     if (is_due(sweep, target, NULL, false)) {
-        send_removal(removal);
+        confirm_removal(removal);
     } else {
         removal->op = shoal_op_notify(shoal_head(sweep->shoal, target->name, &target->version), tags_read, removal);
         CHECK(removal->op);

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from harness import error_of, wait_for
+from harness import error_of, read_response, wait_for
 
 DENIED = (403, "AccessDenied")
 
@@ -89,10 +89,17 @@ def test_a_policy_applies_on_every_gateway_and_a_refused_one_changes_nothing(gat
 def test_a_gateway_that_is_cut_off_stops_trusting_its_keys(own_swarm):
     gateway = own_swarm.start_gateway()
     assert gateway.raw("PUT", "/cut-off").status == 200
-    own_swarm.kill(1)
+    own_swarm.pause(1)
     wait_for("the key is removed", lambda: own_swarm.run("key", "rm", "main", node=2).returncode in (0, 3))
-    # Without a bucket and with an invalid argument, this request needs nothing but the key.
-    wait_for("the gateway refuses", lambda: gateway.raw("GET", "/?max-buckets=0").status == 503)
-    assert gateway.raw("GET", "/_shoal/health", key=None).status == 503
-    own_swarm.start(1)
+    wait_for("the cache expires", lambda: gateway.raw("GET", "/_shoal/health", key=None).status == 503)
+    with gateway.connect() as connection:
+        connection.sendall(gateway.head("GET", "/cut-off?location="))
+        own_swarm.resume(1)
+        assert read_response(connection).status in (403, 503)
     wait_for("the removal arrives", lambda: gateway.raw("HEAD", "/cut-off").status == 403)
+
+    key = own_swarm.new_key("later")
+    own_swarm.kill(1)
+    assert gateway.raw("GET", "/", key=key).error == (503, "ServiceUnavailable")
+    own_swarm.start(1)
+    wait_for("the gateway recovers", lambda: gateway.raw("GET", "/", key=key).status == 200)

@@ -70,6 +70,8 @@ def test_days_count_only_when_the_gateway_and_the_swarm_agree(monkeypatch):
         s3.put_object(Bucket="aging", Key="old/held", ObjectLockLegalHoldStatus="ON")
         for key in ["current/a", "old/held", "old/held", *["old/k"] * 4, "young/a", "young/a"]:
             s3.put_object(Bucket="aging", Key=key)
+        for change in [s3.put_object, s3.put_object, s3.delete_object]:
+            change(Bucket="aging", Key="old/deleted")
         for key in ["marked/alone", "marked/covering"]:
             version = s3.put_object(Bucket="aging", Key=key)["VersionId"]
             s3.delete_object(Bucket="aging", Key=key)
@@ -106,11 +108,11 @@ def test_days_count_only_when_the_gateway_and_the_swarm_agree(monkeypatch):
             return found
 
         run_pass_ahead()
-        assert inspect() == [versions, ["marked/covering"], uploads]
+        assert inspect() == [versions, ["marked/covering", "old/deleted"], uploads]
         swarm.nodes[1].stop()
         start_ahead(lambda: swarm.start(1))
         wait_for("the node is back", swarm.is_healthy)
         run_pass_ahead()
-        versions.remove("old/k")
-        versions.remove("old/k")
-        assert inspect() == [versions, ["current/a", "marked/covering"], ["young/upload"]]
+        for key in ["old/deleted", "old/k", "old/k"]:
+            versions.remove(key)
+        assert inspect() == [versions, ["current/a", "marked/covering", "old/deleted"], ["young/upload"]]
