@@ -9,6 +9,7 @@
 #include "cli/s3/lifecycle.h"
 #include "cli/s3/object_headers.h"
 #include "cli/s3/object_lock.h"
+#include "cli/s3/routes.h"
 #include "cli/s3/tags.h"
 
 #define ATTEMPTS_MAX 8
@@ -33,7 +34,7 @@ static bool check_storage_class(struct s3_request *r) {
 /* A POST form has its tags as an XML document in a field. */
 static bool read_tags(struct s3_request *r, struct s3_object *o) {
     const char *text = s3_header(r, "x-amz-tagging"), *cause = NULL;
-    const char *document = strcmp(r->method, "POST") == 0 ? s3_header(r, "tagging") : NULL;
+    const char *document = r->route->body == S3_BODY_FORM ? s3_header(r, "tagging") : NULL;
     if (document) {
         const struct s3_element *root = s3_xml_parse(&r->arena, document, strlen(document), &cause);
         return s3_tags_from_xml(r, root, S3_OBJECT_TAGS_MAX, &o->tags, &o->tag_count);
