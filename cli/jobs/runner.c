@@ -21,7 +21,7 @@
 
 #define SPOOL_BYTES ((uint64_t)64 << 20)
 #define BATCH_SEGMENT_BYTES ((size_t)960 * 1024)
-#define SERVICE_SEGMENT_BYTES ((size_t)32 * 1024)
+#define SERVICE_SEGMENT_BYTES ((size_t)224 * 1024)
 #define ATTACHED_LOG_DELAY_MS 20
 #define LOG_DELAY_MS 1000
 #define LOG_FLUSH_TIMEOUT_MS 15000
@@ -140,10 +140,14 @@ static struct supervisor_deadline deadline_of(const struct runner *r) {
     return d;
 }
 
-/* Only the runner's end is non-blocking. */
-static bool open_pipe(int own_end, int *ret_own, int *ret_job) {
+/* The pipe belongs to the job's user, who could not open /dev/stdout otherwise. Only the runner's end is non-blocking.
+ */
+static bool open_pipe(const struct runner *r, int own_end, int *ret_own, int *ret_job) {
     int ends[2];
-    if (pipe2(ends, O_CLOEXEC) != 0) {
+    account_enter(&r->params.site->account);
+    const int rc = pipe2(ends, O_CLOEXEC);
+    account_leave(&r->params.site->account);
+    if (rc != 0) {
         return false;
     }
     *ret_own = ends[own_end];
@@ -158,9 +162,10 @@ static bool start_command(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
                                   .background = SUPERVISOR_KILL,
                                   .stop_signal = r->settings.stop_signal};
     int input = -1;
-    const bool opened = (r->settings.has_stdin ? open_pipe(1, &input, &p.stdio[0])
+    const bool opened = (r->settings.has_stdin ? open_pipe(r, 1, &input, &p.stdio[0])
                                                : (p.stdio[0] = open("/dev/null", O_RDONLY | O_CLOEXEC)) >= 0) &&
-                        open_pipe(0, &r->output_fds[0], &p.stdio[1]) && open_pipe(0, &r->output_fds[1], &p.stdio[2]);
+                        open_pipe(r, 0, &r->output_fds[0], &p.stdio[1]) &&
+                        open_pipe(r, 0, &r->output_fds[1], &p.stdio[2]);
     const bool started = opened
                              ? launch_start(&r->launch, r->spec->command, p, r->output_fds[1], &r->supervisor, message)
                              : job_fail(message, "cannot create a pipe: %s", strerror(errno));
@@ -176,7 +181,7 @@ static bool start_command(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
 /* ---- while it runs ----------------------------------------------------------------------------------------------- */
 
 static void check_limits(struct runner *r) {
-    char message[JOB_MESSAGE_SIZE], duration[FORMAT_DURATION_MAX];
+    char message[JOB_MESSAGE_SIZE];
     if (r->instance.leaving) {
         return;
     }
@@ -187,8 +192,8 @@ static void check_limits(struct runner *r) {
         (void)job_fail(message, "the health check keeps failing: %s", r->instance.check.reason);
         fail(r, message);
     } else if (shoal_now_ms() >= r->timeout_at_ms) {
-        format_duration(r->settings.timeout_ms, duration);
-        (void)job_fail(message, "timeout: the command ran for longer than %s", duration);
+        (void)job_fail(message, "timeout: the command ran for longer than %.10g s",
+                       (double)r->settings.timeout_ms / 1000);
         fail(r, message);
     }
 }

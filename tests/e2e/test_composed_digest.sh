@@ -1,6 +1,6 @@
 #!/bin/sh
 # 'get' notices when the bytes of a composed file change on their way from the node.
-# shellcheck shell=dash source=tests/e2e/lib.sh
+# shellcheck shell=dash source=tests/e2e/lib.sh disable=SC2015 # fail exits
 . "$(dirname "$0")/lib.sh"
 found 1 --arcs 4
 cd "$work" || exit 1

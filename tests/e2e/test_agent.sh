@@ -1,0 +1,172 @@
+#!/bin/sh
+# An agent confines its jobs: their user, environment, descriptors, files, credentials and sandbox.
+# shellcheck shell=dash source=tests/e2e/lib.sh disable=SC2015,SC2016 # fail exits; the jobs' shells expand their variables
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/e2e/jobs_lib.sh
+. "$e2e/jobs_lib.sh"
+export SHOAL_DATA="$work/1"
+cd "$work" || exit 1
+exec </dev/null
+found 1 --arcs 4
+
+job() { # [OPTION...] SCRIPT: the last argument is a shell script, which gets $shared as $1
+    local count=$#
+    while [ "$count" -gt 1 ]; do
+        set -- "$@" "$1"
+        shift
+        count=$((count - 1))
+    done
+    local script="$1"
+    shift
+    "$SHOAL" run "$@" -- sh -c "$script" sh "$shared"
+}
+
+# --- an agent that could not confine its jobs does not start ---
+
+agent() {
+    timeout 60 "$SHOAL" agent --trust trust --dir refused --name refused "$@"
+}
+refused 2 'never run as root' "root" agent --user 0
+refused 2 'never run as root' "root's group" agent --user nobody:0
+refused 2 'no user' "an unknown user" agent --user no-such-user
+mkdir owned && chown 54321 owned
+refused 2 'access to the node' "the node's user" agent --user 54321 -d owned
+cp trust owned/
+refused 2 'can change the trust file' "a trust file that jobs could replace" agent --user 54321 --trust owned/trust
+refused 2 'only root can change' "a directory that jobs could replace" agent --user 54321 --dir owned/agent
+refused 2 'line 1' "a secret key in the trust file" agent --user nobody --trust job.key
+refused 1 'cannot run /no/bwrap' "--sandbox without bubblewrap" agent --user nobody --sandbox --bwrap /no/bwrap
+
+# This stands in for a bubblewrap that works when the agent starts, and fails later.
+cat >bwrap <<EOF
+#!/bin/sh
+[ ! -e "$shared/broken" ] || { echo 'bwrap: no user namespace' >&2; exit 0; }
+exec bwrap "\$@"
+EOF
+chmod 755 bwrap
+on_machine_of() {
+    shift
+    trap '' USR2
+    LEAKED=1 exec "$@" 7<trust
+}
+start_agent ant --bwrap "$work/bwrap"
+refused 2 'another agent' "two agents in one directory" agent --user nobody --dir ant
+has_feature() {
+    [ "$("$SHOAL" agent ls --json | jq --arg name "$1" 'any(.[0].features[]; . == $name)')" = true ]
+}
+
+# --- the process ---
+
+expect 0 "the user, and no privileges" "$SHOAL" run -- grep -E '^(Uid|Sig(Blk|Ign)|Cap(Prm|Eff|Amb)|NoNewPrivs):' /proc/self/status
+user=$(id -u nobody) none=0000000000000000
+[ "$(cut -f 2- stdout | xargs)" = "$user $user $user $user $none $none $none $none $none 1" ] || fail "$(cat stdout)"
+expect 0 "only the standard descriptors" "$SHOAL" run -- ls /proc/self/fd
+prints '0\n1\n2\n3\n' # the last is that of ls
+echo word >word
+expect 0 "which it can open by name" job 'cat /dev/stdin >/dev/stdout; : >/dev/stderr' <word
+prints 'word\n'
+expect 0 "a clean environment" "$SHOAL" run --env SHOAL_RANK=7 --env LANG=C --port web -- env
+[ "$(grep -v '^SHOAL_' stdout | cut -d = -f 1 | sort | xargs)" = 'HOME LANG PATH PORT TMPDIR USER' ] &&
+    [ "$(grep -E '^(LANG|SHOAL_(RANK|COUNT|DATA))=' stdout | sort | xargs)" = 'LANG=C SHOAL_COUNT=1 SHOAL_RANK=0' ] &&
+    grep -qE '^SHOAL_PORT_WEB=[0-9]+$' stdout || fail "$(cat stdout)"
+cp "$SHOAL" "$shared/shoal"
+[ -s 1/identity ] || fail "the node has no key file"
+expect 0 "the node's key and socket are out of reach" job '! cat "$1/../1/identity" && ! "$1/shoal" ls -d "$1/../1"'
+expect 0 "a process that outlives the command" job 'exec 9>"$1/left"; flock 9; setsid sleep 600 >/dev/null 2>&1 &'
+flock -n 9 9<"$shared/left" || fail "that process still runs"
+refused 137 'timeout' "--timeout, and a job that ignores the signal" \
+    job --timeout 1s --grace 100ms 'trap "" TERM; sleep 600'
+if ! has_feature memory-limit; then
+    expect 75 "a limit that cannot be enforced" job --memory 64M --wait 10ms 'touch "$1/unlimited"'
+    complains 'memory-limit'
+    [ ! -e "$shared/unlimited" ] || fail "the job has run without its limit"
+fi
+
+# --- files ---
+
+mkdir -m 700 private && echo secret >private/key
+refused 1 'symbolic link' "an output that is a link" job --out res/key 'ln -s "$1/../private/key" res/key'
+refused 1 'symbolic link' "an output below a link" job --out res/key 'rmdir res; ln -s "$1/../private" res'
+refused 1 'not a regular file' "an output that is a pipe" job --out res/key 'mkfifo res/key'
+refused 1 'Permission denied' "an output that the job cannot read" job --out res/key 'touch res/key; chmod 0 res/key'
+[ -z "$("$SHOAL" ls res/ 2>/dev/null)" ] || fail "such an output was published"
+mkdir -m 777 "$shared/kept" && touch "$shared/kept/file"
+expect 0 "a job leaves links, and deep and closed directories" \
+    job 'ln -s "$1/kept" link; mkdir -p "$(seq -s / 150)" closed/inner; chmod 0 closed/inner closed .'
+is_clean() {
+    [ -z "$(ls ant/attempts)" ]
+}
+wait_for 30 "the job's directory is removed" is_clean
+[ -e "$shared/kept/file" ] || fail "the agent has removed a file through a link"
+
+random_file part 50000
+"$SHOAL" put part data/part >/dev/null && "$SHOAL" compose data/both data/part data/part >/dev/null &&
+    [ "$(stat_json 1 data/both .composed)" = true ] || fail "cannot compose a file"
+expect 0 "a composed input" job --in data/both 'cat data/both'
+cat part part | cmp -s - stdout || fail "its bytes differ"
+"$SHOAL" agent drain ant >/dev/null || fail "cannot drain"
+job --detach --name swapped --tries 3 --in data/both 'touch "$1/swapped"' >/dev/null || fail "cannot submit"
+"$SHOAL" rm --now data/both >/dev/null && "$SHOAL" compose data/both data/part data/part data/part >/dev/null ||
+    fail "cannot replace the input"
+"$SHOAL" agent drain ant --cancel >/dev/null || fail "cannot cancel the drain"
+refused 126 'does not match' "an input that has changed since the submission" "$SHOAL" job wait swapped --wait 60s
+[ ! -e "$shared/swapped" ] && job_shows swapped '.tasks[0].attempts == 1' || fail "it was used, or retried"
+
+mkfifo keyboard
+job --name typed 'echo started; exec sh' <keyboard >typed.out 2>typed.err &
+typed=$!
+exec 3>keyboard
+wait_for 30 "the shell starts" test -s typed.out
+folder=$("$SHOAL" ls -r jobs/default/typed/ | sed 's|/task/.*||')
+printf '%064d%s\n' 0 "touch $shared/injected" | "$SHOAL" put - "$folder/stdin/0" >/dev/null || fail "cannot forge"
+wait_for 60 "a job with forged input ends" gone "$typed"
+wait "$typed" && fail "a job with forged input has succeeded"
+exec 3>&-
+grep -q 'signature' typed.err && [ ! -e "$shared/injected" ] || fail "forged input: $(cat typed.err)"
+ok "standard input that the submitter has not signed"
+
+# --- credentials ---
+
+expect 0 "credentials for a prefix" job --grant app/ 'cp "$SHOAL_CREDENTIALS_FILE" "$1/credentials"
+    echo hi | "$1/shoal" put - app/file && "$1/shoal" queue push app/queue item && ! "$1/shoal" cat data/part'
+is_revoked() {
+    ! env -u SHOAL_DATA SHOAL_CREDENTIALS_FILE="$shared/credentials" "$SHOAL" cat app/file >/dev/null 2>revoked.err
+}
+wait_for 30 "the credentials end with the job" is_revoked
+grep -qi 'revoked' revoked.err || fail "they fail for another reason: $(cat revoked.err)"
+
+# --- the sandbox ---
+
+if has_feature sandbox; then
+    expect 0 "the sandbox hides the machine, and keeps the job's files" \
+        job --sandbox --in data/part --out res/copy '[ ! -e "$1" ] && [ $$ -eq 2 ] && cp data/part res/copy'
+    must_be_same 1 res/copy part
+    refused 127 'not in the sandbox' "a command outside the sandbox" "$SHOAL" run --sandbox -- "$shared/shoal"
+    refused 1 'timeout' "a sandboxed job gets its signal and its grace period" \
+        job --sandbox --timeout 2s --signal USR2 'trap "sleep 0.2; echo saved; exit 0" USR2; sleep 600 & wait'
+    prints 'saved\n'
+    touch "$shared/broken"
+    refused 126 'sandbox has failed: bwrap: no user namespace' "a failed sandbox is a failed start" job --sandbox true
+else
+    echo "skip: bubblewrap does not work here"
+fi
+
+stop_agents
+grep -qx 'shoal_agent_attempts_running{pool="default",agent="ant"} 0' ant/shoal_agent.prom &&
+    grep -qE '^shoal_agent_start_failures_total\{.*\} [1-9]' ant/shoal_agent.prom || fail "$(cat ant/shoal_agent.prom)"
+[ ! -e ant/cgroup ] || fail "the agent's cgroup remains"
+
+# --- an agent that is not root, with a login ---
+
+"$SHOAL" invite --client | "$SHOAL" login --print >owned/credentials && chown 54321 owned/credentials && chmod 644 trust ||
+    fail "cannot log in"
+on_machine_of() {
+    shift 2
+    exec env -u SHOAL_DATA SHOAL_CREDENTIALS_FILE="$work/owned/credentials" \
+        setpriv --reuid 54321 --regid 54321 --clear-groups "$shared/shoal" "$@"
+}
+start_agent bee --user 54321 --dir owned/bee
+expect 0 "an agent runs jobs as its own user" job --in data/part --out res/again 'id -u; cp data/part res/again'
+prints '54321\n'
+grep -q "warning.*own user" bee.log && ! has_feature credentials || fail "it does not warn, or offers credentials"
+stop_agents
