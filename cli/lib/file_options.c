@@ -13,9 +13,11 @@ _Static_assert(SHOAL_NAME_MAX == NAME_TEXT_MAX && SHOAL_BUCKET_MAX == NAME_BUCKE
                    SHOAL_FILE_KEY_MAX == NAME_KEY_MAX && SHOAL_ATTRIBUTES_MAX == ATTRIBUTES_USER_MAX &&
                    SHOAL_VERSIONS_MAX == BUCKET_VERSIONS_MAX && SHOAL_FENCE_NONE == FENCE_NONE &&
                    SHOAL_PARTS_MAX == UPLOAD_PARTS_MAX && SHOAL_PIECES_MAX == PIECES_MAX &&
-                   SHOAL_TO_END == PIECE_TO_END && SHOAL_SUMMARY_MAX == SYSTEM_SUMMARY_MAX &&
-                   SHOAL_DETAILS_MAX == SYSTEM_DETAILS_MAX && (int)SHOAL_RETENTION_COMPLIANCE == RETENTION_COMPLIANCE,
+                   SHOAL_TO_END == PIECE_TO_END,
                "the public limits are those of the protocol");
+_Static_assert(SHOAL_SUMMARY_MAX == SYSTEM_SUMMARY_MAX, "likewise");
+_Static_assert(SHOAL_DETAILS_MAX == SYSTEM_DETAILS_MAX, "likewise");
+_Static_assert((int)SHOAL_RETENTION_COMPLIANCE == RETENTION_COMPLIANCE, "likewise");
 
 int shoal_check_name(const char *name, size_t size, char out[SHOAL_NAME_MAX + 1]) {
     struct name parsed;

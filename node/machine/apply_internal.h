@@ -99,9 +99,8 @@ int machine_past_take(struct applying *a, const struct name *n, const struct row
 int machine_past_look(struct applying *a, const struct name *n, struct shard_bucket *s);
 int machine_past_clear(struct applying *a, const struct name *n, struct shard_bucket *s);
 
-/* version_remove.c: NAME_RM with a version, and PAST_DROP of a version that is not kept for undo. */
+/* version_remove.c: NAME_RM with a version. */
 int machine_remove_version(struct applying *a, const struct command *c, struct command_result *r);
-int machine_drop_retained(struct applying *a, const struct name *n, const struct version *v, struct command_result *r);
 
 /* clients.c: exactly once, after Lee et al., "Implementing Linearizability at Large Scale and Low Latency" (RIFL),
  * SOSP 2015, §3. *ret_known: the command was seen before and its answer is in `result`. */

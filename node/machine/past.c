@@ -133,20 +133,6 @@ int machine_past_add(struct applying *a, const struct name *n, struct slice row,
 
 /* ---- commands ---- */
 
-static int past_drop(struct applying *a, const struct command *c, struct command_result *r) {
-    const struct name *n = &c->u.version.name;
-    struct shard_bucket s;
-    struct row_key key;
-    CHECK(c->kind == COMMAND_PAST_DROP);
-    int rc = machine_undo_find(a->t, n, &c->u.version.version, &key);
-    if (rc == ERR_NOT_FOUND) {
-        return machine_drop_retained(a, n, &c->u.version.version, r);
-    }
-    rc = rc ? rc : machine_shard_get(a, n->bucket, n->bucket_size, name_shard(n), &s);
-    rc = rc ? rc : machine_past_forget(a, n, &key, &s);
-    return rc ? rc : machine_shard_put(a, &s);
-}
-
 /* What is damaged stays until somebody changes the name: where it is from is not known. */
 static int expire(struct applying *a, const struct past_walk *w, size_t *bytes) {
     struct shard_bucket s;
@@ -198,20 +184,11 @@ static void get_expire(struct cbor_reader *r, struct chunk_ref *space, struct co
     out->u.past.no_room = cbor_get_bool(r);
 }
 
-static bool drop_belongs(const struct machine_arc *arc, const struct command *c) {
-    return machine_arc_holds(arc, name_position(&c->u.version.name));
-}
-
 static bool expire_belongs(const struct machine_arc *arc, const struct command *c) {
     return machine_arc_holds(arc, name_position(&c->u.past.first)) &&
            machine_arc_holds(arc, name_position(&c->u.past.last));
 }
 
-const struct command_row command_past_drop = {.fields = FIELDS_NAME + 1,
-                                              .put = command_put_version,
-                                              .get = command_get_version,
-                                              .belongs = drop_belongs,
-                                              .apply = past_drop};
 const struct command_row command_past_expire = {.fields = 2 * FIELDS_NAME + 1,
                                                 .put = put_expire,
                                                 .get = get_expire,

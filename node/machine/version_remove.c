@@ -1,4 +1,5 @@
 /* Removes one version or delete marker for good. If that leaves a version on top, it becomes the current one. */
+#include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/current_internal.h"
 
@@ -110,7 +111,7 @@ int machine_remove_version(struct applying *a, const struct command *c, struct c
 }
 
 /* PAST_DROP has no claims of its own, but removing a marker can change the current version. */
-int machine_drop_retained(struct applying *a, const struct name *n, const struct version *v, struct command_result *r) {
+static int drop_retained(struct applying *a, const struct name *n, const struct version *v, struct command_result *r) {
     const struct command c = {.kind = COMMAND_NAME_RM, .u.rm = {.name = *n, .version = *v}};
     struct row_key key;
     struct claims mine;
@@ -123,3 +124,27 @@ int machine_drop_retained(struct applying *a, const struct name *n, const struct
     rc = rc ? rc : machine_claim(a, &mine, r);
     return rc || r->status ? rc : machine_remove_version(a, &c, r);
 }
+
+static int past_drop(struct applying *a, const struct command *c, struct command_result *r) {
+    const struct name *n = &c->u.version.name;
+    struct shard_bucket s;
+    struct row_key key;
+    CHECK(c->kind == COMMAND_PAST_DROP);
+    int rc = machine_undo_find(a->t, n, &c->u.version.version, &key);
+    if (rc == ERR_NOT_FOUND) {
+        return drop_retained(a, n, &c->u.version.version, r);
+    }
+    rc = rc ? rc : machine_shard_get(a, n->bucket, n->bucket_size, name_shard(n), &s);
+    rc = rc ? rc : machine_past_forget(a, n, &key, &s);
+    return rc ? rc : machine_shard_put(a, &s);
+}
+
+static bool drop_belongs(const struct machine_arc *arc, const struct command *c) {
+    return machine_arc_holds(arc, name_position(&c->u.version.name));
+}
+
+const struct command_row command_past_drop = {.fields = FIELDS_NAME + 1,
+                                              .put = command_put_version,
+                                              .get = command_get_version,
+                                              .belongs = drop_belongs,
+                                              .apply = past_drop};

@@ -137,8 +137,8 @@ int main(int argc, char **argv) {
     } else if (strcmp(argv[1], "update") == 0) {
         const struct shoal_update_options *o =
             SHOAL_OPTIONS(shoal_update_options, .system = &largest, .if_revision = true);
-        EXPECT(shoal_finish(shoal_update(s, "lib/a", o)) == 0 &&
-               shoal_finish(shoal_update(s, "lib/a", o)) == SHOAL_ERR_PRECONDITION);
+        EXPECT(shoal_finish(shoal_update(s, "lib/a", o)) == 0);
+        EXPECT(shoal_finish(shoal_update(s, "lib/a", o)) == SHOAL_ERR_PRECONDITION);
     } else {
         check(s);
     }
