@@ -227,7 +227,7 @@ static void prefixes_are_sorted_and_merged(void **state) {
         assert_int_equal(access_add_prefix(&rights, invalid[i], strlen(invalid[i])), ERR_INVALID);
     }
     assert_string_equal(rights.prefixes, "a/\nb/w\nb/x/\ndefault/logs\n");
-    for (char fill = 'a'; fill <= 'd'; fill++) {
+    for (int fill = 'a'; fill <= 'd'; fill++) {
         memset(long_prefix + 2, fill, sizeof(long_prefix) - 2);
         assert_int_equal(access_add_prefix(&rights, long_prefix, sizeof(long_prefix)), ERR_TOO_LARGE);
         assert_int_equal(access_add_prefix(&rights, long_prefix, ACCESS_PREFIX_MAX), fill < 'd' ? 0 : ERR_TOO_LARGE);
