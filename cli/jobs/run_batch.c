@@ -33,8 +33,10 @@ void run_batch_note(struct run_batch *b, const struct shoal_task_info *task) {
     }
     const bool finished = job_state_is_final(task->state);
     const bool silent = task->token == 0 || (task->state == SHOAL_STATE_SUCCEEDED && task->log_size == 0);
+    /* If an agent is lost while it publishes outputs, the task is pending although its attempt has succeeded. */
+    const bool will_repeat = task->state == SHOAL_STATE_PENDING && task->exit_status != 0;
     b->tasks[task->task] = (struct batch_task){.open_in = finished ? 0 : b->view,
-                                               .token = task->token + (task->state == SHOAL_STATE_PENDING),
+                                               .token = task->token + will_repeat,
                                                .has_result = finished,
                                                .has_log = finished && !silent};
     b->opened = task->task >= b->opened ? task->task + 1 : b->opened;
@@ -76,10 +78,10 @@ static int print_group(struct run_batch *b, struct follow *f, uint64_t end) {
     return rc;
 }
 
-int run_batch_print(struct run_batch *b, struct follow *f, uint64_t finished, bool ended) {
+int run_batch_print(struct run_batch *b, struct follow *f, uint64_t finished_tasks, bool ended) {
     uint64_t end = b->printed;
     int rc = 0;
-    b->opened = finished > b->opened && finished <= b->count ? finished : b->opened;
+    b->opened = finished_tasks > b->opened && finished_tasks <= b->count ? finished_tasks : b->opened;
     while (end < b->opened && (ended || b->tasks[end].open_in != b->view)) {
         end++;
     }

@@ -16,8 +16,8 @@ void run_batch_init(struct run_batch *b, uint64_t count);
 void run_batch_release(struct run_batch *b);
 /* For each view of the pool, call run_batch_note with every listed task, and then run_batch_print. */
 void run_batch_note(struct run_batch *b, const struct shoal_task_info *task);
-/* `finished` counts the job's finished tasks. With `ended`, unfinished tasks hold up no later ones. Errors are those of
- * follow_logs.h. */
-int run_batch_print(struct run_batch *b, struct follow *f, uint64_t finished, bool ended);
+/* `finished_tasks` counts the job's finished tasks. With `ended`, unfinished tasks hold up no later ones. Errors are
+ * those of follow_logs.h. */
+int run_batch_print(struct run_batch *b, struct follow *f, uint64_t finished_tasks, bool ended);
 
 #endif

@@ -84,7 +84,7 @@ static bool read_range(const char **at, const struct cron_field *field, uint64_t
     if (field == &FIELDS[4] && last == 0 && first > 0) {
         last = 7; /* "fri-sun" */
     }
-    if (first > last || (skip(at, '/') && (!read_number(at, field->most + 1, &step) || step == 0))) {
+    if (first < 0 || first > last || (skip(at, '/') && (!read_number(at, field->most + 1, &step) || step == 0))) {
         return false;
     }
     for (int64_t value = first; value <= last; value += step) {

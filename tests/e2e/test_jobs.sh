@@ -75,6 +75,9 @@ job_shows endless '.state == "stopped"' || fail "a closed pipe has not stopped t
 printf '\357\273\277$(touch %s/run); `x`\r\n\r\n  "a b" \r\n{}*\r\n' "$shared" >list
 expect 0 "items stay text, in order" "$SHOAL" run --each list -- echo '<{}>'
 prints "<\$(touch $shared/run); \`x\`>\n<\"a b\">\n<{}*>\n"
+printf ' a\nb\0c\0' >list
+expect 0 "--null" "$SHOAL" run --each - --null -- echo '<{}>' <list
+prints '< a\nb>\n<c>\n'
 echo 7 | "$SHOAL" put - data/good >/dev/null && echo x | "$SHOAL" put - data/bad >/dev/null || fail "cannot store inputs"
 printf 'good\nabsent\n' >list
 refused 3 'line 2 of the list: the input data/absent' "a missing input" "$SHOAL" run --each list --in 'data/{}' -- true
@@ -100,6 +103,8 @@ complains 'agent bee: .*trust'
 [ ! -e "$shared/run" ] || fail "text or an untrusted job has run"
 expect 75 "a wait with a limit" "$SHOAL" job wait big --wait 10ms
 complains 'agent bee: .*gpu'
+expect 75 "agents serve only their pool" "$SHOAL" run --pool other --wait 10ms -- true
+complains 'the pool has no agent'
 refused 4 big "a name that is in use" "$SHOAL" run --name big -- true
 refused 4 'no running task' "a move of a pending job" "$SHOAL" job move big
 
