@@ -286,7 +286,7 @@ struct shoal_op *shoal_get(struct shoal *s, const char *name, const struct shoal
     m.u.get.length = o.length ? o.length : CLIENT_SIZE_UNKNOWN;
     memcpy(m.u.get.version, o.version.bytes, sizeof(m.u.get.version));
     const struct client_get_params p = {
-        .request = &m, .resumes = o.resume, .hasher = s->no_thread ? NULL : &lib_threaded_hasher};
+        .request = &m, .resumes = o.resume, .window = o.window, .hasher = s->no_thread ? NULL : &lib_threaded_hasher};
     return lib_started(op, client_get(s->core, NULL, &p));
 }
 

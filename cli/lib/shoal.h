@@ -312,6 +312,7 @@ struct shoal_get_options {
     uint64_t length; /* 0: to the end */
     bool resume;     /* the caller has the bytes before `offset`, and passes them to shoal_get_have before it reads */
     bool as_object;  /* a marker, or an offset past the end, gives the description and no bytes */
+    uint32_t window; /* bytes that the node may send ahead of shoal_read; the default is 4 MiB */
 };
 /* Reads a file. All bytes come from one version, which stays readable on that node even if it is replaced or removed.
  * The node verifies each chunk. For a whole file, the library verifies the digest again at the

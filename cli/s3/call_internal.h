@@ -23,7 +23,8 @@ struct s3_service {
     struct s3_signing_cache signing_keys;
     struct s3_metrics metrics;
     uint64_t next_id;
-    size_t buffered_bytes; /* see s3_reserve */
+    size_t buffered_bytes;  /* see s3_reserve */
+    unsigned large_windows; /* see s3_read_window */
     uint64_t warned_ms;
     bool logs_access;
 };
@@ -45,6 +46,7 @@ struct s3_call {
     s3_source *source;
     enum s3_error error;
     size_t reserved_bytes;
+    bool has_large_window;
     bool over;
     char id[17];
 };

@@ -270,7 +270,8 @@ void s3_get_object(struct s3_request *r) {
     } else if (g) {
         bool is_bounded = g->has_range && g->spec.last != UINT64_MAX;
         const struct shoal_get_options *options =
-            SHOAL_OPTIONS(shoal_get_options, .version = g->address.version, .offset = g->has_range ? g->spec.first : 0,
+            SHOAL_OPTIONS(shoal_get_options, .window = s3_read_window(r), .version = g->address.version,
+                          .offset = g->has_range ? g->spec.first : 0,
                           .length = is_bounded ? g->spec.last - g->spec.first + 1 : 0, .as_object = true);
         s3_follow(r, shoal_get(r->shoal, r->name, options), description_arrived);
     }

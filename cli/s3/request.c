@@ -7,6 +7,9 @@
 #include "cli/s3/call_internal.h"
 #include "crypto/check.h"
 
+#define LARGE_WINDOW ((uint32_t)4 << 20)
+#define SMALL_WINDOW ((uint32_t)256 << 10)
+#define LARGE_WINDOWS_MAX 4
 #define BUFFERED_BYTES_MAX ((size_t)32 << 20)
 
 struct s3_waiter {
@@ -68,6 +71,7 @@ void s3_call_free(struct s3_call *c) {
     }
     s3_xml_release(&c->xml);
     c->service->buffered_bytes -= c->reserved_bytes;
+    c->service->large_windows -= c->has_large_window;
     struct s3_arena arena = c->request.arena;
     s3_arena_release(&arena);
 }
@@ -81,6 +85,15 @@ bool s3_reserve(struct s3_call *c, size_t size) {
     c->reserved_bytes += more;
     c->service->buffered_bytes += more;
     return true;
+}
+
+uint32_t s3_read_window(struct s3_request *r) {
+    struct s3_call *c = s3_call_of(r);
+    if (!c->has_large_window && c->service->large_windows < LARGE_WINDOWS_MAX) {
+        c->has_large_window = true;
+        c->service->large_windows++;
+    }
+    return c->has_large_window ? LARGE_WINDOW : SMALL_WINDOW;
 }
 
 const char *s3_header(const struct s3_request *r, const char *name) {

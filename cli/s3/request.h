@@ -82,6 +82,9 @@ char *s3_printf(struct s3_request *r, const char *format, ...) __attribute__((fo
 /* Calls `cleanup` when the request is freed: the latest first, and before its operations and memory go. */
 void s3_defer(struct s3_request *r, void (*cleanup)(void *ctx), void *ctx);
 
+/* The `window` for a download of this request. A few requests at a time get a large one, which bounds their sum. */
+uint32_t s3_read_window(struct s3_request *r);
+
 /* ---- waiting ---------------------------------------------------------------------------------------------------- */
 
 /* Both functions take over `op`, and call `step` from the loop, never at once. Calling either again

@@ -41,6 +41,7 @@ struct client_get_params {
     const struct client_message *request; /* a GET */
     bool resumes;                         /* client_get_have supplies the bytes before its offset */
     const struct client_hasher *hasher;   /* may be NULL */
+    uint64_t window;                      /* as in client_call_params; 0: 4 MiB */
 };
 
 struct client_op *client_get(struct client *c, struct client_op *parent, const struct client_get_params *params);

@@ -249,8 +249,10 @@ struct client_op *client_get(struct client *c, struct client_op *parent, const s
     g->resumes = params->resumes;
     g->hasher = params->hasher;
     g->call = client_call(c, &g->op,
-                          &(const struct client_call_params){
-                              .request = params->request, .verb = "get", .resumes = true, .window = GET_WINDOW});
+                          &(const struct client_call_params){.request = params->request,
+                                                             .verb = "get",
+                                                             .resumes = true,
+                                                             .window = params->window ? params->window : GET_WINDOW});
     if (!g->call || g->call->status < 0) {
         client_op_fail_as(&g->op, g->call);
         return &g->op;

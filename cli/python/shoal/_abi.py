@@ -119,6 +119,7 @@ class GetOptions(Structure):
         ("length", c_uint64),
         ("resume", c_bool),
         ("as_object", c_bool),
+        ("window", c_uint32),
     ]
 
 
