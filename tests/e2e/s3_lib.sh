@@ -21,7 +21,8 @@ run_s3_tests() { # PYTEST-ARGUMENT...
         skip "the S3 clients cannot be installed from PyPI: $(tail -n 1 "$work/install")"
     SHOAL=$(realpath "$SHOAL")
     cd "$e2e/../s3" || exit 1
-    SHOAL=$SHOAL WORK=$work PATH=$s3_venv/bin:$PATH PYTHONPYCACHEPREFIX=$s3_venv/cache python -m pytest "$@" ||
+    SHOAL=$SHOAL WORK=$work PATH=$s3_venv/bin:$PATH PYTHONPYCACHEPREFIX=$s3_venv/cache PYTHONDONTWRITEBYTECODE='' \
+        python -m pytest --basetemp="$work/tmp" "$@" ||
         fail "the S3 tests"
     ok "the S3 tests"
 }

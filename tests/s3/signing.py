@@ -39,15 +39,16 @@ class Signer:
         return f"{line}\r\nx-amz-trailer-signature:{signature}\r\n".encode()
 
 
-def sign(key, method, target, headers, body, signer=None, unsigned=()):
-    """Adds the signature to the headers, whose names are in lowercase. It covers all but those in `unsigned`."""
+def sign(key, method, target, headers, body, signer=None):
+    """Adds the signature to the headers, whose names are in lowercase."""
     signer = signer or Signer(key)
-    headers.setdefault("x-amz-content-sha256", sha256(body))
+    if "x-amz-content-sha256" not in headers:
+        headers["x-amz-content-sha256"] = sha256(body)
     headers["x-amz-date"] = signer.date
     path, _, query = target.partition("?")
     pairs = urllib.parse.parse_qsl(query, keep_blank_values=True)
     encoded = sorted((urllib.parse.quote(name, safe=""), urllib.parse.quote(value, safe="")) for name, value in pairs)
-    names = sorted(set(headers) - set(unsigned))
+    names = sorted(headers)
     lines = [method, path, "&".join(map("=".join, encoded))]
     lines += [f"{name}:{' '.join(headers[name].split())}" for name in names]
     lines += ["", ";".join(names), headers["x-amz-content-sha256"]]

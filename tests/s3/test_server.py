@@ -1,0 +1,191 @@
+"""Limits, slow and vanishing clients, monitoring, and the start and stop of a gateway."""
+
+import concurrent.futures
+import contextlib
+import hashlib
+import os
+import random
+import select
+import socket
+
+import pytest
+
+from harness import error_of, read_response, wait_for
+
+UNSIGNED = {"x-amz-content-sha256": "UNSIGNED-PAYLOAD"}
+MIB = 1 << 20
+
+
+def await_active(gateway, count):
+    """The request for the metrics is active too."""
+    wait_for(f"{count} active requests", lambda: gateway.metric("shoal_s3_active_requests") == count + 1)
+
+
+def read_to_end(connection):
+    size = 0
+    with contextlib.suppress(ConnectionError):
+        while data := connection.recv(MIB):
+            size += len(data)
+    return size
+
+
+def test_oversized_requests_are_refused_at_once(gateway, bucket):
+    too_large = (400, "RequestHeaderSectionTooLarge")
+    assert gateway.raw("GET", "/", {"x-long": "x" * 33000}).error == too_large
+    assert gateway.raw("GET", "/", {f"x-{n}": "x" for n in range(300)}).error == too_large
+    assert gateway.raw("GET", "/", {"x-long": "x" * MIB}).status == 431
+    assert gateway.raw("GET", f"/{bucket}?" + "a=1&" * 200).error == (400, "InvalidURI")
+    assert gateway.raw("PUT", f"/{bucket}/" + "k" * 1025).error == (400, "KeyTooLongError")
+    declared = {"content-length": str(3 * MIB)}
+    assert gateway.raw("PUT", f"/{bucket}?cors", declared).error == (400, "MaxMessageLengthExceeded")
+    assert gateway.raw("PUT", f"/{bucket}/k", {"content-length": str(1 << 50)}).error == (400, "EntityTooLarge")
+
+
+def test_hostile_xml_is_refused(gateway, bucket):
+    entities = b"<!DOCTYPE a [<!ENTITY b 'bb'><!ENTITY c '&b;&b;'>]><CORSConfiguration>&c;</CORSConfiguration>"
+    for body in [entities, b"<CORSConfiguration>" * 10000, b"<a>" + b"<a/>" * 60000, b"\xff", b"<Other/>"]:
+        assert gateway.raw("PUT", f"/{bucket}?cors", body=body).error == (400, "MalformedXML")
+
+
+def test_malformed_requests_are_refused(gateway, bucket):
+    for target in [f"/{bucket}/a%00b", f"/{bucket}/%ff", f"/{bucket}?prefix=%00", "*"]:
+        assert gateway.raw("GET", target, key=None).error == (400, "InvalidURI")
+    assert gateway.raw("PUT", f"/{bucket}/k", {"content-length": None}).error == (411, "MissingContentLength")
+    for framing in [b"Content-Length: 1\r\nContent-Length: 2", b"Transfer-Encoding: gzip", b"Content-Length : 1"]:
+        response = gateway.exchange(b"PUT /b/k HTTP/1.1\r\nHost: h\r\n" + framing + b"\r\n\r\nxx")
+        assert (response.status, response.headers["connection"].lower()) == (400, "close")
+
+
+@pytest.mark.parametrize("tls", [False, True])
+def test_a_client_that_sends_a_refused_body_gets_the_response(gateway, tls_gateway, bucket, tls):
+    response = (tls_gateway if tls else gateway).raw("PUT", f"/{bucket}/k", body=bytes(12 * MIB), key=None)
+    assert response.error == (403, "AccessDenied")
+
+
+def test_a_connection_survives_errors_and_pipelining(gateway, bucket):
+    refused = gateway.head("PUT", f"/{bucket}/k", body=b"data", key=None) + b"data"
+    accepted = gateway.head("PUT", f"/{bucket}/k", body=b"data") + b"data"
+    with gateway.connect() as connection:
+        connection.sendall(refused + accepted + gateway.head("GET", f"/{bucket}/k", {"connection": "close"}))
+        responses = connection.makefile("rb").read().split(b"HTTP/1.1 ")[1:]
+    assert [response[:3] for response in responses] == [b"403", b"200", b"200"]
+    assert responses[2].endswith(b"\r\n\r\ndata")
+
+
+def test_the_log_and_the_metrics_record_requests(swarm, bucket, tmp_path):
+    gateway = swarm.start_gateway("--access-log", tmp_path / "log")
+    assert gateway.raw("GET", f"/{bucket}?X-Secret=hidden").status == 200
+    response = gateway.raw("GET", "/%0A<b>/\x1b%1B", key=None)
+    assert response.status in (400, 404) and response.text_of("Key") == "??"
+    assert gateway.metric('shoal_s3_requests_total{operation="ListObjects",status="2xx"}') == 1
+    assert gateway.metric(f'shoal_s3_errors_total{{code="{response.error[1]}"}}') == 1
+    gateway.stop()
+    first, second = [line.split(" ") for line in (tmp_path / "log").read_text().splitlines()[:2]]
+    assert first[1:5] == ["127.0.0.1", "GET", f"/{bucket}", "200"]
+    assert first[9:] == ["ListObjects", bucket, gateway.key.access_key, "-"]
+    assert second[3] == "/%0A<b>/%1B%1B"
+    assert second[8:] == [response.headers["x-amz-request-id"], "GetObject", "%0A%3Cb%3E", "-", response.error[1]]
+
+
+def test_a_stop_lets_an_upload_finish(swarm, s3, bucket):
+    gateway = swarm.start_gateway()
+    with gateway.connect() as idle, gateway.connect() as upload:
+        upload.sendall(gateway.head("PUT", f"/{bucket}/k", body=b"first second") + b"first")
+        await_active(gateway, 1)
+        gateway.process.terminate()
+        assert read_to_end(idle) == 0
+        upload.sendall(b" second")
+        assert read_response(upload).status == 200
+    assert gateway.process.wait() == 0
+    assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"first second"
+
+
+def test_a_failed_start_names_its_cause(swarm, gateway):
+    free, certificate = ["--listen", "127.0.0.1:0"], swarm.certificate
+    for options, status, cause in [
+        (["--listen", gateway.host], 1, "already in use"),
+        (["--listen", "127.0.0.1:99999"], 1, "HOST:PORT"),
+        ([*free, "--cert", certificate], 2, "both --cert and --key"),
+        ([*free, "--cert", certificate, "--key", certificate.with_suffix(".missing")], 1, "No such file"),
+        ([*free, "--cert", certificate, "--key", certificate], 1, "unencrypted key"),
+    ]:
+        result = swarm.run("s3", *options)
+        assert result.returncode == status and cause in result.stderr.decode()
+
+
+@pytest.mark.slow
+def test_a_vanished_upload_stores_nothing(swarm, s3, bucket):
+    gateway = swarm.start_gateway()
+    for size in [100, 3 * MIB]:
+        with gateway.connect() as connection:
+            connection.sendall(gateway.head("PUT", f"/{bucket}/k", {**UNSIGNED, "content-length": str(size + 1)}))
+            await_active(gateway, 1)
+            connection.sendall(bytes(size))
+        await_active(gateway, 0)
+        assert error_of(s3.get_object, Bucket=bucket, Key="k") == (404, "NoSuchKey")
+
+
+@pytest.mark.slow
+def test_slow_clients_are_disconnected(swarm, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="large", Body=bytes(16 * MIB))
+    gateway = swarm.start_gateway("--timeout", "1s", "--max-connections", "4")
+    with contextlib.ExitStack() as stack:
+        idle, head, upload, download = [stack.enter_context(gateway.connect()) for _ in range(4)]
+        upload.sendall(gateway.head("PUT", f"/{bucket}/k", body=b"data") + b"da")
+        download.sendall(gateway.head("GET", f"/{bucket}/large"))
+        with contextlib.suppress(ConnectionError):
+            head.sendall(b"GET / HTTP/1.1\r\nX-Slow: ")
+            wait_for("a trickling head is cut off", lambda: select.select([head], [], [], 0)[0] or not head.send(b"x"))
+        await_active(gateway, 0)
+        assert read_to_end(idle) == read_to_end(head) == read_to_end(upload) == 0
+        assert read_to_end(download) < 16 * MIB
+
+
+def assert_memory_is_bounded(gateway):
+    await_active(gateway, 0)
+    print("peak memory:", gateway.memory_bytes())
+    assert os.environ.get("SANITIZE") or gateway.memory_bytes() < 100e6
+
+
+@pytest.mark.slow
+def test_64_stalled_downloads_need_less_than_100_mb(swarm, s3, bucket):
+    data = random.Random(2).randbytes(12 * MIB)
+    s3.put_object(Bucket=bucket, Key="k", Body=data)
+    gateway = swarm.start_gateway()
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(gateway.connect()) for _ in range(64)]
+        for connection in connections:
+            connection.sendall(gateway.head("GET", f"/{bucket}/k"))
+        for connection in connections:
+            assert connection.recv(1, socket.MSG_PEEK)
+        for connection in connections[::8]:
+            assert read_response(connection).body == data
+    assert_memory_is_bounded(gateway)
+
+
+@pytest.mark.slow
+def test_64_uploads_need_less_than_100_mb(swarm, bucket):
+    data = random.Random(2).randbytes(6 * MIB)
+    gateway = swarm.start_gateway()
+
+    def upload(n):
+        return gateway.raw("PUT", f"/{bucket}/{n}", UNSIGNED, data).headers["etag"]
+
+    with concurrent.futures.ThreadPoolExecutor(64) as pool:
+        assert set(pool.map(upload, range(64))) == {f'"{hashlib.md5(data).hexdigest()}"'}
+    assert_memory_is_bounded(gateway)
+
+
+@pytest.mark.slow
+def test_health_follows_the_swarm(own_swarm):
+    gateway = own_swarm.start_gateway()
+
+    def health():
+        return gateway.raw("GET", "/_shoal/health", key=None).status
+
+    wait_for("the gateway is healthy", lambda: health() == 200)
+    own_swarm.kill(1)
+    wait_for("the gateway is unhealthy", lambda: health() == 503)
+    own_swarm.start(1)
+    wait_for("the gateway is healthy again", lambda: health() == 200)
+    assert gateway.raw("PUT", "/after-restart").status == 200
