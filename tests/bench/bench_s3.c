@@ -172,6 +172,8 @@ static void request(struct client *c, const char *method, const char *key, const
         header);
     struct iovec parts[] = {{head, strlen(head)}, {body, size}};
     ssize_t sent = sendmsg(fileno(c->in), &(struct msghdr){.msg_iov = parts, .msg_iovlen = 2}, MSG_NOSIGNAL);
+    /* A delayed acknowledgement would cost a server that uses Nagle's algorithm 40 ms. */
+    (void)setsockopt(fileno(c->in), IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
     unsigned long status = read_response(c);
     if ((status != 200 && status != 206) || sent != (ssize_t)(strlen(head) + size)) {
         errx(1, "%s /%s%s: status %lu: %.500s", method, l->bucket, key, status, c->body);

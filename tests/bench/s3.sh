@@ -13,8 +13,15 @@
 #   KEYS       in the bucket that is listed (default 1000000). Only Shoal is listed: filling the others takes hours.
 #
 # Shoal, Garage and SeaweedFS keep three copies. MinIO has two data shards and one of parity. The filer of SeaweedFS is
-# one process, and does not sync its names. The other servers use the ports 19000 to 19399 and 29300 to 29399.
+# one process, and does not sync its names. Everything runs in a network namespace of its own, so ports are free and
+# no server can reach the internet.
 set -eu
+if [ -z "${SHOAL_BENCH_ISOLATED:-}" ]; then
+    SHOAL_BENCH_ISOLATED=1 exec unshare --map-root-user --net sh "$0" "$@"
+fi
+ip link set lo up
+alias_address=192.0.2.1 # in a container, MinIO refuses peers at 127.0.0.1
+ip address add "$alias_address" dev lo
 cd "$(dirname "$0")/../.."
 . tests/bench/lib.sh
 duration=${DURATION:-10}
@@ -77,8 +84,8 @@ start_minio() {
     for n in 1 2 3; do
         background "$n" env HOME="$dir" MINIO_ROOT_USER="$AWS_ACCESS_KEY_ID" MINIO_ROOT_PASSWORD="$AWS_SECRET_ACCESS_KEY" \
             MINIO_UPDATE=off MINIO_BROWSER=off MINIO_CALLHOME_ENABLE=off MINIO_CI_CD=1 \
-            minio server --quiet --address "127.0.0.1:1900$n" \
-            "http://127.0.0.1:19001$dir/1" "http://127.0.0.1:19002$dir/2" "http://127.0.0.1:19003$dir/3"
+            minio server --quiet --address ":1900$n" \
+            "http://$alias_address:19001$dir/1" "http://$alias_address:19002$dir/2" "http://$alias_address:19003$dir/3"
     done
     port=19001
     retry load create bench
