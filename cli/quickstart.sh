@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds shoal, starts a swarm of three nodes on this machine, and shows that files outlive a node:
+# Builds shoal, starts a swarm of three nodes and an S3 gateway on this machine, and shows that files outlive a node:
 #
 #   sh cli/quickstart.sh         build, start, try; leaves the swarm running
 #   sh cli/quickstart.sh stop    stops the swarm; what it stores stays
@@ -70,7 +70,7 @@ build_shoal() {
 	}
 }
 
-# The process of node $1 when it runs: then it holds the lock in its directory, where its number stands. One that is
+# The process of node $1, or of the gateway for "s3", when it runs: then it holds the lock in its directory, where its number stands. One that is
 # just starting could not take the lock while this looks, so only those are asked about that are not.
 node_pid() {
 	lock=$dir/$1/lock
@@ -108,6 +108,11 @@ node_gone() {
 }
 
 stop_nodes() {
+	if pid=$(node_pid s3); then
+		say "Stopping the S3 gateway (process $pid)"
+		kill "$pid" 2>/dev/null || true
+		wait_for 40 node_gone s3 || fail "the S3 gateway (process $pid) did not stop"
+	fi
 	for n in 1 2 3; do
 		if pid=$(node_pid "$n"); then
 			say "Stopping node $n (process $pid)"
@@ -247,6 +252,29 @@ try_swarm() {
 	say "  it has caught up"
 }
 
+key_field() {
+	sed -n "s/.*\"$1\": *\"\([^\"]*\)\".*/\1/p" "$dir/s3/key.json"
+}
+
+# The gateway inherits a lock, so that node_pid finds it as it finds a node. Port 0 selects any free port.
+start_gateway() {
+	say "Starting an S3 gateway on node 2"
+	mkdir -p "$dir/s3"
+	if ! "$shoal" key -d "$dir/2" show quickstart --secret --json >"$dir/s3/key.json" 2>/dev/null; then
+		"$shoal" key -d "$dir/2" new quickstart --create-buckets --json >"$dir/s3/key.json"
+		"$shoal" key -d "$dir/2" allow quickstart '*' >/dev/null
+	fi
+	s3_port=3900
+	port_is_free "$s3_port" || s3_port=0
+	: >"$dir/s3.log"
+	setsid flock --no-fork "$dir/s3/lock" "$shoal" s3 -d "$dir/2" --listen "127.0.0.1:$s3_port" \
+		</dev/null >>"$dir/s3.log" 2>&1 &
+	say $! | tee "$dir/s3.pid" >"$dir/s3/lock"
+	wait_for 30 node_ready_or_dead s3 || true
+	endpoint=$(sed -n 's/^ready: .* at //p' "$dir/s3.log")
+	[ -n "$endpoint" ] || fail "the S3 gateway did not start; its log is $dir/s3.log; to stop the nodes: $stop"
+}
+
 print_hints() {
 	cat <<END
 
@@ -256,6 +284,11 @@ The swarm is running. Try:
   $shoal put -d $dir/1 $here/README.md
   $shoal ls -d $dir/2 -l
   $shoal get -d $dir/3 README.md copy-of-README.md
+
+Or use any S3 client, such as the AWS CLI:
+
+  AWS_ACCESS_KEY_ID=$(key_field access_key) AWS_SECRET_ACCESS_KEY=$(key_field secret_key) \\
+    aws --endpoint-url $endpoint --region us-east-1 s3 ls s3://quickstart
 
 Stop it:
 
@@ -295,4 +328,5 @@ choose_ports
 found_swarm
 start_swarm
 try_swarm
+start_gateway
 print_hints

@@ -10,8 +10,9 @@ function(shoal_unit name unit_description unit_suffix)
 endfunction()
 shoal_unit(shoal.service "Shoal storage node" "")
 shoal_unit(shoal@.service "Shoal storage node %i" "-%i")
-set(units ${packaging_out}/shoal.service ${packaging_out}/shoal@.service ${packaging}/shoal-agent.service)
-set(configurations ${packaging}/node.conf ${packaging}/agent.conf)
+set(units ${packaging_out}/shoal.service ${packaging_out}/shoal@.service ${packaging}/shoal-agent.service
+    ${packaging}/shoal-s3.service)
+set(configurations ${packaging}/node.conf ${packaging}/agent.conf ${packaging}/s3.conf)
 
 # `shoal setup` looks for these templates in ../share/shoal, relative to the program.
 install(FILES ${units} ${configurations} DESTINATION share/shoal)

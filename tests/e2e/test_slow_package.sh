@@ -155,6 +155,11 @@ put_and_get "package"
 pid=$(as_root 'systemctl show --value -p MainPID shoal')
 expect 0 "setup can be repeated" as_root 'shoal setup --arcs 16 --zone attic'
 unit_has shoal MainPID "$pid" || fail "the second setup restarted the node"
+expect 0 "the S3 gateway starts" as_root 'systemctl start shoal-s3'
+wait_for 20 "the sandboxed gateway reaches the node" as_root "bash -c 'exec 3<>/dev/tcp/127.0.0.1/3900
+    printf \"GET /_shoal/health HTTP/1.0\\r\\n\\r\\n\" >&3; grep -qx ok <&3'"
+expect 0 "the S3 gateway stops" as_root 'systemctl stop shoal-s3'
+unit_has shoal-s3 Result success || fail "the S3 gateway does not stop cleanly"
 
 # shellcheck disable=SC2016 # the shell in the container expands it
 expect 0 "a member can read no file of the node" as_user alice \

@@ -1,6 +1,8 @@
 #!/bin/sh
 # cli/quickstart.sh with the build at hand: twice in the same place, then stopped.
 . "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/e2e/s3_lib.sh
+. "$e2e/s3_lib.sh"
 
 script=$(cd "$e2e/../../cli" && pwd)/quickstart.sh
 SHOAL_BUILD=$(dirname "$SHOAL")
@@ -33,8 +35,14 @@ ok "quickstart starts three nodes and shows a file that outlives one"
 "$SHOAL" drain -d "$work/q/1" >/dev/null || fail "node 1 is not drained"
 expect 0 "it runs a second time, over the first, of which a node has left" sh "$script"
 [ "$(quickstart_pids | wc -l)" -eq 3 ] || fail "there should be three nodes"
+if install_s3_clients >/dev/null 2>&1; then
+    hint=$(grep -A 1 AWS_ACCESS_KEY_ID "$work/stdout")
+    expect 0 "the aws command that it prints works" \
+        env -i PATH="$s3_venv/bin:$PATH" HOME="$work" AWS_EC2_METADATA_DISABLED=true sh -c "$hint"
+    grep -q ' shoal$' "$work/stdout" || fail "aws does not list the stored file"
+fi
 
-stopped=$(quickstart_pids)
+stopped="$(quickstart_pids) $(cat "$work/q/s3.pid")"
 expect 0 "it stops its nodes" sh "$script" stop
 for pid in $stopped; do
     ! grep -qs "$work/q" "/proc/$pid/cmdline" || fail "process $pid of the quick start still runs"
