@@ -1,4 +1,4 @@
-"""Most tests share one node and one gateway, and each gets a bucket of its own. A test that stops nodes uses own_swarm."""
+"""Most tests share one node and one gateway, and each gets its own bucket. A test that stops nodes uses own_swarm."""
 
 import itertools
 import os

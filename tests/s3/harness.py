@@ -140,8 +140,8 @@ class Gateway(Process):
         return connection
 
     def head(self, method, target, headers=None, body=b"", key=..., **options):
-        """The bytes of a request's head, with Signature Version 4 unless the key is None. The target is encoded already.
-        A header with the value None is left out. The options are those of signing.sign."""
+        """The bytes of a request's head, with Signature Version 4 unless the key is None. The target is already
+        encoded. A header with the value None is left out. The options are those of signing.sign."""
         key = self.key if key is ... else key
         given = {name.lower(): value for name, value in (headers or {}).items()}
         headers = {"host": self.host, "content-length": str(len(body)), **given}

@@ -69,7 +69,8 @@ def assert_absent(s3, bucket):
 def test_boto3_sends_a_trailer_over_https(tls_gateway, s3, bucket, encoding):
     client, sent = tls_gateway.client(), {}
     client.meta.events.register("before-send", lambda request, **_: sent.update(request.headers))
-    client.put_object(Bucket=bucket, Key="k", Body=io.BytesIO(DATA), **({"ContentEncoding": encoding} if encoding else {}))
+    options = {"ContentEncoding": encoding} if encoding else {}
+    client.put_object(Bucket=bucket, Key="k", Body=io.BytesIO(DATA), **options)
     assert sent["X-Amz-Content-SHA256"] == UNSIGNED.encode() and b"aws-chunked" in sent["Content-Encoding"]
     stored = assert_stored(s3, bucket, DATA)
     assert stored.get("ContentEncoding") == encoding

@@ -122,7 +122,7 @@ def test_unsupported_operations_change_nothing(gateway, s3, bucket):
 def post(gateway, bucket, fields, content, headers=None):
     parts = [(f'name="{name}"', value.encode()) for name, value in fields.items()]
     parts.append(('name="file"; filename="C:\\photos\\cat.jpg"', content))
-    body = b"".join(f"--XX\r\nContent-Disposition: form-data; {head}\r\n\r\n".encode() + v + b"\r\n" for head, v in parts)
+    body = b"".join(b"--XX\r\nContent-Disposition: form-data; %s\r\n\r\n%s\r\n" % (n.encode(), v) for n, v in parts)
     headers = {"content-type": "multipart/form-data; boundary=XX", **(headers or {})}
     return gateway.raw("POST", f"/{bucket}", headers, body + b"--XX--\r\n", key=None)
 
