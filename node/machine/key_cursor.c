@@ -39,7 +39,7 @@ static struct slice prefix_of(const struct key_cursor *c) {
 
 struct cursor_row {
     struct slice row_key;
-    struct slice key;
+    struct slice key, value;
 };
 
 /* Reads the first row from `at` on. Returns ERR_NOT_FOUND beyond the rows that begin with `within`. The row after those
@@ -61,6 +61,7 @@ static int read_row(const struct key_cursor *c, const struct row_key *at, const 
         return ERR_CORRUPT;
     }
     out->key = (struct slice){(const uint8_t *)head.key, head.key_size};
+    out->value = value;
     return 0;
 }
 
@@ -162,11 +163,34 @@ static bool run_take(struct key_cursor *c, struct slice from) {
 
 /* ---- the cursor ---- */
 
+/* A checksum covers a row's key together with its value, which may be large. Two row keys that agree on a folder vouch
+ * for it without that read. */
+static bool find_full_folder(struct key_cursor *c, const struct row_key *at, const struct row_key *within) {
+    struct slice first = {0}, second = {0};
+    if (txn_seek(c->t, c->table, row_key_slice(at), &first, NULL) != 0 || !slice_starts(first, row_key_slice(within))) {
+        return false;
+    }
+    const struct slice indexed =
+        head_of((struct slice){first.bytes + c->base.size, first.size - c->base.size}, c->indexed);
+    const size_t folder = folder_size(c, indexed);
+    if (folder == 0) {
+        return false;
+    }
+    struct row_key shared;
+    row_key_set(&shared, head_of(first, c->base.size + folder));
+    set_key(&c->key, indexed, folder);
+    return txn_next(c->t, c->table, first, &second, NULL) == 0 && slice_starts(second, row_key_slice(&shared));
+}
+
 static int find_key(struct key_cursor *c, struct slice from) {
     struct row_key at, within;
     struct cursor_row row;
     row_from(c, from, &at);
     row_from(c, prefix_of(c), &within);
+    if (c->tail == 0 && c->filter->delimiter.size > 0 && from.size <= c->indexed && prefix_of(c).size <= c->indexed &&
+        find_full_folder(c, &at, &within)) {
+        return 0;
+    }
     for (;;) {
         int rc = read_row(c, &at, &within, &row);
         if (rc != 0) {
@@ -176,6 +200,7 @@ static int find_key(struct key_cursor *c, struct slice from) {
         const bool is_ordered = !is_in_run(c, &row) || (folder > 0 && folder <= c->indexed);
         if (is_ordered && is_wanted(c, &row, from)) {
             set_key(&c->key, row.key, folder);
+            c->value = row.value;
             return 0;
         }
         const struct slice indexed = head_of(row.key, c->indexed);
@@ -201,6 +226,7 @@ static int find_key(struct key_cursor *c, struct slice from) {
 int key_cursor_seek(struct key_cursor *c, struct slice from) {
     from = slice_compare(from, prefix_of(c)) > 0 ? from : prefix_of(c);
     c->state = CURSOR_AT_KEY;
+    c->value = (struct slice){0};
     int rc = run_take(c, from) ? 0 : find_key(c, from);
     c->state = rc != 0 ? CURSOR_AT_END : c->state;
     return rc == ERR_NOT_FOUND ? 0 : rc;

@@ -29,6 +29,7 @@ struct key_cursor {
 
     enum { CURSOR_AT_KEY, CURSOR_PAUSED, CURSOR_AT_END } state;
     struct cursor_key key; /* PAUSED: the cursor has skipped many keys, and has yet to look at this one */
+    struct slice value;    /* of the key's first row until the next txn_forget; may be empty */
     uint32_t skipped;
     struct key_run *run;
 };

@@ -87,7 +87,8 @@ static int read_current(const struct listing *l, struct name_head *out) {
 
 static int list_file(struct listing *l) {
     struct name_head head;
-    int rc = read_current(l, &head);
+    const struct slice value = l->cursors[0].value;
+    int rc = value.size > 0 ? name_head_decode(value, &head) : read_current(l, &head);
     if (rc == 0) {
         put_row(l, ENTRY_CURRENT, &head);
     }

@@ -15,7 +15,6 @@
 #define NODES 3
 #define RESPONSE_MS 60000
 #define SWEEP_MS 130000 /* two walks of the sweeper */
-#define DAY_MS ((uint64_t)24 * 3600 * 1000)
 #define KEY_STREAM ((uint64_t)10 << 48)
 
 struct drill_client {
@@ -346,10 +345,6 @@ void scenario_upload_swept(struct script *script) {
     if (!script->failed) {
         struct drill_client *s = connect_to(d, 1);
         complete_many(s);
-        (void)begin_upload(s, TARGET);
-        drill_pause(d, DAY_MS);
-        drill_pass(d, SWEEP_MS);
-        expect_name_rows(d, 2, "a day after a completion, beside an open upload");
         sim_driver_free(s->driver);
     }
     drill_end(d);

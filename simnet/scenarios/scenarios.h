@@ -304,8 +304,7 @@
     X(client_files, "client-files", "I5, puts and gets that continue through another node")                           \
     X(client_uploads, "client-uploads", "multipart uploads and composed ranges of clients that crash and fail over")  \
     X(listing_model, "listing-model", "folders, versions and uploads with long keys, in pages of any size")           \
-    X(upload_swept, "upload-swept",                                                                                   \
-      "I13, the parts of a completed upload, its repetition, and the expiry of its result")                           \
+    X(upload_swept, "upload-swept", "I13, the parts of a completed upload, and its repetition")                       \
     X(upload_quota, "upload-quota", "parts that fill a bucket, and their completion")                                 \
     X(get_pinned, "get-pinned", "a get that outlives its version and a leader, and one whose node fails")             \
     X(client_jobs, "client-jobs", "batches, services and ticks on agents that crash, pause, leave and fail over")     \

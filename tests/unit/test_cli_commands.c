@@ -270,7 +270,7 @@ static void get_keeps_nothing_of_a_composed_file(void **state) {
     assert_no_trace(f);
 }
 
-static void answer_page(struct fixture *f, bool more, const char *const *names, uint32_t count) {
+static void answer_page(struct fixture *f, enum client_kind kind, bool more, const char *const *names, uint32_t count) {
     struct client_entry entries[4] = {0};
     struct buf b;
     assert_true(count <= 4);
@@ -278,7 +278,7 @@ static void answer_page(struct fixture *f, bool more, const char *const *names, 
         entries[i] = (struct client_entry){.name = {.bytes = names[i], .size = strlen(names[i])}, .size = i + 1};
     }
     buf_init(&b, PREFIX_SIZE + FRAME_MAX);
-    client_encode_rows(&(const struct client_message){.kind = CLIENT_LIST, .u.list.more = more}, entries, count, &b);
+    client_encode_rows(&(const struct client_message){.kind = kind, .u.list.more = more}, entries, count, &b);
     send_buf(f, &b);
 }
 
@@ -286,12 +286,12 @@ static void ls_asks_for_page_after_page(void **state) {
     struct fixture *f = *state;
     START(f, &command_ls, "--json", "docs/");
     accept_command(f);
-    const struct client_message *m = receive(f, CLIENT_LS);
+    const struct client_message *m = receive(f, CLIENT_ENTRIES);
     assert_text(m->u.ls.prefix, "docs/");
     assert_text(m->u.ls.after, "");
-    answer_page(f, true, (const char *const[]){"docs/a", "docs/b"}, 2);
-    assert_text(receive(f, CLIENT_LS)->u.ls.after, "docs/b");
-    answer_page(f, false, (const char *const[]){"docs/c"}, 1);
+    answer_page(f, CLIENT_ENTRIES_REPLY, true, (const char *const[]){"docs/a", "docs/b"}, 2);
+    assert_text(receive(f, CLIENT_ENTRIES)->u.ls.after, "b");
+    answer_page(f, CLIENT_ENTRIES_REPLY, false, (const char *const[]){"docs/c"}, 1);
     assert_int_equal(finish(f), CLI_DONE);
     assert_non_null(strstr(f->out, "[{\"name\":\"docs/a\",\"size\":1,"));
     assert_non_null(strstr(f->out, "{\"name\":\"docs/c\""));
@@ -302,12 +302,26 @@ static void ls_does_not_turn_in_circles(void **state) {
     struct fixture *f = *state;
     START(f, &command_ls);
     accept_command(f);
-    receive(f, CLIENT_LS);
-    answer_page(f, true, (const char *const[]){"b"}, 1);
-    receive(f, CLIENT_LS);
-    answer_page(f, true, (const char *const[]){"a"}, 1);
+    receive(f, CLIENT_ENTRIES);
+    answer_page(f, CLIENT_ENTRIES_REPLY, true, (const char *const[]){"b"}, 1);
+    receive(f, CLIENT_ENTRIES);
+    answer_page(f, CLIENT_ENTRIES_REPLY, true, (const char *const[]){"a"}, 1);
     assert_int_equal(finish(f), CLI_FAILED);
     assert_string_equal(f->out, "b\n");
+}
+
+static void ls_forms_folders_itself_on_an_older_swarm(void **state) {
+    struct fixture *f = *state;
+    START(f, &command_ls, "docs/");
+    accept_command(f);
+    receive(f, CLIENT_ENTRIES);
+    answer_result(f, ERR_VERSION, "ls: upgrade the swarm");
+    assert_text(receive(f, CLIENT_LS)->u.ls.prefix, "docs/");
+    answer_page(f, CLIENT_LIST, true, (const char *const[]){"docs/a/1", "docs/a/2", "docs/b"}, 3);
+    assert_text(receive(f, CLIENT_LS)->u.ls.after, "docs/b");
+    answer_page(f, CLIENT_LIST, false, (const char *const[]){"docs/c"}, 1);
+    assert_int_equal(finish(f), CLI_DONE);
+    assert_string_equal(f->out, "docs/a/\ndocs/b\ndocs/c\n");
 }
 
 static void rm_goes_on_after_a_name_that_is_not_there(void **state) {
@@ -778,6 +792,7 @@ int main(void) {
         TEST(get_keeps_nothing_of_a_composed_file),
         TEST(ls_asks_for_page_after_page),
         TEST(ls_does_not_turn_in_circles),
+        TEST(ls_forms_folders_itself_on_an_older_swarm),
         TEST(rm_goes_on_after_a_name_that_is_not_there),
         TEST(invite_prints_the_ticket_alone),
         TEST(metrics_prints_what_the_node_says),

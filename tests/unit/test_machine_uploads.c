@@ -128,6 +128,11 @@ static void a_completion_happens_once(void **state) {
     assert_int_equal(complete(w, 5, 8).status, ERR_NOT_FOUND);
     assert_int_equal(put_part(w, 2, 6), ERR_NOT_FOUND);
     assert_int_equal(end_upload(w, true), ERR_NOT_FOUND);
+    assert_int_equal(uploads_over(w), 0);
+    w->stamp_ms += UPLOAD_RESULT_MS;
+    assert_int_equal(uploads_over(w), 1);
+    assert_int_equal(end_upload(w, false), 0);
+    assert_int_equal(world_rows(w, TABLE_NAMES), 1);
 }
 
 static void a_rescue_aborts_open_uploads(void **state) {
