@@ -186,7 +186,7 @@ static struct command client_sample(unsigned i) {
         {.kind = COMMAND_NAME_UPDATE,
          .u.update = {named("b/k"), versioned(1), true, {.parts = UPDATE_LEGAL_HOLD, .to.system.revision = 4}}},
         {.kind = COMMAND_BUCKET_CHANGE,
-         .u.bucket = {.bucket = named("b/k"), .shard = 3, .change.record = {5, "alice"}}},
+         .u.bucket = {.bucket = named("b/k"), .shard = 3, .change.record = {.created_ms = 5, .owner = "alice"}}},
         {.kind = COMMAND_UPLOAD_END, .u.upload = {upload_named("b/k", 0), true}},
         {.kind = COMMAND_VERSION_PIN, .u.pin = {named("b/k"), versioned(1), 7, 60000}},
         {.kind = COMMAND_FENCE_LOAD,
