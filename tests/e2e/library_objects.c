@@ -129,7 +129,7 @@ static void check(struct shoal *s) {
 }
 
 int main(int argc, char **argv) {
-    struct shoal *s;
+    struct shoal *s = NULL;
     EXPECT(argc == 3 &&
            shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = (const char *[]){argv[2]}, .dir_count = 1), &s) == 0);
     if (strcmp(argv[1], "store") == 0) {
