@@ -19,10 +19,11 @@
 #define JOB_PATH "PATH=/usr/local/bin:/usr/bin:/bin"
 #define EXIT_CANNOT_EXECUTE 126
 #define SANDBOX_READY "+"
+
 /* This runs inside the finished sandbox, so its report tells a failure of bubblewrap from one of the command. */
-#define SANDBOX_SCRIPT                                                                                         \
-    "command -v -- \"$1\" >/dev/null || { printf 'cannot run %s: not in the sandbox' \"$1\" >&3; exit 127; };" \
-    " printf " SANDBOX_READY " >&3; exec \"$@\" 3>&-"
+static const char sandbox_script[] =
+    "command -v -- \"$1\" >/dev/null || { printf 'cannot run %s: not in the sandbox' \"$1\" >&3; exit 127; };"
+    " printf " SANDBOX_READY " >&3; exec \"$@\" 3>&-";
 
 /* A runner that runs out of memory aborts, and the agent then fails its attempt. */
 static void __attribute__((format(printf, 2, 3))) add_word(struct launch_words *words, const char *format, ...) {
@@ -166,7 +167,7 @@ static void add_sandbox(struct launch *l) {
         add_word(words, "%.*s", size, *variable);
         add_word(words, "%s", *variable + size + 1);
     }
-    add_words(words, (const char *const[]){"--", "/bin/sh", "-c", SANDBOX_SCRIPT, "sandbox", NULL});
+    add_words(words, (const char *const[]){"--", "/bin/sh", "-c", sandbox_script, "sandbox", NULL});
     add_word(&l->wrapper_environment, JOB_PATH);
     l->confinement.wrapper = words->all;
     l->confinement.environment = l->wrapper_environment.all;

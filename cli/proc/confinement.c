@@ -81,13 +81,15 @@ static size_t count_words(char *const *words) {
 void confinement_exec(const struct confinement *c, char *const *argv) {
     const size_t before = count_words(c->wrapper), count = count_words(argv);
     char **all = calloc(before + count + 1, sizeof(*all));
-    CHECK(count > 0);
+    const char *program = c->wrapper ? c->wrapper[0] : argv[0];
+    CHECK(program && count > 0);
     if (all && fcntl(CONFINEMENT_REPORT_FD, F_SETFD, c->wrapper ? 0 : FD_CLOEXEC) == 0) {
-        for (size_t i = 0; i < before + count; i++) {
-            all[i] = i < before ? c->wrapper[i] : argv[i - before];
+        if (c->wrapper) {
+            memcpy(all, c->wrapper, before * sizeof(*all));
         }
-        execvp(all[0], all);
+        memcpy(all + before, argv, count * sizeof(*all));
+        execvp(program, all);
     }
-    (void)report_failure("run ", c->wrapper ? c->wrapper[0] : argv[0]);
+    (void)report_failure("run ", program);
     free(all);
 }

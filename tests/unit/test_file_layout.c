@@ -31,7 +31,8 @@ struct composed_file {
 static void keep_list(struct sequence_writer *w, const struct digest *digest, uint8_t *stored, size_t size) {
     struct composed_file *f = (struct composed_file *)w;
     assert_true(f->list_count < LISTS_MAX);
-    f->lists[f->list_count++] = (struct stored_list){*digest, stored, size};
+    f->lists[f->list_count] = (struct stored_list){.digest = *digest, .size = size};
+    f->lists[f->list_count++].bytes = stored;
 }
 
 static void compose(struct composed_file *f, uint32_t list_max) {
