@@ -41,6 +41,21 @@ kill_agent() { # NAME
     wait "$(agent_pid "$1")" 2>/dev/null
 }
 
+# A killed agent leaves its cgroup to the next agent in its directory. A test with its own at_end calls this too.
+remove_agent_cgroups() {
+    local link cgroup
+    for link in "$work"/*/cgroup; do
+        [ -L "$link" ] && [ -d "$link" ] || continue
+        cgroup=$(readlink "$link")
+        echo 1 >"$cgroup/cgroup.kill"
+        until_true 10 find "$cgroup" -depth -type d -delete 2>/dev/null
+    done
+}
+
+at_end() {
+    remove_agent_cgroups
+}
+
 # The agents must end their jobs and exit before the nodes do.
 stop_agents() {
     local file

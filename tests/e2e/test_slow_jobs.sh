@@ -25,6 +25,7 @@ add_machine() { # N
 }
 
 at_end() {
+    remove_agent_cgroups
     umount "$work"/net? 2>/dev/null
 }
 
