@@ -45,7 +45,8 @@ kill_agent() { # NAME
 remove_agent_cgroups() {
     local link cgroup
     for link in "$work"/*/cgroup; do
-        [ -L "$link" ] && [ -d "$link" ] || continue
+        [ -L "$link" ] || continue
+        [ -d "$link" ] || continue
         cgroup=$(readlink "$link")
         echo 1 >"$cgroup/cgroup.kill"
         until_true 10 find "$cgroup" -depth -type d -delete 2>/dev/null
