@@ -79,6 +79,7 @@ const struct s3_key *s3_config_key(const struct s3_config *c, const char *access
 }
 
 static void remove_key(struct s3_config *c, struct cached_key *k) {
+    CHECK(c->keys_by_name && c->keys_by_access_key);
     HASH_DELETE(by_name, c->keys_by_name, k);
     HASH_DELETE(by_access_key, c->keys_by_access_key, k);
     s3_key_unref(&k->key);
