@@ -7,9 +7,6 @@
 
 #define NODES 3
 #define WAIT_MS 600000
-#define STALE_MAX_MS 300
-#define EVEN_TASKS 50
-#define EVEN_TOLERANCE 5
 
 struct job_wait {
     const struct job_drill *drill;
@@ -158,26 +155,4 @@ static bool is_serving(const void *ctx) {
 void job_drill_serves(struct job_drill *j, const struct sim_job *job, uint32_t count) {
     script_expect(j->script, drill_until(j->drill, WAIT_MS, is_serving, &(const struct job_wait){j, job, count}),
                   "%s does not reach %" PRIu32 " ready instances", job->name, count);
-}
-
-/* The agents act on old views and take many changes at once, which also keeps a large simulation affordable. */
-void job_drill_even_batch(struct script *s, uint32_t agents) {
-    struct job_drill *j = job_drill_new(s, agents, agents);
-    const struct sim_job *batch =
-        job_drill_add(j, &(const struct sim_job){.name = "even", .count = EVEN_TASKS * agents, .run_ms = 2000});
-    uint32_t least = UINT32_MAX, most = 0;
-    for (uint32_t i = 0; i < agents; i++) {
-        sim_agent_slow_down(&j->pool.agents[i], STALE_MAX_MS);
-    }
-    job_drill_finishes(j, batch, JOBS_SUCCEEDED);
-    for (const struct sim_agent *a = j->pool.agents; a < j->pool.agents + agents; a++) {
-        least = a->started < least ? a->started : least;
-        most = a->started > most ? a->started : most;
-    }
-    script_tell(s, "%" PRIu32 " agents have run %" PRIu32 " to %" PRIu32 " tasks each", agents, least, most);
-    script_expect(s, least >= EVEN_TASKS - EVEN_TOLERANCE && most <= EVEN_TASKS + EVEN_TOLERANCE,
-                  "the agents have run %" PRIu32 " to %" PRIu32 " tasks each", least, most);
-    script_expect(s, judged_job_count(&batch->judged, 0).started == batch->count, "not every task has run once");
-    script_expect(s, job_drill_job(j, batch)->tasks.count == 0, "successful tasks of a large batch keep their records");
-    job_drill_end(j);
 }

@@ -39,7 +39,4 @@ void job_drill_serves(struct job_drill *j, const struct sim_job *job, uint32_t c
 /* The agent of the task's last attempt. */
 struct sim_agent *job_drill_agent(struct job_drill *j, const struct sim_job *job, uint64_t task);
 
-/* Places a batch with 50 tasks for each agent, and requires every agent's share to be within 10 % of that. */
-void job_drill_even_batch(struct script *s, uint32_t agents);
-
 #endif

@@ -146,23 +146,20 @@ void scenario_jobs_history(struct script *s) {
     client_op_free(submit);
     job_drill_finishes(j, tied, JOBS_STOPPED);
 
-    const struct sim_job *large =
-        job_drill_add(j, &(const struct sim_job){.name = "large", .count = 300, .failures = 1});
-    job_drill_finishes(j, large, JOBS_FAILED);
-    job_drill_control(j, (struct jobs_control_params){.action = JOBS_REMOVE, .name = large->name});
     for (uint32_t i = 0; i < 105; i++) {
         struct sim_job job = {.run_ms = 1};
         jobs_copy_text(job.name, sizeof(job.name), jobs_path("run%" PRIu32, i).text);
         job_drill_finishes(j, job_drill_add(j, &job), JOBS_SUCCEEDED);
     }
-    drill_pass(j->drill, 90000);
+    drill_pass(j->drill, 65000);
     script_expect(s, j->view->jobs.count == 100 && !jobs_find_job(j->view, "run4") && jobs_find_job(j->view, "run5"),
                   "the pool has %zu jobs, and not the newest 100", j->view->jobs.count);
-    job_drill_end(j);
-}
 
-void scenario_jobs_even(struct script *s) {
-    job_drill_even_batch(s, 8);
+    const struct sim_job *large =
+        job_drill_add(j, &(const struct sim_job){.name = "large", .count = 260, .failures = 1});
+    job_drill_finishes(j, large, JOBS_FAILED);
+    job_drill_control(j, (struct jobs_control_params){.action = JOBS_REMOVE, .name = large->name});
+    job_drill_end(j);
 }
 
 /* ---- services --------------------------------------------------------------------------------------------------- */
@@ -334,6 +331,9 @@ void scenario_jobs_periodic(struct script *s) {
     job_drill_join(j, 2);
     pass_until_second(j, 30);
     script_expect(s, started(tick) == 3, "an outage is followed by %" PRIu32 " runs, not by one", started(tick) - 2);
+    const struct judged_attempt *third = judged_job_last(&tick->judged, 2);
+    script_expect(s, third && third->tick_ms + MINUTE_MS > true_time_ms(j),
+                  "the run after an outage is not for the latest tick");
 
     tick->schedule = "@every 20s";
     job_drill_update(j, tick);

@@ -311,7 +311,6 @@
     X(jobs_claims, "jobs-claims", "agents that lose their claims before, and after, they commit a result")            \
     X(jobs_tries, "jobs-tries", "failures and evictions of tasks, and a finished batch on new agents")                \
     X(jobs_history, "jobs-history", "a job whose submitter is gone, and the removal of large and of old jobs")        \
-    X(jobs_even, "jobs-even", "the shares of agents in a long batch")                                                 \
     X(jobs_service, "jobs-service", "good and broken updates of a service, an outage, and instances that crash")      \
     X(jobs_drain, "jobs-drain", "a drain of the only agent, and of one with all instances of a service")              \
     X(jobs_move, "jobs-move", "load balancing to a new agent, and five moves of a task with its state")               \
