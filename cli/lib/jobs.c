@@ -12,12 +12,16 @@
 #define CPU_MILLI_DEFAULT 100
 #define CPU_MILLI_ITEM 1000
 
-_Static_assert((int)SHOAL_PERIODIC == JOBS_PERIODIC && (int)SHOAL_DRAIN_EVICT == JOBS_DRAIN_EVICT &&
-                   sizeof(struct shoal_job_pin) == JOBS_PIN_SIZE && SHOAL_JOB_NAME_MAX + 1 == JOBS_NAME_SIZE &&
-                   SHOAL_JOB_TASKS_MAX == JOBS_TASKS_MAX && SHOAL_JOB_INSTANCES_MAX == JOBS_INSTANCES_MAX &&
-                   SHOAL_JOB_FILES_MAX == JOBS_FILES_MAX && SHOAL_JOB_FAILURES_MAX == JOBS_FAILURES_MAX &&
-                   SHOAL_ATTEMPTS_KEPT == JOBS_ATTEMPTS_KEPT,
-               "the public constants are those of the core");
+#define SAME(public, core) _Static_assert((size_t)(public) == (size_t)(core), #public " is the value of the core")
+SAME(SHOAL_PERIODIC, JOBS_PERIODIC);
+SAME(SHOAL_DRAIN_EVICT, JOBS_DRAIN_EVICT);
+SAME(sizeof(struct shoal_job_pin), JOBS_PIN_SIZE);
+SAME(SHOAL_JOB_NAME_MAX + 1, JOBS_NAME_SIZE);
+SAME(SHOAL_JOB_TASKS_MAX, JOBS_TASKS_MAX);
+SAME(SHOAL_JOB_INSTANCES_MAX, JOBS_INSTANCES_MAX);
+SAME(SHOAL_JOB_FILES_MAX, JOBS_FILES_MAX);
+SAME(SHOAL_JOB_FAILURES_MAX, JOBS_FAILURES_MAX);
+SAME(SHOAL_ATTEMPTS_KEPT, JOBS_ATTEMPTS_KEPT);
 
 /* ---- keys ------------------------------------------------------------------------------------------------------- */
 

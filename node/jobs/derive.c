@@ -9,6 +9,11 @@ static void add_resources(struct jobs_resources *sum, struct jobs_resources more
     sum->memory_bytes += more.memory_bytes;
 }
 
+struct jobs_member *jobs_find_member(const struct jobs_pool *pool, const char *name) {
+    struct jobs_member *m = jobs_table_find(&pool->members, name);
+    return m && m->lease != 0 ? m : NULL;
+}
+
 static struct jobs_member *live_agent(const struct jobs_pool *pool, const struct jobs_task_record *r) {
     struct jobs_member *m = jobs_find_member(pool, r->agent);
     return m && m->lease == r->lease ? m : NULL;
@@ -45,10 +50,10 @@ static void derive_task(const struct jobs_pool *pool, struct jobs_job *job, stru
         task->holder->attempts++;
         job->moving += r->move >= JOBS_MOVE_STOPPING;
     }
-    if (task->phase == JOBS_RUNNING) {
+    if (task->holder && task->phase == JOBS_RUNNING) {
         add_resources(&task->holder->reserved, r->reserves);
     }
-    if (task->phase == JOBS_RUNNING && (spec->kind == JOBS_SERVICE || spec->movable)) {
+    if (task->holder && task->phase == JOBS_RUNNING && (spec->kind == JOBS_SERVICE || spec->movable)) {
         add_resources(&task->holder->steady, r->reserves);
     }
     struct jobs_member *previous = r->previous[0] != '\0' ? jobs_find_member(pool, r->previous) : NULL;

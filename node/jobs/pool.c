@@ -199,11 +199,6 @@ int jobs_pool_apply(struct jobs_pool *pool, const struct space_row *row, uint64_
 
 /* ---- the view --------------------------------------------------------------------------------------------------- */
 
-struct jobs_member *jobs_find_member(const struct jobs_pool *pool, const char *name) {
-    struct jobs_member *m = jobs_table_find(&pool->members, name);
-    return m && m->lease != 0 ? m : NULL;
-}
-
 struct jobs_job *jobs_find_job(const struct jobs_pool *pool, const char *name) {
     struct jobs_job *job = jobs_table_find(&pool->jobs, name);
     return job && job->readable ? job : NULL;
