@@ -76,7 +76,7 @@ void s3_add_lock_headers(struct s3_request *r, const struct s3_address *address,
 
 bool s3_bypasses_governance(const struct s3_request *r, const char *key) {
     const char *bypass = s3_header(r, "x-amz-bypass-governance-retention");
-    return bypass && strcasecmp(bypass, "true") == 0 &&
+    return r->settings->record.object_lock && bypass && strcasecmp(bypass, "true") == 0 &&
            s3_allows(r, r->settings, S3_BYPASS_GOVERNANCE_RETENTION, key, NULL);
 }
 
