@@ -18,7 +18,7 @@ struct s3_xml {
     const char *open[S3_XML_DEPTH_MAX];
     size_t depth;
 };
-/* Writes the declaration and opens the root, which has the namespace of S3 unless it is "Error". */
+/* Writes the declaration and opens the root, which has the namespace of S3 unless it is Error or PostResponse. */
 void s3_xml_init(struct s3_xml *x, const char *root);
 void s3_xml_release(struct s3_xml *x);
 void s3_xml_open(struct s3_xml *x, const char *name);
