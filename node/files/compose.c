@@ -103,10 +103,10 @@ static void report(struct composing *c) {
 }
 
 /* The name was checked when it was given. */
-static struct name name_of(const struct composed_part *p) {
-    struct name name = p->composing->to;
+static struct name name_of(const struct composing *c, const struct composed_part *p) {
+    struct name name = c->to;
     if (p->piece.part > 0) {
-        CHECK(name_set_upload(&name, p->composing->completion.upload.bytes, p->piece.part) == 0);
+        CHECK(name_set_upload(&name, c->completion.upload.bytes, p->piece.part) == 0);
     } else {
         CHECK(name_parse(p->piece.name.bytes, p->piece.name.size, &name) == 0);
     }
@@ -130,7 +130,7 @@ static bool is_new_name(const struct composing *c, const struct name *n) {
 
 static void fail(struct composing *c, const struct composed_part *p, int status, const char *remedy) {
     struct files_result why;
-    const struct name name = name_of(p);
+    const struct name name = name_of(c, p);
     char text[NAME_TEXT_MAX + 1], no_part[FILES_MESSAGE_MAX / 2];
     const size_t size = name_text(&name, text);
     if (status == ERR_NOT_FOUND && p->piece.part > 0) {
@@ -225,7 +225,7 @@ static void composed(void *ctx, const struct files_result *result) {
 
 static void take_row(struct composing *c, struct composed_part *p, const struct name_row *row,
                      struct sequence *chunks) {
-    const struct name name = name_of(p);
+    const struct name name = name_of(c, p);
     p->version = row->version;
     p->end = p->piece.length == PIECE_TO_END ? row->size : p->piece.offset + p->piece.length;
     if (c->kind == FILES_MOVE) {
@@ -297,7 +297,7 @@ static void ask_ahead(struct composing *c) {
     struct groups *g = c->files->params.groups;
     while (c->asked < c->count && c->asked - c->taken < (c->files->parts_asked < PARTS_ASKED_MAX ? PARTS_AHEAD : 1)) {
         struct composed_part *p = &c->parts[c->asked++];
-        const struct name name = name_of(p);
+        const struct name name = name_of(c, p);
         const struct version version = p->piece.part > 0 ? (struct version){0} : requested_version(p);
         const struct query q = files_query_of(&name, &version);
         c->files->parts_asked++;
