@@ -43,6 +43,14 @@ def test_the_commands_see_the_content_and_the_metadata(s3, swarm, bucket):
     assert json.loads(swarm.shoal("stat", "--json", f"{bucket}/d/a"))["meta"] == {"colour": "red"}
 
 
+def test_the_commands_keep_the_s3_data_when_they_copy_and_move(s3, swarm, bucket):
+    s3.put_object(Bucket=bucket, Key="a", Body=b"x", ContentType="a/b", Tagging="t=1")
+    swarm.shoal("cp", f"{bucket}/a", f"{bucket}/b")
+    swarm.shoal("mv", f"{bucket}/b", f"{bucket}/c")
+    got = s3.get_object(Bucket=bucket, Key="c")
+    assert (got["ETag"], got["ContentType"], got["TagCount"]) == (etag_of(b"x"), "a/b", 1)
+
+
 def test_metadata_may_fill_its_limit(s3, bucket):
     full = {f"key{n:02}": "v" * 27 for n in range(64)}
     s3.put_object(Bucket=bucket, Key="a", Metadata=full)
