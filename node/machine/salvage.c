@@ -5,6 +5,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/wire/name.h"
+#include "node/machine/past_internal.h"
 #include "node/machine/rows_internal.h"
 #include "node/machine/space_internal.h"
 #include "node/machine/upload_internal.h"
@@ -96,6 +97,57 @@ int salvage_doubt_refs(struct txn *t, const struct machine_arc *arc) {
         rc = put_ref(t, (struct slice){cursor.key, cursor.key_size}, &value);
     }
     return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+static int put_index(struct txn *t, const struct name *n, const struct version *v, const struct retained_value *entry) {
+    struct row_key key;
+    struct buf row;
+    buf_init(&row, MACHINE_ROW_MAX);
+    schema_encode(&retained_value_schema, entry, &row);
+    row_key_retained(n, v, &key);
+    int rc =
+        row.error ? row.error : txn_put(t, TABLE_ABORTED, row_key_slice(&key), (struct slice){row.bytes, row.size});
+    buf_release(&row);
+    return rc;
+}
+
+static int index_version(struct txn *t, struct slice key) {
+    struct slice value;
+    struct name_head head;
+    struct name n;
+    if (!past_key_is_retained(key)) {
+        return 0;
+    }
+    txn_forget(t);
+    int rc = txn_get(t, TABLE_PAST, key, &value);
+    rc = rc ? rc : past_name_of(key, value, &n);
+    rc = rc ? rc : name_head_decode(value, &head);
+    if (rc != 0) {
+        return rc;
+    }
+    const struct retained_value entry = {.ended = past_key_ended(key), .version = head.version};
+    rc = put_index(t, &n, &entry.version, &entry);
+    return rc == 0 && name_head_is(&head, &VERSION_NULL) ? put_index(t, &n, &VERSION_NULL, &entry) : rc;
+}
+
+static int delete_index(struct txn *t, struct slice key) {
+    return key.size == RETAINED_KEY_SIZE ? txn_del(t, TABLE_ABORTED, key) : 0;
+}
+
+static int visit_keys(struct txn *t, const struct machine_arc *arc, enum txn_table table,
+                      int (*visit)(struct txn *t, struct slice key)) {
+    struct salvage_cursor cursor = {.key_size = sizeof(arc->first)};
+    int rc = arc->root ? ERR_NOT_FOUND : 0;
+    put_u64(cursor.key, arc->first);
+    while (rc == 0 && (rc = next_row(t, table, &cursor, NULL)) == 0 && machine_arc_holds(arc, get_u64(cursor.key))) {
+        rc = visit(t, (struct slice){cursor.key, cursor.key_size});
+    }
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+int salvage_index_retained(struct txn *t, const struct machine_arc *arc) {
+    int rc = visit_keys(t, arc, TABLE_ABORTED, delete_index);
+    return rc ? rc : visit_keys(t, arc, TABLE_PAST, index_version);
 }
 
 static int abort_upload(struct txn *t, struct name *upload) {

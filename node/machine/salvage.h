@@ -32,6 +32,9 @@ int salvage_next_ref(struct txn *t, struct salvage_cursor *cursor, struct salvag
 
 /* Makes every reference of the arc pending, so that its leader checks it against the file's group. */
 int salvage_doubt_refs(struct txn *t, const struct machine_arc *arc);
+/* Rebuilds the index of the arc's retained versions. A version whose entry was lost would be settled as dead, and an
+ * entry whose row was lost would look like corruption. */
+int salvage_index_retained(struct txn *t, const struct machine_arc *arc);
 /* Aborts the multipart uploads of the arc, whose parts may have lost chunks. The leader then releases them. */
 int salvage_abort_uploads(struct txn *t, const struct machine_arc *arc);
 /* Writes a confirmed reference. size_bytes is that of the chunk's own content. */

@@ -210,6 +210,7 @@ static int import_piece(struct txn *t, struct disk_op *op) {
         return rc;
     }
     rc = machine_install(t, m->group, &arc);
+    rc = rc ? rc : salvage_index_retained(t, &arc);
     rc = rc ? rc : groups_replay(t, &arc, chosen_row(m, m->group));
     rc = rc ? rc : salvage_doubt_refs(t, &arc);
     rc = rc ? rc : salvage_abort_uploads(t, &arc);

@@ -2,6 +2,7 @@
 #include "tests/unit/machine_world.h"
 
 #include "node/machine/rows_internal.h"
+#include "node/machine/salvage.h"
 
 #define NAME "b/k"
 #define HOUR_MS ((uint64_t)3600 * 1000)
@@ -282,6 +283,38 @@ static void object_lock_needs_versioning_and_keeps_it_enabled(void **state) {
     assert_int_equal(row.attributes.system.lock.until_ms, w->stamp_ms + 48 * HOUR_MS);
 }
 
+static void lose_rows_and_reindex(struct world *w, enum txn_table table) {
+    struct row_key first, last;
+    size_t deleted = 0;
+    machine_range(&w->arc, &first, &last);
+    struct txn *t = begin(w->store, true);
+    assert_int_equal(txn_del_range(t, table, row_key_slice(&first), row_key_slice(&last), SIZE_MAX, &deleted), 0);
+    assert_true(deleted > 0);
+    assert_int_equal(salvage_index_retained(t, &w->arc), 0);
+    assert_int_equal(store_commit(t), 0);
+}
+
+static void a_rescue_rebuilds_the_index_of_versions(void **state) {
+    struct world *w = *state;
+    struct name_row row;
+    create(w, VERSIONING_OFF, false);
+    assert_int_equal(apply(w, put_object(1)), 0);
+    assert_int_equal(apply(w, put_object(2)), 0);
+    assert_int_equal(set_versioning(w, VERSIONING_ENABLED), 0);
+    assert_int_equal(apply(w, put_object(3)), 0);
+    assert_int_equal(apply(w, rm(NAME)), 0);
+    const struct digest before = world_digest(w);
+    const struct command settle = about(COMMAND_VERSION_SETTLE, numbered(3));
+    lose_rows_and_reindex(w, TABLE_ABORTED);
+    assert_true(same_digest(world_digest(w), before));
+    assert_true(world_apply(w, &settle).live);
+    lose_rows_and_reindex(w, TABLE_PAST);
+    assert_int_equal(world_rows(w, TABLE_ABORTED), 0);
+    assert_int_equal(find(w, VERSION_NULL, &row), ERR_NOT_FOUND);
+    assert_int_equal(set_versioning(w, VERSIONING_SUSPENDED), 0);
+    assert_int_equal(apply(w, put_object(4)), 0);
+}
+
 static void a_lock_outlives_the_loss_of_the_bucket_record(void **state) {
     struct world *w = *state;
     struct name_row row;
@@ -533,6 +566,7 @@ int main(void) {
                                        TEST(undo_never_makes_a_second_null_version),
                                        TEST(an_update_keeps_the_id_the_date_and_the_content),
                                        TEST(object_lock_needs_versioning_and_keeps_it_enabled),
+                                       TEST(a_rescue_rebuilds_the_index_of_versions),
                                        TEST(a_lock_outlives_the_loss_of_the_bucket_record),
                                        cmocka_unit_test(random_commands_follow_the_model)};
     return cmocka_run_group_tests(tests, NULL, NULL);
