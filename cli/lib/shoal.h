@@ -431,7 +431,7 @@ struct shoal_op *shoal_bucket_set(struct shoal *s, const char *name, const struc
 /* Reads only the record, with one query. shoal_bucket_next returns it without counts, or SHOAL_ERR_NO_BUCKET. */
 struct shoal_op *shoal_bucket_head(struct shoal *s, const char *name);
 
-/* `created_ms`, `versioning` and `object_lock` need admin access. */
+/* `created_ms`, `versioning` and `object_lock` need admin access, and so does a deletion. */
 struct shoal_bucket_options {
     size_t size;
     const char *owner;      /* of a new record */

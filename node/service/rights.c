@@ -301,7 +301,7 @@ bool rights_is_operational(enum client_kind kind) {
     return kind == CLIENT_HELLO || (rule_of(kind)->names == whole_swarm && kind != CLIENT_BUCKET_SET);
 }
 
-/* Versioning and object lock protect data from clients that may write, so those cannot weaken or impose them. */
+/* A client that may write cannot lift a lock, or change the modes of a bucket. Deleting its record would end them. */
 static bool needs_admin(const struct client_message *m) {
     const struct attributes_update *u = &m->u.update.change;
     const struct bucket_change *b = &m->u.bucket.change;
@@ -311,7 +311,8 @@ static bool needs_admin(const struct client_message *m) {
     case CLIENT_UPDATE:
         return u->bypass_governance || ((u->parts & UPDATE_LEGAL_HOLD) && !u->to.system.lock.legal_hold);
     case CLIENT_BUCKET_CHANGE:
-        return b->record.versioning != VERSIONING_OFF || b->record.object_lock || b->record.created_ms != 0;
+        return b->action == BUCKET_DELETE || b->record.versioning != VERSIONING_OFF || b->record.object_lock ||
+               b->record.created_ms != 0;
     default:
         return false;
     }

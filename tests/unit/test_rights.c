@@ -165,6 +165,7 @@ static void only_an_admin_weakens_or_imposes_protection(void **state) {
         {.kind = CLIENT_BUCKET_CHANGE,
          .u.bucket = {.bucket = bucket, .change.record.versioning = VERSIONING_SUSPENDED}},
         {.kind = CLIENT_BUCKET_CHANGE, .u.bucket = {.bucket = bucket, .change.record.object_lock = true}},
+        {.kind = CLIENT_BUCKET_CHANGE, .u.bucket = {.bucket = bucket, .change.action = BUCKET_DELETE}},
         {.kind = CLIENT_BUCKET_CHANGE, .u.bucket = {.bucket = bucket, .change.record.created_ms = 1}}};
     (void)state;
     for (size_t i = 0; i < COUNT(requests); i++) {
