@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <string.h>
 
 #include "cli/jobs/follow_logs.h"
 #include "cli/jobs/job_print.h"
@@ -34,20 +35,37 @@ static bool may_be_running(const struct job_logs *l, struct attempt_id id, uint6
     return id.token > revision;
 }
 
+/* Prints the finished tasks from the index `*next` up to the attempt `last`. Their results have the sizes of their
+ * logs, which reveal a missing end. */
+static int print_finished(struct job_logs *l, size_t *next, struct attempt_id last) {
+    const struct shoal_task_info *task;
+    int rc = 0;
+    while (rc == 0 && shoal_pool_task(l->view, l->name, *next, &task) == 0 &&
+           (task->task < last.task || (task->task == last.task && task->token <= last.token))) {
+        const bool has_output = job_state_is_final(task->state) && task->log_size > 0;
+        const bool is_same_job = strncmp(task->files, l->follow.files, strlen(l->follow.files)) == 0;
+        rc = has_output && is_same_job && is_selected(l, task->task) ? follow_task(&l->follow, task) : 0;
+        ++*next;
+    }
+    return rc;
+}
+
 /* A `revision` of 0 closes every attempt. */
 static int print_stored(struct job_logs *l, uint64_t revision) {
     char digits[24] = "";
     struct attempt_id *list;
-    size_t count;
+    size_t count, next = 0;
     if (l->task != JOB_ALL_TASKS) {
         (void)snprintf(digits, sizeof(digits), "%" PRIu64 "/", l->task);
     }
     int rc = follow_list(&l->follow, digits, &list, &count);
     for (size_t i = 0; rc == 0 && i < count; i++) {
-        rc = follow_attempt(&l->follow, list[i], NULL, revision == 0 || !may_be_running(l, list[i], revision));
+        rc = print_finished(l, &next, list[i]);
+        rc =
+            rc ? rc : follow_attempt(&l->follow, list[i], NULL, revision == 0 || !may_be_running(l, list[i], revision));
     }
     free(list);
-    return rc;
+    return rc ? rc : print_finished(l, &next, (struct attempt_id){UINT64_MAX, UINT64_MAX});
 }
 
 static int print_current(struct job_logs *l, uint64_t *ret_next_at_ms) {

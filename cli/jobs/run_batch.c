@@ -14,7 +14,9 @@
 struct batch_task {
     uint64_t open_in; /* the last view in which it was unfinished */
     uint64_t token;   /* its last attempt has at least this token */
-    bool has_result;  /* it was listed as finished, so `token` is exact */
+    uint64_t log_size;
+    int state;
+    bool has_result; /* it was listed as finished, so `token` is exact */
     bool has_log;
 };
 
@@ -37,6 +39,8 @@ void run_batch_note(struct run_batch *b, const struct shoal_task_info *task) {
     const bool will_repeat = task->state == SHOAL_STATE_PENDING && task->exit_status != 0;
     b->tasks[task->task] = (struct batch_task){.open_in = finished ? 0 : b->view,
                                                .token = task->token + will_repeat,
+                                               .log_size = task->log_size,
+                                               .state = task->state,
                                                .has_result = finished,
                                                .has_log = finished && !silent};
     b->opened = task->task >= b->opened ? task->task + 1 : b->opened;
@@ -64,6 +68,12 @@ static int find_logs(struct run_batch *b, struct follow *f, uint64_t end) {
     return rc;
 }
 
+/* A result has the size of the log, which reveals a missing end. */
+static int print_task(struct follow *f, uint64_t number, const struct batch_task *t) {
+    const struct shoal_task_info task = {.task = number, .state = t->state, .token = t->token, .log_size = t->log_size};
+    return t->has_result ? follow_task(f, &task) : follow_attempt(f, (struct attempt_id){number, t->token}, NULL, true);
+}
+
 static int print_group(struct run_batch *b, struct follow *f, uint64_t end) {
     bool known = true;
     for (uint64_t i = b->printed; i < end; i++) {
@@ -72,7 +82,7 @@ static int print_group(struct run_batch *b, struct follow *f, uint64_t end) {
     int rc = known ? 0 : find_logs(b, f, end);
     while (rc == 0 && b->printed < end) {
         const struct batch_task *t = &b->tasks[b->printed];
-        rc = t->has_log ? follow_attempt(f, (struct attempt_id){b->printed, t->token}, NULL, true) : 0;
+        rc = t->has_log ? print_task(f, b->printed, t) : 0;
         b->printed += rc == 0;
     }
     return rc;

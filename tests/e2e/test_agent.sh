@@ -125,6 +125,21 @@ exec 3>&-
 grep -q 'signature' typed.err && [ ! -e "$shared/injected" ] || fail "forged input: $(cat typed.err)"
 ok "standard input that the submitter has not signed"
 
+# --- output that is missing from the swarm is reported ---
+
+printf 'held\nquick\n' >list
+"$SHOAL" run --name gap --each list --cpus 0.1 -- \
+    sh -c 'echo "$2"; until [ "$2" = quick ] || [ -e "$1/go" ]; do sleep 0.05; done' sh "$shared" {} >gap.out 2>gap.err &
+gap=$!
+await_job gap "the second task ends first" '.tasks[1].state == "succeeded"'
+"$SHOAL" rm --now "$("$SHOAL" ls -r jobs/default/gap/ | grep '/task/1/')" >/dev/null || fail "cannot remove its log"
+touch "$shared/go"
+wait "$gap" && fail "a list has succeeded without some of its output"
+[ "$(cat gap.out)" = held ] && grep -q 'task 1: 6 bytes of output are missing' gap.err || fail "$(cat gap.out gap.err)"
+expect 0 "the logs of such a job" "$SHOAL" job logs gap
+prints '0: held\n'
+complains 'task 1: 6 bytes of output are missing'
+
 # --- credentials ---
 
 expect 0 "credentials for a prefix" job --grant app/ 'cp "$SHOAL_CREDENTIALS_FILE" "$1/credentials"
