@@ -98,6 +98,14 @@ static void choose_name(struct run_command *r) {
     r->args.spec.name = r->name;
 }
 
+static void request_stdin(struct submit_args *a) {
+    uint8_t bytes[STDIN_NONCE_LENGTH / 2];
+    char nonce[STDIN_NONCE_LENGTH + 1];
+    CHECK(getrandom(bytes, sizeof(bytes), 0) == sizeof(bytes));
+    hex_encode(bytes, sizeof(bytes), nonce);
+    submit_args_add_setting(a, "stdin", nonce);
+}
+
 static int read_arguments(struct run_command *r) {
     struct submit_args *a = &r->args;
     for (int option; (option = cli_next(&a->cli)) != CLI_END;) {
@@ -116,7 +124,7 @@ static int read_arguments(struct run_command *r) {
     /* A list may take days, and must outlast an outage between this command and the swarm. */
     a->spec.attached = !r->detach && !r->list_path;
     if (a->spec.attached && !r->no_stdin && run_stdin_is_present()) {
-        submit_args_add_setting(a, "stdin", "yes");
+        request_stdin(a);
     }
     if (!a->spec.name) {
         choose_name(r);
@@ -156,8 +164,8 @@ static int submit_and_follow(struct run_command *r, int signal_fd) {
         return cli_finish_output();
     }
     CHECK(shoal_set_interrupt(r->shoal, signal_fd) == 0);
-    if (r->args.parsed.has_stdin) {
-        run_stdin_start(&input, r->shoal, &r->secret, submission->files);
+    if (r->args.parsed.stdin_nonce) {
+        run_stdin_start(&input, r->shoal, &r->secret, submission->files, r->args.parsed.stdin_nonce);
     }
     const struct run_outcome outcome = run_monitor(&(struct run_monitor_params){.args = &r->args,
                                                                                 .list = r->list_path ? &r->list : NULL,

@@ -79,10 +79,11 @@ static void *forward(void *ctx) {
     return NULL;
 }
 
-void run_stdin_start(struct run_stdin *in, struct shoal *s, const struct shoal_job_secret *secret, const char *files) {
+void run_stdin_start(struct run_stdin *in, struct shoal *s, const struct shoal_job_secret *secret, const char *files,
+                     const char *nonce) {
     in->shoal = s;
     in->secret = secret;
-    in->stream = (struct stdin_stream){.files = files};
+    in->stream = (struct stdin_stream){.files = files, .nonce = nonce};
     in->stop_fd = eventfd(0, EFD_CLOEXEC);
     const int error = in->stop_fd < 0 ? errno : pthread_create(&in->thread, NULL, forward, in);
     in->started = error == 0;

@@ -20,8 +20,9 @@ struct run_stdin {
 
 /* False for /dev/null, and for a terminal of which this is a background process. */
 bool run_stdin_is_present(void);
-/* `secret` and `files` must outlive the thread. */
-void run_stdin_start(struct run_stdin *in, struct shoal *s, const struct shoal_job_secret *secret, const char *files);
+/* `secret`, `files` and `nonce` must outlive the thread. */
+void run_stdin_start(struct run_stdin *in, struct shoal *s, const struct shoal_job_secret *secret, const char *files,
+                     const char *nonce);
 /* Ends the thread, if it was started. With `discard`, it removes the stored input. */
 void run_stdin_stop(struct run_stdin *in, bool discard);
 

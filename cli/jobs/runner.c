@@ -162,8 +162,8 @@ static bool start_command(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
                                   .background = SUPERVISOR_KILL,
                                   .stop_signal = r->settings.stop_signal};
     int input = -1;
-    const bool opened = (r->settings.has_stdin ? open_pipe(r, 1, &input, &p.stdio[0])
-                                               : (p.stdio[0] = open("/dev/null", O_RDONLY | O_CLOEXEC)) >= 0) &&
+    const bool opened = (r->settings.stdin_nonce ? open_pipe(r, 1, &input, &p.stdio[0])
+                                                 : (p.stdio[0] = open("/dev/null", O_RDONLY | O_CLOEXEC)) >= 0) &&
                         open_pipe(r, 0, &r->output_fds[0], &p.stdio[1]) &&
                         open_pipe(r, 0, &r->output_fds[1], &p.stdio[2]);
     const bool started = opened
@@ -174,7 +174,7 @@ static bool start_command(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
     }
     r->deadline = p.deadline;
     r->timeout_at_ms = r->settings.timeout_ms ? shoal_now_ms() + r->settings.timeout_ms : SHOAL_FOREVER;
-    stdin_feeder_init(&r->feeder, r->shoal, r->params.attempt, input);
+    stdin_feeder_init(&r->feeder, r->shoal, r->params.attempt, r->settings.stdin_nonce, input);
     return started;
 }
 

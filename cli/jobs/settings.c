@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/jobs/stdin_stream.h"
 #include "cli/coord/health_check.h"
 #include "cli/term/parse.h"
 
@@ -110,8 +111,8 @@ static const char *set_sandbox(struct job_settings *s, const char *value) {
 }
 
 static const char *set_stdin(struct job_settings *s, const char *value) {
-    s->has_stdin = true;
-    return strcmp(value, "yes") == 0 ? NULL : "expected yes";
+    s->stdin_nonce = value;
+    return strlen(value) == STDIN_NONCE_LENGTH ? NULL : "expected a nonce of 32 characters";
 }
 
 static bool apply(struct job_settings *s, const char *setting, char error[JOB_SETTINGS_ERROR_SIZE]) {

@@ -9,7 +9,7 @@
  *     pids=NUMBER         The most processes and threads.
  *     grant=PREFIX        Client credentials with write access to this prefix. Repeatable.
  *     sandbox=yes         Run under bubblewrap.
- *     stdin=yes           Pass on standard input; see stdin_stream.h. */
+ *     stdin=NONCE         Pass on standard input; see stdin_stream.h. */
 #ifndef SHOAL_JOB_SETTINGS_H
 #define SHOAL_JOB_SETTINGS_H
 
@@ -41,7 +41,8 @@ struct job_settings {
     const char *check;                         /* or NULL */
     uint64_t check_every_ms, timeout_ms, pids; /* the last two may be 0, for no limit */
     int stop_signal;
-    bool sandbox, has_stdin;
+    bool sandbox;
+    const char *stdin_nonce;              /* NULL without standard input */
     const char *needs[JOB_NEEDS_MAX + 1]; /* for the specification; ends with NULL */
 };
 

@@ -9,9 +9,13 @@
 #define DELAY_MIN_MS 5
 #define DELAY_MAX_MS 250
 
-void stdin_feeder_init(struct stdin_feeder *f, struct shoal *s, const struct shoal_attempt *attempt, int fd) {
-    *f = (struct stdin_feeder){
-        .shoal = s, .key = &attempt->key, .stream.files = attempt->job_files, .fd = fd, .delay_ms = DELAY_MIN_MS};
+void stdin_feeder_init(struct stdin_feeder *f, struct shoal *s, const struct shoal_attempt *attempt, const char *nonce,
+                       int fd) {
+    *f = (struct stdin_feeder){.shoal = s,
+                               .key = &attempt->key,
+                               .stream = {.files = attempt->job_files, .nonce = nonce},
+                               .fd = fd,
+                               .delay_ms = DELAY_MIN_MS};
     buf_init(&f->file, SIGNATURE_SIZE + STDIN_SEGMENT_MAX);
 }
 

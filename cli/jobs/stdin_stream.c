@@ -11,13 +11,18 @@ static void segment_name(const struct stdin_stream *in, char out[SHOAL_NAME_MAX 
     (void)snprintf(out, SHOAL_NAME_MAX + 1, "%sstdin/%" PRIu64, in->files, in->segment);
 }
 
+static const char *signed_prefix(const struct stdin_stream *in, char out[SHOAL_NAME_MAX + 1]) {
+    (void)snprintf(out, SHOAL_NAME_MAX + 1, "%s%s", in->files, in->nonce);
+    return out;
+}
+
 struct shoal_op *stdin_stream_send(struct stdin_stream *in, struct shoal *s, const struct shoal_job_secret *secret,
                                    const uint8_t *bytes, size_t size) {
-    char name[SHOAL_NAME_MAX + 1];
+    char name[SHOAL_NAME_MAX + 1], prefix[SHOAL_NAME_MAX + 1];
     struct shoal_op *op = NULL;
     CHECK(size <= STDIN_SEGMENT_MAX);
     struct shoal_job_signature *file = malloc(sizeof(*file) + size);
-    if (file && shoal_job_sign_input(secret, in->files, in->segment, bytes, size, file) == 0) {
+    if (file && shoal_job_sign_input(secret, signed_prefix(in, prefix), in->segment, bytes, size, file) == 0) {
         if (size > 0) {
             memcpy(file + 1, bytes, size);
         }
@@ -38,12 +43,14 @@ struct shoal_op *stdin_stream_get(const struct stdin_stream *in, struct shoal *s
 
 bool stdin_stream_accept(struct stdin_stream *in, const struct shoal_job_key *key, const uint8_t *file, size_t size) {
     struct shoal_job_signature signature;
+    char prefix[SHOAL_NAME_MAX + 1];
     if (size < sizeof(signature)) {
         return false;
     }
     memcpy(&signature, file, sizeof(signature));
     size -= sizeof(signature);
-    if (!shoal_job_verify_input(key, in->files, in->segment, file + sizeof(signature), size, &signature)) {
+    if (!shoal_job_verify_input(key, signed_prefix(in, prefix), in->segment, file + sizeof(signature), size,
+                                &signature)) {
         return false;
     }
     in->segment++;

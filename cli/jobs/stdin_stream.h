@@ -1,5 +1,8 @@
 /* Carries a submitter's standard input to the attempts of a job, as the files stdin/0, stdin/1 and so on in its folder.
- * Each file is a signature and the next bytes; one without bytes ends the input. Every attempt reads from the start. */
+ * Each file is a signature and the next bytes; one without bytes ends the input. Every attempt reads from the start.
+ *
+ * The signatures cover a random nonce from the signed job. The folder alone would not prevent a replay: its name can
+ * recur in another swarm, or if a member reports an old revision to the submitter. */
 #ifndef SHOAL_JOB_STDIN_STREAM_H
 #define SHOAL_JOB_STDIN_STREAM_H
 
@@ -7,9 +10,11 @@
 
 #define STDIN_SEGMENT_MAX ((size_t)1000 * 1024) /* with its signature, a segment fits into one chunk */
 #define STDIN_TOTAL_MAX ((uint64_t)1 << 30)
+#define STDIN_NONCE_LENGTH 32
 
 struct stdin_stream {
-    const char *files;            /* the job's folder */
+    const char *files; /* the job's folder */
+    const char *nonce;
     uint64_t segment, size_bytes; /* so far; 0 at first */
 };
 

@@ -46,8 +46,8 @@ struct shoal_job_signature {
 int shoal_job_secret_new(struct shoal_job_secret *out);
 int shoal_job_key_of(const struct shoal_job_secret *secret, struct shoal_job_key *out);
 
-/* Standard input can be code, so the submitter signs each segment. `files` is the job's prefix, and `sequence` counts
- * the segments. An empty segment marks the end. */
+/* Standard input can be code, so the submitter signs each segment. `files` is the job's prefix, followed by a nonce
+ * from its settings, and `sequence` counts the segments. An empty segment marks the end. */
 int shoal_job_sign_input(const struct shoal_job_secret *secret, const char *files, uint64_t sequence, const void *bytes,
                          size_t size, struct shoal_job_signature *out);
 bool shoal_job_verify_input(const struct shoal_job_key *key, const char *files, uint64_t sequence, const void *bytes,

@@ -16,6 +16,7 @@
 #include "cli/jobs/log_spool.h"
 #include "cli/jobs/marks.h"
 #include "cli/jobs/settings.h"
+#include "cli/jobs/stdin_stream.h"
 #include "cli/jobs/trust.h"
 
 #define STRINGS(...) ((const char *const[]){__VA_ARGS__, NULL})
@@ -167,11 +168,25 @@ static void marks_survive_appends_replacements_and_a_failed_write(void **state) 
     close(directory);
 }
 
+static void standard_input_of_another_job_in_the_same_folder_is_refused(void **state) {
+    const struct shoal_job_secret secret = {{1}};
+    struct shoal_job_key key;
+    struct shoal_job_signature end;
+    struct stdin_stream own = {.files = "jobs/p/j/7/", .nonce = "one"}, other = {.files = own.files, .nonce = "two"};
+    (void)state;
+    assert_int_equal(shoal_job_key_of(&secret, &key), 0);
+    assert_int_equal(shoal_job_sign_input(&secret, "jobs/p/j/7/one", 0, "", 0, &end), 0);
+    assert_false(stdin_stream_accept(&other, &key, end.bytes, sizeof(end)));
+    assert_true(stdin_stream_accept(&own, &key, end.bytes, sizeof(end)));
+    assert_false(stdin_stream_accept(&own, &key, end.bytes, sizeof(end))); /* at the next position */
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(settings_give_ports_limits_and_needs),
                                        cmocka_unit_test(bad_and_unknown_settings_are_refused),
                                        cmocka_unit_test(names_cannot_leave_the_directory),
                                        cmocka_unit_test(trust_file_takes_only_whole_keys),
+                                       cmocka_unit_test(standard_input_of_another_job_in_the_same_folder_is_refused),
                                        cmocka_unit_test(full_spool_keeps_the_newest_frames_whole),
                                        cmocka_unit_test(marks_survive_appends_replacements_and_a_failed_write)};
     return cmocka_run_group_tests(tests, enter_scratch, leave_scratch);
