@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <string.h>
 
 #include "cli/jobs/follow_logs.h"
 #include "cli/jobs/job_print.h"

@@ -149,6 +149,12 @@ static void add_variables(struct launch *l, const struct shoal_attempt *a, const
 
 /* ---- the sandbox ------------------------------------------------------------------------------------------------- */
 
+static void add_mount(struct launch_words *words, const char *option, const char *directory, const char *name) {
+    add_word(words, "%s", option);
+    add_word(words, "%s/%s", directory, name);
+    add_word(words, "%s/%s", directory, name);
+}
+
 /* Bubblewrap itself does not get the job's environment, where PATH or LD_PRELOAD could replace it. */
 static void add_sandbox(struct launch *l) {
     static const char *const visible[] = {
@@ -160,7 +166,13 @@ static void add_sandbox(struct launch *l) {
     for (size_t i = 0; i < sizeof(visible) / sizeof(visible[0]); i++) {
         add_words(words, (const char *const[]){"--ro-bind-try", visible[i], visible[i], NULL});
     }
-    add_words(words, (const char *const[]){"--bind", path, path, "--chdir", l->directory, NULL});
+    /* An agent that is not root shares its user with the job, and must be able to trust the workspace's own entries. */
+    add_words(words, (const char *const[]){"--tmpfs", path, NULL});
+    for (shoal_strings name = workspace_job_directories; *name; name++) {
+        add_mount(words, "--bind", path, *name);
+    }
+    add_mount(words, "--ro-bind-try", path, LAUNCH_CREDENTIALS_NAME);
+    add_words(words, (const char *const[]){"--remount-ro", path, "--chdir", l->directory, NULL});
     for (char **variable = l->environment.all; *variable; variable++) {
         const int size = (int)strcspn(*variable, "=");
         add_word(words, "--setenv");

@@ -15,8 +15,7 @@
 #define WORK_PATH_SIZE (SHOAL_NAME_MAX + 8)
 #define REMOVE_DEPTH_MAX 32
 
-static const char *const job_directories[] = {"work", "state", "tmp"};
-#define JOB_DIRECTORY_COUNT (sizeof(job_directories) / sizeof(job_directories[0]))
+const char *const workspace_job_directories[] = {"work", "state", "tmp", NULL};
 
 void workspace_init(struct workspace *w, const struct site *site, uint64_t token) {
     *w = (struct workspace){.site = site, .fd = -1};
@@ -35,9 +34,9 @@ bool workspace_create(struct workspace *w, const struct cgroup_limits *limits, c
     const struct job_account *a = &w->site->account;
     bool made = mkdirat(w->site->attempts_fd, w->name, 0711) == 0 &&
                 (w->fd = open_directory(w->site->attempts_fd, w->name)) >= 0 && flock(w->fd, LOCK_EX) == 0;
-    for (size_t i = 0; made && i < JOB_DIRECTORY_COUNT; i++) {
-        made = mkdirat(w->fd, job_directories[i], 0700) == 0 &&
-               (a->is_own || fchownat(w->fd, job_directories[i], a->uid, a->gid, AT_SYMLINK_NOFOLLOW) == 0);
+    for (const char *const *name = workspace_job_directories; made && *name; name++) {
+        made = mkdirat(w->fd, *name, 0700) == 0 &&
+               (a->is_own || fchownat(w->fd, *name, a->uid, a->gid, AT_SYMLINK_NOFOLLOW) == 0);
     }
     if (!made) {
         return job_fail(message, "cannot create %s: %s", w->path, strerror(errno));
@@ -109,8 +108,8 @@ void workspace_remove(struct workspace *w) {
     if (w->fd < 0) {
         return;
     }
-    for (size_t i = 0; i < JOB_DIRECTORY_COUNT; i++) {
-        remove_job_directory(w, job_directories[i]);
+    for (const char *const *name = workspace_job_directories; *name; name++) {
+        remove_job_directory(w, *name);
     }
     DIR *dir = fdopendir(w->fd);
     for (const struct dirent *e; dir && (e = readdir(dir));) {

@@ -20,6 +20,8 @@ struct workspace {
     int fd;                                              /* the directory, or -1 */
 };
 
+extern const char *const workspace_job_directories[]; /* those that the job can write; it ends with NULL */
+
 void workspace_init(struct workspace *w, const struct site *site, uint64_t token);
 /* Creates and locks it. Returns false with a message; call workspace_remove in any case. */
 bool workspace_create(struct workspace *w, const struct cgroup_limits *limits, char message[JOB_MESSAGE_SIZE]);

@@ -109,7 +109,7 @@ static struct lib_started_attempt *attempt_new(struct lib_agent *agent, struct j
         .job_files = lib_arena_text(arena, jobs_files(spec->pool, spec->name, spec->id).text),
         .files = lib_arena_text(arena, jobs_attempt_files(spec, "task", start->task, start->token).text),
         .state_to = lib_arena_text(arena, jobs_attempt_files(spec, "state", start->task, start->token).text)};
-    if (start->state_token != 0) {
+    if (spec->movable && start->state_token != 0) { /* the token is not signed */
         at->attempt.state_from =
             lib_arena_text(arena, jobs_attempt_files(spec, "state", start->task, start->state_token).text);
     }

@@ -108,9 +108,16 @@ cat part part | cmp -s - stdout || fail "its bytes differ"
 job --detach --name swapped --tries 3 --in data/both 'touch "$1/swapped"' >/dev/null || fail "cannot submit"
 "$SHOAL" rm --now data/both >/dev/null && "$SHOAL" compose data/both data/part data/part data/part >/dev/null ||
     fail "cannot replace the input"
+job --detach --name planted '[ ! -e "$SHOAL_STATE/part" ]' >/dev/null || fail "cannot submit"
+task=job/planted/task/000000000000 id=$("$SHOAL" job show --json planted | jq -r .generation)
+tar -cf - part | "$SHOAL" put - "jobs/default/planted/$id/state/0/0000000000000001/state.tar" >/dev/null &&
+    "$SHOAL" kv get jobs/default "$task" >record || fail "cannot plant a state directory"
+# The ninth byte from the end is the token of the stored state.
+{ head -c -9 record && printf '\1' && tail -c 8 record; } | "$SHOAL" kv put jobs/default "$task" >/dev/null || fail "cannot forge"
 "$SHOAL" agent drain ant --cancel >/dev/null || fail "cannot cancel the drain"
 refused 126 'does not match' "an input that has changed since the submission" "$SHOAL" job wait swapped --wait 60s
 [ ! -e "$shared/swapped" ] && job_shows swapped '.tasks[0].attempts == 1' || fail "it was used, or retried"
+expect 0 "a job that is not movable gets no state directory from a member" "$SHOAL" job wait planted --wait 60s
 
 mkfifo keyboard
 job --name typed 'echo started; exec sh' <keyboard >typed.out 2>typed.err &
@@ -156,6 +163,7 @@ if has_feature sandbox; then
     expect 0 "the sandbox hides the machine, and keeps the job's files" \
         job --sandbox --in data/part --out res/copy '[ ! -e "$1" ] && [ $$ -eq 2 ] && cp data/part res/copy'
     must_be_same 1 res/copy part
+    expect 0 "and its credentials" job --sandbox --grant app/ 'grep -q . "$SHOAL_CREDENTIALS_FILE"'
     refused 127 'not in the sandbox' "a command outside the sandbox" "$SHOAL" run --sandbox -- "$shared/shoal"
     refused 1 'timeout' "a sandboxed job gets its signal and its grace period" \
         job --sandbox --timeout 2s --signal USR2 'trap "sleep 0.2; echo saved; exit 0" USR2; sleep 600 & wait'
@@ -163,6 +171,8 @@ if has_feature sandbox; then
     touch "$shared/broken"
     refused 126 'sandbox has failed: bwrap: no user namespace' "a failed sandbox is a failed start" job --sandbox true
 else
+    ! setpriv --reuid nobody --regid 54321 --clear-groups bwrap --unshare-all --ro-bind / / --proc /proc --dev /dev true 2>/dev/null ||
+        fail "bubblewrap works, but the agent offers no sandbox: $(grep sandbox ant.log)"
     echo "skip: bubblewrap does not work here"
 fi
 
@@ -184,4 +194,8 @@ start_agent bee --user 54321 --dir owned/bee
 expect 0 "an agent runs jobs as its own user" job --in data/part --out res/again 'id -u; cp data/part res/again'
 prints '54321\n'
 grep -q "warning.*own user" bee.log && ! has_feature credentials || fail "it does not warn, or offers credentials"
+if has_feature sandbox; then
+    expect 0 "in a sandbox they cannot change the agent's entries" \
+        job --sandbox '! ln -s admin ../client && ! rmdir ../tmp && touch file "$TMPDIR/file" "$SHOAL_STATE/file"'
+fi
 stop_agents
