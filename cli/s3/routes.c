@@ -14,30 +14,9 @@ static const struct s3_route routes[] = {
         {.operation = S3_OPERATIONS},
 };
 
-/* The unsupported ones are here too. Otherwise PUT /bucket/key?restore would overwrite the object. */
-/* clang-format off */
-static const char *const subresources[] = {
-    "abac", "accelerate", "acl", "analytics", "append", "attributes", "cors", "delete", "encryption",
-    "intelligent-tiering", "inventory", "legal-hold", "lifecycle", "list-type", "location", "logging",
-    "metadataConfiguration", "metadataInventoryTable", "metadataJournalTable", "metadataTable", "metrics",
-    "notification", "object-lock", "ownershipControls", "policy", "policyStatus", "publicAccessBlock", "renameObject",
-    "replication", "requestPayment", "restore", "retention", "select", "session", "tagging", "torrent", "uploadId",
-    "uploads", "versioning", "versions", "website",
-};
-/* clang-format on */
-
 const struct s3_route *s3_route_of(enum s3_operation operation) {
     CHECK(operation < S3_OPERATIONS);
     return &routes[operation];
-}
-
-bool s3_is_subresource(const char *name) {
-    for (size_t i = 0; i < sizeof(subresources) / sizeof(subresources[0]); i++) {
-        if (name[0] == subresources[i][0] && strcmp(name, subresources[i]) == 0) {
-            return true;
-        }
-    }
-    return false;
 }
 
 const struct s3_route *s3_route_find(const struct s3_request *r) {
