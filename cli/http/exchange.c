@@ -16,6 +16,7 @@
 #define BLOCK_SIZE ((size_t)128 * 1024) /* a streamed response is sent in such blocks */
 #define SKIP_SIZE_MAX 65536             /* an unread body up to this size is skipped to keep the connection */
 #define DISCARD_SIZE_MAX (64 << 20)     /* the rest of a body that fails midway; beyond it the connection is closed */
+#define PROGRESS_SIZE_MIN 1024          /* bytes of a body that must arrive within each timeout */
 #define RESPONSE_HEAD_MAX 49152
 #define TOKEN_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.!#$%&'*+^`|~"
 
@@ -32,7 +33,8 @@ struct http_exchange {
     bool suspended;
     bool woken; /* the application has acted since this step began */
     uint64_t discarded_bytes;
-    struct buf response_headers; /* terminated names and values */
+    uint64_t progress_ms, progress_bytes; /* the start of the current timeout, and the bytes received by then */
+    struct buf response_headers;          /* terminated names and values */
     uint8_t *response;
     uint64_t response_size;
     size_t filled; /* of a short stream, which is collected in `response` */
@@ -52,10 +54,16 @@ static const struct http_handlers *handlers_of(const struct http_exchange *x) {
     return x->connection->server->options.handlers;
 }
 
+static void restart_timeout(struct http_exchange *x) {
+    x->progress_ms = uv_now(x->connection->server->loop);
+    x->progress_bytes = x->request.received_bytes;
+}
+
 static void wake(struct http_exchange *x) {
     x->woken = true;
     if (x->suspended) {
         x->suspended = false;
+        restart_timeout(x);
         x->connection->server->resumed = true;
         library_of(x)->resume_connection(x->connection->mhd);
     }
@@ -265,6 +273,7 @@ static enum MHD_Result step_at_head(struct http_exchange *x) {
         return suspend(x);
     }
     x->phase = IN_BODY;
+    restart_timeout(x);
     return MHD_YES;
 }
 
@@ -277,6 +286,9 @@ static enum MHD_Result step_in_body(struct http_exchange *x, const char *bytes, 
     }
     x->request.received_bytes += taken;
     *size -= taken;
+    if (x->request.received_bytes - x->progress_bytes >= PROGRESS_SIZE_MIN) {
+        restart_timeout(x);
+    }
     if (x->discarded_bytes > DISCARD_SIZE_MAX) {
         return MHD_NO;
     }
@@ -329,7 +341,9 @@ void http_exchange_finish(struct http_connection *c) {
 void http_exchange_check(struct http_connection *c) {
     struct http_exchange *x = c->exchange;
     struct pollfd p = {.fd = c->fd, .events = x->queued ? 0 : POLLRDHUP};
-    if (poll(&p, 1, 0) > 0) {
+    bool trickles = x->phase == IN_BODY && !x->suspended &&
+                    uv_now(c->server->loop) - x->progress_ms > c->server->options.timeout_ms;
+    if (trickles || poll(&p, 1, 0) > 0) {
         http_abort(&x->request);
     }
 }

@@ -70,7 +70,7 @@ struct http_server {
 /* exchange.c: one request and its response. */
 enum MHD_Result http_exchange_step(struct http_connection *c, const char *method, const char *bytes, size_t *size);
 void http_exchange_finish(struct http_connection *c);
-/* Aborts the exchange if its client has gone before the response began. */
+/* Aborts the exchange if its client has gone before the response began, or sends its body too slowly. */
 void http_exchange_check(struct http_connection *c);
 void http_exchange_abort(struct http_connection *c);
 

@@ -29,6 +29,12 @@ def read_to_end(connection):
     return size
 
 
+def trickle(connection, start):
+    with contextlib.suppress(ConnectionError):
+        connection.sendall(start)
+        wait_for("a disconnection", lambda: select.select([connection], [], [], 0)[0] or not connection.send(b"x"))
+
+
 def test_oversized_requests_are_refused_at_once(gateway, bucket):
     too_large = (400, "RequestHeaderSectionTooLarge")
     assert gateway.raw("GET", "/", {"x-long": "x" * 33000}).error == too_large
@@ -133,9 +139,8 @@ def test_slow_clients_are_disconnected(swarm, s3, bucket):
         idle, head, upload, download = [stack.enter_context(gateway.connect()) for _ in range(4)]
         upload.sendall(gateway.head("PUT", f"/{bucket}/k", body=b"data") + b"da")
         download.sendall(gateway.head("GET", f"/{bucket}/large"))
-        with contextlib.suppress(ConnectionError):
-            head.sendall(b"GET / HTTP/1.1\r\nX-Slow: ")
-            wait_for("a trickling head is cut off", lambda: select.select([head], [], [], 0)[0] or not head.send(b"x"))
+        trickle(head, b"GET / HTTP/1.1\r\nX-Slow: ")
+        trickle(stack.enter_context(gateway.connect()), gateway.head("PUT", "/b/k", body=bytes(60000), key=None))
         await_active(gateway, 0)
         assert read_to_end(idle) == read_to_end(head) == read_to_end(upload) == 0
         assert read_to_end(download) < 16 * MIB
