@@ -12,6 +12,8 @@ struct access_state {
     const char *access_key;
     const struct s3_key *caller; /* holds a reference */
     s3_step *next;
+    s3_step *after_recheck;
+    uint64_t bucket_created_ms;
 };
 
 static void drop_caller(void *ctx) {
@@ -71,11 +73,8 @@ static bool allows(const struct s3_request *r, enum s3_action action) {
     return s3_allows(r, r->settings, action, lists ? s3_query(r, "prefix") : r->key, NULL);
 }
 
-static void decide(struct s3_request *r) {
+static void check_access(struct s3_request *r) {
     const char *expected_owner = s3_header(r, "x-amz-expected-bucket-owner");
-    if (r->settings && strcmp(r->method, "OPTIONS") != 0) {
-        (void)s3_cors_add_headers(r, r->settings->cors);
-    }
     if (!r->settings && r->bucket && r->route->operation != S3_OP_CreateBucket) {
         s3_fail(r, S3_NoSuchBucket);
     } else if (r->settings && expected_owner && strcmp(expected_owner, r->settings->record.owner) != 0) {
@@ -86,6 +85,13 @@ static void decide(struct s3_request *r) {
     } else {
         state_of(r)->next(r);
     }
+}
+
+static void decide(struct s3_request *r) {
+    if (r->settings && strcmp(r->method, "OPTIONS") != 0) {
+        (void)s3_cors_add_headers(r, r->settings->cors);
+    }
+    check_access(r);
 }
 
 static void rights_refreshed(struct s3_request *r) {
@@ -122,5 +128,33 @@ void s3_authorize(struct s3_request *r, s3_step *next) {
         s3_load_bucket(r, r->bucket, &r->settings, bucket_loaded);
     } else {
         bucket_loaded(r);
+    }
+}
+
+static void bucket_reloaded(struct s3_request *r) {
+    struct access_state *a = state_of(r);
+    if (r->settings && r->settings->record.created_ms != a->bucket_created_ms) {
+        s3_failf(r, S3_NoSuchBucket, "The bucket was deleted during the request.");
+    } else {
+        a->next = a->after_recheck;
+        check_access(r);
+    }
+}
+
+static void key_reloaded(struct s3_request *r) {
+    if (r->settings) {
+        state_of(r)->bucket_created_ms = r->settings->record.created_ms;
+        s3_load_bucket(r, r->bucket, &r->settings, bucket_reloaded);
+    } else {
+        state_of(r)->after_recheck(r);
+    }
+}
+
+void s3_authorize_again(struct s3_request *r, s3_step *next) {
+    state_of(r)->after_recheck = next;
+    if (r->caller) {
+        s3_load_key(r, r->caller->access_key, key_reloaded);
+    } else {
+        key_reloaded(r);
     }
 }

@@ -39,6 +39,9 @@ bool s3_allows(const struct s3_request *r, const struct s3_bucket *bucket, enum 
     const struct s3_action_info *info = s3_action_info(action);
     const struct s3_attempt attempt = {r, action, bucket->name, key, object};
     enum s3_decision by_key = key_verdict(r, bucket, key, info->right);
+    if (by_key == S3_ALLOWED && (action == S3_PUT_OBJECT_ACL || action == S3_PUT_OBJECT_VERSION_ACL)) {
+        by_key = key_verdict(r, bucket, key, S3_RIGHT_READ); /* a key could otherwise grant itself that right */
+    }
     bool on_policy =
         action == S3_GET_BUCKET_POLICY || action == S3_PUT_BUCKET_POLICY || action == S3_DELETE_BUCKET_POLICY;
     if (by_key == S3_DENIED || (by_key == S3_ALLOWED && on_policy)) {
@@ -54,6 +57,11 @@ bool s3_allows(const struct s3_request *r, const struct s3_bucket *bucket, enum 
     return by_key == S3_ALLOWED ||
            (by_policy == S3_ALLOWED && !(bucket->restricts_public_policy && s3_policy_is_public(bucket->policy))) ||
            acl_allows(r, bucket, info, object);
+}
+
+bool s3_policy_denies(const struct s3_request *r, enum s3_action action, const struct s3_object_facts *object) {
+    const struct s3_attempt attempt = {r, action, r->settings->name, r->key, object};
+    return r->settings->policy && s3_policy_verdict(r->settings->policy, &attempt) == S3_DENIED;
 }
 
 bool s3_may_know_missing(const struct s3_request *r, const struct s3_bucket *bucket, const char *key) {

@@ -17,6 +17,8 @@
  * the action reads or changes in place, and is NULL otherwise. */
 bool s3_allows(const struct s3_request *r, const struct s3_bucket *bucket, enum s3_action action, const char *key,
                const struct s3_object_facts *object);
+/* Whether a Deny statement applies to this action on the request's key. */
+bool s3_policy_denies(const struct s3_request *r, enum s3_action action, const struct s3_object_facts *object);
 /* Whether the caller may learn that the key does not exist: NoSuchKey, or else AccessDenied. */
 bool s3_may_know_missing(const struct s3_request *r, const struct s3_bucket *bucket, const char *key);
 /* Whether a listing of the request's bucket must leave out this key or folder, because of a denial. */

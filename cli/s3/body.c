@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "cli/s3/access.h"
 #include "cli/s3/body_internal.h"
 #include "cli/s3/digester.h"
 #include "crypto/check.h"
@@ -86,7 +87,7 @@ static void complete_if_hashed(struct s3_call *c) {
         r->body = b->collected.bytes;
     }
     r->body_size = b->size;
-    b->complete(r);
+    s3_authorize_again(r, b->complete);
 }
 
 static void digester_progressed(void *ctx) {

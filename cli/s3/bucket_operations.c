@@ -8,6 +8,7 @@
 #include "cli/s3/routes.h"
 
 #define DEFAULT_REGION "us-east-1"
+#define COMMANDS_BUCKET "default"
 #define LISTED_BUCKETS_MAX 10000
 #define RETENTION_YEARS_MAX 100
 
@@ -181,6 +182,8 @@ void s3_create_bucket(struct s3_request *r) {
     } else if (by_rule == S3_DENIED || (by_rule == S3_UNDECIDED && !r->caller->creates_buckets)) {
         s3_failf(r, S3_AccessDenied, "The key %s may not create this bucket; see 'shoal key allow --create-buckets'.",
                  r->caller->name);
+    } else if (by_rule != S3_ALLOWED && strcmp(r->bucket, COMMANDS_BUCKET) == 0) {
+        s3_failf(r, S3_BucketAlreadyExists, "This bucket holds the files that commands store without a bucket name.");
     } else if (s3_acl_is_acceptable(r, draft, draft->acl)) {
         const struct shoal_bucket_options *options =
             SHOAL_OPTIONS(shoal_bucket_options, .owner = r->caller->name, .object_lock = draft->record.object_lock);

@@ -1,5 +1,6 @@
 /* Finds the credentials of a request. */
 #include <string.h>
+#include <strings.h>
 
 #include "cli/s3/signature.h"
 
@@ -63,12 +64,21 @@ static bool lists_name(const char *list, const char *name) {
     return false;
 }
 
+/* This header needs no signature, unless it would replace the hash in a presigned URL. */
+static bool may_be_unsigned(const struct s3_request *r, const struct s3_pair *header) {
+    bool harmless = strcmp(header->name, "x-amz-content-sha256") == 0;
+    for (size_t i = 0; i < r->query_count && harmless; i++) {
+        harmless = strcasecmp(r->query[i].name, header->name) != 0 || strcmp(r->query[i].value, header->value) == 0;
+    }
+    return harmless;
+}
+
 /* Otherwise the holder of a presigned PUT could add x-amz-copy-source or x-amz-acl to it. */
 static struct s3_verdict check_signed_headers(struct s3_request *r, const struct s3_credentials *c) {
     const char *missing = lists_name(c->signed_headers, "host") ? NULL : "host";
     for (size_t i = 0; i < r->header_count && !missing; i++) {
         const char *name = r->headers[i].name;
-        if (s3_starts_with(name, "x-amz-") && strcmp(name, "x-amz-content-sha256") != 0 &&
+        if (s3_starts_with(name, "x-amz-") && !may_be_unsigned(r, &r->headers[i]) &&
             !lists_name(c->signed_headers, name)) {
             missing = name;
         }

@@ -38,7 +38,9 @@ static void authorized(struct s3_request *r) {
         s3_replace_header(r, "content-encoding", s3_stored_encoding(&r->arena, encoding));
     }
     if (r->route->body == S3_BODY_DOCUMENT || r->route->body == S3_BODY_PARTS) {
-        s3_read_body(r, &(struct s3_body_options){.size_max = DOCUMENT_SIZE_MAX, .complete = r->route->handler});
+        /* A stranger whom the handler has yet to authorize must not use up the memory that all documents share. */
+        uint64_t size_max = r->caller || r->route->action != S3_ACTION_NONE ? DOCUMENT_SIZE_MAX : S3_SMALL_BODY_MAX;
+        s3_read_body(r, &(struct s3_body_options){.size_max = size_max, .complete = r->route->handler});
     } else {
         r->route->handler(r);
     }

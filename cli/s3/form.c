@@ -41,19 +41,10 @@ static bool head_ends_with(const struct s3_form *f, const char *text, size_t siz
     return f->head_size - f->start >= size && memcmp(f->head + f->head_size - size, text, size) == 0;
 }
 
-static void add_field(struct s3_form *f, const char *value) {
-    for (size_t i = 0; i < f->field_count; i++) {
-        if (strcmp(f->fields[i].name, f->name) == 0) {
-            f->fields[i].value = s3_arena_printf(f->arena, "%s,%s", f->fields[i].value, value);
-            return;
-        }
-    }
-    f->fields[f->field_count++] = (struct s3_pair){f->name, value};
-}
-
 static void value_ended(struct s3_form *f) {
     if (f->name) {
-        add_field(f, s3_arena_copy(f->arena, f->head + f->start, f->head_size - f->start - f->delimiter_size));
+        const char *value = s3_arena_copy(f->arena, f->head + f->start, f->head_size - f->start - f->delimiter_size);
+        f->fields[f->field_count++] = (struct s3_pair){f->name, value};
     }
     f->start = f->head_size;
     f->state = S3_FORM_PART_HEAD;
@@ -66,6 +57,7 @@ static void part_head_ended(struct s3_form *f) {
         f->verdict = S3_REJECT(MalformedPOSTRequest, "A part of the form has no name.");
     } else if (strcasecmp(name, "file") == 0) {
         f->filename = parameter(f->arena, disposition + strlen(DISPOSITION), "filename");
+        f->field_count = s3_join_pairs(f->arena, f->fields, f->field_count);
         f->state = S3_FORM_FILE;
     } else if (++f->part_count > S3_FORM_FIELDS_MAX) {
         f->verdict = S3_REJECT(MaxPostPreDataLengthExceededError, "The form has more than 128 fields.");

@@ -7,21 +7,13 @@
 
 static void read_headers(struct s3_request *r, const struct http_request *http) {
     struct s3_pair *headers = s3_alloc(r, http->header_count * sizeof(*headers));
-    size_t count = 0;
     for (size_t i = 0; i < http->header_count; i++) {
         const struct http_header *h = &http->headers[i];
-        struct s3_pair pair = {s3_lowercase(&r->arena, h->name, strlen(h->name)),
-                               s3_trim(&r->arena, h->value, strlen(h->value))};
-        size_t at = 0;
-        while (at < count && strcmp(headers[at].name, pair.name) != 0) {
-            at++;
-        }
-        pair.value = at < count ? s3_printf(r, "%s,%s", headers[at].value, pair.value) : pair.value;
-        headers[at] = pair;
-        count += at == count;
+        headers[i] = (struct s3_pair){s3_lowercase(&r->arena, h->name, strlen(h->name)),
+                                      s3_trim(&r->arena, h->value, strlen(h->value))};
     }
     r->headers = headers;
-    r->header_count = count;
+    r->header_count = s3_join_pairs(&r->arena, headers, http->header_count);
 }
 
 /* The longest domain decides, so that one domain may lie within another. */

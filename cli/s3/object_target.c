@@ -42,6 +42,18 @@ static bool read_tags(struct s3_request *r, struct s3_object *o) {
     return !text || s3_tags_from_text(r, text, &o->tags, &o->tag_count);
 }
 
+/* A put also sets an ACL and tags, and the tags of a form were unknown when it was authorized. */
+static bool check_policy(struct s3_request *r, const struct s3_object *o, const char *acl) {
+    const struct s3_object_facts facts = {.new_tags = s3_tags_text(&r->arena, o->tags, o->tag_count)};
+    bool allowed = !r->settings->policy || (s3_allows(r, r->settings, S3_PUT_OBJECT, r->key, &facts) &&
+                                            (acl[0] == '\0' || !s3_policy_denies(r, S3_PUT_OBJECT_ACL, &facts)) &&
+                                            (o->tag_count == 0 || !s3_policy_denies(r, S3_PUT_OBJECT_TAGGING, &facts)));
+    if (!allowed) {
+        s3_failf(r, S3_AccessDenied, "The bucket policy does not allow this ACL or these tags.");
+    }
+    return allowed;
+}
+
 bool s3_target_from_request(struct s3_request *r, struct s3_target *t) {
     struct s3_object *o = &t->object;
     char acl[S3_ACL_TEXT_MAX];
@@ -50,7 +62,8 @@ bool s3_target_from_request(struct s3_request *r, struct s3_target *t) {
         return false;
     }
     if (!check_storage_class(r) || !s3_metadata_from_request(r, o) || !read_tags(r, o) ||
-        !s3_acl_from_request(r, acl) || !s3_lock_from_request(r, &o->lock) || !s3_cipher_create(r, o, &t->cipher)) {
+        !s3_acl_from_request(r, acl) || !check_policy(r, o, acl) || !s3_lock_from_request(r, &o->lock) ||
+        !s3_cipher_create(r, o, &t->cipher)) {
         return false;
     }
     o->acl = s3_arena_copy(&r->arena, acl, strlen(acl));

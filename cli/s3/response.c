@@ -8,6 +8,7 @@
 #include "crypto/check.h"
 
 #define WARNING_INTERVAL_MS 1000
+#define DETAIL_SIZE_MAX 8192
 
 struct s3_detail {
     struct s3_detail *next;
@@ -107,7 +108,7 @@ void s3_add_error_detail(struct s3_request *r, const char *name, const char *tex
         tail = &(*tail)->next;
     }
     *tail = s3_alloc(r, sizeof(**tail));
-    **tail = (struct s3_detail){.name = name, .text = text ? s3_printf(r, "%s", text) : NULL};
+    **tail = (struct s3_detail){.name = name, .text = text ? s3_printf(r, "%.*s", DETAIL_SIZE_MAX, text) : NULL};
 }
 
 /* An error document must be readable, whatever the request held, and XML 1.0 has no control characters. */

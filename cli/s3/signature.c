@@ -245,8 +245,8 @@ static bool verify_v2(struct s3_request *r, const char *raw_path, struct s3_cred
     if (is_ambiguous_in_v2(r)) {
         return false;
     }
-    return (r->bucket && !r->key && matches_v2(r, s3_printf(r, "%s/", path), c, secret)) ||
-           matches_v2(r, path, c, secret);
+    bool lacks_slash = r->bucket && !r->key && path[strlen(path) - 1] != '/';
+    return (lacks_slash && matches_v2(r, s3_printf(r, "%s/", path), c, secret)) || matches_v2(r, path, c, secret);
 }
 
 /* ---- both ------------------------------------------------------------------------------------------------------- */

@@ -1,5 +1,6 @@
 #include "cli/s3/tags.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -90,10 +91,14 @@ void s3_send_tags(struct s3_request *r, const struct s3_pair *tags, size_t count
 }
 
 const char *s3_tags_text(struct s3_arena *a, const struct s3_pair *tags, size_t count) {
-    const char *text = NULL;
-    for (size_t i = 0; i < count && i < S3_OBJECT_TAGS_MAX; i++) {
-        text = s3_arena_printf(a, "%s%s%s=%s", text ? text : "", text ? "&" : "", s3_url_encode(a, tags[i].name, false),
-                               s3_url_encode(a, tags[i].value, false));
+    size_t size = 0;
+    for (size_t i = 0; i < count; i++) {
+        size += 3 * (strlen(tags[i].name) + strlen(tags[i].value)) + 2;
+    }
+    char *text = count > 0 ? s3_arena_alloc(a, size) : NULL;
+    for (size_t i = 0, used = 0; i < count; i++) {
+        used += (size_t)snprintf(text + used, size - used, "%s%s=%s", i > 0 ? "&" : "",
+                                 s3_url_encode(a, tags[i].name, false), s3_url_encode(a, tags[i].value, false));
     }
     return text;
 }

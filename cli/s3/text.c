@@ -17,6 +17,30 @@ const char *s3_pair_value(const struct s3_pair *pairs, size_t count, const char 
     return NULL;
 }
 
+size_t s3_join_pairs(struct s3_arena *a, struct s3_pair *pairs, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        size_t first_size = strlen(pairs[i].value), size = first_size, kept = i + 1;
+        for (size_t k = i + 1; k < count; k++) {
+            size += strcmp(pairs[k].name, pairs[i].name) == 0 ? 1 + strlen(pairs[k].value) : 0;
+        }
+        if (size == first_size) {
+            continue;
+        }
+        char *joined = s3_arena_alloc(a, size + 1), *end = mempcpy(joined, pairs[i].value, first_size);
+        for (size_t k = i + 1; k < count; k++) {
+            if (strcmp(pairs[k].name, pairs[i].name) == 0) {
+                *end++ = ',';
+                end = mempcpy(end, pairs[k].value, strlen(pairs[k].value));
+            } else {
+                pairs[kept++] = pairs[k];
+            }
+        }
+        pairs[i].value = joined;
+        count = kept;
+    }
+    return count;
+}
+
 bool s3_starts_with(const char *text, const char *prefix) {
     return strncmp(text, prefix, strlen(prefix)) == 0;
 }

@@ -17,6 +17,8 @@ struct s3_pair {
 
 /* The value of the first pair with this name, or NULL. */
 const char *s3_pair_value(const struct s3_pair *pairs, size_t count, const char *name);
+/* Joins the values of each repeated name with commas, copying each value once. Returns the new count. */
+size_t s3_join_pairs(struct s3_arena *a, struct s3_pair *pairs, size_t count);
 bool s3_starts_with(const char *text, const char *prefix);
 /* These two return a copy: in lowercase, or without spaces and tabs at its ends. */
 char *s3_lowercase(struct s3_arena *a, const char *text, size_t size);

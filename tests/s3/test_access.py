@@ -51,6 +51,66 @@ def test_a_new_key_and_bucket_work_at_once_and_a_removed_key_stops(swarm, gatewa
     assert gateway.raw("GET", "/at-once/k", key=swarm.new_key(key.name)).status == 200
 
 
+def test_a_key_that_may_only_write_cannot_grant_itself_reading(swarm, gateway, s3, bucket):
+    writer = gateway.client(swarm.new_key("writer"))
+    swarm.shoal("key", "allow", "writer", bucket, "--write")
+    writer.put_object(Bucket=bucket, Key="own")
+    s3.put_object(Bucket=bucket, Key="k")
+    assert error_of(writer.put_object_acl, Bucket=bucket, Key="k", GrantRead="id=writer") == DENIED
+    assert error_of(writer.get_object, Bucket=bucket, Key="k") == DENIED
+
+
+@pytest.mark.parametrize("size", [10, 300000])
+def test_a_key_that_is_removed_during_an_upload_stores_nothing(swarm, gateway, s3, bucket, size):
+    key = swarm.new_key(f"leaving{size}")
+    swarm.shoal("key", "allow", key.name, bucket)
+    with gateway.connect() as connection:
+        connection.sendall(gateway.head("PUT", f"/{bucket}/k", {"expect": "100-continue"}, b"x" * size, key))
+        assert connection.recv(100).startswith(b"HTTP/1.1 100")
+        swarm.shoal("key", "rm", key.name)
+        wait_for("the key stops", lambda: gateway.raw("HEAD", f"/{bucket}", key=key).status == 403)
+        connection.sendall(b"x" * size)
+        assert read_response(connection).error == (403, "InvalidAccessKeyId")
+    assert s3.list_objects_v2(Bucket=bucket)["KeyCount"] == 0
+
+
+def test_a_slow_request_does_not_reach_a_later_bucket_of_the_same_name(gateway, s3, other, bucket):
+    body = b"<Delete><Object><Key>k</Key></Object></Delete>"
+    with gateway.connect() as connection:
+        connection.sendall(gateway.head("POST", f"/{bucket}?delete", {"expect": "100-continue"}, body))
+        assert connection.recv(100).startswith(b"HTTP/1.1 100")
+        s3.delete_bucket(Bucket=bucket)
+        other.create_bucket(Bucket=bucket)
+        other.put_object(Bucket=bucket, Key="k")
+        connection.sendall(body)
+        assert read_response(connection).error == (404, "NoSuchBucket")
+    assert other.list_objects_v2(Bucket=bucket)["KeyCount"] == 1
+
+
+def test_a_key_cannot_take_the_default_bucket(other):
+    assert error_of(other.create_bucket, Bucket="default") == (409, "BucketAlreadyExists")
+
+
+def test_a_put_cannot_evade_a_denial_of_acls_or_tags(s3, bucket):
+    denial = {"Effect": "Deny", "Action": ["s3:PutObjectAcl", "s3:PutObjectTagging"]}
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(bucket, denial))
+    s3.put_object(Bucket=bucket, Key="k", ACL="private")
+    for call in s3.put_object, s3.create_multipart_upload:
+        assert error_of(call, Bucket=bucket, Key="k", ACL="public-read") == DENIED
+        assert error_of(call, Bucket=bucket, Key="k", Tagging="a=b") == DENIED
+
+
+def test_a_policy_sees_the_tags_of_a_form(gateway, s3, bucket):
+    denial = {"Effect": "Deny", "Action": "s3:*", "Condition": {"StringEquals": {"s3:RequestObjectTag/a": "bad"}}}
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(bucket, {"Action": "s3:PutObject"}, denial))
+    for value, status in ("good", 204), ("bad", 403):
+        tags = f"<Tagging><TagSet><Tag><Key>a</Key><Value>{value}</Value></Tag></TagSet></Tagging>"
+        fields = {"key": "k", "tagging": tags, "file": "x"}
+        body = "".join(f'--B\r\nContent-Disposition: form-data; name="{n}"\r\n\r\n{v}\r\n' for n, v in fields.items())
+        headers = {"content-type": "multipart/form-data; boundary=B"}
+        assert gateway.raw("POST", f"/{bucket}", headers, f"{body}--B--".encode(), key=None).status == status
+
+
 def test_acls_and_the_public_access_block(s3, other, anonymous, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"x", Metadata={"a": "b"})
     before = s3.head_object(Bucket=bucket, Key="k")

@@ -93,6 +93,12 @@ def test_a_bucket_of_the_commands_is_visible_to_keys_with_rights(swarm, gateway,
     assert error_of(s3.create_bucket, Bucket="by-command") == (409, "BucketAlreadyExists")
 
 
+def test_a_bucket_keeps_50_tags(s3, bucket):
+    tags = [{"Key": f"k{n:02}", "Value": "é" * n} for n in range(50)]
+    s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": tags})
+    assert s3.get_bucket_tagging(Bucket=bucket)["TagSet"] == tags
+
+
 def test_a_new_bucket_inherits_no_settings(s3, other, anonymous, bucket):
     s3.put_bucket_acl(Bucket=bucket, ACL="public-read")
     s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": [{"Key": "a b", "Value": "é"}]})

@@ -45,6 +45,20 @@ def test_oversized_requests_are_refused_at_once(gateway, bucket):
     declared = {"content-length": str(3 * MIB)}
     assert gateway.raw("PUT", f"/{bucket}?cors", declared).error == (400, "MaxMessageLengthExceeded")
     assert gateway.raw("PUT", f"/{bucket}/k", {"content-length": str(1 << 50)}).error == (400, "EntityTooLarge")
+    anonymous = gateway.raw("POST", f"/{bucket}?delete", {"content-length": str(MIB)}, key=None)
+    assert anonymous.error == (400, "MaxMessageLengthExceeded")
+
+
+def test_repeated_headers_and_fields_need_little_memory(swarm):
+    gateway = swarm.start_gateway()
+    head = "POST /b HTTP/1.1\r\nHost: h\r\nContent-Length: 99999\r\nContent-Type: multipart/form-data; boundary=B\r\n"
+    head += "a: " + "x" * 30000 + "\r\n" + "a: x\r\n" * 240 + "\r\n"
+    field = "--B\r\nContent-Disposition: form-data; name=a\r\n\r\n{}\r\n".format
+    with contextlib.ExitStack() as stack:
+        for _ in range(48):
+            stack.enter_context(gateway.connect()).sendall((head + field("x" * 24000) + field("x") * 120).encode())
+        await_active(gateway, 48)
+    assert_memory_is_bounded(gateway)
 
 
 def test_hostile_xml_is_refused(gateway, bucket):

@@ -78,6 +78,24 @@ def test_a_presigned_put_cannot_become_a_copy(gateway, s3, bucket, version, code
     assert keys_in(s3, bucket) == ["secret"]
 
 
+def test_a_header_cannot_replace_the_hash_in_a_presigned_url(gateway, bucket):
+    signer, path, digest = signing.Signer(gateway.key), f"/{bucket}/k", signing.sha256(b"agreed")
+    fields = {"Algorithm": signing.ALGORITHM, "Content-Sha256": digest, "Credential": signer.credential}
+    fields |= {"Date": signer.date, "Expires": 900, "SignedHeaders": "host"}
+    query = urllib.parse.urlencode({f"X-Amz-{name}": value for name, value in fields.items()})
+    request = "\n".join(["PUT", path, query, f"host:{gateway.host}", "", "host", digest])
+    target = f"{path}?{query}&X-Amz-Signature={signer.sign('', signing.sha256(request.encode()))}"
+    assert gateway.raw("PUT", target, body=b"agreed", key=None).status == 200
+    assert gateway.raw("PUT", target, body=b"other", key=None).error == (400, "XAmzContentSHA256Mismatch")
+    unsigned = {"x-amz-content-sha256": "UNSIGNED-PAYLOAD"}
+    assert gateway.raw("PUT", target, unsigned, b"other", key=None).error == (403, "AccessDenied")
+
+
+def test_a_presigned_get_cannot_become_a_listing(gateway, bucket):
+    target = presign(gateway, "s3", "get_object", Bucket=bucket, Key="/")
+    assert gateway.raw("GET", target.replace("//?", "/?"), key=None).error == (403, "SignatureDoesNotMatch")
+
+
 def test_a_presigned_part_cannot_become_a_put(gateway, s3, bucket):
     target = presign(gateway, "s3", "upload_part", Bucket=bucket, Key="k", UploadId="u", PartNumber=1)
     merged = target.replace("uploadId=u&", "").replace("partNumber=1", "partNumber=1%26uploadId=u")
