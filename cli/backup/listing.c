@@ -29,8 +29,22 @@ static struct listed_name *find_or_add(struct listed_name **table, const char *n
     return n;
 }
 
+/* A listing starts a name again if its cursor is removed. The versions after a repeated one then follow again. */
+static bool rewind_to(struct listed_name *n, const struct shoal_version *old) {
+    for (size_t i = n->exists ? 1 : 0; i < n->count; i++) {
+        if (memcmp(&n->versions[i].version, old, sizeof(*old)) == 0) {
+            n->count = i + 1;
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The old versions of long names are not listed next to their name. */
 static void add_version(struct listed_name *n, const struct shoal_file *f) {
+    if (f->is_old && rewind_to(n, &f->version)) {
+        return;
+    }
     struct listed_version *versions = reallocarray(n->versions, n->count + 1, sizeof(*versions));
     CHECK(versions);
     n->versions = versions;

@@ -16,25 +16,23 @@ struct past_listing {
     struct slice prefix;
 };
 
-static int find_version(struct txn *t, const struct name *n, const struct version *v, struct row_key *ret_key) {
-    int rc = version_is_zero(v) ? ERR_NOT_FOUND : machine_undo_find(t, n, v, ret_key);
-    return rc == ERR_NOT_FOUND ? machine_retained_find(t, n, v, ret_key) : rc;
-}
-
-/* The first row behind (after, version); where the version is kept no more, behind all of its name. */
+/* The first row after (after, version), or for a version of zeros after all rows of the name. If the version is gone,
+ * its position is unknown, so the name is listed from its start: a repeated version is better than a missing one. */
 static int behind(const struct past_listing *l, const struct query *q, struct slice *ret_key) {
-    struct row_key next = l->shard;
-    row_key_past_in((struct slice){(const uint8_t *)q->after, q->after_size}, &next);
-    next.bytes[next.size - 1] = 1;
+    struct row_key start = l->shard, from;
     struct name after = q->name;
-    struct row_key from;
-    int rc = name_set_key(&after, q->after, q->after_size) == 0 && name_shard(&after) == q->shard
-                 ? find_version(l->t, &after, &q->version, &from)
-                 : ERR_NOT_FOUND;
-    if (rc != ERR_NOT_FOUND) {
-        return rc ? rc : txn_next(l->t, TABLE_PAST, row_key_slice(&from), ret_key, NULL);
+    row_key_past_in((struct slice){(const uint8_t *)q->after, q->after_size}, &start);
+    if (version_is_zero(&q->version) || name_set_key(&after, q->after, q->after_size) != 0 ||
+        name_shard(&after) != q->shard) {
+        start.bytes[start.size - 1] = 1;
+        return txn_seek(l->t, TABLE_PAST, row_key_slice(&start), ret_key, NULL);
     }
-    return txn_seek(l->t, TABLE_PAST, row_key_slice(&next), ret_key, NULL);
+    int rc = machine_undo_find(l->t, &after, &q->version, &from);
+    rc = rc == ERR_NOT_FOUND ? machine_retained_find(l->t, &after, &q->version, &from) : rc;
+    if (rc == ERR_NOT_FOUND) {
+        return txn_seek(l->t, TABLE_PAST, row_key_slice(&start), ret_key, NULL);
+    }
+    return rc ? rc : txn_next(l->t, TABLE_PAST, row_key_slice(&from), ret_key, NULL);
 }
 
 static int first_listed(const struct past_listing *l, const struct query *q, struct slice *ret_key) {

@@ -206,6 +206,27 @@ static void versions_have_no_limit(void **state) {
     assert_int_equal(world_rows(w, TABLE_NAMES) + world_rows(w, TABLE_PAST) + world_rows(w, TABLE_ABORTED), 0);
 }
 
+static void a_listing_survives_the_removal_of_its_cursor(void **state) {
+    struct world *w = *state;
+    struct query q = {.kind = QUERY_PAST, .name = named(NAME), .limit = 1};
+    struct list_entry e;
+    q.shard = name_shard(&q.name);
+    create(w, VERSIONING_ENABLED, false);
+    for (uint32_t number = 1; number <= 4; number++) {
+        assert_int_equal(apply(w, put_object(number)), 0);
+    }
+    for (uint32_t number = 3; number > 0; number--) {
+        struct page_reader page = world_page(w, &q);
+        assert_int_equal(page_list_next(&page, &e), 0);
+        assert_true(same_version(e.version, numbered(number)));
+        assert_int_equal(apply(w, rm_object(e.version)), 0);
+        memcpy(q.after, e.key, e.key_size);
+        q.after_size = e.key_size;
+        q.version = e.version;
+    }
+    assert_int_equal(world_page(w, &q).left, 0);
+}
+
 static void undo_versions_expire_behind_retained_ones(void **state) {
     struct world *w = *state;
     struct past_row over;
@@ -562,6 +583,7 @@ int main(void) {
                                        TEST(a_prepared_deletion_holds_back_puts),
                                        TEST(a_prepared_put_holds_back_deletions_and_promotions),
                                        TEST(versions_have_no_limit),
+                                       TEST(a_listing_survives_the_removal_of_its_cursor),
                                        TEST(undo_versions_expire_behind_retained_ones),
                                        TEST(undo_never_makes_a_second_null_version),
                                        TEST(an_update_keeps_the_id_the_date_and_the_content),
