@@ -366,6 +366,22 @@ static int bucket_set(struct bucket_command *c) {
     return change_settings(c, false);
 }
 
+/* Otherwise the next owner of the bucket's name could list and complete them. */
+static int abort_uploads(struct bucket_command *c) {
+    char prefix[SHOAL_BUCKET_MAX + 2];
+    (void)snprintf(prefix, sizeof(prefix), "%s/", c->bucket);
+    struct shoal_op *op = shoal_list(c->shoal, prefix, SHOAL_OPTIONS(shoal_list_options, .uploads = true));
+    const struct shoal_file *upload;
+    int rc;
+    while ((rc = shoal_file_next(op, &upload)) == 0) {
+        rc = shoal_finish(shoal_upload_abort(c->shoal, upload->name, &upload->version));
+        if (rc != 0 && rc != SHOAL_ERR_NOT_FOUND) {
+            return cli_report_last(rc);
+        }
+    }
+    return rc == SHOAL_ERR_VERSION ? CLI_DONE : cli_report(op, rc); /* an older swarm has no uploads */
+}
+
 static int bucket_rm(struct bucket_command *c) {
     struct shoal_bucket b;
     int exit_code = find(c, NULL, &b);
@@ -379,6 +395,7 @@ static int bucket_rm(struct bucket_command *c) {
         return refuse(c, ERR_PRECONDITION, "it holds kept versions: remove them with 'shoal rm -r --now'");
     }
     exit_code = b.record.created_ms != 0 ? cli_finish(shoal_bucket_delete(c->shoal, c->bucket, NULL)) : CLI_DONE;
+    exit_code = exit_code ? exit_code : abort_uploads(c);
     return exit_code ? exit_code : send_settings(c, NULL);
 }
 
@@ -466,7 +483,7 @@ const struct cli_command command_bucket = {
              "\n"
              "A bucket is the part of a name before the first slash. Names without a slash are in bucket default.\n"
              "A bucket exists as soon as it has a file; use 'create' to choose its settings first. 'rm' removes\n"
-             "an empty bucket.\n"
+             "an empty bucket, and aborts its multipart uploads.\n"
              "\n"
              "versions=N keeps N old versions of each replaced or removed file: 0 to 100, default 1.\n"
              "\n"

@@ -3,7 +3,7 @@
 import concurrent.futures
 
 import pytest
-from harness import error_of
+from harness import error_of, wait_for
 from objects import CHECKSUMS, MIB, Upload, base64_of, content, crc32, etag_of, multipart_etag, read
 
 PARTS = [content(5 * MIB, 1), content(1000, 2)]
@@ -138,3 +138,12 @@ def test_an_upload_of_more_parts_than_one_page(s3, gateway, bucket):
     pages = s3.get_paginator("list_parts").paginate(**upload.address)
     assert [len(page["Parts"]) for page in pages] == [1000, 12]
     assert upload.complete()["ETag"] == multipart_etag(PARTS)
+
+
+def test_the_bucket_command_aborts_the_uploads_of_a_removed_bucket(s3, other, gateway, swarm, bucket):
+    for key in "a", "a", "d/b":
+        Upload(s3, bucket, key).add(1, b"private")
+    swarm.shoal("bucket", "rm", bucket)
+    wait_for("the gateway forgets the bucket", lambda: gateway.raw("HEAD", f"/{bucket}").status == 404)
+    other.create_bucket(Bucket=bucket)
+    assert "Uploads" not in other.list_multipart_uploads(Bucket=bucket)
