@@ -226,12 +226,16 @@ static void composed(void *ctx, const struct files_result *result) {
 static void take_row(struct composing *c, struct composed_part *p, const struct name_row *row,
                      struct sequence *chunks) {
     const struct name name = name_of(c, p);
+    const bool renames = c->kind == FILES_MOVE && strcmp(name.bucket, c->to.bucket) == 0;
     p->version = row->version;
     p->end = p->piece.length == PIECE_TO_END ? row->size : p->piece.offset + p->piece.length;
     if (c->kind == FILES_MOVE) {
         put_moves(c->put, &name, &row->version);
     }
-    if (p->is_first_use) {
+    if (renames) {
+        put_in_place(c->put);
+    }
+    if (p->is_first_use || (renames && !(row->attributes.system.flags & SYSTEM_VERSIONED))) {
         put_frees(c->put, row->size);
     }
     if (c->kind == FILES_COPY || c->kind == FILES_MOVE) {
@@ -570,9 +574,6 @@ static bool check_piece(struct composing *c, const struct piece *piece) {
     if ((c->kind == FILES_COPY || c->kind == FILES_MOVE) && is_new_name(c, &name)) {
         put_fail(c->put, ERR_INVALID, "the source and the destination are the same");
         return false;
-    }
-    if (c->kind == FILES_MOVE && strcmp(name.bucket, c->to.bucket) == 0) {
-        put_in_place(c->put);
     }
     return true;
 }

@@ -102,7 +102,7 @@ void pins_release(struct files *f); /* pin.c */
  * when the new version references all of them. */
 void put_chunks(struct files_put *p, struct chunk_ref *chunks, uint32_t count);
 void put_describe(struct files_put *p, const struct attributes *attributes);
-void put_in_place(struct files_put *p);              /* it needs no room in its bucket: the same goes from there */
+void put_in_place(struct files_put *p);              /* it renames within its bucket, and adds no file */
 void put_frees(struct files_put *p, uint64_t bytes); /* so many bytes leave its bucket when it is named */
 void put_completes(struct files_put *p, const struct upload_completion *completion);
 bool put_is_over(const struct files_put *p); /* it has failed or succeeded, and is about to report that */
@@ -125,8 +125,8 @@ void buckets_release(struct files *f);
 /* quota.c: how much a bucket may hold. full: why the file has no room there; NULL: it has. */
 typedef void quota_cb(void *ctx, const char *full);
 /* Whether the file may be named, as far as is known here. If not, one has to ask. */
-bool quota_allows(struct files *f, const struct name *n, uint64_t size);
-void quota_ask(struct files *f, const struct name *n, uint64_t size, quota_cb *done, void *ctx);
+bool quota_allows(struct files *f, const struct name *n, uint64_t size, bool renames);
+void quota_ask(struct files *f, const struct name *n, uint64_t size, bool renames, quota_cb *done, void *ctx);
 /* quota_known.c: what is known of the bucket of a name; of one that is new here, nothing. */
 struct known_quota *quota_known(struct files *f, const struct name *n);
 void quota_release(struct files *f);

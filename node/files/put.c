@@ -47,7 +47,7 @@ struct files_put {
     uint64_t size;
     uint64_t before; /* bytes of it that were stored already */
     bool cut;        /* it does not fit inline */
-    bool in_place;   /* it needs no room in its bucket */
+    bool in_place;   /* it renames within its bucket */
     bool replaces;   /* what was read: that is its condition, and not the user's */
     bool moves;      /* `from`, a version of the file, is removed at the same time */
     struct command from;
@@ -285,12 +285,12 @@ static void put_has_room(void *ctx, const char *full) {
 static void ask_room(struct files_put *p) {
     const uint64_t added = p->size > p->freed ? p->size - p->freed : 0;
     p->state = PUT_ASKING;
-    if (p->in_place || quota_allows(p->files, &p->name, added)) {
+    if ((p->in_place && added == 0) || quota_allows(p->files, &p->name, added, p->in_place)) {
         put_name(p);
         return;
     }
     p->refs++;
-    quota_ask(p->files, &p->name, added, put_has_room, p);
+    quota_ask(p->files, &p->name, added, p->in_place, put_has_room, p);
 }
 
 /* Every chunk is durable. The last lists of them may have yet to be. */
@@ -703,9 +703,9 @@ static void put_checked(void *ctx, int status, const struct raft_config *config,
 /* Nor whoever has no room, if it is known how much is to come. */
 static void check_room(struct files_put *p) {
     uint64_t size = p->params.size_hint;
-    if (size > INLINE_MAX && size != UINT64_MAX && !quota_allows(p->files, &p->name, size)) {
+    if (size > INLINE_MAX && size != UINT64_MAX && !quota_allows(p->files, &p->name, size, false)) {
         p->refs++;
-        quota_ask(p->files, &p->name, size, put_has_room, p);
+        quota_ask(p->files, &p->name, size, false, put_has_room, p);
     }
 }
 

@@ -18,6 +18,7 @@ struct quota_question {
     TAILQ_ENTRY(quota_question) link;
     struct name name;
     uint64_t size;
+    bool renames;
     struct files_bucket bucket; /* as it was counted */
     quota_cb *done;             /* NULL: nobody waits */
     void *ctx;
@@ -78,7 +79,8 @@ static bool adds_file(const struct name *n) {
     return n->part == 0;
 }
 
-bool quota_allows(struct files *f, const struct name *n, uint64_t size) {
+bool quota_allows(struct files *f, const struct name *n, uint64_t size, bool renames) {
+    const bool one_more = adds_file(n) && !renames;
     struct known_quota *k = quota_known(f, n);
     bool holds = clock_now_ms(f->params.clock) < k->until_ms;
     if (!k->bounded) {
@@ -87,10 +89,10 @@ bool quota_allows(struct files *f, const struct name *n, uint64_t size) {
         }
         return true;
     }
-    if (!holds || (adds_file(n) && k->names == 0) || k->bytes < size) {
+    if (!holds || (one_more && k->names == 0) || k->bytes < size) {
         return false;
     }
-    k->names -= adds_file(n) && k->names != UINT64_MAX;
+    k->names -= one_more && k->names != UINT64_MAX;
     k->bytes -= k->bytes != UINT64_MAX ? size : 0;
     return true;
 }
@@ -130,7 +132,7 @@ static void quota_replaced(void *ctx, int status, const struct raft_config *conf
     bool is_retained = adds_file(&q->name) && (q->bucket.record.versioning == VERSIONING_ENABLED ||
                                                (row.attributes.system.flags & SYSTEM_VERSIONED));
     uint64_t old = rc || is_retained ? 0 : row.size;
-    bool one_more = rc != 0 && adds_file(&q->name);
+    bool one_more = rc != 0 && adds_file(&q->name) && !q->renames;
     sequence_release(&chunks);
     if ((rc && rc != ERR_NOT_FOUND) ||
         bucket_has_room(&q->bucket.settings, &q->bucket.count, one_more, q->size > old ? q->size - old : 0)) {
@@ -157,7 +159,7 @@ static void quota_counted(void *ctx, const struct files_result *result, const st
     struct known_quota *k = remember(f, &q->name, s->names_max > 0 || s->bytes_max > 0, QUOTA_COUNT_MS);
     k->names = left(s->names_max, buckets->count.names);
     k->bytes = left(s->bytes_max, q->bucket.count.bytes);
-    if (quota_allows(f, &q->name, q->size)) {
+    if (quota_allows(f, &q->name, q->size, q->renames)) {
         answer(q, NULL);
         return;
     }
@@ -166,21 +168,22 @@ static void quota_counted(void *ctx, const struct files_result *result, const st
     groups_query(g, groups_of(g, name_position(&q->name)), &name, QUOTA_TIMEOUT_MS, quota_replaced, q);
 }
 
-void quota_ask(struct files *f, const struct name *n, uint64_t size, quota_cb *done, void *ctx) {
+void quota_ask(struct files *f, const struct name *n, uint64_t size, bool renames, quota_cb *done, void *ctx) {
     struct quota_question *q = question_new(f, n);
     q->size = size;
+    q->renames = renames;
     q->done = done;
     q->ctx = ctx;
     bucket_count(f, n, QUOTA_TIMEOUT_MS, quota_counted, q);
 }
 
 bool files_has_room(struct files *f, const struct name *name, uint64_t size) {
-    return quota_allows(f, name, size);
+    return quota_allows(f, name, size, false);
 }
 
 void files_ask_room(struct files *f, const struct name *name, uint64_t size, void (*done)(void *ctx, const char *full),
                     void *ctx) {
-    quota_ask(f, name, size, done, ctx);
+    quota_ask(f, name, size, false, done, ctx);
 }
 
 static void unasked(void *ctx, const char *full) {

@@ -51,6 +51,15 @@ def test_the_commands_keep_the_s3_data_when_they_copy_and_move(s3, swarm, bucket
     assert (got["ETag"], got["ContentType"], got["TagCount"]) == (etag_of(b"x"), "a/b", 1)
 
 
+def test_a_move_needs_room_for_the_source_that_versioning_retains(s3, swarm, bucket):
+    swarm.shoal("bucket", "set", bucket, "versioning=enabled", "files=1", "size=250")
+    s3.put_object(Bucket=bucket, Key="a", Body=b"x" * 100)
+    swarm.shoal("mv", f"{bucket}/a", f"{bucket}/b")
+    refused = swarm.run("mv", f"{bucket}/b", f"{bucket}/c")
+    assert refused.returncode == 1 and b"200 of 250 bytes" in refused.stderr
+    assert read(s3, bucket, "b") == b"x" * 100
+
+
 def test_metadata_may_fill_its_limit(s3, bucket):
     full = {f"key{n:02}": "v" * 27 for n in range(64)}
     s3.put_object(Bucket=bucket, Key="a", Metadata=full)
