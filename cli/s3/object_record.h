@@ -6,7 +6,8 @@
  *     details  [1, [header, value, ...], [tag, value, ...], ACL, salt and key check, upload id, part table]
  *
  * A later release may append items to either array, and must raise the number for any other change. Files that the
- * commands have stored have no system part, and decode as private objects of the bucket's owner. */
+ * commands have stored have no system part, and decode as private objects of the bucket's owner.
+ * node/files/copy_access.c also reads this format, up to the owner and the ACL. */
 #ifndef SHOAL_S3_OBJECT_RECORD_H
 #define SHOAL_S3_OBJECT_RECORD_H
 

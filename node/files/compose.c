@@ -232,14 +232,14 @@ static void take_row(struct composing *c, struct composed_part *p, const struct 
     if (c->kind == FILES_MOVE) {
         put_moves(c->put, &name, &row->version);
     }
-    if (renames) {
-        put_in_place(c->put);
-    }
     if (p->is_first_use || (renames && !(row->attributes.system.flags & SYSTEM_VERSIONED))) {
         put_frees(c->put, row->size);
     }
-    if (c->kind == FILES_COPY || c->kind == FILES_MOVE) {
+    if (renames) {
+        put_in_place(c->put);
         put_describe(c->put, &row->attributes);
+    } else if (c->kind == FILES_COPY || c->kind == FILES_MOVE) {
+        put_describe_private(c->put, &row->attributes);
     } else if (is_new_name(c, &name) && !has_version(p)) {
         put_replace(c->put, &row->version); /* what somebody else appends meanwhile is not lost */
     }

@@ -122,6 +122,9 @@ void compose_release(struct files *f);
 void bucket_count(struct files *f, const struct name *in, uint64_t timeout_ms, files_buckets_cb *done, void *ctx);
 void buckets_release(struct files *f);
 
+/* copy_access.c: as put_describe, but an S3 object becomes a private one of the bucket's owner. */
+void put_describe_private(struct files_put *p, const struct attributes *source);
+
 /* quota.c: how much a bucket may hold. full: why the file has no room there; NULL: it has. */
 typedef void quota_cb(void *ctx, const char *full);
 /* Whether the file may be named, as far as is known here. If not, one has to ask. */

@@ -51,6 +51,21 @@ def test_the_commands_keep_the_s3_data_when_they_copy_and_move(s3, swarm, bucket
     assert (got["ETag"], got["ContentType"], got["TagCount"]) == (etag_of(b"x"), "a/b", 1)
 
 
+def test_only_a_rename_keeps_the_acl_and_the_owner(s3, other, anonymous, swarm, bucket):
+    s3.put_bucket_acl(Bucket=bucket, GrantWrite="id=other")
+    s3.create_bucket(Bucket=f"{bucket}-to")
+    other.put_object(Bucket=bucket, Key="a", Body=b"x", ACL="public-read", ContentType="a/b", Tagging="t=1")
+    swarm.shoal("cp", f"{bucket}/a", f"{bucket}/copy")
+    swarm.shoal("mv", f"{bucket}/a", f"{bucket}/renamed")
+    assert read(anonymous, bucket, "renamed") == b"x"
+    assert other.get_object_acl(Bucket=bucket, Key="renamed")["Owner"]["ID"] == "other"
+    swarm.shoal("mv", f"{bucket}/renamed", f"{bucket}-to/moved")
+    for place in (bucket, "copy"), (f"{bucket}-to", "moved"):
+        assert read(s3, *place) == b"x"
+        for stranger in anonymous, other:
+            assert error_of(read, stranger, *place) == (403, "AccessDenied")
+
+
 def test_a_move_needs_room_for_the_source_that_versioning_retains(s3, swarm, bucket):
     swarm.shoal("bucket", "set", bucket, "versioning=enabled", "files=1", "size=250")
     s3.put_object(Bucket=bucket, Key="a", Body=b"x" * 100)
