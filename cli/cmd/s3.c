@@ -106,6 +106,23 @@ static void fit_descriptors(struct http_options *http) {
     }
 }
 
+/* A client's rights never change, so a gateway without admin access could never read the access keys. */
+static bool lacks_admin_access(struct shoal *s) {
+    if (!shoal_is_remote(s)) {
+        return false;
+    }
+    const struct shoal_client *client;
+    struct shoal_op *op = shoal_whoami(s);
+    bool lacks = shoal_whoami_result(op, &client) == 0 && client->access != SHOAL_ACCESS_ADMIN;
+    if (lacks) {
+        cli_error("s3: a gateway needs admin access to read the access keys, and client %s has %s access; log in with "
+                  "a ticket from 'shoal invite --client --allow admin'",
+                  client->name, shoal_access_name(client->access));
+    }
+    shoal_op_free(op);
+    return lacks;
+}
+
 static int serve(const struct cli_args *args, struct s3_command *c) {
     FILE *log = !c->access_log ? NULL : strcmp(c->access_log, "-") == 0 ? stdout : fopen(c->access_log, "ae");
     struct shoal *s;
@@ -116,6 +133,10 @@ static int serve(const struct cli_args *args, struct s3_command *c) {
     c->gateway.http.access_log = log;
     fit_descriptors(&c->gateway.http);
     int exit_code = cli_connect(args, &(struct cli_connect_params){.no_thread = true}, -1, &s);
+    if (exit_code == 0 && lacks_admin_access(s)) {
+        shoal_close(s);
+        exit_code = CLI_FAILED;
+    }
     exit_code = exit_code ? exit_code : s3_gateway_run(s, &c->gateway);
     if (log && log != stdout && fclose(log) != 0) {
         cli_error("cannot write the access log %s: %s", c->access_log, strerror(errno));

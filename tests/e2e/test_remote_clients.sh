@@ -69,6 +69,8 @@ chmod 600 "$logins/app.credentials"
 [ ! -e "$logins/ci.credentials" ] || fail "--print has stored a login"
 expect 0 "credentials from a file" env SHOAL_CREDENTIALS_FILE="$work/ci" "$SHOAL" login --status
 refused 1 "needs admin access" "credentials from a variable" env SHOAL_CREDENTIALS="$(cat "$work/ci")" "$SHOAL" client ls
+refused 1 "a gateway needs admin access" "an S3 gateway without admin access" \
+    env SHOAL_CREDENTIALS_FILE="$work/ci" timeout 60 "$SHOAL" s3 --listen 127.0.0.1:0
 refused 1 "incomplete or corrupt" "truncated credentials" env SHOAL_CREDENTIALS="$(cut -c 1-120 "$work/ci")" "$SHOAL" client ls
 [ "$(shoal 1 client show --json ci | jq -r .created_by)" = "client boss" ] || fail "the record lacks its creator"
 
