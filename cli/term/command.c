@@ -179,8 +179,12 @@ static int cli_bad_option(struct cli_args *args, int code) {
     if (optopt != 0 && strncmp(text, "--", 2) != 0) {
         text = letter;
     }
-    return cli_refuse(args, code == ':' ? "%s: option %s needs a value" : "%s: unknown option %s", args->command->name,
-                      text);
+    if (code == ':') {
+        return cli_refuse(args, "%s: option %s needs a value", args->command->name, text);
+    }
+    bool runs_command = strstr(args->command->usage, " -- COMMAND") != NULL;
+    return cli_refuse(args, "%s: unknown option %s%s", args->command->name, text,
+                      runs_command ? "; put -- before a command that has options" : "");
 }
 
 int cli_next(struct cli_args *args) {
