@@ -59,7 +59,7 @@ static int queue_push(struct queue *q) {
     return rc ? cli_report(op, rc) : cli_finish_output();
 }
 
-static void print_job(const struct queue *q, const struct shoal_job *job) {
+static void print_job(const struct queue *q, const struct shoal_queue_job *job) {
     if (!q->json) {
         if (job->receipt != 0) {
             printf("%" PRIu64 " %" PRIu64 "\n", job->receipt, job->tries);
@@ -76,7 +76,7 @@ static void print_job(const struct queue *q, const struct shoal_job *job) {
 }
 
 static int queue_pop(struct queue *q) {
-    const struct shoal_job *job;
+    const struct shoal_queue_job *job;
     struct shoal_op *op = shoal_queue_pop(q->shoal, q->name, q->wait_ms, &q->options);
     int rc = shoal_queue_job(op, &job);
     if (rc != 0) {
@@ -95,7 +95,7 @@ static int queue_pop(struct queue *q) {
 }
 
 static int queue_take(struct queue *q) {
-    const struct shoal_job *job;
+    const struct shoal_queue_job *job;
     q->options.by_receipt = true;
     struct shoal_op *op = shoal_queue_take(q->shoal, q->name, q->wait_ms, &q->options);
     int rc = shoal_queue_job(op, &job);
@@ -108,8 +108,8 @@ static int queue_take(struct queue *q) {
 /* Both 'ack' and 'nack'. */
 static int queue_settle(struct queue *q) {
     const bool done = strcmp(q->args.operands[0], "ack") == 0;
-    struct shoal_op *op = shoal_queue_settle(q->shoal, q->name, q->receipt, done ? SHOAL_JOB_DONE : SHOAL_JOB_FAILED,
-                                             q->options.retry_delay_ms);
+    struct shoal_op *op = shoal_queue_settle(q->shoal, q->name, q->receipt,
+                                             done ? SHOAL_QUEUE_DONE : SHOAL_QUEUE_FAILED, q->options.retry_delay_ms);
     int rc = shoal_wait(op);
     if (rc == 0 && q->json) {
         printf("{\"done\":%s}\n", done ? "true" : "false");
@@ -138,7 +138,7 @@ static int queue_ls(struct queue *q) {
 }
 
 /* The value becomes standard input, and the number of the try becomes SHOAL_TRY. */
-static bool pass_job(const struct shoal_job *job) {
+static bool pass_job(const struct shoal_queue_job *job) {
     char tries[24];
     (void)snprintf(tries, sizeof(tries), "%" PRIu64, job->tries);
     int fd = setenv("SHOAL_TRY", tries, 1) == 0 ? memfd_create("value", MFD_CLOEXEC) : -1;
@@ -155,7 +155,7 @@ static bool pass_job(const struct shoal_job *job) {
 
 /* 'pop' with a COMMAND. */
 static int queue_work(struct queue *q) {
-    const struct shoal_job *job;
+    const struct shoal_queue_job *job;
     struct lock_events events;
     struct shoal_op *op = shoal_queue_take(q->shoal, q->name, q->wait_ms, &q->options);
     int rc = shoal_queue_job(op, &job), exit_code = LOCK_EXIT_FAILED;

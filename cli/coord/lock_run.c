@@ -214,7 +214,7 @@ static int release(const struct lock_runner *r, int exit_code) {
         return lock_events_unlock(p->events, p->lock);
     }
     (void)shoal_set_interrupt(p->events->shoal, -1);
-    return shoal_job_finish(p->lock, exit_code == 0 ? SHOAL_JOB_DONE : SHOAL_JOB_FAILED);
+    return shoal_queue_finish(p->lock, exit_code == 0 ? SHOAL_QUEUE_DONE : SHOAL_QUEUE_FAILED);
 }
 
 static int report_loss(struct lock_runner *r) {

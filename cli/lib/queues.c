@@ -7,7 +7,7 @@
 
 #define TRIES_DEFAULT 5
 
-_Static_assert((int)SHOAL_JOB_FAILED == CLIENT_JOB_FAILED && (int)SHOAL_JOB_ABANDONED == CLIENT_JOB_ABANDONED,
+_Static_assert((int)SHOAL_QUEUE_FAILED == CLIENT_JOB_FAILED && (int)SHOAL_QUEUE_ABANDONED == CLIENT_JOB_ABANDONED,
                "the public outcomes are those of the core");
 
 struct shoal_op *shoal_queue_push(struct shoal *s, const char *name, const void *value, size_t size, const char *id) {
@@ -80,18 +80,18 @@ static int take_job(struct shoal_op *op, void *ret_job) {
         if (lib_scratch_reset(op, job->value.size + 1) != 0) {
             return ERR_NOMEM;
         }
-        h->job = (struct shoal_job){.space = job->space,
-                                    .key = job->key,
-                                    .value = lib_scratch_text(op, job->value.bytes, job->value.size),
-                                    .value_size = job->value.size,
-                                    .receipt = job->receipt,
-                                    .tries = job->tries};
+        h->job = (struct shoal_queue_job){.space = job->space,
+                                          .key = job->key,
+                                          .value = lib_scratch_text(op, job->value.bytes, job->value.size),
+                                          .value_size = job->value.size,
+                                          .receipt = job->receipt,
+                                          .tries = job->tries};
     }
-    *(const struct shoal_job **)ret_job = &h->job;
+    *(const struct shoal_queue_job **)ret_job = &h->job;
     return 0;
 }
 
-int shoal_queue_job(struct shoal_op *op, const struct shoal_job **ret_job) {
+int shoal_queue_job(struct shoal_op *op, const struct shoal_queue_job **ret_job) {
     return lib_wait(op, &lib_holder_family, take_job, ret_job);
 }
 
@@ -110,7 +110,7 @@ static int try_finish(struct shoal_op *op, void *arg) {
     return rc ? rc : op->core->status;
 }
 
-int shoal_job_finish(struct shoal_op *op, int outcome) {
+int shoal_queue_finish(struct shoal_op *op, int outcome) {
     return lib_wait(op, &lib_holder_family, try_finish, &outcome);
 }
 

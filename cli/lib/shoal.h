@@ -695,16 +695,16 @@ struct shoal_queue_options {
     bool by_receipt;         /* take: do not renew the claim; any process can end it with shoal_queue_settle */
     bool failed;             /* pop, list: use the failed list */
 };
-struct shoal_job {
+struct shoal_queue_job {
     const char *space, *key; /* putting the value there undoes a pop */
     const char *value;       /* also terminated */
     size_t value_size;
     uint64_t receipt, tries; /* 0 after a pop; `tries` includes this one */
 };
 enum shoal_outcome {
-    SHOAL_JOB_DONE,     /* removes the value */
-    SHOAL_JOB_FAILED,   /* returns it, but first waits for the retry delay, or for 1 second if that is 2 or more */
-    SHOAL_JOB_ABANDONED /* returns it without that wait, which keeps a broken worker from failing a whole queue */
+    SHOAL_QUEUE_DONE,     /* removes the value */
+    SHOAL_QUEUE_FAILED,   /* returns it, but first waits for the retry delay, or for 1 second if that is 2 or more */
+    SHOAL_QUEUE_ABANDONED /* returns it without that wait, which keeps a broken worker from failing a whole queue */
 };
 /* shoal_txn_result has the revision of a push, and shoal_key_next the values of a list. `id` may be NULL. */
 struct shoal_op *shoal_queue_push(struct shoal *s, const char *name, const void *value, size_t size, const char *id);
@@ -715,9 +715,9 @@ struct shoal_op *shoal_queue_pop(struct shoal *s, const char *name, uint64_t wai
 struct shoal_op *shoal_queue_take(struct shoal *s, const char *name, uint64_t wait_ms,
                                   const struct shoal_queue_options *o);
 /* Waits for the value, which stays valid until the operation is freed. */
-int shoal_queue_job(struct shoal_op *op, const struct shoal_job **ret_job);
+int shoal_queue_job(struct shoal_op *op, const struct shoal_queue_job **ret_job);
 /* Ends a job, and waits for the result. SHOAL_ERR_EXPIRED: the claim was lost, so another worker may have the value. */
-int shoal_job_finish(struct shoal_op *op, int outcome);
+int shoal_queue_finish(struct shoal_op *op, int outcome);
 struct shoal_op *shoal_queue_settle(struct shoal *s, const char *name, uint64_t receipt, int outcome,
                                     uint64_t retry_delay_ms);
 

@@ -38,8 +38,8 @@ struct lib_holder {
     struct shoal_op op;
     const struct lib_holder_type *type;
     struct shoal_lease lease;
-    struct shoal_job job;
-    bool settles; /* shoal_job_finish was called */
+    struct shoal_queue_job job;
+    bool settles; /* shoal_queue_finish was called */
 };
 extern const struct lib_family lib_holder_family;
 /* As lib_started. It also makes sure that the core runs in the background. */

@@ -107,7 +107,7 @@ static void check_lock(struct shoal *s) {
 
 static void check_queue(struct shoal *s) {
     const struct shoal_queue_options *options = SHOAL_OPTIONS(shoal_queue_options, .ttl_ms = SHOAL_TTL_MAX_MS);
-    const struct shoal_job *job;
+    const struct shoal_queue_job *job;
     EXPECT(shoal_finish(shoal_queue_push(s, "q", "a\0b", 3, NULL)) == 0);
     struct shoal_op *take = shoal_queue_take(s, "q", 0, options);
     EXPECT(shoal_queue_job(take, &job) == 0 && job->tries == 1);
@@ -115,7 +115,7 @@ static void check_queue(struct shoal *s) {
     take = shoal_queue_take(s, "q", SHOAL_FOREVER, options);
     EXPECT(shoal_queue_job(take, &job) == 0 && job->tries == 2);
     EXPECT(job->value_size == 3 && memcmp(job->value, "a\0b", 3) == 0);
-    EXPECT(shoal_job_finish(take, SHOAL_JOB_DONE) == 0);
+    EXPECT(shoal_queue_finish(take, SHOAL_QUEUE_DONE) == 0);
     EXPECT(shoal_finish(shoal_queue_pop(s, "q", 0, NULL)) == SHOAL_ERR_NOT_FOUND);
 }
 

@@ -343,7 +343,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "shoal_queue_pop": (c_void_p, c_void_p, c_char_p, c_uint64, POINTER(QueueOptions)),
     "shoal_queue_take": (c_void_p, c_void_p, c_char_p, c_uint64, POINTER(QueueOptions)),
     "shoal_queue_job": (c_int, c_void_p, POINTER(c_void_p)),
-    "shoal_job_finish": (c_int, c_void_p, c_int),
+    "shoal_queue_finish": (c_int, c_void_p, c_int),
     "shoal_service_register": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ServiceOptions)),
     "shoal_service_state": (c_int, c_void_p, POINTER(c_void_p)),
     "shoal_service_update": (c_int, c_void_p, c_char_p),

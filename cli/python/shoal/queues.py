@@ -38,7 +38,7 @@ class Job(Leased):
 
     def _settle(self, outcome: int) -> None:
         self._settled = True
-        self._end("shoal_job_finish", outcome)
+        self._end("shoal_queue_finish", outcome)
 
     def done(self) -> None:
         """Removes the value from the queue."""
