@@ -42,15 +42,15 @@ class Job(Leased):
 
     def done(self) -> None:
         """Removes the value from the queue."""
-        self._settle(_abi.JOB_DONE)
+        self._settle(_abi.QUEUE_DONE)
 
     def fail(self) -> None:
         """Returns the value after the retry delay, or moves it to the failed list after its last try."""
-        self._settle(_abi.JOB_FAILED)
+        self._settle(_abi.QUEUE_FAILED)
 
     def abandon(self) -> None:
         """As fail(), but does not pause this worker."""
-        self._settle(_abi.JOB_ABANDONED)
+        self._settle(_abi.QUEUE_ABANDONED)
 
     def _leave(self, error: BaseException | None) -> None:
         if self._settled:
