@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #define PROTOCOL_BASE 6 /* release 361ed56, which has no version fields */
-#define PROTOCOL_NEWEST 8
+#define PROTOCOL_NEWEST 9
 #define PROTOCOL_RELEASE_SIZE 32 /* of a release name such as "0.2.0", with its terminator */
 
 /* Versions of the local socket's protocol. A client that sends no HELLO gets the base version. */
@@ -31,7 +31,9 @@
     X(CONTROL_KEYS, 8, "control characters in keys")        \
     X(UPLOADS, 8, "composing ranges and multipart uploads") \
     X(PINS, 8, "pinning versions for readers")              \
-    X(BACKUP, 8, "backup and restore")
+    X(BACKUP, 8, "backup and restore")                      \
+    X(CODED_CHUNKS, 9, "erasure coding")                    \
+    X(COMPRESSION, 9, "compression")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

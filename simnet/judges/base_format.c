@@ -4,6 +4,7 @@
 #define CBOR_ARRAY 0x80
 #define CBOR_SHORT_MAX 23 /* the largest number that fits the first byte (RFC 8949 §3) */
 #define CBOR_UINT8 0x18
+#define VERSION_8_KINDS 42
 
 /* By command kind: the most items that its array has. */
 static const uint8_t items_max[] = {16, 10, 8, 6, 6, 7, 7, 8, 9, 8, 5,  8,  5,  6,  7,  10,
@@ -30,4 +31,9 @@ bool base_format_entry(const uint8_t *bytes, size_t size) {
 bool version_7_entry(const uint8_t *bytes, size_t size) {
     size_t kind = 0, items = 0;
     return !read_head(bytes, size, &kind, &items) || kind <= sizeof(items_max);
+}
+
+bool version_8_entry(const uint8_t *bytes, size_t size) {
+    size_t kind = 0, items = 0;
+    return !read_head(bytes, size, &kind, &items) || kind < VERSION_8_KINDS;
 }

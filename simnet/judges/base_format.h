@@ -10,5 +10,7 @@
 bool base_format_entry(const uint8_t *bytes, size_t size);
 /* The same for release 0.2.0, but only by the kind of the command. */
 bool version_7_entry(const uint8_t *bytes, size_t size);
+/* The same for protocol version 8. */
+bool version_8_entry(const uint8_t *bytes, size_t size);
 
 #endif

@@ -288,11 +288,17 @@ static uint64_t first_unseen(const struct witness_view *v, const struct raft *r,
     return (seen > base ? seen : base) + 1;
 }
 
+static bool oldest_member_reads(struct swarm *swarm, const struct raft_entry *e) {
+    if (programs_has_older(swarm, 7)) {
+        return base_format_entry(e->data, e->size);
+    }
+    return programs_has_older(swarm, 8) ? version_7_entry(e->data, e->size) : version_8_entry(e->data, e->size);
+}
+
 static const char *check_formats(const struct witness *w, const struct raft *r, uint64_t from, uint64_t last) {
     for (uint64_t i = from; i <= last && programs_has_older(w->swarm, PROTOCOL_NEWEST); i++) {
-        bool has_base = programs_has_older(w->swarm, PROTOCOL_BASE + 1);
         const struct raft_entry *e = raft_entry_at(r, i);
-        if (e->kind != RAFT_ENTRY_CONFIG && !(has_base ? base_format_entry : version_7_entry)(e->data, e->size)) {
+        if (e->kind != RAFT_ENTRY_CONFIG && !oldest_member_reads(w->swarm, e)) {
             return "a command is logged that the swarm's protocol version does not include";
         }
     }
