@@ -91,7 +91,7 @@ endfunction()
 
 shoal_library(shoal_crypto crypto PkgConfig::SODIUM)
 shoal_library(shoal_dht dht shoal_crypto)
-shoal_library(shoal_base node/base shoal_crypto PkgConfig::CBOR PkgConfig::BSD)
+shoal_library(shoal_base node/base shoal_crypto PkgConfig::CBOR PkgConfig::BSD PkgConfig::ISAL)
 shoal_library(shoal_port node/port)
 shoal_library(shoal_store node/store shoal_base PkgConfig::LMDB PkgConfig::ISAL)
 shoal_library(shoal_raft node/raft shoal_base)

@@ -1,0 +1,209 @@
+#include "node/base/shard.h"
+
+#include <string.h>
+
+#include <isa-l/crc64.h>
+#include <isa-l/erasure_code.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/base/buf.h"
+
+#define SHARD_MAGIC "SHS1"
+#define SHARD_MAGIC_SIZE 4
+#define CHECKSUM_OFFSET 16
+#define TABLE_SIZE 32   /* bytes that ISA-L expands one coefficient into */
+#define DECODES_MAX 128 /* in one shard_rebuild; seven shards have 35 subsets of four */
+
+unsigned shard_k(unsigned n) {
+    return n >= SHARD_N_MIN && n <= SHARD_N_MAX ? n / 2 + 1 : 0;
+}
+
+static size_t payload_size(unsigned k, size_t chunk_size) {
+    CHECK(k >= 2 && k <= SHARD_K_MAX);
+    CHECK(chunk_size >= CHUNK_HEADER_SIZE && chunk_size <= CHUNK_STORED_MAX);
+    return (chunk_size + k - 1) / k;
+}
+
+size_t shard_size(unsigned k, size_t chunk_size) {
+    return SHARD_HEADER_SIZE + payload_size(k, chunk_size);
+}
+
+/* ---- the header -------------------------------------------------------------------------------------------------- */
+
+bool shard_is(const uint8_t *bytes, size_t size) {
+    return size >= SHARD_MAGIC_SIZE && memcmp(bytes, SHARD_MAGIC, SHARD_MAGIC_SIZE) == 0;
+}
+
+int shard_parse(const uint8_t *bytes, size_t size, struct shard_info *out) {
+    if (size < SHARD_HEADER_SIZE || !shard_is(bytes, size)) {
+        return ERR_CORRUPT;
+    }
+    uint8_t k = bytes[4], n = bytes[5], index = bytes[6];
+    uint64_t chunk_size = get_u64(bytes + 8);
+    if (k == 0 || k != shard_k(n) || index >= SHARD_INDEXES || bytes[7] != 0 || chunk_size < CHUNK_HEADER_SIZE ||
+        chunk_size > CHUNK_STORED_MAX || size != shard_size(k, chunk_size)) {
+        return ERR_CORRUPT;
+    }
+    *out = (struct shard_info){.k = k, .n = n, .index = index, .chunk_size = (uint32_t)chunk_size};
+    return 0;
+}
+
+static uint64_t checksum(const struct digest *digest, const uint8_t *bytes, size_t size) {
+    CHECK(size > SHARD_HEADER_SIZE);
+    uint64_t sum = crc64_ecma_refl(0, digest->bytes, DIGEST_SIZE);
+    sum = crc64_ecma_refl(sum, bytes, CHECKSUM_OFFSET);
+    return crc64_ecma_refl(sum, bytes + SHARD_HEADER_SIZE, size - SHARD_HEADER_SIZE);
+}
+
+int shard_check(const struct digest *digest, const uint8_t *bytes, size_t size, struct shard_info *out) {
+    int rc = shard_parse(bytes, size, out);
+    return rc ? rc : get_u64(bytes + CHECKSUM_OFFSET) == checksum(digest, bytes, size) ? 0 : ERR_CORRUPT;
+}
+
+/* ---- the code ---------------------------------------------------------------------------------------------------- */
+
+/* One row of the generator matrix, as in ISA-L's gf_gen_cauchy1_matrix. */
+static void generator_row(unsigned k, unsigned index, uint8_t *out) {
+    CHECK(index < SHARD_INDEXES);
+    for (unsigned j = 0; j < k; j++) {
+        out[j] = index < k ? index == j : gf_inv((uint8_t)(index ^ j));
+    }
+}
+
+/* Writes `size` bytes of the sum of sources[j] times row[j]. */
+static void combine(unsigned k, uint8_t *row, const uint8_t *const *sources, size_t size, uint8_t *out) {
+    uint8_t tables[SHARD_K_MAX * TABLE_SIZE];
+    uint8_t *inputs[SHARD_K_MAX]; /* ISA-L only reads them, but its prototype lacks const. */
+    CHECK(k <= SHARD_K_MAX && size <= SHARD_SIZE_MAX);
+    memcpy((void *)inputs, (const void *)sources, k * sizeof(inputs[0]));
+    ec_init_tables((int)k, 1, row, tables);
+    ec_encode_data((int)size, (int)k, 1, tables, inputs, &out);
+}
+
+/* The bytes of part `index` that lie in the chunk. Only the last part is padded, by fewer than k bytes. */
+static size_t part_size(unsigned k, size_t chunk_size, unsigned index) {
+    size_t payload = payload_size(k, chunk_size);
+    CHECK(index < k && (k - 1) * payload < chunk_size);
+    return index + 1 < k ? payload : chunk_size - index * payload;
+}
+
+static void cut_parity(const uint8_t *chunk, size_t chunk_size, unsigned k, unsigned index, uint8_t *out) {
+    const uint8_t padding[SHARD_K_MAX] = {0};
+    const uint8_t *parts[SHARD_K_MAX];
+    uint8_t row[SHARD_K_MAX];
+    size_t payload = payload_size(k, chunk_size), unpadded = part_size(k, chunk_size, k - 1);
+    generator_row(k, index, row);
+    for (unsigned j = 0; j < k; j++) {
+        parts[j] = chunk + j * payload;
+    }
+    combine(k, row, parts, unpadded, out);
+    if (unpadded < payload) {
+        for (unsigned j = 0; j < k; j++) {
+            parts[j] = j + 1 < k ? parts[j] + unpadded : padding;
+        }
+        combine(k, row, parts, payload - unpadded, out + unpadded);
+    }
+}
+
+size_t shard_cut(const struct digest *digest, const uint8_t *chunk, size_t chunk_size, unsigned n, unsigned index,
+                 uint8_t *out) {
+    unsigned k = shard_k(n);
+    CHECK(k > 0 && index < SHARD_INDEXES);
+    size_t payload = payload_size(k, chunk_size);
+    if (index < k) {
+        size_t used = part_size(k, chunk_size, index);
+        memcpy(out + SHARD_HEADER_SIZE, chunk + index * payload, used);
+        memset(out + SHARD_HEADER_SIZE + used, 0, payload - used);
+    } else {
+        cut_parity(chunk, chunk_size, k, index, out + SHARD_HEADER_SIZE);
+    }
+    memcpy(out, SHARD_MAGIC, SHARD_MAGIC_SIZE);
+    put_u32(out + 4, k << 24 | n << 16 | index << 8);
+    put_u64(out + 8, chunk_size);
+    put_u64(out + CHECKSUM_OFFSET, checksum(digest, out, SHARD_HEADER_SIZE + payload));
+    return SHARD_HEADER_SIZE + payload;
+}
+
+/* Whether the shards are exactly one decodable set. Fills in their headers. */
+static bool decodable(const struct shard *shards, unsigned count, struct shard_info *out) {
+    uint32_t indexes = 0;
+    if (count == 0 || count > SHARD_K_MAX) {
+        return false;
+    }
+    for (unsigned i = 0; i < count; i++) {
+        if (shard_parse(shards[i].bytes, shards[i].size, &out[i]) != 0 || out[i].k != count ||
+            out[i].chunk_size != out[0].chunk_size || indexes & 1u << out[i].index) {
+            return false;
+        }
+        indexes |= 1u << out[i].index;
+    }
+    return true;
+}
+
+int shard_join(const struct shard *shards, unsigned count, uint8_t *out, size_t *ret_size) {
+    struct shard_info infos[SHARD_K_MAX];
+    if (!decodable(shards, count, infos)) {
+        return ERR_INVALID;
+    }
+    const unsigned k = count;
+    const size_t chunk_size = infos[0].chunk_size, payload = payload_size(k, chunk_size);
+    const uint8_t *payloads[SHARD_K_MAX], *parts[SHARD_K_MAX] = {NULL};
+    uint8_t rows[SHARD_K_MAX * SHARD_K_MAX], inverse[SHARD_K_MAX * SHARD_K_MAX];
+    for (size_t i = 0; i < k; i++) {
+        payloads[i] = shards[i].bytes + SHARD_HEADER_SIZE;
+        generator_row(k, infos[i].index, rows + i * k);
+        if (infos[i].index < k) {
+            parts[infos[i].index] = payloads[i];
+        }
+    }
+    /* Every square submatrix of a Cauchy matrix is invertible. */
+    CHECK(gf_invert_matrix(rows, inverse, (int)k) == 0);
+    for (unsigned j = 0; j < k; j++) {
+        if (parts[j]) {
+            memcpy(out + j * payload, parts[j], part_size(k, chunk_size, j));
+        } else {
+            combine(k, inverse + (size_t)j * k, payloads, part_size(k, chunk_size, j), out + j * payload);
+        }
+    }
+    *ret_size = chunk_size;
+    return 0;
+}
+
+/* ---- verification ------------------------------------------------------------------------------------------------ */
+
+/* Subsets are bit masks in rising order, so one wrong shard among the first k + 1 costs at most k further decodes. */
+int shard_rebuild(const struct digest *digest, const struct shard *shards, unsigned count, uint8_t *out,
+                  size_t *ret_size) {
+    unsigned decodes = 0;
+    CHECK(count <= SHARD_SET_MAX);
+    for (uint32_t mask = 1; mask < 1u << count && decodes < DECODES_MAX; mask++) {
+        struct shard subset[SHARD_SET_MAX];
+        struct digest actual;
+        unsigned chosen = 0;
+        for (unsigned i = 0; i < count; i++) {
+            if (mask & 1u << i) {
+                subset[chosen++] = shards[i];
+            }
+        }
+        if (shard_join(subset, chosen, out, ret_size) != 0) {
+            continue;
+        }
+        decodes++;
+        digest_of(out, *ret_size, &actual);
+        if (digest_equal(&actual, digest)) {
+            return 0;
+        }
+    }
+    return decodes > 0 ? ERR_CORRUPT : ERR_NOT_FOUND;
+}
+
+bool shard_matches(const struct digest *digest, const uint8_t *chunk, size_t chunk_size, struct shard shard,
+                   uint8_t *scratch) {
+    struct shard_info info;
+    if (shard_parse(shard.bytes, shard.size, &info) != 0 || info.chunk_size != chunk_size) {
+        return false;
+    }
+    CHECK(shard_cut(digest, chunk, chunk_size, info.n, info.index, scratch) == shard.size);
+    return memcmp(scratch, shard.bytes, shard.size) == 0;
+}

@@ -1,0 +1,218 @@
+/* The erasure code: its bytes never change, any k shards rebuild a chunk, and wrong shards are detected. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/errors.h"
+#include "node/base/buf.h"
+#include "node/base/shard.h"
+
+struct coded_chunk {
+    uint8_t *chunk, *out;
+    size_t size;
+    struct digest digest;
+    uint8_t *bytes[SHARD_INDEXES];
+    struct shard shards[SHARD_INDEXES];
+};
+
+/* Each buffer has its exact size, so that a sanitizer finds an overrun. */
+static void coded_init(struct coded_chunk *c, size_t size, unsigned n) {
+    uint64_t state = size * 31 + 7;
+    *c = (struct coded_chunk){.chunk = malloc(size), .out = malloc(CHUNK_STORED_MAX), .size = size};
+    assert_true(c->chunk && c->out);
+    for (size_t i = 0; i < size; i++) {
+        state = state * 6364136223846793005u + 1442695040888963407u;
+        c->chunk[i] = (uint8_t)(state >> 56);
+    }
+    digest_of(c->chunk, size, &c->digest);
+    for (unsigned i = 0; i < SHARD_INDEXES; i++) {
+        c->bytes[i] = malloc(shard_size(shard_k(n), size));
+        assert_non_null(c->bytes[i]);
+        c->shards[i] = (struct shard){c->bytes[i], shard_cut(&c->digest, c->chunk, size, n, i, c->bytes[i])};
+    }
+}
+
+static void coded_release(struct coded_chunk *c) {
+    for (unsigned i = 0; i < SHARD_INDEXES; i++) {
+        free(c->bytes[i]);
+    }
+    free(c->chunk);
+    free(c->out);
+}
+
+static int rebuild(struct coded_chunk *c, const struct shard *shards, unsigned count) {
+    size_t size = 0;
+    memset(c->out, 0xee, c->size);
+    int rc = shard_rebuild(&c->digest, shards, count, c->out, &size);
+    assert_true(rc != 0 || (size == c->size && memcmp(c->out, c->chunk, size) == 0));
+    return rc;
+}
+
+static void k_is_the_majority_of_three_to_seven(void **state) {
+    const unsigned expected[] = {0, 0, 0, 2, 3, 3, 4, 4, 0};
+    (void)state;
+    for (unsigned n = 0; n < sizeof(expected) / sizeof(expected[0]); n++) {
+        assert_int_equal(shard_k(n), expected[n]);
+    }
+    assert_int_equal(shard_size(2, CHUNK_STORED_MAX), SHARD_SIZE_MAX);
+}
+
+/* The vectors were computed from the description in shard.h, without ISA-L. Stored shards depend on them. */
+static void shards_equal_the_fixed_vectors(void **state) {
+    static const struct {
+        unsigned n, index;
+        const char *hex;
+    } vectors[] = {
+        {3, 0, "5348533102030000000000000000001db9c152e066f3e9ac534843310000000000000000000000"},
+        {3, 1, "5348533102030100000000000000001d997fe22d3eff91b50d73686f616c206f66206669736800"},
+        {3, 2, "5348533102030200000000000000001d08cd94d5b8405f0957fe7cb3d424eb2522eb2227dad300"},
+        {3, 15, "5348533102030f00000000000000001d1d9ed3cd76b81ee0ba45aad9ec0a6fed626f623eef6300"},
+        {4, 3, "5348533103040300000000000000001da4e4f40c1c866b215d18a58220eede47d1be"},
+        {5, 2, "5348533103050200000000000000001db5cb4e35473530866c206f66206669736800"},
+        {5, 3, "5348533103050300000000000000001d1dff957ae0b05d1e5d18a58220eede47d1be"},
+        {5, 4, "5348533103050400000000000000001deb172bfe805712bfcfe9455afb4120d70f4c"},
+        {6, 5, "5348533104060500000000000000001d190a8304c383b204dc341cf4f3dec780"},
+        {7, 3, "5348533104070300000000000000001dc04e73fd577af1182066697368000000"},
+        {7, 4, "5348533104070400000000000000001df92a40409cda21246e3139e2d4fb9c41"},
+        {7, 5, "5348533104070500000000000000001d5468c8bab0387b48dc341cf4f3dec780"},
+        {7, 6, "5348533104070600000000000000001d106cece95f4b64e71a18aa90a108d246"},
+    };
+    static const uint8_t chunk[29] = "SHC1\0\0\0\0\0\0\0\0\0\0\0\rshoal of fish";
+    struct digest digest;
+    (void)state;
+    digest_of(chunk, sizeof(chunk), &digest);
+    for (size_t i = 0; i < sizeof(vectors) / sizeof(vectors[0]); i++) {
+        uint8_t shard[64];
+        char hex[HEX_SIZE(sizeof(shard))];
+        hex_encode(shard, shard_cut(&digest, chunk, sizeof(chunk), vectors[i].n, vectors[i].index, shard), hex);
+        assert_string_equal(hex, vectors[i].hex);
+    }
+}
+
+/* Subsets come in both orders. Fewer or more than k shards are refused. */
+static void join_all_subsets(size_t size, unsigned n, unsigned indexes) {
+    struct coded_chunk c;
+    coded_init(&c, size, n);
+    for (uint32_t mask = 0; mask < 1u << indexes; mask++) {
+        struct shard subset[SHARD_INDEXES];
+        unsigned count = 0;
+        size_t joined = 0;
+        for (unsigned i = 0; i < indexes; i++) {
+            unsigned index = size % 2 ? i : indexes - 1 - i;
+            if (mask & 1u << index) {
+                subset[count++] = c.shards[index];
+            }
+        }
+        if (count != shard_k(n)) {
+            assert_int_equal(shard_join(subset, count, c.out, &joined), ERR_INVALID);
+            continue;
+        }
+        memset(c.out, 0xee, size);
+        assert_int_equal(shard_join(subset, count, c.out, &joined), 0);
+        assert_true(joined == size && memcmp(c.out, c.chunk, size) == 0);
+    }
+    coded_release(&c);
+}
+
+static void any_k_shards_rebuild_the_chunk(void **state) {
+    (void)state;
+    for (unsigned n = SHARD_N_MIN; n <= SHARD_N_MAX; n++) {
+        for (size_t size = CHUNK_HEADER_SIZE; size < 300; size++) {
+            join_all_subsets(size, n, n);
+        }
+        join_all_subsets(1021, n, SHARD_INDEXES);
+        join_all_subsets(CHUNK_STORED_MAX - n % 3, n, n);
+    }
+}
+
+static void every_flipped_bit_and_wrong_length_is_detected(void **state) {
+    struct coded_chunk c;
+    struct shard_info info;
+    (void)state;
+    coded_init(&c, 200, 5);
+    size_t size = c.shards[4].size;
+    assert_int_equal(shard_check(&c.digest, c.bytes[4], size, &info), 0);
+    assert_true(info.k == 3 && info.n == 5 && info.index == 4 && info.chunk_size == 200);
+    assert_true(shard_matches(&c.digest, c.chunk, c.size, c.shards[4], c.out));
+    for (size_t bit = 0; bit < 8 * size; bit++) {
+        c.bytes[4][bit / 8] ^= 1u << bit % 8;
+        assert_int_equal(shard_check(&c.digest, c.bytes[4], size, &info), ERR_CORRUPT);
+        assert_false(shard_matches(&c.digest, c.chunk, c.size, c.shards[4], c.out));
+        c.bytes[4][bit / 8] ^= 1u << bit % 8;
+    }
+    for (size_t shorter = 0; shorter < size; shorter++) {
+        assert_int_equal(shard_parse(c.bytes[4], shorter, &info), ERR_CORRUPT);
+    }
+    c.digest.bytes[0] ^= 1;
+    assert_int_equal(shard_check(&c.digest, c.bytes[4], size, &info), ERR_CORRUPT);
+    coded_release(&c);
+}
+
+static void fields_out_of_range_are_refused(void **state) {
+    static const uint8_t fields[][4] = {{0, 0, 0, 0}, {0, 2, 0, 0}, {2, 2, 0, 0}, {2, 4, 0, 0},
+                                        {5, 8, 0, 0}, {2, 3, 0, 1}, {2, 3, 16, 0}};
+    static const uint64_t sizes[] = {0, CHUNK_HEADER_SIZE - 1, CHUNK_STORED_MAX + 1, (UINT64_C(1) << 32) + 100};
+    struct coded_chunk c;
+    struct shard_info info;
+    (void)state;
+    coded_init(&c, 100, 3);
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+        memcpy(c.bytes[0] + 4, fields[i], 4);
+        assert_int_equal(shard_parse(c.bytes[0], c.shards[0].size, &info), ERR_CORRUPT);
+    }
+    for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+        put_u64(c.bytes[1] + 8, sizes[i]);
+        assert_int_equal(shard_parse(c.bytes[1], c.shards[1].size, &info), ERR_CORRUPT);
+    }
+    coded_release(&c);
+}
+
+static void rebuild_survives_any_n_minus_k_wrong_shards(void **state) {
+    (void)state;
+    for (unsigned n = SHARD_N_MIN; n <= SHARD_N_MAX; n++) {
+        for (uint32_t wrong = 0; wrong < 1u << n; wrong++) {
+            struct coded_chunk c;
+            unsigned right = n;
+            coded_init(&c, 333, n);
+            for (unsigned i = 0; i < n; i++) {
+                c.bytes[i][SHARD_HEADER_SIZE + i] ^= wrong >> i & 1;
+                right -= wrong >> i & 1;
+            }
+            assert_int_equal(rebuild(&c, c.shards, n), right >= shard_k(n) ? 0 : ERR_CORRUPT);
+            coded_release(&c);
+        }
+    }
+}
+
+static void rebuild_combines_only_shards_with_equal_k(void **state) {
+    struct coded_chunk three, four, five;
+    (void)state;
+    coded_init(&three, 500, 3);
+    coded_init(&four, 500, 4);
+    coded_init(&five, 500, 5);
+    const struct shard mixed[] = {three.shards[2], five.shards[0], three.shards[2],
+                                  four.shards[0],  four.shards[3], five.shards[4]};
+    assert_int_equal(rebuild(&three, mixed, 5), ERR_NOT_FOUND);
+    assert_int_equal(rebuild(&three, mixed, 6), 0);
+    coded_release(&three);
+    coded_release(&four);
+    coded_release(&five);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(k_is_the_majority_of_three_to_seven),
+        cmocka_unit_test(shards_equal_the_fixed_vectors),
+        cmocka_unit_test(any_k_shards_rebuild_the_chunk),
+        cmocka_unit_test(every_flipped_bit_and_wrong_length_is_detected),
+        cmocka_unit_test(fields_out_of_range_are_refused),
+        cmocka_unit_test(rebuild_survives_any_n_minus_k_wrong_shards),
+        cmocka_unit_test(rebuild_combines_only_shards_with_equal_k),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
