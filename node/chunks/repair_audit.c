@@ -1,0 +1,132 @@
+/* An audit walks all references of a group, once after its state came from elsewhere than its log: at the start, after
+ * a snapshot, and when there were more items than are remembered. Later references are seen as they are applied. */
+#include "node/base/container.h"
+#include "node/chunks/repair_internal.h"
+
+#define REPAIR_AUDIT_RETRY_MS 1000
+
+static int audit_read_page(struct chunk_audit *a, const uint8_t *bytes, size_t size) {
+    struct page_reader page;
+    struct ref_row row;
+    uint32_t rows = 0;
+    int rc = page_open(bytes, size, &page);
+    while (!rc && rows < CHUNKS_PAGE_MAX && (rc = page_ref_next(&page, &row)) == 0) {
+        rows++;
+        /* The versions of one chunk are neighbours, though not always on one page. */
+        if (!a->begun || !digest_equal(&row.digest, &a->after_digest) || (a->count == 0 && !row.pending)) {
+            a->promised[a->count] = false;
+            a->page[a->count++] = row.digest;
+        }
+        if (!row.pending) {
+            a->promised[a->count - 1] = true;
+        }
+        a->begun = true;
+        a->after_digest = row.digest;
+        a->after_version = row.version;
+    }
+    rc = rc == ERR_NOT_FOUND ? 0 : rc;
+    a->more = !rc && rows > 0 && page.more;
+    return rc;
+}
+
+static void audit_page(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct chunk_audit *a = ctx;
+    const struct chunks *c = a->repair->chunks;
+    (void)config;
+    CHECK(a->magic == AUDIT_MAGIC && a->reading && a->count == 0);
+    a->reading = false;
+    if (a->group && (status || audit_read_page(a, result, size))) {
+        /* From the first reference on again: what this page held is not known. */
+        a->begun = false;
+        a->more = true;
+        a->count = 0;
+        timer_start(c->params.timers, &a->timer, clock_now_ms(c->params.clock) + REPAIR_AUDIT_RETRY_MS);
+        return;
+    }
+    a->repair->work(a->repair);
+}
+
+static void audit_read(struct chunk_audit *a) {
+    struct query q = {.kind = QUERY_REFS,
+                      .limit = chunks_page_rows(a->repair->chunks, CHUNKS_PAGE_MAX),
+                      .from_start = !a->begun,
+                      .after_digest = a->after_digest,
+                      .after_version = a->after_version};
+    CHECK(a->group && !a->reading && a->next == a->count);
+    a->reading = true;
+    a->next = a->count = 0;
+    groups_query_local(a->repair->chunks->params.groups, a->group, &q, audit_page, a);
+}
+
+void repair_audit_fire(struct timer *t) {
+    struct chunk_audit *a = CONTAINER(t, struct chunk_audit, timer);
+    CHECK(a->magic == AUDIT_MAGIC && a->group && !a->reading);
+    audit_read(a);
+}
+
+void repair_audit_begin(struct chunk_audit *a, struct repair_group *g) {
+    struct repair *r = a->repair;
+    CHECK(g->audit == AUDIT_QUEUED && !a->reading && a->timer.slot == 0);
+    TAILQ_REMOVE(&r->queued, g, link);
+    g->audit = AUDIT_RUNNING;
+    a->group = (uint32_t)(g - r->groups);
+    a->begun = false;
+    a->next = a->count = 0;
+    audit_read(a);
+}
+
+static void audit_over(struct chunk_audit *a) {
+    struct repair *r = a->repair;
+    struct repair_group *g = repair_group_of(r, a->group);
+    CHECK(g->audit == AUDIT_RUNNING);
+    a->group = 0;
+    g->audit = AUDIT_NONE;
+    if (g->again) {
+        g->again = false;
+        repair_audit_request(r, g);
+    } else {
+        repair_group_set_unverified(r, g, false); /* its items are, that have yet to be looked for */
+    }
+}
+
+void repair_audit_cancel(struct chunk_audit *a) {
+    a->group = 0;
+    a->next = a->count = 0;
+    timer_stop(a->repair->chunks->params.timers, &a->timer);
+}
+
+static void audit_add(struct repair *r, uint32_t group, const struct digest *digest, bool promised) {
+    struct repair_item *it = repair_item_find(r, digest);
+    if (sweep_spare(r->chunks, digest)) {
+        sweep_soon(r->chunks); /* its last reference may have gone since the page was read */
+    }
+    if (it) {
+        repair_item_renew(it, FOUND_BY_AUDIT);
+    } else {
+        it = repair_item_new(r, group, FOUND_BY_AUDIT, digest);
+        repair_item_ready(it);
+    }
+    it->promised = it->promised || promised;
+    it->distrusted = it->distrusted || r->distrusted;
+    it->unverified = it->unverified || (!it->missing && repair_group_of(r, group)->unverified);
+    repair_item_recount(it);
+}
+
+void repair_audit_work(struct chunk_audit *a) {
+    struct repair *r = a->repair;
+    if (!a->group || a->reading || a->timer.slot != 0) {
+        return;
+    }
+    while (a->next < a->count && r->item_count < repair_audit_items_max(r)) {
+        audit_add(r, a->group, &a->page[a->next], a->promised[a->next]);
+        a->next++;
+    }
+    if (a->next < a->count) {
+        return; /* goes on when items have gone */
+    }
+    if (a->more) {
+        audit_read(a);
+    } else {
+        audit_over(a);
+    }
+}
