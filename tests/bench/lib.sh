@@ -29,6 +29,25 @@ start() {
     ready_ms="$ready_ms $(($(now_ms) - started))"
 }
 
+background() { # NAME COMMAND...: its process is one of $pids, and its output is in $dir/NAME.log
+    name=$1
+    shift
+    "$@" >"$dir/$name.log" 2>&1 &
+    pids="$pids $!"
+}
+
+retry() { # COMMAND...: for two minutes
+    deadline=$(($(now_ms) + 120000))
+    until "$@" 2>"$dir/error"; do
+        if [ "$(now_ms)" -gt "$deadline" ]; then
+            tail -n 5 "$dir/error" "$dir"/*.log >&2
+            echo "${0##*/}: a server does not start: $*" >&2
+            exit 1
+        fi
+        sleep 0.5
+    done
+}
+
 healthy() { # all arcs are
     "$shoal" status -d "$dir/1" --json | tr -d ' \n' | grep -q '"total":\([0-9]*\),"healthy":\1,'
 }

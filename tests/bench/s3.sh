@@ -16,12 +16,9 @@
 # one process, and does not sync its names. Everything runs in a network namespace of its own, so ports are free and
 # no server can reach the internet.
 set -eu
-if [ -z "${SHOAL_BENCH_ISOLATED:-}" ]; then
-    SHOAL_BENCH_ISOLATED=1 exec unshare --map-root-user --net sh "$0" "$@"
-fi
-ip link set lo up
-alias_address=192.0.2.1 # in a container, MinIO refuses peers at 127.0.0.1
-ip address add "$alias_address" dev lo
+# shellcheck source=tests/bench/minio.sh
+. "$(dirname "$0")/minio.sh"
+isolate "$@"
 cd "$(dirname "$0")/../.."
 . tests/bench/lib.sh
 duration=${DURATION:-10}
@@ -47,25 +44,6 @@ note() { # WHAT VALUE
     echo "$1|$system|$2" >>"$top/figures"
 }
 
-background() { # NAME COMMAND...
-    name=$1
-    shift
-    "$@" >"$dir/$name.log" 2>&1 &
-    pids="$pids $!"
-}
-
-retry() { # COMMAND...: for two minutes
-    deadline=$(($(now_ms) + 120000))
-    until "$@" 2>"$top/error"; do
-        if [ "$(now_ms)" -gt "$deadline" ]; then
-            tail -n 5 "$top/error" "$dir"/*.log >&2
-            echo "s3.sh: $system does not start: $*" >&2
-            exit 1
-        fi
-        sleep 0.5
-    done
-}
-
 # ---- the systems; each sets $port and the keys ----
 
 start_shoal() {
@@ -81,13 +59,8 @@ start_shoal() {
 }
 
 start_minio() {
-    for n in 1 2 3; do
-        background "$n" env HOME="$dir" MINIO_ROOT_USER="$AWS_ACCESS_KEY_ID" MINIO_ROOT_PASSWORD="$AWS_SECRET_ACCESS_KEY" \
-            MINIO_UPDATE=off MINIO_BROWSER=off MINIO_CALLHOME_ENABLE=off MINIO_CI_CD=1 \
-            minio server --quiet --address ":1900$n" \
-            "http://$alias_address:19001$dir/1" "http://$alias_address:19002$dir/2" "http://$alias_address:19003$dir/3"
-    done
-    port=19001
+    minio_start
+    port=$MINIO_PORT
     retry load create bench
 }
 

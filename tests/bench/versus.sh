@@ -1,130 +1,310 @@
 #!/bin/sh
-# versus.sh BUILD [ROUNDS] [DIR]: this build beside an older one, to see what a change costs. BUILD is the other's build
-# directory (its build/release, say). Both do the same in turns, ROUNDS times (default 5), because no machine is equally
-# fast all the time: micro-benchmarks, 4 KiB writes by 64 clients, a put and a get of 1 GiB on three nodes, and the start
-# of a node that holds 100,000 names. Prints for each what the other did, what this one did, and the ratio of the two by
-# rounds: the median, the least and the greatest. Above 1 is better for operations, worse for times.
+# versus.sh [BUILD[:PART,...]]...: this build beside older builds and MinIO, each with three nodes on this machine.
+# Prints the medians and their ratios as Markdown; cli/manual/performance.md describes the method.
+#
+#   cmake --build build/release --target shoal bench_s3
+#   micromamba create -y -p build/peers -c conda-forge minio-server minio-client
+#   PATH=$PWD/build/peers/bin:$PATH sh tests/bench/versus.sh ../old/build/release ../older/build/release:small
+#
+# BUILD is a build directory. Its column is named after its source tree, and it runs only the listed parts, if any.
+# The systems take turns, because the speed of a machine varies. A row that a build does not support stays empty.
+#
 #   OWN    this build (default build/release)
-#   PARTS  what to compare (default "micro writes files start")
+#   RUNS   the number of turns (default 5)
+#   SIZE   the size of the large file in MiB (default 1024); it needs five times as much disk space
+#   PARTS  default "plain large coded compress small minio"
+#            plain     a synced write of three times SIZE with dd
+#            large     put and warm get with three copies
+#            coded     the same with erasure coding at write, and a get with one node down
+#            compress  the disk use of a tar of TREE (default /usr/include), and the put of random data
+#            small     4 KiB writes and reads by 64 clients, for DURATION seconds each (default 3)
+#            minio     put and get with MinIO, if minio and mc are in PATH; with "small", also bench_s3's requests
+#            cold      a get after the nodes' files were evicted from the page cache
+#            micro     bench_raft, bench_session and bench_store
+#            start     the start of a node that holds 100,000 names
+#   TMPDIR the data directories are created here (default /tmp)
 set -eu
-cd "$(dirname "$0")/../.."
-. tests/bench/lib.sh
-other=${1:?versus.sh: which build to compare with?}
-rounds=${2:-5}
-own=${OWN:-build/release}
-parts=${PARTS:-micro writes files start}
-scratch "${3:-}"
+export LC_ALL=C
+unset SHOAL_DATA NOTIFY_SOCKET
+bench=$(dirname "$0")
+# shellcheck source=tests/bench/lib.sh
+. "$bench/lib.sh"
+# shellcheck source=tests/bench/minio.sh
+. "$bench/minio.sh"
+own=${OWN:-$bench/../../build/release}
+runs=${RUNS:-5}
+size=${SIZE:-1024}
+parts=${PARTS:-plain large coded compress small minio}
+duration=${DURATION:-3}
 
-note() { # WHAT WHO VALUE
-    echo "$1|$2|$3" >>"$dir/figures"
+fail() {
+    echo "versus.sh: $1" >&2
+    exit 2
 }
 
-# Before there was "init", a node founded a swarm by itself.
-found() { # BUILD NODE
-    shoal=$1/shoal
-    "$shoal" init -d "$dir/$2" >/dev/null 2>&1 || true
-    start "$2"
+listed() { # WORD LIST
+    case " $2 " in
+    *" $1 "*) return 0 ;;
+    *) return 1 ;;
+    esac
 }
 
-micro() { # WHO BUILD
-    for what in raft session store; do
-        [ "$what" = store ] && set -- "$1" "$2" "$dir/store" || set -- "$1" "$2"
-        "$2/bench_$what" --json --seconds 1 ${3:+"$3"} |
-            jq -r '"\(.what) \(.how) \(.group) x \(.bytes) B, operations/s|\(.operations_per_s)"' |
-            while IFS='|' read -r name value; do
-                note "$name" "$1" "$value"
-            done
-        rm -rf "$dir/store"
+calculate() { # EXPRESSION
+    awk "BEGIN {print $1}"
+}
+
+note() { # ROW VALUE
+    echo "run $run: $system: $1: $2" >&2
+    echo "$1|$system|$2" >>"$top/figures"
+}
+
+# ---- clocks ----
+
+cpu_ms() { # of all servers
+    for server in $pids; do
+        sed 's/.*) //' "/proc/$server/stat"
+    done | awk -v hz="$(getconf CLK_TCK)" '{ticks += $12 + $13} END {printf "%.0f\n", ticks * 1000 / hz}'
+}
+
+# Waits for background work, such as the third copy of a put, for at most a minute. Sets $spent_ms.
+settle() {
+    spent_ms=$(cpu_ms)
+    for _ in $(seq 300); do
+        sleep 0.2
+        before_ms=$spent_ms
+        spent_ms=$(cpu_ms)
+        [ $((spent_ms - before_ms)) -gt 20 ] || break
+    done
+    sync -f "$top"
+}
+
+timed() { # ROW COMMAND...
+    row=$1
+    shift
+    began_ms=$(now_ms)
+    "$@" >/dev/null 2>"$top/errors" || fail "$system: $row: $(tail -n 3 "$top/errors")"
+    note "$row, s" "$(calculate "($(now_ms) - $began_ms) / 1000")"
+}
+
+disk_kib() {
+    du -skc "$dir/1" "$dir/2" "$dir/3" | awk 'END {print $1}'
+}
+
+# Also notes the servers' CPU time, and the growth of their directories as a multiple of the size of the file.
+timed_put() { # ROW FILE COMMAND...
+    title=$1
+    bytes=$(wc -c <"$2")
+    shift 2
+    settle
+    began_cpu_ms=$spent_ms
+    began_kib=$(disk_kib)
+    timed "$title" "$@"
+    settle
+    note "$title, CPU s of the nodes" "$(calculate "($spent_ms - $began_cpu_ms) / 1000")"
+    note "$title, disk use" "$(calculate "($(disk_kib) - $began_kib) * 1024 / $bytes")"
+}
+
+# The first get fills the page cache.
+timed_gets() { # ROW COMMAND...
+    title=$1
+    shift
+    "$@" >/dev/null 2>"$top/errors" || fail "$system: $title: $(tail -n 3 "$top/errors")"
+    timed "$title" "$@"
+}
+
+check_copy() {
+    cmp "$top/random" "$dir/copy" || fail "$system returned other data than it stored"
+    rm "$dir/copy"
+}
+
+# ---- the parts; each one starts in an empty $dir ----
+
+three_copies() {
+    for copy in 1 2 3; do
+        dd if="$top/random" of="$dir/$copy" bs=1M conv=fsync status=none
     done
 }
 
-three_nodes() { # BUILD
-    found "$1" 1
-    for n in 2 3; do
-        start "$n" --join "$("$shoal" invite -d "$dir/1")"
+part_plain() {
+    sync -f "$top"
+    timed "plain synced write of 3 copies" three_copies
+}
+
+# Fails if the build does not have these settings.
+bucket() { # SETTING...
+    "$shoal" bucket set -d "$dir/1" bench "$@" >/dev/null 2>"$top/errors" && return
+    echo "run $run: $system: skipped $*: $(head -n 1 "$top/errors")" >&2
+    return 1
+}
+
+put() { # ROW FILE
+    timed_put "$1" "$2" "$shoal" put -d "$dir/1" "$2" bench/file
+}
+
+part_large() {
+    swarm 3
+    put "put" "$top/random"
+    timed_gets "get to /dev/null" "$shoal" get -d "$dir/2" bench/file -
+    timed "get to a file" "$shoal" get -d "$dir/2" bench/file "$dir/copy"
+    check_copy
+}
+
+part_cold() {
+    swarm 3
+    "$shoal" put -d "$dir/1" "$top/random" bench/file 2>/dev/null
+    settle
+    find "$dir" -type f -size +1M -exec dd if={} iflag=nocache count=0 status=none \;
+    timed "cold get to /dev/null" "$shoal" get -d "$dir/2" bench/file -
+}
+
+part_coded() {
+    swarm 3
+    bucket class=coded after=0 || return 0
+    put "coded put" "$top/random"
+    timed_gets "coded get to /dev/null" "$shoal" get -d "$dir/2" bench/file -
+    kill "${pids##* }"
+    wait "${pids##* }" || true
+    pids=${pids% *}
+    timed_gets "coded get with a node down" "$shoal" get -d "$dir/2" bench/file -
+    [ "$run" -gt 1 ] || { "$shoal" get -d "$dir/2" bench/file "$dir/copy" 2>/dev/null && check_copy; }
+}
+
+# The tar is stored in the first run only, because its disk use does not vary.
+part_compress() {
+    swarm 3
+    bucket compress=zstd || return 0
+    put "compressed put of random data" "$top/random"
+    [ "$run" -eq 1 ] || return 0
+    tar -cf "$top/tar" -C "${TREE:-/usr/include}" .
+    clear_part
+    swarm 3
+    put "put of a tar" "$top/tar"
+    clear_part
+    swarm 3
+    bucket compress=zstd
+    put "compressed put of a tar" "$top/tar"
+    "$shoal" get -d "$dir/2" bench/file - 2>/dev/null | cmp - "$top/tar"
+}
+
+part_small() {
+    swarm 3
+    settle
+    for workload in write read; do
+        "$shoal" bench -d "$dir/1" --node "$dir/2" --node "$dir/3" --size 4KiB --clients 64 --seconds "$duration" --json \
+            "$workload" >"$top/result" 2>"$top/errors" || fail "$system: bench $workload: $(tail -n 3 "$top/errors")"
+        note "4 KiB ${workload}s/s" "$(jq .ops_per_second "$top/result")"
     done
-    until healthy; do
-        sleep 0.1
-    done
 }
 
-no_nodes() {
-    stop_all
-    rm -rf "$dir/1" "$dir/2" "$dir/3"
+minio_client() {
+    MC_HOST_peer=http://$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY@127.0.0.1:$MINIO_PORT MC_UPDATE=off \
+        mc --config-dir "$top/mc" --quiet "$@"
 }
 
-writes() { # WHO BUILD
-    three_nodes "$2"
-    note "4 KiB writes, operations/s" "$1" "$("$2/shoal" bench -d "$dir/1" --node "$dir/2" --node "$dir/3" \
-        --seconds 10 --json write 2>/dev/null | jq .ops_per_second)"
-    no_nodes
+part_minio() {
+    export AWS_ACCESS_KEY_ID=bench AWS_SECRET_ACCESS_KEY=bench-secret
+    minio_start
+    retry minio_client mb --ignore-existing peer/bench >/dev/null
+    retry minio_healthy
+    timed_put "put" "$top/random" minio_client cp "$top/random" peer/bench/file
+    timed_gets "get to /dev/null" minio_client cat peer/bench/file
+    timed "get to a file" minio_client cp peer/bench/file "$dir/copy"
+    check_copy
+    if listed small "$parts" && [ -x "$own/bench_s3" ]; then
+        "$own/bench_s3" "$MINIO_PORT" put bench 64 "$duration" 1000000000 4096 >"$top/result"
+        note "4 KiB writes/s" "$(jq .per_second "$top/result")"
+        objects=$(jq .requests "$top/result")
+        note "4 KiB reads/s" "$("$own/bench_s3" "$MINIO_PORT" get bench 64 "$duration" "$objects" 4096 | jq .per_second)"
+    fi
 }
 
-files() { # WHO BUILD
-    [ -e "$dir/file" ] || head -c 1G /dev/urandom >"$dir/file"
-    three_nodes "$2"
-    began=$(now_ms)
-    "$2/shoal" put -d "$dir/1" "$dir/file" file 2>/dev/null
-    note "put of 1 GiB, ms" "$1" $(($(now_ms) - began))
-    began=$(now_ms)
-    "$2/shoal" get -d "$dir/2" file - 2>/dev/null | cat >/dev/null
-    note "get of 1 GiB, ms" "$1" $(($(now_ms) - began))
-    no_nodes
+# A put that began before all three servers were connected would write two shards only.
+minio_healthy() {
+    minio_client admin info --json peer | jq -e '[.info.servers[].drives[]? | select(.state == "ok")] | length == 3' >/dev/null
 }
 
-# What is stored is made once for each build, and kept between the rounds.
-start_of_many() { # WHO BUILD
-    if [ ! -e "$dir/many-$1" ]; then
-        found "$2" "many-$1"
-        "$2/shoal" bench -d "$dir/many-$1" --size 100 --keys 100000 --clients 500 --seconds 30 write >/dev/null 2>&1
+part_micro() {
+    {
+        "$build/bench_raft" --json --seconds 1
+        "$build/bench_session" --json --seconds 1
+        "$build/bench_store" --json --seconds 1 "$dir/store"
+    } | jq -r '"\(.what) \(.how) \(.group) x \(.bytes) B, operations/s|\(.operations_per_s)"' >"$top/result"
+    while IFS='|' read -r name value; do
+        note "$name" "$value"
+    done <"$top/result"
+}
+
+# Each build fills its node once, and keeps it between the runs.
+part_start() {
+    many=../many-$system
+    if [ ! -e "$dir/$many" ]; then
+        "$shoal" init -d "$dir/$many" >/dev/null
+        start "$many"
+        "$shoal" bench -d "$dir/$many" --size 100 --keys 100000 --clients 500 --seconds 30 write >/dev/null 2>&1
         stop_all
     fi
-    sync
-    rm "$dir/many-$1.out"
-    began=$(now_ms)
-    shoal=$2/shoal
-    start "many-$1"
-    note "start with 100,000 names, ms" "$1" $(($(now_ms) - began))
-    stop_all
+    sync -f "$top"
+    rm "$dir/$many.out"
+    timed "start with 100,000 names" start "$many"
 }
 
-for round in $(seq "$rounds"); do
-    for part in $parts; do
-        [ "$part" = start ] && part=start_of_many
-        if [ $((round % 2)) -eq 0 ]; then
-            "$part" other "$other"
-            "$part" own "$own"
-        else
-            "$part" own "$own"
-            "$part" other "$other"
-        fi
-    done
-done
+# ---- the runs ----
 
-awk -F '|' '
-    !(($1, "own") in n) && !(($1, "other") in n) {names[++known] = $1}
-    {value[$1, $2, ++n[$1, $2]] = $3}
-    function median(a, count,  i, j, t) {
-        for (i = 2; i <= count; i++)
-            for (j = i; j > 1 && a[j] < a[j - 1]; j--) {
-                t = a[j]; a[j] = a[j - 1]; a[j - 1] = t
-            }
-        return count % 2 ? a[(count + 1) / 2] : (a[count / 2] + a[count / 2 + 1]) / 2
-    }
-    END {
-        printf "%-48s %12s %12s  %s\n", "", "other", "own", "own/other (least, greatest)"
-        for (k = 1; k <= known; k++) {
-            name = names[k]
-            count = n[name, "own"]
-            if (!count || !n[name, "other"])
-                continue # only one of them measures it
-            for (i = 1; i <= count; i++) {
-                own[i] = value[name, "own", i] + 0
-                other[i] = value[name, "other", i] + 0
-                ratio[i] = own[i] / other[i]
-            }
-            middle = median(ratio, count)
-            printf "%-48s %12.0f %12.0f  %.3f (%.3f, %.3f)\n", name, median(other, count), median(own, count), middle,
-                ratio[1], ratio[count]
-        }
-    }' "$dir/figures"
+clear_part() {
+    stop_all
+    rm -rf "$dir"
+    mkdir "$dir"
+}
+
+# Prints one line for each turn of a run: SYSTEM|PART|BUILD. Figures that are compared are measured close together.
+list_turns() { # BUILD...
+    for part in plain compress large minio coded cold small micro start; do
+        listed "$part" "$parts" || continue
+        case $part in
+        plain) echo "this|plain|$own" ;;
+        minio) echo "MinIO|minio|" ;;
+        *)
+            echo "this|$part|$own"
+            for other in "$@"; do
+                build=${other%:*}
+                if [ "$build" = "$other" ] || listed "$part" "$(echo "${other##*:}" | tr , ' ')"; then
+                    echo "$(basename "$(realpath "$build" | sed 's|/build/[^/]*$||')")|$part|$build"
+                fi
+            done
+            ;;
+        esac
+    done
+}
+
+for part in $parts; do
+    listed "$part" "plain large coded compress small minio cold micro start" || fail "unknown part '$part' in PARTS"
+done
+for other in "$own" "$@"; do
+    [ -x "${other%:*}/shoal" ] || fail "${other%:*}/shoal does not exist; build it first"
+done
+if listed minio "$parts"; then
+    if command -v minio >/dev/null && command -v mc >/dev/null; then
+        isolate "$@"
+    else
+        echo "versus.sh: minio or mc is not in PATH; MinIO is left out" >&2
+        parts=$(echo "$parts" | sed 's/minio//')
+    fi
+fi
+scratch ""
+top=$dir
+trap 'dir=$top; cleanup' EXIT
+dir=$top/part
+head -c "${size}M" /dev/urandom >"$top/random"
+list_turns "$@" >"$top/turns"
+for run in $(seq "$runs"); do
+    while IFS='|' read -r system part build <&3; do
+        shoal=$build/shoal
+        clear_part
+        "part_$part"
+    done 3<"$top/turns"
+    tac "$top/turns" >"$top/reversed"
+    mv "$top/reversed" "$top/turns"
+done
+echo "Medians of $runs runs (lowest to highest), with a file of $size MiB, on $(nproc) cores."
+echo
+awk -F '|' -f "$bench/versus.awk" "$top/figures"
