@@ -4,9 +4,12 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "crypto/digest_kernel_internal.h"
 #include "crypto/errors.h"
 
 _Static_assert(DIGEST_SIZE == crypto_generichash_BYTES, "BLAKE2b-256");
+
+const struct digest_kernel digest_kernel_libsodium = {.name = "libsodium", .lanes = 1};
 
 void digest_of(const void *bytes, size_t size, struct digest *out) {
     CHECK(bytes || size == 0);

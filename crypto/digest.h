@@ -27,6 +27,25 @@ struct digest_state {
 void digest_begin(struct digest_state *s);
 void digest_add(struct digest_state *s, const void *bytes, size_t size);
 void digest_end(struct digest_state *s, struct digest *out);
+
+/* One input of digest_many: `head` followed by `bytes`. The head lets a caller hash a chunk's header and its data
+ * without joining them. It may be empty. */
+#define DIGEST_HEAD_MAX 128
+struct digest_input {
+    const void *bytes;
+    size_t size;
+    const void *head;
+    size_t head_size; /* at most DIGEST_HEAD_MAX */
+};
+/* The number of inputs that fills the widest kernel. It is the same on every processor, so that a simulated run does
+ * not depend on the machine. */
+#define DIGEST_BATCH 8
+/* Sets out[i] to the digest_of inputs[i], for any count and any sizes, on any thread. Inputs of similar size are hashed
+ * side by side in vector lanes, up to three times as fast. A batch is never slower than one call for each input. */
+void digest_many(const struct digest_input *inputs, size_t count, struct digest *out);
+/* The kernel that digest_many uses: "avx512", "avx2" or "libsodium". */
+const char *digest_kernel_name(void);
+
 /* Keyed BLAKE2b-256 over `size` bytes: a MAC. key is 32 bytes. */
 void digest_keyed(const uint8_t key[32], const void *bytes, size_t size, struct digest *out);
 int digest_equal(const struct digest *a, const struct digest *b); /* constant time; 1 when equal */

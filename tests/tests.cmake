@@ -32,6 +32,9 @@ foreach(source ${unit_tests})
     shoal_test(${name} ${source} shoal_node unit)
   endif()
 endforeach()
+add_test(NAME test_digest_many_fallback COMMAND test_digest_many)
+set_tests_properties(test_digest_many_fallback PROPERTIES LABELS unit
+                     ENVIRONMENT GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX512F,-AVX2)
 
 # What the headers of node/port promise: a suite for each port, run in each of the two worlds.
 foreach(port clock random net disk)

@@ -100,6 +100,7 @@ BEGIN {
         "tests/unit tests/port tests/sim tests/fuzz tests/e2e tests/e2e/powercut tests/e2e/preload tests/bench"
     foreign("^(unistd|fcntl|signal|poll|pthread|threads|dirent|netdb|time|dlfcn|syslog)\\.h$", world)
     foreign("^(sys|net|netinet|arpa|linux)/", world)
+    except("crypto/cpu_internal.h", "sys/platform/x86.h") # processor features; no system call
 }
 
 $1 == "file" {
@@ -115,6 +116,7 @@ $1 == "file" {
         next
     }
     if (quote == "<") {
+        if (index(exceptions[path], " " name " ")) next
         for (pattern in foreign_folders)
             if (name ~ pattern && index(foreign_folders[pattern], " " folder " ") == 0)
                 print path ":" line ": <" name "> may not be included in " folder
