@@ -20,7 +20,7 @@ unsigned shard_k(unsigned n) {
 }
 
 static size_t payload_size(unsigned k, size_t chunk_size) {
-    CHECK(k >= 2 && k <= SHARD_K_MAX);
+    CHECK(k >= SHARD_K_MIN && k <= SHARD_K_MAX);
     CHECK(chunk_size >= CHUNK_HEADER_SIZE && chunk_size <= CHUNK_STORED_MAX);
     return (chunk_size + k - 1) / k;
 }
@@ -39,13 +39,13 @@ int shard_parse(const uint8_t *bytes, size_t size, struct shard_info *out) {
     if (size < SHARD_HEADER_SIZE || !shard_is(bytes, size)) {
         return ERR_CORRUPT;
     }
-    uint8_t k = bytes[4], n = bytes[5], index = bytes[6];
+    uint8_t k = bytes[4], index = bytes[5];
     uint64_t chunk_size = get_u64(bytes + 8);
-    if (k == 0 || k != shard_k(n) || index >= SHARD_INDEXES || bytes[7] != 0 || chunk_size < CHUNK_HEADER_SIZE ||
+    if (k < SHARD_K_MIN || k > SHARD_K_MAX || get_u16(bytes + 6) != 0 || chunk_size < CHUNK_HEADER_SIZE ||
         chunk_size > CHUNK_STORED_MAX || size != shard_size(k, chunk_size)) {
         return ERR_CORRUPT;
     }
-    *out = (struct shard_info){.k = k, .n = n, .index = index, .chunk_size = (uint32_t)chunk_size};
+    *out = (struct shard_info){.k = k, .index = index, .chunk_size = (uint32_t)chunk_size};
     return 0;
 }
 
@@ -106,10 +106,9 @@ static void cut_parity(const uint8_t *chunk, size_t chunk_size, unsigned k, unsi
     }
 }
 
-size_t shard_cut(const struct digest *digest, const uint8_t *chunk, size_t chunk_size, unsigned n, unsigned index,
+size_t shard_cut(const struct digest *digest, const uint8_t *chunk, size_t chunk_size, unsigned k, unsigned index,
                  uint8_t *out) {
-    unsigned k = shard_k(n);
-    CHECK(k > 0 && index < SHARD_INDEXES);
+    CHECK(index < SHARD_INDEXES);
     size_t payload = payload_size(k, chunk_size);
     if (index < k) {
         size_t used = part_size(k, chunk_size, index);
@@ -119,7 +118,7 @@ size_t shard_cut(const struct digest *digest, const uint8_t *chunk, size_t chunk
         cut_parity(chunk, chunk_size, k, index, out + SHARD_HEADER_SIZE);
     }
     memcpy(out, SHARD_MAGIC, SHARD_MAGIC_SIZE);
-    put_u32(out + 4, k << 24 | n << 16 | index << 8);
+    put_u32(out + 4, k << 24 | index << 16);
     put_u64(out + 8, chunk_size);
     put_u64(out + CHECKSUM_OFFSET, checksum(digest, out, SHARD_HEADER_SIZE + payload));
     return SHARD_HEADER_SIZE + payload;
@@ -127,16 +126,16 @@ size_t shard_cut(const struct digest *digest, const uint8_t *chunk, size_t chunk
 
 /* Whether the shards are exactly one decodable set. Fills in their headers. */
 static bool decodable(const struct shard *shards, unsigned count, struct shard_info *out) {
-    uint32_t indexes = 0;
+    bool seen[SHARD_INDEXES] = {false};
     if (count == 0 || count > SHARD_K_MAX) {
         return false;
     }
     for (unsigned i = 0; i < count; i++) {
         if (shard_parse(shards[i].bytes, shards[i].size, &out[i]) != 0 || out[i].k != count ||
-            out[i].chunk_size != out[0].chunk_size || indexes & 1u << out[i].index) {
+            out[i].chunk_size != out[0].chunk_size || seen[out[i].index]) {
             return false;
         }
-        indexes |= 1u << out[i].index;
+        seen[out[i].index] = true;
     }
     return true;
 }
@@ -204,6 +203,6 @@ bool shard_matches(const struct digest *digest, const uint8_t *chunk, size_t chu
     if (shard_parse(shard.bytes, shard.size, &info) != 0 || info.chunk_size != chunk_size) {
         return false;
     }
-    CHECK(shard_cut(digest, chunk, chunk_size, info.n, info.index, scratch) == shard.size);
+    CHECK(shard_cut(digest, chunk, chunk_size, info.k, info.index, scratch) == shard.size);
     return memcmp(scratch, shard.bytes, shard.size) == 0;
 }

@@ -2,10 +2,11 @@
  *
  * The stored chunk, with its header, is padded with zeros and split into k equal parts. Shard i < k holds part i. Shard
  * i >= k holds the sum of part j times 1 / (i xor j), modulo x^8 + x^4 + x^3 + x^2 + 1. Any k shards with different
- * indexes rebuild the chunk. The payload does not depend on n, so shards that differ only in n can be combined.
+ * indexes rebuild the chunk. A shard does not depend on the number of replicas, so a new replica can take any unused
+ * index.
  *
  *   offset  0  "SHS1"
- *           4  k, n, index and a zero, one byte each
+ *           4  k and the index, one byte each, and two zeros
  *           8  size of the stored chunk, u64 big-endian
  *          16  CRC-64/XZ of the chunk's digest, bytes 0 to 15 and the payload, u64 big-endian
  *          24  payload: ceil(size / k) bytes
@@ -25,15 +26,15 @@
 #define SHARD_HEADER_SIZE 24
 #define SHARD_N_MIN 3
 #define SHARD_N_MAX 7
+#define SHARD_K_MIN 2
 #define SHARD_K_MAX 4
-#define SHARD_INDEXES 16 /* An index may be n or more: it names a further parity shard. */
+#define SHARD_INDEXES 256
 #define SHARD_SET_MAX 16 /* shards that shard_rebuild accepts */
 #define SHARD_SIZE_MAX (SHARD_HEADER_SIZE + (CHUNK_STORED_MAX + 1) / 2)
 
 struct shard_info {
-    uint8_t k;           /* shards needed to rebuild the chunk: shard_k(n) */
-    uint8_t n;           /* replicas when the shard was cut */
-    uint8_t index;       /* below SHARD_INDEXES */
+    uint8_t k;           /* shards needed to rebuild the chunk */
+    uint8_t index;       /* the slot of its replica */
     uint32_t chunk_size; /* CHUNK_HEADER_SIZE to CHUNK_STORED_MAX */
 };
 
@@ -51,14 +52,15 @@ size_t shard_size(unsigned k, size_t chunk_size);
 
 /* Whether the bytes start like a shard and not like a whole chunk. */
 bool shard_is(const uint8_t *bytes, size_t size);
-/* Reads the header of untrusted bytes. ERR_CORRUPT if a field is out of range or disagrees with `size`. */
+/* Reads the header of an untrusted shard, and no further bytes. ERR_CORRUPT if a field is out of range or disagrees
+ * with `size`. */
 int shard_parse(const uint8_t *bytes, size_t size, struct shard_info *out);
 /* Like shard_parse, and also returns ERR_CORRUPT if the checksum is wrong for the chunk with this digest. */
 int shard_check(const struct digest *digest, const uint8_t *bytes, size_t size, struct shard_info *out);
 
-/* Writes shard `index` of a verified chunk for n replicas to `out`, which holds shard_size(shard_k(n), chunk_size)
- * bytes. Returns that size. */
-size_t shard_cut(const struct digest *digest, const uint8_t *chunk, size_t chunk_size, unsigned n, unsigned index,
+/* Writes shard `index` of a verified chunk to `out`, which holds shard_size(k, chunk_size) bytes.
+ * Returns that size. */
+size_t shard_cut(const struct digest *digest, const uint8_t *chunk, size_t chunk_size, unsigned k, unsigned index,
                  uint8_t *out);
 
 /* Decodes untrusted shards into `out`, which holds CHUNK_STORED_MAX bytes. The caller must verify the digest.
@@ -71,7 +73,7 @@ int shard_join(const struct shard *shards, unsigned count, uint8_t *out, size_t 
 int shard_rebuild(const struct digest *digest, const struct shard *shards, unsigned count, uint8_t *out,
                   size_t *ret_size);
 
-/* Whether an untrusted shard is exactly the one that shard_cut makes of a verified chunk, for its own n and index.
+/* Whether an untrusted shard is exactly the one that shard_cut makes of a verified chunk, for its own k and index.
  * `scratch` holds SHARD_SIZE_MAX bytes. */
 bool shard_matches(const struct digest *digest, const uint8_t *chunk, size_t chunk_size, struct shard shard,
                    uint8_t *scratch);

@@ -10,19 +10,19 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void cut_and_rebuild(const uint8_t *chunk, size_t size, unsigned n, uint8_t *out) {
+static void cut_and_rebuild(const uint8_t *chunk, size_t size, unsigned k, uint8_t *out) {
     uint8_t bytes[SHARD_K_MAX][UINT8_MAX];
     struct shard shards[SHARD_K_MAX];
     struct shard_info info;
     struct digest digest;
     size_t rebuilt;
     digest_of(chunk, size, &digest);
-    for (unsigned i = 0; i < shard_k(n); i++) {
-        shards[i] = (struct shard){bytes[i], shard_cut(&digest, chunk, size, n, n - 1 - i, bytes[i])};
+    for (unsigned i = 0; i < k; i++) {
+        shards[i] = (struct shard){bytes[i], shard_cut(&digest, chunk, size, k, 3 * i + 1, bytes[i])};
         CHECK(shard_check(&digest, shards[i].bytes, shards[i].size, &info) == 0);
         CHECK(shard_matches(&digest, chunk, size, shards[i], out));
     }
-    CHECK(shard_rebuild(&digest, shards, shard_k(n), out, &rebuilt) == 0);
+    CHECK(shard_rebuild(&digest, shards, k, out, &rebuilt) == 0);
     CHECK(rebuilt == size && memcmp(out, chunk, size) == 0);
 }
 
@@ -41,7 +41,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     CHECK(shard_rebuild(&unknown, shards, count, out, &chunk_size) != 0);
     if (shard_join(shards, count, chunk, &chunk_size) == 0) {
         CHECK(shard_parse(shards[0].bytes, shards[0].size, &info) == 0);
-        cut_and_rebuild(chunk, chunk_size, info.n, out);
+        cut_and_rebuild(chunk, chunk_size, info.k, out);
     }
     return 0;
 }

@@ -12,12 +12,14 @@
 #include "node/base/buf.h"
 #include "node/base/shard.h"
 
+#define CUT_SHARDS 16
+
 struct coded_chunk {
     uint8_t *chunk, *out;
     size_t size;
     struct digest digest;
-    uint8_t *bytes[SHARD_INDEXES];
-    struct shard shards[SHARD_INDEXES];
+    uint8_t *bytes[CUT_SHARDS];
+    struct shard shards[CUT_SHARDS];
 };
 
 /* Each buffer has its exact size, so that a sanitizer finds an overrun. */
@@ -30,15 +32,17 @@ static void coded_init(struct coded_chunk *c, size_t size, unsigned n) {
         c->chunk[i] = (uint8_t)(state >> 56);
     }
     digest_of(c->chunk, size, &c->digest);
-    for (unsigned i = 0; i < SHARD_INDEXES; i++) {
+    for (unsigned i = 0; i < CUT_SHARDS; i++) {
+        unsigned index = i < SHARD_N_MAX ? i : 17 * i; /* up to 255 */
         c->bytes[i] = malloc(shard_size(shard_k(n), size));
         assert_non_null(c->bytes[i]);
-        c->shards[i] = (struct shard){c->bytes[i], shard_cut(&c->digest, c->chunk, size, n, i, c->bytes[i])};
+        c->shards[i] =
+            (struct shard){c->bytes[i], shard_cut(&c->digest, c->chunk, size, shard_k(n), index, c->bytes[i])};
     }
 }
 
 static void coded_release(struct coded_chunk *c) {
-    for (unsigned i = 0; i < SHARD_INDEXES; i++) {
+    for (unsigned i = 0; i < CUT_SHARDS; i++) {
         free(c->bytes[i]);
     }
     free(c->chunk);
@@ -65,22 +69,21 @@ static void k_is_the_majority_of_three_to_seven(void **state) {
 /* The vectors were computed from the description in shard.h, without ISA-L. Stored shards depend on them. */
 static void shards_equal_the_fixed_vectors(void **state) {
     static const struct {
-        unsigned n, index;
+        unsigned k, index;
         const char *hex;
     } vectors[] = {
-        {3, 0, "5348533102030000000000000000001db9c152e066f3e9ac534843310000000000000000000000"},
-        {3, 1, "5348533102030100000000000000001d997fe22d3eff91b50d73686f616c206f66206669736800"},
-        {3, 2, "5348533102030200000000000000001d08cd94d5b8405f0957fe7cb3d424eb2522eb2227dad300"},
-        {3, 15, "5348533102030f00000000000000001d1d9ed3cd76b81ee0ba45aad9ec0a6fed626f623eef6300"},
-        {4, 3, "5348533103040300000000000000001da4e4f40c1c866b215d18a58220eede47d1be"},
-        {5, 2, "5348533103050200000000000000001db5cb4e35473530866c206f66206669736800"},
-        {5, 3, "5348533103050300000000000000001d1dff957ae0b05d1e5d18a58220eede47d1be"},
-        {5, 4, "5348533103050400000000000000001deb172bfe805712bfcfe9455afb4120d70f4c"},
-        {6, 5, "5348533104060500000000000000001d190a8304c383b204dc341cf4f3dec780"},
-        {7, 3, "5348533104070300000000000000001dc04e73fd577af1182066697368000000"},
-        {7, 4, "5348533104070400000000000000001df92a40409cda21246e3139e2d4fb9c41"},
-        {7, 5, "5348533104070500000000000000001d5468c8bab0387b48dc341cf4f3dec780"},
-        {7, 6, "5348533104070600000000000000001d106cece95f4b64e71a18aa90a108d246"},
+        {2, 0, "5348533102000000000000000000001dad84550ba0559051534843310000000000000000000000"},
+        {2, 1, "5348533102010000000000000000001d2b3e3880a0639fcb0d73686f616c206f66206669736800"},
+        {2, 2, "5348533102020000000000000000001dc2598699619cd77757fe7cb3d424eb2522eb2227dad300"},
+        {2, 255, "5348533102ff0000000000000000001d994b3cc68c1e16f48cb6f17df3bf7b3d947b9424bc5a00"},
+        {3, 2, "5348533103020000000000000000001dfcf68311e8e62dce6c206f66206669736800"},
+        {3, 3, "5348533103030000000000000000001d05533424e674a8545d18a58220eede47d1be"},
+        {3, 4, "5348533103040000000000000000001dd59520ee76fa617ecfe9455afb4120d70f4c"},
+        {3, 100, "5348533103640000000000000000001dcbccba496bc447857f1a1959da9ca3bb3136"},
+        {4, 3, "5348533104030000000000000000001d59a444539e18d0ec2066697368000000"},
+        {4, 4, "5348533104040000000000000000001d78d6d42c69eda20c6e3139e2d4fb9c41"},
+        {4, 5, "5348533104050000000000000000001d8d608543aecac713dc341cf4f3dec780"},
+        {4, 6, "5348533104060000000000000000001d2079cbae7df699291a18aa90a108d246"},
     };
     static const uint8_t chunk[29] = "SHC1\0\0\0\0\0\0\0\0\0\0\0\rshoal of fish";
     struct digest digest;
@@ -89,7 +92,7 @@ static void shards_equal_the_fixed_vectors(void **state) {
     for (size_t i = 0; i < sizeof(vectors) / sizeof(vectors[0]); i++) {
         uint8_t shard[64];
         char hex[HEX_SIZE(sizeof(shard))];
-        hex_encode(shard, shard_cut(&digest, chunk, sizeof(chunk), vectors[i].n, vectors[i].index, shard), hex);
+        hex_encode(shard, shard_cut(&digest, chunk, sizeof(chunk), vectors[i].k, vectors[i].index, shard), hex);
         assert_string_equal(hex, vectors[i].hex);
     }
 }
@@ -99,7 +102,7 @@ static void join_all_subsets(size_t size, unsigned n, unsigned indexes) {
     struct coded_chunk c;
     coded_init(&c, size, n);
     for (uint32_t mask = 0; mask < 1u << indexes; mask++) {
-        struct shard subset[SHARD_INDEXES];
+        struct shard subset[CUT_SHARDS];
         unsigned count = 0;
         size_t joined = 0;
         for (unsigned i = 0; i < indexes; i++) {
@@ -125,7 +128,7 @@ static void any_k_shards_rebuild_the_chunk(void **state) {
         for (size_t size = CHUNK_HEADER_SIZE; size < 300; size++) {
             join_all_subsets(size, n, n);
         }
-        join_all_subsets(1021, n, SHARD_INDEXES);
+        join_all_subsets(1021, n, CUT_SHARDS);
         join_all_subsets(CHUNK_STORED_MAX - n % 3, n, n);
     }
 }
@@ -137,7 +140,7 @@ static void every_flipped_bit_and_wrong_length_is_detected(void **state) {
     coded_init(&c, 200, 5);
     size_t size = c.shards[4].size;
     assert_int_equal(shard_check(&c.digest, c.bytes[4], size, &info), 0);
-    assert_true(info.k == 3 && info.n == 5 && info.index == 4 && info.chunk_size == 200);
+    assert_true(info.k == 3 && info.index == 4 && info.chunk_size == 200);
     assert_true(shard_matches(&c.digest, c.chunk, c.size, c.shards[4], c.out));
     for (size_t bit = 0; bit < 8 * size; bit++) {
         c.bytes[4][bit / 8] ^= 1u << bit % 8;
@@ -154,8 +157,8 @@ static void every_flipped_bit_and_wrong_length_is_detected(void **state) {
 }
 
 static void fields_out_of_range_are_refused(void **state) {
-    static const uint8_t fields[][4] = {{0, 0, 0, 0}, {0, 2, 0, 0}, {2, 2, 0, 0}, {2, 4, 0, 0},
-                                        {5, 8, 0, 0}, {2, 3, 0, 1}, {2, 3, 16, 0}};
+    static const uint8_t fields[][4] = {{0, 0, 0, 0}, {1, 0, 0, 0}, {3, 0, 0, 0},
+                                        {5, 0, 0, 0}, {2, 0, 1, 0}, {2, 0, 0, 1}};
     static const uint64_t sizes[] = {0, CHUNK_HEADER_SIZE - 1, CHUNK_STORED_MAX + 1, (UINT64_C(1) << 32) + 100};
     struct coded_chunk c;
     struct shard_info info;
