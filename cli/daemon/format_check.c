@@ -58,7 +58,8 @@ static void find_formats(const char *dir, struct format_findings *out) {
         if (join_path(dir, name, path)) {
             store_formats_read(path, &f);
         }
-        unsigned current = env == DISK_CHUNKS && f.store >= STORE_FORMAT_SPAN ? STORE_FORMAT_SPAN : STORE_FORMAT;
+        unsigned newest = env == DISK_CHUNKS ? STORE_FORMAT_FORMS : STORE_FORMAT;
+        unsigned current = f.store < STORE_FORMAT ? STORE_FORMAT : f.store < newest ? f.store : newest;
         add_finding(out, (struct format_finding){name, "store", f.store, current, IMPORT_STORE_FORMAT});
         add_finding(out, (struct format_finding){name, "journal", f.journal, JOURNAL_FORMAT, IMPORT_JOURNAL_FORMAT});
         out->foreign_lmdb = f.foreign_lmdb ? name : out->foreign_lmdb;

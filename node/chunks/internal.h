@@ -50,6 +50,22 @@ typedef void store_chunk_cb(void *ctx, int status, bool before); /* before: the 
  * it is ERR_NOT_FOUND. */
 void store_chunk(struct chunks *c, uint32_t group, const struct digest *digest, const struct version *version,
                  struct blob *bytes, bool wait, store_chunk_cb *cb, void *ctx);
+/* The same in any form. A claim of CHUNK_SHARD is met by any form, and other claims only by a full copy. */
+struct store_request {
+    uint32_t group;
+    const struct digest *digest;
+    const struct version *version;
+    enum chunk_form form;
+    struct blob *bytes;
+    bool wait;
+    bool replaces; /* chunk_replace() instead of chunk_add(), which may report ERR_EXISTS for a shard */
+};
+void store_chunk_as(struct chunks *c, const struct store_request *request, store_chunk_cb *cb, void *ctx);
+/* Changes the form of a copy, or reports ERR_NOT_FOUND if the node has none by then. The write is queued at once, so it
+ * precedes the writes and claims of later calls. A change to a form other than CHUNK_WHOLE frees space, and so may use
+ * the disk's reserve: callers keep only a few in flight. After ERR_NO_SPACE the old copy stays. */
+void store_swap(struct chunks *c, const struct digest *digest, enum chunk_form form, struct blob *bytes,
+                store_chunk_cb *cb, void *ctx);
 void store_chunk_effect(struct chunks *c, const struct machine_effect *e);
 bool store_chunk_room(const struct chunks *c, uint64_t size); /* as far as is known: what is queued may take it */
 void store_chunk_release(struct chunks *c);

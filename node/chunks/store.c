@@ -24,8 +24,16 @@
 #define ARRIVAL_WAIT_MS 10000 /* for the reference, */
 #define ARRIVAL_WATCH_MS 500  /* and longer while it is looked for */
 
-/* LOOKING ──▶ BARRIER or WAITING ──▶ WRITING, by way of CROWDED when what is being written takes all the room */
-enum arrival_state { ARRIVAL_LOOKING, ARRIVAL_BARRIER, ARRIVAL_WAITING, ARRIVAL_CROWDED, ARRIVAL_WRITING };
+/* LOOKING ──▶ BARRIER or WAITING ──▶ WRITING, by way of CROWDED when what is being written takes all the room. A swap
+ * begins in WRITING, or in REFUSED if the disk is full. */
+enum arrival_state {
+    ARRIVAL_LOOKING,
+    ARRIVAL_BARRIER,
+    ARRIVAL_WAITING,
+    ARRIVAL_CROWDED,
+    ARRIVAL_WRITING,
+    ARRIVAL_REFUSED
+};
 
 struct arrival {
     uint32_t magic;
@@ -41,6 +49,10 @@ struct arrival {
     struct digest digest;
     struct version version;
     bool any_version;
+    enum chunk_form form;
+    bool replaces;
+    bool swaps;         /* writes only in place of another copy */
+    int refusal;        /* why the writer did not store it */
     bool before;        /* the chunk was here already */
     struct blob *bytes; /* NULL: a claim */
     size_t size;
@@ -75,12 +87,22 @@ static void arrival_finish(struct arrival *a, int status) {
     }
 }
 
+static int look_or_write(struct txn *t, const struct arrival *a) {
+    enum chunk_form held;
+    if (!a->bytes) {
+        return a->form == CHUNK_SHARD ? chunk_form_of(t, &a->digest, &held) : chunk_has(t, &a->digest);
+    }
+    int rc = a->swaps ? chunk_form_of(t, &a->digest, &held) : 0;
+    return rc ? rc : (a->replaces ? chunk_replace : chunk_add)(t, &a->digest, a->form, a->bytes->bytes, a->size);
+}
+
 static int write_run(struct txn *t, struct disk_op *op) {
     struct arrival *a = CONTAINER(op, struct arrival, op);
     uint64_t written = store_txn_bytes(t);
-    int rc = a->bytes ? chunk_put(t, &a->digest, a->bytes->bytes, a->size) : chunk_has(t, &a->digest);
+    int rc = look_or_write(t, a);
     a->before = rc == 0 && store_txn_bytes(t) == written;
-    return a->bytes || rc != ERR_NOT_FOUND ? rc : 0;
+    a->refusal = rc == ERR_NOT_FOUND || rc == ERR_EXISTS ? rc : 0;
+    return a->refusal ? 0 : rc;
 }
 
 static void arrival_write(struct arrival *a);
@@ -90,7 +112,7 @@ static void write_done(struct disk_op *op, int status) {
     struct chunks *c = a->chunks;
     CHECK(status == 0 || status == ERR_NO_SPACE);
     c->params.metrics->disk_refusals[DISK_CHUNKS] += status == ERR_NO_SPACE;
-    arrival_finish(a, status != 0 || a->bytes || a->before ? status : ERR_NOT_FOUND);
+    arrival_finish(a, status ? status : a->refusal);
     for (a = TAILQ_FIRST(&c->arrivals); a && !c->stopped; a = next) {
         next = TAILQ_NEXT(a, link);
         if (a->state == ARRIVAL_CROWDED) {
@@ -101,6 +123,14 @@ static void write_done(struct disk_op *op, int status) {
 
 bool store_chunk_room(const struct chunks *c, uint64_t size) {
     return disk_has_room(c->params.disk, DISK_CHUNKS, size);
+}
+
+static void queue_write(struct arrival *a) {
+    struct chunks *c = a->chunks;
+    a->state = ARRIVAL_WRITING;
+    c->writing_bytes += a->size;
+    a->op = (struct disk_op){.run = write_run, .done = write_done, .refusable = a->bytes != NULL};
+    disk_write(c->params.disk, DISK_CHUNKS, &a->op);
 }
 
 /* What is queued does not show in the sizes that the disk knows, and must not use up the reserve. What would fit
@@ -116,12 +146,9 @@ static void arrival_write(struct arrival *a) {
         }
         return;
     }
-    a->state = ARRIVAL_WRITING;
-    c->writing_bytes += a->size;
     timer_stop(c->params.timers, &a->timer);
     sweep_spare(c, &a->digest);
-    a->op = (struct disk_op){.run = write_run, .done = write_done, .refusable = a->bytes != NULL};
-    disk_write(c->params.disk, DISK_CHUNKS, &a->op);
+    queue_write(a);
 }
 
 static int barrier_run(struct txn *t, struct disk_op *op) {
@@ -180,29 +207,62 @@ static void look(struct arrival *a) {
     groups_query_local(a->chunks->params.groups, a->group, &q, looked, a);
 }
 
-void store_chunk(struct chunks *c, uint32_t group, const struct digest *digest, const struct version *version,
-                 struct blob *bytes, bool wait, store_chunk_cb *cb, void *ctx) {
+static struct arrival *arrival_new(struct chunks *c, const struct store_request *r, store_chunk_cb *cb, void *ctx) {
     struct arrival *a = calloc(1, sizeof(*a));
-    size_t size = bytes ? bytes->size : 0;
-    CHECK(a && size <= CHUNK_STORED_MAX);
+    size_t size = r->bytes ? r->bytes->size : 0;
+    CHECK(a && size <= CHUNK_STORED_MAX && r->form < CHUNK_FORMS);
     a->magic = ARRIVAL_MAGIC;
     a->chunks = c;
-    a->group = group;
-    a->digest = *digest;
-    a->any_version = version == NULL;
-    if (version) {
-        a->version = *version;
+    a->group = r->group;
+    a->digest = *r->digest;
+    a->any_version = r->version == NULL;
+    if (r->version) {
+        a->version = *r->version;
     }
-    a->bytes = bytes;
+    a->form = r->form;
+    a->replaces = r->replaces;
+    a->bytes = r->bytes;
     a->size = size;
-    a->wait = wait;
+    a->wait = r->wait;
     a->cb = cb;
     a->ctx = ctx;
     a->timer.fire = arrival_fire;
     c->waiting_bytes += size;
     TAILQ_INSERT_TAIL(&c->arrivals, a, link);
+    return a;
+}
+
+void store_chunk_as(struct chunks *c, const struct store_request *request, store_chunk_cb *cb, void *ctx) {
+    struct arrival *a = arrival_new(c, request, cb, ctx);
     timer_start(c->params.timers, &a->timer, clock_now_ms(c->params.clock) + ARRIVAL_WAIT_MS);
     look(a);
+}
+
+void store_chunk(struct chunks *c, uint32_t group, const struct digest *digest, const struct version *version,
+                 struct blob *bytes, bool wait, store_chunk_cb *cb, void *ctx) {
+    const struct store_request r = {.group = group, .digest = digest, .version = version, .bytes = bytes, .wait = wait};
+    store_chunk_as(c, &r, cb, ctx);
+}
+
+static void swap_refused(struct timer *t) {
+    arrival_finish(CONTAINER(t, struct arrival, timer), ERR_NO_SPACE);
+}
+
+/* A swap needs no reference and leaves a waiting deletion alone, because it never brings back a deleted chunk. */
+void store_swap(struct chunks *c, const struct digest *digest, enum chunk_form form, struct blob *bytes,
+                store_chunk_cb *cb, void *ctx) {
+    CHECK(bytes);
+    const struct store_request r = {.digest = digest, .form = form, .bytes = bytes, .replaces = true};
+    struct arrival *a = arrival_new(c, &r, cb, ctx);
+    a->swaps = true;
+    if (form != CHUNK_WHOLE || store_chunk_room(c, c->writing_bytes + a->size)) {
+        queue_write(a);
+        return;
+    }
+    c->params.metrics->disk_refusals[DISK_CHUNKS]++;
+    a->state = ARRIVAL_REFUSED;
+    a->timer.fire = swap_refused;
+    timer_start(c->params.timers, &a->timer, clock_now_ms(c->params.clock));
 }
 
 /* A reference was applied: bytes that wait for it may be written. */

@@ -205,7 +205,7 @@ static void file_chunk_found(struct file_audit *a, bool is_elsewhere) {
 static void look_on_next_disk(struct file_audit *a);
 
 /* A copy that cannot be read counts as missing, and another disk may have the chunk. */
-static void chunk_read(struct file_audit *a, int status) {
+static void chunk_was_read(struct file_audit *a, int status) {
     if (status == ERR_NOMEM || status == ERR_ABORTED) {
         finish(a, status);
         return;
@@ -231,7 +231,7 @@ static void chunk_read(struct file_audit *a, int status) {
 static void look_on_next_disk(struct file_audit *a) {
     struct disk *disk = a->disks_tried == 0 ? a->params.disk : a->params.sources[a->disks_tried - 1];
     a->disks_tried++;
-    disk_read(disk, DISK_CHUNKS, prepare(a, read_chunk, chunk_read));
+    disk_read(disk, DISK_CHUNKS, prepare(a, read_chunk, chunk_was_read));
 }
 
 static void look_for_chunk(struct file_audit *a, bool is_list) {

@@ -1,6 +1,12 @@
-/* How a chunk lies in the CHUNKS table: as pieces that fill LMDB pages exactly. Key: digest (32 bytes) and a piece
- * number (1 byte). Piece 0 holds the length and the first CHUNK_HEAD bytes, each following piece CHUNK_PIECE bytes
- * (16 pages less LMDB's 16-byte header of an overflow run and the row's checksum). */
+/* The layout of chunks in the CHUNKS table. A node holds a chunk in one of three forms, cut into pieces that fill LMDB
+ * pages exactly. Key: the digest (32 bytes), then one byte with the form in its top three bits and the piece number
+ * below. Piece 0 begins with the length (8 bytes), and each piece has up to CHUNK_PIECE bytes (16 pages less LMDB's
+ * 16-byte header of an overflow run and the row's checksum).
+ *
+ * A full copy is a whole or a compressed one. The functions without a form in their signature treat a shard as an
+ * absent copy, never as a corrupt one. No function here checks the digest.
+ *
+ * Reads return ERR_CORRUPT if pieces are missing, have the wrong length, fail their checksum or cannot be read. */
 #ifndef SHOAL_CHUNKS_H
 #define SHOAL_CHUNKS_H
 
@@ -9,15 +15,47 @@
 #include "node/store/txn.h"
 
 #define CHUNK_PIECE (16 * 4096 - 16 - TXN_SUM_SIZE)
+#define CHUNK_SHARD_HEAD 24 /* piece 0 of a shard has only its header, and so lies in a leaf page of the tree */
 
-/* stored is the header and the content, and must match the digest. Storing what is there already writes nothing; a
- * copy that differs is damaged, and is replaced. */
+/* The numbers are stored and sent to peers. Every form has 1 to CHUNK_STORED_MAX bytes. Writing a form other than
+ * CHUNK_WHOLE raises the store's format to STORE_FORMAT_FORMS in the same transaction. */
+enum chunk_form {
+    CHUNK_WHOLE, /* the stored bytes: the header and the content, which the digest covers */
+    CHUNK_ZSTD,  /* the stored bytes as a frame of compress.h; needs FEATURE_COMPRESSION */
+    CHUNK_SHARD, /* one erasure-coded shard, opaque to the store; needs FEATURE_CODED_CHUNKS */
+    CHUNK_FORMS
+};
+
+/* ---- full copies ---- */
+
+/* chunk_add() of CHUNK_WHOLE. The bytes must match the digest. */
 int chunk_put(struct txn *t, const struct digest *d, const uint8_t *stored, size_t size);
-int chunk_has(struct txn *t, const struct digest *d); /* 0, whatever state it is in; ERR_NOT_FOUND */
-/* Copies the stored bytes to out (CHUNK_STORED_MAX is always enough; ERR_TOO_LARGE when capacity is not).
- * ERR_NOT_FOUND; ERR_CORRUPT for a damaged copy: pieces are missing, of the wrong length, not what was written, or
- * cannot be read. The digest is not checked here. */
+int chunk_has(struct txn *t, const struct digest *d); /* 0 even if the copy is corrupt; ERR_NOT_FOUND */
+/* Copies or decompresses the stored bytes to `out`. ERR_NOT_FOUND, ERR_CORRUPT, ERR_NOMEM; ERR_TOO_LARGE if `capacity`
+ * is too small, which CHUNK_STORED_MAX never is. */
 int chunk_get(struct txn *t, const struct digest *d, uint8_t *out, size_t capacity, size_t *ret_size);
+
+/* ---- any form ---- */
+
+/* Reads only keys, so the copy may be corrupt. ERR_NOT_FOUND. */
+int chunk_form_of(struct txn *t, const struct digest *d, enum chunk_form *ret_form);
+/* Reads the first piece. ERR_NOT_FOUND, ERR_CORRUPT. */
+int chunk_held_size(struct txn *t, const struct digest *d, enum chunk_form *ret_form, size_t *ret_size);
+/* Reads only the header of a shard, and the size of the whole shard. ERR_NOT_FOUND also for a full copy; ERR_CORRUPT.
+ */
+int chunk_shard_head(struct txn *t, const struct digest *d, uint8_t out[CHUNK_SHARD_HEAD], size_t *ret_size);
+/* Copies the bytes as they are held. ERR_NOT_FOUND, ERR_CORRUPT, ERR_TOO_LARGE. */
+int chunk_read(struct txn *t, const struct digest *d, uint8_t *out, size_t capacity, enum chunk_form *ret_form,
+               size_t *ret_size);
+
+/* Stores a copy unless the store has an equal or better one, in which case it writes nothing. A full copy must have
+ * been verified, so it replaces a shard, and a full copy with other content. A compressed copy also replaces a whole
+ * one. A shard cannot be verified, so it replaces only a copy that fails its checksums; ERR_EXISTS if another intact
+ * shard is there. */
+int chunk_add(struct txn *t, const struct digest *d, enum chunk_form form, const uint8_t *bytes, size_t size);
+/* Stores a copy in place of any other. After a crash the store has the old copy or the new one. */
+int chunk_replace(struct txn *t, const struct digest *d, enum chunk_form form, const uint8_t *bytes, size_t size);
+
 int chunk_del(struct txn *t, const struct digest *d); /* ERR_NOT_FOUND */
 /* The first chunk whose digest is > *after (NULL: the first one). ERR_NOT_FOUND at the end. */
 int chunk_next(struct txn *t, const struct digest *after, struct digest *ret_digest);

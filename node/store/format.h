@@ -5,9 +5,10 @@
 
 #include <stdbool.h>
 
-#define STORE_FORMAT 3      /* the tables and row layouts of an LMDB environment */
-#define STORE_FORMAT_SPAN 4 /* the same, in the first file of a chunk store that spans several */
-#define JOURNAL_FORMAT 3    /* the write-ahead log files */
+#define STORE_FORMAT 3       /* the tables and row layouts of an LMDB environment */
+#define STORE_FORMAT_SPAN 4  /* the same, in the first file of a chunk store that spans several */
+#define STORE_FORMAT_FORMS 5 /* a chunk store, of one file or several, that may hold compressed chunks and shards */
+#define JOURNAL_FORMAT 3     /* the write-ahead log files */
 
 #define STORE_FORMAT_QUOTE(number) #number
 #define STORE_FORMAT_TEXT(number) STORE_FORMAT_QUOTE(number)
@@ -15,7 +16,7 @@
 /* Every release records its formats in the same two places: in this row, and at the start of each journal file. */
 #define STORE_FORMAT_TABLE "format"
 #define STORE_FORMAT_KEY "format"
-#define STORE_FILES_KEY "files" /* in the same table, with STORE_FORMAT_SPAN: their number, in one byte */
+#define STORE_FILES_KEY "files" /* in the same table, from STORE_FORMAT_SPAN on: their number, in one byte */
 #define STORE_FORMAT_PREFIX "shoal store "
 #define JOURNAL_FORMAT_PREFIX "shoal wal "
 #define JOURNAL_ACKED_NAME "acked"

@@ -32,6 +32,7 @@
 #define LOCK_NAME "exclusive.lock"
 #define FORMAT_VALUE STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT)
 #define FORMAT_VALUE_SPAN STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_SPAN)
+#define FORMAT_VALUE_FORMS STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_FORMS)
 
 struct lmdb_store {
     struct store base;
@@ -45,6 +46,7 @@ struct lmdb_store {
     unsigned recorded_files;
     uint64_t evicted_bytes; /* of a bulk store: up to this offset nothing is left to evict */
     MDB_dbi tables[TABLE_COUNT];
+    MDB_dbi format_table;
     struct heap heap;
     struct holes holes;
 };
@@ -73,6 +75,17 @@ static MDB_val to_val(struct slice s) {
 
 static MDB_val text_val(const char *text) {
     return to_val((struct slice){(const uint8_t *)text, strlen(text)});
+}
+
+static bool is_text(MDB_val value, const char *text) {
+    return value.mv_size == strlen(text) && memcmp(value.mv_data, text, value.mv_size) == 0;
+}
+
+/* Never lowers the format: STORE_FORMAT_FORMS includes the others. */
+static int raise_format(const struct lmdb_store *s, MDB_txn *txn, const char *format) {
+    MDB_val key = text_val(STORE_FORMAT_KEY), value = text_val(format), found;
+    int rc = mdb_get(txn, s->format_table, &key, &found);
+    return rc != 0 || is_text(found, FORMAT_VALUE_FORMS) ? rc : mdb_put(txn, s->format_table, &key, &value, 0);
 }
 
 static uint64_t file_bytes(const struct lmdb_store *s) {
@@ -270,6 +283,12 @@ static void lmdb_txn_forget(struct txn *base) {
     map_read_end(&lmdb_txn_of(base)->read);
 }
 
+static int lmdb_txn_require_forms(struct txn *base) {
+    struct lmdb_txn *t = lmdb_txn_of(base);
+    int rc = raise_format(t->store, t->txn, FORMAT_VALUE_FORMS);
+    return rc == MDB_NOTFOUND ? ERR_CORRUPT : lmdb_env_error(rc);
+}
+
 static const struct txn_ops lmdb_txn_ops = {
     .get = lmdb_txn_get,
     .put = lmdb_txn_put,
@@ -278,6 +297,7 @@ static const struct txn_ops lmdb_txn_ops = {
     .commit = lmdb_txn_commit,
     .abort = lmdb_txn_abort,
     .forget = lmdb_txn_forget,
+    .require_forms = lmdb_txn_require_forms,
 };
 
 static int lmdb_store_begin(struct store *base, bool write, struct txn **ret_txn) {
@@ -458,10 +478,6 @@ static int write_format(MDB_txn *txn, MDB_val *key, MDB_val *value) {
     return lmdb_env_error(rc);
 }
 
-static bool is_text(MDB_val value, const char *text) {
-    return value.mv_size == strlen(text) && memcmp(value.mv_data, text, value.mv_size) == 0;
-}
-
 /* A corrupt count is ignored: the caller also looks for the files themselves. */
 static unsigned read_file_count(MDB_txn *txn, MDB_dbi dbi) {
     MDB_val key = text_val(STORE_FILES_KEY), value;
@@ -479,9 +495,9 @@ static int check_format(struct lmdb_store *s, MDB_txn *txn) {
         return rc == MDB_NOTFOUND ? write_format(txn, &key, &wanted) : lmdb_env_error(rc);
     }
     rc = mdb_get(txn, dbi, &key, &found);
-    if (rc == 0 && s->may_span && is_text(found, FORMAT_VALUE_SPAN)) {
+    if (rc == 0 && (is_text(found, FORMAT_VALUE_FORMS) || (s->may_span && is_text(found, FORMAT_VALUE_SPAN)))) {
         s->recorded_files = read_file_count(txn, dbi);
-        return 0;
+        return s->may_span || s->recorded_files == 1 ? 0 : ERR_VERSION;
     }
     return rc == MDB_NOTFOUND || (rc == 0 && !is_text(found, FORMAT_VALUE)) ? ERR_VERSION : lmdb_env_error(rc);
 }
@@ -494,18 +510,15 @@ unsigned store_lmdb_recorded_files(const struct store *base) {
 int store_lmdb_record_files(struct store *base, unsigned count) {
     struct lmdb_store *s = (struct lmdb_store *)base;
     uint8_t byte = (uint8_t)count;
-    MDB_val format_key = text_val(STORE_FORMAT_KEY), format = text_val(FORMAT_VALUE_SPAN);
     MDB_val files_key = text_val(STORE_FILES_KEY), files = {sizeof(byte), &byte};
     MDB_txn *txn;
-    MDB_dbi dbi;
     CHECK(base->ops == &lmdb_store_ops && s->may_span && count > 1 && count <= STORE_FILES_MAX);
     int rc = mdb_txn_begin(s->env, NULL, 0, &txn);
     if (rc != 0) {
         return lmdb_env_error(rc);
     }
-    rc = mdb_dbi_open(txn, STORE_FORMAT_TABLE, 0, &dbi);
-    rc = rc ? rc : mdb_put(txn, dbi, &format_key, &format, 0);
-    rc = rc ? rc : mdb_put(txn, dbi, &files_key, &files, 0);
+    rc = raise_format(s, txn, FORMAT_VALUE_SPAN);
+    rc = rc ? rc : mdb_put(txn, s->format_table, &files_key, &files, 0);
     if (rc != 0) {
         mdb_txn_abort(txn);
         return lmdb_env_error(rc);
@@ -528,6 +541,7 @@ static int open_tables(struct lmdb_store *s, bool recount) {
         return rc;
     }
     rc = check_format(s, txn);
+    rc = rc ? rc : lmdb_env_error(mdb_dbi_open(txn, STORE_FORMAT_TABLE, 0, &s->format_table));
     for (size_t i = 0; i < TABLE_COUNT && rc == 0; i++) {
         rc = lmdb_env_error(mdb_dbi_open(txn, txn_table_name(i), MDB_CREATE, &s->tables[i]));
     }

@@ -5,8 +5,8 @@
  * A row of CHUNKS may be in any file, so a read tries them in turn.
  *
  * A transaction puts all its chunks into one file, its target, and deletes rows wherever they are. It commits the
- * target last. After a crash, each chunk is therefore whole or absent, and never in two files; but the deletions of an
- * unacknowledged transaction may be durable without its puts. */
+ * target first, so a crash never deletes a copy without its replacement. It can leave both, in different files. Reads
+ * then return one of them, and the next deletion or replacement removes both. */
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -236,11 +236,10 @@ static int commit_in(struct span_txn *t, unsigned index) {
 /* LMDB writes and syncs nothing for a file that was only read. */
 static int span_txn_commit(struct txn *base) {
     struct span_txn *t = span_txn_of(base);
-    int rc = 0;
+    int rc = note_result(t, t->target, commit_in(t, t->target));
     for (unsigned i = 0; i < STORE_FILES_MAX && rc == 0; i++) {
-        rc = i == t->target ? 0 : commit_in(t, i);
+        rc = commit_in(t, i);
     }
-    rc = rc ? rc : note_result(t, t->target, commit_in(t, t->target));
     span_txn_abort(base);
     return rc;
 }
@@ -254,6 +253,15 @@ static void span_txn_forget(struct txn *base) {
     }
 }
 
+/* The target's record commits together with the row. That of file 0 is the one that is read before a store is opened.
+ */
+static int span_txn_require_forms(struct txn *base) {
+    struct span_txn *t = span_txn_of(base);
+    int rc = begin_in(t, t->target);
+    rc = rc ? rc : note_result(t, t->target, txn_require_forms(t->txns[t->target]));
+    return rc ? rc : txn_require_forms(t->txns[0]);
+}
+
 static const struct txn_ops span_txn_ops = {
     .get = span_txn_get,
     .put = span_txn_put,
@@ -262,6 +270,7 @@ static const struct txn_ops span_txn_ops = {
     .commit = span_txn_commit,
     .abort = span_txn_abort,
     .forget = span_txn_forget,
+    .require_forms = span_txn_require_forms,
 };
 
 /* ---- the store ---- */

@@ -146,6 +146,15 @@ int txn_del(struct txn *t, enum txn_table table, struct slice key) {
     return txn_result(t, t->ops->del(t, table, key));
 }
 
+int txn_require_forms(struct txn *t) {
+    CHECK(t->write);
+    if (t->error || !t->ops->require_forms) {
+        return t->error;
+    }
+    txn_end_loans(t);
+    return txn_result(t, t->ops->require_forms(t));
+}
+
 static int seek_checked(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_key,
                         struct slice *ret_value) {
     struct slice found = {0}, stored, value;

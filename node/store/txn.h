@@ -76,6 +76,9 @@ int txn_next(struct txn *t, enum txn_table table, struct slice key, struct slice
 int txn_del_range(struct txn *t, enum txn_table table, struct slice first, struct slice last, size_t max,
                   size_t *ret_deleted);
 
+/* Raises the store's format to STORE_FORMAT_FORMS, together with the other writes of the transaction. */
+int txn_require_forms(struct txn *t);
+
 /* Nobody looks any more at what was read: the transaction goes on, and does not come to hold all that it reads. */
 void txn_forget(struct txn *t);
 

@@ -90,6 +90,7 @@ BEGIN {
     foreign("^uv\\.h$", "node/uv cli/lib cli/http cli/s3 tests/unit tests/port tests/e2e tests/bench")
     foreign("^jansson\\.h$", commands)
     foreign("^lmdb\\.h$", "node/store tests/unit")
+    foreign("^zstd", "node/store tests/unit")
     foreign("^sodium(\\.h|/)", "crypto node/uv cli/s3 tests/unit tests/fuzz")
     foreign("^microhttpd\\.h$", "cli/http")
     foreign("^(expat\\.h$|openssl/)", "cli/s3")
