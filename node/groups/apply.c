@@ -53,7 +53,8 @@ static int apply_entry(struct txn *t, struct apply_op *a, const struct raft_entr
     }
     a->effects.alone = a->alone;
     at.stamp_ms = a->row.stamp_ms;
-    return machine_apply(t, &a->arc, at, (struct machine_place){e->index, e->term}, e->data + head, e->size - head,
+    const struct machine_place place = {.index = e->index, .term = e->term, .config_index = a->row.config.index};
+    return machine_apply(t, &a->arc, at, place, e->data + head, e->size - head,
                          &a->results, &a->effects);
 }
 

@@ -106,7 +106,9 @@ enum name_removal {
     X(NAME_UPDATE, name_update)         /* changes the attributes or the lock of a version in place */                 \
     X(BUCKET_CHANGE, bucket_change)     /* changes one shard's copy of a bucket record, within a transaction */        \
     X(UPLOAD_END, upload_end)           /* aborts a multipart upload, or releases one that has ended */                \
-    X(VERSION_PIN, version_pin)         /* a node reads the version, so its chunks must stay */
+    X(VERSION_PIN, version_pin)         /* a node reads the version, so its chunks must stay */ \
+    X(REF_CLASS, ref_class) /* sets whether references need whole copies; idempotent */ \
+    X(CHUNK_MARK, chunk_mark) /* lets replicas replace their copies of a chunk with shards; idempotent */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -203,7 +205,14 @@ struct command {
             struct name name; /* REF_ADD only: whom to ask whether version lives */
             uint32_t chunk_count;
             struct chunk_ref *chunks; /* sizes are 0 but for REF_ADD */
-        } refs;                       /* REF_ADD, REF_DEL, REF_CONFIRM */
+            bool coded; /* REF_ADD, REF_CLASS: they need no whole copies (FEATURE_CODED_CHUNKS) */
+        } refs;                       /* REF_ADD, REF_DEL, REF_CONFIRM, REF_CLASS */
+        struct {
+            struct digest digest;
+            uint8_t k;
+            uint64_t config_index; /* of the configuration whose voters all hold the chunk */
+            uint64_t since;        /* the highest `coded_index` of its references before they confirmed that */
+        } mark;
         struct {
             struct name name; /* for its position */
             struct version version;
@@ -326,8 +335,8 @@ struct command_result {
                                done, for a transaction over several groups is about to: its txn_intent is the answer */
     struct version version; /* NAME_PUT: of the content now under the name (also when refused); NAME_RM: removed one */
     uint64_t modified_ms;   /* of that content; REF_ADD, VERSION_KEEP: when that was applied */
-    uint32_t node;          /* MEMBER_JOIN: the number given */
-    uint64_t epoch;         /* root commands: epoch after it */
+    uint32_t node;          /* MEMBER_JOIN: the number given; coded REF_ADD: the k of its last chunk's mark, or 0 */
+    uint64_t epoch;         /* root commands: epoch after it; coded REF_ADD: the `coded_index` of its last reference */
     bool live;              /* VERSION_SETTLE; SPACE_SET: it is not gone yet, and is to be removed again; TXN_PUSH: it
                                was decided; TXN_DECIDE, with ERR_ABORTED: by somebody who waited for it; TXN_RESOLVE:
                                it waited still, and was carried out; UPLOAD_END: parts remain to be released */
@@ -373,6 +382,8 @@ enum query_kind {
     QUERY_ENTRIES, /* -> page_entry_next: a listing of one shard of a bucket (FEATURE_DELIMITERS) */
     QUERY_PARTS,   /* -> page_entry_next: the parts of an open upload after name.part (FEATURE_UPLOADS) */
     QUERY_UPLOADS_OVER, /* as OVER: the uploads that need an UPLOAD_END; only for a node's own replica */
+    QUERY_MARK, /* -> machine_mark_answer: the mark of one chunk (FEATURE_CODED_CHUNKS) */
+    QUERY_MARKS, /* -> machine_marks_answer: the counts of the arc's marks (FEATURE_CODED_CHUNKS) */
     QUERY_KINDS
 };
 
@@ -384,7 +395,7 @@ struct query {
     size_t after_size;
     uint32_t limit;                 /* of pages: rows; 0: as many as one holds */
     uint64_t before_ms;             /* PENDING; OVER: the group's time */
-    struct digest digest;           /* REF, USED */
+    struct digest digest;           /* REF, USED, MARK */
     struct version version;         /* REF, VERSION; OUTBOX: strictly after (position, version) */
     uint64_t position;              /* OUTBOX */
     bool no_room;                   /* OVER, as in the command */
@@ -475,6 +486,8 @@ struct ref_row {
     bool pending;
     uint64_t stamp_ms; /* when it was added */
     struct name name;
+    bool coded; /* it needs no whole copies */
+    uint8_t k;  /* of the chunk's mark; 0: none */
 };
 int page_ref_next(struct page_reader *p, struct ref_row *out);
 

@@ -5,9 +5,10 @@
  *
  *   NAMES    position of (bucket, shard), bucket length (1), bucket, key -> name_row
  *            (a key over NAME_INDEX_KEY bytes is cut there and followed by its digest; ties are ordered by whole key)
- *   REFS     chunk digest (32), version (16)                             -> size, pending, stamp, name
+ *   REFS     chunk digest (32), version (16)                             -> size, pending, stamp, name [, coded index]
  *   OUTBOX   position of the name, version                               -> name, chunks whose ref_del is to be driven
  *   ABORTED  position of the name, version                               -> stamp, or until when it is being written
+ *            chunk digest, 'm'; first position of the arc                -> the chunk's mark; the counts of marks
  *   PAST     as NAMES, 0, when it ended (counted down), version          -> name_row
  *   BUCKETS  position of (bucket, shard), bucket length (1), bucket      -> settings, counts
  *   SPACES   digest of a space, ...                                      -> see space_internal.h
@@ -32,11 +33,14 @@ struct machine_arc {
 
 struct machine_place {
     uint64_t index, term; /* of the entry in the group's log: the index rises with every command */
+    uint64_t config_index; /* of the configuration in force there */
 };
 
 enum machine_effect_kind {
     EFFECT_REF_ADDED,     /* digest, version: this replica must hold the chunk */
     EFFECT_CHUNK_DROPPED, /* digest: no reference is left */
+    EFFECT_CHUNK_MARKED, /* digest: this replica may replace its copy with a shard */
+    EFFECT_CHUNK_UNMARKED, /* digest: this replica needs a whole copy again */
     EFFECT_OUTBOX,        /* version: the leader has removals to drive */
     EFFECT_ROOT,          /* the member table or the settings changed */
     EFFECT_SPACE,         /* digest: something changed in this space */
@@ -52,7 +56,7 @@ struct machine_effect {
 /* What one transaction may gather: the caller commits before the next command could pass it. One command gives at most
  * MACHINE_EFFECTS_COMMAND_MAX. */
 #define MACHINE_EFFECTS_MAX (1u << 20)
-#define MACHINE_EFFECTS_COMMAND_MAX COMMAND_CHUNKS_MAX
+#define MACHINE_EFFECTS_COMMAND_MAX (2 * COMMAND_CHUNKS_MAX)
 struct machine_effects {
     struct machine_effect *items;
     size_t count, capacity;

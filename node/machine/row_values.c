@@ -128,21 +128,26 @@ int name_head_decode(struct slice value, struct name_head *out) {
 /* ---- REFS ---- */
 
 void ref_value_encode(const struct ref_value *v, struct buf *out) {
-    cbor_put_array(out, REF_FIELDS);
+    cbor_put_array(out, REF_FIELDS + (v->coded_index > 0));
     cbor_put_uint(out, v->size);
     cbor_put_bool(out, v->pending);
     cbor_put_uint(out, v->stamp_ms);
     fields_put_name(out, &v->name);
+    if (v->coded_index > 0) {
+        cbor_put_uint(out, v->coded_index);
+    }
 }
 
 int ref_value_decode(struct slice value, struct ref_value *out) {
     struct ref_value v;
     struct cbor_reader r = reader_of(value);
-    cbor_expect_array(&r, REF_FIELDS);
+    uint64_t fields = cbor_get_array(&r, REF_FIELDS + 1);
     v.size = field_get_u32(&r);
     v.pending = cbor_get_bool(&r);
     v.stamp_ms = cbor_get_uint(&r, UINT64_MAX);
     fields_get_any_name(&r, &v.name);
+    v.coded_index = fields > REF_FIELDS ? cbor_get_uint(&r, UINT64_MAX) : 0;
+    cbor_require(&r, fields == REF_FIELDS + (v.coded_index > 0));
     int rc = cbor_finish(&r);
     if (rc == 0) {
         *out = v;

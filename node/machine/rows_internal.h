@@ -101,6 +101,7 @@ struct ref_value {
     bool pending;
     uint64_t stamp_ms;
     struct name name;
+    uint64_t coded_index; /* of the entry since which it needs no whole copies; 0: it needs them */
 };
 void ref_value_encode(const struct ref_value *v, struct buf *out);
 int ref_value_decode(struct slice value, struct ref_value *out);

@@ -228,7 +228,7 @@ static void root_piece(struct fixture *f, uint64_t from, uint64_t to, struct buf
     command_encode(&c, &bytes);
     assert_int_equal(store_open_mem(&store), 0);
     assert_int_equal(store_begin(store, true, &t), 0);
-    assert_int_equal(machine_apply(t, &arc, (struct machine_time){1000, 1000}, (struct machine_place){1, 1},
+    assert_int_equal(machine_apply(t, &arc, (struct machine_time){1000, 1000}, (struct machine_place){.index = 1, .term = 1},
                                    bytes.bytes, bytes.size, &result, &effects),
                      0);
     machine_cursor_init(&cursor);

@@ -1,0 +1,24 @@
+/* Which shard of a coded chunk each replica holds (node/chunks/CODING.md). */
+#ifndef SHOAL_GROUPS_SLOTS_H
+#define SHOAL_GROUPS_SLOTS_H
+
+#include "node/groups/groups.h"
+
+#define RAFT_SLOTS 256
+
+/* A replica's id determines its slot, so a slot never changes and the first replicas hold the data shards. */
+static inline uint8_t raft_slot(uint64_t replica) {
+    return (uint8_t)((replica - 1) % RAFT_SLOTS);
+}
+/* The slot of this node's replica; 0 if it has none. */
+uint8_t groups_slot(const struct groups *g, uint32_t group);
+/* The lowest unused replica id whose slot is free. */
+uint64_t groups_free_id(const struct raft_config *c);
+
+/* The k of a code with one shard on each voter. 0 if the configuration is joint, has too few voters, or two replicas
+ * share a slot, which only an older release can have caused. */
+uint8_t groups_code_k(const struct raft_config *c);
+/* The k that the group will have when it has reached its placement; 0: too few replicas, or no placement is known. */
+uint8_t groups_placed_k(const struct groups *g, uint32_t group);
+
+#endif
