@@ -10,6 +10,7 @@
 
 #include "node/base/container.h"
 #include "node/groups/internal.h"
+#include "node/groups/slots.h"
 
 #define THIN_VOTERS 3 /* of fewer voters none may be lost */
 
@@ -180,7 +181,9 @@ static bool add_learner(struct replica *r, const struct raft_config *now, uint32
     if (c.count == RAFT_REPLICAS_MAX) {
         return false;
     }
-    c.replicas[c.count++] = (struct raft_replica){.id = c.next_id++, .node = node, .flags = RAFT_LEARNER};
+    const uint64_t id = groups_free_id(now);
+    c.replicas[c.count++] = (struct raft_replica){.id = id, .node = node, .flags = RAFT_LEARNER};
+    c.next_id = id + 1;
     return propose(r, &c);
 }
 

@@ -106,9 +106,9 @@ enum name_removal {
     X(NAME_UPDATE, name_update)         /* changes the attributes or the lock of a version in place */                 \
     X(BUCKET_CHANGE, bucket_change)     /* changes one shard's copy of a bucket record, within a transaction */        \
     X(UPLOAD_END, upload_end)           /* aborts a multipart upload, or releases one that has ended */                \
-    X(VERSION_PIN, version_pin)         /* a node reads the version, so its chunks must stay */ \
-    X(REF_CLASS, ref_class) /* sets whether references need whole copies; idempotent */ \
-    X(CHUNK_MARK, chunk_mark) /* lets replicas replace their copies of a chunk with shards; idempotent */
+    X(VERSION_PIN, version_pin)         /* a node reads the version, so its chunks must stay */                        \
+    X(REF_CLASS, ref_class)             /* sets whether references need whole copies; idempotent */                    \
+    X(CHUNK_MARK, chunk_mark)           /* lets replicas replace their copies of a chunk with shards; idempotent */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -205,7 +205,7 @@ struct command {
             struct name name; /* REF_ADD only: whom to ask whether version lives */
             uint32_t chunk_count;
             struct chunk_ref *chunks; /* sizes are 0 but for REF_ADD */
-            bool coded; /* REF_ADD, REF_CLASS: they need no whole copies (FEATURE_CODED_CHUNKS) */
+            bool coded;               /* REF_ADD, REF_CLASS: they need no whole copies (FEATURE_CODED_CHUNKS) */
         } refs;                       /* REF_ADD, REF_DEL, REF_CONFIRM, REF_CLASS */
         struct {
             struct digest digest;
@@ -382,8 +382,8 @@ enum query_kind {
     QUERY_ENTRIES, /* -> page_entry_next: a listing of one shard of a bucket (FEATURE_DELIMITERS) */
     QUERY_PARTS,   /* -> page_entry_next: the parts of an open upload after name.part (FEATURE_UPLOADS) */
     QUERY_UPLOADS_OVER, /* as OVER: the uploads that need an UPLOAD_END; only for a node's own replica */
-    QUERY_MARK, /* -> machine_mark_answer: the mark of one chunk (FEATURE_CODED_CHUNKS) */
-    QUERY_MARKS, /* -> machine_marks_answer: the counts of the arc's marks (FEATURE_CODED_CHUNKS) */
+    QUERY_MARK,         /* -> machine_mark_answer: the mark of one chunk (FEATURE_CODED_CHUNKS) */
+    QUERY_MARKS,        /* -> machine_marks_answer: the counts of the arc's marks (FEATURE_CODED_CHUNKS) */
     QUERY_KINDS
 };
 
@@ -421,7 +421,7 @@ struct query {
 void query_encode(const struct query *q, struct buf *out);
 int query_decode(const uint8_t *bytes, size_t size, struct query *out);
 bool query_renews(const uint8_t *bytes, size_t size, struct space_bytes *ret_leases); /* a QUERY_RENEW */
-/* A lock may depend on its answer, so the leader's read lease, which trusts clocks, must not serve it. */
+/* A lock or a deletion may depend on its answer, so the leader's read lease, which trusts clocks, must not serve it. */
 bool query_needs_quorum(const uint8_t *bytes, size_t size);
 
 /* A live version. */

@@ -2,6 +2,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/machine/marks_internal.h"
 #include "node/machine/current_internal.h"
 #include "node/machine/upload_internal.h"
 
@@ -108,6 +109,10 @@ static int forget_aborted(struct applying *a, const struct row_key *from) {
             row_key_set(&at, key);
             memset(at.bytes + sizeof(uint64_t), UINT8_MAX, at.size - sizeof(uint64_t));
             continue; /* after the index of this position */
+        }
+        if (rc == 0 && mark_is_key(key)) {
+            row_key_set(&at, key);
+            continue;
         }
         rc = rc == 0 && version_value_decode(value, &v) != 0 ? ERR_CORRUPT : rc;
         if (rc != 0) {

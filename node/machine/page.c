@@ -5,12 +5,13 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/shard.h"
 #include "node/wire/peer.h"
 
 #define PAGE_HEAD_FIELDS 3 /* status, more, count */
 #define PAGE_ROWS_MAX (1 + MEMBERS_MAX)
 #define LIST_FIELDS 6
-#define REF_FIELDS (5 + FIELDS_NAME)
+#define REF_FIELDS (5 + FIELDS_NAME) /* and k, if the reference is coded */
 #define OUTBOX_FIELDS 3
 #define SETTINGS_FIELDS (FIELDS_SETTINGS + 1)
 #define MEMBER_ROW_MAX 512
@@ -114,14 +115,18 @@ void page_put_upload(struct page *p, const struct past_row *row) {
     cbor_put_bool(b, row->over);
 }
 
-void page_put_ref(struct page *p, const struct digest *d, const struct version *v, const struct ref_value *value) {
-    struct buf *b = begin_row(p, REF_FIELDS);
+void page_put_ref(struct page *p, const struct digest *d, const struct version *v, const struct ref_value *value,
+                  uint8_t k) {
+    struct buf *b = begin_row(p, REF_FIELDS + (value->coded_index > 0));
     fields_put_digest(b, d);
     fields_put_version(b, v);
     cbor_put_uint(b, value->size);
     cbor_put_bool(b, value->pending);
     cbor_put_uint(b, value->stamp_ms);
     fields_put_name(b, &value->name);
+    if (value->coded_index > 0) {
+        cbor_put_uint(b, k);
+    }
 }
 
 void page_put_outbox(struct page *p, uint64_t position, const struct version *v, struct slice value,
@@ -302,13 +307,16 @@ int page_ref_next(struct page_reader *p, struct ref_row *out) {
     if (rc != 0) {
         return rc;
     }
-    cbor_expect_array(&r, REF_FIELDS);
+    uint64_t fields = cbor_get_array(&r, REF_FIELDS + 1);
+    cbor_require(&r, fields >= REF_FIELDS);
     fields_get_digest(&r, &row.digest);
     fields_get_version(&r, &row.version);
     row.size = field_get_u32(&r);
     row.pending = cbor_get_bool(&r);
     row.stamp_ms = cbor_get_uint(&r, UINT64_MAX);
     fields_get_any_name(&r, &row.name);
+    row.coded = fields > REF_FIELDS;
+    row.k = row.coded ? (uint8_t)cbor_get_uint(&r, SHARD_K_MAX) : 0;
     rc = row_end(p, &r);
     if (rc == 0) {
         *out = row;

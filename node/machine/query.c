@@ -4,6 +4,7 @@
 #include "crypto/errors.h"
 #include "dht/ring.h"
 #include "node/machine/fields_internal.h"
+#include "node/machine/marks_internal.h"
 #include "node/machine/past_internal.h"
 #include "node/machine/root_clients_internal.h"
 #include "node/machine/space_internal.h"
@@ -149,8 +150,10 @@ static int add_ref(const struct asking *a, struct page *page, struct slice key, 
     }
     memcpy(d.bytes, key.bytes, sizeof(d.bytes));
     memcpy(version.bytes, key.bytes + sizeof(d.bytes), sizeof(version.bytes));
-    page_put_ref(page, &d, &version, v);
-    return 0;
+    uint8_t k = 0;
+    int rc = v->coded_index > 0 ? machine_chunk_mark(a->t, &d, &k) : 0;
+    page_put_ref(page, &d, &version, v, k);
+    return rc;
 }
 
 /* PENDING looks at REFS_SCAN_MAX rows at most: the last of them is then given whatever it is, as the place from which
@@ -680,7 +683,7 @@ static int page_of_fences(const struct asking *a) {
     return answer_page(a, fill_fences, FENCES_PAGE_MAX, PAGE_BYTES_MAX);
 }
 
-static bool era_belongs(const struct machine_arc *arc, const struct query *q) {
+static bool any_arc(const struct machine_arc *arc, const struct query *q) {
     (void)q;
     return !arc->root;
 }
@@ -744,6 +747,17 @@ static int page_of_uploads_over(const struct asking *a) {
     return answer_page(a, fill_uploads_over, page_limit(a->q, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
 }
 
+/* ---- coded chunks ---- */
+
+static int fill_mark(const struct asking *a, struct page *page) {
+    return a->q->kind == QUERY_MARK ? mark_fill_page(a->t, &a->q->digest, page)
+                                    : mark_counts_fill_page(a->t, a->arc, page);
+}
+
+static int page_of_mark(const struct asking *a) {
+    return answer_page(a, fill_mark, MARK_PAGE_ROWS, PAGE_BYTES_MAX);
+}
+
 static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_NAME] = {FIELDS_NAME, put_name, get_name, name_belongs, query_name},
     [QUERY_LIST] = {FIELDS_NAME + 3, put_list, get_list, shard_belongs, page_of_names},
@@ -773,7 +787,9 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_CLIENT] = {2, put_client, get_client, NULL, page_of_clients},
     [QUERY_CLIENTS] = {2, put_client, get_client, NULL, page_of_clients},
     [QUERY_FENCES] = {1, put_fences, get_fences, fences_belong, page_of_fences},
-    [QUERY_ERA] = {0, NULL, NULL, era_belongs, page_of_era},
+    [QUERY_ERA] = {0, NULL, NULL, any_arc, page_of_era},
+    [QUERY_MARK] = {1, put_digest, get_digest, digest_belongs, page_of_mark},
+    [QUERY_MARKS] = {0, NULL, NULL, any_arc, page_of_mark},
     [QUERY_PAST_TIMES] = {FIELDS_NAME + 4, put_past, get_past, shard_belongs, page_of_past},
 };
 
@@ -816,7 +832,7 @@ static uint64_t kind_of(const uint8_t *bytes, size_t size) {
 bool query_needs_quorum(const uint8_t *bytes, size_t size) {
     uint64_t kind = kind_of(bytes, size);
     return kind == QUERY_SPACE || kind == QUERY_CHANGES || kind == QUERY_LEASES || kind == QUERY_RENEW ||
-           kind == QUERY_CLIENT;
+           kind == QUERY_CLIENT || kind == QUERY_MARK;
 }
 
 bool query_renews(const uint8_t *bytes, size_t size, struct space_bytes *ret_leases) {

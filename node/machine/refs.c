@@ -2,6 +2,7 @@
 #include "crypto/errors.h"
 #include "dht/ring.h"
 #include "node/machine/command_row_internal.h"
+#include "node/machine/marks_internal.h"
 #include "node/store/chunks.h"
 
 static int ref_put(struct applying *a, const struct row_key *key, const struct ref_value *v) {
@@ -9,17 +10,44 @@ static int ref_put(struct applying *a, const struct row_key *key, const struct r
     return applying_put_row(a, TABLE_REFS, key);
 }
 
-/* A reference that is there stays as it is: confirmed ones do not become pending again. A damaged one does: whether its
- * version lives is asked of the name before anything is given up. */
-static int ref_add(struct applying *a, const struct command *c, const struct chunk_ref *chunk) {
-    struct row_key key;
+static int ref_get(struct applying *a, const struct row_key *key, struct ref_value *out) {
     struct slice value;
+    int rc = applying_get(a, TABLE_REFS, key, &value);
+    return rc == 0 && ref_value_decode(value, out) != 0 ? ERR_CORRUPT : rc;
+}
+
+static int report_coded(struct applying *a, const struct digest *d, const struct ref_value *v,
+                        struct command_result *r) {
+    uint8_t k = 0;
+    int rc = machine_chunk_mark(a->t, d, &k);
+    r->node = k;
+    r->epoch = v->coded_index;
+    return rc;
+}
+
+/* An existing reference does not become pending again, unless its row is corrupt: the name's group then decides whether
+ * its version lives. Nor does it become coded, because this command may be a late copy of one that the writer has
+ * replaced with a demand for whole copies. */
+static int ref_add(struct applying *a, const struct command *c, const struct chunk_ref *chunk,
+                   struct command_result *r) {
+    const bool coded = c->u.refs.coded;
+    struct row_key key;
+    struct ref_value v;
     row_key_ref(&chunk->digest, &c->u.refs.version, &key);
-    int rc = applying_get(a, TABLE_REFS, &key, &value);
+    int rc = ref_get(a, &key, &v);
     if (rc == ERR_NOT_FOUND || applying_alone(a, rc)) {
-        const struct ref_value v = {
-            .size = (uint32_t)chunk->size, .pending = true, .stamp_ms = a->stamp_ms, .name = c->u.refs.name};
+        v = (struct ref_value){.size = (uint32_t)chunk->size,
+                               .pending = true,
+                               .stamp_ms = a->stamp_ms,
+                               .name = c->u.refs.name,
+                               .coded_index = coded ? a->index : 0};
         rc = ref_put(a, &key, &v);
+    } else if (rc == 0 && !coded && v.coded_index > 0) {
+        v.coded_index = 0;
+        rc = ref_put(a, &key, &v);
+    }
+    if (rc == 0) {
+        rc = v.coded_index > 0 ? report_coded(a, &chunk->digest, &v, r) : mark_remove(a, &chunk->digest, true);
     }
     return rc == 0 ? applying_effect(a, EFFECT_REF_ADDED, &chunk->digest, &c->u.refs.version) : rc;
 }
@@ -30,7 +58,7 @@ static int refs_add(struct applying *a, const struct command *c, struct command_
     int rc = 0;
     r->modified_ms = a->wall_ms;
     for (uint32_t i = 0; i < c->u.refs.chunk_count && rc == 0; i++) {
-        rc = ref_add(a, c, &c->u.refs.chunks[i]);
+        rc = ref_add(a, c, &c->u.refs.chunks[i], r);
     }
     return rc;
 }
@@ -46,7 +74,8 @@ static int ref_del(struct applying *a, const struct command *c, const struct dig
     row_key_digest(d, &key);
     rc = txn_seek(a->t, TABLE_REFS, row_key_slice(&key), &found, NULL);
     if (rc == ERR_NOT_FOUND || (rc == 0 && !slice_starts(found, row_key_slice(&key)))) {
-        rc = applying_effect(a, EFFECT_CHUNK_DROPPED, d, NULL);
+        rc = mark_remove(a, d, false);
+        rc = rc ? rc : applying_effect(a, EFFECT_CHUNK_DROPPED, d, NULL);
     }
     return rc;
 }
@@ -63,15 +92,11 @@ static int refs_del(struct applying *a, const struct command *c, struct command_
 
 static int ref_confirm(struct applying *a, const struct command *c, const struct digest *d) {
     struct row_key key;
-    struct slice value;
     struct ref_value v;
     row_key_ref(d, &c->u.refs.version, &key);
-    int rc = applying_get(a, TABLE_REFS, &key, &value);
+    int rc = ref_get(a, &key, &v);
     if (rc == ERR_NOT_FOUND) {
         return 0; /* already removed: a version may be replaced before its confirmation arrives */
-    }
-    if (rc == 0 && ref_value_decode(value, &v) != 0) {
-        rc = ERR_CORRUPT;
     }
     if (rc != 0 || !v.pending) {
         return rc;
@@ -86,6 +111,29 @@ static int refs_confirm(struct applying *a, const struct command *c, struct comm
     int rc = 0;
     for (uint32_t i = 0; i < c->u.refs.chunk_count && rc == 0; i++) {
         rc = ref_confirm(a, c, &c->u.refs.chunks[i].digest);
+    }
+    return rc;
+}
+
+static int ref_class(struct applying *a, const struct command *c, const struct digest *d) {
+    struct row_key key;
+    struct ref_value v;
+    row_key_ref(d, &c->u.refs.version, &key);
+    int rc = ref_get(a, &key, &v);
+    if (rc != 0 || (v.coded_index > 0) == c->u.refs.coded) {
+        return rc == ERR_NOT_FOUND ? 0 : rc;
+    }
+    v.coded_index = c->u.refs.coded ? a->index : 0;
+    rc = ref_put(a, &key, &v);
+    return rc || c->u.refs.coded ? rc : mark_remove(a, d, true);
+}
+
+static int refs_class(struct applying *a, const struct command *c, struct command_result *r) {
+    CHECK(c->kind == COMMAND_REF_CLASS);
+    CHECK(r->status == 0);
+    int rc = 0;
+    for (uint32_t i = 0; i < c->u.refs.chunk_count && rc == 0; i++) {
+        rc = ref_class(a, c, &c->u.refs.chunks[i].digest);
     }
     return rc;
 }
@@ -114,6 +162,20 @@ static void get_refs(struct cbor_reader *r, struct chunk_ref *space, struct comm
     }
 }
 
+static bool is_coded(const struct command *c) {
+    return c->u.refs.coded;
+}
+
+static void put_coded(const struct command *c, struct buf *out) {
+    cbor_put_bool(out, c->u.refs.coded);
+}
+
+static void get_coded(struct cbor_reader *r, struct command *out) {
+    out->u.refs.coded = cbor_get_bool(r);
+}
+
+static const struct command_later coded_laters[] = {{is_coded, put_coded, get_coded}, {0}};
+
 static bool refs_belong(const struct machine_arc *arc, const struct command *c) {
     for (uint32_t i = 0; i < c->u.refs.chunk_count; i++) {
         if (!machine_arc_holds(arc, ring_position(&c->u.refs.chunks[i].digest))) {
@@ -124,6 +186,7 @@ static bool refs_belong(const struct machine_arc *arc, const struct command *c) 
 }
 
 const struct command_row command_ref_add = {.fields = 2 + FIELDS_NAME,
+                                            .later = coded_laters,
                                             .put = put_refs,
                                             .get = get_refs,
                                             .belongs = refs_belong,
@@ -133,3 +196,5 @@ const struct command_row command_ref_del = {
     .fields = 2, .put = put_refs, .get = get_refs, .belongs = refs_belong, .apply = refs_del};
 const struct command_row command_ref_confirm = {
     .fields = 2, .put = put_refs, .get = get_refs, .belongs = refs_belong, .apply = refs_confirm};
+const struct command_row command_ref_class = {
+    .fields = 2, .later = coded_laters, .put = put_refs, .get = get_refs, .belongs = refs_belong, .apply = refs_class};

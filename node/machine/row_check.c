@@ -2,6 +2,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/machine/marks_internal.h"
 #include "dht/ring.h"
 #include "node/wire/name.h"
 #include "node/machine/root_clients_internal.h"
@@ -164,7 +165,7 @@ static int check_arc_row(const struct machine_arc *arc, enum txn_table table, st
     case TABLE_OUTBOX:
         return check_outbox(key, value, space);
     case TABLE_ABORTED:
-        return check_version(key, value);
+        return mark_is_key(key) ? mark_row_check(arc, key, value) : check_version(key, value);
     case TABLE_CLIENTS:
         return get_u64(key.bytes) == arc->first ? check_client(key, POSITION_SIZE, value) : ERR_PROTOCOL;
     default:

@@ -22,7 +22,7 @@
 struct world {
     struct store *store;
     struct machine_arc arc;
-    uint64_t stamp_ms, index, term;
+    uint64_t stamp_ms, index, term, config_index;
     struct machine_effects effects; /* of the last command */
     struct buf command, answer;
     struct chunk_ref *space;
@@ -79,8 +79,8 @@ static inline struct command_result world_apply_bytes(struct world *w, const uin
     buf_clear(&w->answer);
     struct txn *t = begin(w->store, true);
     const struct machine_time at = {w->stamp_ms, w->stamp_ms};
-    assert_int_equal(machine_apply(t, &w->arc, at, (struct machine_place){++w->index, w->term}, bytes, size, &w->answer,
-                                   &w->effects),
+    assert_int_equal(machine_apply(t, &w->arc, at, (struct machine_place){++w->index, w->term, w->config_index}, bytes,
+                                   size, &w->answer, &w->effects),
                      0);
     assert_int_equal(store_commit(t), 0);
     assert_int_equal(command_result_decode(w->answer.bytes, w->answer.size, &r), 0);

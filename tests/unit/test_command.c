@@ -14,7 +14,7 @@ static void make_chunks(void) {
 }
 
 #define CLIENT_SAMPLES_FROM 35
-#define SAMPLES (CLIENT_SAMPLES_FROM + 9)
+#define SAMPLES (CLIENT_SAMPLES_FROM + 11)
 
 /* Those of the root. */
 static struct command root_sample(unsigned i) {
@@ -189,6 +189,9 @@ static struct command client_sample(unsigned i) {
          .u.bucket = {.bucket = named("b/k"), .shard = 3, .change.record = {.created_ms = 5, .owner = "alice"}}},
         {.kind = COMMAND_UPLOAD_END, .u.upload = {upload_named("b/k", 0), true}},
         {.kind = COMMAND_VERSION_PIN, .u.pin = {named("b/k"), versioned(1), 7, 60000}},
+        {.kind = COMMAND_REF_CLASS,
+         .u.refs = {.version = versioned(1), .chunk_count = 2, .chunks = two_chunks, .coded = true}},
+        {.kind = COMMAND_CHUNK_MARK, .u.mark = {.digest = {{1}}, .k = 2, .config_index = 3, .since = 4}},
         {.kind = COMMAND_FENCE_LOAD,
          .u.loaded = {{(const uint8_t *)"position-name", 13}, {.lock = {{9}}, .token = 7}}}};
     return samples[i - CLIENT_SAMPLES_FROM];
@@ -414,6 +417,9 @@ static void check_late_kind(const struct command *a, const struct command *b) {
         assert_int_equal(a->u.upload.aborts, b->u.upload.aborts);
     } else if (a->kind == COMMAND_VERSION_PIN) {
         assert_true(a->u.pin.reader == b->u.pin.reader && a->u.pin.lasts_ms == b->u.pin.lasts_ms);
+    } else if (a->kind == COMMAND_CHUNK_MARK) {
+        assert_true(same_digest(a->u.mark.digest, b->u.mark.digest) && a->u.mark.k == b->u.mark.k);
+        assert_true(a->u.mark.config_index == b->u.mark.config_index && a->u.mark.since == b->u.mark.since);
     } else if (a->kind == COMMAND_ERA_RAISE) {
         assert_int_equal(a->u.era, b->u.era);
     } else if (a->kind == COMMAND_FENCE_LOAD) {
@@ -451,7 +457,8 @@ static void check_fields(const struct command *a, const struct command *b) {
         break;
     case COMMAND_REF_DEL:
     case COMMAND_REF_CONFIRM:
-        assert_true(same_version(a->u.refs.version, b->u.refs.version));
+    case COMMAND_REF_CLASS:
+        assert_true(same_version(a->u.refs.version, b->u.refs.version) && a->u.refs.coded == b->u.refs.coded);
         assert_int_equal(a->u.refs.chunk_count, b->u.refs.chunk_count);
         check_chunks(a->u.refs.chunks, b->u.refs.chunks, a->u.refs.chunk_count);
         break;
@@ -712,7 +719,10 @@ static struct query late_query_sample(enum query_kind kind) {
     if (kind == QUERY_FENCES) {
         return (struct query){.kind = kind, .after_fence = {(const uint8_t *)"position", 8}};
     }
-    return (struct query){.kind = kind, .client = {kind == QUERY_ERA ? 0 : 6}};
+    if (kind == QUERY_MARK) {
+        return (struct query){.kind = kind, .digest = chunked(3).digest};
+    }
+    return (struct query){.kind = kind, .client = {kind == QUERY_ERA || kind == QUERY_MARKS ? 0 : 6}};
 }
 
 static struct query query_sample(enum query_kind kind) {
