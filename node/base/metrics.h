@@ -57,6 +57,7 @@
     X(COUNTER, chunks_repaired_bytes, NONE, NONE, "Bytes of missing or corrupt chunks fetched from other nodes.")    \
     X(COUNTER, chunk_repair_retries, NONE, NONE, "Chunk repairs that failed and were retried.")                      \
     X(COUNTER, chunk_fetches_late, NONE, NONE, "Chunk reads sent to a second node because the first was slow.")      \
+    X(COUNTER, chunks_decoded, NONE, NONE, "Chunks rebuilt from erasure-coded shards.")                              \
     X(GAUGE, chunk_repairs_waiting, NONE, NONE, "Chunks queued for repair.")                                         \
     X(COUNTER, chunks_spared_bytes, NONE, NONE, "Chunk bytes not sent because the receiving node already had them.") \
     X(COUNTER, scrubbed_rows, NONE, NONE, "Rows verified by the scrub.")                                             \

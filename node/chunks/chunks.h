@@ -87,10 +87,18 @@ struct chunk_writer {
  */
 void chunk_write(struct chunk_writer *w, struct chunk_ref *ref, uint8_t *stored, size_t size);
 
-/* One chunk's verified bytes, from here or from whoever has them; they are the caller's then, to be free()d. */
+enum fetch_purpose {
+    FETCH_READ,       /* A client waits, so a slow node is overtaken. */
+    FETCH_UNVERIFIED, /* The same, but the receiver of the bytes must verify the digest. */
+    FETCH_REPAIR,     /* The local copy is missing or corrupt; only a local shard is used. */
+    FETCH_SCRUB       /* Compares the shards with the chunk. ERR_DAMAGED: the local one is wrong. */
+};
+/* Reads one whole chunk from copies or shards on any nodes. The callback owns the bytes and must free() them.
+ * ERR_NOT_FOUND: all replicas responded, with no copy and fewer than k shards. */
 struct fetch;
 typedef void fetch_cb(void *ctx, int status, uint8_t *stored, size_t size);
-struct fetch *fetch_begin(struct chunks *c, const struct digest *digest, bool skip_local, fetch_cb *cb, void *ctx);
+struct fetch *fetch_begin(struct chunks *c, const struct digest *digest, enum fetch_purpose purpose, fetch_cb *cb,
+                          void *ctx);
 void fetch_cancel(struct fetch *x); /* its callback is not made */
 
 /* The scrub of this node: all of its rows and chunks are read again, and mended from the others'. */

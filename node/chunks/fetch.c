@@ -1,80 +1,89 @@
-/* One chunk's bytes, verified once: from this node's disk when it is there, else from the node that promises to
- * answer first, by the average of its latencies and the power of two choices (Mitzenmacher 2001). A bad copy is
- * reported to the node that holds it, for repair, and the bytes are taken from elsewhere.
+/* Reads one chunk and verifies its digest. The local disk comes first, then the nodes that are likely to respond
+ * soonest, by the power of two choices (Mitzenmacher 2001). A replica responds with the form that it holds, so a fetch
+ * needs no knowledge of a conversion: it ends with the first whole copy, or with the first k shards that decode to the
+ * digest.
  *
- *   LOCAL ──miss──▶ REMOTE ──bytes──▶ VERIFY ──ok──▶ done
- *     or too late     ▲ ▼ next node      │ bad
- *                     └──────────────────┘             all asked: the most telling error
+ *   LOCAL ──miss, shard──▶ REMOTE ──a whole copy, or k shards──▶ VERIFY ──ok──▶ done
+ *     or too late            ▲ ▼ further nodes                     │ mismatch
+ *                            └─────────────────────────────────────┘       no node left: the most specific error
  *
- * The own disk is given as long as another node: one that hangs may never answer, and then the others are asked. A node
- * that takes much longer than it used to is overtaken: one more is asked, and whoever comes first will do (Dean and
- * Barroso, "The Tail at Scale", 2013). What is late is told by what is usual there, so when all are slow few are. */
+ * The local disk has the same timeout as another node, because a disk that hangs may never respond. A read replaces
+ * each late request by one to a further node, and uses the response that comes first (Dean and Barroso, "The Tail at
+ * Scale", 2013). A wrong copy or shard is reported to its holder, which verifies it before it repairs it (I10). */
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/base/container.h"
+#include "node/base/shard_set.h"
 #include "node/chunks/copies_internal.h"
+#include "node/chunks/held.h"
+#include "node/chunks/latency_internal.h"
 
 #define FETCH_MAGIC 0x46455443u
-#define LATENCY_WEIGHT 8   /* a new sample counts for an eighth in the average, */
-#define DEVIATION_WEIGHT 4 /* and for a quarter in the deviation from it (RFC 6298) */
-#define LATE_DEVIATIONS 4
-#define LATE_LEAST_MS 20
-#define LATE_UNKNOWN_MS 200 /* of a node that was never asked */
-#define FETCH_ASKS_MAX 2    /* at once */
+#define FETCH_LOCAL 0                          /* in place of a node's number: this node's disk */
+#define FETCH_ASKS_MAX (2 * (SHARD_K_MAX - 1)) /* at once: the missing shards, and one more for each that is late */
 
-struct latency {
-    uint32_t node;
-    bool known;
-    uint64_t average_ms8;   /* times LATENCY_WEIGHT */
-    uint64_t deviation_ms4; /* times DEVIATION_WEIGHT */
-    UT_hash_handle hh;
-};
+enum look_kind { LOOK_LOCAL, LOOK_WHOLE, LOOK_SHARDS };
 
-/* What a thread of the disk works on; whoever waits for it may give it up. */
+/* One step on the pool: it reads the local disk, verifies a peer's whole copy, or decodes shards. */
 struct fetch_look {
     struct disk_op op;
     TAILQ_ENTRY(fetch_look) link;
     struct chunks *chunks;
-    struct fetch *fetch; /* NULL: given up */
+    struct fetch *fetch; /* NULL: abandoned */
     struct digest digest;
-    uint32_t from; /* 0: the own disk */
-    bool promised; /* as of the fetch */
+    enum look_kind kind;
+    enum fetch_purpose purpose;
+    uint32_t from;    /* LOOK_WHOLE */
+    bool only_shard;  /* LOOK_LOCAL ignores a full copy */
+    bool found_shard; /* LOOK_LOCAL: `bytes` are a shard */
+    bool compares;    /* compare each shard with the verified chunk */
+    struct shard_set shards;
+    uint32_t wrong; /* a mask of `shards` */
     uint8_t *bytes;
     size_t size;
 };
 
-/* What another node was asked for, in the same way. */
+/* One request to another node. */
 struct fetch_ask {
     TAILQ_ENTRY(fetch_ask) link;
     struct chunks *chunks;
-    struct fetch *fetch;
+    struct fetch *fetch; /* NULL: abandoned */
     uint32_t node;
-    uint64_t asked_ms;
+    uint64_t asked_ms, late_at_ms;
+    bool late;
 };
 
 struct fetch {
     uint32_t magic;
     struct chunks *chunks;
     TAILQ_ENTRY(fetch) link;
-    struct fetch_look *look; /* under way; or NULL */
+    struct fetch_look *look; /* pending, or NULL */
     struct fetch_ask *asks[FETCH_ASKS_MAX];
-    struct timer patience; /* with the own disk, or with who was asked last */
+    uint32_t ask_count;
+    struct timer timeout; /* of the local disk, or of the next request to become late */
     struct digest digest;
+    enum fetch_purpose purpose;
     uint32_t group;
-    uint32_t candidates[ROUTE_NODES_MAX]; /* not yet asked */
+    uint32_t candidates[ROUTE_NODES_MAX]; /* nodes that have had no request */
     uint32_t candidate_count;
-    uint32_t unasked; /* replicas that are not alive: a copy may be there */
-    bool promised;    /* a file that is read has it */
-    int worst;        /* what to report when everybody failed */
+    uint32_t unasked; /* unreachable replicas, which may have a copy */
+    struct shard_set shards;
+    uint32_t decoded; /* the number of shards at the last decode, which did not match */
+    int worst;        /* the status to report if all nodes fail */
     fetch_cb *cb;
     void *ctx;
 };
 
-static void next(struct fetch *x);
+static void advance(struct fetch *x);
+
+static bool is_read(enum fetch_purpose purpose) {
+    return purpose == FETCH_READ || purpose == FETCH_UNVERIFIED;
+}
 
 static void look_free(struct fetch_look *k) {
     TAILQ_REMOVE(&k->chunks->looks, k, link);
+    shard_set_release(&k->shards);
     free(k->bytes);
     free(k);
 }
@@ -84,7 +93,7 @@ static void ask_free(struct fetch_ask *k) {
     free(k);
 }
 
-static void give_up_look(struct fetch *x) {
+static void abandon_look(struct fetch *x) {
     if (x->look) {
         x->look->fetch = NULL;
         x->look = NULL;
@@ -93,19 +102,17 @@ static void give_up_look(struct fetch *x) {
 
 static void fetch_free(struct fetch *x) {
     TAILQ_REMOVE(&x->chunks->fetches, x, link);
-    timer_stop(x->chunks->params.timers, &x->patience);
-    give_up_look(x);
-    for (unsigned i = 0; i < FETCH_ASKS_MAX; i++) {
-        if (x->asks[i]) {
-            x->asks[i]->fetch = NULL;
-        }
+    timer_stop(x->chunks->params.timers, &x->timeout);
+    abandon_look(x);
+    for (uint32_t i = 0; i < x->ask_count; i++) {
+        x->asks[i]->fetch = NULL;
     }
+    shard_set_release(&x->shards);
     x->magic = 0;
     free(x);
 }
 
-/* After the end of all work nobody is called any more; who waits may still give it up, so it stays until the release.
- */
+/* After chunks_stop no callback is made. The caller may still cancel the fetch, so it stays until the release. */
 static void fetch_finish(struct fetch *x, int status, uint8_t *bytes, size_t size) {
     if (x->chunks->stopped) {
         free(bytes);
@@ -115,40 +122,22 @@ static void fetch_finish(struct fetch *x, int status, uint8_t *bytes, size_t siz
     }
 }
 
-/* ---- how long nodes take ----------------------------------------------------------------------------------------- */
-
-static struct latency *latency_of(struct chunks *c, uint32_t node) {
-    struct latency *l;
-    HASH_FIND(hh, c->latencies, &node, sizeof(node), l);
-    if (!l) {
-        l = calloc(1, sizeof(*l));
-        CHECK(l); /* one per member */
-        l->node = node;
-        HASH_ADD(hh, c->latencies, node, sizeof(l->node), l);
+/* Corruption is the most specific error. ERR_NOT_FOUND stands only while no node has failed in another way. */
+static void note_failure(struct fetch *x, int status) {
+    CHECK(status != 0);
+    if (x->worst != ERR_CORRUPT && (status != ERR_NOT_FOUND || x->worst == 0)) {
+        x->worst = status;
     }
-    return l;
 }
 
-static void learn_latency(const struct fetch_ask *k, bool failed) {
-    struct latency *l = latency_of(k->chunks, k->node);
-    uint64_t took = clock_now_ms(k->chunks->params.clock) - k->asked_ms + (failed ? CHUNKS_ATTEMPT_MS : 0);
-    uint64_t average = l->average_ms8 / LATENCY_WEIGHT;
-    l->deviation_ms4 += (took > average ? took - average : average - took) - l->deviation_ms4 / DEVIATION_WEIGHT;
-    l->average_ms8 += took - average;
-    l->known = true;
+/* Takes over the bytes. A node with a shard does not have the chunk, if no further shards are found. */
+static void keep_shard(struct fetch *x, uint32_t from, uint8_t *bytes, size_t size) {
+    int rc = shard_set_add(&x->shards, from, bytes, size);
+    note_failure(x, rc ? rc : ERR_NOT_FOUND);
 }
 
-/* After which it takes longer than it used to. */
-static uint64_t late_ms(struct chunks *c, uint32_t node) {
-    const struct latency *l = latency_of(c, node);
-    uint64_t late = l->average_ms8 / LATENCY_WEIGHT + LATE_DEVIATIONS * l->deviation_ms4 / DEVIATION_WEIGHT;
-    return !l->known ? LATE_UNKNOWN_MS : late > LATE_LEAST_MS ? late : LATE_LEAST_MS;
-}
-
-/* ---- bytes to be verified ---------------------------------------------------------------------------------------- */
-
-static void ask_chunk(struct chunks *c, uint32_t node, const struct digest *digest, bool doubt, peers_reply_cb *cb,
-                      void *ctx) {
+static void send_get(struct chunks *c, uint32_t node, const struct digest *digest, bool doubt, peers_reply_cb *cb,
+                     void *ctx) {
     const struct chunk_get_request req = {.digest = *digest, .doubt = doubt};
     struct buf body;
     buf_init(&body, PEER_BODY_MAX);
@@ -157,139 +146,196 @@ static void ask_chunk(struct chunks *c, uint32_t node, const struct digest *dige
     buf_release(&body);
 }
 
-static void nobody_waits(void *ctx, int status, const uint8_t *body, size_t size) {
+/* ---- steps on the pool ------------------------------------------------------------------------------------------- */
+
+static int check_header(const struct fetch_look *k) {
+    uint32_t flags;
+    uint64_t plain_size;
+    return chunk_header_decode(k->bytes, k->size, &flags, &plain_size);
+}
+
+static int check_whole(const struct fetch_look *k) {
+    return k->purpose == FETCH_UNVERIFIED ? check_header(k) : copies_verify(&k->digest, k->bytes, k->size);
+}
+
+static int read_local(struct txn *t, struct fetch_look *k) {
+    enum chunk_form form = CHUNK_SHARD;
+    int rc = k->only_shard ? chunk_form_of(t, &k->digest, &form) : 0;
+    if (rc || form != CHUNK_SHARD) {
+        return rc ? rc : ERR_NOT_FOUND;
+    }
+    k->bytes = malloc(CHUNK_STORED_MAX);
+    rc = k->bytes ? held_read(t, &k->digest, k->bytes, &form, &k->size) : ERR_NOMEM;
+    k->found_shard = rc == 0 && form == CHUNK_SHARD;
+    return rc || k->found_shard ? rc : check_whole(k);
+}
+
+/* The digest covers the shards that were used, so their checksums matter only after a mismatch. */
+static int decode(struct fetch_look *k) {
+    k->bytes = malloc(CHUNK_STORED_MAX);
+    if (!k->bytes) {
+        return ERR_NOMEM;
+    }
+    if (shard_set_join(&k->shards, k->bytes, &k->size) == 0 && check_whole(k) == 0) {
+        return 0;
+    }
+    k->compares = true;
+    int rc = shard_set_rebuild(&k->shards, &k->digest, k->bytes, &k->size);
+    if (rc == ERR_CORRUPT) {
+        k->wrong = shard_set_corrupt(&k->shards, &k->digest);
+    }
+    return rc ? rc : check_header(k);
+}
+
+static int look_run(struct txn *t, struct disk_op *op) {
+    struct fetch_look *k = (struct fetch_look *)op;
+    if (k->kind == LOOK_LOCAL) {
+        return read_local(t, k);
+    }
+    int rc = k->kind == LOOK_SHARDS ? decode(k) : check_whole(k);
+    return rc || !k->compares ? rc : shard_set_wrong(&k->shards, &k->digest, k->bytes, k->size, &k->wrong);
+}
+
+static void doubt_answered(void *ctx, int status, const uint8_t *body, size_t size) {
     (void)ctx;
     (void)status;
     (void)body;
     (void)size;
 }
 
-static int look_run(struct txn *t, struct disk_op *op) {
-    struct fetch_look *k = (struct fetch_look *)op;
-    if (k->from == 0) {
-        k->bytes = malloc(CHUNK_STORED_MAX);
-        int rc = k->bytes ? chunk_get(t, &k->digest, k->bytes, CHUNK_STORED_MAX, &k->size) : ERR_NOMEM;
-        if (rc) {
-            return rc;
+/* Returns whether the local shard is wrong. A repair replaces the local shard anyway, and so reports nothing about it.
+ */
+static bool report_findings(const struct fetch_look *k, int status) {
+    struct chunks *c = k->chunks;
+    bool local_wrong = false;
+    if (k->kind == LOOK_LOCAL && !k->only_shard) {
+        c->looked(c, &k->digest, status, is_read(k->purpose));
+    }
+    if (k->kind == LOOK_WHOLE && status == ERR_CORRUPT) {
+        send_get(c, k->from, &k->digest, true, doubt_answered, NULL);
+    }
+    for (uint32_t i = 0; i < k->shards.count; i++) {
+        if (k->wrong & 1u << i && k->shards.at[i].from != FETCH_LOCAL) {
+            send_get(c, k->shards.at[i].from, &k->digest, true, doubt_answered, NULL);
+        } else if (k->wrong & 1u << i) {
+            local_wrong = true;
         }
     }
-    return copies_verify(&k->digest, k->bytes, k->size);
-}
-
-static bool is_asked(const struct fetch *x) {
-    return x->asks[0] || x->asks[1];
-}
-
-/* Whoever is still asked is late. */
-static void go_on(struct fetch *x) {
-    if (x->candidate_count > 0 || !is_asked(x)) {
-        next(x);
+    if (local_wrong && k->purpose != FETCH_REPAIR) {
+        c->looked(c, &k->digest, ERR_CORRUPT, true);
     }
-}
-
-static void look_failed(struct fetch *x, int status, uint32_t from) {
-    if (x->worst == 0 || status == ERR_CORRUPT) {
-        x->worst = status;
-    }
-    if (status == ERR_CORRUPT && from != 0) {
-        /* It verifies for itself: nobody's word makes a copy bad. */
-        ask_chunk(x->chunks, from, &x->digest, true, nobody_waits, NULL);
-    }
-    go_on(x);
+    return local_wrong;
 }
 
 static void look_done(struct disk_op *op, int status) {
     struct fetch_look *k = (struct fetch_look *)op;
-    struct fetch *x = k->fetch;
     struct chunks *c = k->chunks;
-    if (k->from == 0 && !c->stopped) {
-        c->looked(c, &k->digest, status, k->promised);
-    }
+    bool local_wrong = !c->stopped && report_findings(k, status);
+    struct fetch *x = k->fetch;
     if (x) {
         CHECK(x->magic == FETCH_MAGIC && x->look == k);
         x->look = NULL;
-        timer_stop(c->params.timers, &x->patience);
+        timer_stop(c->params.timers, &x->timeout);
     }
-    if (x && status == 0) {
+    if (!x || c->stopped) {
+        look_free(k);
+        return;
+    }
+    if (local_wrong && x->purpose == FETCH_SCRUB) {
+        fetch_finish(x, ERR_DAMAGED, NULL, 0);
+    } else if (status == 0 && !k->found_shard) {
+        c->params.metrics->chunks_decoded += k->kind == LOOK_SHARDS;
         fetch_finish(x, 0, k->bytes, k->size);
         k->bytes = NULL;
-    } else if (x && !c->stopped) {
-        look_failed(x, status, k->from);
+    } else {
+        if (status == 0) {
+            keep_shard(x, FETCH_LOCAL, k->bytes, k->size);
+            k->bytes = NULL;
+        } else if (!k->only_shard) {
+            note_failure(x, status);
+        }
+        advance(x);
     }
     look_free(k);
 }
 
-/* from: whose bytes these are, which are taken over; 0: those of the own disk. */
-static void look(struct fetch *x, uint32_t from, uint8_t *bytes, size_t size) {
-    struct chunks *c = x->chunks;
+static struct fetch_look *look_new(struct fetch *x, enum look_kind kind) {
     struct fetch_look *k = calloc(1, sizeof(*k));
     CHECK(k && !x->look);
-    *k = (struct fetch_look){.op = {.run = look_run, .done = look_done},
-                             .chunks = c,
-                             .fetch = x,
-                             .digest = x->digest,
-                             .from = from,
-                             .promised = x->promised,
-                             .size = size};
-    k->bytes = bytes;
+    k->op = (struct disk_op){.run = look_run, .done = look_done};
+    k->chunks = x->chunks;
+    k->fetch = x;
+    k->digest = x->digest;
+    k->kind = kind;
+    k->purpose = x->purpose;
+    k->compares = x->shards.count > 0 && (x->purpose == FETCH_SCRUB || x->decoded > 0);
+    shard_set_copy(&x->shards, &k->shards);
     x->look = k;
-    TAILQ_INSERT_TAIL(&c->looks, k, link);
-    if (from != 0) {
-        disk_work(c->params.disk, &k->op);
-    } else {
-        timer_start(c->params.timers, &x->patience, clock_now_ms(c->params.clock) + CHUNKS_ATTEMPT_MS);
-        disk_read(c->params.disk, DISK_CHUNKS, &k->op);
-    }
+    TAILQ_INSERT_TAIL(&x->chunks->looks, k, link);
+    timer_stop(x->chunks->params.timers, &x->timeout);
+    return k;
+}
+
+static void look_locally(struct fetch *x) {
+    struct chunks *c = x->chunks;
+    struct fetch_look *k = look_new(x, LOOK_LOCAL);
+    k->only_shard = x->purpose == FETCH_REPAIR && x->candidate_count > 0;
+    timer_start(c->params.timers, &x->timeout, clock_now_ms(c->params.clock) + CHUNKS_ATTEMPT_MS);
+    disk_read(c->params.disk, DISK_CHUNKS, &k->op);
+}
+
+/* Takes over the bytes. */
+static void verify_whole(struct fetch *x, uint32_t from, uint8_t *bytes, size_t size) {
+    struct fetch_look *k = look_new(x, LOOK_WHOLE);
+    k->from = from;
+    k->bytes = bytes;
+    k->size = size;
+    disk_work(x->chunks->params.disk, &k->op);
+}
+
+static void verify_shards(struct fetch *x) {
+    struct fetch_look *k = look_new(x, LOOK_SHARDS);
+    x->decoded = x->shards.count;
+    disk_work(x->chunks->params.disk, &k->op);
 }
 
 /* ---- other nodes ------------------------------------------------------------------------------------------------- */
 
-/* What is late is not given up, unless it is the own disk. */
-static void patience_fire(struct timer *t) {
-    struct fetch *x = CONTAINER(t, struct fetch, patience);
-    CHECK(x->magic == FETCH_MAGIC);
-    if (x->candidate_count > 0) {
-        x->chunks->params.metrics->chunk_fetches_late += is_asked(x);
-        give_up_look(x);
-        next(x);
-    }
-}
-
-static void take_bytes(struct fetch *x, uint32_t from, int status, const uint8_t *body, size_t size) {
+static void take_response(struct fetch *x, uint32_t from, int status, const uint8_t *body, size_t size) {
     if (!status && (size < CHUNK_HEADER_SIZE || size > CHUNK_STORED_MAX)) {
         status = ERR_CORRUPT;
     }
-    if (!status && x->look) {
-        x->candidates[x->candidate_count++] = from; /* should those be bad that are being verified */
+    if (!status && x->look && !shard_is(body, size)) {
+        x->candidates[x->candidate_count++] = from; /* in case the pending verification fails */
         return;
     }
     uint8_t *bytes = status ? NULL : malloc(size);
-    if (bytes) {
-        memcpy(bytes, body, size);
-        timer_stop(x->chunks->params.timers, &x->patience);
-        look(x, from, bytes, size);
-        return;
+    if (!bytes) {
+        note_failure(x, status ? status : ERR_NOMEM);
+    } else if (shard_is(memcpy(bytes, body, size), size)) {
+        keep_shard(x, from, bytes, size);
+    } else {
+        verify_whole(x, from, bytes, size);
     }
-    if (x->worst != ERR_CORRUPT && (status != ERR_NOT_FOUND || x->worst == 0)) {
-        x->worst = status ? status : ERR_NOMEM;
-    }
-    if (!x->look) {
-        go_on(x);
-    }
+    advance(x);
 }
 
-static void fetched(void *ctx, int status, const uint8_t *body, size_t size) {
+static void responded(void *ctx, int status, const uint8_t *body, size_t size) {
     struct fetch_ask *k = ctx;
     struct fetch *x = k->fetch;
+    struct chunks *c = k->chunks;
     uint32_t node = k->node;
-    learn_latency(k, status != 0);
-    for (unsigned i = 0; x && i < FETCH_ASKS_MAX; i++) {
-        x->asks[i] = x->asks[i] == k ? NULL : x->asks[i];
+    latency_learn(c, node, clock_now_ms(c->params.clock) - k->asked_ms + (status ? CHUNKS_ATTEMPT_MS : 0));
+    for (uint32_t i = 0; x && i < x->ask_count; i++) {
+        if (x->asks[i] == k) {
+            x->asks[i] = x->asks[--x->ask_count];
+            break;
+        }
     }
     ask_free(k);
     if (x) {
         CHECK(x->magic == FETCH_MAGIC);
-        take_bytes(x, node, status, body, size);
+        take_response(x, node, status, body, size);
     }
 }
 
@@ -337,51 +383,102 @@ static uint32_t choose(struct fetch *x) {
     struct chunks *c = x->chunks;
     uint32_t n = x->candidate_count;
     uint32_t a = (uint32_t)(random_u64(c->params.random) % n), b = (uint32_t)(random_u64(c->params.random) % n);
-    uint64_t la = latency_of(c, x->candidates[a])->average_ms8, lb = latency_of(c, x->candidates[b])->average_ms8;
-    return take_candidate(x, la <= lb ? a : b);
+    return take_candidate(x, latency_score(c, x->candidates[a]) <= latency_score(c, x->candidates[b]) ? a : b);
 }
 
-/* Beside the one that is late, if there is one. */
-static void next(struct fetch *x) {
+static void ask_next(struct fetch *x) {
     struct chunks *c = x->chunks;
-    if (x->candidate_count == 0) {
-        bool open = x->worst == 0 || (x->worst == ERR_NOT_FOUND && x->unasked > 0);
-        fetch_finish(x, open ? ERR_UNAVAILABLE : x->worst, NULL, 0);
+    struct fetch_ask *k = calloc(1, sizeof(*k));
+    CHECK(k && x->ask_count < FETCH_ASKS_MAX);
+    *k = (struct fetch_ask){.chunks = c, .fetch = x, .node = choose(x), .asked_ms = clock_now_ms(c->params.clock)};
+    k->late_at_ms = k->asked_ms + latency_late_ms(c, k->node);
+    TAILQ_INSERT_TAIL(&c->asks, k, link);
+    x->asks[x->ask_count++] = k;
+    send_get(c, k->node, &x->digest, false, responded, k);
+}
+
+/* ---- the next step ----------------------------------------------------------------------------------------------- */
+
+static bool may_ask(const struct fetch *x, unsigned wanted) {
+    unsigned timely = 0;
+    for (uint32_t i = 0; i < x->ask_count; i++) {
+        timely += !x->asks[i]->late;
+    }
+    return x->candidate_count > 0 && timely < wanted && x->ask_count < 2 * wanted;
+}
+
+static void watch_lateness(struct fetch *x) {
+    uint64_t first_ms = UINT64_MAX;
+    for (uint32_t i = 0; i < x->ask_count; i++) {
+        if (!x->asks[i]->late && x->asks[i]->late_at_ms < first_ms) {
+            first_ms = x->asks[i]->late_at_ms;
+        }
+    }
+    timer_stop(x->chunks->params.timers, &x->timeout);
+    if (is_read(x->purpose) && x->candidate_count > 0 && first_ms != UINT64_MAX) {
+        timer_start(x->chunks->params.timers, &x->timeout, first_ms);
+    }
+}
+
+static void advance(struct fetch *x) {
+    if (x->look) {
         return;
     }
-    struct fetch_ask *k = calloc(1, sizeof(*k));
-    bool first = !is_asked(x);
-    CHECK(k && (!x->asks[0] || !x->asks[1]));
-    *k = (struct fetch_ask){.chunks = c, .fetch = x, .node = choose(x), .asked_ms = clock_now_ms(c->params.clock)};
-    TAILQ_INSERT_TAIL(&c->asks, k, link);
-    x->asks[x->asks[0] ? 1 : 0] = k;
-    if (first && x->promised && x->candidate_count > 0) {
-        timer_start(c->params.timers, &x->patience, k->asked_ms + late_ms(c, k->node));
+    unsigned missing = shard_set_missing(&x->shards);
+    if (missing == 0 && x->decoded < x->shards.count) {
+        verify_shards(x);
+        return;
     }
-    ask_chunk(c, k->node, &x->digest, false, fetched, k);
+    while (may_ask(x, missing > 0 ? missing : 1)) {
+        ask_next(x);
+    }
+    if (x->ask_count > 0) {
+        watch_lateness(x);
+        return;
+    }
+    bool open = x->worst == 0 || (x->worst == ERR_NOT_FOUND && x->unasked > 0);
+    fetch_finish(x, open ? ERR_UNAVAILABLE : x->worst, NULL, 0);
 }
 
-struct fetch *fetch_begin(struct chunks *c, const struct digest *digest, bool skip_local, fetch_cb *cb, void *ctx) {
+/* A late request stays open. Only a read of the local disk is abandoned. */
+static void timeout_fire(struct timer *t) {
+    struct fetch *x = CONTAINER(t, struct fetch, timeout);
+    struct chunks *c = x->chunks;
+    CHECK(x->magic == FETCH_MAGIC);
+    if (x->candidate_count == 0 || c->stopped) {
+        return;
+    }
+    uint32_t before = x->ask_count;
+    for (uint32_t i = 0; i < x->ask_count; i++) {
+        x->asks[i]->late = x->asks[i]->late_at_ms <= clock_now_ms(c->params.clock);
+    }
+    abandon_look(x);
+    advance(x); /* It cannot finish the fetch, because a candidate is left. */
+    c->params.metrics->chunk_fetches_late += before > 0 ? x->ask_count - before : 0;
+}
+
+struct fetch *fetch_begin(struct chunks *c, const struct digest *digest, enum fetch_purpose purpose, fetch_cb *cb,
+                          void *ctx) {
     struct fetch *x = calloc(1, sizeof(*x));
     struct groups_info info;
     CHECK(x);
     x->magic = FETCH_MAGIC;
     x->chunks = c;
     x->digest = *digest;
-    x->promised = !skip_local;
+    x->purpose = purpose;
     x->group = chunks_group_of(c, digest);
     x->cb = cb;
     x->ctx = ctx;
     TAILQ_INSERT_TAIL(&c->fetches, x, link);
     groups_info(c->params.groups, x->group, &info);
     add_candidates(x);
-    x->patience.fire = patience_fire;
+    x->timeout.fire = timeout_fire;
     bool hangs = disk_waits_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS;
-    /* With nobody to ask, the local look says what there is to say, in a later turn. */
-    if ((!skip_local && info.here && !hangs) || x->candidate_count == 0) {
-        look(x, 0, NULL, 0);
+    /* Without candidates, the local read makes sure that the callback comes in a later turn. */
+    if ((info.here && !hangs) || x->candidate_count == 0) {
+        look_locally(x);
     } else {
-        next(x);
+        advance(x);
     }
     return x;
 }
@@ -392,7 +489,6 @@ void fetch_cancel(struct fetch *x) {
 }
 
 void fetch_release(struct chunks *c) {
-    struct latency *l, *after;
     while (!TAILQ_EMPTY(&c->fetches)) {
         fetch_free(TAILQ_FIRST(&c->fetches));
     }
@@ -402,8 +498,5 @@ void fetch_release(struct chunks *c) {
     while (!TAILQ_EMPTY(&c->asks)) {
         ask_free(TAILQ_FIRST(&c->asks));
     }
-    HASH_ITER(hh, c->latencies, l, after) {
-        HASH_DEL(c->latencies, l);
-        free(l);
-    }
+    latency_release(c);
 }

@@ -34,6 +34,7 @@ struct chunks {
     TAILQ_HEAD(, fetch_look) looks;
     TAILQ_HEAD(, fetch_ask) asks;
     struct latency *latencies; /* by node */
+    bool compares_shard;       /* a peer doubted a local shard, and a fetch checks it */
     struct repair *repair;
     struct drops *drops;
     struct sweep *sweep;
@@ -74,6 +75,9 @@ void store_chunk_release(struct chunks *c);
 int serve_chunk_refusal(const struct chunks *c,
                         size_t size); /* why a chunk cannot be taken at this moment; 0: it can */
 void serve_chunk_release(struct chunks *c);
+
+/* serve_get.c */
+void serve_chunk_get(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size);
 
 void fetch_release(struct chunks *c);
 

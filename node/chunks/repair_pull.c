@@ -99,7 +99,7 @@ static void pull_used(void *ctx, int status, const struct raft_config *config, c
     if (rc || it->gone) {
         pull_over(p, rc);
     } else {
-        (void)fetch_begin(p->repair->chunks, &it->digest, true, pull_fetched, p);
+        (void)fetch_begin(p->repair->chunks, &it->digest, FETCH_REPAIR, pull_fetched, p);
     }
 }
 

@@ -129,60 +129,9 @@ static void serve_put(struct chunks *c, struct peers_call *call, const uint8_t *
     }
 }
 
-/* ---- OP_CHUNK_GET ----------------------------------------------------------------------------------------------- */
-
-struct chunk_reply {
-    struct disk_op op;
-    struct chunks *chunks;
-    struct peers_call *call;
-    struct chunk_get_request req;
-    uint8_t *bytes;
-    size_t size;
-};
-
-/* The asker verifies the digest: it must anyway. Only when it found the copy bad is it looked at here. */
-static int outgoing_run(struct txn *t, struct disk_op *op) {
-    struct chunk_reply *o = (struct chunk_reply *)op;
-    o->bytes = malloc(CHUNK_STORED_MAX);
-    int rc = o->bytes ? chunk_get(t, &o->req.digest, o->bytes, CHUNK_STORED_MAX, &o->size) : ERR_NOMEM;
-    if (rc == 0 && o->req.doubt) {
-        rc = copies_verify(&o->req.digest, o->bytes, o->size);
-        o->size = 0;
-    }
-    return rc;
-}
-
-static void outgoing_done(struct disk_op *op, int status) {
-    struct chunk_reply *o = (struct chunk_reply *)op;
-    if (!o->chunks->stopped) {
-        peers_reply(o->call, status, o->bytes, status ? 0 : o->size);
-        repair_looked(o->chunks, &o->req.digest, status, false);
-    }
-    free(o->bytes);
-    free(o);
-}
-
-static void serve_get(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size) {
-    struct chunk_reply *o = calloc(1, sizeof(*o));
-    int rc = o ? chunk_get_decode(body, size, &o->req) : ERR_NOMEM;
-    if (disk_waits_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS) {
-        rc = ERR_BUSY; /* the disk hangs: whoever asks need not find that out by waiting */
-    }
-    if (rc) {
-        free(o);
-        peers_reply(call, rc, NULL, 0);
-        return;
-    }
-    o->op.run = outgoing_run;
-    o->op.done = outgoing_done;
-    o->chunks = c;
-    o->call = call;
-    disk_read(c->params.disk, DISK_CHUNKS, &o->op);
-}
-
 bool chunks_request(struct chunks *c, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
     static void (*const served[PEER_OPS])(struct chunks *, struct peers_call *, const uint8_t *,
-                                          size_t) = {[OP_CHUNK_PUT] = serve_put, [OP_CHUNK_GET] = serve_get};
+                                          size_t) = {[OP_CHUNK_PUT] = serve_put, [OP_CHUNK_GET] = serve_chunk_get};
     if (served[op]) {
         served[op](c, call, body, size);
     }

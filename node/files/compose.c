@@ -386,7 +386,7 @@ static bool take_chunk(struct composing *c, const struct sequence_place *at) {
         c->few = (size_t)at->chunk.size;
         c->few_start = at->start;
         c->refs++;
-        (void)fetch_begin(c->files->params.chunks, &at->chunk.digest, false, few_fetched, c);
+        (void)fetch_begin(c->files->params.chunks, &at->chunk.digest, FETCH_READ, few_fetched, c);
         return false;
     }
     sequence_seek(&c->chunks, at->start + at->chunk.size);

@@ -248,7 +248,7 @@ static void slot_fetch(struct files_get *g, struct chunk_slot *s, const struct s
     s->state = SLOT_FETCHING;
     g->files->get_chunks++;
     g->refs++;
-    s->fetch = fetch_begin(g->files->params.chunks, &s->at.chunk.digest, false, slot_filled, s);
+    s->fetch = fetch_begin(g->files->params.chunks, &s->at.chunk.digest, FETCH_READ, slot_filled, s);
     sequence_seek(&g->asking, at->start + at->chunk.size);
 }
 

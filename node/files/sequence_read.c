@@ -84,7 +84,7 @@ int sequence_place(struct sequence_reader *r, struct sequence_place *out) {
         level_drop(r);
     }
     if (chunk_ref_is_list(&out->chunk)) {
-        r->fetch = fetch_begin(r->chunks, &out->chunk.digest, false, list_fetched, r);
+        r->fetch = fetch_begin(r->chunks, &out->chunk.digest, FETCH_READ, list_fetched, r);
         return ERR_BUSY;
     }
     return 0;

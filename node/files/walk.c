@@ -53,7 +53,7 @@ static void list_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
 
 static void fetch_list(struct walk *w) {
     const struct walk_level *l = lowest(w);
-    (void)fetch_begin(w->files->chunks, &l->chunks[l->looked].digest, false, list_fetched, w);
+    (void)fetch_begin(w->files->chunks, &l->chunks[l->looked].digest, FETCH_READ, list_fetched, w);
 }
 
 static void list_looked_for(void *ctx, int status, const struct raft_config *config, const uint8_t *result,

@@ -10,7 +10,7 @@
 
 #include "crypto/errors.h"
 #include "node/base/buf.h"
-#include "node/base/shard.h"
+#include "node/base/shard_set.h"
 
 #define CUT_SHARDS 16
 
@@ -207,6 +207,60 @@ static void rebuild_combines_only_shards_with_equal_k(void **state) {
     coded_release(&five);
 }
 
+static int add_copy(struct shard_set *set, struct shard shard) {
+    uint8_t *bytes = malloc(shard.size);
+    assert_non_null(bytes);
+    return shard_set_add(set, set->count + 1, memcpy(bytes, shard.bytes, shard.size), shard.size);
+}
+
+static void a_set_counts_different_shards_of_one_k(void **state) {
+    struct coded_chunk three, seven;
+    struct shard_set set = {0};
+    (void)state;
+    coded_init(&three, 500, 3);
+    coded_init(&seven, 500, 7);
+    const struct {
+        struct shard shard;
+        unsigned missing;
+    } steps[] = {{seven.shards[15], 3}, {seven.shards[15], 3}, {seven.shards[0], 2},
+                 {three.shards[1], 1},  {seven.shards[1], 1},  {three.shards[9], 0}};
+    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+        assert_int_equal(add_copy(&set, steps[i].shard), 0);
+        assert_int_equal(shard_set_missing(&set), steps[i].missing);
+    }
+    assert_int_equal(set.count, 5);
+    assert_int_equal(add_copy(&set, (struct shard){three.chunk, three.size}), ERR_CORRUPT);
+    for (unsigned i = 2; set.count < SHARD_SET_MAX; i++) {
+        assert_int_equal(add_copy(&set, seven.shards[i]), 0);
+    }
+    assert_int_equal(add_copy(&set, three.shards[0]), ERR_TOO_LARGE);
+    shard_set_release(&set);
+    coded_release(&three);
+    coded_release(&seven);
+}
+
+static void only_decoding_finds_a_wrong_shard_with_a_valid_checksum(void **state) {
+    struct coded_chunk c;
+    struct shard_set set = {0};
+    uint32_t wrong = 0;
+    size_t size = 0;
+    (void)state;
+    coded_init(&c, 500, 5);
+    c.chunk[200] ^= 1;
+    shard_cut(&c.digest, c.chunk, c.size, 3, 1, c.bytes[1]);
+    c.chunk[200] ^= 1;
+    c.bytes[3][SHARD_HEADER_SIZE] ^= 1;
+    for (unsigned i = 0; i < 5; i++) {
+        assert_int_equal(add_copy(&set, c.shards[i]), 0);
+    }
+    assert_int_equal(shard_set_corrupt(&set, &c.digest), 1u << 3);
+    assert_int_equal(shard_set_rebuild(&set, &c.digest, c.out, &size), 0);
+    assert_int_equal(shard_set_wrong(&set, &c.digest, c.out, size, &wrong), 0);
+    assert_int_equal(wrong, 1u << 1 | 1u << 3);
+    shard_set_release(&set);
+    coded_release(&c);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(k_is_the_majority_of_three_to_seven),
@@ -216,6 +270,8 @@ int main(void) {
         cmocka_unit_test(fields_out_of_range_are_refused),
         cmocka_unit_test(rebuild_survives_any_n_minus_k_wrong_shards),
         cmocka_unit_test(rebuild_combines_only_shards_with_equal_k),
+        cmocka_unit_test(a_set_counts_different_shards_of_one_k),
+        cmocka_unit_test(only_decoding_finds_a_wrong_shard_with_a_valid_checksum),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

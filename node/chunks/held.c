@@ -1,0 +1,25 @@
+#include "node/chunks/held.h"
+
+#include "node/chunks/copies_internal.h"
+
+int held_read(struct txn *t, const struct digest *digest, uint8_t *out, enum chunk_form *ret_form, size_t *ret_size) {
+    struct shard_info info;
+    int rc = chunk_form_of(t, digest, ret_form);
+    if (rc || *ret_form != CHUNK_SHARD) {
+        return rc ? rc : chunk_get(t, digest, out, CHUNK_STORED_MAX, ret_size);
+    }
+    rc = chunk_read(t, digest, out, CHUNK_STORED_MAX, ret_form, ret_size);
+    return rc ? rc : shard_parse(out, *ret_size, &info);
+}
+
+int held_shard_info(struct txn *t, const struct digest *digest, struct shard_info *out) {
+    uint8_t header[SHARD_HEADER_SIZE];
+    size_t size;
+    int rc = chunk_shard_head(t, digest, header, &size);
+    return rc ? rc : shard_parse(header, size, out);
+}
+
+int held_check(const struct digest *digest, enum chunk_form form, const uint8_t *bytes, size_t size) {
+    struct shard_info info;
+    return form == CHUNK_SHARD ? shard_check(digest, bytes, size, &info) : copies_verify(digest, bytes, size);
+}

@@ -1,0 +1,58 @@
+/* Each node's response time is a moving average and a mean deviation, as in TCP (RFC 6298). Lateness is measured
+ * against the node's own history, so few responses count as late when all nodes are slow. */
+#include <stdlib.h>
+
+#include "node/chunks/latency_internal.h"
+
+#define LATENCY_WEIGHT 8   /* A new sample counts for an eighth of the average. */
+#define DEVIATION_WEIGHT 4 /* It counts for a quarter of the deviation. */
+#define LATE_DEVIATIONS 4
+#define LATE_LEAST_MS 20
+#define LATE_UNKNOWN_MS 200 /* for a node without samples */
+
+struct latency {
+    uint32_t node;
+    bool known;
+    uint64_t average_ms8;   /* times LATENCY_WEIGHT */
+    uint64_t deviation_ms4; /* times DEVIATION_WEIGHT */
+    UT_hash_handle hh;
+};
+
+static struct latency *latency_of(struct chunks *c, uint32_t node) {
+    struct latency *l;
+    HASH_FIND(hh, c->latencies, &node, sizeof(node), l);
+    if (!l) {
+        l = calloc(1, sizeof(*l));
+        CHECK(l); /* one per member */
+        l->node = node;
+        HASH_ADD(hh, c->latencies, node, sizeof(l->node), l);
+    }
+    return l;
+}
+
+void latency_learn(struct chunks *c, uint32_t node, uint64_t took_ms) {
+    struct latency *l = latency_of(c, node);
+    uint64_t average = l->average_ms8 / LATENCY_WEIGHT;
+    uint64_t deviation = took_ms > average ? took_ms - average : average - took_ms;
+    l->deviation_ms4 += deviation - l->deviation_ms4 / DEVIATION_WEIGHT;
+    l->average_ms8 += took_ms - average;
+    l->known = true;
+}
+
+uint64_t latency_score(struct chunks *c, uint32_t node) {
+    return latency_of(c, node)->average_ms8;
+}
+
+uint64_t latency_late_ms(struct chunks *c, uint32_t node) {
+    const struct latency *l = latency_of(c, node);
+    uint64_t late = l->average_ms8 / LATENCY_WEIGHT + LATE_DEVIATIONS * l->deviation_ms4 / DEVIATION_WEIGHT;
+    return !l->known ? LATE_UNKNOWN_MS : late > LATE_LEAST_MS ? late : LATE_LEAST_MS;
+}
+
+void latency_release(struct chunks *c) {
+    struct latency *l, *after;
+    HASH_ITER(hh, c->latencies, l, after) {
+        HASH_DEL(c->latencies, l);
+        free(l);
+    }
+}

@@ -1,0 +1,14 @@
+/* How long each node takes to respond to a chunk request. */
+#ifndef SHOAL_LATENCY_INTERNAL_H
+#define SHOAL_LATENCY_INTERNAL_H
+
+#include "node/chunks/internal.h"
+
+void latency_learn(struct chunks *c, uint32_t node, uint64_t took_ms);
+/* The average, in units that only serve to compare nodes. */
+uint64_t latency_score(struct chunks *c, uint32_t node);
+/* The time after which a response is unusually late. */
+uint64_t latency_late_ms(struct chunks *c, uint32_t node);
+void latency_release(struct chunks *c);
+
+#endif

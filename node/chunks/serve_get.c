@@ -1,0 +1,79 @@
+/* OP_CHUNK_GET. The response is the whole chunk, or the shard if this node holds only that. The request needs no flag
+ * to allow a shard: shards exist only after all members support them (I16).
+ *
+ * The client verifies the digest, so this node verifies its copy only when the client reports a mismatch. A shard with
+ * a valid checksum is then compared with the chunk that the other shards decode to. */
+#include <stdlib.h>
+
+#include "node/chunks/held.h"
+#include "node/chunks/internal.h"
+
+struct chunk_reply {
+    struct disk_op op;
+    struct chunks *chunks;
+    struct peers_call *call;
+    struct chunk_get_request req;
+    enum chunk_form form;
+    uint8_t *bytes;
+    size_t size;
+};
+
+static int outgoing_run(struct txn *t, struct disk_op *op) {
+    struct chunk_reply *o = (struct chunk_reply *)op;
+    const struct digest *digest = &o->req.digest;
+    o->bytes = malloc(CHUNK_STORED_MAX);
+    int rc = o->bytes ? held_read(t, digest, o->bytes, &o->form, &o->size) : ERR_NOMEM;
+    if (rc == 0 && o->req.doubt) {
+        rc = held_check(digest, o->form, o->bytes, o->size);
+        o->size = 0;
+    }
+    return rc;
+}
+
+/* The fetch itself reports a wrong local shard to repair. */
+static void shard_compared(void *ctx, int status, uint8_t *stored, size_t size) {
+    struct chunks *c = ctx;
+    (void)status;
+    (void)size;
+    free(stored);
+    c->compares_shard = false;
+}
+
+/* One comparison runs at a time (I14). The next read or scrub repeats a report that is dropped. */
+static void compare_shard(struct chunks *c, const struct digest *digest) {
+    if (!c->compares_shard && !repair_is_bad(c, digest)) {
+        c->compares_shard = true;
+        (void)fetch_begin(c, digest, FETCH_SCRUB, shard_compared, c);
+    }
+}
+
+static void outgoing_done(struct disk_op *op, int status) {
+    struct chunk_reply *o = (struct chunk_reply *)op;
+    if (!o->chunks->stopped) {
+        peers_reply(o->call, status, o->bytes, status ? 0 : o->size);
+        repair_looked(o->chunks, &o->req.digest, status, false);
+        if (status == 0 && o->req.doubt && o->form == CHUNK_SHARD) {
+            compare_shard(o->chunks, &o->req.digest);
+        }
+    }
+    free(o->bytes);
+    free(o);
+}
+
+void serve_chunk_get(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size) {
+    struct chunk_reply *o = calloc(1, sizeof(*o));
+    int rc = o ? chunk_get_decode(body, size, &o->req) : ERR_NOMEM;
+    if (disk_waits_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS) {
+        rc = ERR_BUSY; /* The disk hangs, and the client should not wait for a timeout. */
+    }
+    if (rc) {
+        free(o);
+        peers_reply(call, rc, NULL, 0);
+        return;
+    }
+    o->op.run = outgoing_run;
+    o->op.done = outgoing_done;
+    o->chunks = c;
+    o->call = call;
+    disk_read(c->params.disk, DISK_CHUNKS, &o->op);
+}
