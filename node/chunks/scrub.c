@@ -8,6 +8,9 @@
  * pauses are several times as long as the reading was. Where a pass is, and what the last one came to, is a row of
  * LOCAL.
  *
+ * A replica cannot verify a shard alone. Before a page ends, each of its shards is decoded with those of other nodes
+ * and compared with the verified chunk (FETCH_SCRUB).
+ *
  * What becomes of a find: a chunk is pulled anew (repair.c), the state of a group is rebuilt from another node's
  * (node/groups/rebuild.c). What this node keeps for itself, and its journal, nobody else has: that is said. A chunk
  * that is missing altogether is not met here, so each pass has the references looked through, too. */
@@ -35,6 +38,7 @@
 #define SCRUB_YIELD 8               /* then, or while users wait, so many times as long as the reading took */
 #define SCRUB_RATE_MIN (64 * 1024)  /* bytes a second */
 #define SCRUB_RATE_NOW (64 * 1024 * 1024)
+#define SCRUB_CHUNK_PAGES 8 /* a second: higher rates read larger pages, whose chunks are hashed together */
 #define SCRUB_SHORT_ID 8
 
 static const struct slice ROW_KEY = {.bytes = (const uint8_t *)"scrub", .size = 5};
@@ -57,6 +61,7 @@ struct scrub {
     uint64_t last_began_ms;   /* wall clock */
     uint64_t saved_ms, submitted_ms;
     uint32_t tries, told; /* told: finds of the page that have been passed on */
+    uint64_t undecoded;   /* shards of this pass that could not be compared with their chunk */
     struct buf row;
     /* Corruption that only an operator can repair: counted as found and not yet as repaired; seen in this pass. */
     uint32_t standing[DAMAGE_KINDS_COUNT], seen[DAMAGE_KINDS_COUNT];
@@ -324,6 +329,7 @@ static void pass_begin(struct scrub *s) {
     s->info.rows = s->info.chunks = s->info.found = 0;
     memset(s->seen, 0, sizeof(s->seen));
     s->tries = 0;
+    s->undecoded = 0;
     repair_audit(s->chunks);
     save(s);
 }
@@ -335,6 +341,12 @@ static void pass_end(struct scrub *s) {
     s->info.last_chunks = s->info.chunks;
     s->asked = false;
     settle_standing(s);
+    if (s->undecoded > 0) {
+        log_event(s->chunks->params.log, LOG_SCRUB, NULL,
+                  "%" PRIu64 " shards were checked only against their checksums, because too few other shards were "
+                  "available; if 'shoal status' is ok, run 'shoal scrub --now' to verify them",
+                  s->undecoded);
+    }
     log_event(s->chunks->params.log, LOG_SCRUB,
               LOG_FIELDS({"rows", s->info.rows}, {"chunks", s->info.chunks}, {"damaged", s->info.found}),
               "finished: checked %" PRIu64 " rows and %" PRIu64 " chunks, %" PRIu64 " corrupt", s->info.rows,
@@ -392,6 +404,41 @@ static void page_over(struct scrub *s) {
     rest(s);
 }
 
+static void shard_decoded(void *ctx, int status, uint8_t *stored, size_t size);
+
+static void decode_shards(struct scrub *s) {
+    struct scrub_page *p = &s->page;
+    for (; p->shard_count > 0 && !s->stale; p->shard_count--) {
+        const struct digest *d = &p->shards[p->shard_count - 1];
+        struct groups_info info;
+        groups_info(s->chunks->params.groups, chunks_group_of(s->chunks, d), &info);
+        if (info.here) { /* or else the shard waits for the sweep */
+            (void)fetch_begin(s->chunks, d, FETCH_SCRUB, shard_decoded, s);
+            return;
+        }
+    }
+    if (s->stale) {
+        s->stale = false;
+        rest(s);
+    } else {
+        page_over(s);
+    }
+}
+
+static void shard_decoded(void *ctx, int status, uint8_t *stored, size_t size) {
+    struct scrub *s = ctx;
+    CHECK(s->magic == SCRUB_MAGIC && s->state == SCRUB_READING && s->page.shard_count > 0);
+    const struct digest *d = &s->page.shards[--s->page.shard_count];
+    free(stored);
+    s->page.bytes += size;
+    if (status == ERR_DAMAGED) {
+        scrub_page_add_find(&s->page, (struct slice){d->bytes, sizeof(d->bytes)}, ERR_CORRUPT);
+    } else if (status && !s->stale) {
+        s->undecoded++;
+    }
+    decode_shards(s);
+}
+
 static void page_done(struct disk_op *op, int status) {
     struct scrub_page *p = CONTAINER(op, struct scrub_page, op);
     struct scrub *s = CONTAINER(p, struct scrub, page);
@@ -400,13 +447,10 @@ static void page_done(struct disk_op *op, int status) {
         return;
     }
     s->told = 0;
-    if (s->stale) {
-        s->stale = false;
-        rest(s);
-    } else if (status) {
+    if (status && !s->stale) {
         page_failed(s, status);
     } else {
-        page_over(s);
+        decode_shards(s);
     }
 }
 
@@ -416,6 +460,7 @@ static void read_page(struct scrub *s) {
     s->page.from = s->place;
     s->page.judge = s->chunks->params.hooks.judge;
     s->page.room = chunks_page_rows(s->chunks, SCRUB_ROWS);
+    s->page.chunk_bytes = users_wait(s->chunks) ? 0 : rate(s) / SCRUB_CHUNK_PAGES;
     s->page.op = (struct disk_op){.run = scrub_page_run, .done = page_done};
     s->submitted_ms = clock_exact_us(s->chunks->params.clock) / 1000;
     disk_read(d, scrub_env(s->place.stage), &s->page.op);

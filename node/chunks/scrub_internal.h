@@ -4,7 +4,7 @@
 
 #include "node/chunks/internal.h"
 
-#define SCRUB_ROWS 256           /* of a page; a chunk is a page of its own */
+#define SCRUB_ROWS 256           /* of a page */
 #define SCRUB_BYTES (256 * 1024) /* of rows; a page ends with the row that passes it */
 #define SCRUB_FINDS 16           /* a page ends with so many */
 
@@ -54,13 +54,17 @@ struct scrub_page {
     struct scrub_place from, to;                            /* to: behind the last one read */
     bool end;                                               /* of the table */
     uint32_t room;                                          /* rows to look at, at most */
+    uint64_t chunk_bytes; /* a page of chunks ends with the one that reaches this size, or with DIGEST_BATCH */
     uint32_t rows, chunks, find_count;
     uint64_t bytes;
     struct scrub_find finds[SCRUB_FINDS];
+    struct digest shards[DIGEST_BATCH]; /* chunks whose shard has a valid checksum, and must still be decoded */
+    uint32_t shard_count;
 };
 
 enum disk_env scrub_env(enum scrub_stage stage);
 const char *scrub_table_name(enum scrub_stage stage);
+void scrub_page_add_find(struct scrub_page *p, struct slice key, int status);
 /* Reads what follows page->from: a `run` of disk operations. What is damaged is a find; an error is one of the
  * structure that holds the rows. */
 int scrub_page_run(struct txn *t, struct disk_op *op);

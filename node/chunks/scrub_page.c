@@ -1,7 +1,7 @@
 /* What a scrub does inside a transaction: reading is verifying, as every row carries its checksum and every chunk its
  * digest. Beyond that, a hook says whether a whole row is what was put. */
 #include "node/base/container.h"
-#include "node/chunks/copies_internal.h"
+#include "node/chunks/held.h"
 #include "node/chunks/scrub_internal.h"
 
 #include <stdlib.h>
@@ -41,7 +41,7 @@ static void to_key(struct scrub_place *p, struct slice key) {
     p->key_size = key.size;
 }
 
-static void find(struct scrub_page *p, struct slice key, int status) {
+void scrub_page_add_find(struct scrub_page *p, struct slice key, int status) {
     struct scrub_find *f = &p->finds[p->find_count++];
     CHECK(p->find_count <= SCRUB_FINDS && key.size <= sizeof(f->key));
     memcpy(f->key, key.bytes, key.size);
@@ -76,46 +76,87 @@ static int read_rows(struct txn *t, struct scrub_page *p) {
             return rc;
         }
         if (rc) {
-            find(p, key, rc);
+            scrub_page_add_find(p, key, rc);
         }
     }
     return 0;
 }
 
-static int judge_chunk(struct txn *t, const struct digest *d, uint8_t *bytes, size_t *ret_size) {
-    *ret_size = 0;
-    int rc = chunk_get(t, d, bytes, CHUNK_STORED_MAX, ret_size);
-    return rc ? rc : copies_verify(d, bytes, *ret_size);
+/* The full copies of a page, which are hashed together. */
+struct copy_batch {
+    uint32_t count;
+    struct digest digests[DIGEST_BATCH];
+    struct digest_input inputs[DIGEST_BATCH];
+    uint8_t *bytes[DIGEST_BATCH];
+};
+
+static void find_chunk(struct scrub_page *p, const struct digest *d, int status) {
+    scrub_page_add_find(p, (struct slice){d->bytes, sizeof(d->bytes)}, status);
 }
 
-static int read_chunk(struct txn *t, struct scrub_page *p) {
-    struct digest after, d;
-    size_t size;
-    if (p->from.key_size == sizeof(after)) {
-        memcpy(&after, p->from.key, sizeof(after));
-    }
-    int rc = chunk_next(t, p->from.key_size == sizeof(after) ? &after : NULL, &d);
-    if (rc == ERR_NOT_FOUND) {
-        p->end = true;
+static int read_chunk(struct txn *t, struct scrub_page *p, const struct digest *d, struct copy_batch *batch) {
+    enum chunk_form form = CHUNK_WHOLE;
+    size_t size = 0;
+    uint8_t *bytes = malloc(CHUNK_STORED_MAX);
+    int rc = bytes ? held_read(t, d, bytes, &form, &size) : ERR_NOMEM;
+    p->bytes += rc ? 0 : size;
+    if (rc == 0 && form != CHUNK_SHARD) {
+        batch->digests[batch->count] = *d;
+        batch->inputs[batch->count] = (struct digest_input){.bytes = bytes, .size = size};
+        batch->bytes[batch->count++] = bytes;
         return 0;
     }
-    uint8_t *bytes = rc == 0 ? malloc(CHUNK_STORED_MAX) : NULL;
-    if (!bytes) {
-        return rc ? rc : ERR_NOMEM;
+    rc = rc ? rc : held_check(d, form, bytes, size);
+    if (rc == 0) {
+        p->shards[p->shard_count++] = *d;
     }
-    rc = judge_chunk(t, &d, bytes, &size);
     free(bytes);
-    if (rc == ERR_NOMEM) {
-        return rc;
+    return rc;
+}
+
+static void verify_and_free(struct scrub_page *p, struct copy_batch *batch) {
+    struct digest actual[DIGEST_BATCH];
+    digest_many(batch->inputs, batch->count, actual);
+    for (uint32_t i = 0; i < batch->count; i++) {
+        uint32_t flags;
+        uint64_t plain_size;
+        if (!digest_equal(&actual[i], &batch->digests[i]) ||
+            chunk_header_decode(batch->bytes[i], batch->inputs[i].size, &flags, &plain_size) != 0) {
+            find_chunk(p, &batch->digests[i], ERR_CORRUPT);
+        }
+        free(batch->bytes[i]);
     }
-    const struct slice key = {d.bytes, sizeof(d.bytes)};
-    to_key(&p->to, key);
-    p->chunks = 1;
-    p->bytes = size;
-    if (rc) {
-        find(p, key, rc);
+}
+
+static int next_chunk(struct txn *t, const struct scrub_page *p, struct digest *out) {
+    struct digest after;
+    if (p->to.key_size != sizeof(after)) {
+        return chunk_next(t, NULL, out);
     }
-    return 0;
+    memcpy(&after, p->to.key, sizeof(after));
+    return chunk_next(t, &after, out);
+}
+
+/* A failed read ends the page, because a broken page of the store may have ended the transaction. An error after the
+ * first chunk is left for the next page to report. */
+static int read_chunks(struct txn *t, struct scrub_page *p) {
+    struct copy_batch batch = {0};
+    int rc;
+    do {
+        struct digest d;
+        rc = next_chunk(t, p, &d);
+        p->end = rc == ERR_NOT_FOUND;
+        if (rc || (rc = read_chunk(t, p, &d, &batch)) == ERR_NOMEM) {
+            break;
+        }
+        to_key(&p->to, (struct slice){d.bytes, sizeof(d.bytes)});
+        p->chunks++;
+        if (rc) {
+            find_chunk(p, &d, rc);
+        }
+    } while (rc == 0 && p->chunks < DIGEST_BATCH && p->bytes < p->chunk_bytes);
+    verify_and_free(p, &batch);
+    return p->end || p->chunks > 0 ? 0 : rc;
 }
 
 int scrub_page_run(struct txn *t, struct disk_op *op) {
@@ -123,7 +164,7 @@ int scrub_page_run(struct txn *t, struct disk_op *op) {
     CHECK(p->from.stage < SCRUB_STAGES && p->room > 0 && p->room <= SCRUB_ROWS);
     p->to = p->from;
     p->end = false;
-    p->rows = p->chunks = p->find_count = 0;
+    p->rows = p->chunks = p->find_count = p->shard_count = 0;
     p->bytes = 0;
-    return p->from.stage == SCRUB_CHUNKS ? read_chunk(t, p) : read_rows(t, p);
+    return p->from.stage == SCRUB_CHUNKS ? read_chunks(t, p) : read_rows(t, p);
 }
