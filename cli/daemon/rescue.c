@@ -23,7 +23,7 @@
 #define RESCUE_WHY_MAX (CLI_DIR_MAX + 512)
 #define RESCUE_SWARM_SHOWN 6 /* bytes of its id that are enough for a person */
 
-enum { OPTION_PEER = 256, OPTION_ALONE, OPTION_FROM, OPTION_EMPTY_ARCS, OPTION_YES };
+enum { OPTION_PEER = 256, OPTION_ALONE, OPTION_FROM, OPTION_EMPTY_ARCS, OPTION_LOSE_CODED, OPTION_YES };
 
 struct rescue_peer {
     uint32_t node;    /* 0: a member that this node does not know yet */
@@ -34,7 +34,7 @@ struct rescue_run {
     struct cli_args args;
     struct rescue_peer peers[RESCUE_PEERS_MAX];
     size_t peer_count;
-    bool alone, empty_arcs, yes;
+    bool alone, empty_arcs, lose_coded, yes;
     struct rescue_from_options from;
     struct datadir dir;
     struct uv_world world;
@@ -89,6 +89,9 @@ static int read_option(struct rescue_run *r, int option) {
     case OPTION_EMPTY_ARCS:
         r->empty_arcs = true;
         return CLI_END;
+    case OPTION_LOSE_CODED:
+        r->lose_coded = true;
+        return CLI_END;
     case OPTION_YES:
         r->yes = true;
         return CLI_END;
@@ -104,6 +107,7 @@ static int read_options(struct rescue_run *r) {
                                             {"alone", no_argument, NULL, OPTION_ALONE},
                                             {"from", required_argument, NULL, OPTION_FROM},
                                             {"empty-arcs", no_argument, NULL, OPTION_EMPTY_ARCS},
+                                            {"lose-coded", no_argument, NULL, OPTION_LOSE_CODED},
                                             {"yes", no_argument, NULL, OPTION_YES},
                                             {0}};
     r->args.short_options = CLI_SHORT_OPTIONS;
@@ -122,6 +126,9 @@ static int read_options(struct rescue_run *r) {
     }
     if ((r->yes || r->empty_arcs) && !r->alone && !merges) {
         return cli_refuse(&r->args, "--yes and --empty-arcs require --alone or --from");
+    }
+    if (r->lose_coded && !r->alone) {
+        return cli_refuse(&r->args, "--lose-coded requires --alone");
     }
     int rc = cli_expect_operands(&r->args, 0, merges ? INT_MAX : 0);
     for (int i = 0; rc == CLI_END && i < r->args.operand_count; i++) {
@@ -277,6 +284,23 @@ static void print_loss(const struct rescue_run *r, const struct rescue_swarm *sw
            "and possibly the last ones before it stopped.\n");
 }
 
+/* The rescue gives the directory a new swarm id, after which --from cannot combine its shards with those of others. */
+static int confirm_alone(const struct rescue_run *r, bool loses_arcs, bool loses_coded) {
+    if (r->yes && (r->empty_arcs || !loses_arcs) && (r->lose_coded || !loses_coded)) {
+        return 0;
+    }
+    if (loses_coded) {
+        cli_error("nothing was changed, because one node cannot rebuild erasure-coded files; use --from with the "
+                  "directories of more nodes, or give up these files permanently with %s--lose-coded --yes",
+                  loses_arcs ? "--empty-arcs " : "");
+    } else {
+        cli_error("nothing was changed; if the other nodes are permanently lost and none is running, repeat the "
+                  "command with %s",
+                  loses_arcs ? "--empty-arcs --yes, which recreates the lost arcs empty" : "--yes");
+    }
+    return ERR_REFUSED;
+}
+
 static int go_alone(struct rescue_run *r) {
     struct rescue_swarm swarm;
     struct rescue_loss loss;
@@ -305,10 +329,9 @@ static int go_alone(struct rescue_run *r) {
     } else {
         printf("cannot list the unreadable files: %s\n", err_text(rc));
     }
-    if (!r->yes || (loss.arcs > 0 && !r->empty_arcs)) {
-        cli_error("nothing was changed; if the other nodes are permanently lost and none is running, repeat the "
-                  "command with %s",
-                  loss.arcs > 0 ? "--empty-arcs --yes, which recreates the lost arcs empty" : "--yes");
+    const struct shard_shortage shortage = r->audit ? file_audit_shortage(r->audit) : (struct shard_shortage){0};
+    rescue_print_shortage(&shortage);
+    if (confirm_alone(r, loss.arcs > 0, shortage.chunks > 0) != 0) {
         return ERR_REFUSED;
     }
     (void)fflush(stdout);
@@ -405,7 +428,7 @@ const struct cli_command command_rescue = {
     .usage = "  shoal rescue [-d DIR]\n"
              "  shoal rescue [-d DIR] --peer NODE=HOST:PORT...\n"
              "  shoal rescue [-d DIR] --from OLD_DIR... [--empty-arcs] [--yes]\n"
-             "  shoal rescue [-d DIR] --alone [--empty-arcs] [--yes]\n\n"
+             "  shoal rescue [-d DIR] --alone [--empty-arcs] [--lose-coded] [--yes]\n\n"
              "  -d, --data DIR         Use the stopped node with this data directory. With --from, create the new\n"
              "                         node there.\n"
              "  --peer NODE=HOST:PORT  Try this address first for node number NODE, from the next start on.\n"
@@ -414,6 +437,7 @@ const struct cli_command command_rescue = {
              "                         old one. They are only read.\n"
              "  --alone                Abandon all other nodes and continue as a new swarm with this node's data.\n"
              "  --empty-arcs           Recreate arcs of which no replica is left as empty.\n"
+             "  --lose-coded           With --alone, give up the files of which this node has only shards.\n"
              "  --yes                  Confirm --from or --alone. Without it, only list what would be lost, and\n"
              "                         exit with status 1. A rescue with --alone cannot be undone.\n"
              "\n"
@@ -431,6 +455,10 @@ const struct cli_command command_rescue = {
              "--from takes each arc from its newest copy, and each chunk from any directory that has it. DIR needs\n"
              "space for one copy of all data. If the command is interrupted, repeat it. Without --yes it needs\n"
              "space for the names and small files in $TMPDIR, or else /var/tmp.\n"
+             "\n"
+             "Erasure-coded files (buckets with class=coded) need --from with the directories of a majority of\n"
+             "their replicas: 2 of 3, 3 of 5 or 4 of 7. With 3 replicas, one lost disk and one bad sector lose a\n"
+             "chunk. The report lists the files that cannot be rebuilt.\n"
              "\n"
              "--alone works in place, and loses the changes that reached only the other nodes. Use it on one node\n"
              "only. See 'When a majority is lost' in the manual page operations.md.\n",

@@ -146,6 +146,7 @@ static void print_report(const struct merge_run *r) {
     rescue_print_arcs("arcs that may lack rows, because their newest copy is corrupt: ", report->corrupt_arcs,
                       report->arcs);
     rescue_print_files(&r->watch, report->readable);
+    rescue_print_shortage(&report->shortage);
     printf("Each arc comes from its newest copy. Changes that reached none of these directories are lost.\n");
     (void)fflush(stdout);
 }

@@ -42,6 +42,8 @@ struct file_audit_events rescue_watch_events(struct rescue_watch *w);
 /* Runs the loop until the `done` event, and returns its status. */
 int rescue_watch_wait(struct rescue_watch *w);
 void rescue_print_files(const struct rescue_watch *w, uint64_t readable);
+/* Prints nothing if no chunk lacks shards. */
+void rescue_print_shortage(const struct shard_shortage *shortage);
 /* Prints the label and the marked arcs, as in "3, 7-9", unless none is marked. */
 void rescue_print_arcs(const char *label, const bool *marked, uint32_t arcs);
 

@@ -86,6 +86,15 @@ void rescue_print_files(const struct rescue_watch *w, uint64_t readable) {
     }
 }
 
+void rescue_print_shortage(const struct shard_shortage *shortage) {
+    if (shortage->chunks > 0) {
+        printf("erasure-coded chunks with too few shards: %" PRIu64 "\n"
+               "Rebuilding them needs the shards of at least %" PRIu32 " more %s. Give all surviving directories to\n"
+               "'shoal rescue --from', including old copies and those from damaged disks.\n",
+               shortage->chunks, shortage->missing, shortage->missing == 1 ? "node" : "nodes");
+    }
+}
+
 void rescue_print_arcs(const char *label, const bool *marked, uint32_t arcs) {
     const char *before = label;
     for (uint32_t first = 0; first < arcs; first++) {

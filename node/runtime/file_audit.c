@@ -7,14 +7,16 @@
 #include "node/runtime/file_audit.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "dht/ring.h"
 #include "node/base/container.h"
+#include "node/base/shard_set.h"
+#include "node/chunks/held.h"
 #include "node/machine/chunk_list.h"
 #include "node/machine/salvage.h"
-#include "node/store/chunks.h"
 #include "node/swarm/unreadable.h"
 
 #define BATCH_CHANGES 256
@@ -42,6 +44,7 @@ struct file_audit {
     bool is_stopped;
     bool in_refs; /* all files are done */
     uint64_t readable;
+    struct shard_shortage shortage;
     struct salvage_cursor cursor;
     bool has_row; /* the last scan ended at a row that needs work */
     struct salvage_file file;
@@ -54,6 +57,10 @@ struct file_audit {
     uint32_t disks_tried;
     uint8_t *stored;
     size_t size;
+    bool is_shard;               /* the last disk holds only a shard */
+    struct shard_info own_shard; /* its header, if the bytes were not needed */
+    struct shard_set shards;
+    uint32_t shards_missing; /* 0: no disk has a shard */
     struct audit_change batch[BATCH_CHANGES];
     uint32_t batch_count;
     size_t batch_bytes;
@@ -173,17 +180,43 @@ static void flush(struct file_audit *a) {
 
 static int read_chunk(struct txn *t, struct disk_op *op) {
     struct file_audit *a = audit_of(op);
-    struct digest actual;
+    enum chunk_form form;
     a->size = 0;
+    int rc = chunk_form_of(t, &a->ref.digest, &form);
+    a->is_shard = rc == 0 && form == CHUNK_SHARD;
+    if (rc != 0 || !a->needs_bytes) {
+        return a->is_shard ? held_shard_info(t, &a->ref.digest, &a->own_shard) : rc;
+    }
+    rc = held_read(t, &a->ref.digest, a->stored, &form, &a->size);
+    return rc != 0 ? rc : held_check(&a->ref.digest, form, a->stored, a->size);
+}
+
+static int rebuild_chunk(struct txn *t, struct disk_op *op) {
+    struct file_audit *a = audit_of(op);
+    (void)t;
+    a->is_shard = false;
+    return shard_set_rebuild(&a->shards, &a->ref.digest, a->stored, &a->size);
+}
+
+/* Keeps the shard that was read. Returns 0 if a rebuild is worth trying, or else ERR_NOT_FOUND or ERR_NOMEM. */
+static int collect_shard(struct file_audit *a) {
     if (!a->needs_bytes) {
-        return chunk_has(t, &a->ref.digest);
+        a->shards_missing = a->own_shard.k - 1u;
+        return ERR_NOT_FOUND;
     }
-    int rc = chunk_get(t, &a->ref.digest, a->stored, CHUNK_STORED_MAX, &a->size);
-    if (rc != 0) {
-        return rc;
+    uint8_t *bytes = malloc(a->size);
+    if (!bytes) {
+        return ERR_NOMEM;
     }
-    digest_of(a->stored, a->size, &actual);
-    return a->size >= CHUNK_HEADER_SIZE && digest_equal(&actual, &a->ref.digest) ? 0 : ERR_CORRUPT;
+    int rc = shard_set_add(&a->shards, a->disks_tried, memcpy(bytes, a->stored, a->size), a->size);
+    unsigned missing = shard_set_missing(&a->shards);
+    a->shards_missing = missing > 0 ? missing : 1; /* if the rebuild fails */
+    return rc == 0 && missing == 0 ? 0 : ERR_NOT_FOUND;
+}
+
+static void count_shortage(struct file_audit *a) {
+    a->shortage.chunks += a->shards_missing > 0;
+    a->shortage.missing = a->shards_missing > a->shortage.missing ? a->shards_missing : a->shortage.missing;
 }
 
 static void file_chunk_found(struct file_audit *a, bool is_elsewhere) {
@@ -206,6 +239,10 @@ static void look_on_next_disk(struct file_audit *a);
 
 /* A copy that cannot be read counts as missing, and another disk may have the chunk. */
 static void chunk_was_read(struct file_audit *a, int status) {
+    if (status == 0 && a->is_shard && (status = collect_shard(a)) == 0) {
+        disk_work(a->params.disk, prepare(a, rebuild_chunk, chunk_was_read));
+        return;
+    }
     if (status == ERR_NOMEM || status == ERR_ABORTED) {
         finish(a, status);
         return;
@@ -224,6 +261,7 @@ static void chunk_was_read(struct file_audit *a, int status) {
         file_chunk_found(a, a->disks_tried > 1);
     } else {
         a->is_incomplete = true;
+        count_shortage(a);
     }
     advance(a);
 }
@@ -236,7 +274,8 @@ static void look_on_next_disk(struct file_audit *a) {
 
 static void look_for_chunk(struct file_audit *a, bool is_list) {
     a->needs_bytes = is_list || is_merged(a);
-    a->disks_tried = 0;
+    a->disks_tried = a->shards_missing = 0;
+    shard_set_release(&a->shards);
     a->stored = a->stored ? a->stored : malloc(CHUNK_STORED_MAX);
     if (a->stored) {
         look_on_next_disk(a);
@@ -359,6 +398,7 @@ void file_audit_stop(struct file_audit *a) {
 void file_audit_free(struct file_audit *a) {
     if (a) {
         clear_batch(a);
+        shard_set_release(&a->shards);
         free(a->stored);
         free(a);
     }
@@ -366,4 +406,8 @@ void file_audit_free(struct file_audit *a) {
 
 uint64_t file_audit_readable(const struct file_audit *a) {
     return a->readable;
+}
+
+struct shard_shortage file_audit_shortage(const struct file_audit *a) {
+    return a->shortage;
 }

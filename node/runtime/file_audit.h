@@ -2,7 +2,8 @@
  *
  * The arcs of a merged disk (merge.h) are copies of different ages, so its references do not match its files. The audit
  * therefore follows the files. It confirms a reference for each chunk that some disk has, and deletes the references to
- * chunks that no disk has, because those would keep their arcs from ever moving to another node. */
+ * chunks that no disk has, because those would keep their arcs from ever moving to another node. An
+ * erasure-coded chunk is rebuilt from the shards of k disks, and stored whole. */
 #ifndef SHOAL_FILE_AUDIT_H
 #define SHOAL_FILE_AUDIT_H
 
@@ -43,6 +44,12 @@ struct file_audit_params {
     struct file_audit_events events;
 };
 
+/* Erasure-coded chunks of which the disks have some shards, but too few. */
+struct shard_shortage {
+    uint64_t chunks;  /* a chunk counts once for each version that needs it */
+    uint32_t missing; /* the most further shards that one of them needs */
+};
+
 struct file_audit;
 /* The arrays stay the caller's until `done`. */
 int file_audit_new(const struct file_audit_params *params, struct file_audit **ret_audit);
@@ -51,5 +58,6 @@ void file_audit_stop(struct file_audit *a);
 void file_audit_free(struct file_audit *a); /* NULL is fine */
 /* How many files have a readable current version. */
 uint64_t file_audit_readable(const struct file_audit *a);
+struct shard_shortage file_audit_shortage(const struct file_audit *a);
 
 #endif

@@ -272,6 +272,7 @@ static bool audit_progress(void *ctx, uint64_t size_bytes) {
 static void files_audited(void *ctx, int status) {
     struct merge *m = ctx;
     m->report.readable = file_audit_readable(m->audit);
+    m->report.shortage = file_audit_shortage(m->audit);
     finish_step(m, status);
 }
 

@@ -35,6 +35,7 @@ struct merge_report {
     bool *lost_arcs;    /* no source has them */
     bool *corrupt_arcs; /* their newest copy lacks rows; final after merge_build */
     uint64_t readable;  /* files, after merge_build */
+    struct shard_shortage shortage;
 };
 
 struct merge;
