@@ -1,6 +1,7 @@
 #include "node/files/sequence_internal.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 void sequence_release(struct sequence *s) {
     free(s->chunks);
@@ -8,10 +9,17 @@ void sequence_release(struct sequence *s) {
 }
 
 int sequence_of_answer(const uint8_t *answer, size_t size, struct sequence *out, struct name_row *ret_row) {
-    *out = (struct sequence){.chunks = calloc(COMMAND_CHUNKS_MAX, sizeof(out->chunks[0]))};
-    CHECK(out->chunks);
-    int rc = machine_name_answer(answer, size, out->chunks, ret_row);
-    out->count = rc ? 0 : ret_row->chunk_count;
+    struct chunk_ref space[COMMAND_CHUNKS_MAX];
+    int rc = machine_name_answer(answer, size, space, ret_row);
+    *out = (struct sequence){.count = rc ? 0 : ret_row->chunk_count};
+    if (out->count > 0) {
+        out->chunks = malloc(out->count * sizeof(space[0]));
+        CHECK(out->chunks);
+        memcpy(out->chunks, space, out->count * sizeof(space[0]));
+    }
+    if (rc == 0) {
+        ret_row->chunks = out->chunks;
+    }
     return rc;
 }
 
