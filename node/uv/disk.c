@@ -188,8 +188,7 @@ static void disk_free(struct disk *d) {
     free(d);
 }
 
-static void on_async_closed(uv_handle_t *handle) {
-    struct disk *d = handle->data;
+static void disk_closed(struct disk *d) {
     void (*closed)(void *ctx) = d->on_closed;
     void *ctx = d->on_closed_ctx;
     CHECK(d->stopped);
@@ -199,10 +198,23 @@ static void on_async_closed(uv_handle_t *handle) {
     }
 }
 
+static void on_handle_closed(uv_handle_t *handle) {
+    struct disk *d = handle->data;
+    if (--d->open_handles == 0) {
+        disk_closed(d);
+    }
+}
+
+static void close_handles(struct disk *d) {
+    d->open_handles = 2;
+    uv_close((uv_handle_t *)&d->turn, on_handle_closed);
+    uv_close((uv_handle_t *)&d->async, on_handle_closed);
+}
+
 static void close_when_idle(struct disk *d) {
     if (d->closing && !d->stopped && (d->unfinished == 0 || d->failed)) {
         stop_threads(d);
-        uv_close((uv_handle_t *)&d->async, on_async_closed);
+        close_handles(d);
     }
 }
 
@@ -402,6 +414,8 @@ int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct 
     memcpy(d->read_only, options->read_only, sizeof(d->read_only));
     d->pool_threads = pool_threads;
     d->async.data = d;
+    CHECK(uv_idle_init(loop, &d->turn) == 0);
+    d->turn.data = d;
     uint64_t whole = uv_disk_total_bytes(d->dir);
     d->capacity = room_capacity(options->capacity, whole);
     init_shared(d);
@@ -417,13 +431,13 @@ int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct 
         (void)snprintf(options->reason, options->reason_size, "%s", d->reports[d->opening].text);
     }
     if (rc != 0) {
-        /* The loop must run once more before the handle, and with it d, can go. */
+        /* The loop must run once more before the handles, and with them d, can go. */
         stop_threads(d);
         for (size_t env = 0; env < DISK_ENVS; env++) {
             store_close(d->stores[env]); /* The caller may retry at once. */
             d->stores[env] = NULL;
         }
-        uv_close((uv_handle_t *)&d->async, on_async_closed);
+        close_handles(d);
         return rc;
     }
     *ret_disk = d;

@@ -10,6 +10,9 @@
  * durable; and what follows a plain write is told after it. So what is told comes in the order of the calls. The `done`
  * of lazy operations follows their commit, by way of `finished`. An operation may be on both ways at once.
  *
+ * Operations on the log and the metadata are short, and waking a thread costs more than most of them. So the loop wakes
+ * threads for these only once per turn.
+ *
  * What a field is protected by is said beside it; "loop" means that only the loop thread touches it. */
 #ifndef SHOAL_DISK_INTERNAL_H
 #define SHOAL_DISK_INTERNAL_H
@@ -59,6 +62,7 @@ struct writer {
     uv_mutex_t free_mutex; /* that of the first writer on a device guards changes to the free_bytes of all on it */
     atomic_bool refusing;  /* the file system refused a write, whatever free space it reports */
     atomic_bool lost;      /* files of the store are not in their place */
+    bool wake_due;         /* loop */
     /* The writer thread alone: */
     uint64_t refreshed_ns, gave_back_ns, probed_ns;
     bool gives_more; /* back to the file system, soon */
@@ -103,6 +107,7 @@ struct op_wait {
 struct disk {
     uv_loop_t *loop;
     uv_async_t async;
+    uv_idle_t turn; /* active while threads are to be woken */
     char dir[PATH_SIZE];
     uint64_t capacity;
     struct room_maps maps;
@@ -131,8 +136,10 @@ struct disk {
     struct disk_view views[DISK_VIEWS_MAX]; /* loop, and all below */
     uint64_t unfinished;                    /* submitted, and not yet on its way into `done` */
     struct op_wait waits[DISK_ENVS];
+    unsigned unannounced_reads; /* of DISK_META: no thread was woken for them yet */
     bool failed;
     bool closing;
+    unsigned open_handles; /* while they are being closed */
     bool stopped;
     void (*on_failed)(void *ctx, int status);
     void *on_failed_ctx;
@@ -150,6 +157,8 @@ int op_run(struct txn *txn, struct disk_op *op);
 /* On the loop: an operation is asked of an environment (DISK_ENVS: of none), and is given back. */
 void op_begins(struct disk *d, struct disk_op *op, int env);
 void op_ends(struct disk_op *op);
+/* Wakes the threads that have new operations before the loop waits again. */
+void disk_wake_soon(struct disk *d);
 /* From any thread to the loop. finished_mutex is the innermost lock. */
 void disk_finish(struct disk *d, struct op_queue *told, struct op_queue *finished);
 void disk_fail(struct disk *d, int status);

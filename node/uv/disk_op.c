@@ -1,6 +1,8 @@
 /* Operations: their queues, their way back to the loop, and how long they are under way. */
 #include "node/uv/disk_internal.h"
 
+#define READS_PER_THREAD 16
+
 static struct disk_op **queue_link(const struct op_queue *q, struct disk_op *op) {
     return q->by_ran ? &op->next_ran : &op->next;
 }
@@ -36,6 +38,25 @@ void ops_append(struct op_queue *q, struct op_queue *tail) {
     }
     q->last = tail->last;
     tail->first = NULL;
+}
+
+static void wake_threads(uv_idle_t *turn) {
+    struct disk *d = turn->data;
+    CHECK(uv_idle_stop(turn) == 0);
+    for (struct writer *w = d->writers; w < d->writers + DISK_ENVS; w++) {
+        if (w->wake_due) {
+            w->wake_due = false;
+            uv_cond_signal(&w->wake);
+        }
+    }
+    for (unsigned reads = 0; reads < d->unannounced_reads; reads += READS_PER_THREAD) {
+        uv_cond_signal(&d->pool_wake);
+    }
+    d->unannounced_reads = 0;
+}
+
+void disk_wake_soon(struct disk *d) {
+    CHECK(uv_idle_start(&d->turn, wake_threads) == 0);
 }
 
 void disk_finish(struct disk *d, struct op_queue *told, struct op_queue *finished) {

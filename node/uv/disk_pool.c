@@ -1,6 +1,8 @@
 /* The pool: threads that read what is committed, and work that needs no environment. */
 #include "node/uv/disk_internal.h"
 
+#define SLOW_READ_NS 100000 /* a read of the metadata that takes longer has waited for the disk */
+
 /* Chunks may lie on a disk of their own, and when that hangs the others' reads must not wait behind theirs. */
 static bool lane_may_take(const struct disk *d, const struct pool_lane *lane) {
     bool last = lane->taken + 1 >= d->pool_threads && d->pool_threads > 1;
@@ -18,8 +20,19 @@ static struct pool_lane *pool_next_lane(struct disk *d) {
     return NULL;
 }
 
+/* Whether operations would wait for the one that was taken from `own`. Reads of the metadata may wait for each other.
+ */
+static bool others_wait(const struct disk *d, const struct pool_lane *own) {
+    for (const struct pool_lane *lane = d->lanes; lane < d->lanes + LANES; lane++) {
+        if (lane->queue.first && lane_may_take(d, lane) && (lane != own || own != &d->lanes[DISK_META])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The next operation, and the lane it came from; NULL when the pool is to end. */
-static struct disk_op *pool_take(struct disk *d, struct pool_lane **ret_lane) {
+static struct disk_op *pool_take(struct disk *d, bool was_slow, struct pool_lane **ret_lane) {
     struct disk_op *op = NULL;
     uv_mutex_lock(&d->pool_mutex);
     struct pool_lane *lane = pool_next_lane(d);
@@ -33,7 +46,11 @@ static struct disk_op *pool_take(struct disk *d, struct pool_lane **ret_lane) {
         lane->busy = lane->view != NULL;
         *ret_lane = lane;
     }
+    const bool wakes = op && (others_wait(d, lane) || (was_slow && lane->queue.first));
     uv_mutex_unlock(&d->pool_mutex);
+    if (wakes) {
+        uv_cond_signal(&d->pool_wake);
+    }
     return op;
 }
 
@@ -58,21 +75,27 @@ static void pool_finish(struct disk *d, struct pool_lane *lane, struct disk_op *
     struct op_queue ops = {0};
     ops_push(&ops, op);
     uv_mutex_lock(&d->pool_mutex);
-    if (lane->queue.first) {
-        uv_cond_signal(&d->pool_wake);
-    }
+    const bool is_view = lane->busy;
     lane->taken--;
     lane->busy = false;
-    disk_finish(d, &none, &ops);
+    if (is_view) {
+        disk_finish(d, &none, &ops);
+    }
     uv_mutex_unlock(&d->pool_mutex);
+    if (!is_view) {
+        disk_finish(d, &none, &ops); /* the loop may run at once, and needs the mutex */
+    }
 }
 
 void pool_main(void *disk) {
     struct disk *d = disk;
     struct pool_lane *lane;
     struct disk_op *op;
-    while ((op = pool_take(d, &lane)) != NULL) {
+    bool was_slow = false;
+    while ((op = pool_take(d, was_slow, &lane)) != NULL) {
+        const uint64_t began_ns = uv_hrtime();
         op->status = pool_run(d, lane, op);
+        was_slow = uv_hrtime() - began_ns > SLOW_READ_NS;
         pool_finish(d, lane, op);
     }
 }
@@ -91,8 +114,13 @@ static void pool_submit(struct disk *d, struct pool_lane *lane, struct disk_op *
     op_begins(d, op, lane->has_store ? (int)lane->env : DISK_ENVS);
     uv_mutex_lock(&d->pool_mutex);
     ops_push(&lane->queue, op);
-    uv_cond_signal(&d->pool_wake);
     uv_mutex_unlock(&d->pool_mutex);
+    if (lane == &d->lanes[DISK_META]) {
+        d->unannounced_reads++;
+        disk_wake_soon(d);
+    } else {
+        uv_cond_signal(&d->pool_wake);
+    }
 }
 
 void disk_read(struct disk *d, enum disk_env env, struct disk_op *op) {

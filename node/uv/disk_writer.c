@@ -293,8 +293,13 @@ static void writer_submit(struct disk *d, enum disk_env env, enum op_kind kind, 
     op_begins(d, op, env);
     uv_mutex_lock(&w->mutex);
     ops_push(&w->queue, op);
-    uv_cond_signal(&w->wake);
     uv_mutex_unlock(&w->mutex);
+    if (env == DISK_CHUNKS) {
+        uv_cond_signal(&w->wake);
+    } else {
+        w->wake_due = true;
+        disk_wake_soon(d);
+    }
 }
 
 void writer_hurry(struct writer *w, bool stop) {
