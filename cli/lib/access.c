@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cli/lib/internal.h"
+#include "cli/lib/shoal_gateway.h"
 #include "crypto/errors.h"
 #include "node/client/call.h"
 #include "node/client/remote.h"
@@ -28,6 +29,7 @@ static const struct lib_family invite_family = {.size = sizeof(struct shoal_op)}
 static const struct lib_family tickets_family = {.size = sizeof(struct access_op)};
 static const struct lib_family clients_family = {.size = sizeof(struct access_op)};
 static const struct lib_family whoami_family = {.size = sizeof(struct access_op)};
+static const struct lib_family rights_family = {.size = sizeof(struct access_op)};
 
 const char *shoal_access_name(enum shoal_access access) {
     return access >= SHOAL_ACCESS_READ && access <= SHOAL_ACCESS_ADMIN
@@ -224,4 +226,31 @@ static int take_own_record(struct shoal_op *op, void *arg) {
 
 int shoal_whoami_result(struct shoal_op *op, const struct shoal_client **ret_client) {
     return lib_wait(op, &whoami_family, take_own_record, ret_client);
+}
+
+struct shoal_op *shoal_rights(struct shoal *s) {
+    struct shoal_op *op = lib_begin(s, &rights_family);
+    return op ? start_call(op, &(const struct client_message){.kind = CLIENT_WHOAMI}, "whoami", CLIENT_EFFECT_NONE)
+              : NULL;
+}
+
+static int take_rights(struct shoal_op *op, void *arg) {
+    struct access_op *a = (struct access_op *)op;
+    const struct client_message *m;
+    struct rows_reader rows;
+    if (!a->client.name) {
+        int rc = client_call_next(op->core, &m, &rows);
+        if (rc != 0 || m->kind != CLIENT_RECORDS_REPLY || rows_next(&rows, &a->record) != 0) {
+            return rc < 0 || rc == CLIENT_PENDING ? rc
+                                                  : lib_fail(op, ERR_PROTOCOL, "whoami: the response is malformed");
+        }
+        describe_record(a, 0);
+        a->client.ticket_id = "";
+    }
+    *(const struct shoal_client **)arg = &a->client;
+    return 0;
+}
+
+int shoal_rights_result(struct shoal_op *op, const struct shoal_client **ret_client) {
+    return lib_wait(op, &rights_family, take_rights, ret_client);
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli/lib/internal.h"
+#include "cli/lib/shoal_gateway.h"
 #include "crypto/errors.h"
 #include "node/client/call.h"
 
@@ -98,6 +99,12 @@ struct shoal_op *shoal_node_change(struct shoal *s, uint32_t node, int action,
     return request(s, actions[action].verb, &m, actions[action].effect, refusal);
 }
 
+struct shoal_op *shoal_node_check_remove(struct shoal *s, uint32_t node, bool force) {
+    const struct client_message m = {.kind = CLIENT_MEMBER,
+                                     .u.member = {.action = CLIENT_MAY_DISMISS, .node = node, .force = force}};
+    return request(s, "remove", &m, CLIENT_EFFECT_NONE, node == 0 ? "give a node's number" : NULL);
+}
+
 struct shoal_op *shoal_scrub(struct shoal *s, bool start, uint64_t bytes_per_second) {
     const struct client_message m = {.kind = CLIENT_SCRUB, .u.scrub = {.now = start, .rate_bytes = bytes_per_second}};
     return request(s, "scrub", &m, CLIENT_EFFECT_ONCE, NULL);
@@ -112,9 +119,14 @@ struct shoal_op *shoal_metrics(struct shoal *s) {
     return request(s, "metrics", &(const struct client_message){.kind = CLIENT_METRICS}, CLIENT_EFFECT_NONE, NULL);
 }
 
+struct shoal_op *shoal_node_metrics(struct shoal *s, uint32_t node) {
+    const struct client_message m = {.kind = CLIENT_NODE_METRICS, .u.telemetry.node = node};
+    return request(s, "metrics", &m, CLIENT_EFFECT_NONE, NULL);
+}
+
 static int take_metrics(struct shoal_op *op, void *ret_text) {
     const struct lib_admin_op *a = (const struct lib_admin_op *)op;
-    int rc = take_response(op, CLIENT_METRICS);
+    int rc = take_response(op, a->kind == CLIENT_NODE_METRICS ? a->kind : CLIENT_METRICS);
     rc = rc ? rc : lib_scratch_reset(op, a->response->u.text.size + 1);
     if (rc == 0) {
         *(const char **)ret_text = lib_scratch_text(op, a->response->u.text.bytes, a->response->u.text.size);

@@ -16,6 +16,8 @@
 #define CREDENTIALS_TEXT_SIZE ((size_t)24 * 1024)
 
 struct lib_target {
+    bool acts; /* for the client with this key: */
+    uint8_t acts_for[ACCESS_KEY_SIZE];
     struct client_endpoint endpoints[CLIENT_ENDPOINTS_MAX];
     uint32_t endpoint_count;
     bool remote;

@@ -9,6 +9,7 @@
 
 #include "cli/lib/credentials_internal.h"
 #include "cli/lib/internal.h"
+#include "cli/lib/shoal_gateway.h"
 #include "crypto/errors.h"
 #include "node/client/call.h"
 
@@ -42,6 +43,7 @@ static int open_core(struct shoal *s, const struct shoal_open_options *o, const 
                               .retry_ms = o->retry_ms || is_alone ? o->retry_ms : CLIENT_RETRY_MS,
                               .credentials = target->remote ? &target->credentials : NULL,
                               .aesgcm = target->remote && noise_aesgcm_available(),
+                              .acts_for = target->acts ? target->acts_for : NULL,
                               .now_ms = shoal_now_ms()};
     int rc = getentropy(p.seed, sizeof(p.seed)) != 0 ? system_failed("getentropy") : client_new(&p, &s->core);
     explicit_bzero(p.seed, sizeof(p.seed));
@@ -72,7 +74,7 @@ int lib_open(const struct shoal_open_options *o, const struct lib_target *target
     return 0;
 }
 
-int shoal_open(const struct shoal_open_options *options, struct shoal **ret_handle) {
+static int open_handle(const struct shoal_open_options *options, const uint8_t *acts_for, struct shoal **ret_handle) {
     struct shoal_open_options o;
     *ret_handle = NULL;
     if (!lib_options(options, &o, sizeof(o))) {
@@ -86,9 +88,27 @@ int shoal_open(const struct shoal_open_options *options, struct shoal **ret_hand
         return lib_set_error(ERR_NOMEM, "%s", err_text(ERR_NOMEM));
     }
     int rc = lib_find_target(&o, target);
+    if (acts_for) {
+        target->acts = true;
+        memcpy(target->acts_for, acts_for, sizeof(target->acts_for));
+    }
     rc = rc ? rc : lib_open(&o, target, ret_handle);
     lib_target_free(target);
     return rc;
+}
+
+int shoal_open(const struct shoal_open_options *options, struct shoal **ret_handle) {
+    return open_handle(options, NULL, ret_handle);
+}
+
+int shoal_open_for(const struct shoal_open_options *options, const char *client_key, struct shoal **ret_handle) {
+    static const uint8_t nobody[ACCESS_KEY_SIZE];
+    uint8_t key[ACCESS_KEY_SIZE];
+    if (!client_key || hex_decode(client_key, sizeof(key), key) != 0 || memcmp(key, nobody, sizeof(key)) == 0) {
+        *ret_handle = NULL;
+        return lib_set_error(ERR_INVALID, "shoal_open_for: a client's key is 64 hexadecimal digits, and not zero");
+    }
+    return open_handle(options, key, ret_handle);
 }
 
 /* The last flush sends the requests that the freed operations leave behind, such as the release of a lock. */

@@ -31,13 +31,27 @@ void log_init(struct log *l, log_write_cb *write, log_now_cb *now_ms, void *ctx)
     *l = (struct log){.write = write, .now_ms = now_ms, .ctx = ctx};
 }
 
+static void write_event(struct log *l, const struct log_event *e) {
+    struct log_entry *entry = &l->history[++l->written % LOG_HISTORY];
+    *entry = (struct log_entry){.serial = l->written, .at_ms = l->now_ms(l->ctx), .kind = e->kind, .level = e->level};
+    (void)snprintf(entry->message, sizeof(entry->message), "%s", e->message);
+    l->write(l->ctx, e);
+}
+
+const struct log_entry *log_entry_after(const struct log *l, uint64_t serial) {
+    if (!l || serial >= l->written) {
+        return NULL;
+    }
+    return &l->history[((l->written - serial > LOG_HISTORY ? l->written : serial) + 1) % LOG_HISTORY];
+}
+
 static void tell_unsaid(struct log *l, enum log_kind kind) {
     char message[LOG_MESSAGE_SIZE];
     uint32_t unsaid = l->windows[kind].unsaid;
     l->windows[kind].unsaid = 0;
     if (unsaid > 0) {
         (void)snprintf(message, sizeof(message), "suppressed %" PRIu32 " more lines of this kind", unsaid);
-        l->write(l->ctx, &(const struct log_event){kind, kinds[kind].level, message, LOG_FIELDS({"left_out", unsaid})});
+        write_event(l, &(const struct log_event){kind, kinds[kind].level, message, LOG_FIELDS({"left_out", unsaid})});
     }
 }
 
@@ -72,7 +86,7 @@ void log_event_list(struct log *l, enum log_kind kind, enum log_level level, con
     }
     l->windows[kind].said++;
     (void)vsnprintf(message, sizeof(message), format, args);
-    l->write(l->ctx, &(const struct log_event){kind, level, message, fields});
+    write_event(l, &(const struct log_event){kind, level, message, fields});
 }
 
 void log_event(struct log *l, enum log_kind kind, const struct log_field *fields, const char *format, ...) {

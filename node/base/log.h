@@ -54,6 +54,7 @@ enum log_kind {
 };
 
 #define LOG_MESSAGE_SIZE 640
+#define LOG_HISTORY 64 /* events that stay in memory for clients */
 
 struct log_field {
     const char *name; /* NULL: the end */
@@ -68,6 +69,14 @@ struct log_event {
     const struct log_field *fields; /* NULL: none */
 };
 
+struct log_entry {
+    uint64_t serial; /* from 1 */
+    uint64_t at_ms;  /* of the log's clock */
+    enum log_kind kind;
+    enum log_level level;
+    char message[LOG_MESSAGE_SIZE];
+};
+
 typedef void log_write_cb(void *ctx, const struct log_event *e);
 typedef uint64_t log_now_cb(void *ctx); /* of a clock that only goes forward */
 
@@ -80,6 +89,8 @@ struct log {
         uint64_t until_ms;
         uint32_t said, unsaid;
     } windows[LOG_KINDS_COUNT];
+    uint64_t written; /* the serial of the last event */
+    struct log_entry history[LOG_HISTORY];
 };
 
 void log_init(struct log *l, log_write_cb *write, log_now_cb *now_ms, void *ctx);
@@ -92,6 +103,8 @@ void log_event_list(struct log *l, enum log_kind kind, enum log_level level, con
                     const char *format, va_list args) __attribute__((format(printf, 5, 0)));
 /* Now and then: says how many lines were left out, where the window is over. */
 void log_look(struct log *l);
+/* Returns the oldest event of the history with a higher serial, or NULL. */
+const struct log_entry *log_entry_after(const struct log *l, uint64_t serial);
 
 const char *log_kind_name(enum log_kind kind);
 const char *log_level_name(enum log_level level);

@@ -22,4 +22,7 @@ const struct client_status *client_status_result(const struct client_op *op);
 struct client_op *client_peers(struct client *c, struct client_op *parent);
 int client_peers_next(struct client_op *op, struct client_peer *out);
 
+struct client_op *client_list_arcs(struct client *c, struct client_op *parent);
+int client_list_arcs_next(struct client_op *op, struct arc_view *out);
+
 #endif

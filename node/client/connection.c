@@ -202,6 +202,11 @@ static void become_ready(struct client_conn *conn) {
     }
 }
 
+/* A plain connection cannot act for another client, and would have all rights. */
+static bool may_fall_back(const struct client_conn *conn) {
+    return !conn->client->nodes[conn->node].endpoint.remote && !conn->client->acts;
+}
+
 /* Release 0.2.0 refuses MULTIPLEX, and release 0.1.0 closes the connection. The waiting channels attach again. */
 static void fall_back_to_plain(struct client_conn *conn) {
     conn->client->nodes[conn->node].plain = true;
@@ -220,7 +225,7 @@ static int finish_negotiation(struct client_conn *conn, const struct client_mess
     }
     if (m->u.result.status == 0) {
         become_ready(conn);
-    } else if (!conn->client->nodes[conn->node].endpoint.remote) {
+    } else if (may_fall_back(conn)) {
         fall_back_to_plain(conn);
     } else {
         char message[CLIENT_MESSAGE_MAX + 1] = "";
@@ -293,6 +298,7 @@ static void socket_connected(struct client_conn *conn) {
     }
     conn->state = CLIENT_CONN_NEGOTIATING;
     memcpy(m.u.multiplex.session, conn->client->session, sizeof(m.u.multiplex.session));
+    memcpy(m.u.multiplex.acts_for, conn->client->acts_for, sizeof(m.u.multiplex.acts_for));
     client_conn_send(conn, &m);
     if (conn->client->remote) {
         client_session_start(conn);
@@ -309,7 +315,7 @@ static void socket_sent(struct client_conn *conn, size_t size) {
 
 static void socket_failed(struct client_conn *conn, int status, const char *message) {
     CHECK(status < 0);
-    if (conn->state == CLIENT_CONN_NEGOTIATING && !conn->client->nodes[conn->node].endpoint.remote) {
+    if (conn->state == CLIENT_CONN_NEGOTIATING && may_fall_back(conn)) {
         fall_back_to_plain(conn);
     } else if (conn->session) {
         client_session_closed(conn, status, message);

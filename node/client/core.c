@@ -26,6 +26,10 @@ int client_new(const struct client_params *params, struct client **ret_client) {
     if (remote) {
         remote->credentials = *params->credentials;
     }
+    if (params->acts_for) {
+        c->acts = true;
+        memcpy(c->acts_for, params->acts_for, sizeof(c->acts_for));
+    }
     c->remote = remote;
     c->aesgcm = params->aesgcm;
     c->nodes = nodes;

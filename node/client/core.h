@@ -33,6 +33,7 @@ struct client_params {
     uint64_t retry_ms; /* how long a request is retried after its first failure; 0: one attempt on each node */
     const struct client_credentials *credentials; /* copied; NULL if and only if the endpoints are local */
     bool aesgcm;                                  /* noise_aesgcm_available() */
+    const uint8_t *acts_for; /* copied; NULL, or the key of the client whose rights the nodes are to apply */
     uint64_t now_ms;
 };
 

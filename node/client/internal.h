@@ -19,6 +19,8 @@ struct client {
     uint8_t seed[32];
     uint64_t draws; /* of random numbers */
     uint8_t session[MULTIPLEX_SESSION_SIZE];
+    bool acts; /* for the client with this key: */
+    uint8_t acts_for[ACCESS_KEY_SIZE];
 
     struct client_remote *remote; /* NULL for a local client */
     bool aesgcm;

@@ -186,8 +186,24 @@ static void list_step(struct client_op *op) {
     }
 }
 
+/* The cursor of LS is a whole name. */
+static struct client_text name_after(const struct client_list_params *p, char out[NAME_TEXT_MAX + 1]) {
+    const size_t size = p->prefix.size - without_bucket(p->prefix).size;
+    const struct client_text bucket =
+        size > 0 ? (struct client_text){p->prefix.bytes, size} : client_text_of(DEFAULT_BUCKET);
+    const size_t bucket_size = bucket.size <= NAME_BUCKET_MAX ? bucket.size : NAME_BUCKET_MAX + 1;
+    const size_t key_size = p->after.size < NAME_KEY_MAX ? p->after.size : NAME_KEY_MAX;
+    memcpy(out, bucket.bytes, bucket_size);
+    memcpy(out + bucket_size, p->after.bytes, key_size);
+    return (struct client_text){out, bucket_size + key_size};
+}
+
 static void begin_with_undo(struct client_list *l, const struct client_list_params *p, uint32_t limit) {
     struct client_message request = plain_request((struct client_text){l->prefix, p->prefix.size}, limit);
+    char after[NAME_TEXT_MAX + 1];
+    if (p->after.size > 0) {
+        request.u.ls.after = name_after(p, after);
+    }
     l->old_versions = true;
     stream_init(&l->current, l, &request);
     request.kind = p->end_times ? CLIENT_LS_TIMES : CLIENT_LS;
@@ -227,8 +243,8 @@ struct client_op *client_list(struct client *c, struct client_op *parent, const 
     }
     if (params->prefix.size > CLIENT_NAME_MAX) {
         client_op_fail(&l->op, ERR_TOO_LARGE, "ls: the prefix is longer than any name (%d bytes)", CLIENT_NAME_MAX);
-    } else if (params->old_versions && (params->delimiter.size > 0 || params->after.size > 0)) {
-        client_op_fail(&l->op, ERR_INVALID, "ls: old versions cannot be listed with folders or after a key");
+    } else if (params->old_versions && params->delimiter.size > 0) {
+        client_op_fail(&l->op, ERR_INVALID, "ls: old versions cannot be listed with folders");
     } else {
         const uint32_t size = params->page_size;
         memcpy(l->prefix, params->prefix.bytes, params->prefix.size);

@@ -1,5 +1,6 @@
 /* What the groups led here say about one member: does anything still depend on it? */
 #include "node/groups/internal.h"
+#include "node/wire/telemetry.h"
 
 static bool holds_node(const struct raft_config *c, uint32_t node) {
     return raft_config_find_node(c, node) != NULL;
@@ -89,6 +90,20 @@ void groups_count_copies(const struct groups *g, struct groups_node *nodes, uint
         }
         if (i != GROUPS_ROOT && route->count > 0) {
             copies[whole < most ? whole : most]++;
+        }
+    }
+}
+
+void groups_view_arc(const struct groups *g, uint32_t arc, const struct groups_node *nodes, uint32_t size,
+                     struct arc_view *out) {
+    const struct route *route = routes_get(g->routes, arc + 1);
+    *out = (struct arc_view){.count = route->count};
+    for (uint8_t k = 0; k < route->count; k++) {
+        const uint32_t node = out->nodes[k] = route->nodes[k];
+        if (node < size && nodes[node].readable) {
+            out->readable++;
+            out->copies += is_whole(g, arc + 1, node);
+            out->leader = node == route->leader ? node : out->leader;
         }
     }
 }

@@ -212,6 +212,7 @@ uint64_t groups_steps(const struct groups *g); /* of all replicas, also of those
 void groups_health(struct groups *g, uint32_t *ret_led, uint32_t *ret_healthy, uint32_t *ret_under);
 /* What is led here and names a member; out->led lies in space. */
 void groups_census(const struct groups *g, uint32_t node, struct buf *space, struct census *out);
+struct arc_view;
 struct groups_node {
     bool readable;     /* given: it is heard, and what its disk holds can be read */
     uint32_t replicas; /* groups that it serves */
@@ -220,6 +221,9 @@ struct groups_node {
  * are whole on k readable nodes, or on more if k is `most`. Arcs of which nothing is known are left out. */
 void groups_count_copies(const struct groups *g, struct groups_node *nodes, uint32_t size, uint32_t *copies,
                          uint32_t most);
+/* The same for one arc, which is the group with the next higher number. */
+void groups_view_arc(const struct groups *g, uint32_t arc, const struct groups_node *nodes, uint32_t size,
+                     struct arc_view *out);
 /* How many arcs are led here. */
 uint32_t groups_leading(const struct groups *g);
 /* This node is about to end: what it leads goes to others. Returns how many groups somebody else could lead and does

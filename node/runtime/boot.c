@@ -106,7 +106,10 @@ static void on_started(void *ctx, int status) {
                                           .spaces = n->spaces,
                                           .txns = n->txns,
                                           .groups = n->groups,
-                                          .roster = n->roster};
+                                          .roster = n->roster,
+                                          .peers = n->peers,
+                                          .identity = &n->identity,
+                                          .started_ms = clock_wall_ms(n->params.clock)};
     int rc = service_new(&params, &n->service);
     rc = rc ? rc : local_server_new(n->service, n->params.clock, n->params.clients_max, &n->local_server);
     const struct remote_params remote = {.service = n->service,

@@ -16,7 +16,8 @@ static void describe_member_change(const struct client_message *m, char out[CHAN
                                                       [CLIENT_DISMISS] = "remove",
                                                       [CLIENT_SET] = "change the settings of"};
     const char *verb = verbs[m->u.member.action] ? verbs[m->u.member.action] : "change";
-    if (m->u.member.action == CLIENT_MAY_STOP || m->u.member.action == CLIENT_MAY_DRAIN) {
+    if (m->u.member.action == CLIENT_MAY_STOP || m->u.member.action == CLIENT_MAY_DRAIN ||
+        m->u.member.action == CLIENT_MAY_DISMISS) {
         return;
     }
     if (m->u.member.node == 0) {
@@ -49,6 +50,7 @@ static void describe(const struct operation *op, const struct client_message *m,
     case CLIENT_TICKETS:
     case CLIENT_INVITES:
     case CLIENT_RECORDS:
+    case CLIENT_VERIFY:
     case CLIENT_FENCES:
     case CLIENT_FENCE_LOAD: /* a GUARD, which is no administrative change */
         break;

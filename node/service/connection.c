@@ -1,5 +1,7 @@
 /* The life of a connection, and the plain protocol with one request at a time. */
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "crypto/digest.h"
 #include "crypto/errors.h"
@@ -42,24 +44,89 @@ static uint64_t session_number(const struct principal *p, const uint8_t session[
     return get_u64(hash.bytes);
 }
 
+static void start_multiplexing(struct connection *c) {
+    c->multiplexed = true;
+    c->session = session_number(c->params.principal, c->client_session);
+    output_read(c, SIZE_MAX);
+    (void)output_send(c, 0, &(const struct client_message){.kind = CLIENT_RESULT, .u.result.message = {"", 0}}, NULL,
+                      0);
+}
+
+/* ---- acting for another client ---------------------------------------------------------------------------------- */
+
+static void refuse_acting(struct connection *c, int status, const char *why) {
+    const struct client_message m = {.kind = CLIENT_RESULT,
+                                     .u.result = {.status = status, .message = client_text_of(why)}};
+    if (!c->multiplexed) {
+        (void)output_send(c, 0, &m, NULL, 0);
+    }
+    connection_close(c);
+}
+
+static void acting_decided(struct authorization *a, int status, const char *why) {
+    struct connection *c = CONTAINER(a, struct connection, acts_for);
+    if (status != 0 || c->closing) {
+        refuse_acting(c, status, why);
+        return;
+    }
+    struct principal *p = &a->client->principal;
+    (void)snprintf(c->acting_caller, sizeof(c->acting_caller), "client %.63s through %.31s", a->client->name,
+                   c->params.caller);
+    output_count(c, 0);
+    account_charge(&c->account, RESOURCE_BODY_BYTES, &c->partial_frame, 0);
+    LIST_REMOVE(c, link);
+    LIST_INSERT_HEAD(&p->connections, c, link);
+    c->params.principal = c->plain.channel.principal = p;
+    c->params.caller = c->plain.channel.caller = c->acting_caller;
+    c->account.principal = &p->usage;
+    start_multiplexing(c);
+}
+
+/* An admin could create a client with any rights, so acting for one gains it nothing. */
+static void begin_acting(struct connection *c, const uint8_t key[ACCESS_KEY_SIZE]) {
+    const struct service_params *node = service_node(c->params.service);
+    struct access_hello hello = {0};
+    if (c->params.principal->rights.access != ACCESS_ADMIN) {
+        refuse_acting(c, ERR_DENIED, "permission denied: acting for another client needs admin access");
+    } else if (roster_versions(node->roster)->active < feature_version(FEATURE_REMOTE_CLIENTS)) {
+        refuse_acting(c, ERR_VERSION, "this node has not finished the upgrade that enables remote access; retry");
+    } else {
+        memcpy(hello.key, key, sizeof(hello.key));
+        c->acts_for.decided = acting_decided;
+        authorizer_request(service_authorizer(c->params.service), &hello, &c->acts_for);
+    }
+}
+
+/* Closes the connection if the access of the client that it acts for is no longer confirmed. */
+static void enforce_acting(struct connection *c) {
+    if (c->acts_for.client) {
+        authorizer_enforce(service_authorizer(c->params.service), c->acts_for.client);
+    }
+}
+
+/* ---- events of the transport ------------------------------------------------------------------------------------ */
+
 static int plain_receive(struct connection *c, const struct client_message *m) {
+    static const uint8_t nobody[ACCESS_KEY_SIZE];
     struct channel *channel = &c->plain.channel;
     bool between_requests = !channel->request && !channel->streams;
     if (between_requests && c->params.transport->unsent(c->params.ctx) > UNSENT_PAUSE) {
         return ERR_PROTOCOL; /* the client sends requests without reading the responses */
     }
+    if (c->acts_for.decided) {
+        return ERR_PROTOCOL; /* the request would run with the admin's rights */
+    }
     if (!between_requests || m->kind != CLIENT_MULTIPLEX) {
         return channel_receive(channel, m);
     }
-    c->multiplexed = true;
-    c->session = session_number(c->params.principal, m->u.multiplex.session);
-    output_read(c, SIZE_MAX);
-    (void)output_send(c, 0, &(const struct client_message){.kind = CLIENT_RESULT, .u.result.message = {"", 0}}, NULL,
-                      0);
+    memcpy(c->client_session, m->u.multiplex.session, sizeof(c->client_session));
+    if (memcmp(m->u.multiplex.acts_for, nobody, sizeof(nobody)) == 0) {
+        start_multiplexing(c);
+    } else {
+        begin_acting(c, m->u.multiplex.acts_for);
+    }
     return 0;
 }
-
-/* ---- events of the transport ------------------------------------------------------------------------------------ */
 
 static int connection_message(void *ctx, const struct client_message *m) {
     struct connection *c = ctx;
@@ -77,6 +144,7 @@ static bool charge_partial_frame(struct connection *c) {
 }
 
 void connection_receive(struct connection *c, const uint8_t *bytes, size_t size) {
+    enforce_acting(c);
     if (c->closing) {
         return;
     }
@@ -90,6 +158,7 @@ void connection_receive(struct connection *c, const uint8_t *bytes, size_t size)
 }
 
 void connection_drained(struct connection *c) {
+    enforce_acting(c);
     output_count(c, 0);
     if (c->closing) {
         return;
@@ -148,6 +217,7 @@ static void connection_end(struct connection *c, bool discard) {
     output_count(c, 0);
     account_charge(&c->account, RESOURCE_BODY_BYTES, &c->partial_frame, 0);
     LIST_REMOVE(c, link);
+    authorizer_cancel(service_authorizer(c->params.service), &c->acts_for);
     client_reader_release(&c->reader);
     free(c);
 }

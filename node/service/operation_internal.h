@@ -36,13 +36,15 @@ struct family {
     size_t count;
 };
 extern const struct family files_family, listing_family, spaces_family, commit_family, swarm_family, versions_family,
-    access_family, backup_family;
+    access_family, backup_family, gateway_family, telemetry_family;
 /* Returns NULL for a kind that is not a request. */
 const struct operation *service_operation(enum client_kind asked);
+struct authorizer *service_authorizer(struct service *s);
 
 struct requests {
     TAILQ_HEAD(, service_request) list;
-    uint32_t count; /* other than watches; at most SERVICE_REQUESTS_MAX */
+    uint32_t count;        /* other than watches; at most SERVICE_REQUESTS_MAX */
+    uint32_t attestations; /* issued so far */
 };
 
 struct service_request {

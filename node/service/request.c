@@ -45,6 +45,7 @@ int request_new(struct requests *all, const struct service_params *node, const s
 
 void request_answer_rows(struct service_request *r, const struct client_message *m, const void *rows, uint32_t count) {
     CHECK(r->magic == REQUEST_MAGIC);
+    r->node->metrics->client_sent_bytes += m->kind == CLIENT_DATA ? m->u.data.size : 0;
     answer(r->channel, m, rows, count);
 }
 

@@ -6,15 +6,18 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/service/authorizer_internal.h"
 #include "node/service/operation_internal.h"
 
-static const struct family *const families[] = {&files_family, &listing_family,  &spaces_family, &commit_family,
-                                                &swarm_family, &versions_family, &access_family, &backup_family};
+static const struct family *const families[] = {&files_family,   &listing_family,  &spaces_family, &commit_family,
+                                                &swarm_family,   &versions_family, &access_family, &backup_family,
+                                                &gateway_family, &telemetry_family};
 
 struct service {
     struct service_params params;
     struct clients clients;
     struct requests requests;
+    struct authorizer authorizer; /* of the clients that connections act for */
 };
 
 const struct operation *service_operation(enum client_kind asked) {
@@ -94,6 +97,7 @@ int channel_receive(struct channel *a, const struct client_message *m) {
         if (m->kind != CLIENT_DATA && m->kind != CLIENT_END) {
             return ERR_PROTOCOL;
         }
+        a->service->params.metrics->client_received_bytes += m->kind == CLIENT_DATA ? m->u.data.size : 0;
         a->streams = m->kind != CLIENT_END;
         if (!a->streams) {
             clients_leave(a);
@@ -174,6 +178,10 @@ const struct service_params *service_node(const struct service *s) {
     return &s->params;
 }
 
+struct authorizer *service_authorizer(struct service *s) {
+    return &s->authorizer;
+}
+
 void service_stored(void *service) {
     clients_serve(&((struct service *)service)->clients);
 }
@@ -196,6 +204,7 @@ int service_new(const struct service_params *params, struct service **ret_servic
     s->params = *params;
     TAILQ_INIT(&s->requests.list);
     clients_init(&s->clients, &s->params, give_up);
+    authorizer_init(&s->authorizer, &s->params);
     name_operations(params->metrics);
     *ret_service = s;
     return 0;
@@ -211,6 +220,7 @@ void service_free(struct service *s) {
             }
             request_free(r);
         }
+        authorizer_release(&s->authorizer);
         clients_release(&s->clients);
         free(s);
     }

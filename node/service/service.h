@@ -103,6 +103,9 @@ struct service_params {
     struct spaces *spaces;
     struct txns *txns;
     struct roster *roster;
+    struct peers *peers;
+    const struct identity *identity;
+    uint64_t started_ms; /* since 1970 */
 };
 
 int service_new(const struct service_params *params, struct service **ret_service); /* ERR_NOMEM */
@@ -110,5 +113,7 @@ int service_new(const struct service_params *params, struct service **ret_servic
 void service_free(struct service *s);
 const struct service_params *service_node(const struct service *s); /* for transports */
 void service_stored(void *service);                                 /* puts have less to store */
+/* Responds to an OP_TELEMETRY. */
+void service_serve_telemetry(struct service *s, struct peers_call *call, const uint8_t *body, size_t size);
 
 #endif

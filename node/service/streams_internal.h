@@ -6,6 +6,7 @@
 #define uthash_fatal(message) check_failed(message, __FILE__, __LINE__) /* out of memory */
 #include <uthash.h>
 
+#include "node/service/authorizer_internal.h"
 #include "node/service/connection_internal.h"
 #include "node/service/operation_internal.h"
 #include "node/wire/client_reader.h"
@@ -55,6 +56,10 @@ struct connection {
     bool closing;
     bool multiplexed;
     struct request_stream plain;
+
+    struct authorization acts_for; /* `decided` is NULL unless the connection acts for another client */
+    char acting_caller[ACCESS_CALLER_SIZE];
+    uint8_t client_session[MULTIPLEX_SESSION_SIZE];
 
     uint64_t session;                /* the client number of its idempotency keys */
     struct request_stream *streams;  /* by id */

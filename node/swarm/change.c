@@ -27,6 +27,7 @@ struct change {
     enum client_action action;
     uint32_t target;
     bool force;
+    bool dry_run; /* of a dismissal */
     bool revokes; /* a dismissal: with the tickets that the member made */
     bool decided; /* the root group has applied it */
     bool current; /* this node has the table that the root group returned, or a newer one */
@@ -199,6 +200,10 @@ static void proposed(void *ctx, int status, const struct raft_config *config, co
 }
 
 static void propose(struct change *c) {
+    if (c->dry_run) {
+        finish_plain(c, 0);
+        return;
+    }
     struct command step = upkeep_step(&c->row, goals[c->action]);
     step.u.state.revokes = c->revokes;
     groups_command(c->roster->params.groups, GROUPS_ROOT, &step, ROSTER_ROOT_MS, proposed, c);
@@ -427,7 +432,10 @@ static struct change *change_new(struct roster *r, enum client_action action, ui
 
 void roster_change(struct roster *r, const struct client_message *m, roster_changed_cb *done, void *ctx) {
     CHECK(m->kind == CLIENT_MEMBER);
-    struct change *c = change_new(r, (enum client_action)m->u.member.action, m->u.member.node, ctx);
+    const bool dry_run = m->u.member.action == CLIENT_MAY_DISMISS;
+    struct change *c =
+        change_new(r, dry_run ? CLIENT_DISMISS : (enum client_action)m->u.member.action, m->u.member.node, ctx);
+    c->dry_run = dry_run;
     c->force = m->u.member.force;
     c->settings = m->u.member.settings;
     c->revokes = c->action == CLIENT_DISMISS && !m->u.member.keep_tickets;

@@ -89,6 +89,7 @@ void roster_run(struct roster *r); /* the groups are loaded */
 /* This node is reached there from here on. */
 void roster_readdress(struct roster *r, const char *addr);
 
+uint32_t roster_self(const struct roster *r);
 const struct members *roster_members(const struct roster *r);
 const struct node_versions *roster_versions(const struct roster *r); /* of this node */
 /* Explains in one line why a feature is off, and names the nodes to upgrade. */
@@ -122,6 +123,9 @@ typedef void roster_tickets_cb(void *ctx, int status, const struct client_ticket
 /* Fills a STATUS_REPLY and up to `max` member rows. ERR_UNAVAILABLE: not yet, or no more. */
 int roster_status(struct roster *r, struct client_message *out, struct client_member *rows, uint32_t max,
                   uint32_t *ret_count);
+/* Fills the rows of an ARCS_REPLY. ERR_UNAVAILABLE, ERR_NOMEM. */
+int roster_arcs(struct roster *r, uint32_t first, struct arc_view out[TELEMETRY_ARCS_MAX], uint32_t *ret_count,
+                bool *ret_more);
 /* Gathers the rows of a STATUS_DETAILS_REPLY. They are valid during the callback. */
 typedef void roster_facts_cb(void *ctx, const struct facts *facts);
 void roster_facts(struct roster *r, roster_facts_cb *done, void *ctx);

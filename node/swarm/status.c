@@ -75,6 +75,10 @@ static void fill_head(const struct roster *r, struct client_message *out) {
     memcpy(out->u.status_reply.damage, r->params.damage->counts, sizeof(out->u.status_reply.damage));
 }
 
+static bool is_readable(const struct peer_ping *ping) {
+    return ping && (ping->disk == DISK_WORKS || ping->disk == DISK_FULL);
+}
+
 int roster_status(struct roster *r, struct client_message *out, struct client_member *rows, uint32_t max,
                   uint32_t *ret_count) {
     uint32_t led = 0, under = 0, count = 0;
@@ -97,7 +101,7 @@ int roster_status(struct roster *r, struct client_message *out, struct client_me
             under += ping->epoch < r->placed_epoch ? ping->led : ping->under;
         }
         if (node <= MEMBERS_MAX) {
-            nodes[node].readable = ping && (ping->disk == DISK_WORKS || ping->disk == DISK_FULL);
+            nodes[node].readable = is_readable(ping);
         }
         if (count < max) {
             fill_row(r, i, ping, &rows[count++]);
@@ -112,6 +116,36 @@ int roster_status(struct roster *r, struct client_message *out, struct client_me
     free(nodes);
     *ret_count = count;
     return 0;
+}
+
+int roster_arcs(struct roster *r, uint32_t first, struct arc_view out[TELEMETRY_ARCS_MAX], uint32_t *ret_count,
+                bool *ret_more) {
+    if (r->state != ROSTER_RUNNING) {
+        return ERR_UNAVAILABLE;
+    }
+    const uint32_t total = groups_count(r->params.groups) - 1, left = first < total ? total - first : 0;
+    const struct peer_ping own = {.disk = groups_disk_state(r->params.groups)};
+    struct groups_node *nodes = calloc(MEMBERS_MAX + 1, sizeof(*nodes));
+    if (!nodes) {
+        return ERR_NOMEM;
+    }
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const uint32_t node = members_at(r->members, i)->node;
+        if (node <= MEMBERS_MAX) {
+            nodes[node].readable = is_readable(node == r->swarm.self ? &own : peers_last_ping(r->params.peers, node));
+        }
+    }
+    *ret_more = left > TELEMETRY_ARCS_MAX;
+    *ret_count = *ret_more ? TELEMETRY_ARCS_MAX : left;
+    for (uint32_t i = 0; i < *ret_count; i++) {
+        groups_view_arc(r->params.groups, first + i, nodes, MEMBERS_MAX + 1, &out[i]);
+    }
+    free(nodes);
+    return 0;
+}
+
+uint32_t roster_self(const struct roster *r) {
+    return r->swarm.self;
 }
 
 static void fill_way(const struct member *m, const struct peers_way *way, struct client_peer *row) {

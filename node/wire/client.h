@@ -23,6 +23,7 @@
 #include "node/wire/protocol.h"
 #include "node/wire/scrubbed.h"
 #include "node/wire/space.h"
+#include "node/wire/telemetry.h"
 
 #define CLIENT_NAME_MAX 1088
 #define CLIENT_DATA_MAX (1024 * 1024)
@@ -120,7 +121,15 @@
     X(UPLOAD_BEGIN, RESULT, "begins a multipart upload; the version of the RESULT is its id")                         \
     X(UPLOAD_ABORT, RESULT, "")                                                                                       \
     X(LAYOUT, LAYOUT_REPLY, "as GET, but returns the lists of chunks above the byte at `offset`")                     \
-    X(LAYOUT_REPLY, NOTHING, "a path of file_layout.h, with which a client verifies a composed file")
+    X(LAYOUT_REPLY, NOTHING, "a path of file_layout.h, with which a client verifies a composed file")                 \
+    X(ATTEST, TEXT, "an attestation of the caller (crypto/attestation.h)")                                            \
+    X(VERIFY, TEXT, "the same attestation, if a member has signed it for this purpose and it has not expired")        \
+    X(WHOAMI, RECORDS_REPLY, "the key, the name and the rights with which the node serves this connection")           \
+    X(ARCS, ARCS_REPLY, "one page of the ring, from the arc `first` on")                                              \
+    X(ARCS_REPLY, NOTHING, "")                                                                                        \
+    X(ACTIVITY, ACTIVITY_REPLY, "the counters of any member, and its events since an earlier response")               \
+    X(ACTIVITY_REPLY, NOTHING, "")                                                                                    \
+    X(NODE_METRICS, TEXT, "as METRICS, for any member")
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, answer, about) CLIENT_##id,
@@ -140,12 +149,13 @@ enum client_removal {
 };
 
 enum client_action {
-    CLIENT_DRAIN,      /* the member leaves, its data first */
-    CLIENT_DRAIN_STOP, /* it stays after all */
-    CLIENT_DISMISS,    /* it is gone at once, with whatever it has */
-    CLIENT_MAY_STOP,   /* changes nothing: may its node be stopped for a while? */
-    CLIENT_MAY_DRAIN,  /* likewise: may it drain? */
-    CLIENT_SET,        /* settings of the member are others from here on */
+    CLIENT_DRAIN,       /* the member leaves, its data first */
+    CLIENT_DRAIN_STOP,  /* it stays after all */
+    CLIENT_DISMISS,     /* it is gone at once, with whatever it has */
+    CLIENT_MAY_STOP,    /* changes nothing: may its node be stopped for a while? */
+    CLIENT_MAY_DRAIN,   /* likewise: may it drain? */
+    CLIENT_SET,         /* settings of the member are others from here on */
+    CLIENT_MAY_DISMISS, /* changes nothing: would DISMISS succeed? */
     CLIENT_ACTIONS
 };
 
@@ -372,7 +382,22 @@ struct client_message {
         struct client_replicas_forecast forecast; /* REPLICAS_REPLY */
         struct {
             uint8_t session[MULTIPLEX_SESSION_SIZE]; /* random; the same on all connections of a client */
+            /* Unless it is zeros, an admin's connection gets the rights and the fate of the client with this key. */
+            uint8_t acts_for[ACCESS_KEY_SIZE];
         } multiplex;
+        struct {
+            struct digest purpose;
+            uint64_t lifetime_ms;    /* ATTEST */
+            struct client_text text; /* VERIFY */
+        } attestation;
+        struct {
+            uint32_t first;
+        } arcs;
+        struct {
+            uint32_t node;
+            uint64_t started_ms, after_event; /* ACTIVITY: of the previous response */
+        } telemetry;                          /* ACTIVITY, NODE_METRICS */
+        struct activity activity;
         struct {
             int status; /* not 0: the connection ends, and `message` gives the reason */
             struct client_text message;

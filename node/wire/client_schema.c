@@ -373,9 +373,23 @@ static const struct field fence_load_fields[] = {F_PART(message, u.fence, fence_
 static const struct field era_fields[] = {F_RANGE(message, u.era.number, 0, MEMBERS_MAX)};
 static const struct field era_reply_fields[] = {F_UINT(message, u.era.number), F_FIXED(message, u.era.swarm)};
 
+/* ---- gateways and telemetry ------------------------------------------------------------------------------------- */
+
+static const struct field attest_fields[] = {F_FIXED(message, u.attestation.purpose),
+                                             F_RANGE(message, u.attestation.lifetime_ms, 1, ACCESS_LIFETIME_MAX_MS)};
+static const struct field verify_fields[] = {F_FIXED(message, u.attestation.purpose),
+                                             F_TEXT(message, u.attestation.text, CLIENT_MESSAGE_MAX)};
+static const struct field arcs_fields[] = {F_UINT(message, u.arcs.first)};
+static const struct field activity_fields[] = {F_UINT(message, u.telemetry.node),
+                                               F_UINT(message, u.telemetry.started_ms),
+                                               F_UINT(message, u.telemetry.after_event)};
+static const struct field activity_reply_fields[] = {F_STRUCT(message, u.activity, activity_schema)};
+static const struct field node_metrics_fields[] = {F_UINT(message, u.telemetry.node)};
+
 /* ---- multiplexing ----------------------------------------------------------------------------------------------- */
 
-static const struct field multiplex_fields[] = {F_FIXED(message, u.multiplex.session)};
+static const struct field multiplex_fields[] = {F_FIXED(message, u.multiplex.session),
+                                                F_FIXED(message, u.multiplex.acts_for)};
 static const struct field open_fields[] = {F_NONZERO(message, u.open.id), F_UINT(message, u.open.window),
                                            F_UINT(message, u.open.key), F_UINT(message, u.open.floor),
                                            F_BOOL(message, u.open.retry)};
@@ -456,7 +470,16 @@ static const struct schema schemas[CLIENT_KINDS] = {
     [CLIENT_FENCE_LOAD] = {SCHEMA(message, fence_load_fields)},
     [CLIENT_ERA] = {SCHEMA(message, era_fields)},
     [CLIENT_ERA_REPLY] = {SCHEMA(message, era_reply_fields)},
-    [CLIENT_MULTIPLEX] = {SCHEMA(message, multiplex_fields)},
+    [CLIENT_ATTEST] = {SCHEMA(message, attest_fields)},
+    [CLIENT_VERIFY] = {SCHEMA(message, verify_fields)},
+    [CLIENT_WHOAMI] = {0},
+    [CLIENT_ARCS] = {SCHEMA(message, arcs_fields)},
+    [CLIENT_ARCS_REPLY] = {SCHEMA(message, list_fields), .rows = &arc_view_schema, .rows_max = TELEMETRY_ARCS_MAX},
+    [CLIENT_ACTIVITY] = {SCHEMA(message, activity_fields)},
+    [CLIENT_ACTIVITY_REPLY] = {SCHEMA(message, activity_reply_fields), .rows = &activity_event_schema,
+                               .rows_max = TELEMETRY_EVENTS_MAX},
+    [CLIENT_NODE_METRICS] = {SCHEMA(message, node_metrics_fields)},
+    [CLIENT_MULTIPLEX] = {SCHEMA(message, multiplex_fields), .later = 1},
     [CLIENT_OPEN] = {SCHEMA(message, open_fields)},
     [CLIENT_SELECT] = {SCHEMA(message, select_fields)},
     [CLIENT_CANCEL] = {SCHEMA(message, select_fields)},

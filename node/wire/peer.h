@@ -178,7 +178,8 @@ struct peer_farewell {
     X(RELAY, relay, bytes, "forwards a request to a member that the sender cannot reach, and returns its response")   \
     X(TABLE_PROOF, proof_request, table_proof,                                                                        \
       "the signed member table and its signers' endorsements; also sent to and by nodes whose key is unknown")        \
-    X(FACTS, nothing, bytes, "a list of facts about the receiver, as in STATUS_DETAILS_REPLY")
+    X(FACTS, nothing, bytes, "a list of facts about the receiver, as in STATUS_DETAILS_REPLY")                        \
+    X(TELEMETRY, bytes, bytes, "the frame of a client's ACTIVITY or NODE_METRICS, and the frame of its response")
 
 enum peer_op {
 #define PEER_OP_ENUM(id, asks, answers, about) OP_##id,

@@ -33,7 +33,8 @@
     X(PINS, 8, "pinning versions for readers")              \
     X(BACKUP, 8, "backup and restore")                      \
     X(CODED_CHUNKS, 9, "erasure coding")                    \
-    X(COMPRESSION, 9, "compression")
+    X(COMPRESSION, 9, "compression")                        \
+    X(TELEMETRY, 9, "metrics and events of other nodes")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

@@ -125,7 +125,7 @@ $1 == "file" {
     }
     below = folder_of(name)
     tests = folder ~ /^tests\//
-    if (path == "cli/lib/shoal_jobs.h" && name == "shoal.h")
+    if (path ~ /^cli\/lib\/shoal_[a-z0-9]+\.h$/ && name == "shoal.h")
         ; # the two are installed side by side
     else if (!(name in exists))
         print path ":" line ": \"" name "\" is no file of this project, named from the top of the tree"

@@ -1,0 +1,95 @@
+/* libshoal: functions for gateways and monitors. The conventions are those of shoal.h.
+ *
+ * A gateway serves users with their own rights, and never sees their secret keys:
+ *
+ *     the user:     shoal_attest, and passes the text to the gateway
+ *     the gateway:  shoal_verify for the user's key, and shoal_open_for with that key
+ *
+ * The nodes then check each request, and disconnect that handle when the user is revoked. */
+#ifndef SHOAL_GATEWAY_H
+#define SHOAL_GATEWAY_H
+
+#include "shoal.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* ---- acting for users ------------------------------------------------------------------------------------------- */
+
+struct shoal_attestation {
+    const char *text;               /* a secret; letters, digits, '-' and '_'. An attestation has only this text. */
+    const char *client_key;         /* in hexadecimal; NULL for a client of a node's socket */
+    uint64_t issued_ms, expires_ms; /* since 1970, by the swarm's clock */
+};
+/* Has the node sign that this client has requested it, for a purpose that is any text. It needs no quorum. */
+struct shoal_op *shoal_attest(struct shoal *s, const char *purpose, uint64_t lifetime_ms);
+/* Needs admin access. Fails with SHOAL_ERR_EXPIRED, or with SHOAL_ERR_INVALID unless a present member has signed the
+ * text for this purpose. It does not check whether the client still exists. */
+struct shoal_op *shoal_verify(struct shoal *s, const char *purpose, const char *text);
+int shoal_attestation_result(struct shoal_op *op, const struct shoal_attestation **ret_attestation);
+
+/* As shoal_open, with options that give admin access. The handle has only the rights of the client with this key. Its
+ * requests fail with SHOAL_ERR_AUTH within 5 seconds after that client is revoked, and they need a quorum of the root
+ * group. shoal_whoami and shoal_export_credentials still concern the admin. */
+int shoal_open_for(const struct shoal_open_options *options, const char *client_key, struct shoal **ret_handle);
+
+/* Requests the `name`, `key`, `access` and `prefixes` that the node now applies to this handle. A client of the node's
+ * socket has an empty name. */
+struct shoal_op *shoal_rights(struct shoal *s);
+int shoal_rights_result(struct shoal_op *op, const struct shoal_client **ret_client);
+
+/* ---- observing the swarm ---------------------------------------------------------------------------------------- */
+
+struct shoal_arc { /* as the responding node knows it */
+    uint32_t number;
+    uint32_t leader; /* 0: unknown or unreachable */
+    const uint32_t *nodes;
+    size_t node_count;
+    uint32_t readable; /* of those nodes, the reachable ones with a working disk */
+    uint32_t copies;   /* of these, the ones that have all data */
+};
+/* Lists the arcs in the order of the ring. */
+struct shoal_op *shoal_arc_list(struct shoal *s);
+int shoal_arc_next(struct shoal_op *op, const struct shoal_arc **ret_arc); /* or SHOAL_DONE */
+
+/* The next two fail with SHOAL_ERR_REFUSED if that member does not respond. Unless it is the responding node, they need
+ * protocol version 9. shoal_metrics_result returns the text of the first. */
+struct shoal_op *shoal_node_metrics(struct shoal *s, uint32_t node);
+
+#define SHOAL_LATENCY_BUCKETS 24
+#define SHOAL_LATENCY_FIRST_US 16
+struct shoal_activity_cursor { /* its layout never changes */
+    uint64_t started_ms;       /* of the node's process, since 1970 */
+    uint64_t event;
+};
+struct shoal_event {
+    uint64_t time_ms;                   /* since 1970 */
+    const char *level, *kind, *message; /* as in the node's log; the message may end within a character */
+};
+struct shoal_activity { /* the counters begin at `cursor.started_ms` */
+    struct shoal_activity_cursor cursor;
+    const char *release;
+    uint64_t read_bytes, written_bytes; /* by the node's clients */
+    uint64_t repaired_bytes, repairs_waiting;
+    /* These two cover requests on files and spaces, except watches. A missing name or a failed condition is no error.
+     * latency[i] counts the requests that took at most SHOAL_LATENCY_FIRST_US << i, and more than half of that. */
+    uint64_t errors;
+    uint64_t latency[SHOAL_LATENCY_BUCKETS];
+};
+/* After shoal_activity_result, shoal_event_next returns the node's events since `after`, of the last 64. Only an admin
+ * gets those for which shoal_event_needs_admin is true. */
+struct shoal_op *shoal_activity(struct shoal *s, uint32_t node,
+                                const struct shoal_activity_cursor *after /* or NULL */);
+int shoal_activity_result(struct shoal_op *op, const struct shoal_activity **ret_activity);
+int shoal_event_next(struct shoal_op *op, const struct shoal_event **ret_event); /* or SHOAL_DONE */
+bool shoal_event_needs_admin(const struct shoal_event *event);
+
+/* Changes nothing, and fails if SHOAL_NODE_REMOVE would. */
+struct shoal_op *shoal_node_check_remove(struct shoal *s, uint32_t node, bool force);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

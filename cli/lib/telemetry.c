@@ -1,0 +1,125 @@
+/* The ring and the activity of nodes, in shoal_gateway.h. */
+#include <string.h>
+
+#include "cli/lib/internal.h"
+#include "cli/lib/shoal_gateway.h"
+#include "crypto/errors.h"
+#include "node/client/admin.h"
+#include "node/client/call.h"
+
+_Static_assert(SHOAL_LATENCY_BUCKETS == TELEMETRY_LATENCY_BUCKETS, "the public buckets are those of the protocol");
+
+/* ---- the ring --------------------------------------------------------------------------------------------------- */
+
+struct lib_arcs_op {
+    struct shoal_op base;
+    uint32_t count;
+    struct arc_view row;
+    struct shoal_arc arc;
+};
+
+static const struct lib_family arcs_family = {.size = sizeof(struct lib_arcs_op)};
+
+struct shoal_op *shoal_arc_list(struct shoal *s) {
+    struct shoal_op *op = lib_begin(s, &arcs_family);
+    return op ? lib_started(op, client_list_arcs(s->core, NULL)) : NULL;
+}
+
+static int take_arc(struct shoal_op *op, void *ret_arc) {
+    struct lib_arcs_op *o = (struct lib_arcs_op *)op;
+    int rc = client_list_arcs_next(op->core, &o->row);
+    if (rc == 0) {
+        o->arc = (struct shoal_arc){.number = o->count++,
+                                    .leader = o->row.leader,
+                                    .nodes = o->row.nodes,
+                                    .node_count = o->row.count,
+                                    .readable = o->row.readable,
+                                    .copies = o->row.copies};
+        *(const struct shoal_arc **)ret_arc = &o->arc;
+    }
+    return rc;
+}
+
+int shoal_arc_next(struct shoal_op *op, const struct shoal_arc **ret_arc) {
+    return lib_wait(op, &arcs_family, take_arc, (void *)ret_arc);
+}
+
+/* ---- activity --------------------------------------------------------------------------------------------------- */
+
+struct lib_activity_op {
+    struct shoal_op base;
+    const struct client_message *response;
+    struct rows_reader rows;
+    struct shoal_activity activity;
+    struct activity_event row;
+    struct shoal_event event;
+    char message[TELEMETRY_MESSAGE_MAX + 1];
+};
+
+static const struct lib_family activity_family = {.size = sizeof(struct lib_activity_op)};
+
+struct shoal_op *shoal_activity(struct shoal *s, uint32_t node, const struct shoal_activity_cursor *after) {
+    const struct client_message m = {.kind = CLIENT_ACTIVITY,
+                                     .u.telemetry = {.node = node,
+                                                     .started_ms = after ? after->started_ms : 0,
+                                                     .after_event = after ? after->event : 0}};
+    const struct client_call_params call = {.request = &m, .verb = "activity"};
+    struct shoal_op *op = lib_begin(s, &activity_family);
+    return op ? lib_started(op, client_call(s->core, NULL, &call)) : NULL;
+}
+
+static int take_response(struct lib_activity_op *o) {
+    int rc = o->response ? 0 : client_call_next(o->base.core, &o->response, &o->rows);
+    if (rc == 0 && o->response->kind != CLIENT_ACTIVITY_REPLY) {
+        return lib_fail(&o->base, ERR_PROTOCOL, "activity: the response is malformed");
+    }
+    return rc;
+}
+
+static int take_activity(struct shoal_op *op, void *ret_activity) {
+    struct lib_activity_op *o = (struct lib_activity_op *)op;
+    int rc = take_response(o);
+    if (rc != 0) {
+        return rc;
+    }
+    const struct activity *a = &o->response->u.activity;
+    o->activity = (struct shoal_activity){.cursor = {a->started_ms, a->last_event},
+                                          .release = a->release,
+                                          .read_bytes = a->read_bytes,
+                                          .written_bytes = a->written_bytes,
+                                          .repaired_bytes = a->repaired_bytes,
+                                          .repairs_waiting = a->repairs_waiting,
+                                          .errors = a->errors};
+    memcpy(o->activity.latency, a->latency, sizeof(a->latency));
+    *(const struct shoal_activity **)ret_activity = &o->activity;
+    return 0;
+}
+
+int shoal_activity_result(struct shoal_op *op, const struct shoal_activity **ret_activity) {
+    return lib_wait(op, &activity_family, take_activity, (void *)ret_activity);
+}
+
+static int take_event(struct shoal_op *op, void *ret_event) {
+    struct lib_activity_op *o = (struct lib_activity_op *)op;
+    int rc = take_response(o);
+    if (rc != 0) {
+        return rc;
+    }
+    rc = rows_next(&o->rows, &o->row);
+    if (rc != 0) {
+        return rc == ERR_NOT_FOUND ? SHOAL_DONE : lib_fail(op, rc, "activity: an event is malformed");
+    }
+    memcpy(o->message, o->row.message, o->row.message_size);
+    o->message[o->row.message_size] = '\0';
+    o->event = (struct shoal_event){o->row.time_ms, o->row.level, o->row.kind, o->message};
+    *(const struct shoal_event **)ret_event = &o->event;
+    return 0;
+}
+
+int shoal_event_next(struct shoal_op *op, const struct shoal_event **ret_event) {
+    return lib_wait(op, &activity_family, take_event, (void *)ret_event);
+}
+
+bool shoal_event_needs_admin(const struct shoal_event *event) {
+    return activity_event_needs_admin(event->kind);
+}

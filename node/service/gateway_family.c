@@ -1,0 +1,66 @@
+/* The requests with which a gateway identifies its users (crypto/attestation.h). None of them needs a quorum. */
+#include <string.h>
+
+#include "crypto/attestation.h"
+#include "crypto/errors.h"
+#include "node/base/container.h"
+#include "node/service/authorizer_internal.h"
+#include "node/service/operation_internal.h"
+#include "node/swarm/client_records.h"
+
+static struct attestation_context context_of(const struct service_request *r, const struct client_message *m) {
+    struct attestation_context context = {.purpose = m->u.attestation.purpose};
+    memcpy(context.swarm, roster_swarm_id(r->node->roster), sizeof(context.swarm));
+    return context;
+}
+
+static void reply_attestation(struct service_request *r, const struct attestation *a) {
+    char text[ATTESTATION_TEXT_SIZE];
+    attestation_encode(a, text);
+    request_reply(r, &(struct client_message){.kind = CLIENT_TEXT, .u.text = client_text_of(text)});
+}
+
+static void attest_begin(struct service_request *r, const struct client_message *m) {
+    const struct attestation_context context = context_of(r, m);
+    struct attestation a = {.node = roster_self(r->node->roster),
+                            .serial = r->all->attestations++,
+                            .issued_ms = roster_wall_ms(r->node->roster)};
+    a.expires_ms = a.issued_ms + m->u.attestation.lifetime_ms;
+    memcpy(a.client, r->channel->principal->id, sizeof(a.client));
+    attestation_sign(&a, &context, r->node->identity);
+    reply_attestation(r, &a);
+}
+
+/* A node that was removed may be in other hands, so its signatures no longer count. */
+static void verify_begin(struct service_request *r, const struct client_message *m) {
+    const struct attestation_context context = context_of(r, m);
+    struct attestation a;
+    const bool decoded = attestation_decode(m->u.attestation.text.bytes, m->u.attestation.text.size, &a) == 0;
+    const struct member *signer = decoded ? members_find(roster_members(r->node->roster), a.node) : NULL;
+    if (!signer || signer->state == MEMBER_GONE || !attestation_is_signed(&a, &context, signer->id)) {
+        request_refuse(r, ERR_INVALID, "no member of this swarm has signed the attestation for this purpose");
+    } else if (roster_wall_ms(r->node->roster) >= a.expires_ms) {
+        request_refuse(r, ERR_EXPIRED, "the attestation has expired");
+    } else {
+        reply_attestation(r, &a);
+    }
+}
+
+static void whoami_begin(struct service_request *r, const struct client_message *m) {
+    struct principal *p = r->channel->principal;
+    struct access_record record = {.grant.rights = p->rights};
+    (void)m;
+    memcpy(record.key, p->id, sizeof(record.key));
+    if (p->remote) {
+        const struct authorized_client *client = CONTAINER(p, struct authorized_client, principal);
+        memcpy(record.grant.name, client->name, sizeof(record.grant.name));
+    }
+    request_reply_rows(r, &(struct client_message){.kind = CLIENT_RECORDS_REPLY}, &record, 1);
+}
+
+static const struct operation operations[] = {
+    {.asked = CLIENT_ATTEST, .name = "attest", .begin = attest_begin},
+    {.asked = CLIENT_VERIFY, .name = "verify", .begin = verify_begin},
+    {.asked = CLIENT_WHOAMI, .name = "whoami", .begin = whoami_begin},
+};
+const struct family gateway_family = {operations, sizeof(operations) / sizeof(operations[0])};

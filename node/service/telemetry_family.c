@@ -1,0 +1,169 @@
+/* The ring, and the metrics and the activity of any member.
+ *
+ * A request about another member travels there in an OP_TELEMETRY as the client's own frame, and the response returns
+ * as a frame too. The client's node decodes it, and leaves out the events that the client may not see. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/errors.h"
+#include "node/service/operation_internal.h"
+#include "node/swarm/client_records.h"
+
+#define TELEMETRY_TIMEOUT_MS 3000
+
+_Static_assert(TELEMETRY_LATENCY_BUCKETS == DURATIONS_BUCKETS && TELEMETRY_EVENTS_MAX >= LOG_HISTORY &&
+                   TELEMETRY_MESSAGE_MAX >= LOG_MESSAGE_SIZE,
+               "a response holds what the node has");
+
+static void arcs_begin(struct service_request *r, const struct client_message *m) {
+    struct client_message reply = {.kind = CLIENT_ARCS_REPLY};
+    struct arc_view *rows = calloc(TELEMETRY_ARCS_MAX, sizeof(*rows));
+    uint32_t count = 0;
+    int rc = rows ? roster_arcs(r->node->roster, m->u.arcs.first, rows, &count, &reply.u.list.more) : ERR_NOMEM;
+    if (rc) {
+        request_refuse(r, rc, err_text(rc));
+    } else {
+        request_reply_rows(r, &reply, rows, count);
+    }
+    free(rows);
+}
+
+/* ---- this node's responses -------------------------------------------------------------------------------------- */
+
+/* Monitoring must not show up as load, and a watch lasts as long as its client wants. */
+static bool is_workload(enum client_kind kind) {
+    return client_answer(kind) != CLIENT_NOTHING && !rights_is_operational(kind) && kind != CLIENT_WATCH &&
+           kind != CLIENT_WHOAMI && kind != CLIENT_ATTEST;
+}
+
+/* A missing name or a failed condition is a result, not a failure of the swarm. */
+static uint64_t count_failures(const uint64_t by_result[METRIC_RESULTS]) {
+    static const int failures[] = {ERR_NOMEM,   ERR_IO,      ERR_UNAVAILABLE, ERR_BUSY,   ERR_TIMEOUT,
+                                   ERR_CORRUPT, ERR_DAMAGED, ERR_NO_SPACE,    ERR_UNSURE, ERR_UNREACHABLE};
+    uint64_t count = 0;
+    for (size_t i = 0; i < sizeof(failures) / sizeof(failures[0]); i++) {
+        count += by_result[metric_result(failures[i])];
+    }
+    return count;
+}
+
+static void count_activity(const struct service_params *node, struct activity *out) {
+    const struct metrics *m = node->metrics;
+    *out = (struct activity){.started_ms = node->started_ms,
+                             .release = SHOAL_VERSION,
+                             .read_bytes = m->client_sent_bytes,
+                             .written_bytes = m->client_received_bytes,
+                             .repaired_bytes = m->chunks_repaired_bytes,
+                             .repairs_waiting = m->chunk_repairs_waiting,
+                             .last_event = node->log ? node->log->written : 0};
+    for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {
+        if (is_workload(kind)) {
+            out->errors += count_failures(m->operations[kind]);
+            for (size_t i = 0; i < DURATIONS_BUCKETS; i++) {
+                out->latency[i] += m->operation_duration[kind].buckets[i];
+            }
+        }
+    }
+}
+
+static void encode_activity(const struct service_params *node, const struct client_message *m, struct buf *out) {
+    struct client_message reply = {.kind = CLIENT_ACTIVITY_REPLY};
+    struct activity_event rows[TELEMETRY_EVENTS_MAX];
+    const uint64_t after = m->u.telemetry.started_ms == node->started_ms ? m->u.telemetry.after_event : 0;
+    const uint64_t wall_ms = roster_wall_ms(node->roster);
+    uint32_t count = 0;
+    count_activity(node, &reply.u.activity);
+    for (const struct log_entry *e = log_entry_after(node->log, after); e; e = log_entry_after(node->log, e->serial)) {
+        struct activity_event *row = &rows[count++];
+        *row = (struct activity_event){.time_ms = wall_ms - (node->log->now_ms(node->log->ctx) - e->at_ms),
+                                       .message = (const uint8_t *)e->message,
+                                       .message_size = strlen(e->message)};
+        (void)snprintf(row->level, sizeof(row->level), "%s", log_level_name(e->level));
+        (void)snprintf(row->kind, sizeof(row->kind), "%s", log_kind_name(e->kind));
+    }
+    client_encode_rows(&reply, rows, count, out);
+}
+
+static void encode_metrics(const struct service_params *node, struct buf *out) {
+    struct buf text;
+    buf_init(&text, CLIENT_TEXT_MAX);
+    metrics_write(node->metrics, &text);
+    out->error = text.error;
+    if (!text.error) {
+        client_encode(&(struct client_message){.kind = CLIENT_TEXT, .u.text = {(const char *)text.bytes, text.size}},
+                      out);
+    }
+    buf_release(&text);
+}
+
+static int decode_frame(const uint8_t *frame, size_t size, struct client_message *out, struct rows_reader *ret_rows) {
+    return size < FRAME_PREFIX_SIZE ? ERR_PROTOCOL
+                                    : client_decode(frame + FRAME_PREFIX_SIZE, size - FRAME_PREFIX_SIZE, out, ret_rows);
+}
+
+void service_serve_telemetry(struct service *s, struct peers_call *call, const uint8_t *body, size_t size) {
+    const struct service_params *node = service_node(s);
+    struct client_message m;
+    struct buf out;
+    if (call->from == 0 || decode_frame(body, size, &m, NULL) != 0 ||
+        (m.kind != CLIENT_ACTIVITY && m.kind != CLIENT_NODE_METRICS)) {
+        peers_reply(call, ERR_PROTOCOL, NULL, 0);
+        return;
+    }
+    buf_init(&out, PEER_RELAYED_MAX);
+    node->measure(node->ctx);
+    if (m.kind == CLIENT_ACTIVITY) {
+        encode_activity(node, &m, &out);
+    } else {
+        encode_metrics(node, &out);
+    }
+    peers_reply(call, out.error, out.bytes, out.error ? 0 : out.size);
+    buf_release(&out);
+}
+
+/* ---- forwarding ------------------------------------------------------------------------------------------------- */
+
+static void member_responded(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct service_request *r = ctx;
+    const bool is_admin = r->channel && r->channel->principal->rights.access == ACCESS_ADMIN;
+    struct activity_event events[TELEMETRY_EVENTS_MAX];
+    struct rows_reader rows = {0};
+    struct client_message m;
+    uint32_t count = 0;
+    int rc = status ? status : decode_frame(body, size, &m, &rows);
+    if (rc != 0 || m.kind != client_answer(r->operation->asked)) {
+        /* Not an error that makes the client fail over, because this node works. */
+        request_refuse(r, ERR_REFUSED, "the member did not respond; see 'shoal status'");
+        return;
+    }
+    while (rows.left > 0 && count < TELEMETRY_EVENTS_MAX && rows_next(&rows, &events[count]) == 0) {
+        count += is_admin || !activity_event_needs_admin(events[count].kind);
+    }
+    request_reply_rows(r, &m, events, count);
+}
+
+static void forward_begin(struct service_request *r, const struct client_message *m) {
+    const struct member *member = members_find(roster_members(r->node->roster), m->u.telemetry.node);
+    struct buf frame;
+    if (!member || member->state == MEMBER_GONE) {
+        request_refuse(r, ERR_NOT_FOUND, "the swarm has no such node; see 'shoal status'");
+        return;
+    }
+    if (memcmp(member->id, r->node->identity->public_key, sizeof(member->id)) != 0 &&
+        !request_needs(r, FEATURE_TELEMETRY)) {
+        return;
+    }
+    buf_init(&frame, PEER_BODY_MAX);
+    client_encode(m, &frame);
+    (void)peers_request(r->node->peers, member->node, m->kind == CLIENT_ACTIVITY ? LANE_CONTROL : LANE_BULK,
+                        OP_TELEMETRY, &frame, TELEMETRY_TIMEOUT_MS, member_responded, r);
+    buf_release(&frame);
+}
+
+static const struct operation operations[] = {
+    {.asked = CLIENT_ARCS, .name = "arcs", .begin = arcs_begin},
+    {.asked = CLIENT_ACTIVITY, .name = "activity", .begin = forward_begin},
+    {.asked = CLIENT_NODE_METRICS, .name = "metrics", .begin = forward_begin},
+};
+const struct family telemetry_family = {operations, sizeof(operations) / sizeof(operations[0])};
