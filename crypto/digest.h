@@ -43,8 +43,9 @@ struct digest_input {
 /* Sets out[i] to the digest_of inputs[i], for any count and any sizes, on any thread. Inputs of similar size are hashed
  * side by side in vector lanes, up to three times as fast. A batch is never slower than one call for each input. */
 void digest_many(const struct digest_input *inputs, size_t count, struct digest *out);
-/* The kernel that digest_many uses: "avx512", "avx2" or "libsodium". */
+/* The kernel that digest_many uses: "avx512", "avx2" or "libsodium"; and its lanes: 8, 4 or 1. */
 const char *digest_kernel_name(void);
+size_t digest_kernel_lanes(void);
 
 /* Keyed BLAKE2b-256 over `size` bytes: a MAC. key is 32 bytes. */
 void digest_keyed(const uint8_t key[32], const void *bytes, size_t size, struct digest *out);

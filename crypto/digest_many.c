@@ -194,3 +194,7 @@ void digest_many(const struct digest_input *inputs, size_t count, struct digest 
 const char *digest_kernel_name(void) {
     return chosen_kernel()->name;
 }
+
+size_t digest_kernel_lanes(void) {
+    return chosen_kernel()->lanes;
+}

@@ -1,5 +1,6 @@
-/* The digest of a file (node/wire/file_digest.h), computed on several processors while the caller reads on. Each full
- * chunk gets a thread of its own: starting one takes a few percent of the time that its digest takes. */
+/* The digest of a file (node/wire/file_digest.h), computed while the caller reads on. Chunks are gathered in batches
+ * that fill the lanes of digest_many. Each full batch gets a thread of its own: starting one takes a few percent of the
+ * time that its digests take. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,63 +9,88 @@
 #include "crypto/errors.h"
 #include "crypto/identity.h"
 
-#define HASHER_THREADS 4 /* each holds one chunk in memory */
+#define SCALAR_BATCHES 4 /* without vector lanes, a batch is one chunk */
+#define VECTOR_BATCHES 2
 
-struct hasher_slot {
-    uint8_t *stored;      /* the chunk, behind its header */
-    struct chunk_ref ref; /* size 0: the slot is empty */
-    bool runs;            /* the thread owns the members above until it is joined */
+struct hasher_batch {
+    uint8_t *contents[DIGEST_BATCH]; /* allocated when first needed */
+    size_t size;                     /* bytes in all of them */
+    struct digest digests[DIGEST_BATCH];
+    bool runs; /* the thread owns the members above until it is joined */
     pthread_t thread;
 };
 
 struct shoal_hasher {
-    struct hasher_slot slots[HASHER_THREADS];
-    uint64_t size; /* bytes added so far */
+    struct hasher_batch batches[SCALAR_BATCHES];
+    size_t batch_count; /* used in rotation */
+    size_t batch_size;  /* bytes in a full one */
+    uint64_t size;      /* bytes added so far */
     struct file_sections sections;
     int status;
 };
 
-static void *slot_digest(void *slot) {
-    struct hasher_slot *s = slot;
-    chunk_header_encode(s->stored, 0, s->ref.size);
-    digest_of(s->stored, CHUNK_HEADER_SIZE + s->ref.size, &s->ref.digest);
+static size_t chunk_count(const struct hasher_batch *b) {
+    return (b->size + CHUNK_PLAIN_MAX - 1) / CHUNK_PLAIN_MAX;
+}
+
+static size_t chunk_size(const struct hasher_batch *b, size_t chunk) {
+    size_t left = b->size - chunk * CHUNK_PLAIN_MAX;
+    return left < CHUNK_PLAIN_MAX ? left : CHUNK_PLAIN_MAX;
+}
+
+static void *batch_digest(void *batch) {
+    struct hasher_batch *b = batch;
+    uint8_t headers[DIGEST_BATCH][CHUNK_HEADER_SIZE];
+    struct digest_input inputs[DIGEST_BATCH] = {0};
+    for (size_t i = 0; i < chunk_count(b); i++) {
+        chunk_header_encode(headers[i], 0, chunk_size(b, i));
+        inputs[i] = (struct digest_input){
+            .head = headers[i], .head_size = CHUNK_HEADER_SIZE, .bytes = b->contents[i], .size = chunk_size(b, i)};
+    }
+    digest_many(inputs, chunk_count(b), b->digests);
     return NULL;
 }
 
-/* A chunk has no thread if it is short, or if the system had none to give. */
-static void slot_collect(struct shoal_hasher *h, struct hasher_slot *s) {
-    if (s->ref.size == 0) {
-        return;
-    }
-    if (s->runs) {
-        CHECK(pthread_join(s->thread, NULL) == 0);
+/* A batch has no thread if it is not full, or if the system had none to give. */
+static void batch_collect(struct shoal_hasher *h, struct hasher_batch *b) {
+    if (b->runs) {
+        CHECK(pthread_join(b->thread, NULL) == 0);
     } else {
-        (void)slot_digest(s);
+        (void)batch_digest(b);
     }
-    h->status = h->status ? h->status : file_sections_add(&h->sections, &s->ref);
-    *s = (struct hasher_slot){.stored = s->stored};
+    for (size_t i = 0; i < chunk_count(b) && h->status == 0; i++) {
+        h->status = file_sections_add(&h->sections, &(const struct chunk_ref){b->digests[i], chunk_size(b, i)});
+    }
+    b->size = 0;
+    b->runs = false;
 }
 
 struct shoal_hasher *shoal_hasher_new(void) {
-    return crypto_init() == 0 ? calloc(1, sizeof(struct shoal_hasher)) : NULL;
+    struct shoal_hasher *h = crypto_init() == 0 ? calloc(1, sizeof(*h)) : NULL;
+    if (h) {
+        h->batch_count = digest_kernel_lanes() > 1 ? VECTOR_BATCHES : SCALAR_BATCHES;
+        h->batch_size = digest_kernel_lanes() * CHUNK_PLAIN_MAX;
+    }
+    return h;
 }
 
 void shoal_hasher_add(struct shoal_hasher *h, const void *bytes, size_t size) {
     const uint8_t *next = bytes;
     while (h && size > 0 && h->status == 0) {
-        struct hasher_slot *s = &h->slots[h->size / CHUNK_PLAIN_MAX % HASHER_THREADS];
+        struct hasher_batch *b = &h->batches[h->size / h->batch_size % h->batch_count];
         size_t at = h->size % CHUNK_PLAIN_MAX, take = size < CHUNK_PLAIN_MAX - at ? size : CHUNK_PLAIN_MAX - at;
-        if (at == 0) {
-            slot_collect(h, s);
-            s->stored = s->stored ? s->stored : malloc(CHUNK_STORED_MAX);
+        if (h->size % h->batch_size == 0) {
+            batch_collect(h, b);
         }
-        if (!s->stored) {
+        uint8_t **content = &b->contents[b->size / CHUNK_PLAIN_MAX];
+        *content = *content ? *content : malloc(CHUNK_PLAIN_MAX);
+        if (!*content) {
             h->status = ERR_NOMEM;
             return;
         }
-        memcpy(s->stored + CHUNK_HEADER_SIZE + at, next, take);
-        s->ref.size += take;
-        s->runs = s->ref.size == CHUNK_PLAIN_MAX && lib_start_thread(&s->thread, slot_digest, s);
+        memcpy(*content + at, next, take);
+        b->size += take;
+        b->runs = b->size == h->batch_size && lib_start_thread(&b->thread, batch_digest, b);
         h->size += take;
         next += take;
         size -= take;
@@ -75,10 +101,10 @@ static int finish(void *state, struct digest *out) {
     struct shoal_hasher *h = state;
     struct digest digest = {0};
     if (h->size <= INLINE_MAX) {
-        file_digest_inline(h->size > 0 ? h->slots[0].stored + CHUNK_HEADER_SIZE : NULL, h->size, &digest);
+        file_digest_inline(h->batches[0].contents[0], h->size, &digest);
     }
-    for (uint64_t i = 1; h->size > INLINE_MAX && i <= HASHER_THREADS; i++) {
-        slot_collect(h, &h->slots[((h->size - 1) / CHUNK_PLAIN_MAX + i) % HASHER_THREADS]);
+    for (uint64_t i = 1; h->size > INLINE_MAX && i <= h->batch_count; i++) {
+        batch_collect(h, &h->batches[((h->size - 1) / h->batch_size + i) % h->batch_count]);
     }
     int status = h->status;
     if (status == 0 && h->size > INLINE_MAX) {
@@ -88,8 +114,10 @@ static int finish(void *state, struct digest *out) {
         *out = digest;
     }
     file_sections_release(&h->sections);
-    for (size_t i = 0; i < HASHER_THREADS; i++) {
-        free(h->slots[i].stored);
+    for (size_t i = 0; i < h->batch_count; i++) {
+        for (size_t chunk = 0; chunk < DIGEST_BATCH; chunk++) {
+            free(h->batches[i].contents[chunk]);
+        }
     }
     free(h);
     return status;

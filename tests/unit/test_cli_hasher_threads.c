@@ -10,8 +10,6 @@
 #include "node/base/buf.h"
 #include "node/wire/file_digest.h"
 
-#define DIGEST_THREADS 4
-
 static void assert_same_digest(uint64_t size) {
     uint8_t piece[10007] = {0};
     struct shoal_hasher *threads = shoal_hasher_new();
@@ -37,9 +35,9 @@ static void small_files_agree(void **state) {
     assert_same_digest(INLINE_MAX + 1);
 }
 
-static void chunks_stay_in_order_whichever_slot_is_last(void **state) {
+static void chunks_stay_in_order_whichever_batch_is_last(void **state) {
     (void)state;
-    for (uint64_t chunks = 1; chunks <= 2 * DIGEST_THREADS + 1; chunks++) {
+    for (uint64_t chunks = 1; chunks <= 2 * digest_kernel_lanes() + 3; chunks++) {
         assert_same_digest(chunks * CHUNK_PLAIN_MAX - 1);
         assert_same_digest(chunks * CHUNK_PLAIN_MAX);
         assert_same_digest(chunks * CHUNK_PLAIN_MAX + 1);
@@ -49,7 +47,7 @@ static void chunks_stay_in_order_whichever_slot_is_last(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(small_files_agree),
-        cmocka_unit_test(chunks_stay_in_order_whichever_slot_is_last),
+        cmocka_unit_test(chunks_stay_in_order_whichever_batch_is_last),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
