@@ -35,7 +35,7 @@ pkg_check_modules(BSD REQUIRED IMPORTED_TARGET libbsd)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(CURL REQUIRED libcurl) # headers only: cli/coord/http_check.c loads the library when it is needed
 pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
-# Headers only: the S3 gateway loads these two when it starts, so that no other command pays for them.
+# Headers only: these two are loaded when they are needed, so that short commands do not pay for them.
 pkg_check_modules(MICROHTTPD REQUIRED libmicrohttpd>=0.9.71)
 pkg_check_modules(OPENSSL REQUIRED libcrypto>=3)
 
@@ -90,7 +90,8 @@ function(shoal_library name folder)
   endif()
 endfunction()
 
-shoal_library(shoal_crypto crypto PkgConfig::SODIUM)
+shoal_library(shoal_crypto crypto PkgConfig::SODIUM ${CMAKE_DL_LIBS})
+target_include_directories(shoal_crypto SYSTEM PRIVATE ${OPENSSL_INCLUDE_DIRS})
 shoal_library(shoal_dht dht shoal_crypto)
 shoal_library(shoal_base node/base shoal_crypto PkgConfig::CBOR PkgConfig::BSD PkgConfig::ISAL)
 shoal_library(shoal_port node/port)

@@ -6,8 +6,9 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/libcrypto_gcm_internal.h"
 
-#define NONCE_BYTES 12
+#define NONCE_BYTES GCM_NONCE_SIZE
 
 _Static_assert(crypto_aead_chacha20poly1305_ietf_NPUBBYTES == NONCE_BYTES, "nonce size");
 _Static_assert(crypto_aead_aes256gcm_NPUBBYTES == NONCE_BYTES, "nonce size");
@@ -52,6 +53,8 @@ void noise_aead_seal(const struct noise_key *k, struct noise_ad ad, const uint8_
     nonce_bytes(k->cipher, k->nonce, nonce);
     if (k->cipher == NOISE_CHACHAPOLY) {
         rc = crypto_aead_chacha20poly1305_ietf_encrypt(out, NULL, plain, size, ad.bytes, ad.size, NULL, nonce, k->key);
+    } else if (ad.size == 0 && libcrypto_gcm_seal(&(const struct gcm_record){k->key, nonce, plain, size}, out) == 0) {
+        rc = 0;
     } else {
         rc = crypto_aead_aes256gcm_encrypt_afternm(out, NULL, plain, size, ad.bytes, ad.size, NULL, nonce,
                                                    schedule_of(k));
@@ -69,8 +72,12 @@ int noise_aead_open(const struct noise_key *k, struct noise_ad ad, const uint8_t
     if (k->cipher == NOISE_CHACHAPOLY) {
         rc = crypto_aead_chacha20poly1305_ietf_decrypt(out, NULL, NULL, sealed, size, ad.bytes, ad.size, nonce, k->key);
     } else {
-        rc = crypto_aead_aes256gcm_decrypt_afternm(out, NULL, NULL, sealed, size, ad.bytes, ad.size, nonce,
-                                                   schedule_of(k));
+        const struct gcm_record record = {k->key, nonce, sealed, size - NOISE_TAG_SIZE};
+        rc = ad.size == 0 ? libcrypto_gcm_open(&record, out) : ERR_UNAVAILABLE;
+        if (rc == ERR_UNAVAILABLE) {
+            rc = crypto_aead_aes256gcm_decrypt_afternm(out, NULL, NULL, sealed, size, ad.bytes, ad.size, nonce,
+                                                       schedule_of(k));
+        }
     }
     return rc == 0 ? 0 : ERR_AUTH;
 }

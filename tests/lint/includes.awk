@@ -101,6 +101,7 @@ BEGIN {
         "tests/unit tests/port tests/sim tests/fuzz tests/e2e tests/e2e/powercut tests/e2e/preload tests/bench"
     foreign("^(unistd|fcntl|signal|poll|pthread|threads|dirent|netdb|time|dlfcn|syslog)\\.h$", world)
     foreign("^(sys|net|netinet|arpa|linux)/", world)
+    except("crypto/libcrypto_gcm.c", "dlfcn.h openssl/evp.h") # loads a faster cipher with the same output
     except("crypto/cpu_internal.h", "sys/platform/x86.h") # processor features; no system call
 }
 

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "crypto/errors.h"
+#include "crypto/libcrypto_gcm_internal.h"
 #include "crypto/session.h"
 
 #define WIRE_MAX (1 << 20)
@@ -710,8 +711,11 @@ static void memory_stays_flat(void **state) {
     link_open(&l, *state, WIRE_MAX);
     uint8_t *data = calloc(1, SESSION_PLAIN_MAX);
     assert_non_null(data);
-    size_t discarded = 0, before = mallinfo2().uordblks + mallinfo2().hblkhd;
+    size_t discarded = 0, before = 0;
     for (unsigned i = 0; i < 200; i++) {
+        if (i == LIBCRYPTO_GCM_LOAD_BYTES / SESSION_PLAIN_MAX) { /* libcrypto is loaded by now */
+            before = mallinfo2().uordblks + mallinfo2().hblkhd;
+        }
         l.initiator.wire.size = 0;
         assert_int_equal(session_send(l.initiator.session, data, SESSION_PLAIN_MAX, on_network, &l.initiator), 0);
         const struct session_callbacks callbacks = {on_network, discard, NULL, &discarded};

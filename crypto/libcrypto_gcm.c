@@ -1,0 +1,109 @@
+#include "crypto/libcrypto_gcm_internal.h"
+
+#include <dlfcn.h>
+#include <openssl/evp.h>
+#include <sodium.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+
+#define SAMPLE_SIZE 1000 /* enough for the widest loop of libcrypto, and a partial block */
+#define GCM_FUNCTIONS(X)  \
+    X(EVP_aes_256_gcm)    \
+    X(EVP_CIPHER_CTX_new) \
+    X(EVP_CIPHER_CTX_free) X(EVP_CIPHER_CTX_ctrl) X(EVP_CipherInit_ex) X(EVP_CipherUpdate) X(EVP_CipherFinal_ex)
+
+/* Each thread resolves the functions once, and so needs no lock. The library is never unloaded. */
+static _Thread_local struct {
+#define DECLARE(name) __typeof__(name) *(name);
+    GCM_FUNCTIONS(DECLARE)
+#undef DECLARE
+    size_t seen_bytes; /* counts up to LIBCRYPTO_GCM_LOAD_BYTES */
+    bool usable;
+} gcm;
+
+/* A context lasts for one record, so that no copy of a key outlives its session. NULL if there is no memory. */
+static EVP_CIPHER_CTX *context_new(const struct gcm_record *r, bool seals) {
+    EVP_CIPHER_CTX *context = gcm.EVP_CIPHER_CTX_new();
+    if (context && gcm.EVP_CipherInit_ex(context, gcm.EVP_aes_256_gcm(), NULL, r->key, r->nonce, seals) != 1) {
+        gcm.EVP_CIPHER_CTX_free(context);
+        return NULL;
+    }
+    return context;
+}
+
+static bool transform(EVP_CIPHER_CTX *context, const struct gcm_record *r, uint8_t *out) {
+    int size = 0, rest = 0;
+    CHECK(r->size <= NOISE_MESSAGE_MAX);
+    return gcm.EVP_CipherUpdate(context, out, &size, r->in, (int)r->size) == 1 && size == (int)r->size &&
+           gcm.EVP_CipherFinal_ex(context, out + size, &rest) == 1 && rest == 0;
+}
+
+static int seal_record(const struct gcm_record *r, uint8_t *out) {
+    EVP_CIPHER_CTX *context = context_new(r, true);
+    if (!context) {
+        return ERR_UNAVAILABLE;
+    }
+    bool sealed = transform(context, r, out) &&
+                  gcm.EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_GET_TAG, NOISE_TAG_SIZE, out + r->size) == 1;
+    gcm.EVP_CIPHER_CTX_free(context);
+    return sealed ? 0 : ERR_INVALID;
+}
+
+static int open_record(const struct gcm_record *r, uint8_t *out) {
+    uint8_t tag[NOISE_TAG_SIZE];
+    EVP_CIPHER_CTX *context = context_new(r, false);
+    if (!context) {
+        return ERR_UNAVAILABLE;
+    }
+    memcpy(tag, r->in + r->size, sizeof(tag));
+    bool authentic =
+        gcm.EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_SET_TAG, sizeof(tag), tag) == 1 && transform(context, r, out);
+    gcm.EVP_CIPHER_CTX_free(context);
+    if (!authentic) {
+        sodium_memzero(out, r->size);
+    }
+    return authentic ? 0 : ERR_AUTH;
+}
+
+/* The system's OpenSSL configuration chooses the implementation, and may forbid this use of it. */
+static bool agrees_with_libsodium(void) {
+    const uint8_t key[NOISE_KEY_SIZE] = {1}, nonce[GCM_NONCE_SIZE] = {2}, plain[SAMPLE_SIZE] = {3};
+    uint8_t expected[SAMPLE_SIZE + NOISE_TAG_SIZE], found[sizeof(expected)];
+    CHECK(crypto_aead_aes256gcm_encrypt(expected, NULL, plain, sizeof(plain), NULL, 0, NULL, nonce, key) == 0);
+    return seal_record(&(const struct gcm_record){key, nonce, plain, sizeof(plain)}, found) == 0 &&
+           memcmp(found, expected, sizeof(expected)) == 0 &&
+           open_record(&(const struct gcm_record){key, nonce, expected, sizeof(plain)}, found) == 0 &&
+           memcmp(found, plain, sizeof(plain)) == 0;
+}
+
+static bool load(void) {
+    void *library = dlopen("libcrypto.so.3", RTLD_NOW | RTLD_NODELETE);
+    bool resolved = library != NULL;
+#define RESOLVE(name) resolved = resolved && (gcm.name = dlsym(library, #name)) != NULL;
+    GCM_FUNCTIONS(RESOLVE)
+#undef RESOLVE
+    return resolved && agrees_with_libsodium();
+}
+
+static bool takes(const struct gcm_record *r) {
+    if (r->size < LIBCRYPTO_GCM_RECORD_MIN) {
+        return false;
+    }
+    if (gcm.seen_bytes < LIBCRYPTO_GCM_LOAD_BYTES) {
+        gcm.seen_bytes += r->size;
+        gcm.usable = gcm.seen_bytes >= LIBCRYPTO_GCM_LOAD_BYTES && load();
+    }
+    return gcm.usable;
+}
+
+int libcrypto_gcm_seal(const struct gcm_record *r, uint8_t *out) {
+    int rc = takes(r) ? seal_record(r, out) : ERR_UNAVAILABLE;
+    CHECK(rc == 0 || rc == ERR_UNAVAILABLE); /* with a context, encryption cannot fail */
+    return rc;
+}
+
+int libcrypto_gcm_open(const struct gcm_record *r, uint8_t *out) {
+    return takes(r) ? open_record(r, out) : ERR_UNAVAILABLE;
+}
