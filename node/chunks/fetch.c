@@ -18,6 +18,7 @@
 #include "node/chunks/copies_internal.h"
 #include "node/chunks/held.h"
 #include "node/chunks/latency_internal.h"
+#include "node/groups/slots.h"
 
 #define FETCH_MAGIC 0x46455443u
 #define FETCH_LOCAL 0                          /* in place of a node's number: this node's disk */
@@ -379,11 +380,21 @@ static uint32_t take_candidate(struct fetch *x, uint32_t i) {
     return node;
 }
 
+/* A data shard needs no decoding, which outweighs small differences in latency. Only a replica knows the slots. */
+static uint64_t cost(struct fetch *x, const struct raft_config *config, uint32_t node) {
+    const struct raft_replica *replica = x->shards.count > 0 ? raft_config_find_node(config, node) : NULL;
+    uint64_t score = latency_score(x->chunks, node);
+    return replica && raft_slot(replica->id) >= x->shards.at[0].info.k ? score + score / 2 + 1 : score;
+}
+
 static uint32_t choose(struct fetch *x) {
     struct chunks *c = x->chunks;
+    struct groups_info info;
+    groups_info(c->params.groups, x->group, &info);
     uint32_t n = x->candidate_count;
     uint32_t a = (uint32_t)(random_u64(c->params.random) % n), b = (uint32_t)(random_u64(c->params.random) % n);
-    return take_candidate(x, latency_score(c, x->candidates[a]) <= latency_score(c, x->candidates[b]) ? a : b);
+    return take_candidate(x,
+                          cost(x, &info.config, x->candidates[a]) <= cost(x, &info.config, x->candidates[b]) ? a : b);
 }
 
 static void ask_next(struct fetch *x) {

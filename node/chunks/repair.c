@@ -267,6 +267,8 @@ void repair_free(struct chunks *c) {
     }
     for (uint32_t i = 0; i < REPAIR_PULLS; i++) {
         free_held(r->pulls[i].item);
+        free(r->pulls[i].chunk);
+        free(r->pulls[i].shard);
     }
     for (uint32_t i = 0; i < REPAIR_AUDITS; i++) {
         timer_stop(c->params.timers, &r->audits[i].timer);

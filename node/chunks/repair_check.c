@@ -1,9 +1,13 @@
 /* Looks for a batch of items on the local disk. The look runs behind a barrier, an empty write, so that all deletions
- * queued before it are done and a chunk that is found stays. */
+ * queued before it are done and a chunk that is found stays. The marks are read after the chunks, because a
+ * replica swaps its copy for a shard only after the mark has committed. */
 #include <stdlib.h>
 
 #include "node/base/container.h"
+#include "node/chunks/held.h"
 #include "node/chunks/repair_internal.h"
+#include "node/groups/slots.h"
+#include "node/machine/marks.h"
 
 #define REPAIR_FLOWING (CHUNK_PLAIN_MAX / 4) /* bytes that arrive within a grace where a queue of chunks moves */
 
@@ -17,10 +21,39 @@ static int check_run(struct txn *t, struct disk_op *op) {
     struct check *c = check_of(op);
     int rc = 0;
     for (c->looked = 0; c->looked < c->count && (rc == 0 || rc == ERR_NOT_FOUND); c->looked++) {
-        rc = chunk_has(t, &c->digests[c->looked]);
-        c->here[c->looked] = rc == 0;
+        struct finding *f = &c->findings[c->looked];
+        enum chunk_form form;
+        *f = (struct finding){.holding = HOLDS_COPY};
+        rc = chunk_form_of(t, &c->digests[c->looked], &form);
+        if (rc == 0 && form == CHUNK_SHARD) {
+            f->holding = HOLDS_SHARD;
+            rc = held_shard_info(t, &c->digests[c->looked], &f->shard);
+        }
+        f->holding = rc == 0 ? f->holding : rc == ERR_NOT_FOUND ? HOLDS_NOTHING : HOLDS_UNREADABLE;
     }
     return rc == ERR_NOT_FOUND || rc == ERR_CORRUPT ? 0 : rc;
+}
+
+/* A mark that cannot be read counts as absent, which requires a full copy. */
+static int marks_run(struct txn *t, struct disk_op *op) {
+    struct check *c = check_of(op);
+    for (uint32_t i = 0; i < c->looked; i++) {
+        uint8_t k;
+        if (machine_chunk_mark(t, &c->digests[i], &k) != 0) {
+            break;
+        }
+        c->findings[i].marked_k = k;
+    }
+    return 0;
+}
+
+/* A full copy is always enough. A shard is enough only if the chunk is marked with its k, and it is the shard of this
+ * replica's slot (CODING.md, R1). */
+static bool is_enough(const struct repair_item *it, const struct finding *f) {
+    if (f->holding != HOLDS_SHARD) {
+        return f->holding == HOLDS_COPY;
+    }
+    return f->shard.k == f->marked_k && f->shard.index == groups_slot(it->repair->chunks->params.groups, it->group);
 }
 
 uint64_t repair_bulk_received(const struct repair *r) {
@@ -51,6 +84,7 @@ static void check_done(struct disk_op *op, int status) {
     c->busy = false;
     for (uint32_t i = 0; i < c->count; i++) {
         struct repair_item *it = c->items[i];
+        const struct finding *f = &c->findings[i];
         CHECK(it->magic == ITEM_MAGIC && it->state == ITEM_CHECKING);
         if (it->gone) {
             free(it);
@@ -58,16 +92,32 @@ static void check_done(struct disk_op *op, int status) {
             repair_item_failed(it);
         } else if (i >= c->looked) {
             repair_item_ready(it);
-        } else if (c->here[i] && !it->bad) {
+        } else if (is_enough(it, f) && !it->bad) {
             repair_item_settled(it);
         } else if (may_be_on_its_way(it)) {
             repair_item_grace(it);
         } else {
+            it->occupied = f->holding != HOLDS_NOTHING;
             repair_item_missing(it);
         }
     }
     c->count = 0;
     r->work(r);
+}
+
+static void chunks_looked(struct disk_op *op, int status) {
+    struct check *c = check_of(op);
+    const struct chunks *chunks = CONTAINER(c, struct repair, check)->chunks;
+    bool may_be_marked = groups_has_feature(chunks->params.groups, FEATURE_CODED_CHUNKS);
+    for (uint32_t i = 0; status == 0 && i < c->looked; i++) {
+        may_be_marked = may_be_marked || c->findings[i].holding == HOLDS_SHARD;
+    }
+    if (status || chunks->stopped || !may_be_marked) {
+        check_done(op, status);
+    } else {
+        c->op = (struct disk_op){.run = marks_run, .done = check_done};
+        disk_read_latest(chunks->params.disk, DISK_META, &c->op);
+    }
 }
 
 static int barrier_run(struct txn *t, struct disk_op *op) {
@@ -81,7 +131,7 @@ static void barrier_done(struct disk_op *op, int status) {
     struct repair *r = CONTAINER(c, struct repair, check);
     CHECK((status == 0 || r->chunks->stopped) && c->busy);
     if (!r->chunks->stopped) {
-        c->op = (struct disk_op){.run = check_run, .done = check_done};
+        c->op = (struct disk_op){.run = check_run, .done = chunks_looked};
         disk_read(r->chunks->params.disk, DISK_CHUNKS, &c->op);
     }
 }

@@ -2,6 +2,7 @@
 #ifndef SHOAL_REPAIR_INTERNAL_H
 #define SHOAL_REPAIR_INTERNAL_H
 
+#include "node/base/shard.h"
 #include "node/chunks/internal.h"
 
 #define REPAIR_MAGIC 0x52455041u
@@ -38,6 +39,7 @@ struct repair_item {
     bool nowhere;    /* everybody was asked, and nobody has it */
     bool counted;    /* as lacking */
     bool bad;        /* what is here does not match: as good as missing */
+    bool occupied;   /* the disk holds something else of the chunk, which only a full copy may replace */
     bool again;      /* referenced while CHECKING or PULLING */
     bool gone;       /* its group left while CHECKING or PULLING */
 };
@@ -76,6 +78,21 @@ struct pull {
     struct repair *repair;
     struct repair_item *item; /* NULL: idle */
     size_t size;              /* of its bytes, once they are here */
+    /* For a shard: */
+    uint8_t k, slot; /* k 0: the whole chunk is stored */
+    struct disk_op cut;
+    struct digest digest;
+    uint8_t *chunk, *shard;
+    size_t shard_size;
+};
+
+enum holding { HOLDS_NOTHING, HOLDS_COPY, HOLDS_SHARD, HOLDS_UNREADABLE };
+
+/* What a check has found out about one chunk. */
+struct finding {
+    enum holding holding;
+    struct shard_info shard; /* HOLDS_SHARD */
+    uint8_t marked_k;        /* 0: the chunk has no mark */
 };
 
 struct check {
@@ -85,7 +102,7 @@ struct check {
     uint32_t looked; /* fewer when a broken page has ended the transaction */
     struct repair_item *items[REPAIR_CHECKS];
     struct digest digests[REPAIR_CHECKS];
-    bool here[REPAIR_CHECKS];
+    struct finding findings[REPAIR_CHECKS];
 };
 
 struct repair {

@@ -1,8 +1,15 @@
-/* Fetches missing chunks from other nodes and stores them, within the repair budget. */
+/* Fetches missing chunks from other nodes and stores them, within the repair budget. Repairs, new replicas and drains
+ * all take this path: rebuild the whole chunk, verify its digest, and store it or this replica's shard of it.
+ *
+ * A shard is stored only where the disk holds nothing of the chunk. A corrupt or outdated shard is replaced by a full
+ * copy, which swap.c converts later, so stale knowledge here cannot destroy one of the last k shards (CODING.md, R2).
+ */
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "node/base/container.h"
 #include "node/chunks/repair_internal.h"
+#include "node/groups/slots.h"
 
 #define REPAIR_REFS 16 /* of one chunk, looked at to see whether anybody was promised it */
 
@@ -36,6 +43,8 @@ static void pull_over(struct pull *p, int status) {
         if (status == 0) {
             p->repair->chunks->params.metrics->chunks_repaired++;
             p->repair->chunks->params.metrics->chunks_repaired_bytes += p->size;
+            /* The mark may have changed meanwhile, and a full copy of a marked chunk must be converted. */
+            it->again = it->again || groups_has_feature(p->repair->chunks->params.groups, FEATURE_CODED_CHUNKS);
         }
         if (it->bad) {
             repair_log_repaired(it, status == 0);
@@ -53,6 +62,35 @@ static void pull_stored(void *ctx, int status, bool before) {
     pull_over(ctx, status);
 }
 
+static int cut_run(struct txn *t, struct disk_op *op) {
+    struct pull *p = CONTAINER(op, struct pull, cut);
+    (void)t;
+    p->shard = malloc(shard_size(p->k, p->size));
+    if (!p->shard) {
+        return ERR_NOMEM;
+    }
+    p->shard_size = shard_cut(&p->digest, p->chunk, p->size, p->k, p->slot, p->shard);
+    return 0;
+}
+
+static void shard_ready(struct disk_op *op, int status) {
+    struct pull *p = CONTAINER(op, struct pull, cut);
+    const struct repair_item *it = pull_item(p);
+    struct chunks *c = p->repair->chunks;
+    struct blob *shard = status ? NULL : blob_take(p->shard, p->shard_size);
+    free(p->chunk);
+    p->chunk = p->shard = NULL;
+    if (c->stopped) {
+        blob_unref(shard);
+    } else if (status || it->gone) {
+        blob_unref(shard);
+        pull_over(p, status);
+    } else {
+        const struct store_request r = {.group = it->group, .digest = &it->digest, .form = CHUNK_SHARD, .bytes = shard};
+        store_chunk_as(c, &r, pull_stored, p);
+    }
+}
+
 static void pull_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     struct pull *p = ctx;
     struct repair_item *it = pull_item(p);
@@ -61,6 +99,13 @@ static void pull_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     if (status || it->gone) {
         free(stored);
         pull_over(p, status == ERR_NOT_FOUND || !status ? ERR_UNAVAILABLE : status);
+    } else if (p->k > 0 && !it->occupied && !it->bad) {
+        p->size = size;
+        p->chunk = stored;
+        p->digest = it->digest;
+        p->slot = groups_slot(p->repair->chunks->params.groups, it->group);
+        p->cut = (struct disk_op){.run = cut_run, .done = shard_ready};
+        disk_work(p->repair->chunks->params.disk, &p->cut);
     } else {
         p->size = size;
         store_chunk(p->repair->chunks, it->group, &it->digest, NULL, blob_take(stored, size), false, pull_stored, p);
@@ -69,7 +114,8 @@ static void pull_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
 
 /* ERR_NOT_FOUND: nobody references it. Otherwise the own references say whether anybody was promised it, and not who
  * asks for it: others look for it for the same reason as this node. */
-static int pull_references(struct repair_item *it, const uint8_t *bytes, size_t size) {
+static int pull_references(struct pull *p, const uint8_t *bytes, size_t size) {
+    struct repair_item *it = p->item;
     struct page_reader page;
     struct ref_row row;
     bool used = false, promised = false;
@@ -77,6 +123,7 @@ static int pull_references(struct repair_item *it, const uint8_t *bytes, size_t 
     while (!rc && (rc = page_ref_next(&page, &row)) == 0) {
         if (digest_equal(&row.digest, &it->digest)) {
             used = true;
+            p->k = row.k;
             promised = promised || !row.pending;
         }
     }
@@ -92,7 +139,7 @@ static void pull_used(void *ctx, int status, const struct raft_config *config, c
     struct pull *p = ctx;
     struct repair_item *it = pull_item(p);
     (void)config;
-    int rc = status ? status : pull_references(it, result, size);
+    int rc = status ? status : pull_references(p, result, size);
     if (!rc && !store_chunk_room(p->repair->chunks, CHUNK_STORED_MAX)) {
         rc = ERR_NO_SPACE;
     }
