@@ -5,6 +5,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/wire/name.h"
+#include "node/machine/marks_internal.h"
 #include "node/machine/past_internal.h"
 #include "node/machine/rows_internal.h"
 #include "node/machine/space_internal.h"
@@ -94,6 +95,7 @@ int salvage_doubt_refs(struct txn *t, const struct machine_arc *arc) {
     while (!arc->root && rc == 0 && (rc = next_ref(t, &cursor, &value)) == 0 &&
            machine_arc_holds(arc, get_u64(cursor.key))) {
         value.pending = true;
+        value.coded_index = 0;
         rc = put_ref(t, (struct slice){cursor.key, cursor.key_size}, &value);
     }
     return rc == ERR_NOT_FOUND ? 0 : rc;
@@ -148,6 +150,18 @@ static int visit_keys(struct txn *t, const struct machine_arc *arc, enum txn_tab
 int salvage_index_retained(struct txn *t, const struct machine_arc *arc) {
     int rc = visit_keys(t, arc, TABLE_ABORTED, delete_index);
     return rc ? rc : visit_keys(t, arc, TABLE_PAST, index_version);
+}
+
+static int delete_mark(struct txn *t, struct slice key) {
+    return mark_is_key(key) ? txn_del(t, TABLE_ABORTED, key) : 0;
+}
+
+/* The row of counts has the key at which the visit begins, so the visit skips it. */
+int salvage_remove_marks(struct txn *t, const struct machine_arc *arc) {
+    uint8_t counts_key[sizeof(arc->first)];
+    put_u64(counts_key, arc->first);
+    int rc = arc->root ? 0 : delete_mark(t, (struct slice){counts_key, sizeof(counts_key)});
+    return rc && rc != ERR_NOT_FOUND ? rc : visit_keys(t, arc, TABLE_ABORTED, delete_mark);
 }
 
 static int abort_upload(struct txn *t, struct name *upload) {

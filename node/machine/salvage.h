@@ -30,8 +30,11 @@ struct salvage_ref {
 int salvage_next_file(struct txn *t, struct salvage_cursor *cursor, struct salvage_file *out);
 int salvage_next_ref(struct txn *t, struct salvage_cursor *cursor, struct salvage_ref *out);
 
-/* Makes every reference of the arc pending, so that its leader checks it against the file's group. */
+/* Makes every reference of the arc pending, so that its leader checks it against the file's group. Each one needs
+ * whole copies afterwards. */
 int salvage_doubt_refs(struct txn *t, const struct machine_arc *arc);
+/* Removes the marks of the arc's chunks, which described the replicas of the old swarm. */
+int salvage_remove_marks(struct txn *t, const struct machine_arc *arc);
 /* Rebuilds the index of the arc's retained versions. A version whose entry was lost would be settled as dead, and an
  * entry whose row was lost would look like corruption. */
 int salvage_index_retained(struct txn *t, const struct machine_arc *arc);

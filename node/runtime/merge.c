@@ -213,6 +213,7 @@ static int import_piece(struct txn *t, struct disk_op *op) {
     rc = rc ? rc : salvage_index_retained(t, &arc);
     rc = rc ? rc : groups_replay(t, &arc, chosen_row(m, m->group));
     rc = rc ? rc : salvage_doubt_refs(t, &arc);
+    rc = rc ? rc : salvage_remove_marks(t, &arc);
     rc = rc ? rc : salvage_abort_uploads(t, &arc);
     return rc ? rc : salvage_raise_number(t, &arc, &m->next_node);
 }
