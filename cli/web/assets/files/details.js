@@ -1,0 +1,129 @@
+/** The dialog for one file: its preview, metadata, versions and share links. */
+import { api, apiUrl, hasCode } from '../lib/api.js';
+import { h, render } from '../lib/dom.js';
+import { dateTime, errorText, sentence, size, visible } from '../lib/format.js';
+import { mayChange } from '../lib/rights.js';
+import { dialogFooter, openDialog } from '../ui/dialog.js';
+import { textField } from '../ui/fields.js';
+import { openForm } from '../ui/form.js';
+import { showSecrets } from '../ui/secret.js';
+import { table, truncationNote } from '../ui/table.js';
+import { badge, button, facts, placeholder } from '../ui/widgets.js';
+import { baseName, downloadLink } from './entry.js';
+
+/** @import { FileDetails, Session, Version } from '../lib/types.js' */
+
+/** A browser runs no script in an image element, not even that of an SVG file. */
+const IMAGE_NAME = /\.(png|jpe?g|gif|webp|avif|bmp|svg)$/i;
+const PREVIEW_BYTES_MAX = 32 * 1024 * 1024;
+
+/**
+ * @param {string} name
+ * @param {FileDetails} file
+ */
+function preview(name, { version, size: bytes }) {
+    return IMAGE_NAME.test(name) && bytes <= PREVIEW_BYTES_MAX && h('img', {
+        class: 'preview',
+        'data-key': version,
+        src: apiUrl('content', { name, version, preview: true }),
+        alt: `Preview of ${visible(baseName(name))}`,
+        onerror: event => event.target.setAttribute('hidden', ''),
+    });
+}
+
+/** @param {FileDetails} file */
+function properties(file) {
+    const meta = Object.entries(file.meta);
+    return [
+        facts([
+            ['Size', `${size(file.size)}${file.size >= 1024 ? ` (${file.size.toLocaleString('en')} bytes)` : ''}`],
+            ['Modified', dateTime(file.modified)],
+            ['Locked until', file.retain_until && dateTime(file.retain_until)],
+            ['Nodes', file.replicas.join(', ')],
+            ['Digest', h('code', {}, file.digest)],
+        ]),
+        meta.length > 0 && h('h3', {}, 'Metadata'),
+        meta.length > 0 && facts(meta.map(([key, value]) => [visible(key), visible(value)])),
+    ];
+}
+
+/**
+ * @param {string} name
+ * @param {Version[]} versions
+ * @param {((version: Version) => void) | null} restore
+ */
+function versionTable(name, versions, restore) {
+    return table(versions, version => version.version, 'The file has no versions.', [
+        {
+            title: 'Stored',
+            kind: 'time',
+            cell: ({ modified, kept, marker }) =>
+                [dateTime(modified), ' ', !kept && !marker && badge('current', 'good')],
+        },
+        { title: 'Size', kind: 'number', cell: version => version.marker ? 'delete marker' : size(version.size) },
+        {
+            title: 'Actions',
+            kind: 'actions',
+            cell: version => !version.marker && [
+                version.kept && restore && button('Restore', () => restore(version), 'quiet'),
+                downloadLink(name, version.version),
+            ],
+        },
+    ]);
+}
+
+/** @param {string} name */
+function share(name) {
+    openForm({
+        title: `Share ${visible(baseName(name))}`,
+        body: [
+            h('p', {}, 'Anyone who has the link and can reach this dashboard can download the file.'),
+            textField('expires', 'The link expires after', { value: '1d', required: true, hint: 'At most 30d' }),
+        ],
+        confirm: 'Create link',
+        submit: async (values, close) => {
+            const { url, expires } = await api.post('share', { name, expires: values.expires });
+            close();
+            showSecrets('Share link', `The link works until ${dateTime(expires)}, or until the file is changed.`,
+                { Link: new URL(url, location.href).href });
+        },
+    });
+}
+
+/**
+ * @param {Session} session
+ * @param {string} name The file may have been removed.
+ * @param {() => void} onChange
+ */
+export function openFile(session, name, onChange) {
+    const writable = mayChange(session, name);
+    const content = placeholder();
+    const failure = h('p', { class: 'failure', role: 'alert' });
+    const actions = h('div', { class: 'controls' });
+    const dialog = openDialog(visible(baseName(name)), content, failure, dialogFooter('Close', actions));
+    /** @param {unknown} error */
+    const showFailure = error => render(failure, sentence(errorText(error)));
+    /** @param {Version} version */
+    const restore = ({ version }) => api.post('undo', { name, version }).then(onChange).then(load).catch(showFailure);
+
+    async function load() {
+        const [file, { versions, more }] = await Promise.all([
+            api.get('file', { name }).catch(error => hasCode(error, 'NOT_FOUND') ? null : Promise.reject(error)),
+            api.get('versions', { name }),
+        ]);
+        render(failure);
+        render(content,
+            file ? [preview(name, file), properties(file)] : h('p', {}, 'This file has been removed.'),
+            h('h3', {}, 'Versions'),
+            versionTable(name, versions, writable ? restore : null),
+            truncationNote(more));
+        render(actions, file && writable && button('Share', () => {
+            dialog.close();
+            share(name);
+        }));
+    }
+    load().catch(error => {
+        render(content);
+        showFailure(error);
+    });
+}

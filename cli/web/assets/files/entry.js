@@ -1,0 +1,36 @@
+/** The parts of a row in a list of files. */
+import { apiUrl } from '../lib/api.js';
+import { h, svg } from '../lib/dom.js';
+import { visible } from '../lib/format.js';
+
+const ICONS = {
+    bucket: 'M2.5 4c0-2.4 11-2.4 11 0s-11 2.4-11 0l1.5 8.5c.3 1.8 7.7 1.8 8 0L13.5 4',
+    folder: 'M1.5 3h4.5l1.5 2h7v8h-13z',
+    file: 'M3.5 1.5h6l3 3v10h-9zM9.5 1.5v3h3',
+};
+
+/**
+ * @param {keyof ICONS} kind
+ * @param {string} name
+ */
+export function entryLabel(kind, name) {
+    return h('span', { class: 'entry' },
+        svg('svg', { viewBox: '0 0 16 16', 'aria-hidden': 'true' }, svg('path', { d: ICONS[kind] })),
+        h('span', {}, visible(name)));
+}
+
+/** @param {string} name */
+export function baseName(name) {
+    return name.slice(name.lastIndexOf('/') + 1);
+}
+
+/**
+ * The browser streams the download to the disk.
+ * @param {string} name
+ * @param {string} [version]
+ */
+export function downloadLink(name, version) {
+    const href = apiUrl('content', { name, version });
+    const label = `Download ${visible(baseName(name))}`;
+    return h('a', { class: 'button quiet', href, download: baseName(name), 'aria-label': label }, 'Download');
+}

@@ -1,0 +1,74 @@
+/** Keeps a page up to date, and reports when that fails. */
+import { errorText } from './format.js';
+import { markFresh, markStale } from './freshness.js';
+
+/** @import { Reading } from './types.js' */
+
+/** Data counts as stale once its update has taken this long. */
+const OVERDUE_MS = 4000;
+const RETRY_MS = 3000;
+
+/** The interval of a page that loads once. It still retries after a failure. */
+export const ON_DEMAND = Infinity;
+
+/**
+ * Runs `update` now, and again `intervalMs` after each run has ended. Runs never overlap, and a hidden tab starts none.
+ * @param {AbortSignal} signal Ends the polling.
+ * @param {number} intervalMs
+ * @param {() => Promise<Reading | void>} update Loads and draws the data. It returns a cached reading's age.
+ * @returns {() => void} Starts the next run as soon as possible.
+ */
+export function poll(signal, intervalMs, update) {
+    /** @type {number | null} */
+    let readAtMs = null;
+    let timer = 0;
+    let running = false;
+    let due = false;
+
+    /** @param {string | null} cause */
+    function report(cause) {
+        if (!signal.aborted) {
+            cause === null ? markFresh() : markStale(cause, readAtMs);
+        }
+    }
+
+    /** Returns the delay before the next run. */
+    async function run() {
+        const overdue = setTimeout(() => readAtMs !== null && report('the update is overdue'), OVERDUE_MS);
+        try {
+            const reading = await update();
+            // The time stays fixed while the data is stale, or screen readers would repeat the banner.
+            readAtMs = reading?.stale && readAtMs !== null ? readAtMs : Date.now() - (reading?.age_ms ?? 0);
+            report(reading?.stale ? reading.error ?? 'no node responds' : null);
+            return intervalMs;
+        } catch (error) {
+            report(errorText(error));
+            return Math.min(intervalMs, RETRY_MS);
+        } finally {
+            clearTimeout(overdue);
+        }
+    }
+
+    async function runIfDue() {
+        if (!due || running || document.hidden || signal.aborted) {
+            return;
+        }
+        clearTimeout(timer);
+        due = false;
+        running = true;
+        const delayMs = await run();
+        running = false;
+        if (due || delayMs !== ON_DEMAND) {
+            timer = setTimeout(refresh, due ? 0 : delayMs);
+        }
+    }
+
+    function refresh() {
+        due = true;
+        runIfDue();
+    }
+
+    document.addEventListener('visibilitychange', runIfDue, { signal });
+    queueMicrotask(refresh);
+    return refresh;
+}

@@ -1,0 +1,167 @@
+/** Types only: the contract of a page, and the objects of cli/manual/web-api.md. The browser never loads this file. */
+
+/**
+ * @typedef {object} Context
+ * @property {Session} session
+ * @property {URLSearchParams} params The parameters in the page's address.
+ * @property {AbortSignal} signal Fires when the user leaves the page.
+ */
+/** @typedef {{mount: (root: HTMLElement, context: Context) => void}} Page */
+/** @typedef {'good' | 'warn' | 'bad' | 'busy' | 'idle'} Tone */
+
+/** @typedef {{name: string, access: 'read' | 'write' | 'admin', prefixes: string[], csrf: string | null}} Session */
+/** @typedef {{age_ms: number, stale: boolean, error: string | null}} Reading */
+
+/**
+ * @typedef {object} Member
+ * @property {number} node
+ * @property {string} name
+ * @property {string} id
+ * @property {string} addr
+ * @property {string | null} host
+ * @property {string} zone
+ * @property {'joining' | 'up' | 'draining' | 'out' | 'gone'} state
+ * @property {boolean} alive
+ * @property {number} capacity
+ * @property {number | null} used
+ * @property {string | null} disk
+ * @property {number} leaders
+ * @property {number} replicas
+ * @property {boolean} clock_off
+ * @property {number | null} silent_ms
+ * @property {number | null} out_ms
+ * @property {number | null} maintenance_ms
+ * @property {{found: number, mended: number} | null} damage
+ * @property {{running: boolean, done: number, damaged: number, last: string | null} | null} scrub
+ */
+/** @typedef {'ok' | 'degraded' | 'unavailable'} Health */
+/**
+ * @typedef {object} Status
+ * @property {{state: Health, reasons: {name: string, state: Health, what: string, remedy: string}[]}} verdict
+ * @property {number} self
+ * @property {number} replicas
+ * @property {{total: number, healthy: number, under_replicated: number, leaderless: number}} arcs
+ * @property {Member[]} members
+ */
+/**
+ * @typedef {object} Repair
+ * @property {number} arcs_left
+ * @property {number} arcs_total
+ * @property {number} chunks_waiting
+ * @property {number} bytes_per_second
+ * @property {number | null} eta_ms
+ */
+/**
+ * @typedef {object} Overview
+ * @property {Status} status
+ * @property {{total: number, used: number}} capacity
+ * @property {Repair | null} repair
+ * @property {number} ring_version
+ * @property {number} last_event
+ */
+/** @typedef {'healthy' | 'under_replicated' | 'leaderless'} ArcState */
+/** @typedef {{state: ArcState, copies: number, leader: number | null, nodes: number[]}} Arc */
+/** @typedef {{version: number, arcs: Arc[], shares: {node: number, arcs: number, share: number}[]}} Ring */
+/** @typedef {'read_bytes' | 'written_bytes' | 'repair_bytes' | 'requests' | 'errors' | 'p50_ms' | 'p99_ms'} Measure */
+/** @typedef {{time_ms: number} & Record<Measure, number | null>} Sample */
+/** @typedef {{id: number, time_ms: number, node: number, level: string, kind: string, message: string}} LogEvent */
+/**
+ * @typedef {object} Nodes
+ * @property {Status} status
+ * @property {{node: number, path: string | null, relay: number | null}[]} peers
+ * @property {{node: number, release: string | null}[]} releases
+ */
+/** @typedef {{id: string, by: number, by_name: string, expires: string, uses: number, over: boolean}} TicketBase */
+/** @typedef {TicketBase & {client?: {name: string, access: string}}} Ticket */
+/** @typedef {{ticket: string, command: string, expires: string}} Invitation */
+
+/**
+ * @typedef {object} Bucket
+ * @property {string} name
+ * @property {number} files
+ * @property {number} size
+ * @property {number} kept_versions
+ * @property {number} kept_size
+ * @property {number} size_max
+ * @property {Record<string, string>} settings
+ */
+/** @typedef {{name: string, size: number, modified: string, version: string, digest: string}} StoredFile */
+/** @typedef {StoredFile & {kept: boolean, marker?: boolean}} Version */
+/** @typedef {StoredFile & {meta: Record<string, string>, replicas: number[], retain_until?: string}} FileDetails */
+
+/** @typedef {{key: string, value?: string, hex?: string, revision: number | string, lease?: number | string}} Key */
+/** @typedef {{token: number | string, holds: boolean, shared: boolean, who: string}} LockEntry */
+/** @typedef {{address: string, state: string, reason?: string, weight: number, stale: boolean}} Instance */
+
+/**
+ * @typedef {object} Job
+ * @property {string} name
+ * @property {string} kind
+ * @property {string} state
+ * @property {string[]} command
+ * @property {string | null} submitted
+ * @property {Record<string, number>} counts
+ * @property {string} [schedule]
+ * @property {string | null} [next]
+ */
+/**
+ * @typedef {object} Task
+ * @property {number} task
+ * @property {string} state
+ * @property {string | null} agent
+ * @property {number | string} token
+ * @property {string | null} started
+ * @property {string | null} ended
+ * @property {number} attempts
+ * @property {number | null} exit_status
+ * @property {number | null} signal
+ * @property {string | null} message
+ */
+/** @typedef {Job & {tasks: Task[], agents: {name: string, fits: boolean, reason: string | null}[]}} JobDetails */
+/**
+ * @typedef {object} Agent
+ * @property {string} name
+ * @property {string} state
+ * @property {string} host
+ * @property {string} zone
+ * @property {number} attempts
+ * @property {number} cpus
+ * @property {number} cpus_reserved
+ * @property {number} memory
+ * @property {number} memory_reserved
+ * @property {string[]} labels
+ */
+
+/** @typedef {{name: string, access: string, prefixes: string[], created?: string, expires: string | null}} Client */
+/** @typedef {{bucket: string, prefix: string, allow: string[], deny: string[]}} S3Right */
+/** @typedef {{name: string, access_key: string, created: string, create_buckets: boolean, rights: S3Right[]}} S3Key */
+
+/**
+ * The result of each GET route.
+ * @typedef {{
+ *     session: Session,
+ *     overview: Reading & Overview,
+ *     ring: Ring,
+ *     charts: {samples: Sample[]},
+ *     events: {events: LogEvent[]},
+ *     nodes: Reading & Nodes,
+ *     tickets: {tickets: Ticket[]},
+ *     buckets: {buckets: Bucket[]},
+ *     files: {files: StoredFile[], next: string | null},
+ *     file: FileDetails,
+ *     versions: {versions: Version[], more: boolean},
+ *     spaces: {spaces: {name: string, keys: number, size: number, leases: number}[], more: boolean},
+ *     keys: {keys: Key[], next: string | null},
+ *     locks: {locks: {kind: string, name: string, entries: LockEntry[]}[], more: boolean},
+ *     queues: {queues: {name: string, waiting: number, taken: number, failed: number}[], more: boolean},
+ *     services: {services: {name: string, instances: Instance[]}[], more: boolean},
+ *     pools: {pools: string[]},
+ *     jobs: {jobs: Job[], agents: Agent[]},
+ *     job: JobDetails,
+ *     'job/log': {output: {stream: string, text: string, lost: number}[], next: string | number, more: boolean},
+ *     clients: {clients: Client[]},
+ *     's3-keys': {keys: S3Key[]},
+ * }} Reads
+ */
+
+export {};

@@ -1,0 +1,59 @@
+/** The overview: is the data safe, and how busy is the swarm? */
+import { api } from '../lib/api.js';
+import { h, render } from '../lib/dom.js';
+import { poll } from '../lib/poll.js';
+import { card, placeholder } from '../ui/widgets.js';
+import { capacity, repairProgress } from './capacity.js';
+import { Charts } from './charts.js';
+import { eventList } from './events.js';
+import { RingView } from './ring.js';
+import { verdict } from './verdict.js';
+
+/** @import { LogEvent, Page, Ring } from '../lib/types.js' */
+
+const INTERVAL_MS = 1000;
+const EVENTS_MAX = 100;
+
+/** @type {Page['mount']} */
+export function mount(root, { signal }) {
+    const top = placeholder();
+    const side = h('div', { class: 'stack' });
+    const recent = h('div');
+    const ringView = new RingView();
+    const charts = new Charts(signal);
+    const details = h('div', { class: 'stack', hidden: true },
+        h('div', { class: 'overview' }, card('Ring', ringView.element), side),
+        charts.element,
+        card('Recent events', recent));
+    root.append(top, details);
+
+    /** @type {Ring | undefined} */
+    let ring;
+    /** @type {LogEvent[]} */
+    let events = [];
+
+    poll(signal, INTERVAL_MS, async () => {
+        const overview = await api.get('overview');
+        const { status } = overview;
+        if (!status) {
+            throw new Error(overview.error ?? 'no node responds');
+        }
+        const lastEvent = events.at(-1)?.id ?? 0;
+        // A restarted dashboard numbers its events from the start.
+        const known = overview.last_event >= lastEvent ? events : [];
+        const [newRing, { samples }, news] = await Promise.all([
+            ring?.version === overview.ring_version ? ring : api.get('ring'),
+            api.get('charts', { after: charts.lastTimeMs }),
+            overview.last_event === lastEvent ? { events: [] } : api.get('events', { after: known.at(-1)?.id }),
+        ]);
+        ring = newRing;
+        events = [...known, ...news.events].slice(-EVENTS_MAX);
+        details.hidden = false;
+        render(top, verdict(status));
+        render(side, capacity(overview), repairProgress(overview));
+        render(recent, eventList(events, status.members));
+        ringView.show(ring, status.members);
+        charts.add(samples);
+        return overview;
+    });
+}

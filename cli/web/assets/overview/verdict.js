@@ -1,0 +1,33 @@
+/** The verdict of `shoal status`, with its reasons and remedies. */
+import { h } from '../lib/dom.js';
+import { count, sentence } from '../lib/format.js';
+
+/** @import { Health, Status, Tone } from '../lib/types.js' */
+
+/** @type {Record<Health, {title: string, tone: Tone, meaning: string}>} */
+const VERDICTS = {
+    ok: { title: 'Healthy', tone: 'good', meaning: 'Every arc has all its replicas.' },
+    degraded: { title: 'Degraded', tone: 'warn', meaning: 'Files can be read and written.' },
+    unavailable: { title: 'Unavailable', tone: 'bad', meaning: 'Some files cannot be read or written.' },
+};
+
+/** @param {string} remedy Its quoted commands become code. */
+function withCommands(remedy) {
+    return sentence(remedy).split(/'(shoal [^']*)'/).map((part, index) => index % 2 ? h('code', {}, part) : part);
+}
+
+/** @param {Status} status */
+export function verdict({ verdict: { state, reasons }, members, replicas }) {
+    const { title, tone, meaning } = VERDICTS[state];
+    const reachable = members.filter(member => member.alive).length;
+    const summary = `${reachable} of ${count(members.length, 'node')} reachable · ${count(replicas, 'replica')}`;
+    return h('section', { class: `card verdict ${tone}`, 'aria-label': 'Verdict' },
+        h('div', { class: 'headline if-fresh' },
+            h('h1', { 'aria-live': 'polite' }, title), h('p', {}, meaning), h('p', { class: 'muted' }, summary)),
+        h('div', { class: 'headline if-stale' },
+            h('h1', {}, 'Unknown'), h('p', {}, `The last verdict was “${title.toLowerCase()}”.`)),
+        reasons.length > 0 && h('ul', {}, reasons.map(reason =>
+            h('li', { class: reason.state === 'ok' ? 'idle' : VERDICTS[reason.state].tone },
+                h('p', {}, sentence(reason.what)),
+                reason.remedy && h('p', { class: 'muted' }, withCommands(reason.remedy))))));
+}

@@ -1,0 +1,75 @@
+/** Input fields. */
+import { h } from '../lib/dom.js';
+
+/** @import { Attributes } from '../lib/dom.js' */
+
+const TYPING_PAUSE_MS = 250;
+
+/**
+ * Returns a function that runs `action` once its calls have paused.
+ * @param {() => void} action
+ */
+export function afterTyping(action) {
+    let timer = 0;
+    return () => {
+        clearTimeout(timer);
+        timer = setTimeout(action, TYPING_PAUSE_MS);
+    };
+}
+
+const LITERAL = { autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' };
+
+/**
+ * @param {string} label
+ * @param {HTMLElement} control
+ * @param {string} [hint]
+ */
+function labelled(label, control, hint) {
+    return h('label', { class: 'field' }, h('span', {}, label), control, hint && h('small', {}, hint));
+}
+
+/**
+ * @param {string} name
+ * @param {string} label
+ * @param {Attributes & {hint?: string}} [options] The hint, and attributes of the input.
+ */
+export function textField(name, label, { hint, ...attributes } = {}) {
+    return labelled(label, h('input', { name, type: 'text', ...LITERAL, ...attributes }), hint);
+}
+
+/**
+ * @param {string} name
+ * @param {string} label
+ * @param {string} hint
+ */
+export function linesField(name, label, hint) {
+    return labelled(label, h('textarea', { name, rows: 2, ...LITERAL }), hint);
+}
+
+/**
+ * @param {string} name
+ * @param {string} label
+ * @param {Record<string, string>} choices The label of each value. The first is the default.
+ */
+export function choiceField(name, label, choices) {
+    return labelled(label,
+        h('select', { name }, Object.entries(choices).map(([value, text]) => h('option', { value }, text))));
+}
+
+/**
+ * The form's value is "on" if the box is checked, and is missing otherwise.
+ * @param {string} name
+ * @param {string} label
+ */
+export function checkField(name, label) {
+    return h('label', { class: 'check' }, h('input', { name, type: 'checkbox' }), label);
+}
+
+/**
+ * @param {string} label
+ * @param {() => void} onChange
+ */
+export function searchField(label, onChange) {
+    return h('input',
+        { type: 'search', placeholder: label, 'aria-label': label, oninput: afterTyping(onChange), ...LITERAL });
+}

@@ -1,0 +1,39 @@
+/** Short messages in the corner of the window. */
+import { byId, h } from '../lib/dom.js';
+import { errorText, sentence } from '../lib/format.js';
+import { button } from './widgets.js';
+
+const SHOWN_MS = 6000;
+const TOASTS_MAX = 3;
+
+/**
+ * A failure, or a message with an undo button, stays until it is dismissed or displaced.
+ * @param {string} text
+ * @param {{failed?: boolean, undo?: () => Promise<unknown>}} [options]
+ */
+export function toast(text, { failed, undo } = {}) {
+    const list = byId('toasts');
+    /** @type {HTMLElement} */
+    const element = h('div', { class: failed ? 'toast bad' : 'toast' },
+        h('span', {}, text),
+        undo && button('Undo', reportErrors(() => {
+            element.remove();
+            return undo();
+        })),
+        button('Dismiss', () => element.remove(), 'quiet'));
+    list.append(element);
+    if (list.children.length > TOASTS_MAX) {
+        list.firstChild?.remove();
+    }
+    if (!failed && !undo) {
+        setTimeout(() => element.remove(), SHOWN_MS);
+    }
+}
+
+/**
+ * Returns an event handler that runs `action` and shows its failure.
+ * @param {() => Promise<unknown>} action
+ */
+export function reportErrors(action) {
+    return () => action().catch(error => toast(sentence(errorText(error)), { failed: true }));
+}
