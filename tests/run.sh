@@ -29,7 +29,7 @@ build_packages='gcc libc6-dev binutils cmake ninja-build pkg-config libsodium-de
 test_packages='python3-venv btrfs-progs e2fsprogs openssl ca-certificates python3-cbor2 xz-utils jq python3 rsync attr acl iproute2 dnsmasq-base lmdb-utils zsh fish mandoc tzdata bubblewrap'
 lint_packages='clang-format shellcheck'
 slow_packages='nftables faketime python3-prometheus-client git debootstrap systemd-container procps dpkg-dev file
-    rclone restic fuse3'
+    rclone restic fuse3 chromium'
 
 say() {
     printf '%s\n' "$*"
@@ -90,7 +90,11 @@ packages_of() { # STAGE
     say "$build_packages"
     case $1 in
     dev) say "$test_packages $lint_packages" ;;
-    slow) say "$test_packages $slow_packages" ;;
+    slow)
+        say "$test_packages $slow_packages"
+        # Other builds of Node.js include npm, and conflict with Debian's package of it.
+        command -v npm >/dev/null 2>&1 || say npm
+        ;;
     asan | tsan) say "$test_packages" ;;
     fuzz) say clang llvm ;;
     tidy) say clang clang-tidy ;;

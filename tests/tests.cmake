@@ -179,6 +179,9 @@ if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
   # It installs ruff and mypy from PyPI, which the default run must not need.
   add_test(NAME lint_python COMMAND sh ${tests}/lint/python.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR}/venv)
   set_tests_properties(lint_python PROPERTIES LABELS "lint;slow" TIMEOUT 600 SKIP_RETURN_CODE 77)
+  # It installs ESLint and TypeScript from npm.
+  add_test(NAME lint_javascript COMMAND sh ${tests}/lint/javascript.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
+  set_tests_properties(lint_javascript PROPERTIES LABELS "lint;slow" TIMEOUT 600)
   # It keeps every processor busy by itself.
   set_tests_properties(lint_tidy PROPERTIES PROCESSORS 2)
 endif()

@@ -1,0 +1,174 @@
+/**
+ * screenshots.js FOLDER [PATTERN]: fills a real swarm with example data, and saves every page as
+ * STATE-PAGE-SIZE-SCHEME.png. PATTERN selects names. healthy-readme-wide-light.png is cli/manual/dashboard.png.
+ */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+import { NARROW, WIDE, button, dialog, launchBrowser, logIn, overflowPx, verdictIs, visit } from './browser.js';
+import { pretendLargeSwarm } from './large_swarm.js';
+import { CAN_RUN_AGENTS, Swarm } from './swarm.js';
+
+const [folder, pattern = ''] = process.argv.slice(2);
+assert.ok(folder, 'usage: screenshots.js FOLDER [PATTERN]');
+const TRAFFIC_MS = 58_000;
+const PICTURE = '<svg xmlns="http://www.w3.org/2000/svg" width="480" height="240">'
+    + '<path d="M0 0h480v240H0" fill="#bde"/><circle cx="380" cy="60" r="30" fill="#fd7"/>'
+    + '<path d="M0 240l150-150 90 90 60-50 180 110" fill="#476"/></svg>';
+
+async function openDialog(page, address, ...buttons) {
+    await visit(page, address);
+    for (const name of buttons) {
+        await button(page, name).last().click();
+    }
+    await page.locator('dialog[open]:not(:has(.loading, .dry-run.idle))').waitFor();
+}
+
+const VIEWS = {
+    overview: page => visit(page, 'overview').then(() => page.locator('canvas[width]').last().waitFor()),
+    nodes: page => visit(page, 'nodes'),
+    buckets: page => visit(page, 'files'),
+    folder: page => visit(page, 'files?path=photos/2026/'),
+    removed: page => visit(page, 'files?path=photos/&removed=1'),
+    spaces: page => visit(page, 'coordination'),
+    keys: page => visit(page, 'coordination?space=app/settings'),
+    locks: page => visit(page, 'coordination?view=locks'),
+    queues: page => visit(page, 'coordination?view=queues'),
+    services: page => visit(page, 'coordination?view=services'),
+    jobs: page => visit(page, 'jobs'),
+    job: page => visit(page, 'jobs?job=thumbnails'),
+    access: page => visit(page, 'access'),
+    node: page => openDialog(page, 'nodes', 'Manage gamma'),
+    drain: page => openDialog(page, 'nodes', 'Manage gamma', 'Drain'),
+    remove: page => openDialog(page, 'nodes', 'Manage gamma', 'Remove'),
+    invite: page => openDialog(page, 'nodes', 'Invite a machine'),
+    ticket: page => openDialog(page, 'nodes', 'Invite a machine', 'Create ticket')
+        .then(() => button(page, 'Copy ticket').waitFor()),
+    settings: page => openDialog(page, 'files', 'Settings photos'),
+    file: page => openDialog(page, 'files?path=photos/2026/', 'mountains.svg'),
+    client: page => openDialog(page, 'access', 'New client'),
+};
+
+async function addFiles(swarm) {
+    await swarm.shoal(['bucket', 'create', 'photos', 'versions=5', 'size=200MB']);
+    for (const name of ['IMG_0412.jpg', 'IMG_0413.jpg', 'At the lake (edited).jpg', 'raw/IMG_0412.dng', 'x.jpg']) {
+        await swarm.put(`photos/2026/${name}`, randomBytes(name.length * 300_000));
+    }
+    await swarm.shoal(['rm', 'photos/2026/x.jpg']);
+    await swarm.put('photos/2026/mountains.svg', PICTURE.replace('#fd7', '#f97'));
+    await swarm.put('photos/2026/mountains.svg', PICTURE, '--meta', 'author=Anna');
+    await swarm.put('docs/report.pdf', randomBytes(1_500_000));
+}
+
+async function addServices(swarm) {
+    const commands = [
+        'kv put app/settings colour blue', 'kv put app/settings limits {"uploads":20,"downloads":200}',
+        'kv put --lease 1h app/settings primary db-2.example.org', 'queue push resize photos/1.raw',
+        'queue push resize photos/2.raw', 'key create backups', 'invite --client --name phone',
+        'job key', 'job add dump --cron @daily -- pg_dump shop',
+    ];
+    for (const command of commands) {
+        await swarm.shoal(command.split(' '));
+    }
+    await swarm.addClient('laptop', '--prefix', 'photos/', '--prefix', 'docs/');
+    await swarm.addClient('ci', '--allow', 'read', '--valid-for', '90d');
+    for (const name of ['holder', 'waiter']) {
+        swarm.spawn(name, ['lock', 'nightly', '--', 'sleep', '3600']);
+    }
+    for (const [address, check] of [['192.0.2.10:8080', 'true'], ['192.0.2.11:8080', 'exit 7']]) {
+        swarm.spawn(address, ['service', 'register', 'shop', address, '--foreground', '--check', check]);
+    }
+    fs.writeFileSync(swarm.path('list'), 'IMG_0412\nIMG_0413\nbroken\n');
+    await swarm.shoal(['run', '--detach', '--name', 'thumbnails', '--each', swarm.path('list'), '--', 'sh', '-c',
+        'echo "reading $1"; echo "no colour profile" >&2; echo done; test "$1" != broken', 'sh', '{}']);
+    if (CAN_RUN_AGENTS) {
+        await swarm.startAgent('north');
+    }
+}
+
+/** Gives the charts a minute of varying load. */
+async function runTraffic(swarm) {
+    for (const end = Date.now() + TRAFFIC_MS; Date.now() < end;) {
+        const wave = 2 + Math.sin(Date.now() / 5000);
+        await swarm.put('backup/current', randomBytes(Math.round(wave * 500_000)));
+        await swarm.shoal(['get', 'photos/2026/IMG_0412.jpg', '-'], { raw: true });
+        await sleep(100);
+    }
+}
+
+function wanted(name) {
+    return new RegExp(pattern).test(name);
+}
+
+async function capture(page, state, views) {
+    for (const [size, viewport] of [['wide', WIDE], ['narrow', NARROW]]) {
+        for (const colorScheme of ['light', 'dark']) {
+            for (const [view, open] of Object.entries(views)) {
+                const name = `${state}-${view}-${size}-${colorScheme}`;
+                if (wanted(name)) {
+                    await page.setViewportSize(viewport);
+                    await page.emulateMedia({ colorScheme });
+                    await open(page);
+                    const fullPage = await dialog(page).count() === 0;
+                    await page.screenshot({ path: path.join(folder, `${name}.png`), fullPage });
+                    console.log(name, await overflowPx(page) > 0 ? 'is wider than the window' : '');
+                }
+            }
+        }
+    }
+}
+
+/** The picture ends below the charts, and must show nothing of the machine that took it. */
+async function captureForReadme(page, swarm) {
+    const name = 'healthy-readme-wide-light';
+    if (wanted(name)) {
+        await VIEWS.overview(page);
+        await runTraffic(swarm);
+        await verdictIs(page, 'Healthy');
+        const shown = (await page.locator('body').innerText()).split('Recent events')[0];
+        assert.ok(!shown.includes(os.tmpdir()) && !shown.split(/\s+/).includes(os.hostname()), shown);
+        const { y, height } = await page.locator('.charts').boundingBox();
+        const clip = { x: 0, y: 0, width: WIDE.width, height: y + height + 15 };
+        await page.screenshot({ path: path.join(folder, `${name}.png`), clip });
+    }
+}
+
+fs.mkdirSync(folder, { recursive: true });
+const swarm = new Swarm();
+const browser = await launchBrowser();
+try {
+    await swarm.open();
+    await addFiles(swarm);
+    await addServices(swarm);
+    const page = await logIn(browser, await swarm.loginLink());
+    const { overview, nodes } = VIEWS;
+    await captureForReadme(page, swarm);
+    await capture(page, 'healthy', VIEWS);
+
+    const large = await logIn(browser, await swarm.loginLink());
+    await pretendLargeSwarm(large);
+    await capture(large, 'large', { overview, nodes });
+    await large.close();
+
+    await swarm.stop('gamma', 'SIGKILL');
+    await overview(page);
+    await verdictIs(page, 'Degraded');
+    await capture(page, 'degraded', VIEWS);
+
+    await swarm.stop('beta', 'SIGKILL');
+    await overview(page);
+    await verdictIs(page, 'Unavailable');
+    await capture(page, 'unavailable', { overview, nodes });
+
+    await overview(page);
+    await swarm.stop('alpha', 'SIGKILL');
+    await capture(page, 'stale', { overview: () => verdictIs(page, 'Unknown') });
+    assert.deepEqual(page.problems, []);
+} finally {
+    await browser.close();
+    await swarm.close();
+}
