@@ -6,6 +6,7 @@
 #include "simnet/scenarios/drill.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/copies.h"
+#include "simnet/swarm/holdings.h"
 #include "simnet/swarm/rot.h"
 
 #define CHUNKY 300000 /* bytes: in chunks, not inline */
@@ -57,7 +58,7 @@ static void rot_copy(struct rotten *r, uint32_t node, uint8_t from_byte) {
 static bool all_good(const void *ctx) {
     const struct rotten *r = ctx;
     for (uint32_t i = 0; i < r->count; i++) {
-        if (!copies_good(swarm_of(r->drill), r->copies[i].node, &r->copies[i].digest)) {
+        if (!holdings_verify(swarm_of(r->drill), r->copies[i].node, &r->copies[i].digest)) {
             return false;
         }
     }

@@ -13,6 +13,7 @@
 #include "node/machine/chunk_list.h"
 #include "node/store/chunks.h"
 #include "node/store/store.h"
+#include "simnet/swarm/holdings.h"
 #include "simnet/swarm/machines.h"
 
 #define AUDIT_ROWS_MAX (1u << 22)
@@ -164,16 +165,6 @@ static bool read_refs(struct audit *a, uint32_t i, struct txn *t) {
     return rc == ERR_NOT_FOUND || trouble(a, "node %" PRIu32 ": a row cannot be read", i + 1);
 }
 
-static bool find_chunk(const struct audit *a, const struct digest *d, uint8_t *stored, size_t *ret_size) {
-    int rc = ERR_NOT_FOUND;
-    for (uint32_t i = 0; i < a->swarm->count && rc != 0; i++) {
-        struct txn *t = begin_read(&a->swarm->nodes[i], DISK_CHUNKS);
-        rc = chunk_get(t, d, stored, CHUNK_STORED_MAX, ret_size);
-        store_abort(t);
-    }
-    return rc == 0;
-}
-
 static bool add_needed(struct audit *a, const struct version *v, const struct chunk_ref *chunks, uint32_t count);
 
 static bool add_list(struct audit *a, const struct version *v, const struct chunk_ref *list) {
@@ -182,7 +173,7 @@ static bool add_list(struct audit *a, const struct version *v, const struct chun
     uint32_t count = 0;
     size_t size = 0;
     CHECK(stored && below);
-    bool good = find_chunk(a, &list->digest, stored, &size) &&
+    bool good = holdings_rebuild(a->swarm, &list->digest, stored, &size) &&
                 chunk_list_decode(list, stored, size, below, &count) == 0 && add_needed(a, v, below, count);
     free(stored);
     free(below);
@@ -417,18 +408,12 @@ bool audit_swarm(struct swarm *w, char *message, size_t message_size) {
     return good;
 }
 
-static bool node_bytes_are_good(struct audit *a, uint32_t i, uint8_t *stored) {
+static bool node_bytes_are_good(struct audit *a, uint32_t i) {
     struct txn *t = begin_read(&a->swarm->nodes[i], DISK_CHUNKS);
-    struct digest d, found, *after = NULL;
+    struct digest d, *after = NULL;
     bool good = true;
     while (good && chunk_next(t, after, &d) == 0) {
-        size_t size;
-        int rc = chunk_get(t, &d, stored, CHUNK_STORED_MAX, &size);
-        if (rc == 0) {
-            digest_of(stored, size, &found);
-        }
-        bool good_copy = rc == 0 && digest_equal(&d, &found);
-        if (!good_copy && !swarm_is_damaged(a->swarm, i + 1, &d)) {
+        if (!swarm_is_damaged(a->swarm, i + 1, &d) && !holdings_verify(a->swarm, i + 1, &d)) {
             good = trouble(a, "node %" PRIu32 " holds a chunk that does not match its digest", i + 1);
         }
         after = &d;
@@ -440,12 +425,9 @@ static bool node_bytes_are_good(struct audit *a, uint32_t i, uint8_t *stored) {
 bool audit_bytes(struct swarm *w, char *message, size_t message_size) {
     struct audit a = {.swarm = w, .message_size = message_size};
     a.message = message;
-    uint8_t *stored = malloc(CHUNK_STORED_MAX);
-    CHECK(stored);
     bool good = true;
     for (uint32_t i = 0; i < w->count && good; i++) {
-        good = w->nodes[i].left || node_bytes_are_good(&a, i, stored);
+        good = w->nodes[i].left || node_bytes_are_good(&a, i);
     }
-    free(stored);
     return good;
 }

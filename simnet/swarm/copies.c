@@ -1,12 +1,12 @@
 #include "simnet/swarm/copies.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "crypto/check.h"
 #include "dht/ring.h"
 #include "node/store/chunks.h"
 #include "node/store/store.h"
+#include "simnet/swarm/holdings.h"
 #include "simnet/swarm/witness.h"
 #include "simnet/world/sim.h"
 
@@ -30,42 +30,34 @@ uint32_t copies_twin(const struct swarm *w, uint32_t host) {
     return 0;
 }
 
-static bool good_copy(struct swarm *w, uint32_t host, const struct digest *d, uint8_t *space) {
-    struct txn *t;
-    struct digest found;
-    size_t size;
-    CHECK(store_begin(sim_host_store(sim_host(w->sim, host), DISK_CHUNKS), false, &t) == 0);
-    bool good = chunk_get(t, d, space, CHUNK_STORED_MAX, &size) == 0;
-    store_abort(t);
-    if (good) {
-        digest_of(space, size, &found);
-    }
-    return good && digest_equal(&found, d);
+/* A group above the founding replica count may shrink, and can then drop a good shard while a rotten one is unnoticed.
+ * Its other voters must all hold the chunk. */
+static uint32_t holders_needed(const struct swarm *w, uint32_t voters) {
+    return w->coded && voters > w->replicas ? voters - 1 : voters / 2 + 1;
 }
 
-bool copies_good(struct swarm *w, uint32_t host, const struct digest *d) {
-    uint8_t *space = malloc(CHUNK_STORED_MAX);
-    CHECK(space);
-    bool good = good_copy(w, host, d, space);
-    free(space);
-    return good;
-}
-
-/* Without this host's copy, a majority of the voters has one. */
-static bool spare(struct swarm *w, uint32_t host, const struct digest *d, uint8_t *space) {
+/* Without this host, a majority of the voters has a good copy or shard. The chunk must also survive if each of those
+ * copies becomes a shard. */
+static bool spare(struct swarm *w, uint32_t host, const struct digest *d) {
     const struct raft_config *c = witness_config(w->witness, 1 + ring_arc(ring_position(d), w->bits));
-    uint32_t voters = 0, good = 0;
-    if (!c || raft_config_joint(c) || !good_copy(w, host, d, space)) {
+    struct erasure_tally others = {0};
+    uint32_t voters = 0;
+    unsigned k = 0;
+    if (!c || raft_config_joint(c) || !holdings_read(w, host, d).intact) {
         return false;
     }
     for (uint32_t i = 0; i < c->count; i++) {
         uint32_t other = copies_host(w, c->replicas[i].node);
-        if ((c->replicas[i].flags & RAFT_VOTER) != 0) {
-            voters++;
-            good += other != 0 && other != host && good_copy(w, other, d, space);
+        bool votes = (c->replicas[i].flags & RAFT_VOTER) != 0;
+        struct holding h = votes && other != 0 && other != host ? holdings_read(w, other, d) : (struct holding){0};
+        voters += votes;
+        others.full += h.intact && h.form == HOLDING_FULL;
+        if (h.intact && h.form == HOLDING_SHARD) {
+            erasure_count(&others, h.k, h.index);
         }
     }
-    return good > voters / 2;
+    uint32_t holders = erasure_holders(&others, &k);
+    return holders >= holders_needed(w, voters) && holders >= k;
 }
 
 /* The chunk after d, or the first one. */
@@ -74,17 +66,14 @@ static bool next_chunk(struct txn *t, const struct digest *d, struct digest *ret
 }
 
 bool copies_spare(struct swarm *w, uint32_t host, const struct digest *from, struct digest *ret_found) {
-    uint8_t *space = malloc(CHUNK_STORED_MAX);
     struct digest at = *from;
     struct txn *t;
     bool found = false;
-    CHECK(space);
     CHECK(store_begin(sim_host_store(sim_host(w->sim, host), DISK_CHUNKS), false, &t) == 0);
     for (int i = 0; i < COPIES_TRIES && !found && !swarm_has_twins(w) && next_chunk(t, &at, &at); i++) {
-        found = spare(w, host, &at, space);
+        found = spare(w, host, &at);
     }
     store_abort(t);
-    free(space);
     if (found) {
         *ret_found = at;
     }
@@ -94,18 +83,15 @@ bool copies_spare(struct swarm *w, uint32_t host, const struct digest *from, str
 /* ---- a whole host ------------------------------------------------------------------------------------------------ */
 
 static bool chunks_spare(struct swarm *w, uint32_t host) {
-    uint8_t *space = malloc(CHUNK_STORED_MAX);
     struct digest d, *after = NULL;
     struct txn *t;
     bool all = true;
-    CHECK(space);
     CHECK(store_begin(sim_host_store(sim_host(w->sim, host), DISK_CHUNKS), false, &t) == 0);
     while (all && chunk_next(t, after, &d) == 0) {
-        all = spare(w, host, &d, space);
+        all = spare(w, host, &d);
         after = &d;
     }
     store_abort(t);
-    free(space);
     return all;
 }
 

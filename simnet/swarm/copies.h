@@ -4,14 +4,12 @@
 
 #include "simnet/swarm/swarm.h"
 
-/* The first chunk after `from`, all around, of which this host has a good copy that can be spared: good copies on the
- * disks of a majority of the voters are left. False: there is none. */
+/* The first chunk after `from`, all around, of which this host has a good copy or shard that can be spared: a majority
+ * of the voters keeps good ones. False: there is none. */
 bool copies_spare(struct swarm *w, uint32_t host, const struct digest *from, struct digest *ret_found);
 /* Whether everything this host holds can be spared: each group it votes in has its quorum without it, whose disks hold
  * all that was committed and all its chunks, nothing is about to change that, and the others know where they are. */
 bool copies_spare_host(struct swarm *w, uint32_t host);
-/* The host has the chunk, as it was stored. */
-bool copies_good(struct swarm *w, uint32_t host, const struct digest *d);
 /* How many transactions of the node whose log this is have promised something to others. */
 uint64_t copies_promises(struct store *log);
 /* The most that a host has written down as heard of a member: the last of these, and its life; 0: nothing. */

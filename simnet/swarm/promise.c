@@ -7,8 +7,8 @@
 #include "dht/ring.h"
 #include "node/machine/command.h"
 #include "node/store/chunks.h"
-#include "node/store/store.h"
 #include "simnet/swarm/copies.h"
+#include "simnet/swarm/holdings.h"
 #include "simnet/swarm/witness.h"
 #include "simnet/world/content.h"
 #include "simnet/world/sim.h"
@@ -16,50 +16,94 @@
 #define PROMISE_EVERY_US (250 * SIM_MS)
 #define PROMISE_OLD_US (60 * (uint64_t)SIM_SECOND) /* longer than a move takes from its decision to its commit */
 
-static bool on_disk(struct swarm *w, uint32_t host, const struct digest *d) {
-    struct txn *t;
-    CHECK(store_begin(sim_host_store(sim_host(w->sim, host), DISK_CHUNKS), false, &t) == 0);
-    bool there = chunk_has(t, d) == 0;
-    store_abort(t);
-    return there;
+static uint32_t group_of(const struct swarm *w, const struct digest *d) {
+    return 1 + ring_arc(ring_position(d), w->bits);
 }
 
-/* How it lies there does not matter: bits may have rotted since. Of two hosts with one identity either may have said
- * it. */
-static bool has_chunk(struct swarm *w, uint32_t host, const struct digest *d) {
+/* Of two hosts with one identity, either may have acknowledged the chunk. Returns the one that holds more of it. */
+static uint32_t holder_of(struct swarm *w, uint32_t host, const struct digest *d) {
     uint32_t twin = copies_twin(w, host);
-    return on_disk(w, host, d) || (twin != 0 && on_disk(w, twin, d));
+    enum holding_form form = twin == 0 ? HOLDING_NONE : holdings_form(w, twin, d);
+    return form == HOLDING_FULL || (form == HOLDING_SHARD && holdings_form(w, host, d) == HOLDING_NONE) ? twin : host;
 }
 
-static void check_chunk(struct swarm *w, const char *name, const struct digest *d) {
-    uint32_t group = 1 + ring_arc(ring_position(d), w->bits);
-    const struct raft_config *c = witness_config(w->witness, group);
-    uint32_t voters = 0, have = 0;
-    if (!c || raft_config_joint(c)) {
-        return; /* between two majorities: which of them counted is over soon */
-    }
-    for (uint32_t i = 0; i < c->count; i++) {
-        uint32_t host = copies_host(w, c->replicas[i].node);
-        if ((c->replicas[i].flags & RAFT_VOTER) != 0) {
-            voters++;
-            /* Whose disk was lost, or is an older one, could be spared. */
-            have += host == 0 || witness_forgot(w->witness, host, group, c->replicas[i].id) || has_chunk(w, host, d);
+/* What the voters of a group hold of one chunk. Bytes that have rotted since they were stored count. */
+struct chunk_census {
+    uint32_t voters;
+    uint32_t excused; /* voters without a full copy whose disk was lost or rolled back */
+    bool in_doubt;    /* some voter may yet be dropped because of such a fault */
+    bool has_shards;
+    struct erasure_tally tally;
+};
+
+static void count_voter(struct swarm *w, uint32_t group, const struct raft_replica *voter, const struct digest *d,
+                        struct chunk_census *out) {
+    uint32_t host = copies_host(w, voter->node);
+    bool forgot = host == 0 || witness_forgot(w->witness, host, group, voter->id);
+    uint32_t holder = host == 0 ? 0 : holder_of(w, host, d);
+    enum holding_form form = holder == 0 ? HOLDING_NONE : holdings_form(w, holder, d);
+    out->voters++;
+    out->excused += forgot && form != HOLDING_FULL;
+    out->in_doubt = out->in_doubt || forgot || w->witness->hosts[host - 1].outlived;
+    out->tally.full += form == HOLDING_FULL;
+    if (form == HOLDING_SHARD) {
+        struct holding shard = holdings_read(w, holder, d);
+        out->has_shards = true;
+        out->tally.unknown += !shard.intact;
+        if (shard.intact) {
+            erasure_count(&out->tally, shard.k, shard.index);
         }
     }
-    if (have <= voters / 2) {
+}
+
+/* Coded data survives as many lost disks as the group's quorum does, and at least one. */
+static bool is_redundant(const struct chunk_census *c) {
+    uint32_t tolerated = c->voters > 2 ? (c->voters - 1) / 2 : 1;
+    return c->tally.full > c->voters / 2 || (c->has_shards && erasure_losses_to_destroy(&c->tally) > tolerated);
+}
+
+static void check_chunk(struct swarm *w, const char *name, struct promised_chunk *chunk) {
+    uint32_t group = group_of(w, &chunk->digest);
+    const struct raft_config *config = witness_config(w->witness, group);
+    struct chunk_census c = {0};
+    if (!config || raft_config_joint(config)) {
+        return; /* between two majorities: which of them counted is over soon */
+    }
+    for (uint32_t i = 0; i < config->count; i++) {
+        if ((config->replicas[i].flags & RAFT_VOTER) != 0) {
+            count_voter(w, group, &config->replicas[i], &chunk->digest, &c);
+        }
+    }
+    /* A group that has dropped a lost voter is short of a shard, also for a write that began after the loss. */
+    bool hit = w->witness->lost_us >= chunk->checked_us || (w->witness->lost_us > 0 && c.voters < w->replicas);
+    chunk->degraded = c.in_doubt || ((chunk->degraded || hit) && !is_redundant(&c));
+    chunk->checked_us = sim_now_us(w->sim);
+    if (is_redundant(&c) || (!c.has_shards && c.tally.full + c.excused > c.voters / 2)) {
+        return;
+    }
+    uint32_t losses = erasure_losses_to_destroy(&c.tally);
+    if (!c.has_shards) {
         swarm_fail(
             w, "group %" PRIu32 ": %" PRIu32 " of %" PRIu32 " disks hold a chunk of %.60s, which was said to be stored",
-            group, have, voters, name);
+            group, c.tally.full + c.excused, c.voters, name);
+    } else if (losses == 0 || !chunk->degraded) {
+        unsigned k = 0;
+        uint32_t shards = erasure_holders(&c.tally, &k) - c.tally.full;
+        swarm_fail(w,
+                   "group %" PRIu32 ": a chunk of %.60s %s: %" PRIu32 " voters hold %" PRIu32
+                   " full copies and %" PRIu32 " shards with k = %u",
+                   group, name, losses == 0 ? "is lost" : "lacks redundancy", c.voters, c.tally.full, shards, k);
     }
 }
 
-static void check(const struct promises *p, uint32_t name) {
+static void check(struct promises *p, uint32_t name) {
     for (uint32_t i = 0; i < p->list[name].count && history_promised(p->history, name); i++) {
         check_chunk(p->swarm, p->history->names[name].text, &p->list[name].chunks[i]);
     }
 }
 
 void promises_made(struct promises *p, uint32_t name, uint64_t content, uint64_t size) {
+    const struct history_name *n = &p->history->names[name];
     struct promise *promise = &p->list[name];
     uint8_t *stored = size > INLINE_MAX ? malloc(CHUNK_STORED_MAX) : NULL;
     *promise = (struct promise){.since_us = sim_now_us(p->swarm->sim)};
@@ -69,19 +113,20 @@ void promises_made(struct promises *p, uint32_t name, uint64_t content, uint64_t
         CHECK(promise->count < PROMISE_CHUNKS_MAX);
         chunk_header_encode(stored, 0, part);
         content_fill(content, at, stored + CHUNK_HEADER_SIZE, part);
-        digest_of(stored, CHUNK_HEADER_SIZE + part, &promise->chunks[promise->count++]);
+        promise->chunks[promise->count].checked_us = n->ops[n->promised_op].call_us;
+        digest_of(stored, CHUNK_HEADER_SIZE + part, &promise->chunks[promise->count++].digest);
     }
     free(stored);
     check(p, name);
 }
 
-void promises_sample(const struct promises *p) {
+void promises_sample(struct promises *p) {
     if (p->history->name_count > 0) {
         check(p, (uint32_t)(sim_now_us(p->swarm->sim) / PROMISE_EVERY_US % p->history->name_count));
     }
 }
 
-void promises_check_all(const struct promises *p) {
+void promises_check_all(struct promises *p) {
     for (uint32_t name = 0; name < p->history->name_count; name++) {
         check(p, name);
     }
@@ -95,10 +140,24 @@ static void promoted(void *ctx, uint32_t group, uint32_t node) {
         const struct promise *promise = &p->list[name];
         bool old = promise->since_us + PROMISE_OLD_US < sim_now_us(p->swarm->sim);
         for (uint32_t i = 0; i < promise->count && old && history_promised(p->history, name); i++) {
-            bool here = 1 + ring_arc(ring_position(&promise->chunks[i]), p->swarm->bits) == group;
-            if (here && !has_chunk(p->swarm, host, &promise->chunks[i])) {
+            const struct digest *d = &promise->chunks[i].digest;
+            if (group_of(p->swarm, d) == group &&
+                holdings_form(p->swarm, holder_of(p->swarm, host, d), d) == HOLDING_NONE) {
                 swarm_fail(p->swarm, "group %" PRIu32 ": node %" PRIu32 " becomes a voter and lacks a chunk of %.60s",
                            group, host, p->history->names[name].text);
+            }
+        }
+    }
+}
+
+/* Repair soon hides that a change of the voters has left a chunk without redundancy. */
+static void configured(void *ctx, uint32_t group) {
+    struct promises *p = ctx;
+    for (uint32_t name = 0; name < p->history->name_count; name++) {
+        for (uint32_t i = 0; i < p->list[name].count; i++) {
+            struct promised_chunk *chunk = &p->list[name].chunks[i];
+            if (group_of(p->swarm, &chunk->digest) == group && history_promised(p->history, name)) {
+                check_chunk(p->swarm, p->history->names[name].text, chunk);
             }
         }
     }
@@ -107,5 +166,6 @@ static void promoted(void *ctx, uint32_t group, uint32_t node) {
 void promises_init(struct promises *p, struct swarm *w, const struct history *h) {
     *p = (struct promises){.swarm = w, .history = h};
     w->witness->promoted = promoted;
+    w->witness->configured = configured;
     w->witness->ctx = p;
 }

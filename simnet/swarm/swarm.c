@@ -527,6 +527,7 @@ void swarm_take_away(struct swarm *w, uint32_t number, unsigned envs, bool key) 
             sim_disk_lose(n->host, (enum disk_env)env);
         }
     }
+    witness_lost(w->witness);
     n->key = key ? PARTS_KEY_NONE : n->key;
     n->unfit = key || (envs & (1u << DISK_LOG | 1u << DISK_META)) != 0;
     n->refused = 0;

@@ -70,6 +70,7 @@ struct swarm {
     uint32_t intake_bytes, list_chunks;
     bool odd, read_lease, no_detours;
     bool founded;
+    bool coded;            /* users may set buckets to be coded or compressed */
     bool mixed;            /* restarts upgrade and roll back nodes, as the seed draws */
     uint32_t old_protocol; /* of the old program in a mixed run */
     struct prng programs;

@@ -200,7 +200,12 @@ void witness_started(struct witness *w, uint32_t host) {
     forget_journal(w, host);
 }
 
+void witness_lost(struct witness *w) {
+    w->lost_us = sim_now_us(w->swarm->sim);
+}
+
 void witness_wiped(struct witness *w, uint32_t host) {
+    witness_lost(w);
     for (uint32_t group = 0; group < w->groups; group++) {
         w->hosts[host - 1].dead[group] = w->hosts[host - 1].held[group] = 0;
         w->hosts[host - 1].states[group] = WITNESS_GOOD;
@@ -213,6 +218,7 @@ static int read_state(struct witness *w, uint32_t host, uint32_t group, struct a
 void witness_restored(struct witness *w, uint32_t host) {
     struct witness_host *h = &w->hosts[host - 1];
     struct txn *t = read_disk(w, host, DISK_LOG);
+    witness_lost(w);
     for (uint32_t group = 0; group < w->groups; group++) {
         struct hard_row hard;
         if (hard_row_get(t, group, &hard) != 0) {
@@ -232,6 +238,7 @@ void witness_restored(struct witness *w, uint32_t host) {
 }
 
 void witness_outlived(struct witness *w, uint32_t host) {
+    witness_lost(w);
     w->hosts[host - 1].outlived = true;
 }
 
@@ -341,7 +348,7 @@ static const char *check_commits(struct ledger *l, struct witness_view *v, const
     return wrong;
 }
 
-static void tell_promotions(const struct witness *w, uint32_t group) {
+static void tell_config(const struct witness *w, uint32_t group) {
     const struct ledger *l = &w->ledgers[group];
     const struct raft_config *now = &l->configs[l->config_count - 1], *before = now - 1;
     for (uint32_t i = 0; i < now->count && w->promoted; i++) {
@@ -349,6 +356,9 @@ static void tell_promotions(const struct witness *w, uint32_t group) {
         if ((now->replicas[i].flags & RAFT_VOTER) != 0 && old && old->flags == RAFT_LEARNER) {
             w->promoted(w->ctx, group, now->replicas[i].node);
         }
+    }
+    if (w->configured) {
+        w->configured(w->ctx, group);
     }
 }
 
@@ -503,7 +513,7 @@ static const char *look(struct witness *w, uint32_t host, uint32_t group, const 
     size_t configs = l->config_count;
     wrong = wrong ? wrong : check_commits(l, v, r, base, st.commit, hard.term);
     if (l->config_count > configs && configs > 0) {
-        tell_promotions(w, group);
+        tell_config(w, group);
     }
     wrong = wrong ? wrong : check_pending_configs(l, r, st.last);
     if (!wrong && (now->led_term > v->led_term || v->leading)) {

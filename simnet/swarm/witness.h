@@ -67,8 +67,10 @@ struct witness {
     struct witness_tables *tables; /* by group */
     struct witness_host *hosts;    /* by number - 1 */
     uint32_t next_table;           /* group to be looked at by witness_sample */
+    uint64_t lost_us;              /* of the last witness_lost; 0: never */
     /* A configuration was committed in which a learner became a voter. May be NULL. */
     void (*promoted)(void *ctx, uint32_t group, uint32_t node);
+    void (*configured)(void *ctx, uint32_t group); /* any configuration was committed; may be NULL */
     void *ctx;
 };
 
@@ -76,6 +78,8 @@ void witness_init(struct witness *w, struct swarm *swarm, unsigned bits);
 void witness_release(struct witness *w);
 /* The node of a host has been started: it remembers no more than its disks. */
 void witness_started(struct witness *w, uint32_t host);
+/* A fault has destroyed data on a disk, or has doomed a replica. The next three functions include this. */
+void witness_lost(struct witness *w);
 /* The disks of a host are empty: nothing that it promised holds. */
 void witness_wiped(struct witness *w, uint32_t host);
 /* The disks of a host are older ones: what its replicas promised since is not on them, by no fault of the node. */

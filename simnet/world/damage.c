@@ -146,14 +146,19 @@ void sim_page_forget(struct sim_host *h, enum disk_env env) {
 
 void sim_page_look(struct sim_host *h) {
     struct store_report *r = &h->reports[DISK_CHUNKS];
-    uint8_t second[DIGEST_SIZE + 1] = {[DIGEST_SIZE] = 1}; /* the key of that piece */
+    uint8_t second[DIGEST_SIZE + 1]; /* the key of that piece */
+    struct slice first, stored;
     struct txn *t;
     if (!h->page.suspected) {
         return;
     }
     CHECK(store_begin(h->stores[DISK_CHUNKS], true, &t) == 0);
     memcpy(second, h->page.chunk.bytes, DIGEST_SIZE);
-    (void)txn_del(t, TABLE_CHUNKS, (struct slice){second, sizeof(second)});
+    if (txn_seek_stored(t, TABLE_CHUNKS, (struct slice){second, DIGEST_SIZE}, &first, &stored) == 0 &&
+        first.size == sizeof(second)) {
+        second[DIGEST_SIZE] = first.bytes[DIGEST_SIZE] + 1; /* This byte also gives the form. */
+        (void)txn_del(t, TABLE_CHUNKS, (struct slice){second, sizeof(second)});
+    }
     CHECK(store_commit(t) == 0);
     store_report_set(r, "chunks/data.mdb", 0, "this page is another one");
     store_report_lost(r, TABLE_CHUNKS, (struct slice){h->page.chunk.bytes, DIGEST_SIZE}, (struct slice){0});

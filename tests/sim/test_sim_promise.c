@@ -57,7 +57,7 @@ static void end(struct world *w) {
 static const struct digest *chunk_of(const struct world *w) {
     const struct promise *p = &w->stage.load.promises.list[w->name];
     assert_int_equal(p->count, 1);
-    return &p->chunks[0];
+    return &p->chunks[0].digest;
 }
 
 static void take_away(struct world *w, uint32_t host) {
