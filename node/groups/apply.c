@@ -54,8 +54,7 @@ static int apply_entry(struct txn *t, struct apply_op *a, const struct raft_entr
     a->effects.alone = a->alone;
     at.stamp_ms = a->row.stamp_ms;
     const struct machine_place place = {.index = e->index, .term = e->term, .config_index = a->row.config.index};
-    return machine_apply(t, &a->arc, at, place, e->data + head, e->size - head,
-                         &a->results, &a->effects);
+    return machine_apply(t, &a->arc, at, place, e->data + head, e->size - head, &a->results, &a->effects);
 }
 
 int groups_replay(struct txn *t, const struct machine_arc *arc, const struct groups_row *row) {
@@ -157,6 +156,7 @@ static void report_effects(struct replica *r, struct apply_op *a) {
     for (size_t i = 0; i < a->effects.count; i++) {
         root = root || a->effects.items[i].kind == EFFECT_ROOT;
     }
+    coded_note_effects(r, &a->effects);
     hooks->applied(hooks->ctx, r->group, a->row.index, a->effects.items, a->effects.count);
     if (root) {
         hooks->root_changed(hooks->ctx);

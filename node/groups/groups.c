@@ -15,6 +15,11 @@ static void flush_fire(struct timer *t) {
     outgoing_flush(g);
 }
 
+static void review_chunks(struct timer *t) {
+    coded_refresh(CONTAINER(t, struct groups, lacking_look));
+    lacking_fire(t);
+}
+
 int groups_new(const struct groups_params *params, struct groups **ret_groups) {
     struct groups *g = calloc(1, sizeof(*g));
     if (!g) {
@@ -26,7 +31,7 @@ int groups_new(const struct groups_params *params, struct groups **ret_groups) {
     g->orphans.fire = membership_fire;
     g->telling.fire = liveness_tell_fire;
     g->lapsing.fire = liveness_lapse_fire;
-    g->lacking_look.fire = lacking_fire;
+    g->lacking_look.fire = review_chunks;
     g->patience.fire = agenda_patience_fire;
     g->balancing.fire = balance_fire;
     g->grace.fire = silence_grace_fire;
@@ -84,6 +89,7 @@ void groups_free(struct groups *g) {
     }
     snapshot_send_release(g);
     lacking_release(g);
+    free(g->marks);
     compare_release(g);
     outgoing_release(g);
     for (uint32_t i = 0; g->replicas && i < g->count; i++) {

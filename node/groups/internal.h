@@ -182,6 +182,7 @@ struct replica {
     uint8_t damaged;                 /* it was said that it is: 1 + the kind of damage; 0: nothing was */
     struct replica_list *apply_list; /* apply or apply_later; NULL: on neither */
     bool applying;
+    bool marks_fresh;         /* see coded.c */
     bool asking;              /* something about it is asked of others */
     bool compare_holds;       /* a view of the state as it is will be opened: nothing is applied until then */
     bool handed_over;         /* a leader has asked it to take over since it last led */
@@ -346,6 +347,8 @@ struct groups {
     struct lacking *lacking; /* by node; those that lack nothing are not in it */
     uint8_t *lacking_told;   /* the same of this node, as it was told last; NULL: nothing */
     uint64_t lacking_told_ms;
+    struct mark_counts *marks; /* by group, for coded.c; NULL until an arc has a mark */
+    uint32_t marks_reading;    /* the arc whose counts of marks are being read; GROUPS_ROOT: none */
     struct timer balancing;
     bool routes_changed;          /* a call may go elsewhere */
     struct persist_list gathered; /* to be written at the end of this turn of the loop */
@@ -492,11 +495,11 @@ void replica_learn_route(struct replica *r);
 void replica_leads(struct replica *r, bool leading);
 
 /* state.c */
-bool state_is_damage(int status);                  /* of what was read */
-void state_replace(struct replica *r);             /* by the snapshot that is staged, as the core has decided */
-void state_tell_replaced(const struct replica *r); /* the files and the node */
-void state_mark(struct replica *r);                /* what it lacks, durably */
-void state_settle_for(struct replica *r);          /* it lacks something, and will do: the mark goes */
+bool state_is_damage(int status);            /* of what was read */
+void state_replace(struct replica *r);       /* by the snapshot that is staged, as the core has decided */
+void state_tell_replaced(struct replica *r); /* the files and the node */
+void state_mark(struct replica *r);          /* what it lacks, durably */
+void state_settle_for(struct replica *r);    /* it lacks something, and will do: the mark goes */
 void state_wipe(struct replica *r);
 void state_wipe_leftovers(struct groups *g, uint32_t group, uint64_t id);
 
@@ -509,6 +512,12 @@ void rebuild_loaded(struct replica *r); /* the disk says that it lacks something
 bool rebuild_alone(const struct replica *r);
 bool rebuild_tend(struct replica *r); /* of one that leads and lacks the state: whether it is still to hand over */
 void rebuild_seen_whole(struct replica *r); /* every row of it was read */
+
+/* coded.c */
+void coded_note_effects(struct replica *r, const struct machine_effects *effects);
+void coded_refresh(struct groups *g);
+/* Whether the reachable voters other than `node` have enough copies or shards of every chunk. */
+bool coded_readable_without(const struct replica *r, uint32_t node);
 
 /* lacking.c */
 void lacking_fire(struct timer *t);

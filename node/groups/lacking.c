@@ -1,6 +1,6 @@
 /* Which replicas lack chunks. Whoever keeps one knows it from its own references and its own disk, and tells the others
- * when it changes; whoever leads the group counts it as under-replicated meanwhile. It is for people: nothing is
- * decided by it. */
+ * when it changes; whoever leads the group counts it as under-replicated meanwhile. It serves `status` and the checks
+ * of operators' requests; no replica acts on it. */
 #include <stdlib.h>
 #include <string.h>
 

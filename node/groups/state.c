@@ -111,8 +111,9 @@ static void install_done(struct disk_op *op, int status) {
     free(s);
 }
 
-void state_tell_replaced(const struct replica *r) {
+void state_tell_replaced(struct replica *r) {
     const struct groups_hooks *hooks = &r->groups->params.hooks;
+    r->marks_fresh = false;
     hooks->installed(hooks->ctx, r->group, r->applied);
     if (r->group == GROUPS_ROOT) {
         hooks->root_changed(hooks->ctx);

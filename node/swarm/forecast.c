@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/groups/coded.h"
 #include "node/swarm/internal.h"
 
 #define FORECAST_SPARE_PARTS 10 /* one of so many parts of a disk is left for metadata and uneven arcs */
@@ -59,15 +60,18 @@ static bool is_full(const struct roster *r, uint32_t node) {
     return ping && ping->disk == DISK_FULL;
 }
 
-static void compare(const struct roster *r, const struct node_load *loads, struct forecast *out) {
+static void compare(const struct roster *r, const struct node_load *loads, const struct coded_forecast *coded,
+                    struct forecast *out) {
     uint64_t bytes = replica_bytes(r, loads), before = 0, after = 0;
+    uint64_t uncoded = bytes - (coded->bytes_now < bytes ? coded->bytes_now : bytes);
+    out->decodes = coded->bytes_peak > coded->bytes_now;
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *row = members_at(r->members, i);
         const struct node_load *load = &loads[row->node <= MEMBERS_MAX ? row->node : 0];
-        uint64_t needed = times(bytes, load->after);
+        uint64_t needed = times(uncoded + coded->bytes_peak, load->after);
         before += load->before;
         after += load->after;
-        if (load->after <= load->before) {
+        if (load->after <= (out->decodes ? 0 : load->before)) {
             continue;
         }
         if (needed > row->capacity - row->capacity / FORECAST_SPARE_PARTS && out->too_small == 0) {
@@ -79,7 +83,7 @@ static void compare(const struct roster *r, const struct node_load *loads, struc
         }
     }
     out->bytes_before = times(bytes, before);
-    out->bytes_after = times(bytes, after);
+    out->bytes_after = times(uncoded + coded->bytes_after, after);
 }
 
 static int place_changed(const struct roster *r, uint32_t leaving, uint32_t replicas, const struct facts *hosts,
@@ -105,10 +109,13 @@ static int forecast(const struct roster *r, uint32_t leaving, uint32_t replicas,
     struct node_load *loads = calloc(MEMBERS_MAX + 1, sizeof(*loads)); /* by node; 0 collects invalid numbers */
     int rc = loads ? place_changed(r, leaving, replicas, hosts, &placement) : ERR_NOMEM;
     if (!rc) {
+        const uint32_t *nodes = NULL;
+        struct coded_forecast coded;
+        groups_coded_forecast(r->params.groups, placement_of(placement, 0, &nodes), &coded);
         *out = (struct forecast){.host_limit = placement_host_limit(placement)};
         count_before(r, loads);
         count_after(r, placement, loads);
-        compare(r, loads, out);
+        compare(r, loads, &coded, out);
     }
     placement_free(placement);
     free(loads);

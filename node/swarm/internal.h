@@ -15,7 +15,7 @@
 struct census_sum {
     uint64_t epoch; /* the oldest table that somebody answered by */
     bool heard;     /* somebody hears from it, itself not counted */
-    uint32_t named, stuck, stranded, halting;
+    uint32_t named, stuck, stranded, halting, unreadable;
     uint32_t unled; /* groups that nobody said to lead */
     uint32_t listed;
     uint32_t groups[CENSUS_LISTED_MAX]; /* of the stranded; also unled ones that may hold the member */
@@ -264,6 +264,7 @@ struct forecast {
     uint64_t needed_bytes;              /* on that node */
     uint32_t full;                      /* a node that would receive data although its disk is full; 0: none */
     uint32_t host_limit;
+    bool decodes; /* coded chunks would return to their full size, at least for a while */
 };
 /* For the current table without the member `leaving` (0: with all), and this replica count. ERR_NOMEM. */
 int forecast_space(const struct roster *r, uint32_t leaving, uint32_t replicas, struct forecast *out);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/base/container.h"
+#include "node/groups/coded.h"
 #include "node/swarm/internal.h"
 
 #define FACTS_TIMEOUT_MS 1000
@@ -78,8 +79,22 @@ static void add_lost_chunks(const struct roster *r, struct facts *out) {
     }
 }
 
+static void add_counts(const struct roster *r, enum fact_kind kind, uint64_t value, uint64_t other, struct facts *out) {
+    if (value > 0 || other > 0) {
+        facts_add(out, &(struct fact){.kind = kind, .node = r->swarm.self, .value = value, .other = other});
+    }
+}
+
+static void add_coded(const struct roster *r, struct facts *out) {
+    struct coded_summary coded;
+    groups_coded_summary(r->params.groups, &coded);
+    add_counts(r, FACT_CODED, coded.chunks, coded.bytes, out);
+    add_counts(r, FACT_FEW_SHARDS, coded.arcs_at_k, coded.arcs_below_k, out);
+    add_counts(r, FACT_CONVERTING, 0, coded.outdated, out);
+}
+
 /* Facts about this node. Peers get them too, up to FACTS_PEER_MAX. */
-static fact_source *const own_sources[] = {host_check_add_facts, lives_add_facts, unreadable_add_facts,
+static fact_source *const own_sources[] = {host_check_add_facts, lives_add_facts, add_coded, unreadable_add_facts,
                                            add_lost_chunks};
 /* This node's view of the swarm and its members. Only its own clients get these. */
 static fact_source *const view_sources[] = {add_contact, add_refused_peers, add_refusing_peers, replica_count_add_facts,

@@ -24,7 +24,10 @@
     X(REFUSES, "`node` runs, but refuses the responding node, which has lost writes")                            \
     X(NO_QUORUM, "`value` arcs have no quorum while the replicas of `node` wait for confirmation")               \
     X(UNPUBLISHED_HOST, "`node` runs on the host `text`, but the member table has no hosts yet")                 \
-    X(HOST_TOO_SMALL, "`node` withholds its host, because member `other` lacks the space for placement by host")
+    X(HOST_TOO_SMALL, "`node` withholds its host, because member `other` lacks the space for placement by host") \
+    X(CODED, "the arcs that `node` leads have `value` coded chunks with `other` bytes of content")               \
+    X(FEW_SHARDS, "of those arcs, `value` have no shard to spare, and `other` have too few to read")             \
+    X(CONVERTING, "of their chunks, `value` wait to be coded and `other` to be decoded")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,
