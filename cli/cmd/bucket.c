@@ -2,17 +2,20 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
+#include "cli/lib/shoal_storage.h"
 #include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
 #include "crypto/errors.h"
 #include "cli/term/connect.h"
 
-#define OPERANDS_MAX 8
+#define OPERANDS_MAX 11
 #define PERIOD_DIGITS_MAX 5
 #define DAYS_MAX 36500
 #define YEARS_MAX 100
+#define AFTER_MS_MAX ((uint64_t)DAYS_MAX * 24 * 3600 * 1000)
 
 enum { OPTION_JSON = 256 };
 
@@ -21,7 +24,7 @@ struct bucket_command {
     struct shoal *shoal;
     const char *bucket;
     bool json, any;
-    bool sets_limits; /* a setting outside the record was given */
+    bool sets_limits, sets_storage; /* a setting of that kind was given */
     struct shoal_bucket_options record;
 };
 
@@ -32,10 +35,13 @@ struct bucket_setting {
     /* One of these is set. */
     int (*take)(const char *text, struct shoal_bucket_settings *s);
     int (*take_record)(const char *text, struct shoal_bucket_options *o);
+    int (*take_storage)(const char *text, struct shoal_storage_policy *p);
 };
 
 static const char *const versioning_names[] = {"off", "enabled", "suspended"};
 static const char *const retention_names[] = {"none", "governance", "compliance"};
+static const char *const class_names[] = {"replicated", "coded"};
+static const char *const compression_names[] = {"none", "zstd"};
 
 static int take_versions(const char *text, struct shoal_bucket_settings *s) {
     uint64_t v;
@@ -95,14 +101,35 @@ static int take_object_lock(const char *text, struct shoal_bucket_options *o) {
     return rc;
 }
 
+static int take_class(const char *text, struct shoal_storage_policy *p) {
+    p->storage_class = strcasecmp(text, "coded") == 0 ? SHOAL_CLASS_CODED : SHOAL_CLASS_REPLICATED;
+    return strcasecmp(text, class_names[p->storage_class]) == 0 ? 0 : ERR_INVALID;
+}
+
+static int take_after(const char *text, struct shoal_storage_policy *p) {
+    p->after_ms = 0;
+    int rc = strcmp(text, "0") == 0 ? 0 : parse_duration(text, &p->after_ms);
+    return rc == 0 && p->after_ms > AFTER_MS_MAX ? ERR_INVALID : rc;
+}
+
+static int take_compress(const char *text, struct shoal_storage_policy *p) {
+    bool on = strcasecmp(text, "zstd") == 0 || strcasecmp(text, "on") == 0;
+    p->compression = on ? SHOAL_COMPRESS_ZSTD : SHOAL_COMPRESS_NONE;
+    return on || strcasecmp(text, "none") == 0 || strcasecmp(text, "off") == 0 ? 0 : ERR_INVALID;
+}
+
 static const struct bucket_setting settings[] = {
-    {"versions", "give the number of old versions to keep, from 0 to 100", take_versions, NULL},
-    {"keep", "give the time to keep old versions, such as 12h, 30d or forever", take_keep, NULL},
-    {"files", "give the maximum number of files, or 0 for no limit", take_files, NULL},
-    {"size", "give a quota in whole bytes, such as 500GB, or 0 for no limit", take_size, NULL},
-    {"versioning", "give enabled or suspended; versioning cannot be turned off", NULL, take_versioning},
-    {"object-lock", "give on, or a default retention of up to 100 years, such as governance:30d or compliance:7y", NULL,
-     take_object_lock},
+    {"versions", "give the number of old versions to keep, from 0 to 100", .take = take_versions},
+    {"keep", "give the time to keep old versions, such as 12h, 30d or forever", .take = take_keep},
+    {"files", "give the maximum number of files, or 0 for no limit", .take = take_files},
+    {"size", "give a quota in whole bytes, such as 500GB, or 0 for no limit", .take = take_size},
+    {"versioning", "give enabled or suspended; versioning cannot be turned off", .take_record = take_versioning},
+    {"object-lock", "give on, or a default retention of up to 100 years, such as governance:30d or compliance:7y",
+     .take_record = take_object_lock},
+    {"class", "give replicated or coded", .take_storage = take_class},
+    {"after", "give the age at which files are coded, such as 12h or 30d, or 0 to code them as they are written",
+     .take_storage = take_after},
+    {"compress", "give zstd or none", .take_storage = take_compress},
 };
 
 static const struct bucket_setting *setting_of(const char *text, const char **ret_value) {
@@ -135,13 +162,15 @@ static void complete(const struct bucket_command *c, struct shoal_bucket_setting
 
 static int check_settings(struct bucket_command *c) {
     struct shoal_bucket_settings s = SHOAL_BUCKET_DEFAULTS;
+    struct shoal_storage_policy policy = {0};
     for (int i = 2; i < c->args.operand_count; i++) {
         const char *value = NULL, *text = c->args.operands[i];
         const struct bucket_setting *setting = setting_of(text, &value);
         if (!setting) {
-            return cli_refuse(
-                &c->args,
-                "bucket: unknown setting '%s': use versions=, keep=, files=, size=, versioning= or object-lock=", text);
+            return cli_refuse(&c->args,
+                              "bucket: unknown setting '%s': use versions=, keep=, files=, size=, versioning=, "
+                              "object-lock=, class=, after= or compress=",
+                              text);
         }
         for (int k = 2; k < i; k++) {
             const char *other = c->args.operands[k];
@@ -150,7 +179,11 @@ static int check_settings(struct bucket_command *c) {
             }
         }
         c->sets_limits |= setting->take != NULL;
-        if ((setting->take ? setting->take(value, &s) : setting->take_record(value, &c->record)) != 0) {
+        c->sets_storage |= setting->take_storage != NULL;
+        int rc = setting->take          ? setting->take(value, &s)
+                 : setting->take_record ? setting->take_record(value, &c->record)
+                                        : setting->take_storage(value, &policy);
+        if (rc != 0) {
             return cli_refuse(&c->args, "bucket: '%s': %s", text, setting->remedy);
         }
     }
@@ -174,6 +207,21 @@ static void take_settings(const struct bucket_command *c, struct shoal_bucket_se
     if (unsaid) {
         complete(c, s);
     }
+}
+
+/* Returns false if a delay is given for a bucket that is not coded. */
+static bool take_storage(const struct bucket_command *c, struct shoal_storage_policy *p) {
+    bool has_delay = false;
+    for (int i = 2; i < c->args.operand_count; i++) {
+        const char *value = NULL;
+        const struct bucket_setting *setting = setting_of(c->args.operands[i], &value);
+        if (setting->take_storage) {
+            (void)setting->take_storage(value, p);
+        }
+        has_delay |= setting->take_storage == take_after;
+    }
+    p->after_ms = p->storage_class == SHOAL_CLASS_CODED ? p->after_ms : 0;
+    return !has_delay || p->storage_class == SHOAL_CLASS_CODED;
 }
 
 /* ---- what there is ----------------------------------------------------------------------------------------------- */
@@ -212,7 +260,7 @@ static void print_record(const struct shoal_bucket_record *r) {
     }
 }
 
-static void print_json(const struct shoal_bucket *b) {
+static void print_json(const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
     const struct shoal_bucket_settings *s = &b->settings;
     putchar('{');
     format_json_pair(stdout, "name", b->name, strlen(b->name));
@@ -220,20 +268,39 @@ static void print_json(const struct shoal_bucket *b) {
            b->bytes, b->old_versions, b->old_bytes);
     printf(",\"versions\":%" PRIu32 ",\"keep_seconds\":%" PRIu64 ",\"files_max\":%" PRIu64 ",\"size_max\":%" PRIu64,
            s->versions, s->keep_ms / 1000, s->files_max, s->bytes_max);
+    printf(",\"class\":\"%s\",\"after_seconds\":%" PRIu64 ",\"compress\":\"%s\"", class_names[p->storage_class],
+           p->after_ms / 1000, compression_names[p->compression]);
     print_record_json(&b->record);
     putchar('}');
 }
 
-static void print_line(struct bucket_command *c, const struct shoal_bucket *b) {
+/* Returns an exit code. A missing bucket has the default policy, and so has every bucket of an earlier release. */
+static int find_storage(struct bucket_command *c, const char *name, struct shoal_storage_policy *out) {
+    struct shoal_op *op = shoal_bucket_storage(c->shoal, name);
+    const struct shoal_storage_policy *p;
+    int rc = shoal_bucket_storage_result(op, &p);
+    *out = rc == 0 ? *p : (struct shoal_storage_policy){.size = sizeof(*out)};
+    int exit_code = rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_VERSION ? CLI_DONE : cli_report(op, rc);
+    shoal_op_free(op);
+    return exit_code;
+}
+
+static int print_line(struct bucket_command *c, const struct shoal_bucket *b) {
     if (c->json) {
+        struct shoal_storage_policy policy;
+        int exit_code = find_storage(c, b->name, &policy);
+        if (exit_code != CLI_DONE) {
+            return exit_code;
+        }
         fputs(c->any ? ",\n " : "[", stdout);
-        print_json(b);
+        print_json(b, &policy);
     } else {
         char size[FORMAT_SIZE_MAX];
         format_size(b->bytes, size);
         printf("%12" PRIu64 "  %10s  %s\n", b->files, size, b->name);
     }
     c->any = true;
+    return CLI_DONE;
 }
 
 static int bucket_ls(struct bucket_command *c) {
@@ -241,7 +308,10 @@ static int bucket_ls(struct bucket_command *c) {
     const struct shoal_bucket *b;
     int rc;
     while ((rc = shoal_bucket_next(op, &b)) == 0) {
-        print_line(c, b);
+        int exit_code = print_line(c, b);
+        if (exit_code != CLI_DONE) {
+            return exit_code;
+        }
     }
     if (rc == SHOAL_DONE && c->json) {
         puts(c->any ? "]" : "[]");
@@ -272,15 +342,28 @@ static void print_kept(const struct shoal_bucket_settings *s) {
     }
 }
 
+static void print_storage(const struct shoal_storage_policy *p) {
+    char after[FORMAT_DURATION_MAX];
+    format_duration(p->after_ms, after);
+    if (p->storage_class == SHOAL_CLASS_CODED) {
+        printf("class     coded, %s%s\n", p->after_ms ? "after " : "as files are written", p->after_ms ? after : "");
+    }
+    if (p->compression != SHOAL_COMPRESS_NONE) {
+        printf("compress  %s\n", compression_names[p->compression]);
+    }
+}
+
 static int bucket_stat(struct bucket_command *c) {
+    struct shoal_storage_policy policy;
     struct shoal_bucket b;
     char size[FORMAT_SIZE_MAX], kept[FORMAT_SIZE_MAX], most[FORMAT_SIZE_MAX];
     int exit_code = find(c, NULL, &b);
+    exit_code = exit_code ? exit_code : find_storage(c, c->bucket, &policy);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
     if (c->json) {
-        print_json(&b);
+        print_json(&b, &policy);
         puts("");
         return 0;
     }
@@ -299,6 +382,7 @@ static int bucket_stat(struct bucket_command *c) {
                  : "keeps     the versions from before versioning was suspended");
     }
     print_record(&b.record);
+    print_storage(&policy);
     if (b.settings.files_max > 0) {
         printf("at most   %" PRIu64 " files\n", b.settings.files_max);
     }
@@ -338,6 +422,26 @@ static int send_record(struct bucket_command *c, const struct shoal_bucket_recor
     return rc == SHOAL_ERR_VERSION && c->record.versioning == SHOAL_VERSIONING_OFF ? CLI_DONE : cli_report_last(rc);
 }
 
+static int change_storage(struct bucket_command *c) {
+    struct shoal_storage_policy policy;
+    int exit_code = find_storage(c, c->bucket, &policy);
+    const bool was_coded = policy.storage_class == SHOAL_CLASS_CODED;
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    if (!take_storage(c, &policy)) {
+        (void)cli_refuse(&c->args, "bucket: after= needs class=coded");
+        return c->args.exit;
+    }
+    exit_code = cli_finish(shoal_bucket_set_storage(c->shoal, c->bucket, &policy));
+    if (exit_code == CLI_DONE && !was_coded && policy.storage_class == SHOAL_CLASS_CODED) {
+        cli_error("note: bucket %s is coded. With 3 replicas, 'shoal rescue' needs 2 of the 3 disks for its files, and "
+                  "one lost disk plus one bad sector loses a chunk; see 'shoal bucket --help'",
+                  c->bucket);
+    }
+    return exit_code;
+}
+
 static int change_settings(struct bucket_command *c, bool creates) {
     struct shoal_bucket b;
     bool exists;
@@ -350,7 +454,10 @@ static int change_settings(struct bucket_command *c, bool creates) {
                        : refuse(c, ERR_NOT_FOUND, "no such bucket: use 'shoal bucket create' with the same settings");
     }
     take_settings(c, &b.settings);
-    exit_code = c->record.versioning != SHOAL_VERSIONING_OFF ? send_record(c, &b.record) : CLI_DONE;
+    exit_code = c->sets_storage ? change_storage(c) : CLI_DONE;
+    if (exit_code == CLI_DONE && c->record.versioning != SHOAL_VERSIONING_OFF) {
+        exit_code = send_record(c, &b.record);
+    }
     if (exit_code == CLI_DONE && (creates || c->sets_limits)) {
         exit_code = send_settings(c, &b.settings);
     }
@@ -468,7 +575,7 @@ static int bucket_run(int argc, char **argv) {
 
 const struct cli_command command_bucket = {
     .name = "bucket",
-    .summary = "list buckets, and set their quotas and version retention",
+    .summary = "list buckets, and set their quotas, retention, coding and compression",
     .usage = "  shoal bucket [-d DIR] [--json] ls\n"
              "  shoal bucket [-d DIR] [--json] stat BUCKET\n"
              "  shoal bucket [-d DIR] create BUCKET [SETTING=VALUE...]\n"
@@ -476,9 +583,10 @@ const struct cli_command command_bucket = {
              "  shoal bucket [-d DIR] rm BUCKET\n"
              "\n"
              "  --json                Print {name, files, size, kept_versions, kept_size, versions, keep_seconds,\n"
-             "                        files_max, size_max} for each bucket. One that was created explicitly\n"
-             "                        adds {created, owner, versioning, object_lock}, and a default retention\n"
-             "                        {retention, retention_days, retention_years}.\n"
+             "                        files_max, size_max, class, after_seconds, compress} for each bucket.\n"
+             "                        One that was created explicitly adds {created, owner, versioning,\n"
+             "                        object_lock}, and a default retention {retention, retention_days,\n"
+             "                        retention_years}.\n"
              "  -d, --data DIR        Use the node whose data directory is DIR.\n"
              "\n"
              "A bucket is the part of a name before the first slash. Names without a slash are in bucket default.\n"
@@ -499,6 +607,17 @@ const struct cli_command command_bucket = {
              "\n"
              "object-lock=on enables versioning, and lets S3 clients lock versions. It cannot be turned off.\n"
              "object-lock=MODE:PERIOD, such as governance:30d or compliance:7y, also locks every new version.\n"
-             "Nobody can remove a version in compliance mode before its date.\n",
+             "Nobody can remove a version in compliance mode before its date.\n"
+             "\n"
+             "class=coded stores large files as erasure-coded shards: 1.5 times their size with 3 replicas, and\n"
+             "1.67 times with 5. They survive as many node failures as with class=replicated, the default. But\n"
+             "'shoal rescue' needs a majority of a chunk's disks instead of one, and with 3 replicas, one lost\n"
+             "disk plus one bad sector loses a chunk. A change of class converts the existing files.\n"
+             "\n"
+             "after=TIME keeps the files of a coded bucket as full copies for TIME, such as 7d. The default, 0,\n"
+             "codes them as they are written.\n"
+             "\n"
+             "compress=zstd compresses the files that are written from now on, where that saves at least an\n"
+             "eighth. The default is none. Sizes, digests and quotas refer to the uncompressed content.\n",
     .run = bucket_run,
 };

@@ -73,13 +73,14 @@ bool chunks_hopeless(const struct chunks *c, const struct digest *digest);
 /* Whoever writes the chunks of one version. The struct is the caller's until every one of them has ended. */
 struct chunk_writer {
     struct chunks *chunks;
-    struct command reference; /* COMMAND_REF_ADD but for its chunk: what references them */
-    bool always_sends;        /* set by the caller: replicas receive the bytes even if they already store them */
-    bool over;                /* set by the caller: nobody waits for them any more, and they end one by one */
-    bool begun;               /* one of them was written, or is */
-    bool before;              /* the last one that became durable was stored before; until then, the last of all */
-    uint64_t progress_ms;     /* when one of them last came nearer to being durable */
-    uint64_t since_ms;        /* when the first of them was referenced, as the results say; 0: none is yet */
+    struct command reference;     /* COMMAND_REF_ADD but for its chunk: what references them */
+    struct storage_policy policy; /* of the version's bucket; set by the caller before the first chunk */
+    bool always_sends;            /* set by the caller: replicas receive the bytes even if they already store them */
+    bool over;                    /* set by the caller: nobody waits for them any more, and they end one by one */
+    bool begun;                   /* one of them was written, or is */
+    bool before;                  /* the last one that became durable was stored before; until then, the last of all */
+    uint64_t progress_ms;         /* when one of them last came nearer to being durable */
+    uint64_t since_ms;            /* when the first of them was referenced, as the results say; 0: none is yet */
     void (*failed)(struct chunk_writer *w, int status); /* one cannot become durable */
     void (*ended)(struct chunk_writer *w, struct chunk_ref *ref, size_t size, bool durable);
 };

@@ -25,7 +25,8 @@ struct bucket_work {
     enum bucket_action action; /* of a change of the record */
     uint64_t timeout_ms;       /* of each question */
     struct bucket_settings settings;
-    uint32_t next, places; /* to be asked: groups, or shards */
+    struct storage_policy storage; /* if it has a time, it is set instead of the settings */
+    uint32_t next, places;         /* to be asked: groups, or shards */
     uint32_t open;
     struct files_bucket *rows; /* in order */
     uint32_t count, limit;
@@ -53,6 +54,9 @@ static void learn_quota(struct bucket_work *w) {
 
 static void report(struct bucket_work *w) {
     if (w->sets && w->bucket.bucket_size > 0) {
+        policy_forget(w->files, &w->bucket);
+    }
+    if (w->sets && w->bucket.bucket_size > 0 && w->storage.changed_ms == 0) {
         learn_quota(w);
     }
     if (w->done) {
@@ -113,6 +117,9 @@ static void add_row(struct bucket_work *w, const struct bucket_row *row) {
     }
     if (row->settings.changed_ms > b->settings.changed_ms) {
         b->settings = row->settings;
+    }
+    if (row->storage.changed_ms > b->storage.changed_ms) {
+        b->storage = row->storage;
     }
     if (row->record.created_ms > b->record.created_ms) {
         b->record = row->record;
@@ -202,8 +209,9 @@ static void ask_place(struct bucket_work *w, uint32_t place, struct bucket_quest
         put_question(q);
         return;
     }
-    const struct command c = {.kind = COMMAND_BUCKET_SET,
-                              .u.bucket = {.bucket = *n, .shard = place, .settings = w->settings}};
+    const struct command c = {
+        .kind = w->storage.changed_ms != 0 ? COMMAND_BUCKET_STORAGE : COMMAND_BUCKET_SET,
+        .u.bucket = {.bucket = *n, .shard = place, .settings = w->settings, .storage = w->storage}};
     groups_command(g, q->group, &c, w->timeout_ms, set_done, q);
 }
 
@@ -289,19 +297,32 @@ void bucket_count(struct files *f, const struct name *in, uint64_t timeout_ms, f
     list_begin(w, 1, done, ctx);
 }
 
-void files_bucket_set(struct files *f, const char *bucket, size_t size, const struct bucket_settings *settings,
-                      files_done_cb *done, void *ctx) {
-    struct bucket_work *w = work_new(f, "bucket set", bucket, size, false);
+static void set_begin(struct bucket_work *w, files_done_cb *done, void *ctx) {
     w->sets = true;
     w->places = NAME_SHARDS;
-    w->settings = *settings;
-    uint64_t now = clock_wall_ms(f->params.clock);
-    w->settings.changed_ms = settings->changed_ms == 0 || settings->changed_ms > now ? settings->changed_ms : now;
     w->done = done;
     w->ctx = ctx;
     if (!w->result.status) {
         ask_on(w);
     }
+}
+
+void files_bucket_set(struct files *f, const char *bucket, size_t size, const struct bucket_settings *settings,
+                      files_done_cb *done, void *ctx) {
+    struct bucket_work *w = work_new(f, "bucket set", bucket, size, false);
+    w->settings = *settings;
+    uint64_t now = clock_wall_ms(f->params.clock);
+    w->settings.changed_ms = settings->changed_ms == 0 || settings->changed_ms > now ? settings->changed_ms : now;
+    set_begin(w, done, ctx);
+}
+
+void files_bucket_set_storage(struct files *f, const char *bucket, size_t size, const struct storage_policy *policy,
+                              files_done_cb *done, void *ctx) {
+    struct bucket_work *w = work_new(f, "bucket set", bucket, size, false);
+    uint64_t now = clock_wall_ms(f->params.clock);
+    w->storage = *policy;
+    w->storage.changed_ms = policy->changed_ms > now ? policy->changed_ms : now + 1; /* never 0 */
+    set_begin(w, done, ctx);
 }
 
 /* ---- changes of the record --------------------------------------------------------------------------------------- */

@@ -18,6 +18,7 @@ int files_new(const struct files_params *params, struct files **ret_files) {
     TAILQ_INIT(&f->compositions);
     TAILQ_INIT(&f->buckets);
     TAILQ_INIT(&f->quota_questions);
+    TAILQ_INIT(&f->policy_queries);
     int rc = outbox_new(f);
     rc = rc ? rc : past_new(f);
     rc = rc ? rc : upload_sweep_new(f);
@@ -46,6 +47,7 @@ void files_free(struct files *f) {
     compose_release(f);
     buckets_release(f);
     quota_release(f);
+    policy_release(f);
     free(f);
 }
 

@@ -253,6 +253,7 @@ struct files_bucket {
     struct bucket_settings settings;
     struct bucket_count count;
     struct bucket_record record;
+    struct storage_policy storage;
 };
 typedef void files_buckets_cb(void *ctx, const struct files_result *result, const struct files_bucket *buckets,
                               uint32_t count, bool more);
@@ -269,6 +270,9 @@ void files_bucket_change(struct files *f, const char *bucket, size_t size, const
  * say, and the time is filled in. */
 void files_bucket_set(struct files *f, const char *bucket, size_t size, const struct bucket_settings *settings,
                       files_done_cb *done, void *ctx);
+/* Needs FEATURE_CODED_CHUNKS. The policy gets the present time, or its own `changed_ms` if that is later. */
+void files_bucket_set_storage(struct files *f, const char *bucket, size_t size, const struct storage_policy *policy,
+                              files_done_cb *done, void *ctx);
 
 /* From groups: see struct groups_hooks. */
 void files_applied(struct files *f, uint32_t group, const struct machine_effect *effects, size_t count);

@@ -29,6 +29,14 @@ struct known_quota {
     uint64_t names, bytes; /* for which it had room, less what this node has named since; UINT64_MAX: any number */
 };
 
+#define POLICIES_CACHED 64
+
+struct cached_policy {
+    char bucket[NAME_BUCKET_MAX + 1];
+    uint64_t read_ms; /* when its query was sent */
+    struct storage_policy policy;
+};
+
 struct files {
     struct files_params params;
     bool stopped;
@@ -49,7 +57,9 @@ struct files {
     TAILQ_HEAD(, bucket_work) buckets;
     TAILQ_HEAD(, quota_question) quota_questions;
     struct known_quota quotas[QUOTA_SETS][QUOTA_WAYS]; /* each bucket has its set, where it takes another's place */
-    struct pin *pins;                                  /* by version */
+    TAILQ_HEAD(, policy_query) policy_queries;
+    struct cached_policy policies[POLICIES_CACHED];
+    struct pin *pins; /* by version */
     struct duty *outbox, *past, *upload_sweep;
     struct settle *settle;
 };
@@ -133,6 +143,13 @@ void quota_ask(struct files *f, const struct name *n, uint64_t size, bool rename
 /* quota_known.c: what is known of the bucket of a name; of one that is new here, nothing. */
 struct known_quota *quota_known(struct files *f, const struct name *n);
 void quota_release(struct files *f);
+
+/* policy.c: the storage policy of a name's bucket */
+bool policy_known(struct files *f, const struct name *n, struct storage_policy *out); /* false: call policy_ask */
+typedef void policy_cb(void *ctx, int status, const struct storage_policy *policy);   /* the defaults after a failure */
+void policy_ask(struct files *f, const struct name *n, policy_cb *done, void *ctx);
+void policy_forget(struct files *f, const struct name *n);
+void policy_release(struct files *f);
 
 /* The version of a name; zeros: what lies under it. */
 struct query files_query_of(const struct name *name, const struct version *version);

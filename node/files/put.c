@@ -16,6 +16,8 @@ struct put_chunk {
     struct chunk_ref ref;
     TAILQ_ENTRY(put_chunk) link;
     uint64_t cut_ms;
+    uint8_t *held; /* its stored bytes, until the policy is known */
+    size_t held_size;
     bool is_list;   /* of others: in no order, and gone when it is durable */
     bool is_stored; /* already: durable when all of these are referenced */
     bool durable;
@@ -27,6 +29,8 @@ enum put_state { PUT_FILLING, PUT_DRAINING, PUT_CLOSING, PUT_ASKING, PUT_NAMING,
 
 /* What a retry has yet to find out about the attempt before it, when it is OVER. */
 enum put_lookup { LOOKUP_NOTHING, LOOKUP_OUTCOME, LOOKUP_SIZE };
+
+enum put_policy { POLICY_UNKNOWN, POLICY_REQUESTED, POLICY_KNOWN };
 
 struct files_put {
     uint32_t magic;
@@ -41,9 +45,10 @@ struct files_put {
     enum put_state state;
     bool abandoned, reported;
     enum put_lookup lookup;
-    uint32_t refs;   /* callbacks under way: freed at 0 when OVER */
-    struct buf fill; /* the chunk being gathered, header included */
-    size_t last;     /* bytes of it that are stored with the name */
+    enum put_policy policy; /* whether the writer has that of the bucket */
+    uint32_t refs;          /* callbacks under way: freed at 0 when OVER */
+    struct buf fill;        /* the chunk being gathered, header included */
+    size_t last;            /* bytes of it that are stored with the name */
     uint64_t size;
     uint64_t before; /* bytes of it that were stored already */
     bool cut;        /* it does not fit inline */
@@ -69,6 +74,7 @@ struct files_put {
 
 static void chunk_free(struct files_put *p, struct put_chunk *c) {
     TAILQ_REMOVE(&p->chunks, c, link);
+    free(c->held);
     free(c);
 }
 
@@ -317,6 +323,36 @@ static void put_advance(struct files_put *p) {
 
 /* ---- the content ------------------------------------------------------------------------------------------------- */
 
+static void reference_stored(struct files_put *p);
+
+/* A put does not fail for want of a policy. It stores whole copies, which the background conversion can code later. */
+static void policy_found(void *ctx, int status, const struct storage_policy *policy) {
+    struct files_put *p = ctx;
+    struct put_chunk *c;
+    (void)status;
+    p->writer.policy = *policy;
+    p->policy = POLICY_KNOWN;
+    TAILQ_FOREACH(c, &p->chunks, link) {
+        if (c->held) {
+            chunk_write(&p->writer, &c->ref, c->held, c->held_size);
+            c->held = NULL;
+        }
+    }
+    reference_stored(p);
+    put_unref(p);
+}
+
+static bool has_policy(struct files_put *p) {
+    if (p->policy == POLICY_UNKNOWN && policy_known(p->files, &p->name, &p->writer.policy)) {
+        p->policy = POLICY_KNOWN;
+    } else if (p->policy == POLICY_UNKNOWN) {
+        p->policy = POLICY_REQUESTED;
+        p->refs++;
+        policy_ask(p->files, &p->name, policy_found, p);
+    }
+    return p->policy == POLICY_KNOWN;
+}
+
 /* The chunk that is written is known by its reference. */
 static struct put_chunk *write_chunk(struct files_put *p, uint8_t *stored, size_t size) {
     struct put_chunk *c = calloc(1, sizeof(*c));
@@ -328,7 +364,12 @@ static struct put_chunk *write_chunk(struct files_put *p, uint8_t *stored, size_
     p->storing += size;
     p->files->storing += size;
     put_progress(p);
-    chunk_write(&p->writer, &c->ref, stored, size);
+    if (has_policy(p)) {
+        chunk_write(&p->writer, &c->ref, stored, size);
+    } else {
+        c->held = stored;
+        c->held_size = size;
+    }
     return c;
 }
 
@@ -464,8 +505,6 @@ static void chunk_ended(struct chunk_writer *w, struct chunk_ref *ref, size_t si
 
 /* ---- content that is stored already ------------------------------------------------------------------------------ */
 
-static void reference_stored(struct files_put *p);
-
 static void stored_referenced(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
     struct files_put *p = ctx;
     struct put_chunk *c;
@@ -488,7 +527,7 @@ static void stored_referenced(void *ctx, int status, const struct raft_config *c
 
 static void reference_stored(struct files_put *p) {
     struct walk_batch batch;
-    while (p->state == PUT_FILLING && p->referencing < PUT_REFERENCES &&
+    while (p->state == PUT_FILLING && has_policy(p) && p->referencing < PUT_REFERENCES &&
            walk_next(&p->stored, p->referencing > 0, &batch) == WALK_BATCH) {
         struct command c = p->writer.reference;
         c.u.refs.chunks = batch.chunks;
@@ -782,6 +821,9 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
     if (!params->key.retry) { /* the earlier attempt may be what breaks the condition or fills the bucket */
         (p->name.part > 0 ? check_upload : check_condition)(p);
         check_room(p);
+    }
+    if (params->size_hint > INLINE_MAX && params->size_hint != UINT64_MAX) {
+        (void)has_policy(p); /* while the first chunk arrives */
     }
     return p;
 }

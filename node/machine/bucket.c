@@ -81,8 +81,8 @@ int machine_shard_put(struct applying *a, struct shard_bucket *s) {
     if (rc != 0) {
         return rc;
     }
-    if (v->settings.changed_ms == 0 && v->record.created_ms == 0 && v->count.names == 0 && v->count.bytes == 0 &&
-        v->count.past == 0) {
+    if (v->settings.changed_ms == 0 && v->storage.changed_ms == 0 && v->record.created_ms == 0 && v->count.names == 0 &&
+        v->count.bytes == 0 && v->count.past == 0) {
         return applying_del(a, TABLE_BUCKETS, &s->key);
     }
     bucket_value_encode(v, &a->row);
@@ -104,6 +104,23 @@ static int bucket_set(struct applying *a, const struct command *c, struct comman
         return 0;
     }
     s.value.settings = forgets ? BUCKET_SETTINGS_DEFAULT : *to;
+    s.value.storage = forgets ? (struct storage_policy){0} : s.value.storage;
+    return machine_shard_put(a, &s);
+}
+
+static int bucket_storage(struct applying *a, const struct command *c, struct command_result *r) {
+    const struct name *n = &c->u.bucket.bucket;
+    struct shard_bucket s;
+    CHECK(c->kind == COMMAND_BUCKET_STORAGE);
+    int rc = machine_shard_get(a, n->bucket, n->bucket_size, c->u.bucket.shard, &s);
+    if (rc != 0) {
+        return rc;
+    }
+    if (c->u.bucket.storage.changed_ms < s.value.storage.changed_ms) {
+        r->status = ERR_STALE;
+        return 0;
+    }
+    s.value.storage = c->u.bucket.storage;
     return machine_shard_put(a, &s);
 }
 
@@ -204,32 +221,49 @@ int machine_buckets(struct txn *t, const struct machine_arc *arc, const struct q
 
 /* ---- as they travel, and where they belong ---- */
 
-static void put_set(const struct command *c, struct buf *out) {
+static void put_shard(const struct command *c, struct buf *out) {
     const struct name *n = &c->u.bucket.bucket;
     cbor_put_text(out, n->bucket, n->bucket_size);
     cbor_put_uint(out, c->u.bucket.shard);
+}
+
+static void get_shard(struct cbor_reader *r, struct command *out) {
+    fields_get_bucket(r, &out->u.bucket.bucket);
+    out->u.bucket.shard = (unsigned)cbor_get_uint(r, NAME_SHARDS - 1);
+}
+
+static void put_set(const struct command *c, struct buf *out) {
+    put_shard(c, out);
     fields_put_bucket_settings(out, &c->u.bucket.settings);
 }
 
 static void get_set(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
     (void)space;
-    fields_get_bucket(r, &out->u.bucket.bucket);
-    out->u.bucket.shard = (unsigned)cbor_get_uint(r, NAME_SHARDS - 1);
+    get_shard(r, out);
     fields_get_bucket_settings(r, &out->u.bucket.settings);
 }
 
+static void put_storage(const struct command *c, struct buf *out) {
+    put_shard(c, out);
+    schema_encode(&storage_policy_schema, &c->u.bucket.storage, out);
+}
+
+static void get_storage(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
+    (void)space;
+    get_shard(r, out);
+    schema_get_array(&storage_policy_schema, r, &out->u.bucket.storage);
+    cbor_require(r, out->u.bucket.storage.changed_ms != 0);
+}
+
 static void put_change(const struct command *c, struct buf *out) {
-    const struct name *n = &c->u.bucket.bucket;
-    cbor_put_text(out, n->bucket, n->bucket_size);
-    cbor_put_uint(out, c->u.bucket.shard);
+    put_shard(c, out);
     schema_encode(&bucket_change_schema, &c->u.bucket.change, out);
 }
 
 static void get_change(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
     const struct bucket_change *change = &out->u.bucket.change;
     (void)space;
-    fields_get_bucket(r, &out->u.bucket.bucket);
-    out->u.bucket.shard = (unsigned)cbor_get_uint(r, NAME_SHARDS - 1);
+    get_shard(r, out);
     schema_get_array(&bucket_change_schema, r, &out->u.bucket.change);
     cbor_require(r, change->record.created_ms != 0 && bucket_record_valid(&change->record));
 }
@@ -249,6 +283,8 @@ static bool set_belongs(const struct machine_arc *arc, const struct command *c) 
 
 const struct command_row command_bucket_set = {
     .fields = 3, .put = put_set, .get = get_set, .belongs = set_belongs, .apply = bucket_set};
+const struct command_row command_bucket_storage = {
+    .fields = 3, .put = put_storage, .get = get_storage, .belongs = set_belongs, .apply = bucket_storage};
 const struct command_row command_bucket_change = {.fields = 3,
                                                   .put = put_change,
                                                   .get = get_change,

@@ -108,7 +108,8 @@ enum name_removal {
     X(UPLOAD_END, upload_end)           /* aborts a multipart upload, or releases one that has ended */                \
     X(VERSION_PIN, version_pin)         /* a node reads the version, so its chunks must stay */                        \
     X(REF_CLASS, ref_class)             /* sets whether references need whole copies; idempotent */                    \
-    X(CHUNK_MARK, chunk_mark)           /* lets replicas replace their copies of a chunk with shards; idempotent */
+    X(CHUNK_MARK, chunk_mark)           /* lets replicas replace their copies of a chunk with shards; idempotent */    \
+    X(BUCKET_STORAGE, bucket_storage)   /* sets one shard's copy of a bucket's storage policy */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -228,6 +229,7 @@ struct command {
             unsigned shard;
             struct bucket_settings settings; /* never changed: the bucket has none any more */
             struct bucket_change change;     /* BUCKET_CHANGE, which has no settings */
+            struct storage_policy storage;   /* BUCKET_STORAGE, which has neither */
         } bucket;
         struct {
             struct space_text name;
@@ -522,6 +524,7 @@ struct bucket_row {
     struct bucket_settings settings;
     struct bucket_count count;
     struct bucket_record record;
+    struct storage_policy storage;
 };
 int page_bucket_next(struct page_reader *p, struct bucket_row *out);
 

@@ -453,7 +453,8 @@ int page_bucket_next(struct page_reader *p, struct bucket_row *out) {
                                    .shard = value.shard,
                                    .settings = value.settings,
                                    .count = value.count,
-                                   .record = value.record};
+                                   .record = value.record,
+                                   .storage = value.storage};
         memcpy(out->bucket, name.bucket, sizeof(out->bucket));
     }
     return rc;

@@ -10,7 +10,8 @@
 #define OUTBOX_FIELDS (FIELDS_NAME + 1)
 #define CLIENT_FIELDS 2
 #define BUCKET_FIELDS 6
-#define BUCKET_LATER_FIELDS 3 /* omitted while they are blank */
+#define BUCKET_RECORD_FIELDS 9 /* later fields are omitted while they are blank */
+#define BUCKET_STORAGE_FIELDS 10
 #define ROOT_FIELDS (FIELDS_SETTINGS + 2)
 #define TICKET_FIELDS 6
 
@@ -225,27 +226,33 @@ const struct schema retained_value_schema = {SCHEMA(struct retained_value, retai
 
 /* ---- BUCKETS ---- */
 
-static bool has_later_fields(const struct bucket_value *v) {
-    return v->record.created_ms != 0 || v->count.retained != 0;
+static unsigned bucket_fields(const struct bucket_value *v) {
+    if (v->storage.changed_ms != 0) {
+        return BUCKET_STORAGE_FIELDS;
+    }
+    return v->record.created_ms != 0 || v->count.retained != 0 ? BUCKET_RECORD_FIELDS : BUCKET_FIELDS;
 }
 
 void bucket_value_encode(const struct bucket_value *v, struct buf *out) {
-    cbor_put_array(out, BUCKET_FIELDS + (has_later_fields(v) ? BUCKET_LATER_FIELDS : 0));
+    cbor_put_array(out, bucket_fields(v));
     cbor_put_uint(out, v->shard);
     fields_put_bucket_settings(out, &v->settings);
     cbor_put_uint(out, v->count.names);
     cbor_put_uint(out, v->count.bytes);
     cbor_put_uint(out, v->count.past);
     cbor_put_uint(out, v->count.past_bytes);
-    if (has_later_fields(v)) {
+    if (bucket_fields(v) >= BUCKET_RECORD_FIELDS) {
         cbor_put_uint(out, v->count.retained);
         cbor_put_uint(out, v->count.retained_bytes);
         schema_encode(&bucket_record_schema, &v->record, out);
     }
+    if (bucket_fields(v) >= BUCKET_STORAGE_FIELDS) {
+        schema_encode(&storage_policy_schema, &v->storage, out);
+    }
 }
 
 void bucket_value_read(struct cbor_reader *r, struct bucket_value *out) {
-    uint64_t fields = cbor_get_array(r, BUCKET_FIELDS + BUCKET_LATER_FIELDS);
+    uint64_t fields = cbor_get_array(r, BUCKET_STORAGE_FIELDS);
     *out = (struct bucket_value){0};
     out->shard = (unsigned)cbor_get_uint(r, NAME_SHARDS - 1);
     fields_get_bucket_settings(r, &out->settings);
@@ -258,7 +265,10 @@ void bucket_value_read(struct cbor_reader *r, struct bucket_value *out) {
         out->count.retained_bytes = cbor_get_uint(r, UINT64_MAX);
         schema_get_array(&bucket_record_schema, r, &out->record);
     }
-    cbor_require(r, fields == BUCKET_FIELDS + (has_later_fields(out) ? BUCKET_LATER_FIELDS : 0));
+    if (fields > BUCKET_RECORD_FIELDS) {
+        schema_get_array(&storage_policy_schema, r, &out->storage);
+    }
+    cbor_require(r, fields == bucket_fields(out));
 }
 
 int bucket_value_decode(struct slice value, struct bucket_value *out) {

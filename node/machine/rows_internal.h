@@ -135,6 +135,7 @@ struct bucket_value {
     struct bucket_settings settings;
     struct bucket_count count;
     struct bucket_record record;
+    struct storage_policy storage;
 };
 void bucket_value_encode(const struct bucket_value *v, struct buf *out);
 void bucket_value_read(struct cbor_reader *r, struct bucket_value *out);

@@ -86,6 +86,9 @@ static void describe(const struct operation *op, const struct client_message *m,
     case CLIENT_BUCKET_SET:
         describe_named("change the settings of bucket", m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, out);
         break;
+    case CLIENT_BUCKET_STORAGE_SET:
+        describe_named("change the storage policy of bucket", m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, out);
+        break;
     case CLIENT_BUCKET_CHANGE:
         describe_named("change the record of bucket", m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, out);
         break;

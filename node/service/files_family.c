@@ -403,6 +403,29 @@ static void bucket_set_begin(struct service_request *r, const struct client_mess
                      r);
 }
 
+static void storage_found(void *ctx, const struct files_result *result, const struct files_bucket *buckets,
+                          uint32_t count, bool more) {
+    (void)more;
+    if (result->status) {
+        request_result(ctx, result);
+        return;
+    }
+    CHECK(count == 1);
+    request_reply(ctx,
+                  &(struct client_message){.kind = CLIENT_BUCKET_STORAGE_REPLY, .u.bucket.storage = buckets->storage});
+}
+
+static void storage_begin(struct service_request *r, const struct client_message *m) {
+    files_bucket_stat(r->node->files, m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, storage_found, r);
+}
+
+static void storage_set_begin(struct service_request *r, const struct client_message *m) {
+    const struct storage_policy *p = &m->u.bucket.storage;
+    if (request_needs(r, p->compression == COMPRESSION_NONE ? FEATURE_CODED_CHUNKS : FEATURE_COMPRESSION)) {
+        files_bucket_set_storage(r->node->files, m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, p, changed, r);
+    }
+}
+
 static void bucket_change_begin(struct service_request *r, const struct client_message *m) {
     if (request_needs(r, FEATURE_OBJECTS)) {
         files_bucket_change(r->node->files, m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, &m->u.bucket.change,
@@ -446,6 +469,8 @@ static const struct operation operations[] = {
     {.asked = CLIENT_BUCKETS, .name = "bucket ls", .begin = buckets_begin},
     {.asked = CLIENT_BUCKET_SET, .name = "bucket set", .begin = bucket_set_begin},
     {.asked = CLIENT_UPDATE, .name = "update", .begin = update_begin},
+    {.asked = CLIENT_BUCKET_STORAGE, .name = "bucket stat", .begin = storage_begin},
+    {.asked = CLIENT_BUCKET_STORAGE_SET, .name = "bucket set", .begin = storage_set_begin},
     {.asked = CLIENT_BUCKET_CHANGE, .name = "bucket", .begin = bucket_change_begin},
 };
 const struct family files_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -143,10 +143,13 @@ static bool listed_files(struct rights_check *c, const struct client_message *m)
            file_allowed(c, m->u.ls.prefix);
 }
 
-static bool listed_buckets(struct rights_check *c, const struct client_message *m) {
+static bool visible_bucket(struct rights_check *c, const struct client_message *m) {
     const struct client_text bucket = m->u.bucket.bucket;
-    return !m->u.bucket.one || rights_cover_bucket(c->rights, bucket) != BUCKET_HIDDEN ||
-           deny_name(c, bucket.bytes, bucket.size);
+    return rights_cover_bucket(c->rights, bucket) != BUCKET_HIDDEN || deny_name(c, bucket.bytes, bucket.size);
+}
+
+static bool listed_buckets(struct rights_check *c, const struct client_message *m) {
+    return !m->u.bucket.one || visible_bucket(c, m);
 }
 
 /* A lease belongs to one space, and so does every step that uses it. */
@@ -257,6 +260,8 @@ static const struct rule rules[CLIENT_KINDS] = {
     [CLIENT_UPLOAD_BEGIN] = {ACCESS_WRITE, written_file, NULL},
     [CLIENT_UPLOAD_ABORT] = {ACCESS_WRITE, written_file, NULL},
     [CLIENT_BUCKET_SET] = {ACCESS_ADMIN, whole_swarm, NULL},
+    [CLIENT_BUCKET_STORAGE] = {ACCESS_READ, visible_bucket, NULL},
+    [CLIENT_BUCKET_STORAGE_SET] = {ACCESS_ADMIN, whole_swarm, NULL},
 
     [CLIENT_KEYS] = {ACCESS_READ, named_space, NULL},
     [CLIENT_WATCH] = {ACCESS_READ, named_space, NULL},
@@ -304,7 +309,8 @@ bool rights_have_rule(enum client_kind kind) {
 }
 
 bool rights_is_operational(enum client_kind kind) {
-    return kind == CLIENT_HELLO || (rule_of(kind)->names == whole_swarm && kind != CLIENT_BUCKET_SET);
+    return kind == CLIENT_HELLO ||
+           (rule_of(kind)->names == whole_swarm && kind != CLIENT_BUCKET_SET && kind != CLIENT_BUCKET_STORAGE_SET);
 }
 
 /* A client that may write cannot lift a lock, or change the modes of a bucket. Deleting its record would end them. */

@@ -9,6 +9,12 @@ static const struct field fields[] = {
     F_UINT(struct bucket_settings, bytes_max)};
 const struct schema bucket_settings_schema = {SCHEMA(struct bucket_settings, fields)};
 
+static const struct field storage_fields[] = {F_UINT(struct storage_policy, changed_ms),
+                                              F_RANGE(struct storage_policy, storage_class, 0, STORAGE_CODED),
+                                              F_RANGE(struct storage_policy, after_ms, 0, STORAGE_AFTER_MS_MAX),
+                                              F_RANGE(struct storage_policy, compression, 0, COMPRESSION_ZSTD)};
+const struct schema storage_policy_schema = {SCHEMA(struct storage_policy, storage_fields)};
+
 bool bucket_record_valid(const struct bucket_record *r) {
     int periods = (r->default_days > 0) + (r->default_years > 0);
     return r->default_retention == RETENTION_NONE ? periods == 0 : periods == 1 && r->object_lock;

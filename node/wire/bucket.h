@@ -16,6 +16,20 @@ struct bucket_settings {
 #define BUCKET_SETTINGS_DEFAULT ((struct bucket_settings){.versions = 1, .lasts_ms = (uint64_t)3600 * 1000})
 extern const struct schema bucket_settings_schema;
 
+enum storage_class { STORAGE_REPLICATED, STORAGE_CODED };
+enum compression { COMPRESSION_NONE, COMPRESSION_ZSTD };
+#define STORAGE_AFTER_MS_MAX ((uint64_t)36525 * 24 * 3600 * 1000)
+
+/* How a bucket stores its chunks; all zeros are the defaults. It is apart from the settings, so that a client that does
+ * not know it cannot reset it by changing them. Needs FEATURE_CODED_CHUNKS. */
+struct storage_policy {
+    uint64_t changed_ms;   /* since 1970; 0: never */
+    uint8_t storage_class; /* enum storage_class */
+    uint64_t after_ms;     /* STORAGE_CODED: the age at which a file is coded; 0: while it is written */
+    uint8_t compression;   /* enum compression */
+};
+extern const struct schema storage_policy_schema;
+
 #define BUCKET_OWNER_SIZE 128
 #define BUCKET_RETENTION_DAYS_MAX 36500
 #define BUCKET_RETENTION_YEARS_MAX 100

@@ -129,7 +129,10 @@
     X(ARCS_REPLY, NOTHING, "")                                                                                        \
     X(ACTIVITY, ACTIVITY_REPLY, "the counters of any member, and its events since an earlier response")               \
     X(ACTIVITY_REPLY, NOTHING, "")                                                                                    \
-    X(NODE_METRICS, TEXT, "as METRICS, for any member")
+    X(NODE_METRICS, TEXT, "as METRICS, for any member")                                                               \
+    X(BUCKET_STORAGE, BUCKET_STORAGE_REPLY, "reads the storage policy of a bucket")                                   \
+    X(BUCKET_STORAGE_REPLY, NOTHING, "class: 0 replicated, 1 coded; compression: 0 none, 1 zstd")                     \
+    X(BUCKET_STORAGE_SET, RESULT, "")
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, answer, about) CLIENT_##id,
@@ -285,6 +288,7 @@ struct client_message {
             struct bucket_settings settings; /* BUCKET_SET */
             bool record_only;                /* BUCKETS of one: reads a single shard, and no counts */
             struct bucket_change change;     /* BUCKET_CHANGE */
+            struct storage_policy storage;   /* BUCKET_STORAGE_REPLY, BUCKET_STORAGE_SET */
         } bucket;
         struct {
             struct client_text from, to;

@@ -148,6 +148,10 @@ static const struct field bucket_change_fields[] = {F_TEXT(message, u.bucket.buc
                                                     F_PART(message, u.bucket.change, bucket_change_schema)};
 static const struct field bucket_set_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
                                                  F_PART(message, u.bucket.settings, bucket_settings_schema)};
+static const struct field bucket_storage_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX)};
+static const struct field storage_reply_fields[] = {F_STRUCT(message, u.bucket.storage, storage_policy_schema)};
+static const struct field storage_set_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
+                                                  F_STRUCT(message, u.bucket.storage, storage_policy_schema)};
 static const struct field bucket_fields[] = {F_TEXT(struct client_bucket, name, CLIENT_NAME_MAX),
                                              F_PART(struct client_bucket, settings, bucket_settings_schema),
                                              F_UINT(struct client_bucket, names),
@@ -425,6 +429,9 @@ static const struct schema schemas[CLIENT_KINDS] = {
     [CLIENT_BUCKETS] = {SCHEMA(message, buckets_fields), .later = 1},
     [CLIENT_BUCKETS_REPLY] = {SCHEMA(message, list_fields), .rows = &bucket_schema, .rows_max = CLIENT_LIST_MAX},
     [CLIENT_BUCKET_SET] = {SCHEMA(message, bucket_set_fields)},
+    [CLIENT_BUCKET_STORAGE] = {SCHEMA(message, bucket_storage_fields)},
+    [CLIENT_BUCKET_STORAGE_REPLY] = {SCHEMA(message, storage_reply_fields)},
+    [CLIENT_BUCKET_STORAGE_SET] = {SCHEMA(message, storage_set_fields)},
     [CLIENT_TRANSACT] = {SCHEMA(message, transact_fields)},
     [CLIENT_SPACE_REPLY] = {SCHEMA(message, answer_fields), .rows = &space_row_schema, .rows_max = SPACE_ROWS_MAX},
     [CLIENT_KEYS] = {SCHEMA(message, keys_fields)},

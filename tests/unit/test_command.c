@@ -14,7 +14,7 @@ static void make_chunks(void) {
 }
 
 #define CLIENT_SAMPLES_FROM 35
-#define SAMPLES (CLIENT_SAMPLES_FROM + 11)
+#define SAMPLES (CLIENT_SAMPLES_FROM + 12)
 
 /* Those of the root. */
 static struct command root_sample(unsigned i) {
@@ -192,6 +192,8 @@ static struct command client_sample(unsigned i) {
         {.kind = COMMAND_REF_CLASS,
          .u.refs = {.version = versioned(1), .chunk_count = 2, .chunks = two_chunks, .coded = true}},
         {.kind = COMMAND_CHUNK_MARK, .u.mark = {.digest = {{1}}, .k = 2, .config_index = 3, .since = 4}},
+        {.kind = COMMAND_BUCKET_STORAGE,
+         .u.bucket = {.bucket = named("b/k"), .shard = 3, .storage = {5, STORAGE_CODED, 60000, COMPRESSION_ZSTD}}},
         {.kind = COMMAND_FENCE_LOAD,
          .u.loaded = {{(const uint8_t *)"position-name", 13}, {.lock = {{9}}, .token = 7}}}};
     return samples[i - CLIENT_SAMPLES_FROM];
@@ -412,6 +414,10 @@ static void check_late_kind(const struct command *a, const struct command *b) {
         assert_int_equal(a->u.update.change.to.system.revision, b->u.update.change.to.system.revision);
     } else if (a->kind == COMMAND_BUCKET_CHANGE) {
         assert_string_equal(a->u.bucket.change.record.owner, b->u.bucket.change.record.owner);
+    } else if (a->kind == COMMAND_BUCKET_STORAGE) {
+        const struct storage_policy *p = &b->u.bucket.storage;
+        assert_true(p->changed_ms == 5 && p->storage_class == STORAGE_CODED && p->after_ms == 60000 &&
+                    p->compression == COMPRESSION_ZSTD);
     } else if (a->kind == COMMAND_UPLOAD_END) {
         assert_memory_equal(a->u.upload.name.upload, b->u.upload.name.upload, UPLOAD_ID_SIZE);
         assert_int_equal(a->u.upload.aborts, b->u.upload.aborts);

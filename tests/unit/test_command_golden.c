@@ -256,6 +256,9 @@ static void golden_objects(struct golden *g) {
     c = (struct command){.kind = COMMAND_BUCKET_CHANGE,
                          .u.bucket = {.bucket = name, .shard = 15, .change = {BUCKET_UPDATE, true, 5, record}}};
     golden_command(g, "bucket-change", &c);
+    c.kind = COMMAND_BUCKET_STORAGE;
+    c.u.bucket.storage = (struct storage_policy){1700000000000, STORAGE_CODED, 60000, COMPRESSION_ZSTD};
+    golden_command(g, "bucket-storage", &c);
     command_result_encode(&(const struct command_result){.version = version_of(1), .flags = SYSTEM_FLAGS}, &g->buf);
     golden_done(g, "result", "result-flags");
     name_row_encode(
@@ -408,8 +411,8 @@ static void golden_rows(struct golden *g) {
     struct version version = version_of(5);
     struct ref_value ref = {.size = 1 << 20, .pending = true, .stamp_ms = 1700000000000, .name = name_of("b/c")};
     page_init(&page, 2, PAGE_BYTES_MAX);
-    page_put_ref(&page, &digest, &version, &ref);
-    page_put_ref(&page, &digest, &version, &ref);
+    page_put_ref(&page, &digest, &version, &ref, 0);
+    page_put_ref(&page, &digest, &version, &ref, 0);
     golden_page(g, &page, "refs-page");
 }
 

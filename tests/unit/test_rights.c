@@ -49,6 +49,8 @@ static const struct row {
     [CLIENT_UPLOAD_BEGIN] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},
     [CLIENT_UPLOAD_ABORT] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},
     [CLIENT_BUCKET_SET] = {SWARM, ACCESS_ADMIN, {0}},
+    [CLIENT_BUCKET_STORAGE] = {BUCKET, ACCESS_READ, {FIELD(bucket.bucket)}},
+    [CLIENT_BUCKET_STORAGE_SET] = {SWARM, ACCESS_ADMIN, {0}},
     [CLIENT_UPDATE] = {NAMED, ACCESS_WRITE, {FIELD(update.name)}},
     [CLIENT_BUCKET_CHANGE] = {BUCKET, ACCESS_WRITE, {FIELD(bucket.bucket)}},
     [CLIENT_KEYS] = {NAMED, ACCESS_READ, {FIELD(space.name)}},

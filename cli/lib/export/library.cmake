@@ -53,5 +53,6 @@ install(TARGETS shoal_shared LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONE
         NAMELINK_COMPONENT development)
 install(FILES ${CMAKE_BINARY_DIR}/libshoal.a DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
 install(FILES ${CMAKE_BINARY_DIR}/shoal.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
-install(FILES cli/lib/shoal.h cli/lib/shoal_jobs.h cli/lib/shoal_gateway.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT development)
+install(FILES cli/lib/shoal.h cli/lib/shoal_jobs.h cli/lib/shoal_gateway.h cli/lib/shoal_storage.h
+        DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT development)
 install(FILES ${CMAKE_BINARY_DIR}/shoal.3 DESTINATION ${CMAKE_INSTALL_MANDIR}/man3 COMPONENT development)

@@ -1,0 +1,34 @@
+/* libshoal: how buckets store their data. The conventions are those of shoal.h. */
+#ifndef SHOAL_STORAGE_H
+#define SHOAL_STORAGE_H
+
+#include "shoal.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+enum shoal_storage_class { SHOAL_CLASS_REPLICATED, SHOAL_CLASS_CODED };
+enum shoal_compression { SHOAL_COMPRESS_NONE, SHOAL_COMPRESS_ZSTD };
+
+/* All zeros are the defaults. shoal_bucket_set leaves the policy alone, unless it restores the bucket's defaults. */
+struct shoal_storage_policy {
+    size_t size;
+    uint64_t changed_ms; /* since 1970; 0: it was never set */
+    int storage_class;   /* a change also converts the bucket's existing files, in the background */
+    uint64_t after_ms;   /* SHOAL_CLASS_CODED: the age at which a file is coded; 0: while it is written */
+    int compression;     /* applies to the data that is written from now on */
+};
+
+/* Reads the policy of a bucket. SHOAL_ERR_NOT_FOUND; SHOAL_ERR_VERSION from a node of an earlier release. */
+struct shoal_op *shoal_bucket_storage(struct shoal *s, const char *name);
+int shoal_bucket_storage_result(struct shoal_op *op, const struct shoal_storage_policy **ret_policy);
+/* Pass the `changed_ms` that was read, or 0; the new policy gets a later time. NULL sets the defaults. It needs admin
+ * access and protocol version 9. Every node follows the new policy within a second. */
+struct shoal_op *shoal_bucket_set_storage(struct shoal *s, const char *name, const struct shoal_storage_policy *policy);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

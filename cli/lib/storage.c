@@ -1,0 +1,76 @@
+/* The operations of shoal_storage.h. */
+#include "cli/lib/shoal_storage.h"
+
+#include "cli/lib/files_internal.h"
+#include "crypto/errors.h"
+
+_Static_assert((int)SHOAL_CLASS_CODED == STORAGE_CODED && (int)SHOAL_COMPRESS_ZSTD == COMPRESSION_ZSTD,
+               "the public constants are those of the protocol");
+
+struct lib_policy_op {
+    struct shoal_op base;
+    struct shoal_storage_policy policy; /* its size is 0 until the response is taken */
+};
+
+static const struct lib_family policy_family = {.size = sizeof(struct lib_policy_op)};
+
+struct shoal_op *shoal_bucket_storage(struct shoal *s, const char *name) {
+    const struct client_message m = {.kind = CLIENT_BUCKET_STORAGE,
+                                     .u.bucket.bucket = client_text_of(name ? name : "")};
+    struct shoal_op *op = lib_begin(s, &policy_family);
+    return op ? lib_started(op, client_file_request(s->core, NULL, &m, NULL)) : NULL;
+}
+
+static int take_policy(struct shoal_op *op, void *ret_policy) {
+    struct shoal_storage_policy *policy = &((struct lib_policy_op *)op)->policy;
+    const struct client_message *m;
+    if (policy->size == 0) {
+        int rc = client_call_next(op->core, &m, NULL);
+        if (rc != 0) {
+            return rc;
+        }
+        const struct storage_policy *p = &m->u.bucket.storage;
+        *policy = (struct shoal_storage_policy){.size = sizeof(*policy),
+                                                .changed_ms = p->changed_ms,
+                                                .storage_class = p->storage_class,
+                                                .after_ms = p->after_ms,
+                                                .compression = p->compression};
+    }
+    *(const struct shoal_storage_policy **)ret_policy = policy;
+    return 0;
+}
+
+int shoal_bucket_storage_result(struct shoal_op *op, const struct shoal_storage_policy **ret_policy) {
+    return lib_wait(op, &policy_family, take_policy, (void *)ret_policy);
+}
+
+static const char *check_policy(const struct shoal_storage_policy *p) {
+    if (p->storage_class < 0 || p->storage_class > STORAGE_CODED || p->compression < 0 ||
+        p->compression > COMPRESSION_ZSTD) {
+        return "the storage class or the compression is unknown";
+    }
+    if (p->after_ms > STORAGE_AFTER_MS_MAX || (p->after_ms > 0 && p->storage_class != STORAGE_CODED)) {
+        return "a delay needs the coded class, and may be at most 100 years";
+    }
+    return p->changed_ms == UINT64_MAX ? "pass the changed_ms that was read, or 0" : NULL;
+}
+
+struct shoal_op *shoal_bucket_set_storage(struct shoal *s, const char *name,
+                                          const struct shoal_storage_policy *policy) {
+    struct shoal_storage_policy p;
+    struct shoal_op *op = lib_begin(s, &lib_plain_family);
+    if (!op) {
+        return NULL;
+    }
+    const char *reason = lib_options(policy, &p, sizeof(p)) ? check_policy(&p) : LIB_BAD_OPTIONS;
+    if (reason) {
+        return lib_refuse(op, ERR_INVALID, "bucket set: %s", reason);
+    }
+    const struct client_message m = {.kind = CLIENT_BUCKET_STORAGE_SET,
+                                     .u.bucket = {.bucket = client_text_of(name ? name : ""),
+                                                  .storage = {.changed_ms = p.changed_ms + 1,
+                                                              .storage_class = (uint8_t)p.storage_class,
+                                                              .after_ms = p.after_ms,
+                                                              .compression = (uint8_t)p.compression}}};
+    return lib_started(op, client_file_request(s->core, NULL, &m, NULL));
+}
