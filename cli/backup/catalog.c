@@ -170,6 +170,22 @@ bool catalog_get_record(const json_t *v, struct shoal_bucket_options *out) {
     return valid;
 }
 
+bool catalog_get_storage(const json_t *v, struct shoal_storage_policy *out) {
+    const json_t *s = json_object_get(v, "storage");
+    uint64_t storage_class = 0, compression = 0;
+    *out = (struct shoal_storage_policy){.size = sizeof(*out)};
+    bool valid = !s || (record_get_number(s, "class", &storage_class) && storage_class <= SHOAL_CLASS_CODED &&
+                        record_get_number(s, "after_ms", &out->after_ms) &&
+                        record_get_number(s, "compression", &compression) && compression <= SHOAL_COMPRESS_ZSTD);
+    out->storage_class = (int)storage_class;
+    out->compression = (int)compression;
+    return valid;
+}
+
+bool catalog_storage_is_default(const struct shoal_storage_policy *p) {
+    return p->storage_class == SHOAL_CLASS_REPLICATED && p->compression == SHOAL_COMPRESS_NONE;
+}
+
 static bool file_is_valid(const struct catalog_item *item) {
     const json_t *versions = json_object_get(item->value, "versions"),
                  *removed = json_object_get(item->value, "removed");
@@ -207,6 +223,7 @@ static bool item_is_valid(const struct catalog *c, const struct catalog_entry *e
     }
     if (catalog_is_kind(e, "bucket")) {
         return catalog_get_bucket(item->value, &(struct shoal_bucket_settings){0}) &&
+               catalog_get_storage(item->value, &(struct shoal_storage_policy){0}) &&
                catalog_get_record(item->value, &(struct shoal_bucket_options){0});
     }
     return catalog_is_kind(e, "file") && file_is_valid(item);

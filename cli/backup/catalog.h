@@ -6,6 +6,7 @@
 #include <uthash.h>
 
 #include "cli/backup/blocks.h"
+#include "cli/lib/shoal_storage.h"
 #include "cli/lib/shoal.h"
 
 struct catalog_entry {
@@ -54,6 +55,9 @@ bool catalog_get_fence(const json_t *key, const json_t *v, uint8_t id[CATALOG_FE
 bool catalog_get_bucket(const json_t *v, struct shoal_bucket_settings *out);
 /* Without a record, `created_ms` is 0. The owner points into `v`. */
 bool catalog_get_record(const json_t *v, struct shoal_bucket_options *out);
+/* A bucket with the default policy has none in the backup. */
+bool catalog_get_storage(const json_t *v, struct shoal_storage_policy *out);
+bool catalog_storage_is_default(const struct shoal_storage_policy *p);
 
 struct catalog_totals {
     uint64_t files, bytes, old_versions, old_bytes, buckets, spaces, keys, fences;

@@ -104,6 +104,31 @@ static int set_bucket(struct shoal *s, const char *name, struct shoal_bucket_set
     return rc ? rc : cli_finish(shoal_bucket_set(s, name, settings));
 }
 
+/* The policy is set before the files are loaded, so that they take no more space than they did. */
+static int set_storage(struct shoal *s, const struct catalog_item *item) {
+    const struct shoal_storage_policy *found;
+    struct shoal_storage_policy saved;
+    CHECK(catalog_get_storage(item->value, &saved));
+    struct shoal_op *op = shoal_bucket_storage(s, item->name);
+    int status = shoal_bucket_storage_result(op, &found);
+    saved.changed_ms = status == 0 ? found->changed_ms : 0;
+    int rc = status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_VERSION ? CLI_DONE : cli_report(op, status);
+    shoal_op_free(op);
+    if (rc != CLI_DONE || (saved.changed_ms == 0 && catalog_storage_is_default(&saved))) {
+        return rc;
+    }
+    return cli_finish(shoal_bucket_set_storage(s, item->name, &saved));
+}
+
+/* Restoring the defaults also resets the storage policy. */
+static int restore_settings(struct shoal *s, const struct catalog_item *item) {
+    struct shoal_bucket_settings settings;
+    struct shoal_storage_policy policy;
+    CHECK(catalog_get_bucket(item->value, &settings) && catalog_get_storage(item->value, &policy));
+    return set_bucket(s, item->name,
+                      settings.changed_ms > 0 || !catalog_storage_is_default(&policy) ? &settings : NULL);
+}
+
 /* Gateways bind a bucket's policy to the date of its record, so that date is restored. Until the files are complete,
  * versioning is not suspended and there is no default retention. */
 static int create_record(struct shoal *s, const struct catalog_item *item) {
@@ -199,18 +224,17 @@ static int lift_limits(void *ctx, struct pool_worker *w, void *job) {
     catalog_item_init(&item, job);
     int rc = create_record(w->shoal, &item);
     rc = rc ? rc : set_bucket(w->shoal, item.name, &(struct shoal_bucket_settings){.versions = SHOAL_VERSIONS_MAX});
+    rc = rc ? rc : set_storage(w->shoal, &item);
     catalog_item_release(&item);
     return rc;
 }
 
 static int load_entry(void *ctx, struct pool_worker *w, void *job) {
-    struct shoal_bucket_settings settings;
     struct catalog_item item;
     int rc = CLI_DONE;
     catalog_item_init(&item, job);
     if (catalog_is_kind(job, "bucket")) {
-        CHECK(catalog_get_bucket(item.value, &settings));
-        rc = set_bucket(w->shoal, item.name, settings.changed_ms > 0 ? &settings : NULL);
+        rc = restore_settings(w->shoal, &item);
         rc = rc ? rc : complete_record(w->shoal, &item);
     } else if (catalog_is_kind(job, "fence")) {
         rc = load_fence(w->shoal, &item, new_era(ctx));

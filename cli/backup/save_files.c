@@ -311,7 +311,7 @@ static int save_name(void *ctx, struct pool_worker *w, void *job) {
 
 /* ---- passes ----------------------------------------------------------------------------------------------------- */
 
-static json_t *describe_bucket(const struct shoal_bucket *bucket) {
+static json_t *describe_bucket(const struct shoal_bucket *bucket, const struct shoal_storage_policy *p) {
     const struct shoal_bucket_settings *b = &bucket->settings;
     const struct shoal_bucket_record *r = &bucket->record;
     json_t *v = record_pack("{sososososo}", "changed_ms", record_number(b->changed_ms), "versions",
@@ -324,7 +324,26 @@ static json_t *describe_bucket(const struct shoal_bucket *bucket) {
                                r->default_retention, "days", record_number(r->default_days), "years",
                                record_number(r->default_years)));
     }
+    if (p && !catalog_storage_is_default(p)) {
+        add_member(v, "storage",
+                   record_pack("{sisosi}", "class", p->storage_class, "after_ms", record_number(p->after_ms),
+                               "compression", p->compression));
+    }
     return v;
+}
+
+/* The bucket may have been removed since it was listed. */
+static int save_bucket(struct file_saver *s, const struct shoal_bucket *b) {
+    const struct shoal_storage_policy *policy;
+    struct shoal_op *op = shoal_bucket_storage(s->params.shoal, b->name);
+    int status = shoal_bucket_storage_result(op, &policy);
+    int rc = status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_VERSION ? CLI_DONE : cli_report(op, status);
+    if (rc == CLI_DONE) {
+        catalog_set(s->catalog, catalog_key("bucket", b->name, NULL),
+                    record_text(describe_bucket(b, status == 0 ? policy : NULL)));
+    }
+    shoal_op_free(op);
+    return rc;
 }
 
 /* All names are listed before any is read, which keeps the time short in which a move goes unnoticed. */
@@ -333,8 +352,9 @@ static int list_names(struct file_saver *s, struct listed_name **names) {
     struct shoal_op *op = shoal_bucket_list(s->params.shoal, NULL);
     int status = 0, rc = CLI_DONE;
     while (rc == CLI_DONE && (status = shoal_bucket_next(op, &b)) == 0) {
-        catalog_set(s->catalog, catalog_key("bucket", b->name, NULL), record_text(describe_bucket(b)));
-        rc = listing_add_bucket(s->params.shoal, b->name, b->record.versioning != SHOAL_VERSIONING_OFF, names);
+        rc = save_bucket(s, b);
+        rc =
+            rc ? rc : listing_add_bucket(s->params.shoal, b->name, b->record.versioning != SHOAL_VERSIONING_OFF, names);
     }
     rc = rc ? rc : cli_report(op, status);
     shoal_op_free(op);
