@@ -571,7 +571,7 @@ static void test_encodings_are_as_checked_in(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 102);
+    assert_int_equal(g.count, 103);
     assert_int_equal(g.faults, 0);
 }
 
@@ -579,7 +579,7 @@ static void test_commands_withstand_damage(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, damage);
-    assert_int_equal(g.count, 102);
+    assert_int_equal(g.count, 103);
 }
 
 int main(void) {
