@@ -41,7 +41,7 @@ struct digest_input {
  * not depend on the machine. */
 #define DIGEST_BATCH 8
 /* Sets out[i] to the digest_of inputs[i], for any count and any sizes, on any thread. Inputs of similar size are hashed
- * side by side in vector lanes, up to three times as fast. A batch is never slower than one call for each input. */
+ * side by side in vector lanes, up to three times as fast. Inputs without such company go to libsodium. */
 void digest_many(const struct digest_input *inputs, size_t count, struct digest *out);
 /* The kernel that digest_many uses: "avx512", "avx2" or "libsodium"; and its lanes: 8, 4 or 1. */
 const char *digest_kernel_name(void);

@@ -13,7 +13,13 @@
 
 #define BLOCK_WORDS 16
 #define ROUNDS 12
-#define LANES_INLINE LANES_TARGET __attribute__((always_inline)) static inline
+/* Without its first scheduling pass, which is off on x86, GCC runs the four G one after another: 30 % slower. */
+#ifdef __clang__
+#define LANES_FUNCTION LANES_TARGET
+#else
+#define LANES_FUNCTION LANES_TARGET __attribute__((optimize("schedule-insns", "sched-pressure")))
+#endif
+#define LANES_INLINE LANES_FUNCTION __attribute__((always_inline)) static inline
 
 typedef uint64_t lane_words __attribute__((vector_size(8 * LANES)));
 typedef uint8_t lane_bytes __attribute__((vector_size(8 * LANES)));
@@ -107,7 +113,7 @@ LANES_INLINE void mix(lane_words v[BLOCK_WORDS], const lane_words m[BLOCK_WORDS]
 #undef D
 }
 
-LANES_TARGET static void compress(struct digest_lanes *l, size_t count) {
+LANES_FUNCTION static void compress(struct digest_lanes *l, size_t count) {
     lane_words h[DIGEST_STATE_WORDS], offset, last;
     for (unsigned i = 0; i < DIGEST_STATE_WORDS; i++) {
         memcpy(&h[i], l->state[i], sizeof(h[i]));

@@ -105,8 +105,8 @@ static size_t digest_group(const struct digest_kernel *k, const struct digest_in
         group[i] = inputs[order[i]];
         others += i > 0 ? input_size(&group[i]) : 0;
     }
-    /* A kernel runs as long as its largest input needs, in which time libsodium hashes almost twice that much. */
-    if (!k->compress || others < DIGEST_BLOCK_SIZE || others < largest - largest / 8) {
+    /* A kernel runs as long as its largest input needs, in which time libsodium hashes up to twice that much. */
+    if (!k->compress || others < DIGEST_BLOCK_SIZE || others < largest - largest / 4) {
         digest_alone(&inputs[order[0]], &out[order[0]]);
         return 1;
     }
