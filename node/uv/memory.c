@@ -10,6 +10,8 @@
 #define LOOK_MS 10000
 #define IDLE_BYTES (4 * 1024 * 1024) /* less is not worth it */
 #define PAGE_BYTES 4096
+#define HEAP_BLOCK_MAX (4 * 1024 * 1024) /* above the largest frame */
+#define HEAP_KEPT (64 * 1024 * 1024)
 
 struct uv_memory {
     uv_timer_t timer;
@@ -41,6 +43,9 @@ int memory_watch(uv_loop_t *loop, struct uv_memory **ret_memory) {
     CHECK(uv_timer_init(loop, &m->timer) == 0);
     m->timer.data = m;
     (void)mallopt(M_ARENA_MAX, 1); /* of the others malloc_trim leaves the end, which may be most of them */
+    /* By default, freed chunk buffers go back to the kernel at once, and the next ones cost a fault for every page. */
+    (void)mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_MAX);
+    (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT);
     CHECK(uv_timer_start(&m->timer, memory_look, LOOK_MS, LOOK_MS) == 0);
     *ret_memory = m;
     return 0;
