@@ -334,12 +334,13 @@ static void rekey_when_due(struct noise_key *key) {
 }
 
 static int receive_sealed(struct session *s, struct input record, const struct session_callbacks *cb) {
-    int rc = make_in(s, LENGTH_SIZE + record.size);
+    uint8_t *plain = cb->place ? cb->place(cb->ctx, record.size - NOISE_TAG_SIZE) : NULL;
+    int rc = plain ? 0 : make_in(s, LENGTH_SIZE + record.size);
     if (rc != 0) {
         return rc;
     }
-    uint8_t *plain = s->in + LENGTH_SIZE; /* where the record lies, if it came in pieces: then opened in place */
-    CHECK(record.bytes == plain || s->in_used == 0);
+    CHECK(s->in_used == 0);
+    plain = plain ? plain : s->in + LENGTH_SIZE; /* where the record lies, if it came in pieces: then opened in place */
     rc = noise_open(&s->receive_key, record.bytes, record.size, plain);
     if (rc != 0) {
         return rc;

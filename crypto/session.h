@@ -67,6 +67,9 @@ struct session_callbacks {
     session_plain *plain;
     int (*opened)(void *ctx);
     void *ctx;
+    /* May be NULL, or return NULL. Otherwise the next `size` bytes are decrypted there, and then passed to `plain`.
+     * What is written there must not be used if `plain` is not called. */
+    uint8_t *(*place)(void *ctx, size_t size);
 };
 int session_receive(struct session *s, const uint8_t *bytes, size_t size, const struct session_callbacks *cb);
 /* Seals any amount of plaintext into records, each in a room of its own. ERR_PRECONDITION before OPEN, ERR_CLOSED once

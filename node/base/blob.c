@@ -4,13 +4,18 @@
 
 #include "crypto/check.h"
 
-struct blob *blob_take(uint8_t *bytes, size_t size) {
+struct blob *blob_take_part(void *memory, uint8_t *bytes, size_t size) {
     struct blob *b = malloc(sizeof(*b));
-    CHECK(b && bytes);
+    CHECK(b && memory && bytes);
     b->refs = 1;
     b->size = size;
     b->bytes = bytes;
+    b->memory = memory;
     return b;
+}
+
+struct blob *blob_take(uint8_t *bytes, size_t size) {
+    return blob_take_part(bytes, bytes, size);
 }
 
 struct blob *blob_ref(struct blob *b) {
@@ -26,7 +31,7 @@ void blob_unref(struct blob *b) {
     }
     CHECK(b->refs > 0);
     if (--b->refs == 0) {
-        free(b->bytes);
+        free(b->memory);
         free(b);
     }
 }

@@ -9,9 +9,11 @@ struct blob {
     uint32_t refs;
     size_t size;
     uint8_t *bytes;
+    void *memory; /* the allocation that holds the bytes */
 };
 
 struct blob *blob_take(uint8_t *bytes, size_t size); /* one reference; bytes is taken over (free()d with the last) */
+struct blob *blob_take_part(void *memory, uint8_t *bytes, size_t size); /* the same for bytes inside `memory` */
 struct blob *blob_ref(struct blob *b);
 void blob_unref(struct blob *b); /* NULL is fine */
 

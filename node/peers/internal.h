@@ -212,10 +212,11 @@ struct located {
 /* Somebody's request, until it is answered. */
 struct sent_call {
     struct peers_call pub;
-    struct peer *peer; /* whose; NULL: ours, or a guest's */
-    uint64_t id;       /* theirs */
-    uint64_t serial;   /* guests: of their link */
-    size_t relayed;    /* bytes of a question that was passed on */
+    struct peer *peer;           /* whose; NULL: ours, or a guest's */
+    uint64_t id;                 /* theirs */
+    uint64_t serial;             /* guests: of their link */
+    size_t relayed;              /* bytes of a question that was passed on */
+    struct frame_reader *frames; /* that delivered it; valid during the `request` event. NULL: ours */
     TAILQ_ENTRY(sent_call) link;
 };
 

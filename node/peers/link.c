@@ -280,6 +280,7 @@ void link_open_as(struct link *l, enum link_role role, size_t frame_limit) {
     l->opened_ms = clock_now_ms(l->peers->params.clock);
     frame_reader_release(&l->frames);
     frame_reader_init(&l->frames, frame_limit);
+    l->frames.reserves = role == LINK_MEMBER && l->lane == LANE_BULK;
 }
 
 void link_turn(struct link *l, const struct link_events *events) {
@@ -357,6 +358,10 @@ static int link_plain(void *ctx, const uint8_t *bytes, size_t size) {
     return frame_read(&l->frames, bytes, size, link_frame, l);
 }
 
+static uint8_t *link_place(void *ctx, size_t size) {
+    return frame_reader_place(&((struct link *)ctx)->frames, size);
+}
+
 static bool evict_knocked(struct peers *p);
 
 /* A node that knows no current member's key knocks with the zero key (proofs.c). It must still know the swarm's id. */
@@ -423,7 +428,8 @@ static void link_received(void *owner, struct net_conn *c, const uint8_t *bytes,
         return;
     }
     l->peers->params.metrics->peer_received_bytes[l->lane] += size;
-    struct session_callbacks cb = {.room = link_room, .plain = link_plain, .opened = link_opened, .ctx = l};
+    struct session_callbacks cb = {
+        .room = link_room, .plain = link_plain, .opened = link_opened, .ctx = l, .place = link_place};
     size_t taken = 0;
     int rc = l->session ? 0 : stranger_knocks(l, bytes, size, &taken);
     const struct peers_events *ev = &l->peers->params.events;

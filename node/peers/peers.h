@@ -9,6 +9,7 @@
 #define SHOAL_PEERS_H
 
 #include "crypto/identity.h"
+#include "node/base/blob.h"
 #include "node/base/metrics.h"
 #include "node/base/log.h"
 #include "node/base/timers.h"
@@ -225,6 +226,9 @@ uint64_t peers_request(struct peers *p, uint32_t node, enum lane lane, enum peer
  * it is not known. */
 void peers_cancel(struct peers *p, uint64_t id);
 void peers_reply(struct peers_call *call, int status, const void *body, size_t size);
+/* From within the `request` event, at most once: keeps `size` > 0 bytes of the body, without a copy where that is
+ * possible. The body is not valid after the blob is released. NULL if there is no memory. */
+struct blob *peers_keep(struct peers_call *call, const uint8_t *bytes, size_t size);
 
 /* Heard, and hears us. The own node always is. */
 bool peers_alive(const struct peers *p, uint32_t node);

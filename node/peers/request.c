@@ -320,6 +320,10 @@ void peers_reply(struct peers_call *call, int status, const void *body, size_t s
     free(c);
 }
 
+struct blob *peers_keep(struct peers_call *call, const uint8_t *bytes, size_t size) {
+    return frame_reader_keep(((struct sent_call *)call)->frames, bytes, size);
+}
+
 static void relayed(void *ctx, int status, const uint8_t *body, size_t size) {
     const struct sent_call *c = ctx;
     c->pub.peers->relayed -= c->relayed;
@@ -386,6 +390,7 @@ int request_frame(struct link *l, const uint8_t *frame, size_t size) {
         memcpy(c->pub.guest_id, l->guest_id, sizeof(c->pub.guest_id));
         memcpy(c->pub.handshake, session_hash(l->session), sizeof(c->pub.handshake));
     }
+    c->frames = &l->frames;
     if (req.op == OP_RELAY) {
         relay(p, c, req.body, req.body_size);
     } else {

@@ -1,5 +1,8 @@
 #include "node/wire/frame.h"
 
+#include <stdlib.h>
+#include <string.h>
+
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
@@ -7,6 +10,7 @@ void frame_reader_init(struct frame_reader *r, size_t limit) {
     CHECK(limit > 0);
     CHECK(limit <= FRAME_MAX);
     r->limit = limit;
+    r->reserves = false;
     /* The owner may raise r->limit once it knows the peer, so the buffer has room for the largest frame there is. */
     buf_init(&r->partial, FRAME_PREFIX_SIZE + FRAME_MAX);
 }
@@ -38,6 +42,33 @@ static int partial_deliver(struct frame_reader *r, frame_sink *sink, void *ctx) 
     return rc;
 }
 
+static int partial_reserve(struct frame_reader *r, size_t missing) {
+    if (r->reserves && buf_extend(&r->partial, missing)) {
+        r->partial.size -= missing;
+    }
+    return r->partial.error;
+}
+
+uint8_t *frame_reader_place(const struct frame_reader *r, size_t size) {
+    size_t missing = 0;
+    bool fits = r->reserves && r->partial.size >= FRAME_PREFIX_SIZE && partial_missing(r, &missing) == 0 &&
+                size <= missing && size <= r->partial.capacity - r->partial.size;
+    return fits ? r->partial.bytes + r->partial.size : NULL;
+}
+
+struct blob *frame_reader_keep(struct frame_reader *r, const uint8_t *bytes, size_t size) {
+    uint8_t *memory;
+    CHECK(size > 0);
+    if (r && r->partial.size > 0 && size >= r->partial.capacity - r->partial.capacity / 8) {
+        size_t at = (size_t)(bytes - r->partial.bytes), gathered;
+        buf_detach(&r->partial, &memory, &gathered);
+        CHECK(at < gathered && size <= gathered - at);
+        return blob_take_part(memory, memory + at, size);
+    }
+    memory = malloc(size);
+    return memory ? blob_take(memcpy(memory, bytes, size), size) : NULL;
+}
+
 /* Adds to the partial frame no more than it lacks, and delivers it when complete. */
 static int partial_feed(struct frame_reader *r, const uint8_t *bytes, size_t size, size_t *ret_used, frame_sink *sink,
                         void *ctx) {
@@ -48,16 +79,20 @@ static int partial_feed(struct frame_reader *r, const uint8_t *bytes, size_t siz
     }
     CHECK(missing > 0);
     size_t take = missing < size ? missing : size;
-    buf_append(&r->partial, bytes, take);
+    if (bytes == frame_reader_place(r, take)) {
+        r->partial.size += take;
+    } else {
+        buf_append(&r->partial, bytes, take);
+    }
     if (r->partial.error) {
         return r->partial.error;
     }
     *ret_used = take;
     rc = partial_missing(r, &missing);
-    if (rc || missing > 0) {
+    if (rc) {
         return rc;
     }
-    return partial_deliver(r, sink, ctx);
+    return missing > 0 ? partial_reserve(r, missing) : partial_deliver(r, sink, ctx);
 }
 
 /* A frame that lies whole in the input, 0 when there is none. */

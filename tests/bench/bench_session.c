@@ -63,7 +63,7 @@ static void end_free(struct end *e) {
 }
 
 static void carry(struct end *from, struct end *to) {
-    const struct session_callbacks callbacks = {on_network, on_plain, NULL, to};
+    const struct session_callbacks callbacks = {.room = on_network, .plain = on_plain, .ctx = to};
     CHECK(session_receive(to->session, from->wire, from->wire_size, &callbacks) == 0);
     from->wire_size = 0;
 }

@@ -67,7 +67,7 @@ static void end_init(struct end *e, bool initiator, bool aesgcm) {
 }
 
 static int feed(struct end *to, struct input in) {
-    const struct session_callbacks callbacks = {on_network, on_plain, NULL, to};
+    const struct session_callbacks callbacks = {.room = on_network, .plain = on_plain, .ctx = to};
     int rc = 0;
     while (rc == 0 && in.size > 0) {
         size_t piece = in.size < in.step ? in.size : in.step;

@@ -228,6 +228,67 @@ static void test_a_full_buffer_keeps_its_error(void **state) {
     }
 }
 
+struct keeper {
+    struct frame_reader reader;
+    size_t skip; /* bytes at the start of the frame that are not kept */
+    struct blob *kept;
+    bool copied;
+};
+
+static int keep(void *ctx, const uint8_t *frame, size_t size) {
+    struct keeper *k = ctx;
+    k->kept = frame_reader_keep(&k->reader, frame + k->skip, size - k->skip);
+    k->copied = k->kept->bytes != frame + k->skip;
+    return 0;
+}
+
+/* Feeds a frame in pieces, through the reader's own memory where it offers that. Returns how many went that way. */
+static size_t feed_in_place(struct keeper *k, const struct buf *b, size_t piece) {
+    size_t placed = 0;
+    for (size_t at = 0; at < b->size; at += piece) {
+        size_t size = b->size - at < piece ? b->size - at : piece;
+        uint8_t *place = frame_reader_place(&k->reader, size);
+        placed += place != NULL;
+        assert_int_equal(
+            frame_read(&k->reader, place ? memcpy(place, b->bytes + at, size) : b->bytes + at, size, keep, k), 0);
+    }
+    assert_int_equal(k->kept->size, b->size - FRAME_PREFIX_SIZE - k->skip);
+    assert_memory_equal(k->kept->bytes, b->bytes + FRAME_PREFIX_SIZE + k->skip, k->kept->size);
+    assert_int_equal(k->reader.partial.capacity, 0);
+    blob_unref(k->kept);
+    return placed;
+}
+
+static void test_a_reserved_frame_is_received_and_kept_without_copies(void **state) {
+    (void)state;
+    struct buf b;
+    struct keeper k = {.skip = 10};
+    buf_init(&b, 4096);
+    put_frame(&b, 1, 1000 - FRAME_PREFIX_SIZE);
+    frame_reader_init(&k.reader, 4096);
+    assert_int_equal(feed_in_place(&k, &b, 100), 0);
+    k.reader.reserves = true;
+    assert_int_equal(feed_in_place(&k, &b, 100), 9);
+    assert_false(k.copied);
+    assert_int_equal(feed_in_place(&k, &b, 1000), 0);
+    assert_true(k.copied); /* the frame lay in the caller's memory */
+    k.skip = 500;
+    assert_int_equal(feed_in_place(&k, &b, 100), 9);
+    assert_true(k.copied); /* a small part does not hold a large frame */
+    buf_release(&b);
+}
+
+static void test_no_place_reaches_into_the_next_frame(void **state) {
+    (void)state;
+    struct frame_reader r;
+    frame_reader_init(&r, 4096);
+    r.reserves = true;
+    assert_int_equal(frame_read(&r, (const uint8_t[]){0, 0, 0, 9}, FRAME_PREFIX_SIZE, see, NULL), 0);
+    assert_non_null(frame_reader_place(&r, 9));
+    assert_null(frame_reader_place(&r, 10));
+    frame_reader_release(&r);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_whole_frames_are_not_copied),
@@ -238,6 +299,8 @@ int main(void) {
         cmocka_unit_test(test_the_limit_is_exact),
         cmocka_unit_test(test_the_limit_may_be_raised_between_frames),
         cmocka_unit_test(test_memory_grows_with_what_arrives),
+        cmocka_unit_test(test_a_reserved_frame_is_received_and_kept_without_copies),
+        cmocka_unit_test(test_no_place_reaches_into_the_next_frame),
         cmocka_unit_test(test_an_idle_reader_gives_memory_back),
         cmocka_unit_test(test_the_first_refusal_of_the_sink_ends_it),
         cmocka_unit_test(test_writing_more_than_a_frame_holds),

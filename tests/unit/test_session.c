@@ -29,6 +29,7 @@ struct end {
     struct bytes plain;
     unsigned records;
     unsigned opened;
+    bool placed;              /* the last record */
     size_t plain_size_opened; /* plain.size when `opened` was called */
     int fail_network;         /* what the callbacks return */
     int fail_plain;
@@ -65,7 +66,7 @@ static struct identity identity_number(uint8_t number) {
 
 static int append(struct bytes *to, const uint8_t *bytes, size_t size) {
     assert_true(to->size + size <= WIRE_MAX);
-    memcpy(to->data + to->size, bytes, size);
+    memmove(to->data + to->size, bytes, size);
     to->size += size;
     return 0;
 }
@@ -84,7 +85,15 @@ static int on_network(void *ctx, size_t size, uint8_t **ret_room) {
 
 static int on_plain(void *ctx, const uint8_t *bytes, size_t size) {
     struct end *e = ctx;
+    assert_int_equal(bytes == e->plain.data + e->plain.size, e->placed);
     return e->fail_plain != 0 ? e->fail_plain : append(&e->plain, bytes, size);
+}
+
+/* Every other record is decrypted into the owner's memory. */
+static uint8_t *on_place(void *ctx, size_t size) {
+    struct end *e = ctx;
+    e->placed = !e->placed && e->plain.size + size <= WIRE_MAX;
+    return e->placed ? e->plain.data + e->plain.size : NULL;
 }
 
 static int on_opened(void *ctx) {
@@ -99,7 +108,7 @@ static int on_opened(void *ctx) {
 }
 
 static struct session_callbacks callbacks_of(struct end *e) {
-    return (struct session_callbacks){on_network, on_plain, on_opened, e};
+    return (struct session_callbacks){on_network, on_plain, on_opened, e, on_place};
 }
 
 static void end_init(struct end *e, const struct abilities *a, bool initiator, const char *prologue,
@@ -718,7 +727,7 @@ static void memory_stays_flat(void **state) {
         }
         l.initiator.wire.size = 0;
         assert_int_equal(session_send(l.initiator.session, data, SESSION_PLAIN_MAX, on_network, &l.initiator), 0);
-        const struct session_callbacks callbacks = {on_network, discard, NULL, &discarded};
+        const struct session_callbacks callbacks = {.room = on_network, .plain = discard, .ctx = &discarded};
         for (size_t at = 0; at < l.initiator.wire.size; at += 1 << 15) {
             size_t left = l.initiator.wire.size - at;
             assert_int_equal(session_receive(l.responder.session, l.initiator.wire.data + at,
