@@ -285,8 +285,11 @@ struct shoal_op *shoal_get(struct shoal *s, const char *name, const struct shoal
     m.u.get.as_object = o.as_object;
     m.u.get.length = o.length ? o.length : CLIENT_SIZE_UNKNOWN;
     memcpy(m.u.get.version, o.version.bytes, sizeof(m.u.get.version));
-    const struct client_get_params p = {
-        .request = &m, .resumes = o.resume, .window = o.window, .hasher = s->no_thread ? NULL : &lib_threaded_hasher};
+    const struct client_get_params p = {.request = &m,
+                                        .resumes = o.resume,
+                                        .window = o.window,
+                                        .hasher = s->no_thread ? NULL : &lib_threaded_hasher,
+                                        .worker = s->no_thread ? NULL : &lib_threaded_worker};
     return lib_started(op, client_get(s->core, NULL, &p));
 }
 

@@ -6,6 +6,7 @@
 #include "node/client/files.h"
 
 extern const struct client_hasher lib_threaded_hasher;
+extern const struct client_worker lib_threaded_worker;
 
 /* Encodes the options of a change into a PUT, COMPOSE, RM, RESTORE or COPY. The attributes may point into `space`,
  * which the caller releases. Returns NULL, or the reason why the options are invalid. */

@@ -31,9 +31,13 @@ void cbor_put_int(struct buf *b, int64_t v) {
     put_head(b, head, cbor_encode_negint((uint64_t)(-1 - v), head, sizeof(head)));
 }
 
-void cbor_put_bytes(struct buf *b, const void *bytes, size_t size) {
+void cbor_put_bytes_head(struct buf *b, size_t size) {
     uint8_t head[CBOR_HEAD_MAX];
     put_head(b, head, cbor_encode_bytestring_start(size, head, sizeof(head)));
+}
+
+void cbor_put_bytes(struct buf *b, const void *bytes, size_t size) {
+    cbor_put_bytes_head(b, size);
     buf_append(b, bytes, size);
 }
 

@@ -16,6 +16,7 @@
 void cbor_put_uint(struct buf *b, uint64_t v);
 void cbor_put_int(struct buf *b, int64_t v);
 void cbor_put_bytes(struct buf *b, const void *bytes, size_t size);
+void cbor_put_bytes_head(struct buf *b, size_t size); /* the bytes must follow */
 void cbor_put_text(struct buf *b, const char *text, size_t size);
 void cbor_put_bool(struct buf *b, bool v);
 void cbor_put_array(struct buf *b, uint64_t count);

@@ -230,10 +230,12 @@ static void send_request(struct client_call *call) {
         attempt_failed(call, ERR_UNAVAILABLE, NULL); /* this node would ignore the key */
         return;
     }
+    call->params.accepts_chunks &= ch->conn->sends_chunks;
     const struct multiplex_open open = {.window = call->params.window ? call->params.window : WINDOW_DEFAULT,
                                         .key = call->key,
                                         .floor = call->key ? TAILQ_FIRST(&call->op.client->keyed)->key : 0,
-                                        .retry = call->key != 0 && call->sent};
+                                        .retry = call->key != 0 && call->sent,
+                                        .accepts_chunks = call->params.accepts_chunks};
     if (!has_stream) {
         request_sent(call, call->key != 0 && !ch->conn->plain);
     }
@@ -383,6 +385,18 @@ int client_call_next(struct client_op *op, const struct client_message **ret_mes
         *ret_rows = call->taken->rows;
     }
     return 0;
+}
+
+struct client_frame *client_call_detach_response(struct client_op *op) {
+    struct client_call *call = call_of(op);
+    struct client_frame *frame = call->taken;
+    CHECK(frame && call->params.resumes);
+    call->taken = NULL;
+    return frame;
+}
+
+bool client_call_accepts_chunks(const struct client_op *op) {
+    return ((const struct client_call *)op)->params.accepts_chunks;
 }
 
 const struct client_message *client_call_refusal(const struct client_op *op) {

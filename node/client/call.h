@@ -10,6 +10,8 @@
 #define CLIENT_SILENCE_MS 120000       /* the default timeout without any progress */
 #define CLIENT_LONG_SILENCE_MS 1800000 /* while a stream is sent: the node may be storing those of many clients */
 
+struct client_frame;
+
 enum client_effect {
     CLIENT_EFFECT_NONE,       /* a read */
     CLIENT_EFFECT_IDEMPOTENT, /* a change that may be applied twice */
@@ -24,6 +26,7 @@ struct client_call_params {
     bool streams;           /* the caller sends DATA and END with client_call_write and client_call_end */
     bool resumes;           /* the caller handles CLIENT_RESTART; implied by `streams` */
     bool reports_unsure;    /* fails with ERR_UNSURE if the change was sent and its outcome is unknown */
+    bool accepts_chunks;    /* a GET whose caller verifies chunks; see multiplex_open */
     uint64_t window;        /* bytes of responses that may wait for the caller; 0: 64 KiB */
     uint64_t silence_ms;    /* an attempt times out after this long without progress; 0: CLIENT_SILENCE_MS */
     uint64_t failover_ms;   /* the same if there is another node to try; doubles after each round; 0: as above */
@@ -37,11 +40,16 @@ struct client_op *client_call(struct client *c, struct client_op *parent, const 
 /* Takes the next response, which is valid until the next call of this function. `ret_rows` may be NULL. Returns 0,
  * CLIENT_PENDING, CLIENT_DONE after the last response, CLIENT_RESTART, or the error of the call. */
 int client_call_next(struct client_op *op, const struct client_message **ret_message, struct rows_reader *ret_rows);
+/* Hands the frame of the response that was taken last over to the caller. */
+struct client_frame *client_call_detach_response(struct client_op *op);
 /* The RESULT with which the node refused the call, or NULL. */
 const struct client_message *client_call_refusal(const struct client_op *op);
 
 /* Whether the node that has responded speaks only the socket protocol of release 0.2.0 or before. */
 bool client_call_is_plain(const struct client_op *op);
+
+/* Whether the call may get CHUNK responses. It does not once it has used a node that sends none. */
+bool client_call_accepts_chunks(const struct client_op *op);
 
 /* Whether the call waits for client_call_restart. */
 bool client_call_needs_restart(const struct client_op *op);

@@ -129,7 +129,7 @@ void client_conn_set_reading(struct client_conn *conn, bool reads) {
 static bool may_follow(const struct client_channel *ch, enum client_kind kind) {
     enum client_kind first = client_answer(ch->request);
     if (first == CLIENT_HEAD && ch->has_response) {
-        return kind == CLIENT_DATA || kind == CLIENT_END || kind == CLIENT_RESULT;
+        return kind == CLIENT_CHUNK || kind == CLIENT_DATA || kind == CLIENT_END || kind == CLIENT_RESULT;
     }
     return kind == first || kind == CLIENT_RESULT;
 }
@@ -224,6 +224,7 @@ static int finish_negotiation(struct client_conn *conn, const struct client_mess
         return ERR_PROTOCOL;
     }
     if (m->u.result.status == 0) {
+        conn->sends_chunks = m->u.result.size >= SOCKET_PROTOCOL_CHUNKS;
         become_ready(conn);
     } else if (may_fall_back(conn)) {
         fall_back_to_plain(conn);

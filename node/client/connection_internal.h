@@ -49,6 +49,7 @@ struct client_conn {
     enum client_conn_state state;
     uint32_t node;
     bool plain;
+    bool sends_chunks; /* the node supports accepts_chunks of OPEN */
     void *socket;
     struct client_session *session; /* of a remote connection, once its socket has connected */
     LIST_ENTRY(client_conn) link;

@@ -37,10 +37,17 @@ struct client_hasher {
     int (*finish)(void *state, struct digest *out);
 };
 
+/* Lets a driver run a task on another thread. `wait` is called exactly once after a successful `start`. */
+struct client_worker {
+    void *(*start)(void (*run)(void *arg), void *arg); /* NULL: the core runs the task */
+    void (*wait)(void *task);
+};
+
 struct client_get_params {
     const struct client_message *request; /* a GET */
     bool resumes;                         /* client_get_have supplies the bytes before its offset */
-    const struct client_hasher *hasher;   /* may be NULL */
+    const struct client_hasher *hasher;   /* for content that arrives without chunk digests; may be NULL */
+    const struct client_worker *worker;   /* for content that arrives with them; may be NULL */
     uint64_t window;                      /* as in client_call_params; 0: 4 MiB */
 };
 

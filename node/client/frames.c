@@ -9,12 +9,13 @@
 #define DIRECT_MIN ((size_t)16 * 1024)
 /* Frames with a whole chunk are reused, because the allocator would map and unmap their pages every time. */
 #define CHUNK_FRAME_SIZE ((size_t)CLIENT_DATA_MAX + 16)
+#define IDLE_SPARE_FRAMES 4
 
 static bool holds_chunk(size_t size) {
     return size >= CLIENT_DATA_MAX && size <= CHUNK_FRAME_SIZE;
 }
 
-static struct client_frame *frame_new(struct client *c, size_t size) {
+struct client_frame *client_frame_new(struct client *c, size_t size) {
     bool is_chunk = holds_chunk(size);
     struct client_frame *frame = is_chunk && c->spare_count > 0
                                      ? c->spare[--c->spare_count]
@@ -31,6 +32,12 @@ void client_frame_free(struct client *c, struct client_frame *frame) {
         c->spare[c->spare_count++] = frame;
     } else {
         free(frame);
+    }
+}
+
+void client_frames_trim(struct client *c) {
+    while (c->spare_count > IDLE_SPARE_FRAMES) {
+        free(c->spare[--c->spare_count]);
     }
 }
 
@@ -59,7 +66,7 @@ int frame_assembler_add(struct frame_assembler *a, struct client *c, const uint8
             return ERR_PROTOCOL;
         }
         a->filled = 0;
-        a->frame = frame_new(c, frame_size);
+        a->frame = client_frame_new(c, frame_size);
         if (!a->frame) {
             return ERR_NOMEM;
         }

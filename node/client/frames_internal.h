@@ -25,6 +25,10 @@ int frame_assembler_add(struct frame_assembler *a, struct client *c, const uint8
                         struct client_frame **ret_frame);
 /* As client_conn_buffer. */
 uint8_t *frame_assembler_buffer(struct frame_assembler *a, size_t *ret_size);
+/* A frame with space for `size` bytes, or NULL if memory runs out. */
+struct client_frame *client_frame_new(struct client *c, size_t size);
 void client_frame_free(struct client *c, struct client_frame *frame); /* NULL is fine */
+/* Frees most of the frames that are kept for reuse, after a download. */
+void client_frames_trim(struct client *c);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "node/client/op.h"
 
-#define CLIENT_SPARE_FRAMES 4
+#define CLIENT_SPARE_FRAMES 16
 
 struct client_frame;
 struct client_call;

@@ -15,7 +15,8 @@
 #include "node/machine/row_digest.h"
 
 #define GET_MAGIC 0x47455421u
-#define GET_PIN_TRIES 3 /* a name may change faster than it can be pinned */
+#define TAKEN_SIZE_MIN (CHUNK_PLAIN_MAX / 2) /* a shorter chunk may fill only a small part of its buffer */
+#define GET_PIN_TRIES 3                      /* a name may change faster than it can be pinned */
 
 enum get_state { GET_NAMING, GET_READING, GET_OVER };
 enum get_place {
@@ -31,6 +32,7 @@ struct chunk_slot {
     struct sequence_place at;
     struct fetch *fetch;
     uint8_t *bytes; /* stored bytes */
+    bool unverified;
     int status;
 };
 
@@ -243,12 +245,14 @@ static struct chunk_slot *next_slot(struct files_get *g) {
 }
 
 static void slot_fetch(struct files_get *g, struct chunk_slot *s, const struct sequence_place *at) {
+    struct chunks *chunks = g->files->params.chunks;
     s->get = g;
     s->at = *at;
     s->state = SLOT_FETCHING;
     g->files->get_chunks++;
     g->refs++;
-    s->fetch = fetch_begin(g->files->params.chunks, &s->at.chunk.digest, FETCH_READ, slot_filled, s);
+    s->unverified = g->params.unverified && at->start >= g->at && at->chunk.size <= g->end - at->start;
+    s->fetch = fetch_begin(chunks, &s->at.chunk.digest, s->unverified ? FETCH_UNVERIFIED : FETCH_READ, slot_filled, s);
     sequence_seek(&g->asking, at->start + at->chunk.size);
 }
 
@@ -294,13 +298,37 @@ static void announce(struct files_get *g) {
     }
 }
 
-/* Only a part of it, because whoever is told may have enough then. */
-static void deliver_part(struct files_get *g, struct chunk_slot *s) {
-    announce(g);
-    if (g->state != GET_READING) {
-        return; /* abandoned by who was told */
+/* Returns whether the reader has taken the slot's buffer. */
+static bool deliver_whole(struct files_get *g, struct chunk_slot *s) {
+    const size_t size = s->at.chunk.size;
+    if (!g->params.take || size > g->end - g->at || size < TAKEN_SIZE_MIN) {
+        return false;
     }
-    uint64_t from = g->at - s->at.start;
+    uint8_t *bytes = s->bytes;
+    s->bytes = NULL;
+    g->at += size;
+    if (!g->params.take(g->params.ctx, bytes, bytes + CHUNK_HEADER_SIZE, size)) {
+        s->bytes = bytes;
+        g->at -= size;
+        return false;
+    }
+    if (s->state != SLOT_EMPTY) {
+        slot_clear(g, s);
+    }
+    g->progress_ms = clock_now_ms(g->files->params.clock);
+    return true;
+}
+
+/* Delivers only a part of a chunk that is copied, because the reader may pause after it. */
+static void deliver_part(struct files_get *g, struct chunk_slot *s) {
+    const uint64_t from = g->at - s->at.start;
+    announce(g);
+    if (g->state == GET_READING && from == 0 && s->unverified) {
+        g->params.unverified(g->params.ctx, &s->at.chunk);
+    }
+    if (g->state != GET_READING || (from == 0 && deliver_whole(g, s))) {
+        return; /* the reader may have abandoned the get */
+    }
     uint64_t left = s->at.chunk.size - from;
     uint64_t wanted = g->end - g->at < left ? g->end - g->at : left;
     size_t size = wanted < FILES_DATA_MAX ? (size_t)wanted : FILES_DATA_MAX;
@@ -475,10 +503,15 @@ static const char *missing(const struct files_get *g, int status) {
     return status == ERR_NOT_FOUND && versioned ? FILES_NO_VERSION : NULL;
 }
 
+static bool reader_verifies_row(const struct files_get *g, const struct name_row *row) {
+    return g->params.unverified && row->is_inline && row->size > 0 && g->params.offset == 0 &&
+           g->params.length >= row->size;
+}
+
 static void first_look(struct files_get *g, const struct name_row *row, int rc, struct sequence *chunks) {
     drop_slots(g);
     pin_release(&g->pin);
-    if (rc == 0 && !name_row_intact(row)) {
+    if (rc == 0 && !reader_verifies_row(g, row) && !name_row_intact(row)) {
         get_fail(g, ERR_CORRUPT, "the stored file is corrupt: it does not match its digest");
         return;
     }

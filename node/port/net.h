@@ -65,6 +65,8 @@ void net_tell_around(struct net *n, const uint8_t *bytes, size_t size); /* at mo
 /* Queues a copy of the bytes, all or none. ERR_CLOSED once closed/closing, ERR_NOMEM. The caller bounds what it queues
  * by net_unsent(). */
 int net_send(struct net_conn *c, const uint8_t *bytes, size_t size);
+/* As net_send without the copy. `bytes` lie in `buffer`, which the port passes to free(), also after an error. */
+int net_send_owned(struct net_conn *c, uint8_t *buffer, const uint8_t *bytes, size_t size);
 /* Queues `size` bytes, 1 to NET_EXTEND_MAX, which the caller writes to *ret_room: all of them, before its next call on
  * this connection, and before the loop goes on. The same errors. */
 int net_extend(struct net_conn *c, size_t size, uint8_t **ret_room);

@@ -48,8 +48,10 @@ static void start_multiplexing(struct connection *c) {
     c->multiplexed = true;
     c->session = session_number(c->params.principal, c->client_session);
     output_read(c, SIZE_MAX);
-    (void)output_send(c, 0, &(const struct client_message){.kind = CLIENT_RESULT, .u.result.message = {"", 0}}, NULL,
-                      0);
+    (void)output_send(c, 0,
+                      &(const struct client_message){.kind = CLIENT_RESULT,
+                                                     .u.result = {.message = {"", 0}, .size = SOCKET_PROTOCOL_NEWEST}},
+                      NULL, 0);
 }
 
 /* ---- acting for another client ---------------------------------------------------------------------------------- */

@@ -13,6 +13,8 @@ struct connection;
 struct connection_transport {
     /* Queues a copy of the bytes, at most a frame and a few more. An error closes the connection. */
     int (*send)(void *ctx, const uint8_t *bytes, size_t size);
+    /* The same without the copy: `bytes` lie in `buffer`, which it frees. May be NULL. */
+    int (*send_owned)(void *ctx, uint8_t *buffer, const uint8_t *bytes, size_t size);
     /* Returns the bytes that are queued. The transport calls connection_drained when they have fallen to 0. */
     size_t (*unsent)(void *ctx);
     /* Asks for at most this many bytes in each connection_receive from now on; 0 pauses reading. Bytes that the

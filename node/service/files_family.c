@@ -124,6 +124,24 @@ static void get_data(void *ctx, const uint8_t *bytes, size_t size) {
     }
 }
 
+static bool get_take(void *ctx, uint8_t *buffer, const uint8_t *bytes, size_t size) {
+    struct service_request *r = ctx;
+    const struct channel_events *events = r->channel ? r->channel->events : NULL;
+    if (!events || !events->take_data || !events->take_data(r->channel, buffer, bytes, size)) {
+        return false;
+    }
+    if (request_is_full(r)) {
+        files_get_pause(r->work);
+    }
+    return true;
+}
+
+static void get_unverified(void *ctx, const struct chunk_ref *chunk) {
+    struct client_message m = {.kind = CLIENT_CHUNK, .u.chunk.size = (uint32_t)chunk->size};
+    memcpy(m.u.chunk.digest, chunk->digest.bytes, sizeof(m.u.chunk.digest));
+    request_answer(ctx, &m);
+}
+
 static void get_read(void *ctx, const struct files_result *result) {
     if (result->status) {
         request_result(ctx, result);
@@ -144,6 +162,8 @@ static void get_begin(struct service_request *r, const struct client_message *m)
                                  .as_object = m->u.get.as_object,
                                  .head = get_head,
                                  .data = get_data,
+                                 .take = get_take,
+                                 .unverified = r->channel->accepts_chunks ? get_unverified : NULL,
                                  .done = get_read,
                                  .ctx = r};
     r->work = files_get_begin(r->node->files, &p);

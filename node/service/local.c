@@ -55,6 +55,10 @@ static int conn_send(void *ctx, const uint8_t *bytes, size_t size) {
     return net_send(((struct local_conn *)ctx)->net, bytes, size);
 }
 
+static int conn_send_owned(void *ctx, uint8_t *buffer, const uint8_t *bytes, size_t size) {
+    return net_send_owned(((struct local_conn *)ctx)->net, buffer, bytes, size);
+}
+
 static size_t conn_unsent(void *ctx) {
     return net_unsent(((struct local_conn *)ctx)->net);
 }
@@ -144,8 +148,11 @@ static bool evict_idle(struct local_server *s, uint64_t now_ms) {
 
 /* Gives the connection an ordinary slot, or else one of the operator's, or else closes it. */
 static void conn_admit(struct local_conn *c, uint64_t now_ms) {
-    static const struct connection_transport transport = {
-        .send = conn_send, .unsent = conn_unsent, .read = conn_read, .close = conn_close};
+    static const struct connection_transport transport = {.send = conn_send,
+                                                          .send_owned = conn_send_owned,
+                                                          .unsent = conn_unsent,
+                                                          .read = conn_read,
+                                                          .close = conn_close};
     struct local_server *s = c->server;
     CHECK(c->waiting && !c->closing);
     TAILQ_REMOVE(&s->waiting, c, link);

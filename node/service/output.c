@@ -1,7 +1,10 @@
 /* The sending side of a connection, and the limits on responses that the client has not read. */
+#include <stdlib.h>
+
 #include "node/service/streams_internal.h"
 
 #define SELECT_SIZE_MAX 16
+#define SEPARATE_DATA_MIN 16384             /* from this size on, content is not copied into its frame first */
 #define UNSENT_CLOSE_ALL (2 * UNSENT_CLOSE) /* on the node: any connection that is no longer read is closed */
 
 void connection_close(struct connection *c) {
@@ -28,19 +31,60 @@ static bool is_flooded(const struct connection *c) {
     return c->unsent > (all > UNSENT_CLOSE_ALL ? UNSENT_STOP_READING : UNSENT_CLOSE);
 }
 
+static void select_request(struct connection *c, uint64_t id, struct buf *out) {
+    if (id != 0 && id != c->selected_out) {
+        c->selected_out = id;
+        client_encode(&(const struct client_message){.kind = CLIENT_SELECT, .u.control.id = id}, out);
+    }
+}
+
 /* A response that cannot be sent closes the connection, because the client would wait for it forever. */
+static void response_queued(struct connection *c, int rc) {
+    if (rc == 0) {
+        output_count(c, c->params.transport->unsent(c->params.ctx));
+    }
+    if (rc || is_flooded(c)) {
+        connection_close(c);
+    } else if (c->multiplexed && c->unsent > UNSENT_STOP_READING) {
+        output_read(c, 0);
+    }
+}
+
+size_t output_send_data(struct connection *c, uint64_t id, uint8_t *buffer, const uint8_t *bytes, size_t size) {
+    const struct connection_transport *t = c->params.transport;
+    struct buf head;
+    if (c->closing) {
+        free(buffer);
+        return 0;
+    }
+    buf_init(&head, SELECT_SIZE_MAX + FRAME_PREFIX_SIZE + FRAME_MAX);
+    select_request(c, id, &head);
+    const size_t start = head.size;
+    client_encode_data_head(size, &head);
+    const size_t frame_size = head.size - start + size;
+    int rc = head.error ? head.error : t->send(c->params.ctx, head.bytes, head.size);
+    buf_release(&head);
+    if (rc == 0 && buffer && t->send_owned) {
+        rc = t->send_owned(c->params.ctx, buffer, bytes, size);
+    } else {
+        rc = rc ? rc : t->send(c->params.ctx, bytes, size);
+        free(buffer);
+    }
+    response_queued(c, rc);
+    return frame_size;
+}
+
 size_t output_send(struct connection *c, uint64_t id, const struct client_message *m, const void *rows,
                    uint32_t count) {
-    const struct connection_transport *t = c->params.transport;
     struct buf b;
     if (c->closing) {
         return 0;
     }
-    buf_init(&b, SELECT_SIZE_MAX + FRAME_PREFIX_SIZE + FRAME_MAX);
-    if (id != 0 && id != c->selected_out) {
-        c->selected_out = id;
-        client_encode(&(const struct client_message){.kind = CLIENT_SELECT, .u.control.id = id}, &b);
+    if (m->kind == CLIENT_DATA && m->u.data.size >= SEPARATE_DATA_MIN) {
+        return output_send_data(c, id, NULL, m->u.data.bytes, m->u.data.size);
     }
+    buf_init(&b, SELECT_SIZE_MAX + FRAME_PREFIX_SIZE + FRAME_MAX);
+    select_request(c, id, &b);
     size_t start = b.size;
     if (!c->multiplexed) {
         client_encode_plain(m, rows, count, &b);
@@ -50,16 +94,9 @@ size_t output_send(struct connection *c, uint64_t id, const struct client_messag
         client_encode(m, &b);
     }
     size_t size = b.size - start;
-    int rc = b.error ? b.error : t->send(c->params.ctx, b.bytes, b.size);
+    int rc = b.error ? b.error : c->params.transport->send(c->params.ctx, b.bytes, b.size);
     buf_release(&b);
-    if (rc == 0) {
-        output_count(c, t->unsent(c->params.ctx));
-    }
-    if (rc || is_flooded(c)) {
-        connection_close(c);
-    } else if (c->multiplexed && c->unsent > UNSENT_STOP_READING) {
-        output_read(c, 0);
-    }
+    response_queued(c, rc);
     return size;
 }
 

@@ -49,6 +49,9 @@ struct channel_events {
     /* rows: `count` rows of the kind's schema. For the last response of a request, c->request is already NULL, and the
      * service does not use the channel afterwards, except within channel_receive. */
     void (*respond)(struct channel *c, const struct client_message *m, const void *rows, uint32_t count);
+    /* Sends `bytes`, which lie in `buffer`, as one DATA response, and frees the buffer. Returns false and does neither
+     * if the client or the node lacks the space for it. May be NULL. */
+    bool (*take_data)(struct channel *c, uint8_t *buffer, const uint8_t *bytes, size_t size);
     /* Whether responses should pause until channel_drained. */
     bool (*is_full)(struct channel *c);
     /* From now on, at most this many bytes may be read at a time; 0: none. */
@@ -67,6 +70,7 @@ struct channel { /* embedded in its carrier */
     bool streams;                    /* more of the request's body is to come */
     bool skips_stream;               /* its last request was unknown, and may have a body */
     bool crowded;                    /* it has one of the operator's connection slots */
+    bool accepts_chunks;             /* as in multiplex_open */
     size_t most;                     /* as last passed to events->read */
     struct clients *clients;
     struct intake_source source; /* while its body is being received */

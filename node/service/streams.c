@@ -114,7 +114,10 @@ static bool stream_is_full(struct channel *channel) {
 }
 
 /* Otherwise each of thousands of gets or watches would add one more response before it notices. */
-static void pause_all(struct connection *c) {
+static void pause_all_if_full(struct connection *c) {
+    if (c->all_paused || !output_is_full(c)) {
+        return;
+    }
     c->all_paused = true;
     for (struct request_stream *s = c->streams; s; s = s->hh.next) {
         if (channel_pause(&s->channel) && s->responded < s->window) {
@@ -135,9 +138,20 @@ static void stream_respond(struct channel *channel, const struct client_message 
         read_done(s);
         schedule(c, 0);
     }
-    if (!c->all_paused && output_is_full(c)) {
-        pause_all(c);
+    pause_all_if_full(c);
+}
+
+/* Each connection may add one response after the node's limit is reached, so that response must be a small one. */
+static bool stream_take_data(struct channel *channel, uint8_t *buffer, const uint8_t *bytes, size_t size) {
+    struct request_stream *s = stream_of(channel);
+    struct connection *c = s->connection;
+    if (!s->has_large_window || s->cancelled ||
+        account_check(&c->account, RESOURCE_UNSENT_BYTES, size) != ACCOUNT_FITS) {
+        return false;
     }
+    s->responded += output_send_data(c, s->id, buffer, bytes, size);
+    pause_all_if_full(c);
+    return true;
 }
 
 static void stream_read(struct channel *channel, size_t most) {
@@ -219,6 +233,7 @@ static bool stream_defer(struct request_stream *s, const struct client_message *
 static int stream_open(struct connection *c, const struct client_message *m) {
     static const struct channel_events events = {.admit = stream_admit,
                                                  .respond = stream_respond,
+                                                 .take_data = stream_take_data,
                                                  .is_full = stream_is_full,
                                                  .read = stream_read,
                                                  .cut_off = stream_cut_off};
@@ -235,11 +250,13 @@ static int stream_open(struct connection *c, const struct client_message *m) {
     *s = (struct request_stream){.connection = c,
                                  .id = open.id,
                                  .window = open.window,
+                                 .has_large_window = open.window >= CLIENT_DATA_MAX,
                                  .credit = MULTIPLEX_INITIAL_CREDIT,
                                  .body_max = op ? op->body_max : 0};
     buf_init(&s->request, FRAME_PREFIX_SIZE + FRAME_MAX);
     channel_init(&s->channel, c->params.service, &events, c->params.principal, c->params.caller);
     s->channel.crowded = c->params.crowded;
+    s->channel.accepts_chunks = open.accepts_chunks;
     if (open.key != 0 && client_request_is_keyed(m)) {
         s->channel.key =
             (struct idempotency_key){c->session, open.key, open.floor < open.key ? open.floor : open.key, open.retry};

@@ -27,15 +27,16 @@ struct request_stream {
     uint64_t id; /* 0: the connection is plain */
     UT_hash_handle hh;
     size_t charges[RESOURCES];
-    uint64_t window;    /* bytes of responses that the client has allowed in total, */
-    uint64_t responded; /* and bytes that were sent */
-    uint64_t credit;    /* bytes of its body that the client may still send */
-    uint64_t received;  /* bytes of its body */
-    size_t body_max;    /* that of its operation */
-    uint32_t weight;    /* a measure of its largest response, if it is a read */
-    bool reading;       /* its weight counts in the connection's `reads` */
-    bool cancelled;     /* it cannot be abandoned, so it keeps its charges until it ends */
-    bool ended;         /* it is freed when the call that is using it returns */
+    uint64_t window;       /* bytes of responses that the client has allowed in total, */
+    uint64_t responded;    /* and bytes that were sent */
+    uint64_t credit;       /* bytes of its body that the client may still send */
+    uint64_t received;     /* bytes of its body */
+    size_t body_max;       /* that of its operation */
+    uint32_t weight;       /* a measure of its largest response, if it is a read */
+    bool has_large_window; /* it may get a whole chunk in one frame */
+    bool reading;          /* its weight counts in the connection's `reads` */
+    bool cancelled;        /* it cannot be abandoned, so it keeps its charges until it ends */
+    bool ended;            /* it is freed when the call that is using it returns */
     enum upload_stage stage;
     TAILQ_ENTRY(request_stream) queue_link;
     enum stream_wait wait;
@@ -83,6 +84,8 @@ struct connection {
 /* output.c */
 /* Sends a message of request `id`, or of none if that is 0. Returns the size of its frame. */
 size_t output_send(struct connection *c, uint64_t id, const struct client_message *m, const void *rows, uint32_t count);
+/* The same for DATA. `buffer` is NULL, or it holds the bytes and is taken over. */
+size_t output_send_data(struct connection *c, uint64_t id, uint8_t *buffer, const uint8_t *bytes, size_t size);
 bool output_is_full(const struct connection *c);
 void output_count(struct connection *c, size_t unsent);
 void output_read(struct connection *c, size_t most);

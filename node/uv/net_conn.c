@@ -106,6 +106,13 @@ int conn_new(struct net *n, enum net_kind kind, enum conn_state state, struct ne
     return 0;
 }
 
+static void segment_free(struct net_segment *s) {
+    if (s->bytes != s->own) {
+        free(s->bytes);
+    }
+    free(s);
+}
+
 void conn_free(struct net_conn *c) {
     CHECK(c->state == CONN_CLOSED);
     CHECK(!c->resolving && !c->in_turn && !c->deadline_queue);
@@ -115,7 +122,7 @@ void conn_free(struct net_conn *c) {
     while (!STAILQ_EMPTY(&c->out)) {
         struct net_segment *s = STAILQ_FIRST(&c->out);
         STAILQ_REMOVE_HEAD(&c->out, link);
-        free(s);
+        segment_free(s);
     }
     uv_freeaddrinfo(c->addrs);
     c->magic = 0;
@@ -280,7 +287,7 @@ static void conn_out_drop(struct net_conn *c, size_t size) {
             break;
         }
         STAILQ_REMOVE_HEAD(&c->out, link);
-        free(s);
+        segment_free(s);
     }
     CHECK(size == 0);
 }
@@ -394,6 +401,7 @@ static struct net_segment *segment_new(size_t size) {
     if (!s) {
         return NULL;
     }
+    s->bytes = s->own;
     s->start = 0;
     s->end = 0;
     s->capacity = capacity;
@@ -436,6 +444,23 @@ int net_send(struct net_conn *c, const uint8_t *bytes, size_t size) {
     if (first > 0) {
         segment_append(tail, bytes, first);
     }
+    conn_appended(c, size);
+    return 0;
+}
+
+int net_send_owned(struct net_conn *c, uint8_t *buffer, const uint8_t *bytes, size_t size) {
+    CHECK(c->magic == CONN_MAGIC);
+    CHECK(bytes >= buffer && size > 0);
+    /* The spare byte keeps `own` from having the address of another allocation. */
+    struct net_segment *s = c->state < CONN_FLUSHING ? malloc(sizeof(*s) + 1) : NULL;
+    if (!s) {
+        free(buffer);
+        return c->state < CONN_FLUSHING ? ERR_NOMEM : ERR_CLOSED;
+    }
+    s->bytes = buffer;
+    s->start = (size_t)(bytes - buffer);
+    s->end = s->capacity = s->start + size;
+    STAILQ_INSERT_TAIL(&c->out, s, link);
     conn_appended(c, size);
     return 0;
 }

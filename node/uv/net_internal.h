@@ -54,7 +54,8 @@ struct net_segment {
     size_t start;
     size_t end;
     size_t capacity;
-    uint8_t bytes[];
+    uint8_t *bytes; /* `own`, or a buffer from net_send_owned */
+    uint8_t own[];
 };
 
 TAILQ_HEAD(conn_queue, net_conn);

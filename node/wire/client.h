@@ -132,7 +132,8 @@
     X(NODE_METRICS, TEXT, "as METRICS, for any member")                                                               \
     X(BUCKET_STORAGE, BUCKET_STORAGE_REPLY, "reads the storage policy of a bucket")                                   \
     X(BUCKET_STORAGE_REPLY, NOTHING, "class: 0 replicated, 1 coded; compression: 0 none, 1 zstd")                     \
-    X(BUCKET_STORAGE_SET, RESULT, "")
+    X(BUCKET_STORAGE_SET, RESULT, "")                                                                                 \
+    X(CHUNK, NOTHING, "in a GET: the following DATA of this size is unverified, and has this digest (multiplex.h)")
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, answer, about) CLIENT_##id,
@@ -256,6 +257,10 @@ struct client_message {
             const uint8_t *bytes;
             size_t size; /* <= CLIENT_DATA_MAX; PUT sends full blocks but the last, though any cut is accepted */
         } data;
+        struct {
+            uint8_t digest[32]; /* of the chunk's header and content */
+            uint32_t size;      /* of the content */
+        } chunk;
         struct {
             struct client_text name;
             uint64_t offset, length;  /* length CLIENT_SIZE_UNKNOWN: to the end */
@@ -505,6 +510,8 @@ struct client_ticket {
  * STATUS_REPLY struct client_member, PEERS_REPLY struct client_peer, BUCKETS_REPLY struct client_bucket, SPACE_REPLY
  * and CHANGES struct space_row, SPACES_REPLY struct client_space, UPGRADE_REPLY struct client_member_versions. */
 void client_encode(const struct client_message *m, struct buf *out);
+/* A DATA frame without its `size` bytes of content, which the caller sends next. */
+void client_encode_data_head(size_t size, struct buf *out);
 void client_encode_rows(const struct client_message *m, const void *rows, uint32_t count, struct buf *out);
 /* A response for a client without multiplexing, which may be of an older release: it has no later fields, and no later
  * error codes. `rows` is ignored for a kind without rows. */

@@ -74,6 +74,9 @@ static const struct field copy_fields[] = {F_TEXT(message, u.copy.from, CLIENT_N
 
 static const struct field data_fields[] = {F_BYTES(message, u.data.bytes, u.data.size, CLIENT_DATA_MAX)};
 
+static const struct field chunk_fields[] = {F_FIXED(message, u.chunk.digest),
+                                            F_RANGE(message, u.chunk.size, 1, CLIENT_DATA_MAX)};
+
 static const struct field get_fields[] = {F_TEXT(message, u.get.name, CLIENT_NAME_MAX), F_UINT(message, u.get.offset),
                                           F_UINT(message, u.get.length), F_FIXED(message, u.get.version),
                                           F_BOOL(message, u.get.as_object)};
@@ -395,8 +398,8 @@ static const struct field node_metrics_fields[] = {F_UINT(message, u.telemetry.n
 static const struct field multiplex_fields[] = {F_FIXED(message, u.multiplex.session),
                                                 F_FIXED(message, u.multiplex.acts_for)};
 static const struct field open_fields[] = {F_NONZERO(message, u.open.id), F_UINT(message, u.open.window),
-                                           F_UINT(message, u.open.key), F_UINT(message, u.open.floor),
-                                           F_BOOL(message, u.open.retry)};
+                                           F_UINT(message, u.open.key),   F_UINT(message, u.open.floor),
+                                           F_BOOL(message, u.open.retry), F_BOOL(message, u.open.accepts_chunks)};
 static const struct field select_fields[] = {F_NONZERO(message, u.control.id)};
 static const struct field credit_fields[] = {F_NONZERO(message, u.control.id), F_UINT(message, u.control.bytes)};
 
@@ -405,6 +408,7 @@ static const struct field credit_fields[] = {F_NONZERO(message, u.control.id), F
 static const struct schema schemas[CLIENT_KINDS] = {
     [CLIENT_PUT] = {SCHEMA(message, put_fields), .later = 3},
     [CLIENT_DATA] = {SCHEMA(message, data_fields)},
+    [CLIENT_CHUNK] = {SCHEMA(message, chunk_fields)},
     [CLIENT_END] = {SCHEMA(message, end_fields), .later = 1},
     [CLIENT_UPDATE] = {SCHEMA(message, update_fields)},
     [CLIENT_BUCKET_CHANGE] = {SCHEMA(message, bucket_change_fields)},
@@ -487,7 +491,7 @@ static const struct schema schemas[CLIENT_KINDS] = {
                                .rows_max = TELEMETRY_EVENTS_MAX},
     [CLIENT_NODE_METRICS] = {SCHEMA(message, node_metrics_fields)},
     [CLIENT_MULTIPLEX] = {SCHEMA(message, multiplex_fields), .later = 1},
-    [CLIENT_OPEN] = {SCHEMA(message, open_fields)},
+    [CLIENT_OPEN] = {SCHEMA(message, open_fields), .later = 1},
     [CLIENT_SELECT] = {SCHEMA(message, select_fields)},
     [CLIENT_CANCEL] = {SCHEMA(message, select_fields)},
     [CLIENT_CREDIT] = {SCHEMA(message, credit_fields)},
@@ -550,6 +554,17 @@ static size_t begin(const struct client_message *m, bool plain, struct buf *out)
 void client_encode(const struct client_message *m, struct buf *out) {
     CHECK(!client_schema(m->kind)->rows);
     frame_end(out, begin(m, false, out));
+}
+
+void client_encode_data_head(size_t size, struct buf *out) {
+    CHECK(size <= CLIENT_DATA_MAX);
+    size_t mark = frame_begin(out);
+    cbor_put_array(out, 2);
+    cbor_put_uint(out, CLIENT_DATA);
+    cbor_put_bytes_head(out, size);
+    if (!out->error) {
+        put_u32(out->bytes + mark, (uint32_t)(out->size - mark - FRAME_PREFIX_SIZE + size));
+    }
 }
 
 void client_encode_rows(const struct client_message *m, const void *rows, uint32_t count, struct buf *out) {

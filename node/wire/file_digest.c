@@ -149,29 +149,38 @@ void file_digester_init(struct file_digester *d, uint64_t size) {
     }
 }
 
+/* The chunk that ends at d->at. */
+static void end_chunk(struct file_digester *d, const struct digest *chunk, uint64_t size) {
+    struct digest section;
+    d->at -= size;
+    const uint64_t section_size = part_size(d, SECTION_SIZE);
+    if (d->at % SECTION_SIZE == 0) {
+        begin_chunks(&d->section, (section_size + CHUNK_PLAIN_MAX - 1) / CHUNK_PLAIN_MAX);
+    }
+    add_entry(&d->section, chunk, (uint32_t)size);
+    if (d->at % SECTION_SIZE + size == section_size) {
+        digest_end(&d->section, &section);
+        add_section(&d->before, d->at >= SECTION_SIZE, &section);
+    }
+    d->at += size;
+}
+
 /* At most to the end of its chunk. */
 static void add_of_chunk(struct file_digester *d, const uint8_t *bytes, size_t size) {
-    uint64_t whole = part_size(d, CHUNK_PLAIN_MAX), section = part_size(d, SECTION_SIZE);
+    const uint64_t whole = part_size(d, CHUNK_PLAIN_MAX), within = d->at % CHUNK_PLAIN_MAX;
     struct digest digest;
-    if (d->at % SECTION_SIZE == 0) {
-        begin_chunks(&d->section, (section + CHUNK_PLAIN_MAX - 1) / CHUNK_PLAIN_MAX);
-    }
-    if (d->at % CHUNK_PLAIN_MAX == 0) {
+    if (within == 0) {
         uint8_t header[CHUNK_HEADER_SIZE];
         chunk_header_encode(header, 0, whole);
         digest_begin(&d->chunk);
         digest_add(&d->chunk, header, sizeof(header));
     }
     digest_add(&d->chunk, bytes, size);
-    if (d->at % CHUNK_PLAIN_MAX + size == whole) {
-        digest_end(&d->chunk, &digest);
-        add_entry(&d->section, &digest, (uint32_t)whole);
-    }
-    if (d->at % SECTION_SIZE + size == section) {
-        digest_end(&d->section, &digest);
-        add_section(&d->before, d->at >= SECTION_SIZE, &digest);
-    }
     d->at += size;
+    if (within + size == whole) {
+        digest_end(&d->chunk, &digest);
+        end_chunk(d, &digest, whole);
+    }
 }
 
 void file_digester_add(struct file_digester *d, const uint8_t *bytes, size_t size) {
@@ -187,6 +196,16 @@ void file_digester_add(struct file_digester *d, const uint8_t *bytes, size_t siz
         add_of_chunk(d, bytes, take);
         bytes += take;
         size -= take;
+    }
+}
+
+void file_digester_add_chunk(struct file_digester *d, const struct chunk_ref *chunk, const uint8_t *content) {
+    CHECK(chunk->size > 0 && chunk->size <= d->size - d->at);
+    if (chunked(d) && d->at % CHUNK_PLAIN_MAX == 0 && chunk->size == part_size(d, CHUNK_PLAIN_MAX)) {
+        d->at += chunk->size;
+        end_chunk(d, &chunk->digest, chunk->size);
+    } else {
+        file_digester_add(d, content, chunk->size);
     }
 }
 

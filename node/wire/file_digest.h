@@ -60,6 +60,9 @@ struct file_digester {
 void file_digester_init(struct file_digester *d, uint64_t size);
 /* Never more than `size` in all. */
 void file_digester_add(struct file_digester *d, const uint8_t *bytes, size_t size);
+/* As file_digester_add, for content that is known to match `chunk`. It is hashed again only if the file was not cut
+ * there. */
+void file_digester_add_chunk(struct file_digester *d, const struct chunk_ref *chunk, const uint8_t *content);
 /* Whether all bytes came and this is their digest. The digester is spent. */
 bool file_digester_matches(struct file_digester *d, const struct digest *expected);
 

@@ -105,10 +105,15 @@ int file_layout_add_path(struct file_layout *l, const uint8_t *path, size_t size
     return rc;
 }
 
+static uint32_t next_chunk_size(const struct file_layout *l) {
+    CHECK(l->chunks_begun < l->chunk_sizes.size / SIZE_BYTES);
+    return get_u32(l->chunk_sizes.bytes + SIZE_BYTES * l->chunks_begun);
+}
+
 static void begin_chunk(struct file_layout *l) {
     uint8_t header[CHUNK_HEADER_SIZE];
-    CHECK(l->chunks_begun < l->chunk_sizes.size / SIZE_BYTES);
-    l->chunk_left = get_u32(l->chunk_sizes.bytes + SIZE_BYTES * l->chunks_begun++);
+    l->chunk_left = next_chunk_size(l);
+    l->chunks_begun++;
     chunk_header_encode(header, 0, l->chunk_left);
     digest_begin(&l->chunk);
     digest_add(&l->chunk, header, sizeof(header));
@@ -130,6 +135,16 @@ void file_layout_add_content(struct file_layout *l, const uint8_t *bytes, size_t
             digest_end(&l->chunk, &digest);
             digest_add(&l->actual, digest.bytes, DIGEST_SIZE);
         }
+    }
+}
+
+void file_layout_add_chunk(struct file_layout *l, const struct chunk_ref *chunk, const uint8_t *content) {
+    CHECK(l->known == l->size && chunk->size > 0);
+    if (l->chunk_left == 0 && chunk->size == next_chunk_size(l)) {
+        l->chunks_begun++;
+        digest_add(&l->actual, chunk->digest.bytes, DIGEST_SIZE);
+    } else {
+        file_layout_add_content(l, content, chunk->size);
     }
 }
 

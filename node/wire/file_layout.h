@@ -29,6 +29,8 @@ void file_layout_free(struct file_layout *l); /* NULL is fine */
 int file_layout_add_path(struct file_layout *l, const uint8_t *path, size_t size);
 /* Takes the next bytes of the content, at most `size` in all, once `known` has reached `size`. */
 void file_layout_add_content(struct file_layout *l, const uint8_t *bytes, size_t size);
+/* The same for content that is known to match `chunk`. It is hashed again only if the file was not cut there. */
+void file_layout_add_chunk(struct file_layout *l, const struct chunk_ref *chunk, const uint8_t *content);
 /* Whether the content was complete and correct. Call it once. */
 bool file_layout_matches(struct file_layout *l);
 

@@ -20,7 +20,12 @@
  *
  * A request with a `key` is applied at most once in its session, through whichever nodes it is sent (I5).
  * client_request_is_keyed() lists the requests for which nodes guarantee that. A retry returns the first result for a
- * day. A retried PUT that fails early for a reason of its own may return that result, a success, before END. */
+ * day. A retried PUT that fails early for a reason of its own may return that result, a success, before END.
+ *
+ * From socket protocol 4 on, `size` in the RESULT of MULTIPLEX is the node's newest socket protocol, and the client may
+ * set `accepts_chunks`. The node may then send CHUNK before the DATA of a chunk. It has not hashed that content, so the
+ * client must compare it with the digest before use (I8). The same holds for a whole file of 1 to INLINE_MAX bytes that
+ * is not composed: it comes in one DATA, and its digest is in the HEAD. The node has verified all other DATA. */
 #ifndef SHOAL_MULTIPLEX_H
 #define SHOAL_MULTIPLEX_H
 
@@ -33,10 +38,11 @@
 
 struct multiplex_open {
     uint64_t id;
-    uint64_t window; /* the initial credit for responses */
-    uint64_t key;    /* rises within the session, and is the same in a retry; 0: the client will not retry */
-    uint64_t floor;  /* the client will not retry any key below this one */
-    bool retry;      /* an earlier attempt with this key may have been applied */
+    uint64_t window;     /* the initial credit for responses */
+    uint64_t key;        /* rises within the session, and is the same in a retry; 0: the client will not retry */
+    uint64_t floor;      /* the client will not retry any key below this one */
+    bool retry;          /* an earlier attempt with this key may have been applied */
+    bool accepts_chunks; /* of a GET; see above */
 };
 
 #endif

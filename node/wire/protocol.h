@@ -12,7 +12,8 @@
 
 /* Versions of the local socket's protocol. A client that sends no HELLO gets the base version. */
 #define SOCKET_PROTOCOL_BASE 1
-#define SOCKET_PROTOCOL_NEWEST 3
+#define SOCKET_PROTOCOL_CHUNKS 4 /* the client may verify chunks in place of the node (multiplex.h) */
+#define SOCKET_PROTOCOL_NEWEST 4
 
 /* X(id, first protocol version, name in error messages). A feature stays off until the swarm's active version reaches
  * its row (I16). */

@@ -427,6 +427,13 @@ int net_send(struct net_conn *c, const uint8_t *bytes, size_t size) {
     return 0;
 }
 
+int net_send_owned(struct net_conn *c, uint8_t *buffer, const uint8_t *bytes, size_t size) {
+    CHECK(bytes >= buffer && size > 0);
+    int rc = net_send(c, bytes, size);
+    free(buffer);
+    return rc;
+}
+
 int net_extend(struct net_conn *c, size_t size, uint8_t **ret_room) {
     CHECK(size > 0 && size <= NET_EXTEND_MAX);
     if (c->state != END_OPEN && c->state != END_CONNECTING) {
