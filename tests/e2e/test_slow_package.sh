@@ -160,6 +160,11 @@ wait_for 20 "the sandboxed gateway reaches the node" as_root "bash -c 'exec 3<>/
     printf \"GET /_shoal/health HTTP/1.0\\r\\n\\r\\n\" >&3; grep -qx ok <&3'"
 expect 0 "the S3 gateway stops" as_root 'systemctl stop shoal-s3'
 unit_has shoal-s3 Result success || fail "the S3 gateway does not stop cleanly"
+as_user alice 'shoal job key >trusted-keys' 2>/dev/null || fail "job key"
+expect 0 "the agent starts" as_root 'install -m 644 ~alice/trusted-keys /etc/shoal; systemctl start shoal-agent'
+expect 0 "a job runs as the package's user" as_user alice 'shoal run -- id -un </dev/null | grep -x shoal-jobs'
+expect 0 "the agent stops" as_root 'systemctl stop shoal-agent'
+unit_has shoal-agent Result success || fail "the agent does not stop cleanly"
 
 # shellcheck disable=SC2016 # the shell in the container expands it
 expect 0 "a member can read no file of the node" as_user alice \
