@@ -2,20 +2,14 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
-#include "cli/lib/shoal_storage.h"
+#include "cli/term/bucket_settings.h"
 #include "cli/term/command.h"
 #include "cli/term/format.h"
-#include "cli/term/parse.h"
 #include "crypto/errors.h"
 #include "cli/term/connect.h"
 
 #define OPERANDS_MAX 11
-#define PERIOD_DIGITS_MAX 5
-#define DAYS_MAX 36500
-#define YEARS_MAX 100
-#define AFTER_MS_MAX ((uint64_t)DAYS_MAX * 24 * 3600 * 1000)
 
 enum { OPTION_JSON = 256 };
 
@@ -30,118 +24,10 @@ struct bucket_command {
 
 /* ---- settings ---------------------------------------------------------------------------------------------------- */
 
-struct bucket_setting {
-    const char *key, *remedy;
-    /* One of these is set. */
-    int (*take)(const char *text, struct shoal_bucket_settings *s);
-    int (*take_record)(const char *text, struct shoal_bucket_options *o);
-    int (*take_storage)(const char *text, struct shoal_storage_policy *p);
-};
-
-static const char *const versioning_names[] = {"off", "enabled", "suspended"};
-static const char *const retention_names[] = {"none", "governance", "compliance"};
-static const char *const class_names[] = {"replicated", "coded"};
-static const char *const compression_names[] = {"none", "zstd"};
-
-static int take_versions(const char *text, struct shoal_bucket_settings *s) {
-    uint64_t v;
-    int rc = parse_count(text, 0, SHOAL_VERSIONS_MAX, &v);
-    s->versions = rc == 0 ? (uint32_t)v : s->versions;
-    return rc;
-}
-
-static int take_keep(const char *text, struct shoal_bucket_settings *s) {
-    if (strcmp(text, "forever") == 0) {
-        s->keep_ms = 0;
-        return 0;
-    }
-    uint64_t ms = 0;
-    int rc = parse_duration(text, &ms);
-    s->keep_ms = rc == 0 ? ms : s->keep_ms;
-    return rc == 0 && ms == 0 ? ERR_INVALID : rc;
-}
-
-static int take_files(const char *text, struct shoal_bucket_settings *s) {
-    return parse_count(text, 0, INT64_MAX, &s->files_max);
-}
-
-static int take_size(const char *text, struct shoal_bucket_settings *s) {
-    return parse_size(text, &s->bytes_max);
-}
-
-static int take_versioning(const char *text, struct shoal_bucket_options *o) {
-    o->versioning = strcmp(text, "enabled") == 0 || strcmp(text, "on") == 0 ? SHOAL_VERSIONING_ENABLED
-                    : strcmp(text, "suspended") == 0                        ? SHOAL_VERSIONING_SUSPENDED
-                                                                            : SHOAL_VERSIONING_OFF;
-    return o->versioning == SHOAL_VERSIONING_OFF ? ERR_INVALID : 0;
-}
-
-/* "on", or MODE:Nd or MODE:Ny */
-static int take_object_lock(const char *text, struct shoal_bucket_options *o) {
-    const size_t mode_size = strcspn(text, ":"), size = strlen(text);
-    char digits[PERIOD_DIGITS_MAX + 1];
-    uint64_t period = 0;
-    o->object_lock = true;
-    if (strcmp(text, "on") == 0) {
-        return 0;
-    }
-    for (int mode = SHOAL_RETENTION_GOVERNANCE; mode <= SHOAL_RETENTION_COMPLIANCE; mode++) {
-        if (mode_size == strlen(retention_names[mode]) && memcmp(text, retention_names[mode], mode_size) == 0) {
-            o->default_retention = mode;
-        }
-    }
-    if (o->default_retention == SHOAL_RETENTION_NONE || size < mode_size + 3 ||
-        size - mode_size - 2 > PERIOD_DIGITS_MAX || !strchr("dy", text[size - 1])) {
-        return ERR_INVALID;
-    }
-    const bool years = text[size - 1] == 'y';
-    (void)snprintf(digits, sizeof(digits), "%.*s", (int)(size - mode_size - 2), text + mode_size + 1);
-    int rc = parse_count(digits, 1, years ? YEARS_MAX : DAYS_MAX, &period);
-    *(years ? &o->default_years : &o->default_days) = (uint32_t)period;
-    return rc;
-}
-
-static int take_class(const char *text, struct shoal_storage_policy *p) {
-    p->storage_class = strcasecmp(text, "coded") == 0 ? SHOAL_CLASS_CODED : SHOAL_CLASS_REPLICATED;
-    return strcasecmp(text, class_names[p->storage_class]) == 0 ? 0 : ERR_INVALID;
-}
-
-static int take_after(const char *text, struct shoal_storage_policy *p) {
-    p->after_ms = 0;
-    int rc = strcmp(text, "0") == 0 ? 0 : parse_duration(text, &p->after_ms);
-    return rc == 0 && p->after_ms > AFTER_MS_MAX ? ERR_INVALID : rc;
-}
-
-static int take_compress(const char *text, struct shoal_storage_policy *p) {
-    bool on = strcasecmp(text, "zstd") == 0 || strcasecmp(text, "on") == 0;
-    p->compression = on ? SHOAL_COMPRESS_ZSTD : SHOAL_COMPRESS_NONE;
-    return on || strcasecmp(text, "none") == 0 || strcasecmp(text, "off") == 0 ? 0 : ERR_INVALID;
-}
-
-static const struct bucket_setting settings[] = {
-    {"versions", "give the number of old versions to keep, from 0 to 100", .take = take_versions},
-    {"keep", "give the time to keep old versions, such as 12h, 30d or forever", .take = take_keep},
-    {"files", "give the maximum number of files, or 0 for no limit", .take = take_files},
-    {"size", "give a quota in whole bytes, such as 500GB, or 0 for no limit", .take = take_size},
-    {"versioning", "give enabled or suspended; versioning cannot be turned off", .take_record = take_versioning},
-    {"object-lock", "give on, or a default retention of up to 100 years, such as governance:30d or compliance:7y",
-     .take_record = take_object_lock},
-    {"class", "give replicated or coded", .take_storage = take_class},
-    {"after", "give the age at which files are coded, such as 12h or 30d, or 0 to code them as they are written",
-     .take_storage = take_after},
-    {"compress", "give zstd or none", .take_storage = take_compress},
-};
-
 static const struct bucket_setting *setting_of(const char *text, const char **ret_value) {
     const char *equals = strchr(text, '=');
-    for (size_t i = 0; equals && i < sizeof(settings) / sizeof(settings[0]); i++) {
-        size_t size = strlen(settings[i].key);
-        if (size == (size_t)(equals - text) && memcmp(text, settings[i].key, size) == 0) {
-            *ret_value = equals + 1;
-            return &settings[i];
-        }
-    }
-    return NULL;
+    *ret_value = equals ? equals + 1 : NULL;
+    return equals ? bucket_setting_named(text, (size_t)(equals - text)) : NULL;
 }
 
 /* Of a bucket that had neither setting: versions alone are kept for ever, a time alone is for as many as there may be.
@@ -187,10 +73,9 @@ static int check_settings(struct bucket_command *c) {
             return cli_refuse(&c->args, "bucket: '%s': %s", text, setting->remedy);
         }
     }
-    if (c->record.object_lock && c->record.versioning == SHOAL_VERSIONING_SUSPENDED) {
+    if (!bucket_record_complete(&c->record)) {
         return cli_refuse(&c->args, "bucket: object-lock= needs versioning=enabled");
     }
-    c->record.versioning = c->record.object_lock ? SHOAL_VERSIONING_ENABLED : c->record.versioning;
     return CLI_END;
 }
 
@@ -218,29 +103,13 @@ static bool take_storage(const struct bucket_command *c, struct shoal_storage_po
         if (setting->take_storage) {
             (void)setting->take_storage(value, p);
         }
-        has_delay |= setting->take_storage == take_after;
+        has_delay |= strcmp(setting->key, "after") == 0;
     }
     p->after_ms = p->storage_class == SHOAL_CLASS_CODED ? p->after_ms : 0;
     return !has_delay || p->storage_class == SHOAL_CLASS_CODED;
 }
 
 /* ---- what there is ----------------------------------------------------------------------------------------------- */
-
-static void print_record_json(const struct shoal_bucket_record *r) {
-    char created[FORMAT_TIME_MAX];
-    if (r->created_ms == 0) {
-        return;
-    }
-    format_time(r->created_ms, created);
-    printf(",\"created\":\"%s\",", created);
-    format_json_pair(stdout, "owner", r->owner, strlen(r->owner));
-    printf(",\"versioning\":\"%s\",\"object_lock\":%s", versioning_names[r->versioning],
-           r->object_lock ? "true" : "false");
-    if (r->default_retention != SHOAL_RETENTION_NONE) {
-        printf(",\"retention\":\"%s\",\"retention_days\":%" PRIu32 ",\"retention_years\":%" PRIu32,
-               retention_names[r->default_retention], r->default_days, r->default_years);
-    }
-}
 
 static void print_record(const struct shoal_bucket_record *r) {
     char created[FORMAT_TIME_MAX];
@@ -253,7 +122,7 @@ static void print_record(const struct shoal_bucket_record *r) {
     format_name(stdout, r->owner, strlen(r->owner));
     putchar('\n');
     if (r->default_retention != SHOAL_RETENTION_NONE) {
-        printf("locks     new versions in %s mode for %" PRIu32 " %s%s\n", retention_names[r->default_retention],
+        printf("locks     new versions in %s mode for %" PRIu32 " %s%s\n", bucket_retention_name(r->default_retention),
                period, r->default_days ? "day" : "year", period == 1 ? "" : "s");
     } else if (r->object_lock) {
         puts("locks     versions on request (object lock without a default retention)");
@@ -261,16 +130,8 @@ static void print_record(const struct shoal_bucket_record *r) {
 }
 
 static void print_json(const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
-    const struct shoal_bucket_settings *s = &b->settings;
     putchar('{');
-    format_json_pair(stdout, "name", b->name, strlen(b->name));
-    printf(",\"files\":%" PRIu64 ",\"size\":%" PRIu64 ",\"kept_versions\":%" PRIu64 ",\"kept_size\":%" PRIu64, b->files,
-           b->bytes, b->old_versions, b->old_bytes);
-    printf(",\"versions\":%" PRIu32 ",\"keep_seconds\":%" PRIu64 ",\"files_max\":%" PRIu64 ",\"size_max\":%" PRIu64,
-           s->versions, s->keep_ms / 1000, s->files_max, s->bytes_max);
-    printf(",\"class\":\"%s\",\"after_seconds\":%" PRIu64 ",\"compress\":\"%s\"", class_names[p->storage_class],
-           p->after_ms / 1000, compression_names[p->compression]);
-    print_record_json(&b->record);
+    bucket_print_members(stdout, b, p);
     putchar('}');
 }
 
@@ -349,7 +210,7 @@ static void print_storage(const struct shoal_storage_policy *p) {
         printf("class     coded, %s%s\n", p->after_ms ? "after " : "as files are written", p->after_ms ? after : "");
     }
     if (p->compression != SHOAL_COMPRESS_NONE) {
-        printf("compress  %s\n", compression_names[p->compression]);
+        printf("compress  %s\n", bucket_compression_name(p->compression));
     }
 }
 
@@ -406,18 +267,7 @@ static int refuse(struct bucket_command *c, int status, const char *why) {
 /* A shard that has lost the record, in a rescue for example, gets it back with the same date and owner. A swarm that is
  * not upgraded yet has no records, which matters only if one of their settings was given. */
 static int send_record(struct bucket_command *c, const struct shoal_bucket_record *has) {
-    struct shoal_bucket_options o = c->record;
-    o.size = sizeof(o);
-    o.adopt = true;
-    o.created_ms = has->created_ms;
-    o.owner = has->owner;
-    o.versioning = o.versioning != SHOAL_VERSIONING_OFF ? o.versioning : has->versioning;
-    if (has->object_lock && !o.object_lock) {
-        o.object_lock = true;
-        o.default_retention = has->default_retention;
-        o.default_days = has->default_days;
-        o.default_years = has->default_years;
-    }
+    const struct shoal_bucket_options o = bucket_record_change(&c->record, has);
     int rc = shoal_finish(shoal_bucket_update(c->shoal, c->bucket, &o));
     return rc == SHOAL_ERR_VERSION && c->record.versioning == SHOAL_VERSIONING_OFF ? CLI_DONE : cli_report_last(rc);
 }

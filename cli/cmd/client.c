@@ -28,7 +28,11 @@ static int list_clients(struct shoal *s, bool json) {
     }
     for (bool first = true; rc == 0; rc = shoal_client_next(op, &c), first = false) {
         fputs(json && !first ? "," : "", stdout);
-        (json ? client_print_json : print_row)(c);
+        if (json) {
+            client_print_json(stdout, c);
+        } else {
+            print_row(c);
+        }
     }
     fputs(json && rc >= 0 ? "]\n" : "", stdout);
     return cli_report(op, rc);
@@ -46,7 +50,11 @@ static int show_client(struct shoal *s, const char *name, bool json) {
         return CLI_NOT_FOUND;
     }
     if (rc == 0) {
-        (json ? client_print_json : client_print_fields)(c);
+        if (json) {
+            client_print_json(stdout, c);
+        } else {
+            client_print_fields(c);
+        }
         fputs(json ? "\n" : "", stdout);
     }
     return cli_report(op, rc);

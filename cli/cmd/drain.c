@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "cli/status/node_print.h"
 #include "cli/term/command.h"
 #include "cli/term/eta.h"
 #include "cli/term/format.h"
@@ -112,23 +113,6 @@ static int drain_tell(const struct shoal_node *node) {
     return cli_finish_output();
 }
 
-/* If fewer nodes than replicas remain, no node is left to take over the replicas: they are dropped. */
-static int drain_forecast(const struct shoal_swarm *swarm, const struct shoal_node *leaving) {
-    uint32_t remaining = 0, node = leaving->number, replicas = swarm->replicas;
-    for (size_t i = 0; i < swarm->node_count; i++) {
-        remaining += swarm->nodes[i] != leaving && swarm->nodes[i]->state == SHOAL_NODE_UP;
-    }
-    if (remaining < replicas) {
-        printf("node %u may drain, but every arc would be left with %u of %u replicas; add a node first\n", node,
-               remaining, replicas);
-    } else {
-        char bytes[FORMAT_SIZE_MAX];
-        format_size(leaving->used, bytes);
-        printf("node %u may drain: %u groups would move to other nodes, about %s\n", node, leaving->replicas, bytes);
-    }
-    return cli_finish_output();
-}
-
 static int drain_do(struct drain *d) {
     int exit_code = cli_connect(d->args, NULL, d->interrupt.fd, &d->shoal);
     exit_code = exit_code ? exit_code : member_change(d->args, d->shoal, &d->member, d->action, NULL, &d->node);
@@ -139,8 +123,12 @@ static int drain_do(struct drain *d) {
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
-    return d->action == SHOAL_NODE_CHECK_DRAIN ? drain_forecast(d->reading.swarm, d->reading.node)
-                                               : drain_tell(d->reading.node);
+    if (d->action != SHOAL_NODE_CHECK_DRAIN) {
+        return drain_tell(d->reading.node);
+    }
+    drain_print_forecast(stdout, d->reading.swarm, d->reading.node);
+    putchar('\n');
+    return cli_finish_output();
 }
 
 static int drain_read_options(struct cli_args *args, struct drain *d) {

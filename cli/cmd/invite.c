@@ -116,18 +116,9 @@ static void print_ticket(const struct shoal_ticket *t, bool json) {
         printf("%s  %7u  %-12s  %s  %s  %9u%s%s%s\n", t->id, t->node, t->node_name[0] != '\0' ? t->node_name : "-",
                made, expires, t->uses, t->usable ? "" : "  over", t->client ? "  client:" : "",
                t->client ? shoal_access_name(t->client->access) : "");
-        return;
+    } else {
+        ticket_print_json(stdout, t);
     }
-    printf("{\"id\":\"%s\",\"by\":%u,", t->id, t->node);
-    format_json_pair(stdout, "by_name", t->node_name, strlen(t->node_name));
-    printf(",\"made\":\"%s\",\"expires\":\"%s\",\"uses\":%u,\"over\":%s", made, expires, t->uses,
-           t->usable ? "false" : "true");
-    if (t->client) {
-        fputs(",\"client\":{", stdout);
-        client_print_rights_json(t->client);
-        putchar('}');
-    }
-    putchar('}');
 }
 
 static int list_tickets(struct shoal *s, bool json) {

@@ -280,7 +280,7 @@ static int job_move(struct job_command *j) {
     }
     if (j->args.json) {
         putchar('{');
-        job_print_task_members(task);
+        job_print_task_members(stdout, task);
         puts("}");
     } else {
         printf("task %" PRIu64 " of %s has moved to ", j->task, j->name);

@@ -2,16 +2,13 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
-#include <time.h>
 
-#include "cli/s3/access_key.h"
+#include "cli/s3/key_admin.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/verb_options.h"
 
 #define UPDATE_ATTEMPTS_MAX 20
-#define UPPERCASE_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 
 enum { OPTION_JSON = 256, OPTION_CREATE_BUCKETS, OPTION_SECRET, OPTION_READ, OPTION_WRITE, OPTION_OWNER };
 #define RIGHT_OPTIONS (OPTION_BIT(OPTION_READ) | OPTION_BIT(OPTION_WRITE) | OPTION_BIT(OPTION_OWNER))
@@ -31,43 +28,10 @@ static bool has(const struct key_command *c, int option) {
 
 /* ---- output ----------------------------------------------------------------------------------------------------- */
 
-static void print_rights(unsigned rights, const char *quote) {
-    for (unsigned right = 1; right < S3_RIGHTS_ALL; right <<= 1) {
-        if (rights & right) {
-            printf("%s%s%s%s", rights & (right - 1) ? "," : "", quote, s3_right_name(right), quote);
-        }
-    }
-}
-
-static void print_json(const struct s3_key *key, bool with_secret) {
-    char created[FORMAT_TIME_MAX];
-    format_time(key->created_ms, created);
-    printf("{\"name\":\"%s\",", key->name);
-    format_json_pair(stdout, "access_key", key->access_key, S3_ACCESS_KEY_SIZE);
-    if (with_secret) {
-        putchar(',');
-        format_json_pair(stdout, "secret_key", key->secret_key, S3_SECRET_KEY_SIZE);
-    }
-    printf(",\"created\":\"%s\",\"create_buckets\":%s,\"rights\":[", created, key->creates_buckets ? "true" : "false");
-    for (size_t i = 0; i < key->rule_count; i++) {
-        const struct s3_key_rule *rule = &key->rules[i];
-        fputs(i > 0 ? ",{" : "{", stdout);
-        format_json_pair(stdout, "bucket", rule->bucket, strlen(rule->bucket));
-        putchar(',');
-        format_json_pair(stdout, "prefix", rule->prefix, strlen(rule->prefix));
-        fputs(",\"allow\":[", stdout);
-        print_rights(rule->allowed, "\"");
-        fputs("],\"deny\":[", stdout);
-        print_rights(rule->denied, "\"");
-        fputs("]}", stdout);
-    }
-    fputs("]}", stdout);
-}
-
 static void print_rule(const char *label, const struct s3_key_rule *rule, unsigned rights) {
     if (rights != 0) {
         printf("%-16s", label);
-        print_rights(rights, "");
+        s3_print_rights(stdout, rights, "");
         fputs(" on ", stdout);
         format_name(stdout, rule->bucket, strlen(rule->bucket));
         fputs(rule->prefix[0] ? "/" : "", stdout);
@@ -79,7 +43,7 @@ static void print_rule(const char *label, const struct s3_key_rule *rule, unsign
 static void print_key(const struct key_command *c, const struct s3_key *key, bool with_secret) {
     char created[FORMAT_TIME_MAX];
     if (has(c, OPTION_JSON)) {
-        print_json(key, with_secret);
+        s3_key_print_json(stdout, key, with_secret);
         putchar('\n');
         return;
     }
@@ -137,29 +101,11 @@ static int store(const struct key_command *c, const struct s3_key *key, uint64_t
     return rc == SHOAL_ERR_PRECONDITION ? CLI_PRECONDITION : cli_report_last(rc);
 }
 
-/* Rejection sampling keeps the characters uniform. */
-static bool random_text(const char *alphabet, char *out, size_t size) {
-    for (size_t at = 0; at < size;) {
-        uint8_t byte;
-        if (getrandom(&byte, 1, 0) != 1) {
-            return false;
-        }
-        if (byte % 64 < strlen(alphabet)) {
-            out[at++] = alphabet[byte % 64];
-        }
-    }
-    return true;
-}
-
 /* ---- subcommands ------------------------------------------------------------------------------------------------ */
 
 static int new_key(const struct key_command *c) {
-    struct s3_key key = {.access_key = "SH",
-                         .created_ms = (uint64_t)time(NULL) * 1000,
-                         .creates_buckets = has(c, OPTION_CREATE_BUCKETS)};
-    memcpy(key.name, c->name, strlen(c->name));
-    if (!random_text(UPPERCASE_AND_DIGITS, key.access_key + 2, S3_ACCESS_KEY_SIZE - 2) ||
-        !random_text(UPPERCASE_AND_DIGITS "abcdefghijklmnopqrstuvwxyz", key.secret_key, S3_SECRET_KEY_SIZE)) {
+    struct s3_key key;
+    if (!s3_key_generate(c->name, has(c, OPTION_CREATE_BUCKETS), &key)) {
         cli_error("key new: cannot get random bytes: %s", strerror(errno));
         return CLI_FAILED;
     }
@@ -197,7 +143,7 @@ static int list_keys(const struct key_command *c) {
             exit_code = CLI_FAILED;
         } else if (json) {
             fputs(first ? "" : ",", stdout);
-            print_json(&key, false);
+            s3_key_print_json(stdout, &key, false);
             first = false;
         } else {
             print_row(&key);
@@ -284,23 +230,14 @@ static const struct key_verb {
     {"rm", 2, 2, 0, remove_key},
 };
 
-/* Accepts BUCKET, BUCKET/PREFIX and '*', also after "s3://". */
 static int read_target(struct cli_args *args, const char *text, struct key_command *c) {
-    char probe[SHOAL_NAME_MAX + 2];
-    text += strncmp(text, "s3://", 5) == 0 ? 5 : 0;
-    int size = (int)strcspn(text, "/");
-    c->prefix = text + size + (text[size] == '/');
-    (void)snprintf(probe, sizeof(probe), "%.*s/%s", size, text, c->prefix[0] ? c->prefix : "x");
-    if (strcmp(text, S3_ALL_BUCKETS) != 0 && (size == 0 || shoal_check_name(probe, strlen(probe), NULL) != 0)) {
-        return cli_refuse(args, "key %s: '%s' is not BUCKET, BUCKET/PREFIX or '*'", c->verb, text);
-    }
-    if (c->prefix[0] && c->prefix[strlen(c->prefix) - 1] == '*') {
-        return cli_refuse(args, "key %s: a prefix is not a pattern; leave out the '*' of '%s'", c->verb, text);
+    char why[S3_TARGET_ERROR_SIZE];
+    if (!s3_key_read_target(text, c->bucket, &c->prefix, why)) {
+        return cli_refuse(args, "key %s: %s", c->verb, why);
     }
     if (c->prefix[0] && has(c, OPTION_OWNER)) {
         return cli_refuse(args, "key %s: --owner applies to a whole bucket; leave out the prefix", c->verb);
     }
-    (void)snprintf(c->bucket, sizeof(c->bucket), "%.*s", size, text);
     return CLI_END;
 }
 

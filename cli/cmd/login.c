@@ -60,7 +60,7 @@ static int print_identity(struct shoal *s, const struct login_request *r) {
     struct shoal_op *op = shoal_whoami(s);
     int rc = shoal_whoami_result(op, &c);
     if (rc == 0 && r->json) {
-        client_print_json(c);
+        client_print_json(stdout, c);
         putchar('\n');
     } else if (rc == 0 && r->shows_status) {
         printf("login:       %s\n", shoal_login_name(s) ? shoal_login_name(s) : "from the environment");

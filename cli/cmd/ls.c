@@ -7,6 +7,7 @@
 #include "cli/term/format.h"
 #include "cli/term/name_args.h"
 #include "cli/term/parse.h"
+#include "cli/tree/file_json.h"
 #include "cli/tree/past_listing.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
@@ -25,24 +26,6 @@ struct ls {
 /* Of a folder only the name is known. */
 static bool is_folder(const struct ls *ls, const struct shoal_file *e) {
     return ls->listing.options.folders && e->name[strlen(e->name) - 1] == '/';
-}
-
-static void ls_print_json(struct ls *ls, const struct shoal_file *e) {
-    char version[HEX_SIZE(VERSION_SIZE)], digest[HEX_SIZE(DIGEST_SIZE)], modified[FORMAT_TIME_MAX];
-    fputs(ls->any ? ",\n {" : "[{", stdout);
-    format_json_pair(stdout, "name", e->name, strlen(e->name));
-    if (!is_folder(ls, e)) {
-        hex_encode(e->version.bytes, sizeof(e->version.bytes), version);
-        hex_encode(e->digest.bytes, sizeof(e->digest.bytes), digest);
-        format_time(e->modified_ms, modified);
-        printf(",\"size\":%llu,\"modified\":\"%s\",\"version\":\"%s\",\"digest\":\"%s\"", (unsigned long long)e->size,
-               modified, version, digest);
-    }
-    if (ls->versions) {
-        printf(",\"kept\":%s", e->is_old ? "true" : "false");
-    }
-    fputs(e->is_marker ? ",\"marker\":true" : "", stdout);
-    putchar('}');
 }
 
 static void ls_print_text(const struct ls *ls, const struct shoal_file *e) {
@@ -73,7 +56,8 @@ static bool ls_each(void *ctx, const struct shoal_file *e) {
     struct ls *ls = ctx;
     CHECK(e->name[0] != '\0');
     if (ls->json) {
-        ls_print_json(ls, e);
+        fputs(ls->any ? ",\n " : "[", stdout);
+        file_json_entry(stdout, e, is_folder(ls, e), ls->versions);
     } else {
         ls_print_text(ls, e);
     }

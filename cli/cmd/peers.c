@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/status/node_print.h"
 #include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/connect.h"
@@ -36,39 +37,6 @@ static void print_text(const struct shoal_peer *p) {
     printf("\n");
 }
 
-static void print_json(const struct shoal_peer *p, bool first) {
-    printf("%s{\"node\":%" PRIu32 ",", first ? "" : ",", p->number);
-    format_json_pair(stdout, "name", p->name, strlen(p->name));
-    printf(",\"heard\":%s,\"silent_ms\":", p->reachable ? "true" : "false");
-    if (p->silent_ms == SHOAL_FOREVER) {
-        printf("null,");
-    } else {
-        printf("%" PRIu64 ",", p->reachable ? 0 : p->silent_ms);
-    }
-    format_json_pair(stdout, "way", p->state, strlen(p->state));
-    printf(",");
-    format_json_pair(stdout, "tried", p->last_address, strlen(p->last_address));
-    printf(",");
-    format_json_pair(stdout, "listed", p->listed_address, strlen(p->listed_address));
-    printf(",");
-    format_json_pair(stdout, "said", p->reported_address, strlen(p->reported_address));
-    printf(",\"known\":[");
-    for (size_t i = 0; i < p->address_count; i++) {
-        printf("%s", i > 0 ? "," : "");
-        format_json(stdout, p->addresses[i], strlen(p->addresses[i]));
-    }
-    if (p->path) {
-        printf("],\"path\":\"%s\",", p->path);
-    } else {
-        printf("],\"path\":null,");
-    }
-    if (p->relay != 0) {
-        printf("\"relay\":%" PRIu32 "}", p->relay);
-    } else {
-        printf("\"relay\":null}");
-    }
-}
-
 static int print_all(struct shoal_op *op, bool json) {
     const struct shoal_peer *p;
     int rc = shoal_peer_next(op, &p);
@@ -77,7 +45,8 @@ static int print_all(struct shoal_op *op, bool json) {
     }
     for (bool first = true; rc == 0; rc = shoal_peer_next(op, &p), first = false) {
         if (json) {
-            print_json(p, first);
+            fputs(first ? "" : ",", stdout);
+            peer_print_json(stdout, p);
         } else {
             print_text(p);
         }

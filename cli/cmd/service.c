@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "cli/coord/registration.h"
+#include "cli/coord/service_instance.h"
 #include "cli/coord/space_args.h"
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
@@ -20,7 +21,6 @@
 #define RENEWALS 3 /* within --ttl */
 #define CRITICAL_MS 3600000
 #define INSTANCES_MAX 4096
-#define WEIGHT_MAX 1000
 
 enum {
     OPTION_TAG = 256,
@@ -36,14 +36,6 @@ enum {
     OPTION_TIMEOUT,
     OPTION_INSECURE,
     OPTION_JSON
-};
-
-struct service_instance {
-    char address[HEALTH_ADDRESS_MAX];
-    char reason[HEALTH_REASON_SIZE]; /* of the last check; "" without one */
-    bool passing, tagged, failed;
-    bool lost; /* its lease has expired */
-    uint64_t weight;
 };
 
 struct service_command {
@@ -75,39 +67,6 @@ static int service_deregister(struct service_command *s) {
 
 /* ---- listing ----------------------------------------------------------------------------------------------------- */
 
-static bool has_tag(const json_t *tags, const json_t *wanted) {
-    size_t i, k;
-    const json_t *tag, *one;
-    json_array_foreach(wanted, i, one) {
-        bool found = false;
-        json_array_foreach(tags, k, tag) {
-            found = found || json_equal(tag, one);
-        }
-        if (!found) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static void take_instance(struct service_command *s, const struct shoal_instance *listed) {
-    json_t *about = json_loads(listed->info, 0, NULL);
-    const char *state = json_string_value(json_object_get(about, "state"));
-    json_int_t weight = json_integer_value(json_object_get(about, "weight"));
-    if (state && s->count < INSTANCES_MAX && strlen(listed->address) < HEALTH_ADDRESS_MAX) {
-        struct service_instance *i = &s->instances[s->count++];
-        *i = (struct service_instance){.passing = strcmp(state, "passing") == 0,
-                                       .lost = listed->lost,
-                                       .weight = weight > 0 && weight <= WEIGHT_MAX ? (uint64_t)weight : 1,
-                                       .tagged = has_tag(json_object_get(about, "tags"), s->given.tags)};
-        (void)snprintf(i->address, sizeof(i->address), "%s", listed->address);
-        const char *reason = json_string_value(json_object_get(about, "reason"));
-        (void)snprintf(i->reason, sizeof(i->reason), "%s", reason ? reason : "");
-        i->failed = json_is_true(json_object_get(about, "failed"));
-    }
-    json_decref(about);
-}
-
 static int read_instances(struct service_command *s) {
     const struct shoal_instance *listed;
     struct shoal_op *op = shoal_service_list(s->shoal, s->given.name);
@@ -115,7 +74,7 @@ static int read_instances(struct service_command *s) {
     CHECK(s->instances);
     int rc = shoal_service_is_stale(op, &s->stale);
     while (rc == 0 && (rc = shoal_service_next(op, &listed)) == 0) {
-        take_instance(s, listed);
+        s->count += s->count < INSTANCES_MAX && service_instance_read(listed, s->given.tags, &s->instances[s->count]);
     }
     if (rc == SHOAL_DONE && s->stale) {
         cli_error("service %s: no quorum is reachable; using this node's copy of the list, which may be stale",
@@ -124,27 +83,12 @@ static int read_instances(struct service_command *s) {
     return cli_report(op, rc);
 }
 
-static const char *state_of(const struct service_instance *i) {
-    return i->lost ? "lost" : i->passing ? "passing" : "critical";
-}
-
-static void print_json(const struct service_command *s, const struct service_instance *i) {
-    putchar('{');
-    format_json_pair(stdout, "address", i->address, strlen(i->address));
-    if (i->reason[0] != '\0') {
-        putchar(',');
-        format_json_pair(stdout, "reason", i->reason, strlen(i->reason));
-    }
-    printf(",\"state\":\"%s\",\"weight\":%" PRIu64 ",\"stale\":%s}", state_of(i), i->weight,
-           s->stale ? "true" : "false");
-}
-
 static void print_instance(struct service_command *s, const struct service_instance *i) {
     if (s->given.json) {
         fputs(s->any ? ",\n " : "[", stdout);
-        print_json(s, i);
+        service_instance_print_json(stdout, i, s->stale);
     } else {
-        printf("%-8s  %4" PRIu64 "  ", state_of(i), i->weight);
+        printf("%-8s  %4" PRIu64 "  ", service_instance_state(i), i->weight);
         format_name(stdout, i->address, strlen(i->address));
         if (i->failed) {
             fputs("  ", stdout);
@@ -298,7 +242,7 @@ static int service_resolve(struct service_command *s) {
                                            : strncmp(s->pick, "hash=", 5) == 0  ? pick_by_key(s, s->pick + 5)
                                                                                 : pick_weighted(s);
         if (s->given.json) {
-            print_json(s, i);
+            service_instance_print_json(stdout, i, s->stale);
         } else {
             format_name(stdout, i->address, strlen(i->address));
         }
@@ -388,7 +332,7 @@ static int take_option(struct service_command *s, int option) {
         rc = json_array_append_new(s->given.tags, json_string(optarg)) == 0 ? 0 : SHOAL_ERR_INVALID;
         break;
     case OPTION_WEIGHT:
-        rc = parse_count(optarg, 1, WEIGHT_MAX, &s->given.weight);
+        rc = parse_count(optarg, 1, SERVICE_WEIGHT_MAX, &s->given.weight);
         break;
     case OPTION_CHECK:
         s->given.check = optarg + strspn(optarg, " \t\n");

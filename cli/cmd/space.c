@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/coord/key_format.h"
 #include "cli/coord/space_args.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
@@ -19,18 +20,6 @@ struct space_command {
 };
 
 /* ---- listing ----------------------------------------------------------------------------------------------------- */
-
-static void print_json(const struct shoal_space *s) {
-    putchar('{');
-    format_json_pair(stdout, "name", s->name, strlen(s->name));
-    printf(",\"keys\":%" PRIu64 ",\"size\":%" PRIu64 ",\"size_max\":%s", s->keys, s->bytes,
-           format_json_uint(s->quota_bytes).text);
-    printf(",\"revision\":%s,\"incarnation\":%s,\"oldest\":%s", format_json_uint(s->revision).text,
-           format_json_uint(s->incarnation).text, format_json_uint(s->oldest_revision).text);
-    printf(",\"changes\":%" PRIu64 ",\"changes_size\":%" PRIu64, s->history_changes, s->history_bytes);
-    printf(",\"leases\":%" PRIu64 ",\"late_ends\":%" PRIu64 ",\"watchers\":%" PRIu32 "}", s->leases, s->late_expiries,
-           s->watchers);
-}
 
 static void print_line(const struct shoal_space *s) {
     char size[FORMAT_SIZE_MAX];
@@ -61,7 +50,7 @@ static int space_ls(struct space_command *c) {
     for (; (rc = shoal_space_next(op, &space)) == 0; any = true) {
         if (c->json) {
             fputs(any ? ",\n " : "[", stdout);
-            print_json(space);
+            space_format_json(stdout, space);
         } else {
             print_line(space);
         }
@@ -83,7 +72,7 @@ static int space_stat(struct space_command *c) {
         return CLI_NOT_FOUND;
     }
     if (rc == 0 && c->json) {
-        print_json(space);
+        space_format_json(stdout, space);
         putchar('\n');
     } else if (rc == 0) {
         print_details(space);

@@ -2,85 +2,31 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/name_args.h"
 #include "cli/term/parse.h"
-#include "cli/tree/metadata.h"
+#include "cli/tree/file_json.h"
 #include "crypto/digest.h"
 #include "cli/term/connect.h"
 
-#define MODE_SIZE 16
-
 enum { OPTION_JSON = 256, OPTION_VERSION };
 
-static void stat_print_replicas(const struct shoal_file *f, const char *separator) {
+static void stat_print_replicas(const struct shoal_file *f) {
     for (size_t i = 0; i < f->replica_count; i++) {
-        printf("%s%u", i > 0 ? separator : "", f->replicas[i]);
+        printf("%s%u", i > 0 ? ", " : "", f->replicas[i]);
     }
-}
-
-/* What the file was where it came from; false: that is not known. */
-static bool stat_was(const struct shoal_attributes *a, char mode[MODE_SIZE], char changed[FORMAT_TIME_MAX]) {
-    int64_t ns = (int64_t)a->mtime_ns; /* since 1970, or before */
-    (void)snprintf(mode, MODE_SIZE, "%04o", a->mode & 07777);
-    format_date(ns / 1000000000 - (ns % 1000000000 < 0), changed);
-    return a->mode != 0;
-}
-
-static const char *stat_type(const struct shoal_attributes *a) {
-    return S_ISLNK(a->mode) ? "link" : S_ISDIR(a->mode) ? "directory" : "file";
-}
-
-static void stat_print_owner(const struct shoal_attributes *a, bool json) {
-    struct file_metadata m;
-    metadata_decode(a, &m);
-    if (m.flags & METADATA_OWNER) {
-        printf(json ? ",\"uid\":%u,\"gid\":%u" : "owner     %u:%u\n", m.uid, m.gid);
-    }
-    metadata_release(&m);
-}
-
-static void stat_print_lock(const struct shoal_object_lock *lock, bool json) {
-    char until[FORMAT_TIME_MAX];
-    if (lock->retention != SHOAL_RETENTION_NONE) {
-        format_time(lock->until_ms, until);
-        printf(json ? ",\"retention\":\"%s\",\"retain_until\":\"%s\"" : "locked    in %s mode until %s\n",
-               lock->retention == SHOAL_RETENTION_COMPLIANCE ? "compliance" : "governance", until);
-    }
-    if (lock->legal_hold) {
-        fputs(json ? ",\"legal_hold\":true" : "locked    by a legal hold\n", stdout);
-    }
-}
-
-static void stat_print_attributes_json(const struct shoal_file *f) {
-    const struct shoal_attributes *a = &f->attributes;
-    char mode[MODE_SIZE], changed[FORMAT_TIME_MAX];
-    if (stat_was(a, mode, changed)) {
-        printf(",\"type\":\"%s\",\"mode\":\"%s\",\"changed\":\"%s\"", stat_type(a), mode, changed);
-    }
-    stat_print_owner(a, true);
-    stat_print_lock(&f->lock, true);
-    printf(",\"meta\":{");
-    for (size_t i = 0; i < f->meta_count; i++) {
-        fputs(i > 0 ? "," : "", stdout);
-        format_json(stdout, f->meta[i].key, strlen(f->meta[i].key));
-        putchar(':');
-        format_json(stdout, f->meta[i].value, strlen(f->meta[i].value));
-    }
-    putchar('}');
 }
 
 static void stat_print_attributes(const struct shoal_file *f) {
     const struct shoal_attributes *a = &f->attributes;
-    char mode[MODE_SIZE], changed[FORMAT_TIME_MAX];
-    if (stat_was(a, mode, changed)) {
-        printf("source    a %s of mode %s, changed %s\n", stat_type(a), mode, changed);
+    char mode[FILE_MODE_SIZE], changed[FORMAT_TIME_MAX];
+    if (file_source(a, mode, changed)) {
+        printf("source    a %s of mode %s, changed %s\n", file_source_type(a), mode, changed);
     }
-    stat_print_owner(a, false);
-    stat_print_lock(&f->lock, false);
+    file_print_owner(stdout, a, false);
+    file_print_lock(stdout, &f->lock, false);
     for (size_t i = 0; i < f->meta_count; i++) {
         printf("meta      ");
         format_name(stdout, f->meta[i].key, strlen(f->meta[i].key));
@@ -88,26 +34,6 @@ static void stat_print_attributes(const struct shoal_file *f) {
         format_name(stdout, f->meta[i].value, strlen(f->meta[i].value));
         putchar('\n');
     }
-}
-
-static void stat_print_json(const struct shoal_file *f, const char *version, const char *modified) {
-    char digest[HEX_SIZE(DIGEST_SIZE)];
-    hex_encode(f->digest.bytes, sizeof(f->digest.bytes), digest);
-    putchar('{');
-    format_json_pair(stdout, "name", f->name, strlen(f->name));
-    printf(",\"size\":%llu,\"modified\":\"%s\",\"version\":\"%s\"", (unsigned long long)f->size, modified, version);
-    printf(",\"digest\":\"%s\",\"composed\":%s,\"chunks\":%u,\"inline\":%s,\"arc\":%u", digest,
-           f->composed ? "true" : "false", f->chunks, f->is_inline ? "true" : "false", f->arc);
-    if (f->leader != 0) {
-        printf(",\"leader\":%u", f->leader);
-    } else {
-        printf(",\"leader\":null");
-    }
-    printf(",\"replicas\":[");
-    stat_print_replicas(f, ",");
-    printf("],\"chunk_replicas_min\":%u", f->chunk_replicas_min);
-    stat_print_attributes_json(f);
-    puts("}");
 }
 
 static void stat_print_text(const struct shoal_file *f, const char *version, const char *modified) {
@@ -126,7 +52,7 @@ static void stat_print_text(const struct shoal_file *f, const char *version, con
                f->chunk_replicas_min, f->chunk_replicas_min == 1 ? "" : "s");
     }
     printf("arc       %u\nkept by   node%s ", f->arc, f->replica_count == 1 ? "" : "s");
-    stat_print_replicas(f, ", ");
+    stat_print_replicas(f);
     if (f->leader != 0) {
         printf("; led by node %u\n", f->leader);
     } else {
@@ -143,7 +69,12 @@ static int stat_print(struct shoal_op *op, bool json) {
     }
     hex_encode(f->version.bytes, sizeof(f->version.bytes), version);
     format_time(f->modified_ms, modified);
-    (json ? stat_print_json : stat_print_text)(f, version, modified);
+    if (json) {
+        file_json_details(stdout, f);
+        putchar('\n');
+    } else {
+        stat_print_text(f, version, modified);
+    }
     return cli_finish_output();
 }
 

@@ -1,5 +1,8 @@
 #include "cli/coord/key_format.h"
 
+#include <inttypes.h>
+#include <string.h>
+
 #include "cli/term/format.h"
 #include "node/base/codec.h"
 
@@ -29,5 +32,26 @@ void key_format_json(FILE *out, const struct shoal_key *key) {
     if (key->lease != 0) {
         fprintf(out, ",\"lease\":%s", format_json_uint(key->lease).text);
     }
+    putc('}', out);
+}
+
+void space_format_json(FILE *out, const struct shoal_space *s) {
+    putc('{', out);
+    format_json_pair(out, "name", s->name, strlen(s->name));
+    fprintf(out, ",\"keys\":%" PRIu64 ",\"size\":%" PRIu64 ",\"size_max\":%s", s->keys, s->bytes,
+            format_json_uint(s->quota_bytes).text);
+    fprintf(out, ",\"revision\":%s,\"incarnation\":%s,\"oldest\":%s", format_json_uint(s->revision).text,
+            format_json_uint(s->incarnation).text, format_json_uint(s->oldest_revision).text);
+    fprintf(out, ",\"changes\":%" PRIu64 ",\"changes_size\":%" PRIu64, s->history_changes, s->history_bytes);
+    fprintf(out, ",\"leases\":%" PRIu64 ",\"late_ends\":%" PRIu64 ",\"watchers\":%" PRIu32 "}", s->leases,
+            s->late_expiries, s->watchers);
+}
+
+void lock_format_json(FILE *out, const struct shoal_lock_entry *e) {
+    putc('{', out);
+    format_json_pair(out, "name", e->name, strlen(e->name));
+    fprintf(out, ",\"token\":%s,\"holds\":%s,\"shared\":%s,", format_json_uint(e->token).text,
+            e->holds ? "true" : "false", e->shared ? "true" : "false");
+    format_json_pair(out, "who", e->holder, e->holder_size);
     putc('}', out);
 }

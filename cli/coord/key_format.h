@@ -10,5 +10,7 @@
 void key_format_value(FILE *out, const char *value, size_t size);
 /* Prints {key, value, revision, created, version, lease}, or {key, removed, revision} for a deleted key. */
 void key_format_json(FILE *out, const struct shoal_key *key);
+void space_format_json(FILE *out, const struct shoal_space *s);
+void lock_format_json(FILE *out, const struct shoal_lock_entry *e);
 
 #endif

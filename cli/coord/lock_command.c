@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/coord/space_args.h"
+#include "cli/coord/key_format.h"
 #include "cli/term/format.h"
 #include "cli/term/name_args.h"
 #include "cli/term/parse.h"
@@ -121,15 +122,6 @@ int lock_command_open(const struct lock_command *c, struct shoal **ret_handle) {
 
 /* ---- listing ----------------------------------------------------------------------------------------------------- */
 
-static void print_json(const struct shoal_lock_entry *e) {
-    putchar('{');
-    format_json_pair(stdout, "name", e->name, strlen(e->name));
-    printf(",\"token\":%s,\"holds\":%s,\"shared\":%s,", format_json_uint(e->token).text, e->holds ? "true" : "false",
-           e->shared ? "true" : "false");
-    format_json_pair(stdout, "who", e->holder, e->holder_size);
-    putchar('}');
-}
-
 static void print_line(const struct shoal_lock_entry *e, bool with_name) {
     format_name(stdout, e->name, with_name ? strlen(e->name) : 0);
     printf(" %11" PRIu64 "  %s  %s", e->token, e->holds ? "has it" : "waits ", e->shared ? "shared  " : "");
@@ -149,7 +141,7 @@ int lock_command_list(const struct lock_command *c, enum shoal_lock_kind kind, c
     for (; (rc = shoal_lock_next(op, &entry)) == 0; any = true) {
         if (c->json) {
             fputs(any ? ",\n " : "[", stdout);
-            print_json(entry);
+            lock_format_json(stdout, entry);
         } else {
             print_line(entry, !name);
         }

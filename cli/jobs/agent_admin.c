@@ -15,28 +15,28 @@ static const char *state_of(const struct shoal_agent_info *a) {
     return a->drain == SHOAL_DRAIN_NONE ? "active" : a->attempts > 0 ? "draining" : "drained";
 }
 
-static void print_json_list(const char *name, shoal_strings words) {
-    printf(",\"%s\":[", name);
+static void print_json_list(FILE *out, const char *name, shoal_strings words) {
+    fprintf(out, ",\"%s\":[", name);
     for (size_t i = 0; words && words[i]; i++) {
-        fputs(i > 0 ? "," : "", stdout);
-        format_json(stdout, words[i], strlen(words[i]));
+        fputs(i > 0 ? "," : "", out);
+        format_json(out, words[i], strlen(words[i]));
     }
-    putchar(']');
+    putc(']', out);
 }
 
-static void print_json(const struct shoal_agent_info *a) {
+void agent_print_json(FILE *out, const struct shoal_agent_info *a) {
     const char *const texts[][2] = {{"name", a->name}, {"state", state_of(a)}, {"host", a->host}, {"zone", a->zone}};
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
-        putchar(i == 0 ? '{' : ',');
-        format_json_pair(stdout, texts[i][0], texts[i][1], strlen(texts[i][1]));
+        putc(i == 0 ? '{' : ',', out);
+        format_json_pair(out, texts[i][0], texts[i][1], strlen(texts[i][1]));
     }
-    printf(",\"attempts\":%" PRIu32 ",\"cpus\":%g,\"cpus_reserved\":%g", a->attempts, a->cpu_milli / MILLI,
-           a->cpu_milli_reserved / MILLI);
-    printf(",\"memory\":%s,\"memory_reserved\":%s", format_json_uint(a->memory_bytes).text,
-           format_json_uint(a->memory_bytes_reserved).text);
-    print_json_list("labels", a->labels);
-    print_json_list("features", a->features);
-    putchar('}');
+    fprintf(out, ",\"attempts\":%" PRIu32 ",\"cpus\":%g,\"cpus_reserved\":%g", a->attempts, a->cpu_milli / MILLI,
+            a->cpu_milli_reserved / MILLI);
+    fprintf(out, ",\"memory\":%s,\"memory_reserved\":%s", format_json_uint(a->memory_bytes).text,
+            format_json_uint(a->memory_bytes_reserved).text);
+    print_json_list(out, "labels", a->labels);
+    print_json_list(out, "features", a->features);
+    putc('}', out);
 }
 
 static void print_cell(const char *text, int width) {
@@ -83,7 +83,7 @@ int agent_admin_list(struct shoal *s, const char *pool, bool json) {
         putchar('[');
         for (size_t i = 0; shoal_pool_agent(view, NULL, i, &a) == 0; i++) {
             fputs(i > 0 ? ",\n " : "", stdout);
-            print_json(a);
+            agent_print_json(stdout, a);
         }
         puts("]");
     } else if (exit_code == CLI_DONE) {

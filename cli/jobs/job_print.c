@@ -85,118 +85,118 @@ bool job_print_obstacles(struct shoal_op *view, const char *name) {
 /* ---- JSON -------------------------------------------------------------------------------------------------------- */
 
 /* These print a further member of an object. An empty text and the time 0 are null. */
-static void json_text(const char *name, const char *text) {
-    putchar(',');
+static void json_text(FILE *out, const char *name, const char *text) {
+    putc(',', out);
     if (text && text[0] != '\0') {
-        format_json_pair(stdout, name, text, strlen(text));
+        format_json_pair(out, name, text, strlen(text));
     } else {
-        printf("\"%s\":null", name);
+        fprintf(out, "\"%s\":null", name);
     }
 }
 
-static void json_time(const char *name, uint64_t ms) {
+static void json_time(FILE *out, const char *name, uint64_t ms) {
     char text[FORMAT_TIME_MAX];
     format_time(ms, text);
-    json_text(name, ms != 0 ? text : NULL);
+    json_text(out, name, ms != 0 ? text : NULL);
 }
 
-static void json_number(const char *name, uint64_t number) {
-    printf(",\"%s\":%s", name, format_json_uint(number).text);
+static void json_number(FILE *out, const char *name, uint64_t number) {
+    fprintf(out, ",\"%s\":%s", name, format_json_uint(number).text);
 }
 
-static void json_flag(const char *name, bool flag) {
-    printf(",\"%s\":%s", name, flag ? "true" : "false");
+static void json_flag(FILE *out, const char *name, bool flag) {
+    fprintf(out, ",\"%s\":%s", name, flag ? "true" : "false");
 }
 
-static void json_list(const char *name, shoal_strings list) {
-    printf(",\"%s\":[", name);
+static void json_list(FILE *out, const char *name, shoal_strings list) {
+    fprintf(out, ",\"%s\":[", name);
     for (size_t i = 0; list && list[i]; i++) {
-        fputs(i > 0 ? "," : "", stdout);
-        format_json(stdout, list[i], strlen(list[i]));
+        fputs(i > 0 ? "," : "", out);
+        format_json(out, list[i], strlen(list[i]));
     }
-    putchar(']');
+    putc(']', out);
 }
 
-void job_print_members(const struct shoal_job_info *job) {
-    format_json_pair(stdout, "name", job->spec->name, strlen(job->spec->name));
-    json_text("kind", kind_name(job->spec->kind));
-    json_text("state", shoal_job_state_name(job->state));
-    json_list("command", job->spec->command);
-    json_number("generation", job->generation);
-    json_time("submitted", job->submitted_ms);
-    printf(",\"counts\":{\"total\":%s", format_json_uint(job->tasks).text);
-    json_number("pending", job->pending);
-    json_number("running", job->running);
-    json_number("ready", job->ready);
-    json_number("outdated", job->outdated);
-    json_number("succeeded", job->succeeded);
-    json_number("failed", job->failed);
-    json_number("lost", job->lost);
-    json_number("stopped", job->stopped);
-    putchar('}');
+void job_print_members(FILE *out, const struct shoal_job_info *job) {
+    format_json_pair(out, "name", job->spec->name, strlen(job->spec->name));
+    json_text(out, "kind", kind_name(job->spec->kind));
+    json_text(out, "state", shoal_job_state_name(job->state));
+    json_list(out, "command", job->spec->command);
+    json_number(out, "generation", job->generation);
+    json_time(out, "submitted", job->submitted_ms);
+    fprintf(out, ",\"counts\":{\"total\":%s", format_json_uint(job->tasks).text);
+    json_number(out, "pending", job->pending);
+    json_number(out, "running", job->running);
+    json_number(out, "ready", job->ready);
+    json_number(out, "outdated", job->outdated);
+    json_number(out, "succeeded", job->succeeded);
+    json_number(out, "failed", job->failed);
+    json_number(out, "lost", job->lost);
+    json_number(out, "stopped", job->stopped);
+    putc('}', out);
     if (job->spec->kind == SHOAL_PERIODIC) {
-        json_text("schedule", job->spec->schedule);
-        json_text("time_zone", job->spec->zone);
-        json_time("next", job_next_ms(job));
-        json_number("skipped", job->skipped);
+        json_text(out, "schedule", job->spec->schedule);
+        json_text(out, "time_zone", job->spec->zone);
+        json_time(out, "next", job_next_ms(job));
+        json_number(out, "skipped", job->skipped);
     }
 }
 
-void job_print_task_members(const struct shoal_task_info *task) {
-    printf("\"task\":%s", format_json_uint(task->task).text);
-    json_text("state", shoal_job_state_name(task->state));
-    json_flag("ready", task->ready);
-    json_flag("moving", task->moving);
-    json_text("agent", task->agent);
-    json_number("token", task->token);
-    json_number("generation", task->generation);
-    json_time("tick", task->tick_ms);
-    json_time("started", task->started_ms);
-    json_time("ended", task->ended_ms);
-    json_number("attempts", task->attempts);
-    json_number("failures", task->failures);
-    json_number("evictions", task->evictions);
-    printf(",\"exit_status\":%s",
-           task->exit_status >= 0 && task->signal == 0 ? format_json_int(task->exit_status).text : "null");
-    printf(",\"signal\":%s", task->signal != 0 ? format_json_int(task->signal).text : "null");
-    json_text("message", task->message);
+void job_print_task_members(FILE *out, const struct shoal_task_info *task) {
+    fprintf(out, "\"task\":%s", format_json_uint(task->task).text);
+    json_text(out, "state", shoal_job_state_name(task->state));
+    json_flag(out, "ready", task->ready);
+    json_flag(out, "moving", task->moving);
+    json_text(out, "agent", task->agent);
+    json_number(out, "token", task->token);
+    json_number(out, "generation", task->generation);
+    json_time(out, "tick", task->tick_ms);
+    json_time(out, "started", task->started_ms);
+    json_time(out, "ended", task->ended_ms);
+    json_number(out, "attempts", task->attempts);
+    json_number(out, "failures", task->failures);
+    json_number(out, "evictions", task->evictions);
+    fprintf(out, ",\"exit_status\":%s",
+            task->exit_status >= 0 && task->signal == 0 ? format_json_int(task->exit_status).text : "null");
+    fprintf(out, ",\"signal\":%s", task->signal != 0 ? format_json_int(task->signal).text : "null");
+    json_text(out, "message", task->message);
 }
 
-static void json_details(struct shoal_op *view, const char *name, const struct shoal_job_info *job) {
+void job_print_details_json(FILE *out, struct shoal_op *view, const char *name, const struct shoal_job_info *job) {
     char key[HEX_SIZE(sizeof(job->key.bytes))];
     const struct shoal_task_info *task;
     const struct shoal_agent_info *agent;
     hex_encode(job->key.bytes, sizeof(job->key.bytes), key);
-    putchar('{');
-    job_print_members(job);
-    json_text("key", key);
-    json_time("expires", job->expires_ms);
-    json_list("on", job->spec->selector);
-    json_list("environment", job->spec->environment);
-    json_list("inputs", job->spec->inputs);
-    json_list("outputs", job->spec->outputs);
-    json_list("settings", job->spec->settings);
-    printf(",\"cpus\":%g", job->spec->cpu_milli / 1000.0);
-    json_number("memory", job->spec->memory_bytes);
-    json_number("tries", job->spec->tries);
-    json_number("grace_ms", job->spec->grace_ms);
-    json_flag("movable", job->spec->movable);
-    json_flag("exclusive", job->spec->exclusive);
-    fputs(",\n \"tasks\":[", stdout);
+    putc('{', out);
+    job_print_members(out, job);
+    json_text(out, "key", key);
+    json_time(out, "expires", job->expires_ms);
+    json_list(out, "on", job->spec->selector);
+    json_list(out, "environment", job->spec->environment);
+    json_list(out, "inputs", job->spec->inputs);
+    json_list(out, "outputs", job->spec->outputs);
+    json_list(out, "settings", job->spec->settings);
+    fprintf(out, ",\"cpus\":%g", job->spec->cpu_milli / 1000.0);
+    json_number(out, "memory", job->spec->memory_bytes);
+    json_number(out, "tries", job->spec->tries);
+    json_number(out, "grace_ms", job->spec->grace_ms);
+    json_flag(out, "movable", job->spec->movable);
+    json_flag(out, "exclusive", job->spec->exclusive);
+    fputs(",\n \"tasks\":[", out);
     for (size_t i = 0; shoal_pool_task(view, name, i, &task) == 0; i++) {
-        fputs(i > 0 ? ",\n  {" : "{", stdout);
-        job_print_task_members(task);
-        putchar('}');
+        fputs(i > 0 ? ",\n  {" : "{", out);
+        job_print_task_members(out, task);
+        putc('}', out);
     }
-    fputs("],\n \"agents\":[", stdout);
+    fputs("],\n \"agents\":[", out);
     for (size_t i = 0; shoal_pool_agent(view, name, i, &agent) == 0; i++) {
-        fputs(i > 0 ? ",\n  {" : "{", stdout);
-        format_json_pair(stdout, "name", agent->name, strlen(agent->name));
-        json_flag("fits", agent->reason == NULL);
-        json_text("reason", agent->reason);
-        putchar('}');
+        fputs(i > 0 ? ",\n  {" : "{", out);
+        format_json_pair(out, "name", agent->name, strlen(agent->name));
+        json_flag(out, "fits", agent->reason == NULL);
+        json_text(out, "reason", agent->reason);
+        putc('}', out);
     }
-    puts("]}");
+    fputs("]}", out);
 }
 
 /* ---- tables ------------------------------------------------------------------------------------------------------ */
@@ -263,7 +263,7 @@ void job_print_list(struct shoal_op *view, bool all, bool json) {
         char progress[64];
         if (is_listed(job, all) && json) {
             fputs(count++ > 0 ? ",\n {" : "[{", stdout);
-            job_print_members(job);
+            job_print_members(stdout, job);
             putchar('}');
         } else if (is_listed(job, all)) {
             describe_progress(job, progress, sizeof(progress));
@@ -341,7 +341,8 @@ void job_print_details(struct shoal_op *view, const char *name, bool json) {
         return;
     }
     if (json) {
-        json_details(view, name, job);
+        job_print_details_json(stdout, view, name, job);
+        putchar('\n');
         return;
     }
     const bool finished = job_state_is_final(job->state);

@@ -51,8 +51,7 @@ static int deliver(struct log_reader *r, const struct buf *file, log_sink *sink,
     return 0;
 }
 
-/* Returns SHOAL_DONE if nothing follows yet. */
-static int take_segment(struct log_reader *r, const struct buf *file, log_sink *sink, void *ctx) {
+int log_reader_take(struct log_reader *r, const struct buf *file, log_sink *sink, void *ctx) {
     if (file->error || file->size < LOG_SEGMENT_HEADER_SIZE || file->bytes[0] != LOG_FORMAT) {
         return file->error == SHOAL_ERR_NOMEM ? SHOAL_ERR_NOMEM : SHOAL_ERR_PROTOCOL;
     }
@@ -84,7 +83,7 @@ int log_reader_poll(struct log_reader *r, struct shoal *s, log_sink *sink, void 
     while (rc == 0) {
         log_segment_name(r->folder, r->segment, name);
         rc = read_segment(s, name, &file, error);
-        if (rc == 0 && (rc = take_segment(r, &file, sink, ctx)) < 0) {
+        if (rc == 0 && (rc = log_reader_take(r, &file, sink, ctx)) < 0) {
             (void)snprintf(error, LOG_ERROR_SIZE, "%.300s: %s", name,
                            rc == SHOAL_ERR_PROTOCOL ? "the log is corrupt, or was written by a newer release"
                                                     : shoal_status_text(rc));

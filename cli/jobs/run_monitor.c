@@ -106,14 +106,14 @@ static void print_summary(struct run_monitor *m, const struct shoal_job_info *jo
     }
     if (m->p.args->json) {
         fputs("{\"event\":\"finished\",", stdout);
-        job_print_members(job);
+        job_print_members(stdout, job);
         fputs(",\"tasks\":[", stdout);
     }
     for (size_t i = 0; shoal_pool_task(m->p.view, m->name, i, &task) == 0; i++) {
         m->outcome.exit_code = several ? m->outcome.exit_code : job_task_exit_code(task);
         if (m->p.args->json) {
             fputs(i > 0 ? ",{" : "{", stdout);
-            job_print_task_members(task);
+            job_print_task_members(stdout, task);
             putchar('}');
         }
     }

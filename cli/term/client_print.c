@@ -12,32 +12,48 @@ void client_print_prefixes(const struct shoal_client *c) {
     fputs(c->prefix_count == 0 ? "all names" : "", stdout);
 }
 
-void client_print_rights_json(const struct shoal_client *c) {
-    format_json_pair(stdout, "name", c->name, strlen(c->name));
-    printf(",\"access\":\"%s\",\"prefixes\":[", shoal_access_name(c->access));
+static void print_rights_json(FILE *out, const struct shoal_client *c) {
+    format_json_pair(out, "name", c->name, strlen(c->name));
+    fprintf(out, ",\"access\":\"%s\",\"prefixes\":[", shoal_access_name(c->access));
     for (size_t i = 0; i < c->prefix_count; i++) {
-        fputs(i > 0 ? "," : "", stdout);
-        format_json(stdout, c->prefixes[i], strlen(c->prefixes[i]));
+        fputs(i > 0 ? "," : "", out);
+        format_json(out, c->prefixes[i], strlen(c->prefixes[i]));
     }
-    putchar(']');
+    putc(']', out);
 }
 
-void client_print_json(const struct shoal_client *c) {
+void client_print_json(FILE *out, const struct shoal_client *c) {
     char time[FORMAT_TIME_MAX];
-    putchar('{');
-    client_print_rights_json(c);
-    printf(",\"key\":\"%s\",", c->key);
+    putc('{', out);
+    print_rights_json(out, c);
+    fprintf(out, ",\"key\":\"%s\",", c->key);
     if (c->ticket_id[0] != '\0') {
         format_time(c->created_ms, time);
-        format_json_pair(stdout, "created_by", c->created_by, strlen(c->created_by));
-        printf(",\"created\":\"%s\",\"ticket\":\"%s\",", time, c->ticket_id);
+        format_json_pair(out, "created_by", c->created_by, strlen(c->created_by));
+        fprintf(out, ",\"created\":\"%s\",\"ticket\":\"%s\",", time, c->ticket_id);
     }
     if (c->expires_ms == 0) {
-        fputs("\"expires\":null}", stdout);
+        fputs("\"expires\":null}", out);
     } else {
         format_time(c->expires_ms, time);
-        printf("\"expires\":\"%s\"}", time);
+        fprintf(out, "\"expires\":\"%s\"}", time);
     }
+}
+
+void ticket_print_json(FILE *out, const struct shoal_ticket *t) {
+    char made[FORMAT_TIME_MAX], expires[FORMAT_TIME_MAX];
+    format_time(t->created_ms, made);
+    format_time(t->expires_ms, expires);
+    fprintf(out, "{\"id\":\"%s\",\"by\":%u,", t->id, t->node);
+    format_json_pair(out, "by_name", t->node_name, strlen(t->node_name));
+    fprintf(out, ",\"made\":\"%s\",\"expires\":\"%s\",\"uses\":%u,\"over\":%s", made, expires, t->uses,
+            t->usable ? "false" : "true");
+    if (t->client) {
+        fputs(",\"client\":{", out);
+        print_rights_json(out, t->client);
+        putc('}', out);
+    }
+    putc('}', out);
 }
 
 void client_print_fields(const struct shoal_client *c) {

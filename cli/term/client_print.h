@@ -2,14 +2,15 @@
 #ifndef SHOAL_CLIENT_PRINT_H
 #define SHOAL_CLIENT_PRINT_H
 
+#include <stdio.h>
+
 #include "cli/lib/shoal.h"
 
 /* Prints the prefixes separated by commas, or "all names". */
 void client_print_prefixes(const struct shoal_client *c);
-/* Prints the members "name", "access" and "prefixes" of a JSON object. */
-void client_print_rights_json(const struct shoal_client *c);
 /* Prints a JSON object, or lines of the form "field: value". Both leave out the origin of a client that lacks one. */
-void client_print_json(const struct shoal_client *c);
+void client_print_json(FILE *out, const struct shoal_client *c);
+void ticket_print_json(FILE *out, const struct shoal_ticket *t);
 void client_print_fields(const struct shoal_client *c);
 
 #endif

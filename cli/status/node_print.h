@@ -1,0 +1,13 @@
+/* Output about single nodes that commands and the dashboard share. */
+#ifndef SHOAL_CLI_STATUS_NODE_PRINT_H
+#define SHOAL_CLI_STATUS_NODE_PRINT_H
+
+#include <stdio.h>
+
+#include "cli/lib/shoal.h"
+
+void peer_print_json(FILE *out, const struct shoal_peer *p);
+/* Prints the effect of a drain that has passed its dry run, without a newline. */
+void drain_print_forecast(FILE *out, const struct shoal_swarm *swarm, const struct shoal_node *leaving);
+
+#endif

@@ -1,0 +1,265 @@
+#include "cli/term/bucket_settings.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <strings.h>
+
+#include "cli/term/format.h"
+#include "cli/term/parse.h"
+#include "crypto/errors.h"
+
+#define PERIOD_DIGITS_MAX 5
+#define DAYS_MAX 36500
+#define YEARS_MAX 100
+#define AFTER_MS_MAX ((uint64_t)DAYS_MAX * 24 * 3600 * 1000)
+
+static const char *const versioning_names[] = {"off", "enabled", "suspended"};
+static const char *const retention_names[] = {"none", "governance", "compliance"};
+static const char *const class_names[] = {"replicated", "coded"};
+static const char *const compression_names[] = {"none", "zstd"};
+
+static int take_versions(const char *text, struct shoal_bucket_settings *s) {
+    uint64_t v;
+    int rc = parse_count(text, 0, SHOAL_VERSIONS_MAX, &v);
+    s->versions = rc == 0 ? (uint32_t)v : s->versions;
+    return rc;
+}
+
+static int take_keep(const char *text, struct shoal_bucket_settings *s) {
+    if (strcmp(text, "forever") == 0) {
+        s->keep_ms = 0;
+        return 0;
+    }
+    uint64_t ms = 0;
+    int rc = parse_duration(text, &ms);
+    s->keep_ms = rc == 0 ? ms : s->keep_ms;
+    return rc == 0 && ms == 0 ? ERR_INVALID : rc;
+}
+
+static int take_files(const char *text, struct shoal_bucket_settings *s) {
+    return parse_count(text, 0, INT64_MAX, &s->files_max);
+}
+
+static int take_size(const char *text, struct shoal_bucket_settings *s) {
+    return parse_size(text, &s->bytes_max);
+}
+
+static int take_versioning(const char *text, struct shoal_bucket_options *o) {
+    o->versioning = strcmp(text, "enabled") == 0 || strcmp(text, "on") == 0 ? SHOAL_VERSIONING_ENABLED
+                    : strcmp(text, "suspended") == 0                        ? SHOAL_VERSIONING_SUSPENDED
+                                                                            : SHOAL_VERSIONING_OFF;
+    return o->versioning == SHOAL_VERSIONING_OFF ? ERR_INVALID : 0;
+}
+
+/* "on", or MODE:Nd or MODE:Ny */
+static int take_object_lock(const char *text, struct shoal_bucket_options *o) {
+    const size_t mode_size = strcspn(text, ":"), size = strlen(text);
+    char digits[PERIOD_DIGITS_MAX + 1];
+    uint64_t period = 0;
+    o->object_lock = true;
+    if (strcmp(text, "on") == 0) {
+        return 0;
+    }
+    for (int mode = SHOAL_RETENTION_GOVERNANCE; mode <= SHOAL_RETENTION_COMPLIANCE; mode++) {
+        if (mode_size == strlen(retention_names[mode]) && memcmp(text, retention_names[mode], mode_size) == 0) {
+            o->default_retention = mode;
+        }
+    }
+    if (o->default_retention == SHOAL_RETENTION_NONE || size < mode_size + 3 ||
+        size - mode_size - 2 > PERIOD_DIGITS_MAX || !strchr("dy", text[size - 1])) {
+        return ERR_INVALID;
+    }
+    const bool years = text[size - 1] == 'y';
+    (void)snprintf(digits, sizeof(digits), "%.*s", (int)(size - mode_size - 2), text + mode_size + 1);
+    int rc = parse_count(digits, 1, years ? YEARS_MAX : DAYS_MAX, &period);
+    *(years ? &o->default_years : &o->default_days) = (uint32_t)period;
+    return rc;
+}
+
+static int take_class(const char *text, struct shoal_storage_policy *p) {
+    p->storage_class = strcasecmp(text, "coded") == 0 ? SHOAL_CLASS_CODED : SHOAL_CLASS_REPLICATED;
+    return strcasecmp(text, class_names[p->storage_class]) == 0 ? 0 : ERR_INVALID;
+}
+
+static int take_after(const char *text, struct shoal_storage_policy *p) {
+    p->after_ms = 0;
+    int rc = strcmp(text, "0") == 0 ? 0 : parse_duration(text, &p->after_ms);
+    return rc == 0 && p->after_ms > AFTER_MS_MAX ? ERR_INVALID : rc;
+}
+
+static int take_compress(const char *text, struct shoal_storage_policy *p) {
+    bool on = strcasecmp(text, "zstd") == 0 || strcasecmp(text, "on") == 0;
+    p->compression = on ? SHOAL_COMPRESS_ZSTD : SHOAL_COMPRESS_NONE;
+    return on || strcasecmp(text, "none") == 0 || strcasecmp(text, "off") == 0 ? 0 : ERR_INVALID;
+}
+
+static void show_duration(FILE *out, uint64_t ms, const char *zero) {
+    char text[FORMAT_DURATION_MAX];
+    format_duration(ms, text);
+    fputs(ms > 0 ? text : zero, out);
+}
+
+static void show_versions(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
+    (void)p;
+    fprintf(out, "%" PRIu32, b->settings.versions);
+}
+
+static void show_keep(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
+    (void)p;
+    show_duration(out, b->settings.keep_ms, "forever");
+}
+
+static void show_files(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
+    (void)p;
+    fprintf(out, "%" PRIu64, b->settings.files_max);
+}
+
+/* Uses the largest unit that loses nothing. */
+static void show_size(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
+    (void)p;
+    static const struct {
+        uint64_t bytes;
+        const char *name;
+    } units[] = {{UINT64_C(1) << 40, " TiB"},
+                 {1000000000000, " TB"},
+                 {1 << 30, " GiB"},
+                 {1000000000, " GB"},
+                 {1 << 20, " MiB"},
+                 {1000000, " MB"},
+                 {1, ""}};
+    size_t i = 0;
+    while (units[i].bytes > 1 && (b->settings.bytes_max == 0 || b->settings.bytes_max % units[i].bytes != 0)) {
+        i++;
+    }
+    fprintf(out, "%" PRIu64 "%s", b->settings.bytes_max / units[i].bytes, units[i].name);
+}
+
+static void show_versioning(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
+    (void)p;
+    fputs(versioning_names[b->record.versioning], out);
+}
+
+static void show_object_lock(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
+    (void)p;
+    const struct shoal_bucket_record *r = &b->record;
+    if (r->default_retention == SHOAL_RETENTION_NONE) {
+        fputs(r->object_lock ? "on" : "off", out);
+    } else {
+        fprintf(out, "%s:%" PRIu32 "%c", retention_names[r->default_retention], r->default_days + r->default_years,
+                r->default_years > 0 ? 'y' : 'd');
+    }
+}
+
+static void show_class(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
+    (void)b;
+    fputs(class_names[p->storage_class], out);
+}
+
+static void show_after(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
+    (void)b;
+    show_duration(out, p->after_ms, "0");
+}
+
+static void show_compress(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
+    (void)b;
+    fputs(compression_names[p->compression], out);
+}
+
+static const struct bucket_setting settings[] = {
+    {"versions", "give the number of old versions to keep, from 0 to 100", show_versions, .take = take_versions},
+    {"keep", "give the time to keep old versions, such as 12h, 30d or forever", show_keep, .take = take_keep},
+    {"files", "give the maximum number of files, or 0 for no limit", show_files, .take = take_files},
+    {"size", "give a quota in whole bytes, such as 500GB, or 0 for no limit", show_size, .take = take_size},
+    {"versioning", "give enabled or suspended; versioning cannot be turned off", show_versioning,
+     .take_record = take_versioning},
+    {"object-lock", "give on, or a default retention of up to 100 years, such as governance:30d or compliance:7y",
+     show_object_lock, .take_record = take_object_lock},
+    {"class", "give replicated or coded", show_class, .take_storage = take_class},
+    {"after", "give the age at which files are coded, such as 12h or 30d, or 0 to code them as they are written",
+     show_after, .take_storage = take_after},
+    {"compress", "give zstd or none", show_compress, .take_storage = take_compress},
+};
+
+const struct bucket_setting *bucket_setting_named(const char *key, size_t size) {
+    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
+        if (size == strlen(settings[i].key) && memcmp(key, settings[i].key, size) == 0) {
+            return &settings[i];
+        }
+    }
+    return NULL;
+}
+
+bool bucket_record_complete(struct shoal_bucket_options *given) {
+    if (given->object_lock && given->versioning == SHOAL_VERSIONING_SUSPENDED) {
+        return false;
+    }
+    given->versioning = given->object_lock ? SHOAL_VERSIONING_ENABLED : given->versioning;
+    return true;
+}
+
+struct shoal_bucket_options bucket_record_change(const struct shoal_bucket_options *given,
+                                                 const struct shoal_bucket_record *has) {
+    struct shoal_bucket_options o = *given;
+    o.size = sizeof(o);
+    o.adopt = true;
+    o.created_ms = has->created_ms;
+    o.owner = has->owner;
+    o.versioning = o.versioning != SHOAL_VERSIONING_OFF ? o.versioning : has->versioning;
+    if (has->object_lock && !o.object_lock) {
+        o.object_lock = true;
+        o.default_retention = has->default_retention;
+        o.default_days = has->default_days;
+        o.default_years = has->default_years;
+    }
+    return o;
+}
+
+const char *bucket_versioning_name(int versioning) {
+    return versioning_names[versioning];
+}
+
+const char *bucket_retention_name(int retention) {
+    return retention_names[retention];
+}
+
+const char *bucket_compression_name(int compression) {
+    return compression_names[compression];
+}
+
+static void print_record_json(FILE *out, const struct shoal_bucket_record *r) {
+    char created[FORMAT_TIME_MAX];
+    if (r->created_ms == 0) {
+        return;
+    }
+    format_time(r->created_ms, created);
+    fprintf(out, ",\"created\":\"%s\",", created);
+    format_json_pair(out, "owner", r->owner, strlen(r->owner));
+    fprintf(out, ",\"versioning\":\"%s\",\"object_lock\":%s", versioning_names[r->versioning],
+            r->object_lock ? "true" : "false");
+    if (r->default_retention != SHOAL_RETENTION_NONE) {
+        fprintf(out, ",\"retention\":\"%s\",\"retention_days\":%" PRIu32 ",\"retention_years\":%" PRIu32,
+                retention_names[r->default_retention], r->default_days, r->default_years);
+    }
+}
+
+void bucket_print_members(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
+    const struct shoal_bucket_settings *s = &b->settings;
+    format_json_pair(out, "name", b->name, strlen(b->name));
+    fprintf(out, ",\"files\":%" PRIu64 ",\"size\":%" PRIu64 ",\"kept_versions\":%" PRIu64 ",\"kept_size\":%" PRIu64,
+            b->files, b->bytes, b->old_versions, b->old_bytes);
+    fprintf(out,
+            ",\"versions\":%" PRIu32 ",\"keep_seconds\":%" PRIu64 ",\"files_max\":%" PRIu64 ",\"size_max\":%" PRIu64,
+            s->versions, s->keep_ms / 1000, s->files_max, s->bytes_max);
+    fprintf(out, ",\"class\":\"%s\",\"after_seconds\":%" PRIu64 ",\"compress\":\"%s\"", class_names[p->storage_class],
+            p->after_ms / 1000, compression_names[p->compression]);
+    print_record_json(out, &b->record);
+}
+
+void bucket_print_settings(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
+    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
+        fprintf(out, "%c\"%s\":\"", i == 0 ? '{' : ',', settings[i].key);
+        settings[i].show(out, b, p);
+        putc('"', out);
+    }
+    putc('}', out);
+}

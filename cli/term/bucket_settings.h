@@ -1,0 +1,36 @@
+/* The settings of a bucket as people type them, and a bucket as JSON, for 'shoal bucket' and the dashboard. */
+#ifndef SHOAL_CLI_BUCKET_SETTINGS_H
+#define SHOAL_CLI_BUCKET_SETTINGS_H
+
+#include <stdio.h>
+
+#include "cli/lib/shoal_storage.h"
+
+struct bucket_setting {
+    const char *key, *remedy;
+    /* Prints the value in a form that the setting accepts, or "off". */
+    void (*show)(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p);
+    /* One of these is set. Each returns 0 or ERR_INVALID. */
+    int (*take)(const char *text, struct shoal_bucket_settings *s);
+    int (*take_record)(const char *text, struct shoal_bucket_options *o);
+    int (*take_storage)(const char *text, struct shoal_storage_policy *p);
+};
+
+/* Returns NULL if there is none. */
+const struct bucket_setting *bucket_setting_named(const char *key, size_t size);
+/* Enables versioning for an object lock. Returns false if it was given as suspended. */
+bool bucket_record_complete(struct shoal_bucket_options *given);
+/* The options of shoal_bucket_update that change what was given, and keep the rest of the record. */
+struct shoal_bucket_options bucket_record_change(const struct shoal_bucket_options *given,
+                                                 const struct shoal_bucket_record *has);
+
+const char *bucket_versioning_name(int versioning);
+const char *bucket_retention_name(int retention);
+const char *bucket_compression_name(int compression);
+
+/* Prints the members of a JSON object, without its braces. */
+void bucket_print_members(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p);
+/* Prints a JSON object with the text of each setting. */
+void bucket_print_settings(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p);
+
+#endif
