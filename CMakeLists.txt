@@ -131,6 +131,7 @@ target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_node shoal_uv shoal_impor
 target_include_directories(shoal_cli SYSTEM PRIVATE ${CURL_INCLUDE_DIRS} ${MICROHTTPD_INCLUDE_DIRS} ${OPENSSL_INCLUDE_DIRS})
 target_link_libraries(shoal_cli PRIVATE ${CMAKE_DL_LIBS})
 include(cli/source_commit.cmake)
+include(cli/web/assets.cmake)
 add_executable(shoal cli/main.c)
 target_link_libraries(shoal PRIVATE shoal_cli shoal_options)
 

@@ -49,6 +49,7 @@
     COMMAND(agent) \
     TOPIC("Monitor a swarm") \
     COMMAND(status) \
+    COMMAND(web) \
     COMMAND(peers) \
     COMMAND(metrics) \
     COMMAND(bench) \

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds shoal, starts a swarm of three nodes and an S3 gateway on this machine, and shows that files outlive a node:
+# Builds shoal, starts three nodes, an S3 gateway and the dashboard on this machine, and shows that files outlive a node:
 #
 #   sh cli/quickstart.sh         build, start, try; leaves the swarm running
 #   sh cli/quickstart.sh stop    stops the swarm; what it stores stays
@@ -19,7 +19,7 @@ if [ ${#dir} -gt 90 ]; then
 fi
 stop="sh $here/cli/quickstart.sh stop"
 packages="gcc libc6-dev cmake ninja-build pkg-config libsodium-dev libuv1-dev liblmdb-dev libisal-dev libc-ares-dev libcbor-dev libjansson-dev libbsd-dev libcurl4-openssl-dev
-libmicrohttpd-dev libssl-dev libexpat1-dev libzstd-dev uthash-dev"
+libmicrohttpd-dev libssl-dev libexpat1-dev libzstd-dev libjs-chart.js uthash-dev"
 
 say() {
 	printf '%s\n' "$*"
@@ -70,8 +70,8 @@ build_shoal() {
 	}
 }
 
-# The process of node $1, or of the gateway for "s3", when it runs: then it holds the lock in its directory, where its number stands. One that is
-# just starting could not take the lock while this looks, so only those are asked about that are not.
+# Prints the process of node $1, or of the gateway "s3" or "web", if it runs. It then holds the lock in its directory,
+# which contains its number. Do not use this on one that is starting, which could fail to take the lock meanwhile.
 node_pid() {
 	lock=$dir/$1/lock
 	if [ ! -f "$lock" ]; then
@@ -107,12 +107,17 @@ node_gone() {
 	! node_pid "$1" >/dev/null
 }
 
-stop_nodes() {
-	if pid=$(node_pid s3); then
-		say "Stopping the S3 gateway (process $pid)"
+stop_gateway() { # COMMAND DESCRIPTION
+	if pid=$(node_pid "$1"); then
+		say "Stopping $2 (process $pid)"
 		kill "$pid" 2>/dev/null || true
-		wait_for 40 node_gone s3 || fail "the S3 gateway (process $pid) did not stop"
+		wait_for 40 node_gone "$1" || fail "$2 (process $pid) did not stop"
 	fi
+}
+
+stop_nodes() {
+	stop_gateway web "the dashboard"
+	stop_gateway s3 "the S3 gateway"
 	for n in 1 2 3; do
 		if pid=$(node_pid "$n"); then
 			say "Stopping node $n (process $pid)"
@@ -256,23 +261,36 @@ key_field() {
 	sed -n "s/.*\"$1\": *\"\([^\"]*\)\".*/\1/p" "$dir/s3/key.json"
 }
 
-# The gateway inherits a lock, so that node_pid finds it as it finds a node. Port 0 selects any free port.
-start_gateway() {
+# A gateway inherits a lock, so that node_pid finds it as it finds a node. Port 0 selects any free port. Sets $url.
+start_gateway() { # COMMAND DESCRIPTION PORT
+	mkdir -p "$dir/$1"
+	gateway_port=$3
+	port_is_free "$gateway_port" || gateway_port=0
+	: >"$dir/$1.log"
+	setsid flock --no-fork "$dir/$1/lock" "$shoal" "$1" -d "$dir/2" --listen "127.0.0.1:$gateway_port" \
+		</dev/null >>"$dir/$1.log" 2>&1 &
+	say $! | tee "$dir/$1.pid" >"$dir/$1/lock"
+	wait_for 30 node_ready_or_dead "$1" || true
+	url=$(sed -n 's/^ready:.* //p' "$dir/$1.log")
+	[ -n "$url" ] || fail "$2 did not start; its log is $dir/$1.log; to stop the nodes: $stop"
+}
+
+start_s3() {
 	say "Starting an S3 gateway on node 2"
 	mkdir -p "$dir/s3"
 	if ! "$shoal" key -d "$dir/2" show quickstart --secret --json >"$dir/s3/key.json" 2>/dev/null; then
 		"$shoal" key -d "$dir/2" new quickstart --create-buckets --json >"$dir/s3/key.json"
 		"$shoal" key -d "$dir/2" allow quickstart '*' >/dev/null
 	fi
-	s3_port=3900
-	port_is_free "$s3_port" || s3_port=0
-	: >"$dir/s3.log"
-	setsid flock --no-fork "$dir/s3/lock" "$shoal" s3 -d "$dir/2" --listen "127.0.0.1:$s3_port" \
-		</dev/null >>"$dir/s3.log" 2>&1 &
-	say $! | tee "$dir/s3.pid" >"$dir/s3/lock"
-	wait_for 30 node_ready_or_dead s3 || true
-	endpoint=$(sed -n 's/^ready: .* at //p' "$dir/s3.log")
-	[ -n "$endpoint" ] || fail "the S3 gateway did not start; its log is $dir/s3.log; to stop the nodes: $stop"
+	start_gateway s3 "the S3 gateway" 3900
+	endpoint=$url
+}
+
+start_dashboard() {
+	say "Starting the dashboard on node 2"
+	start_gateway web "the dashboard" 3901
+	dashboard=$url
+	login_link=$("$shoal" web login -d "$dir/2" --url "$dashboard")
 }
 
 print_hints() {
@@ -289,6 +307,12 @@ Or use any S3 client, such as the AWS CLI:
 
   AWS_ACCESS_KEY_ID=$(key_field access_key) AWS_SECRET_ACCESS_KEY=$(key_field secret_key) \\
     aws --endpoint-url $endpoint --region us-east-1 s3 ls s3://quickstart
+
+Open the dashboard within 10 minutes:
+
+  $login_link
+
+The link works once. For another one: $shoal web login -d $dir/2 --url $dashboard
 
 Stop it:
 
@@ -328,5 +352,6 @@ choose_ports
 found_swarm
 start_swarm
 try_swarm
-start_gateway
+start_s3
+start_dashboard
 print_hints

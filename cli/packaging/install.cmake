@@ -11,13 +11,17 @@ endfunction()
 shoal_unit(shoal.service "Shoal storage node" "")
 shoal_unit(shoal@.service "Shoal storage node %i" "-%i")
 set(units ${packaging_out}/shoal.service ${packaging_out}/shoal@.service ${packaging}/shoal-agent.service
-    ${packaging}/shoal-s3.service)
-set(configurations ${packaging}/node.conf ${packaging}/agent.conf ${packaging}/s3.conf)
+    ${packaging}/shoal-s3.service ${packaging}/shoal-web.service)
+set(configurations ${packaging}/node.conf ${packaging}/agent.conf ${packaging}/s3.conf ${packaging}/web.conf)
 
 # `shoal setup` looks for these templates in ../share/shoal, relative to the program.
 install(FILES ${units} ${configurations} DESTINATION share/shoal)
 
 install(DIRECTORY cli/manual DESTINATION ${CMAKE_INSTALL_DOCDIR} FILES_MATCHING PATTERN "*.md")
+install(FILES cli/web/alerts.yml DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
+# The program contains Chart.js.
+install(FILES /usr/share/doc/libjs-chart.js/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR}/licences
+        RENAME libjs-chart.js.txt OPTIONAL)
 install(FILES README.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR} OPTIONAL)
 

@@ -1,4 +1,4 @@
-# shoal-portable is the program in the tarball. Except for `shoal s3`, it needs only the C library from the system.
+# shoal-portable is the program in the tarball. Except for its HTTP servers, it needs only the system's C library.
 #
 # Every other library is linked statically if its static archive is installed. Debian has none for libcbor and ISA-L,
 # so the tarball carries their shared objects in lib/shoal, where the program finds them through its RUNPATH. Either

@@ -165,6 +165,12 @@ expect 0 "the agent starts" as_root 'install -m 644 ~alice/trusted-keys /etc/sho
 expect 0 "a job runs as the package's user" as_user alice 'shoal run -- id -un </dev/null | grep -x shoal-jobs'
 expect 0 "the agent stops" as_root 'systemctl stop shoal-agent'
 unit_has shoal-agent Result success || fail "the agent does not stop cleanly"
+expect 0 "the dashboard starts" as_root 'systemctl start shoal-web'
+expect 0 "the sandboxed dashboard accepts a token" as_root "bash -c 'exec 3<>/dev/tcp/127.0.0.1/3901
+    printf \"GET /api/overview HTTP/1.0\r\nHost: localhost\r\nAuthorization: Bearer %s\r\n\r\n\" \$(shoal web token) >&3
+    grep -q verdict <&3'"
+expect 0 "the dashboard stops" as_root 'systemctl stop shoal-web'
+unit_has shoal-web Result success || fail "the dashboard does not stop cleanly"
 
 # shellcheck disable=SC2016 # the shell in the container expands it
 expect 0 "a member can read no file of the node" as_user alice \

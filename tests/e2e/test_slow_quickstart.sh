@@ -35,6 +35,10 @@ ok "quickstart starts three nodes and shows a file that outlives one"
 "$SHOAL" drain -d "$work/q/1" >/dev/null || fail "node 1 is not drained"
 expect 0 "it runs a second time, over the first, of which a node has left" sh "$script"
 [ "$(quickstart_pids | wc -l)" -eq 3 ] || fail "there should be three nodes"
+link=$(grep -o 'http://.*/login?code=.*' "$work/stdout")
+python3 -c 'import sys, urllib.request as u; u.build_opener(u.ProxyHandler({})).open(sys.argv[1])' "$link" ||
+    fail "the login link that it prints does not work"
+ok "the login link that it prints works"
 if install_s3_clients >/dev/null 2>&1; then
     hint=$(grep -A 1 AWS_ACCESS_KEY_ID "$work/stdout")
     expect 0 "the aws command that it prints works" \
@@ -42,7 +46,7 @@ if install_s3_clients >/dev/null 2>&1; then
     grep -q ' shoal$' "$work/stdout" || fail "aws does not list the stored file"
 fi
 
-stopped="$(quickstart_pids) $(cat "$work/q/s3.pid")"
+stopped="$(quickstart_pids) $(cat "$work/q/s3.pid" "$work/q/web.pid")"
 expect 0 "it stops its nodes" sh "$script" stop
 for pid in $stopped; do
     ! grep -qs "$work/q" "/proc/$pid/cmdline" || fail "process $pid of the quick start still runs"

@@ -59,10 +59,11 @@ BEGIN {
     allow("cli/jobs", "cli/tree cli/coord")
     allow("cli/http", "node/base")
     allow("cli/s3", "cli/http cli/term cli/proc")
-    allow("cli/cmd", "cli/jobs cli/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
+    allow("cli/web", "cli/s3 cli/jobs cli/status")
+    allow("cli/cmd", "cli/web cli/jobs cli/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
     allow("cli", "cli/cmd")
     allow("cli/daemon", "node/uv cli/daemon/import cli/lib cli/tree cli/coord")
-    commands = "cli cli/term cli/tree cli/coord cli/status cli/bench cli/backup cli/jobs cli/http cli/s3 cli/daemon cli/cmd"
+    commands = "cli cli/term cli/tree cli/coord cli/status cli/bench cli/backup cli/jobs cli/http cli/s3 cli/web cli/daemon cli/cmd"
     # Headers without protocol types that one file needs from another layer.
     except("cli/term/command.h", "cli/commands.h")
     except("cli/term/command.c", "cli/daemon/system_node.h")
@@ -87,7 +88,7 @@ BEGIN {
     allow("tests/e2e/preload", "")
     allow("tests/bench", "node/uv simnet cli/s3")
 
-    foreign("^uv\\.h$", "node/uv cli/lib cli/http cli/s3 tests/unit tests/port tests/e2e tests/bench")
+    foreign("^uv\\.h$", "node/uv cli/lib cli/http cli/s3 cli/web tests/unit tests/port tests/e2e tests/bench")
     foreign("^jansson\\.h$", commands)
     foreign("^lmdb\\.h$", "node/store tests/unit")
     foreign("^zstd", "node/store tests/unit")

@@ -1,0 +1,201 @@
+#include "cli/web/auth.h"
+
+#include <strings.h>
+
+#include "cli/web/parameters.h"
+#include "cli/web/sessions.h"
+
+#define RIGHTS_TIMEOUT_MS 6000 /* a node takes up to 4.5 seconds to confirm or refuse a client */
+#define BEARER "Bearer "
+#define NEW_LINK "run 'shoal web login', and open the link that it prints"
+
+/* ---- the user --------------------------------------------------------------------------------------------------- */
+
+static void rights_arrived(struct web_request *r) {
+    const struct shoal_client *user;
+    int rc = shoal_rights_result(r->op, &user);
+    if (rc == SHOAL_ERR_AUTH) {
+        web_fail(r, rc, "the client behind this login or link was revoked or has expired");
+    } else if (web_has_result(r, rc)) {
+        r->user = user;
+        r->user_op = r->op;
+        r->op = NULL;
+        r->identified(r);
+    }
+}
+
+/* A request for the rights precedes every route, so that a revoked client also loses the routes that need no node. */
+void web_become(struct web_request *r, const char *client_key, web_step *next) {
+    int rc = client_key ? web_handle_acquire(r->service->handles, client_key, &r->handle) : 0;
+    if (rc != 0) {
+        web_fail(r, SHOAL_ERR_BUSY, "the dashboard cannot connect for another client: %s", shoal_status_text(rc));
+        return;
+    }
+    r->identified = next;
+    r->shoal = client_key ? web_handle_shoal(r->handle) : r->service->shoal;
+    if (!client_key) {
+        static const struct shoal_client local = {.name = "local", .access = SHOAL_ACCESS_ADMIN};
+        shoal_op_free(r->op);
+        r->op = NULL;
+        r->user = &local;
+        next(r);
+        return;
+    }
+    web_follow_stream(r, shoal_op_set_timeout(shoal_rights(r->shoal), RIGHTS_TIMEOUT_MS), rights_arrived);
+}
+
+/* ---- tokens ----------------------------------------------------------------------------------------------------- */
+
+static void token_verified(struct web_request *r) {
+    const struct shoal_attestation *a;
+    int rc = shoal_attestation_result(r->op, &a);
+    if (rc == SHOAL_ERR_INVALID || rc == SHOAL_ERR_EXPIRED ||
+        (rc == 0 && !a->client_key && a->expires_ms - a->issued_ms > WEB_LOCAL_TOKEN_MAX_MS)) {
+        web_fail(r, SHOAL_ERR_AUTH, "the token %s; create one with 'shoal web token'",
+                 rc == SHOAL_ERR_EXPIRED ? "has expired" : "is invalid");
+    } else if (web_has_result(r, rc)) {
+        r->expires_ms = a->expires_ms;
+        web_become(r, a->client_key, r->identified);
+    }
+}
+
+static void use_token(struct web_request *r, const char *header, web_step *next) {
+    const char *token = strncasecmp(header, BEARER, strlen(BEARER)) == 0 ? header + strlen(BEARER) : "";
+    r->identified = next;
+    web_follow(r, shoal_verify(r->service->shoal, WEB_PURPOSE_TOKEN, s3_trim(&r->arena, token, strlen(token))),
+               token_verified);
+}
+
+/* ---- cookies ---------------------------------------------------------------------------------------------------- */
+
+/* Browsers share cookies among the ports of a host, so each port needs its own name. */
+static const char *cookie_name(struct web_request *r) {
+    const char *colon = strrchr(r->host, ':');
+    return s3_arena_printf(&r->arena, "shoal_session%s=", colon && !strchr(colon, ']') ? colon + 1 : "");
+}
+
+static void set_cookie(struct web_request *r, const char *value, uint64_t lifetime_ms) {
+    http_add_header(r->http, "Set-Cookie",
+                    s3_arena_printf(&r->arena, "%s%s; Path=/; Max-Age=%" PRIu64 "; HttpOnly; SameSite=Strict%s",
+                                    cookie_name(r), value, lifetime_ms / 1000,
+                                    strcmp(web_scheme(r), "https") == 0 ? "; Secure" : ""));
+}
+
+static const char *find_cookie(struct web_request *r) {
+    const char *name = cookie_name(r), *at = web_header(r, "Cookie");
+    for (; at && *at; at += strcspn(at, ";"), at += strspn(at, "; ")) {
+        if (s3_starts_with(at, name)) {
+            return s3_arena_copy(&r->arena, at + strlen(name), strcspn(at + strlen(name), ";"));
+        }
+    }
+    return NULL;
+}
+
+/* SameSite does not separate the ports or the subdomains of a site, so a change also needs the session's secret. */
+static bool is_from_own_page(struct web_request *r) {
+    const char *csrf = web_header(r, "X-Shoal-CSRF"), *site = web_header(r, "Sec-Fetch-Site");
+    if (strcmp(r->http->method, "GET") == 0 || strcmp(r->http->method, "HEAD") == 0) {
+        return !s3_starts_with(r->path, "/api/") || !site || strcmp(site, "same-origin") == 0 ||
+               strcmp(site, "none") == 0;
+    }
+    return csrf && web_secrets_equal(csrf, r->csrf) && (!site || strcmp(site, "same-origin") == 0);
+}
+
+void web_authenticate(struct web_request *r, web_step *next) {
+    const char *authorization = web_header(r, "Authorization"), *cookie = find_cookie(r);
+    const struct web_session *s = cookie ? web_session_find(r->service->sessions, cookie, web_wall_ms()) : NULL;
+    /* A browser may add the credentials of a proxy in front of the dashboard. */
+    if (authorization && (!s || strncasecmp(authorization, BEARER, strlen(BEARER)) == 0)) {
+        use_token(r, authorization, next);
+        return;
+    }
+    if (!s) {
+        web_fail(r, SHOAL_ERR_AUTH, "you are not logged in; " NEW_LINK);
+        return;
+    }
+    r->cookie = cookie;
+    r->csrf = s3_arena_copy(&r->arena, s->csrf, strlen(s->csrf));
+    r->expires_ms = s->started_ms + WEB_SESSION_MS;
+    if (is_from_own_page(r)) {
+        web_become(r, s->client_key[0] ? s->client_key : NULL, next);
+    } else {
+        web_fail(r, SHOAL_ERR_DENIED,
+                 "the request comes from another site, or lacks the header X-Shoal-CSRF; reload the page");
+    }
+}
+
+/* ---- routes ----------------------------------------------------------------------------------------------------- */
+
+/* Returns false, and sends nothing, unless the status is a fault of the link. */
+static bool refuse_link(struct web_request *r, int rc) {
+    const char *fault = rc == SHOAL_ERR_INVALID   ? "is incomplete, or is for another address or swarm (see --url)"
+                        : rc == SHOAL_ERR_EXPIRED ? "has expired"
+                        : rc == SHOAL_ERR_USED_UP ? "was already used"
+                        : rc == SHOAL_ERR_STALE   ? "is from before the dashboard started"
+                                                  : NULL;
+    if (fault) {
+        web_fail(r, SHOAL_ERR_AUTH, "this login link %s; " NEW_LINK, fault);
+    }
+    return fault != NULL;
+}
+
+/* After a redirect, a browser would withhold the strict cookie if the link was on another site's page. */
+static void start_session(struct web_request *r) {
+    static const char page[] = "<!doctype html><meta http-equiv=\"refresh\" content=\"0; url=/\"><title>Shoal</title>"
+                               "<a href=\"/\">Continue to the dashboard</a>\n";
+    char cookie[WEB_SECRET_SIZE];
+    const int rc = web_session_start(r->service->sessions, r->state, web_wall_ms(), cookie);
+    if (rc == 0) {
+        set_cookie(r, cookie, WEB_SESSION_MS);
+        web_send_bytes(r, 200, "text/html; charset=utf-8", page, strlen(page));
+    } else if (!refuse_link(r, rc)) {
+        web_fail(r, rc, "there have been too many logins; retry in 20 minutes");
+    }
+}
+
+static void link_verified(struct web_request *r) {
+    const struct shoal_attestation *a;
+    const int rc = shoal_attestation_result(r->op, &a);
+    if (refuse_link(r, rc) || !web_has_result(r, rc)) {
+        return;
+    }
+    struct shoal_attestation *link = web_new_state(r, sizeof(*link));
+    *link = *a;
+    link->text = s3_arena_printf(&r->arena, "%s", a->text);
+    link->client_key = a->client_key ? s3_arena_printf(&r->arena, "%s", a->client_key) : NULL;
+    web_become(r, link->client_key, start_session);
+}
+
+/* Programs that check links send HEAD, which must not use one up. */
+void web_route_login(struct web_request *r) {
+    const char *purpose = s3_arena_printf(&r->arena, WEB_PURPOSE_LOGIN "%s", r->host);
+    if (strcmp(r->http->method, "HEAD") == 0) {
+        web_fail(r, SHOAL_ERR_AUTH, "a login link needs GET");
+    } else {
+        web_follow(r, shoal_verify(r->service->shoal, purpose, web_text(r, "code", "")), link_verified);
+    }
+}
+
+void web_route_session(struct web_request *r) {
+    web_put_text(r, "{\"name\":", r->user->name);
+    web_put_text(r, ",\"access\":", shoal_access_name(r->user->access));
+    web_begin_list(r, ",\"prefixes\":[");
+    for (size_t i = 0; i < r->user->prefix_count; i++) {
+        format_json(web_item(r), r->user->prefixes[i], strlen(r->user->prefixes[i]));
+    }
+    fprintf(r->out, "],\"local\":%s", r->handle ? "false" : "true");
+    web_put_text(r, ",\"csrf\":", r->csrf);
+    web_put_time(r, ",\"expires\":", r->expires_ms);
+    web_put_text(r, ",\"release\":", shoal_release());
+    web_send(r, "}");
+}
+
+void web_route_logout(struct web_request *r) {
+    if (!r->cookie) {
+        web_fail(r, SHOAL_ERR_INVALID, "a token has no session; it ends when it expires or its client is revoked");
+        return;
+    }
+    web_session_end(r->service->sessions, r->cookie);
+    set_cookie(r, "", 0);
+    web_send(r, "{}");
+}

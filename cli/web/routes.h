@@ -1,0 +1,82 @@
+/* The routes of the dashboard. cli/manual/web-api.md documents each one, and tests/web reads this table. */
+#ifndef SHOAL_WEB_ROUTES_H
+#define SHOAL_WEB_ROUTES_H
+
+/* The least that a request needs. For routes that return the shared reading of the swarm, this is the only check.
+ * The others use the user's own handle, so the node checks their rights again, and their names. */
+enum web_need {
+    WEB_NOTHING,
+    WEB_CODE,    /* the handler verifies a link */
+    WEB_METRICS, /* as SWARM, unless the operator has opened the route */
+    WEB_READ,
+    WEB_SWARM, /* read access without prefixes */
+    WEB_WRITE,
+    WEB_ADMIN
+};
+
+/* X(method, path, need, handler, parameters). A path that ends with '*' is a prefix. An optional parameter ends with
+ * '?'. POST and PATCH have their parameters in a JSON body, and the others in the query. */
+// clang-format off
+#define WEB_ROUTES(X) \
+    X(GET, "/healthz", NOTHING, health, "") \
+    X(GET, "/metrics", METRICS, metrics, "") \
+    X(GET, "/login", CODE, login, "code") \
+    X(GET, "/share", CODE, shared_file, "name version code") \
+    X(GET, "/", READ, asset, "") \
+    X(GET, "/assets/*", READ, asset, "") \
+    X(GET, "/api/session", READ, session, "") \
+    X(DELETE, "/api/session", READ, logout, "") \
+    X(GET, "/api/overview", SWARM, overview, "") \
+    X(GET, "/api/ring", SWARM, ring, "") \
+    X(GET, "/api/charts", SWARM, charts, "after?") \
+    X(GET, "/api/events", SWARM, events, "after?") \
+    X(GET, "/api/nodes", SWARM, nodes, "") \
+    X(POST, "/api/nodes/invite", ADMIN, invite_node, "expires? uses? dry_run?") \
+    X(POST, "/api/nodes/maintain", ADMIN, maintain, "node for? end? dry_run?") \
+    X(POST, "/api/nodes/drain", ADMIN, drain, "node cancel? dry_run?") \
+    X(POST, "/api/nodes/remove", ADMIN, remove_node, "node force? dry_run?") \
+    X(GET, "/api/tickets", ADMIN, tickets, "") \
+    X(DELETE, "/api/tickets", ADMIN, revoke_ticket, "id") \
+    X(GET, "/api/buckets", READ, buckets, "") \
+    X(POST, "/api/buckets", WRITE, create_bucket, "name") \
+    X(PATCH, "/api/buckets", ADMIN, set_bucket, "name settings") \
+    X(GET, "/api/files", READ, files, "prefix after? limit? recursive? removed?") \
+    X(GET, "/api/file", READ, file, "name version?") \
+    X(DELETE, "/api/file", WRITE, remove_file, "name") \
+    X(GET, "/api/versions", READ, versions, "name") \
+    X(POST, "/api/undo", WRITE, undo, "name version?") \
+    X(GET, "/api/content", READ, download, "name version? preview?") \
+    X(PUT, "/api/content", WRITE, upload, "name if_absent?") \
+    X(POST, "/api/share", WRITE, share, "name expires?") \
+    X(GET, "/api/spaces", READ, spaces, "") \
+    X(GET, "/api/keys", READ, keys, "space prefix? after? limit?") \
+    X(GET, "/api/locks", READ, locks, "") \
+    X(GET, "/api/queues", READ, queues, "") \
+    X(GET, "/api/services", READ, services, "") \
+    X(GET, "/api/pools", READ, pools, "") \
+    X(GET, "/api/jobs", READ, jobs, "pool?") \
+    X(GET, "/api/job", READ, job, "name pool?") \
+    X(GET, "/api/job/log", READ, job_log, "name task? pool? after?") \
+    X(GET, "/api/clients", ADMIN, clients, "") \
+    X(POST, "/api/clients", ADMIN, invite_client, "name? access? prefixes? valid_for? expires?") \
+    X(DELETE, "/api/clients", ADMIN, revoke_client, "name") \
+    X(GET, "/api/s3-keys", ADMIN, s3_keys, "") \
+    X(POST, "/api/s3-keys", ADMIN, create_s3_key, "name create_buckets? bucket? allow?") \
+    X(DELETE, "/api/s3-keys", ADMIN, remove_s3_key, "name")
+// clang-format on
+
+struct web_request;
+typedef void web_step(struct web_request *r);
+
+#define WEB_DECLARE_HANDLER(method, path, need, handler, parameters) web_step web_route_##handler;
+WEB_ROUTES(WEB_DECLARE_HANDLER)
+#undef WEB_DECLARE_HANDLER
+
+struct web_route {
+    const char *method, *path;
+    enum web_need need;
+    web_step *handler;
+    const char *parameters;
+};
+
+#endif

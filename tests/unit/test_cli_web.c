@@ -1,0 +1,150 @@
+/* The pure parts of the dashboard. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "cli/web/activity.h"
+#include "cli/web/exposition.h"
+#include "cli/web/origin.h"
+#include "cli/web/sessions.h"
+#include "crypto/attestation.h"
+
+#define START_MS 1000000
+#define MINUTE_MS ((uint64_t)60000)
+
+static const uint8_t seed[32] = {1};
+
+static int log_in(struct web_sessions *all, const char *key, unsigned link, uint64_t now_ms,
+                  char cookie[WEB_SECRET_SIZE]) {
+    char text[64];
+    (void)snprintf(text, sizeof(text), "%s %u", key, link);
+    return web_session_start(all, &(const struct shoal_attestation){text, key, now_ms, now_ms + WEB_LINK_MS}, now_ms,
+                             cookie);
+}
+
+static void a_session_expires(void **state) {
+    struct web_sessions *all = web_sessions_new(START_MS, seed);
+    char cookie[WEB_SECRET_SIZE];
+    (void)state;
+    assert_int_equal(log_in(all, "a", 0, START_MS - 1, cookie), SHOAL_ERR_STALE);
+    assert_int_equal(log_in(all, "a", 0, START_MS, cookie), 0);
+    const struct web_session *s = web_session_find(all, cookie, START_MS + WEB_SESSION_MS - 1);
+    assert_string_equal(s->client_key, "a");
+    assert_null(web_session_find(all, s->csrf, START_MS));
+    assert_null(web_session_find(all, cookie, START_MS + WEB_SESSION_MS));
+    web_sessions_free(all);
+}
+
+static void neither_a_logout_nor_other_logins_revive_a_link(void **state) {
+    struct web_sessions *all = web_sessions_new(START_MS, seed);
+    char cookie[WEB_SECRET_SIZE];
+    (void)state;
+    for (unsigned i = 0; i < WEB_SESSIONS_PER_CLIENT; i++) {
+        assert_int_equal(log_in(all, "a", i, START_MS, cookie), 0);
+        web_session_end(all, cookie);
+    }
+    assert_int_equal(log_in(all, "a", WEB_SESSIONS_PER_CLIENT, START_MS + WEB_LINK_MS, cookie), SHOAL_ERR_BUSY);
+    assert_int_equal(log_in(all, "a", 0, START_MS + WEB_LINK_MS, cookie), SHOAL_ERR_USED_UP);
+    web_sessions_free(all);
+}
+
+static void a_client_displaces_only_its_own_oldest_session(void **state) {
+    struct web_sessions *all = web_sessions_new(START_MS, seed);
+    char other[WEB_SECRET_SIZE], cookies[WEB_SESSIONS_PER_CLIENT + 1][WEB_SECRET_SIZE];
+    const uint64_t end_ms = START_MS + WEB_SESSIONS_PER_CLIENT * MINUTE_MS;
+    (void)state;
+    assert_int_equal(log_in(all, "b", 0, START_MS, other), 0);
+    for (unsigned i = 0; i <= WEB_SESSIONS_PER_CLIENT; i++) {
+        assert_int_equal(log_in(all, "a", i, START_MS + i * MINUTE_MS, cookies[i]), 0);
+    }
+    assert_null(web_session_find(all, cookies[0], end_ms));
+    assert_non_null(web_session_find(all, cookies[1], end_ms));
+    assert_non_null(web_session_find(all, other, end_ms));
+    web_sessions_free(all);
+}
+
+static void every_character_of_an_attestation_matters(void **state) {
+    struct attestation_context context = {.swarm = {1}, .purpose.bytes = {2}};
+    struct attestation a = {.node = 3, .serial = 4, .client = {5}, .issued_ms = 6, .expires_ms = 7}, read;
+    struct identity signer;
+    char text[ATTESTATION_TEXT_SIZE];
+    (void)state;
+    assert_int_equal(identity_from_seed(seed, &signer), 0);
+    attestation_sign(&a, &context, &signer);
+    attestation_encode(&a, text);
+    for (size_t i = 0; text[i]; i++) {
+        const char original = text[i];
+        text[i] = original == 'A' ? 'B' : 'A';
+        assert_false(attestation_decode(text, strlen(text), &read) == 0 &&
+                     attestation_is_signed(&read, &context, signer.public_key));
+        text[i] = original;
+        assert_int_not_equal(attestation_decode(text, i, &read), 0);
+    }
+    assert_int_equal(attestation_decode(text, strlen(text), &read), 0);
+    assert_true(attestation_is_signed(&read, &context, signer.public_key));
+    context.swarm[0]++;
+    assert_false(attestation_is_signed(&read, &context, signer.public_key));
+}
+
+static void addresses_are_read_as_people_type_them(void **state) {
+    static const char *const rows[][3] = {{"8080", "http://127.0.0.1:8080", "127.0.0.1:8080"},
+                                          {":8080", "http://127.0.0.1:8080", "127.0.0.1:8080"},
+                                          {"HTTPS://Shoal.example:443/", "https://Shoal.example:443", "shoal.example"},
+                                          {"[::1]:3901", "http://[::1]:3901", "[::1]:3901"}};
+    static const char *const bad[] = {"", "http://", "a/b", "ftp://a", "a:0", "a:65536", "[::1", "a b", "u@a"};
+    char url[WEB_URL_SIZE], host[WEB_HOST_SIZE];
+    (void)state;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        assert_true(web_parse_url(rows[i][0], url, host));
+        assert_string_equal(url, rows[i][1]);
+        assert_string_equal(host, rows[i][2]);
+    }
+    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+        assert_false(web_parse_url(bad[i], url, host));
+    }
+}
+
+static void quantiles_interpolate_within_their_bucket(void **state) {
+    uint64_t counts[SHOAL_LATENCY_BUCKETS] = {0};
+    (void)state;
+    assert_true(web_latency_quantile(counts, 0.5) == 0);
+    counts[6] = 98; /* 0.512 to 1.024 ms */
+    counts[10] = 2; /* 8.192 to 16.384 ms */
+    assert_float_equal(web_latency_quantile(counts, 0.49), 0.768, 0.001);
+    assert_float_equal(web_latency_quantile(counts, 0.99), 12.288, 0.001);
+}
+
+static void metrics_of_different_releases_are_merged(void **state) {
+    const struct shoal_node node = {.number = 1, .name = "a\"\\\n", .zone = "", .state_name = "up", .reachable = true};
+    const struct shoal_swarm swarm = {.nodes = &(const struct shoal_node *){&node}, .node_count = 1};
+    struct web_exposition *e = web_exposition_new();
+    char *text = NULL;
+    size_t size = 0;
+    FILE *out = open_memstream(&text, &size);
+    (void)state;
+    web_exposition_add(e, 1, "# HELP b B.\n# TYPE b gauge\nb{k=\"v\"} 1\n");
+    web_exposition_add(e, 2, "# HELP a A.\na 5\n# HELP b Other.\n# TYPE b gauge\nb{k=\"v\"} 2");
+    web_exposition_print(e, &swarm, out);
+    assert_int_equal(fclose(out), 0);
+    assert_ptr_equal(strstr(text, "# HELP b B.\n# TYPE b gauge\nb{node=\"1\",k=\"v\"} 1\nb{node=\"2\",k=\"v\"} 2\n"
+                                  "# HELP a A.\na{node=\"2\"} 5\n"),
+                     text);
+    assert_non_null(strstr(text, "{node=\"1\",name=\"a\\\"\\\\\\n\",host=\"\",zone=\"\",state=\"up\"} 1\n"));
+    free(text);
+    web_exposition_free(e);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_session_expires),
+                                       cmocka_unit_test(neither_a_logout_nor_other_logins_revive_a_link),
+                                       cmocka_unit_test(a_client_displaces_only_its_own_oldest_session),
+                                       cmocka_unit_test(every_character_of_an_attestation_matters),
+                                       cmocka_unit_test(addresses_are_read_as_people_type_them),
+                                       cmocka_unit_test(quantiles_interpolate_within_their_bucket),
+                                       cmocka_unit_test(metrics_of_different_releases_are_merged)};
+    return crypto_init() != 0 || cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,576 @@
+"""The routes of `shoal web`. The tests of rights cover every row of cli/web/routes.h."""
+
+import contextlib
+import ctypes
+import json
+import os
+import re
+import signal
+import socket
+import subprocess
+import unittest
+from urllib.parse import parse_qs, urlencode, urlsplit
+
+from dashboard import TOP, WORK, Dashboard, User, new_client, route_table, shoal, shoal_json, wait_for
+
+ROUTES = route_table()
+MARKUP = "<script>alert(\"x\")</script>'&"
+NO_VERSION = "01" * 16
+
+# Parameters for each route that needs some. All names lie outside the prefix "own/", and contain "secret".
+SAMPLES = {
+    "GET /login": {"code": "x"},
+    "GET /share": {"name": "secret/file", "version": NO_VERSION, "code": "x"},
+    "POST /api/nodes/maintain": {"node": 3},
+    "POST /api/nodes/drain": {"node": 3},
+    "POST /api/nodes/remove": {"node": 3, "force": True},
+    "DELETE /api/tickets": {"id": NO_VERSION},
+    "POST /api/buckets": {"name": "secret-new"},
+    "PATCH /api/buckets": {"name": "secret", "settings": {"files": "1"}},
+    "GET /api/files": {"prefix": "secret/"},
+    "GET /api/file": {"name": "secret/file"},
+    "DELETE /api/file": {"name": "secret/file"},
+    "GET /api/versions": {"name": "secret/file"},
+    "POST /api/undo": {"name": "secret/file"},
+    "GET /api/content": {"name": "secret/file"},
+    "PUT /api/content": {"name": "secret/file"},
+    "POST /api/share": {"name": "secret/file"},
+    "GET /api/keys": {"space": "secret/space"},
+    "GET /api/jobs": {"pool": "secret"},
+    "GET /api/job": {"pool": "secret", "name": "secret-job"},
+    "GET /api/job/log": {"pool": "secret", "name": "secret-job"},
+    "DELETE /api/clients": {"name": "reader"},
+    "POST /api/s3-keys": {"name": "secret-new"},
+    "DELETE /api/s3-keys": {"name": "secret-key"},
+}
+LOGOUT = "DELETE /api/session"
+
+cleanup = contextlib.ExitStack()
+web = admin = reader = writer = limited = None
+
+
+def background(*arguments):
+    process = subprocess.Popen([os.environ["SHOAL"], *arguments], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    cleanup.callback(process.wait)
+    cleanup.callback(process.terminate)
+
+
+def setUpModule():
+    global web, admin, reader, writer, limited  # noqa: PLW0603
+    unittest.addModuleCleanup(cleanup.close)
+    web = Dashboard("--host", "Shoal.Example")
+    cleanup.callback(web.stop)
+    admin = web.browser()
+    reader = web.browser(new_client("reader", "--allow", "read"))
+    writer = web.browser(new_client("writer"))
+    limited = web.browser(new_client("limited", "--prefix", "own/"))
+    admin.ok("PUT /api/content", b"secret old", name="secret/file")
+    admin.ok("PUT /api/content", b"secret content", name="secret/file")
+    admin.ok("POST /api/s3-keys", name="secret-key")
+    shoal("kv", "put", "secret/space", "secret-key", "secret-value")
+    shoal("queue", "push", "secret/queue", "secret-value")
+    shoal("job", "add", "--pool", "secret", "secret-job", "--", "true")
+    background("service", "register", "--foreground", "secret/service", "127.0.0.1:1")
+    background("lock", "secret/lock", "--", "sleep", "600")
+    wait_for(lambda: admin.ok("GET /api/locks")["locks"] and admin.ok("GET /api/services")["services"])
+
+
+def sample(user, route, extra=None, headers=None):
+    parameters = {**SAMPLES.get(route, {}), **(extra or {})}
+    return user.send(route.replace("*", "main.js"), parameters, b"x" if route.startswith("PUT") else None, headers)
+
+
+def routes(*needs):
+    return [route for route, (need, _) in ROUTES.items() if need in needs]
+
+
+def changing_routes():
+    return [route for route in ROUTES if not route.startswith("GET")]
+
+
+def user_routes():
+    return [route for route in ROUTES if ROUTES[route][0] not in ("NOTHING", "CODE")]
+
+
+class Case(unittest.TestCase):
+    maxDiff = None
+
+    def expect(self, status, response, note=""):
+        self.assertEqual(response.status, status, (note, response.body[:300]))
+        self.assertEqual(response.headers["X-Content-Type-Options"], "nosniff")
+        self.assertIn("default-src 'none'", response.headers["Content-Security-Policy"])
+        return response
+
+    @contextlib.contextmanager
+    def nothing_changes(self):
+        def state():
+            members = [(m["node"], m["state"], m["maintenance_ms"]) for m in shoal_json("status")["members"]]
+            listings = [admin.ok(f"GET /api/{what}") for what in ("buckets", "clients", "tickets", "s3-keys")]
+            listings[0] = [b for b in listings[0]["buckets"] if b["name"] != "jobs"]
+            return members, listings, admin.ok("GET /api/versions", name="secret/file")
+
+        before = state()
+        yield
+        self.assertEqual(state(), before)
+
+
+class Table(Case):
+    def test_the_manual_documents_each_route_with_its_rights_and_parameters(self):
+        text = (TOP / "cli/manual/web-api.md").read_text()
+        rows = re.findall(r"^\| `([A-Z]+ /\S*)`(.*?) \| (.*?) \|", text, re.MULTILINE)
+        self.assertCountEqual([row[0] for row in rows], ROUTES)
+        for route, parameters, need in rows:
+            words = {"METRICS": "swarm", "CODE": "link"}.get(ROUTES[route][0], ROUTES[route][0].lower())
+            self.assertIn(words, need, route)
+            self.assertCountEqual(re.findall(r"\w+\??", parameters), ROUTES[route][1], route)
+
+    def test_each_route_has_a_sample(self):
+        for route, (_, parameters) in ROUTES.items():
+            self.assertLessEqual({p for p in parameters if p[-1] != "?"}, set(SAMPLES.get(route, ())), route)
+
+
+class Rights(Case):
+    def test_without_a_login_only_healthz_answers(self):
+        cookie = admin.headers["Cookie"].split("=")[0] + "=" + "0" * 64
+        with self.nothing_changes():
+            for headers in ({}, {"Cookie": cookie}, {"Authorization": "Bearer x"}, {"Authorization": "Basic eDp4"}):
+                for route in [*ROUTES, "GET /missing", "OPTIONS /api/overview"]:
+                    response = sample(web.nobody, route, headers=headers)
+                    self.expect(200 if route == "GET /healthz" else 401, response, route)
+
+    def test_opening_the_metrics_opens_nothing_else(self):
+        other = Dashboard("--open-metrics")
+        self.addCleanup(other.stop)
+        for route in ROUTES:
+            self.expect(200 if route in ("GET /healthz", "GET /metrics") else 401, sample(other.nobody, route), route)
+        self.assertNotIn(b"secret", other.nobody.send("GET /metrics").body)
+
+    def test_a_reader_reads_and_changes_nothing(self):
+        self.assertEqual([r for r in changing_routes() if r not in routes("WRITE", "ADMIN")], [LOGOUT])
+        with self.nothing_changes():
+            for user in (reader, web.script("-s", "reader")):
+                for route in user_routes():
+                    if route != LOGOUT:
+                        self.expect(403 if route in routes("WRITE", "ADMIN") else 200, sample(user, route), route)
+
+    def test_a_writer_is_no_admin(self):
+        with self.nothing_changes():
+            for route in routes("ADMIN"):
+                self.expect(403, sample(writer, route), route)
+        self.expect(403, writer.send("GET /api/keys", {"space": "s3-system/config"}))
+        self.assertNotIn(b"s3-system", writer.send("GET /api/spaces").body)
+
+    def test_prefixes_limit_every_route(self):
+        with self.nothing_changes():
+            for route in user_routes():
+                if route == LOGOUT:
+                    continue
+                response = sample(limited, route)
+                if route in SAMPLES or ROUTES[route][0] != "READ":
+                    self.expect(403, response, route)
+                elif route.startswith("GET /api/"):
+                    self.assertNotIn(b"secret", self.expect(200, response, route).body, route)
+        for route in ("buckets", "spaces", "locks", "queues", "services"):
+            self.assertIn(b"secret", reader.send(f"GET /api/{route}").body, route)
+        limited.ok("PUT /api/content", b"mine", name="own/file")
+        self.assertEqual([b["name"] for b in limited.ok("GET /api/buckets")["buckets"]], ["own"])
+        self.assertEqual(web.nobody.open(limited.ok("POST /api/share", name="own/file")["url"]).body, b"mine")
+
+    def test_only_an_admin_sees_audit_events_and_they_name_the_client(self):
+        web.browser(new_client("boss", "--allow", "admin")).ok("POST /api/clients", name="audited")
+
+        def audit(user):
+            return [e["message"] for e in user.ok("GET /api/events")["events"] if e["kind"] in ("audit", "ticket")]
+
+        wait_for(lambda: any(re.match("client boss through local uid .*audited", m) for m in audit(admin)))
+        self.assertEqual(audit(reader), [])
+
+    def test_revocation_ends_sessions_tokens_and_links(self):
+        login = new_client("leaver")
+        browser, script, link = web.browser(login), web.script(*login), web.link(login)
+        shared = browser.ok("POST /api/share", name="secret/file")["url"]
+        self.expect(200, web.nobody.open(shared))
+        admin.ok("DELETE /api/clients", name="leaver")
+        wait_for(lambda: browser.send("GET /api/overview").status == 401)
+        for route in user_routes():
+            self.expect(401, sample(browser, route), route)
+        self.expect(401, script.send("GET /metrics"))
+        self.expect(401, web.nobody.open(shared))
+        self.expect(401, web.nobody.open(link))
+
+    def test_a_change_needs_the_secret_of_its_own_session(self):
+        with self.nothing_changes():
+            for route in changing_routes():
+                for csrf in (None, "", reader.headers["X-Shoal-CSRF"]):
+                    self.expect(403, sample(admin, route, headers={"X-Shoal-CSRF": csrf}), route)
+                self.expect(403, sample(admin, route, headers={"Sec-Fetch-Site": "same-site"}), route)
+        self.expect(403, admin.send("GET /api/session", headers={"Sec-Fetch-Site": "same-site"}))
+
+    def test_other_host_names_are_refused(self):
+        for route in ROUTES:
+            self.expect(421, sample(admin, route, headers={"Host": "other.example"}), route)
+        for host in ("localhost.example", "127.0.0.1.example", "localhost:x", "a@localhost", "", "x" * 400):
+            self.expect(421, web.nobody.send("GET /healthz", headers={"Host": host}), host)
+        for host in ("localhost:1", "[::1]:3901", "shoal.example", "SHOAL.example:443"):
+            self.expect(200, web.nobody.send("GET /healthz", headers={"Host": host}), host)
+
+    def test_the_dashboard_itself_needs_admin_access(self):
+        with self.assertRaisesRegex(AssertionError, "needs admin access"):
+            shoal("web", "-s", "writer", "--listen", "127.0.0.1:0")
+
+    def test_a_dashboard_with_a_login_applies_the_same_rights(self):
+        remote = Dashboard(*new_client("gateway", "--allow", "admin"))
+        self.addCleanup(remote.stop)
+        user = remote.browser(("-s", "limited"))
+        self.assertEqual(user.ok("GET /api/session")["prefixes"], ["own/"])
+        self.expect(403, sample(user, "GET /api/content"))
+        self.expect(200, sample(remote.browser(), "GET /api/content"))
+
+
+@unittest.skipIf(os.environ["SANITIZE"], "Python cannot load a library with a sanitizer")
+class Library(Case):
+    """The limits hold for a client that uses libshoal instead of the command."""
+
+    def setUp(self):
+        self.lib = ctypes.CDLL(os.environ["TOOLS"] + "/libshoal.so")
+        self.lib.shoal_attest.restype = self.lib.shoal_verify.restype = ctypes.c_void_p
+        self.lib.shoal_connect.restype = ctypes.c_void_p
+
+    def open(self, login, acts_for=None):
+        handle, data = ctypes.c_void_p(), os.environ.pop("SHOAL_DATA")
+        os.environ.update({"SHOAL_SWARM": login} if login else {"SHOAL_DATA": data})
+        arguments = (None, acts_for.encode()) if acts_for else (None,)
+        status = (self.lib.shoal_open_for if acts_for else self.lib.shoal_open)(*arguments, ctypes.byref(handle))
+        os.environ.pop("SHOAL_SWARM", None)
+        os.environ["SHOAL_DATA"] = data
+        self.addCleanup(self.lib.shoal_close, handle)
+        return handle if status == 0 else None
+
+    def attest(self, login, purpose, days):
+        op = ctypes.c_void_p(self.lib.shoal_attest(self.open(login), purpose.encode(), ctypes.c_uint64(days * 86400000)))
+        result = ctypes.POINTER(ctypes.c_char_p)()
+        self.assertEqual(self.lib.shoal_attestation_result(op, ctypes.byref(result)), 0)
+        return result[0].decode()
+
+    def test_only_an_admin_acts_for_a_client(self):
+        denied, unknown = -31, -14
+        key = shoal_json("client", "show", "writer")["key"]
+        for login, target, status in ((None, key, 0), ("reader", key, denied), (None, "11" * 32, unknown)):
+            op = self.lib.shoal_connect(self.open(login, target))
+            self.assertEqual(self.lib.shoal_finish(ctypes.c_void_p(op)), status)
+        self.assertIsNone(self.open(None, "00" * 32))
+
+    def test_own_attestations_do_not_lift_the_limits(self):
+        version = admin.ok("GET /api/file", name="secret/file")["version"]
+        for login, days, status in (("writer", 30, 200), ("writer", 31, 401), ("reader", 1, 401), ("limited", 1, 403)):
+            code = self.attest(login, f"web share {version} secret/file", days)
+            self.expect(status, web.nobody.send("GET /share", {"name": "secret/file", "version": version, "code": code}))
+        self.expect(401, web.nobody.send("GET /login", {"code": self.attest("reader", f"web login {web.address}", 1)}))
+        self.expect(401, User(web, {"Authorization": "Bearer " + self.attest(None, "web token", 2)}).send("GET /"))
+
+
+class Logins(Case):
+    def test_a_link_works_once(self):
+        link = web.link()
+        self.expect(401, web.nobody.send("HEAD /login?" + urlsplit(link).query))
+        cookie = self.expect(200, web.nobody.open(link)).headers["Set-Cookie"]
+        self.assertTrue(cookie.endswith("; HttpOnly; SameSite=Strict"), cookie)
+        self.assertIn(b"already used", self.expect(401, web.nobody.open(link)).body)
+
+    def test_a_restart_keeps_tokens_and_revives_no_link(self):
+        first = Dashboard()
+        link, script = first.link(), first.script()
+        self.expect(200, first.nobody.open(link))
+        first.stop()
+        self.addCleanup(Dashboard(listen=first.address).stop)
+        self.expect(401, first.nobody.open(link))
+        self.expect(200, script.send("GET /api/session"))
+
+    def test_a_secret_has_only_its_own_purpose(self):
+        token, code = shoal("web", "token"), web.link().split("=")[1]
+        shared = parse_qs(urlsplit(admin.ok("POST /api/share", name="secret/file")["url"]).query)["code"][0]
+        elsewhere = shoal("web", "login", "--url", "localhost:1").split("=")[1]
+        for text in (token, shared, elsewhere, code[:-1]):
+            self.expect(401, web.nobody.send("GET /login", {"code": text}))
+        for text in (code, shared):
+            self.expect(401, User(web, {"Authorization": f"Bearer {text}"}).send("GET /api/session"))
+
+    def test_logout_ends_the_session(self):
+        user = web.browser()
+        user.ok(LOGOUT)
+        self.expect(401, user.send("GET /api/session"))
+
+    def test_tokens_and_share_links_expire(self):
+        script, shared = web.script("--valid-for", "1s"), admin.ok("POST /api/share", name="secret/file", expires="1s")
+        wait_for(lambda: b"expired" in script.send("GET /api/session").body)
+        wait_for(lambda: b"expired" in web.nobody.open(shared["url"]).body)
+        with self.assertRaisesRegex(AssertionError, "at most 24 hours"):
+            shoal("web", "token", "--valid-for", "2d")
+
+    def test_behind_tls_the_cookie_is_secure(self):
+        response = web.nobody.send("GET /login?" + urlsplit(web.link()).query, headers={"X-Forwarded-Proto": "https"})
+        self.assertTrue(response.headers["Set-Cookie"].endswith("; Secure"))
+
+
+class BadInput(Case):
+    def test_unknown_and_missing_parameters_are_refused(self):
+        with self.nothing_changes():
+            for route, (_, parameters) in ROUTES.items():
+                self.expect(400, sample(admin, route, {"dryrun": "1"}), route)
+                for name in (p for p in parameters if p[-1] != "?"):
+                    rest = {key: value for key, value in SAMPLES[route].items() if key != name}
+                    self.expect(400, admin.send(route, rest), (route, name))
+
+    def test_malformed_queries_and_bodies_are_refused(self):
+        with self.nothing_changes():
+            for route, (_, parameters) in ROUTES.items():
+                if route.startswith(("POST", "PATCH")):
+                    good = json.dumps(SAMPLES.get(route, {}))
+                    for body in ("[]", "{", good + "x", b'{"name":"\xff"}', '{"name":"a\\u0000"}', "[" * 5000):
+                        self.expect(400, admin.send(route, body=body), (route, body[:20]))
+                    self.expect(400, admin.send(route + "?dry_run=1", body=good), route)
+                    self.expect(413, admin.send(route, body=good + " " * 70000), route)
+                elif parameters:
+                    name = parameters[0].rstrip("?")
+                    for query in (f"{name}=%00", f"{name}=%ff", f"{name}=a&{name}=b"):
+                        self.expect(400, admin.send(f"{route}?{query}"), (route, query))
+
+    def test_bad_values_get_a_client_error(self):
+        # A name, a cursor or a prefix may be nearly any text, but no parameter takes all of these.
+        with self.nothing_changes():
+            for route, (_, parameters) in ROUTES.items():
+                in_body = route.startswith(("POST", "PATCH"))
+                for name in (p.rstrip("?") for p in parameters):
+                    for value in ["/" + "é" * 2000, *([{"a": []}, [[]], 1.5] if in_body else [])]:
+                        status = sample(admin, route, {name: value}).status
+                        allowed = (200, 400, 413) if name == "after" else (400, 401, 404, 413)
+                        self.assertIn(status, allowed, (route, name, str(value)[:9]))
+
+    def test_unknown_paths_and_methods(self):
+        for path in ("/api", "/assets/", "/assets/../routes.h", "/assets/%2e%2e/main.js", "//", "/api/files/"):
+            self.expect(404, admin.send(f"GET {path}"), path)
+        self.assertEqual(self.expect(405, admin.send("PUT /api/file")).headers["Allow"], "GET, DELETE")
+
+
+class Files(Case):
+    def test_content_and_ranges(self):
+        content, name = os.urandom(3 * 2**20 + 5), {"name": "files/large"}
+        stored = writer.ok("PUT /api/content", iter([content[:1000], content[1000:]]), **name)
+        self.assertEqual(admin.ok("GET /api/file", **name), shoal_json("stat", "files/large"))
+        self.assertTrue(reader.send("GET /api/content", name).body == content)
+        for text, part in (("5-9", content[5:10]), ("-7", content[-7:]), ("1048570-", content[1048570:])):
+            response = self.expect(206, reader.send("GET /api/content", name, headers={"Range": f"bytes={text}"}))
+            self.assertTrue(response.body == part, text)
+        self.assertEqual(response.headers["Content-Range"], f"bytes 1048570-{len(content) - 1}/{len(content)}")
+        for status, headers in (
+            (416, {"Range": f"bytes={len(content)}-"}),
+            (304, {"If-None-Match": f'"{stored["version"]}"'}),
+            (200, {"Range": "bytes=0-0", "If-Range": '"other"'}),
+        ):
+            self.expect(status, reader.send("GET /api/content", name, headers=headers))
+        self.assertEqual(reader.send("HEAD /api/content", name).headers["Content-Length"], str(len(content)))
+        self.expect(409, writer.send("PUT /api/content", {**name, "if_absent": 1}, b"x"))
+        for small in (b"", b"1"):
+            writer.ok("PUT /api/content", small, name="files/small")
+            self.assertEqual(reader.send("GET /api/content", {"name": "files/small"}).body, small)
+
+    def test_an_interrupted_upload_stores_nothing(self):
+        host, port = web.address.split(":")
+        headers = "".join(f"{name}: {value}\r\n" for name, value in {**admin.headers, "Host": web.address}.items())
+        with socket.create_connection((host, int(port))) as s:
+            s.sendall(f"PUT /api/content?name=files/cut HTTP/1.1\r\n{headers}Content-Length: 9\r\n\r\n1234".encode())
+            s.shutdown(socket.SHUT_WR)
+            with contextlib.suppress(ConnectionResetError):
+                self.assertEqual(s.recv(1), b"")
+        self.expect(404, admin.send("GET /api/file", {"name": "files/cut"}))
+
+    def test_stored_markup_cannot_run(self):
+        for name, preview_type in (("a.html", None), ("a.js", None), ("a.svg", "image/svg+xml"), ('"\r\n.PNG', "image/png")):
+            admin.ok("PUT /api/content", MARKUP, name=f"files/{name}")
+            for response, content_type in (
+                (admin.send("GET /api/content", {"name": f"files/{name}"}), None),
+                (admin.send("GET /api/content", {"name": f"files/{name}", "preview": 1}), preview_type),
+                (web.nobody.open(admin.ok("POST /api/share", name=f"files/{name}")["url"]), None),
+            ):
+                self.assertEqual(self.expect(200, response).headers["Content-Type"], content_type or "application/octet-stream")
+                self.assertRegex(response.headers["Content-Disposition"], r"^attachment; filename\*=UTF-8''[\w.%]+$")
+                self.assertIn("; sandbox;", response.headers["Content-Security-Policy"])
+                self.assertNotIn("script-src", response.headers["Content-Security-Policy"])
+
+    def pages(self, route, member, **parameters):
+        items, after = [], ""
+        while after is not None:
+            page = admin.ok(route, limit=2, after=after, **parameters)
+            items, after = items + page[member], page["next"]
+        return items
+
+    def test_pages_of_folders_and_removed_files(self):
+        for bucket in ("paged/", "default/"):
+            names = [f"{bucket}d/{key}" for key in (MARKUP, "a", "b/1", "b/2", "c+ %", "d/1", "é")]
+            for name in names:
+                admin.ok("PUT /api/content", b"x", name=name)
+            prefix = f"{bucket}d/"
+            self.assertEqual(self.pages("GET /api/files", "files", prefix=prefix), shoal_json("ls", prefix))
+            self.assertEqual([f["name"] for f in self.pages("GET /api/files", "files", prefix=prefix, recursive=1)], names)
+            admin.ok("PUT /api/content", b"replaced", name=names[0])
+            for name in names[1:6]:
+                admin.ok("DELETE /api/file", name=name)
+            removed = self.pages("GET /api/files", "files", prefix=prefix, removed=1)
+            self.assertEqual([f["name"] for f in removed], names[1:6])
+
+    def test_pages_of_keys(self):
+        for key in ("a", "b1", "b2", "b3", "b4", "c"):
+            shoal("kv", "put", "paged/space", key, MARKUP)
+        self.assertEqual(self.pages("GET /api/keys", "keys", space="paged/space"), shoal_json("kv", "ls", "paged/space"))
+        keys = self.pages("GET /api/keys", "keys", space="paged/space", prefix="b")
+        self.assertEqual([k["key"] for k in keys], ["b1", "b2", "b3", "b4"])
+
+    def test_settings_versions_and_undo(self):
+        writer.ok("POST /api/buckets", name="kept")
+        self.expect(409, writer.send("POST /api/buckets", {"name": "kept"}))
+        wanted = {"versions": "5", "keep": "forever", "size": "2 GB", "compress": "zstd"}
+        admin.ok("PATCH /api/buckets", name="kept", settings=wanted)
+        self.expect(400, admin.send("PATCH /api/buckets", {"name": "kept", "settings": {"versions": 1, "after": "1d"}}))
+        bucket = next(b for b in admin.ok("GET /api/buckets")["buckets"] if b["name"] == "kept")
+        self.assertLessEqual(wanted.items(), bucket.pop("settings").items())
+        self.assertEqual(bucket, shoal_json("bucket", "stat", "kept"))
+        stored = [writer.ok("PUT /api/content", text, name="kept/f")["version"] for text in (b"1", b"2", b"3")]
+        writer.ok("PUT /api/content", b"other", name="kept/f2")
+        self.assertEqual([v["version"] for v in reader.ok("GET /api/versions", name="kept/f")["versions"]], stored[::-1])
+        self.assertEqual(reader.send("GET /api/content", {"name": "kept/f", "version": stored[1]}).body, b"2")
+        writer.ok("DELETE /api/file", name="kept/f")
+        writer.ok("POST /api/undo", name="kept/f")
+        self.assertEqual(shoal("cat", "kept/f"), "3")
+        writer.ok("POST /api/undo", name="kept/f", version=stored[0])
+        self.assertEqual(shoal("cat", "kept/f"), "1")
+        admin.ok("PATCH /api/buckets", name="kept", settings={"versioning": "enabled"})
+        self.assertEqual(shoal_json("bucket", "stat", "kept")["versioning"], "enabled")
+
+    def test_a_share_link_gives_one_version_of_one_file(self):
+        writer.ok("PUT /api/content", b"shared", name="files/a b&c")
+        url = writer.ok("POST /api/share", name="files/a b&c")["url"]
+        self.assertEqual(web.nobody.open(url).body, b"shared")
+        query = {name: values[0] for name, values in parse_qs(urlsplit(url).query).items()}
+        for change in ({"name": "secret/file"}, {"version": NO_VERSION}):
+            self.expect(401, web.nobody.send("GET /share?" + urlencode({**query, **change})))
+        writer.ok("PUT /api/content", b"private", name="files/a b&c")
+        self.expect(404, web.nobody.open(url))
+
+
+class Coordination(Case):
+    def test_queue_depth(self):
+        for value in "abcdef":
+            shoal("queue", "push", "work", value)
+        receipt = shoal_json("queue", "take", "work", "--tries", "1")["receipt"]
+        shoal("queue", "nack", "work", str(receipt))
+        for _ in range(2):
+            shoal("queue", "take", "work", "--tries", "1", "--ttl", "1h")
+        self.assertIn({"name": "work", "waiting": 3, "taken": 2, "failed": 1}, reader.ok("GET /api/queues")["queues"])
+
+    def test_holders_waiters_and_instances(self):
+        background("lock", "secret/lock", "--", "true")
+        wait_for(lambda: [e["holds"] for e in reader.ok("GET /api/locks")["locks"][0]["entries"]] == [True, False])
+        (service,) = reader.ok("GET /api/services")["services"]
+        self.assertEqual(service["instances"], shoal_json("service", "ls", "secret/service"))
+
+    def test_jobs(self):
+        self.assertIn("secret", reader.ok("GET /api/pools")["pools"])
+        job = reader.ok("GET /api/job", pool="secret", name="secret-job")
+        self.assertEqual(job, shoal_json("job", "show", "--pool", "secret", "secret-job"))
+        self.expect(404, reader.send("GET /api/job", {"name": "missing"}))
+
+    @unittest.skipUnless(os.environ["AGENT"], "an agent needs root")
+    def test_a_log_is_text_and_continues(self):
+        script = 'printf "%s\\377\\0" "$0"; sleep 0.2; echo error >&2'
+        shoal("run", "--detach", "--name", "logged", "--", "sh", "-c", script, MARKUP)
+        wait_for(lambda: reader.ok("GET /api/job", name="logged")["state"] == "succeeded")
+        self.assertEqual(reader.ok("GET /api/jobs")["agents"][0]["name"], os.environ["AGENT"])
+        output, page = [], {"next": "", "more": True}
+        while page["more"]:
+            page = reader.ok("GET /api/job/log", name="logged", after=page["next"])
+            output += [(part["stream"], part["text"]) for part in page["output"]]
+        self.assertEqual(output, [("stdout", MARKUP + "\ufffd\0"), ("stderr", "error\n")])
+        self.assertEqual(reader.ok("GET /api/job/log", name="logged", after=page["next"])["output"], [])
+
+
+class Access(Case):
+    def test_clients_and_tickets(self):
+        created = admin.ok("POST /api/clients", name="app", access="read", prefixes=["app/"], valid_for="2 days")
+        shoal("login", "--as", "app", stdin=created["ticket"].encode())
+        self.assertEqual(admin.ok("GET /api/clients")["clients"], shoal_json("client", "ls"))
+        self.assertEqual(shoal_json("client", "show", "app")["prefixes"], ["app/"])
+        admin.ok("POST /api/nodes/invite", uses=7)
+        (ticket,) = (t for t in admin.ok("GET /api/tickets")["tickets"] if t["uses"] == 7)
+        admin.ok("DELETE /api/tickets", id=ticket["id"])
+        self.assertFalse([t for t in shoal_json("invite", "--list") if t["uses"] == 7 and not t["over"]])
+
+    def test_s3_keys(self):
+        key = admin.ok("POST /api/s3-keys", name="alice", bucket="photos/2026/", allow="read")
+        self.assertEqual(key, shoal_json("key", "show", "--secret", "alice"))
+        self.assertEqual(key["rights"], [{"bucket": "photos", "prefix": "2026/", "allow": ["read"], "deny": []}])
+        self.assertNotIn(key["secret_key"].encode(), admin.send("GET /api/s3-keys").body)
+        self.expect(409, admin.send("POST /api/s3-keys", {"name": "alice"}))
+        admin.ok("DELETE /api/s3-keys", name="alice")
+        self.expect(404, admin.send("DELETE /api/s3-keys", {"name": "alice"}))
+
+
+def arc_states(user):
+    return {arc["state"] for arc in user.ok("GET /api/ring")["arcs"]}
+
+
+class Swarm(Case):
+    def test_dry_runs_change_nothing(self):
+        with self.nothing_changes():
+            self.assertNotIn("ticket", admin.ok("POST /api/nodes/invite", dry_run=True))
+            wait_for(lambda: admin.ok("POST /api/nodes/maintain", node=3, dry_run=True)["safe"])
+            self.assertEqual(admin.ok("POST /api/nodes/drain", node=3, dry_run=True)["message"], shoal("drain", "--dry-run", "3"))
+            self.assertFalse(admin.ok("POST /api/nodes/remove", node=3, dry_run=True)["safe"])
+            self.assertTrue(admin.ok("POST /api/nodes/remove", node=3, force=True, dry_run=True)["safe"])
+            self.expect(404, admin.send("POST /api/nodes/drain", {"node": 9, "dry_run": True}))
+
+    def test_maintenance(self):
+        admin.ok("POST /api/nodes/maintain", **{"node": 3, "for": "5 min"})
+        wait_for(lambda: reader.ok("GET /api/nodes")["status"]["members"][2]["maintenance_ms"])
+        admin.ok("POST /api/nodes/maintain", node=3, end=True)
+        wait_for(lambda: not reader.ok("GET /api/nodes")["status"]["members"][2]["maintenance_ms"])
+
+    def test_charts_cover_the_clients_of_other_nodes(self):
+        wait_for(lambda: all(r["release"] for r in reader.ok("GET /api/nodes")["releases"]))
+        after = wait_for(lambda: reader.ok("GET /api/charts")["samples"])[-1]["time_ms"]
+        shoal("put", "-d", f"{WORK}/2", "-", "files/charted", stdin=b"x" * 500000)
+        shoal("get", "-d", f"{WORK}/3", "files/charted", "-")
+        for member in ("written_bytes", "read_bytes", "p99_ms"):
+            wait_for(lambda m=member: any(s[m] for s in reader.ok("GET /api/charts", after=after)["samples"]))
+
+    def test_metrics_have_each_family_once_and_every_node(self):
+        text = reader.send("GET /metrics").body.decode()
+        families = re.findall(r"^# TYPE (\S+)", text, re.MULTILINE)
+        self.assertEqual(len(families), len(set(families)))
+        self.assertEqual(sorted(re.findall(r'^shoal_members\{node="(\d)"\} 3$', text, re.MULTILINE)), ["1", "2", "3"])
+        self.assertFalse(re.findall(r'^shoal_(?!swarm_)(?!\w+\{node=").*', text, re.MULTILINE))
+
+    def test_the_overview_follows_failures_and_an_operator_logs_in_without_a_quorum(self):
+        def overview(user=admin):
+            return user.ok("GET /api/overview")
+
+        def pause(node):
+            pid = int((WORK / f"{node}.pid").read_text())
+            os.kill(pid, signal.SIGSTOP)
+            paused.callback(os.kill, pid, signal.SIGCONT)
+
+        wait_for(lambda: overview()["status"]["verdict"]["state"] == "ok" and arc_states(admin) == {"healthy"})
+        self.assertEqual([share["arcs"] for share in admin.ok("GET /api/ring")["shares"]], [8, 8, 8])
+        with contextlib.ExitStack() as paused:
+            pause(3)
+            wait_for(lambda: overview()["repair"] and arc_states(admin) == {"under_replicated"})
+            self.assertEqual(overview()["status"]["verdict"]["reasons"][0]["state"], "degraded")
+            pause(2)
+            wait_for(lambda: arc_states(admin) == {"leaderless"})
+            self.assertFalse(overview(web.browser())["stale"])
+            pause(1)
+            wait_for(lambda: overview()["stale"])
+        wait_for(lambda: not overview()["stale"] and overview()["status"]["verdict"]["state"] == "ok")
+
+
+if __name__ == "__main__":
+    unittest.main()
