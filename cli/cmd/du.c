@@ -3,20 +3,24 @@
 #include <string.h>
 
 #include "cli/term/command.h"
+#include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/name_args.h"
 #include "crypto/check.h"
 #include "cli/tree/past_listing.h"
+#include "cli/tree/stored_sum.h"
 
-enum { OPTION_JSON = 256 };
+enum { OPTION_JSON = 256, OPTION_STORED };
 
 struct sum {
-    uint64_t files, bytes;
+    uint64_t files, bytes, stored_bytes;
 };
 
 struct du {
     const char *prefix;
     bool json, any;
+    struct stored_sum stored; /* it has a handle only with --stored */
+    int exit_code;
     char folder[SHOAL_NAME_MAX]; /* which is being added up */
     size_t folder_size;          /* 0: none is */
     struct sum now, all;
@@ -27,10 +31,18 @@ static void print(struct du *du, const char *name, size_t size, const struct sum
     if (du->json) {
         fputs(du->any ? ",\n {" : "[{", stdout);
         format_json_pair(stdout, "name", name, size);
-        printf(",\"files\":%llu,\"size\":%llu}", (unsigned long long)s->files, (unsigned long long)s->bytes);
+        printf(",\"files\":%llu,\"size\":%llu", (unsigned long long)s->files, (unsigned long long)s->bytes);
+        if (du->stored.shoal) {
+            printf(",\"stored_size\":%llu", (unsigned long long)s->stored_bytes);
+        }
+        putchar('}');
     } else {
         format_size(s->bytes, bytes);
         printf("%10s  %10llu  ", bytes, (unsigned long long)s->files);
+        if (du->stored.shoal) {
+            format_size(s->stored_bytes, bytes);
+            printf("%10s  ", bytes);
+        }
         format_name(stdout, name, size);
         putchar('\n');
     }
@@ -38,7 +50,9 @@ static void print(struct du *du, const char *name, size_t size, const struct sum
 }
 
 static void end_folder(struct du *du) {
-    if (du->folder_size > 0) {
+    du->exit_code = du->exit_code ? du->exit_code : stored_sum_take(&du->stored, &du->now.stored_bytes);
+    du->all.stored_bytes += du->now.stored_bytes;
+    if (du->folder_size > 0 && du->exit_code == CLI_DONE) {
         print(du, du->folder, du->folder_size, &du->now);
     }
     du->folder_size = 0;
@@ -58,21 +72,43 @@ static bool add(void *ctx, const struct shoal_file *e) {
     du->now.bytes += e->size;
     du->all.files += !is_directory;
     du->all.bytes += e->size;
-    return true;
+    if (du->stored.shoal && du->exit_code == CLI_DONE) {
+        du->exit_code = stored_sum_add(&du->stored, e);
+    }
+    return du->exit_code == CLI_DONE;
+}
+
+static int list_folders(const struct cli_args *args, struct du *du) {
+    const struct listing_params listing = {.prefix = du->prefix, .each = add, .ctx = du};
+    int exit_code = snapshot_list(args, &listing, SNAPSHOT_NOW, NULL);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    end_folder(du);
+    if (du->exit_code != CLI_DONE) {
+        return du->exit_code;
+    }
+    print(du, du->prefix, strlen(du->prefix), &du->all);
+    fputs(du->json ? "]\n" : "", stdout);
+    return cli_finish_output();
 }
 
 static int du_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS, {"json", no_argument, NULL, OPTION_JSON}, {0}};
+    static const struct option options[] = {
+        CLI_LONG_OPTIONS, {"json", no_argument, NULL, OPTION_JSON}, {"stored", no_argument, NULL, OPTION_STORED}, {0}};
     struct cli_args args = {.command = &command_du,
                             .argc = argc,
                             .argv = argv,
                             .short_options = CLI_SHORT_OPTIONS,
                             .long_options = options};
     struct du du = {.prefix = ""};
-    for (int option; (option = cli_next(&args)) != CLI_END; du.json = true) {
+    bool stored = false;
+    for (int option; (option = cli_next(&args)) != CLI_END;) {
         if (option == CLI_STOP) {
             return args.exit;
         }
+        du.json |= option == OPTION_JSON;
+        stored |= option == OPTION_STORED;
     }
     if (cli_expect_operands(&args, 0, 1) == CLI_STOP) {
         return args.exit;
@@ -86,26 +122,24 @@ static int du_run(int argc, char **argv) {
         (void)cli_refuse(&args, "du: use 'shoal bucket ls' for the sizes of all buckets");
         return args.exit;
     }
-    const struct listing_params listing = {.prefix = du.prefix, .each = add, .ctx = &du};
-    int exit_code = snapshot_list(&args, &listing, SNAPSHOT_NOW, NULL);
-    if (exit_code == CLI_DONE) {
-        end_folder(&du);
-        print(&du, du.prefix, strlen(du.prefix), &du.all);
-        fputs(du.json ? "]\n" : "", stdout);
-        exit_code = cli_finish_output();
-    }
+    int exit_code = stored ? cli_connect(&args, NULL, -1, &du.stored.shoal) : CLI_DONE;
+    exit_code = exit_code ? exit_code : list_folders(&args, &du);
+    shoal_close(du.stored.shoal);
     return exit_code;
 }
 
 const struct cli_command command_du = {
     .name = "du",
     .summary = "show the size of stored folders",
-    .usage = "  shoal du [-d DIR] [--json] [PREFIX]\n"
+    .usage = "  shoal du [-d DIR] [--json] [--stored] [PREFIX]\n"
              "\n"
              "  --json                Print an array of {name, files, size}, with sizes in bytes.\n"
+             "  --stored              Add a third column, or the field stored_size: the disk space on all nodes\n"
+             "                        together, after compression and coding. This takes a request per file.\n"
              "  -d, --data DIR        Use the node whose data directory is DIR.\n"
              "\n"
              "Prints the total size and the number of files of each folder that starts with PREFIX, and then of\n"
-             "all names that start with PREFIX (see 'shoal ls'). Replicas and kept versions are not counted.\n",
+             "all names that start with PREFIX (see 'shoal ls'). Kept versions are not counted, and replicas\n"
+             "only in the stored size. Content that files share counts for each of them.\n",
     .run = du_run,
 };

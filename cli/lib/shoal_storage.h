@@ -27,6 +27,13 @@ int shoal_bucket_storage_result(struct shoal_op *op, const struct shoal_storage_
  * access and protocol version 9. Every node follows the new policy within a second. */
 struct shoal_op *shoal_bucket_set_storage(struct shoal *s, const char *name, const struct shoal_storage_policy *policy);
 
+/* Measures the bytes that a version takes on the disks of all its replicas, after compression and coding. A chunk that
+ * files share counts for each of them. It needs read access without prefixes, and protocol version 9. */
+struct shoal_op *shoal_stored_size(struct shoal *s, const char *name,
+                                   const struct shoal_version *version /* or NULL */);
+/* `ret_partial`: a replica did not respond, and its bytes are missing from the sum. */
+int shoal_stored_size_result(struct shoal_op *op, uint64_t *ret_bytes, bool *ret_partial);
+
 #ifdef __cplusplus
 }
 #endif

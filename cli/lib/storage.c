@@ -1,6 +1,8 @@
 /* The operations of shoal_storage.h. */
 #include "cli/lib/shoal_storage.h"
 
+#include <string.h>
+
 #include "cli/lib/files_internal.h"
 #include "crypto/errors.h"
 
@@ -73,4 +75,43 @@ struct shoal_op *shoal_bucket_set_storage(struct shoal *s, const char *name,
                                                               .after_ms = p.after_ms,
                                                               .compression = (uint8_t)p.compression}}};
     return lib_started(op, client_file_request(s->core, NULL, &m, NULL));
+}
+
+struct lib_stored_op {
+    struct shoal_op base;
+    bool known, partial;
+    uint64_t bytes;
+};
+
+static const struct lib_family stored_family = {.size = sizeof(struct lib_stored_op)};
+
+struct shoal_op *shoal_stored_size(struct shoal *s, const char *name, const struct shoal_version *version) {
+    struct client_message m = {.kind = CLIENT_STORED_SIZE, .u.get.name = client_text_of(name ? name : "")};
+    struct shoal_op *op = lib_begin(s, &stored_family);
+    if (version) {
+        memcpy(m.u.get.version, version->bytes, sizeof(m.u.get.version));
+    }
+    return op ? lib_started(op, client_file_request(s->core, NULL, &m, NULL)) : NULL;
+}
+
+static int take_stored_size(struct shoal_op *op, void *unused) {
+    struct lib_stored_op *s = (struct lib_stored_op *)op;
+    const struct client_message *m;
+    (void)unused;
+    int rc = s->known ? 0 : client_call_next(op->core, &m, NULL);
+    if (rc == 0 && !s->known) {
+        s->known = true;
+        s->bytes = m->u.stored.bytes;
+        s->partial = m->u.stored.partial;
+    }
+    return rc;
+}
+
+int shoal_stored_size_result(struct shoal_op *op, uint64_t *ret_bytes, bool *ret_partial) {
+    int rc = lib_wait(op, &stored_family, take_stored_size, NULL);
+    if (rc == 0) {
+        *ret_bytes = ((const struct lib_stored_op *)op)->bytes;
+        *ret_partial = ((const struct lib_stored_op *)op)->partial;
+    }
+    return rc;
 }

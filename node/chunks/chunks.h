@@ -102,6 +102,18 @@ struct fetch *fetch_begin(struct chunks *c, const struct digest *digest, enum fe
                           void *ctx);
 void fetch_cancel(struct fetch *x); /* its callback is not made */
 
+/* The bytes that all replicas hold for some chunks. The struct begins as zeros, apart from its callback. */
+#define CHUNKS_SIZES_MAX 512
+struct chunk_sizes {
+    void (*added)(struct chunk_sizes *s);
+    uint64_t bytes;
+    bool partial;     /* a replica did not respond */
+    uint32_t pending; /* requests */
+};
+/* Adds at most CHUNKS_SIZES_MAX chunks. Returns false if no replica is reachable; `added` is then not called. Needs
+ * FEATURE_COMPRESSION. */
+bool chunk_sizes_add(struct chunks *c, struct chunk_sizes *s, const struct chunk_ref *refs, uint32_t count);
+
 /* The scrub of this node: all of its rows and chunks are read again, and mended from the others'. */
 struct chunks_scrub {
     bool running;

@@ -19,6 +19,7 @@
 #include "node/chunks/held.h"
 #include "node/chunks/latency_internal.h"
 #include "node/groups/slots.h"
+#include "node/store/compress.h"
 
 #define FETCH_MAGIC 0x46455443u
 #define FETCH_LOCAL 0                          /* in place of a node's number: this node's disk */
@@ -43,6 +44,7 @@ struct fetch_look {
     uint32_t wrong; /* a mask of `shards` */
     uint8_t *bytes;
     size_t size;
+    struct blob *frame; /* LOOK_WHOLE: the peer sent this, and `bytes` are decompressed from it */
 };
 
 /* One request to another node. */
@@ -70,8 +72,9 @@ struct fetch {
     uint32_t candidate_count;
     uint32_t unasked; /* unreachable replicas, which may have a copy */
     struct shard_set shards;
-    uint32_t decoded; /* the number of shards at the last decode, which did not match */
-    int worst;        /* the status to report if all nodes fail */
+    uint32_t decoded;   /* the number of shards at the last decode, which did not match */
+    int worst;          /* the status to report if all nodes fail */
+    struct blob *frame; /* during the callback: see fetch_frame */
     fetch_cb *cb;
     void *ctx;
 };
@@ -85,6 +88,7 @@ static bool is_read(enum fetch_purpose purpose) {
 static void look_free(struct fetch_look *k) {
     TAILQ_REMOVE(&k->chunks->looks, k, link);
     shard_set_release(&k->shards);
+    blob_unref(k->frame);
     free(k->bytes);
     free(k);
 }
@@ -188,12 +192,19 @@ static int decode(struct fetch_look *k) {
     return rc ? rc : check_header(k);
 }
 
+static int decompress(struct fetch_look *k) {
+    k->bytes = malloc(CHUNK_STORED_MAX);
+    int rc =
+        k->bytes ? chunk_decompress(k->frame->bytes, k->frame->size, k->bytes, CHUNK_STORED_MAX, &k->size) : ERR_NOMEM;
+    return rc ? rc : check_whole(k);
+}
+
 static int look_run(struct txn *t, struct disk_op *op) {
     struct fetch_look *k = (struct fetch_look *)op;
     if (k->kind == LOOK_LOCAL) {
         return read_local(t, k);
     }
-    int rc = k->kind == LOOK_SHARDS ? decode(k) : check_whole(k);
+    int rc = k->kind == LOOK_SHARDS ? decode(k) : k->frame ? decompress(k) : check_whole(k);
     return rc || !k->compares ? rc : shard_set_wrong(&k->shards, &k->digest, k->bytes, k->size, &k->wrong);
 }
 
@@ -246,6 +257,7 @@ static void look_done(struct disk_op *op, int status) {
         fetch_finish(x, ERR_DAMAGED, NULL, 0);
     } else if (status == 0 && !k->found_shard) {
         c->params.metrics->chunks_decoded += k->kind == LOOK_SHARDS;
+        x->frame = k->frame;
         fetch_finish(x, 0, k->bytes, k->size);
         k->bytes = NULL;
     } else {
@@ -289,8 +301,12 @@ static void look_locally(struct fetch *x) {
 static void verify_whole(struct fetch *x, uint32_t from, uint8_t *bytes, size_t size) {
     struct fetch_look *k = look_new(x, LOOK_WHOLE);
     k->from = from;
-    k->bytes = bytes;
-    k->size = size;
+    if (chunk_is_compressed(bytes, size)) {
+        k->frame = blob_take(bytes, size);
+    } else {
+        k->bytes = bytes;
+        k->size = size;
+    }
     disk_work(x->chunks->params.disk, &k->op);
 }
 
@@ -492,6 +508,11 @@ struct fetch *fetch_begin(struct chunks *c, const struct digest *digest, enum fe
         advance(x);
     }
     return x;
+}
+
+struct blob *fetch_frame(const struct fetch *x) {
+    CHECK(x->magic == FETCH_MAGIC);
+    return x->frame;
 }
 
 void fetch_cancel(struct fetch *x) {

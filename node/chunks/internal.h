@@ -79,6 +79,12 @@ void serve_chunk_release(struct chunks *c);
 /* serve_get.c */
 void serve_chunk_get(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size);
 
+/* sizes.c */
+void serve_chunk_sizes(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size);
+
+/* fetch.c */
+/* Inside the callback of a successful fetch: the compressed form in which a peer sent the chunk, or NULL. */
+struct blob *fetch_frame(const struct fetch *x);
 void fetch_release(struct chunks *c);
 
 /* repair.c: chunks this node should hold and lacks */

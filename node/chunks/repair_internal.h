@@ -78,6 +78,7 @@ struct pull {
     struct repair *repair;
     struct repair_item *item; /* NULL: idle */
     size_t size;              /* of its bytes, once they are here */
+    struct fetch *fetch;
     /* For a shard: */
     uint8_t k, slot; /* k 0: the whole chunk is stored */
     struct disk_op cut;

@@ -1,5 +1,6 @@
 /* Fetches missing chunks from other nodes and stores them, within the repair budget. Repairs, new replicas and drains
- * all take this path: rebuild the whole chunk, verify its digest, and store it or this replica's shard of it.
+ * all take this path: rebuild the whole chunk, verify its digest, and store it or this replica's shard of it. A
+ * chunk that arrives compressed stays so, unless the shard is smaller.
  *
  * A shard is stored only where the disk holds nothing of the chunk. A corrupt or outdated shard is replaced by a full
  * copy, which swap.c converts later, so stale knowledge here cannot destroy one of the last k shards (CODING.md, R2).
@@ -94,12 +95,21 @@ static void shard_ready(struct disk_op *op, int status) {
 static void pull_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     struct pull *p = ctx;
     struct repair_item *it = pull_item(p);
+    struct blob *frame = status ? NULL : fetch_frame(p->fetch);
+    bool cuts = p->k > 0 && !it->occupied && !it->bad;
+    p->fetch = NULL;
     it->nowhere = status == ERR_NOT_FOUND;
     repair_item_recount(it);
     if (status || it->gone) {
         free(stored);
         pull_over(p, status == ERR_NOT_FOUND || !status ? ERR_UNAVAILABLE : status);
-    } else if (p->k > 0 && !it->occupied && !it->bad) {
+    } else if (frame && (!cuts || frame->size <= shard_size(p->k, size))) {
+        const struct store_request r = {
+            .group = it->group, .digest = &it->digest, .form = CHUNK_ZSTD, .bytes = blob_ref(frame)};
+        free(stored);
+        p->size = frame->size;
+        store_chunk_as(p->repair->chunks, &r, pull_stored, p);
+    } else if (cuts) {
         p->size = size;
         p->chunk = stored;
         p->digest = it->digest;
@@ -146,7 +156,7 @@ static void pull_used(void *ctx, int status, const struct raft_config *config, c
     if (rc || it->gone) {
         pull_over(p, rc);
     } else {
-        (void)fetch_begin(p->repair->chunks, &it->digest, FETCH_REPAIR, pull_fetched, p);
+        p->fetch = fetch_begin(p->repair->chunks, &it->digest, FETCH_REPAIR, pull_fetched, p);
     }
 }
 

@@ -1,5 +1,5 @@
-/* OP_CHUNK_GET. The response is the whole chunk, or the shard if this node holds only that. The request needs no flag
- * to allow a shard: shards exist only after all members support them (I16).
+/* OP_CHUNK_GET. The response is the form that this node holds: whole, compressed or a shard. The request needs no flag
+ * to allow the last two, because they exist only after all members support them (I16).
  *
  * The client verifies the digest, so this node verifies its copy only when the client reports a mismatch. A shard with
  * a valid checksum is then compared with the chunk that the other shards decode to. */
@@ -18,11 +18,19 @@ struct chunk_reply {
     size_t size;
 };
 
+static int read_copy(struct txn *t, struct chunk_reply *o) {
+    const struct digest *digest = &o->req.digest;
+    if (!o->req.doubt && chunk_form_of(t, digest, &o->form) == 0 && o->form == CHUNK_ZSTD) {
+        return chunk_read(t, digest, o->bytes, CHUNK_STORED_MAX, &o->form, &o->size);
+    }
+    return held_read(t, digest, o->bytes, &o->form, &o->size);
+}
+
 static int outgoing_run(struct txn *t, struct disk_op *op) {
     struct chunk_reply *o = (struct chunk_reply *)op;
     const struct digest *digest = &o->req.digest;
     o->bytes = malloc(CHUNK_STORED_MAX);
-    int rc = o->bytes ? held_read(t, digest, o->bytes, &o->form, &o->size) : ERR_NOMEM;
+    int rc = o->bytes ? read_copy(t, o) : ERR_NOMEM;
     if (rc == 0 && o->req.doubt) {
         rc = held_check(digest, o->form, o->bytes, o->size);
         o->size = 0;

@@ -7,8 +7,8 @@
 
 /* ---- files.c: one request with one response; take it with client_call_next ---- */
 
-/* STAT, RM, RESTORE, COPY, UPDATE, BUCKET_SET, BUCKET_CHANGE, BUCKET_STORAGE, BUCKET_STORAGE_SET, UPLOAD_BEGIN,
- * UPLOAD_ABORT or GUARD; or PUT, COMPOSE or COMPOSE_PIECES with its whole stream in `body`. */
+/* STAT, STORED_SIZE, RM, RESTORE, COPY, UPDATE, BUCKET_SET, BUCKET_CHANGE, BUCKET_STORAGE, BUCKET_STORAGE_SET,
+ * UPLOAD_BEGIN, UPLOAD_ABORT or GUARD; or PUT, COMPOSE or COMPOSE_PIECES with its whole stream in `body`. */
 struct client_op *client_file_request(struct client *c, struct client_op *parent, const struct client_message *request,
                                       const struct buf *body);
 /* Makes a file refuse writes with a lower token than this one. `space` is that of the lock. */

@@ -19,6 +19,7 @@ int files_new(const struct files_params *params, struct files **ret_files) {
     TAILQ_INIT(&f->buckets);
     TAILQ_INIT(&f->quota_questions);
     TAILQ_INIT(&f->policy_queries);
+    TAILQ_INIT(&f->stored_sizes);
     int rc = outbox_new(f);
     rc = rc ? rc : past_new(f);
     rc = rc ? rc : upload_sweep_new(f);
@@ -48,6 +49,7 @@ void files_free(struct files *f) {
     buckets_release(f);
     quota_release(f);
     policy_release(f);
+    stored_size_release(f);
     free(f);
 }
 

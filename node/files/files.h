@@ -253,6 +253,12 @@ struct files_entries_params {
 };
 void files_entries(struct files *f, const struct files_entries_params *params);
 
+/* The bytes that a version takes on the disks of its replicas. `partial`: a replica did not respond. Needs
+ * FEATURE_COMPRESSION. */
+typedef void files_stored_cb(void *ctx, const struct files_result *result, uint64_t bytes, bool partial);
+void files_stored_size(struct files *f, const char *name, size_t name_size, const struct version *version,
+                       files_stored_cb *done, void *ctx);
+
 /* One page of all buckets, in order. */
 struct files_bucket {
     char name[NAME_BUCKET_MAX + 1];

@@ -57,6 +57,7 @@ struct files {
     TAILQ_HEAD(, bucket_work) buckets;
     TAILQ_HEAD(, quota_question) quota_questions;
     struct known_quota quotas[QUOTA_SETS][QUOTA_WAYS]; /* each bucket has its set, where it takes another's place */
+    TAILQ_HEAD(, stored_size) stored_sizes;
     TAILQ_HEAD(, policy_query) policy_queries;
     struct cached_policy policies[POLICIES_CACHED];
     struct pin *pins; /* by version */
@@ -150,6 +151,8 @@ typedef void policy_cb(void *ctx, int status, const struct storage_policy *polic
 void policy_ask(struct files *f, const struct name *n, policy_cb *done, void *ctx);
 void policy_forget(struct files *f, const struct name *n);
 void policy_release(struct files *f);
+
+void stored_size_release(struct files *f);
 
 /* The version of a name; zeros: what lies under it. */
 struct query files_query_of(const struct name *name, const struct version *version);

@@ -17,6 +17,7 @@
 #include "node/chunks/held.h"
 #include "node/machine/chunk_list.h"
 #include "node/machine/salvage.h"
+#include "node/store/compress.h"
 #include "node/swarm/unreadable.h"
 
 #define BATCH_CHANGES 256
@@ -30,6 +31,7 @@ struct audit_change {
     struct salvage_ref ref;
     size_t size;     /* of the stored chunk */
     uint8_t *stored; /* owned; NULL: nothing is copied */
+    bool was_compressed;
 };
 
 struct audit_level {
@@ -52,6 +54,7 @@ struct file_audit {
     struct audit_level levels[CHUNK_LISTS_MAX + 1];
     uint32_t depth;
     /* The chunk that is looked for: */
+    bool is_compressed; /* on the disk that was read last */
     struct salvage_ref ref;
     bool needs_bytes;
     uint32_t disks_tried;
@@ -109,7 +112,7 @@ static void add_change(struct file_audit *a, enum change_kind kind, bool copies)
     }
     CHECK(a->batch_count < BATCH_CHANGES);
     struct audit_change *change = &a->batch[a->batch_count++];
-    *change = (struct audit_change){.kind = kind, .ref = a->ref, .size = a->size};
+    *change = (struct audit_change){.kind = kind, .ref = a->ref, .size = a->size, .was_compressed = a->is_compressed};
     if (copies && a->params.mode == AUDIT_GATHER) {
         uint8_t *fitted = realloc(a->stored, a->size);
         change->stored = fitted ? fitted : a->stored;
@@ -125,11 +128,20 @@ static void clear_batch(struct file_audit *a) {
     a->batch_bytes = 0;
 }
 
+static int write_chunk(struct txn *t, const struct audit_change *c) {
+    size_t size;
+    uint8_t *frame = c->was_compressed ? chunk_compress(c->stored, c->size, &size) : NULL;
+    int rc = frame ? chunk_add(t, &c->ref.digest, CHUNK_ZSTD, frame, size)
+                   : chunk_put(t, &c->ref.digest, c->stored, c->size);
+    free(frame);
+    return rc;
+}
+
 static int write_chunks(struct txn *t, struct disk_op *op) {
     const struct file_audit *a = audit_of(op);
     int rc = 0;
     for (const struct audit_change *c = a->batch; rc == 0 && c < a->batch + a->batch_count; c++) {
-        rc = c->stored ? chunk_put(t, &c->ref.digest, c->stored, c->size) : 0;
+        rc = c->stored ? write_chunk(t, c) : 0;
     }
     return rc;
 }
@@ -184,6 +196,7 @@ static int read_chunk(struct txn *t, struct disk_op *op) {
     a->size = 0;
     int rc = chunk_form_of(t, &a->ref.digest, &form);
     a->is_shard = rc == 0 && form == CHUNK_SHARD;
+    a->is_compressed = rc == 0 && form == CHUNK_ZSTD;
     if (rc != 0 || !a->needs_bytes) {
         return a->is_shard ? held_shard_info(t, &a->ref.digest, &a->own_shard) : rc;
     }

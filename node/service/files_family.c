@@ -372,6 +372,21 @@ static void stat_begin(struct service_request *r, const struct client_message *m
     }
 }
 
+static void stored_size_found(void *ctx, const struct files_result *result, uint64_t bytes, bool partial) {
+    if (result->status) {
+        request_result(ctx, result);
+    } else {
+        request_reply(ctx, &(struct client_message){.kind = CLIENT_STORED_SIZE_REPLY, .u.stored = {bytes, partial}});
+    }
+}
+
+static void stored_size_begin(struct service_request *r, const struct client_message *m) {
+    const struct version version = version_of(m->u.get.version);
+    if (request_needs(r, FEATURE_COMPRESSION)) {
+        files_stored_size(r->node->files, m->u.get.name.bytes, m->u.get.name.size, &version, stored_size_found, r);
+    }
+}
+
 /* ---- buckets ---------------------------------------------------------------------------------------------------- */
 
 /* The counts of a bucket that the client may read only in part would include other clients' files, so they stay 0. */
@@ -491,6 +506,7 @@ static const struct operation operations[] = {
     {.asked = CLIENT_UPDATE, .name = "update", .begin = update_begin},
     {.asked = CLIENT_BUCKET_STORAGE, .name = "bucket stat", .begin = storage_begin},
     {.asked = CLIENT_BUCKET_STORAGE_SET, .name = "bucket set", .begin = storage_set_begin},
+    {.asked = CLIENT_STORED_SIZE, .name = "du", .begin = stored_size_begin},
     {.asked = CLIENT_BUCKET_CHANGE, .name = "bucket", .begin = bucket_change_begin},
 };
 const struct family files_family = {operations, sizeof(operations) / sizeof(operations[0])};

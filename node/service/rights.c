@@ -166,6 +166,11 @@ static bool whole_swarm(struct rights_check *c, const struct client_message *m) 
     return false;
 }
 
+/* The form of a chunk would reveal that a bucket with another policy holds the same content. */
+static bool shared_chunks(struct rights_check *c, const struct client_message *m) {
+    return whole_swarm(c, m);
+}
+
 static bool no_names(struct rights_check *c, const struct client_message *m) {
     (void)c;
     (void)m;
@@ -260,6 +265,7 @@ static const struct rule rules[CLIENT_KINDS] = {
     [CLIENT_UPLOAD_BEGIN] = {ACCESS_WRITE, written_file, NULL},
     [CLIENT_UPLOAD_ABORT] = {ACCESS_WRITE, written_file, NULL},
     [CLIENT_BUCKET_SET] = {ACCESS_ADMIN, whole_swarm, NULL},
+    [CLIENT_STORED_SIZE] = {ACCESS_READ, shared_chunks, NULL},
     [CLIENT_BUCKET_STORAGE] = {ACCESS_READ, visible_bucket, NULL},
     [CLIENT_BUCKET_STORAGE_SET] = {ACCESS_ADMIN, whole_swarm, NULL},
 

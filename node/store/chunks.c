@@ -10,7 +10,7 @@
 #include "node/store/store.h"
 
 #define CHUNK_LENGTH_SIZE 8
-#define CHUNK_HEAD (CHUNK_PIECE - CHUNK_LENGTH_SIZE) /* bytes of a full copy in piece 0 */
+#define CHUNK_HEAD (CHUNK_PIECE - CHUNK_LENGTH_SIZE) /* bytes of a whole copy in piece 0 */
 #define CHUNK_PIECES_MAX (1 + (CHUNK_STORED_MAX + CHUNK_PIECE - 1) / CHUNK_PIECE)
 #define CHUNK_KEY_SIZE (DIGEST_SIZE + 1)
 #define FORM_KEYS 32 /* the values of the key's last byte that belong to one form */
@@ -38,7 +38,7 @@ static struct slice piece_key(const struct held_copy *c, size_t piece, uint8_t o
 }
 
 static size_t piece_offset(const struct held_copy *c, size_t piece) {
-    size_t head = c->form == CHUNK_SHARD ? CHUNK_SHARD_HEAD : CHUNK_HEAD;
+    size_t head = c->form == CHUNK_WHOLE ? CHUNK_HEAD : CHUNK_SHARD_HEAD;
     return piece == 0 ? 0 : head + (piece - 1) * CHUNK_PIECE;
 }
 

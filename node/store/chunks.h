@@ -15,7 +15,9 @@
 #include "node/store/txn.h"
 
 #define CHUNK_PIECE (16 * 4096 - 16 - TXN_SUM_SIZE)
-#define CHUNK_SHARD_HEAD 24 /* piece 0 of a shard has only its header, and so lies in a leaf page of the tree */
+/* Piece 0 of a shard holds only its header, and that of a compressed copy as many bytes. It then lies in a leaf page of
+ * the tree, so that finding the length is cheap. */
+#define CHUNK_SHARD_HEAD 24
 
 /* The numbers are stored and sent to peers. Every form has 1 to CHUNK_STORED_MAX bytes. Writing a form other than
  * CHUNK_WHOLE raises the store's format to STORE_FORMAT_FORMS in the same transaction. */

@@ -1,6 +1,5 @@
 #include "node/store/compress.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <zstd.h>
@@ -30,6 +29,16 @@ static bool samples_compress(const uint8_t *stored, size_t size) {
     return !ZSTD_isError(ZSTD_compress(frame, sizeof(frame), samples, sizeof(samples), SAMPLE_LEVEL));
 }
 
+/* The frame may become the only form of the data, so a fault of the library or of memory must show now. */
+static bool restores(const uint8_t *frame, size_t frame_size, const uint8_t *stored, size_t size) {
+    size_t found_size;
+    uint8_t *found = malloc(size);
+    bool equal = found && chunk_decompress(frame, frame_size, found, size, &found_size) == 0 && found_size == size &&
+                 memcmp(found, stored, size) == 0;
+    free(found);
+    return equal;
+}
+
 uint8_t *chunk_compress(const uint8_t *stored, size_t size, size_t *ret_size) {
     CHECK(size >= CHUNK_HEADER_SIZE && size <= CHUNK_STORED_MAX);
     if (size >= SAMPLED_MIN && !samples_compress(stored, size)) {
@@ -38,7 +47,7 @@ uint8_t *chunk_compress(const uint8_t *stored, size_t size, size_t *ret_size) {
     size_t capacity = size - (size + SAVED_SHARE - 1) / SAVED_SHARE;
     uint8_t *frame = malloc(capacity);
     size_t frame_size = frame ? ZSTD_compress(frame, capacity, stored, size, LEVEL) : 0;
-    if (!frame || ZSTD_isError(frame_size)) {
+    if (!frame || ZSTD_isError(frame_size) || !restores(frame, frame_size, stored, size)) {
         free(frame);
         return NULL;
     }
@@ -47,11 +56,14 @@ uint8_t *chunk_compress(const uint8_t *stored, size_t size, size_t *ret_size) {
     return fitted ? fitted : frame;
 }
 
+bool chunk_is_compressed(const uint8_t *bytes, size_t size) {
+    static const uint8_t magic[] = {0x28, 0xb5, 0x2f, 0xfd}; /* RFC 8878 §3.1.1 */
+    return size > sizeof(magic) && memcmp(bytes, magic, sizeof(magic)) == 0;
+}
+
 /* libzstd also accepts skippable frames, and the formats from before its version 0.8. */
 static bool is_one_frame(const uint8_t *frame, size_t size) {
-    static const uint8_t magic[] = {0x28, 0xb5, 0x2f, 0xfd}; /* RFC 8878 §3.1.1 */
-    return size > sizeof(magic) && memcmp(frame, magic, sizeof(magic)) == 0 &&
-           ZSTD_findFrameCompressedSize(frame, size) == size;
+    return chunk_is_compressed(frame, size) && ZSTD_findFrameCompressedSize(frame, size) == size;
 }
 
 int chunk_decompress(const uint8_t *frame, size_t frame_size, uint8_t *out, size_t capacity, size_t *ret_size) {

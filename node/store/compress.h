@@ -3,12 +3,17 @@
 #ifndef SHOAL_COMPRESS_H
 #define SHOAL_COMPRESS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-/* Returns one zstd frame, to be free()d, that is at least an eighth smaller than the input. Returns NULL if the input
- * does not compress that well, or if memory runs out: the caller then stores the chunk as it is. */
+/* Returns one zstd frame, to be free()d, that is at least an eighth smaller than the input and was verified to restore
+ * it. Returns NULL if the input does not compress that well, or if memory runs out: the caller then stores the chunk as
+ * it is. */
 uint8_t *chunk_compress(const uint8_t *stored, size_t size, size_t *ret_size);
+
+/* Tells a frame from a whole chunk or a shard, by its first bytes. */
+bool chunk_is_compressed(const uint8_t *bytes, size_t size);
 
 /* Decompresses into `out`. The input may come from a peer: memory use does not depend on it. ERR_CORRUPT unless it is
  * exactly one frame that declares and contains 1 to CHUNK_STORED_MAX bytes; ERR_TOO_LARGE if these exceed `capacity`;

@@ -133,7 +133,9 @@
     X(BUCKET_STORAGE, BUCKET_STORAGE_REPLY, "reads the storage policy of a bucket")                                   \
     X(BUCKET_STORAGE_REPLY, NOTHING, "class: 0 replicated, 1 coded; compression: 0 none, 1 zstd")                     \
     X(BUCKET_STORAGE_SET, RESULT, "")                                                                                 \
-    X(CHUNK, NOTHING, "in a GET: the following DATA of this size is unverified, and has this digest (multiplex.h)")
+    X(CHUNK, NOTHING, "in a GET: the following DATA of this size is unverified, and has this digest (multiplex.h)")   \
+    X(STORED_SIZE, STORED_SIZE_REPLY, "the bytes that a version takes on the disks of its replicas")                  \
+    X(STORED_SIZE_REPLY, NOTHING, "partial: a replica did not respond")
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, answer, about) CLIENT_##id,
@@ -432,6 +434,10 @@ struct client_message {
             uint32_t number;
             uint8_t swarm[32]; /* ERA_REPLY */
         } era;
+        struct {
+            uint64_t bytes;
+            bool partial;
+        } stored;
         struct multiplex_open open;
         struct {
             uint64_t id;

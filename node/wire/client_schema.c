@@ -138,6 +138,9 @@ static const struct schema listed_schema = {SCHEMA(struct client_entry, listed_f
 
 static const struct field layout_fields[] = {F_TEXT(message, u.get.name, CLIENT_NAME_MAX),
                                              F_FIXED(message, u.get.version), F_UINT(message, u.get.offset)};
+static const struct field stored_size_fields[] = {F_TEXT(message, u.get.name, CLIENT_NAME_MAX),
+                                                  F_FIXED(message, u.get.version)};
+static const struct field stored_reply_fields[] = {F_UINT(message, u.stored.bytes), F_BOOL(message, u.stored.partial)};
 static const struct field version_fields[] = {F_TEXT(message, u.get.name, CLIENT_NAME_MAX),
                                               F_FIXED(message, u.get.version), F_BOOL(message, u.get.as_object),
                                               F_STRUCT(message, u.get.upload, upload_ref_schema)};
@@ -436,6 +439,8 @@ static const struct schema schemas[CLIENT_KINDS] = {
     [CLIENT_BUCKET_STORAGE] = {SCHEMA(message, bucket_storage_fields)},
     [CLIENT_BUCKET_STORAGE_REPLY] = {SCHEMA(message, storage_reply_fields)},
     [CLIENT_BUCKET_STORAGE_SET] = {SCHEMA(message, storage_set_fields)},
+    [CLIENT_STORED_SIZE] = {SCHEMA(message, stored_size_fields)},
+    [CLIENT_STORED_SIZE_REPLY] = {SCHEMA(message, stored_reply_fields)},
     [CLIENT_TRANSACT] = {SCHEMA(message, transact_fields)},
     [CLIENT_SPACE_REPLY] = {SCHEMA(message, answer_fields), .rows = &space_row_schema, .rows_max = SPACE_ROWS_MAX},
     [CLIENT_KEYS] = {SCHEMA(message, keys_fields)},

@@ -179,7 +179,8 @@ struct peer_farewell {
     X(TABLE_PROOF, proof_request, table_proof,                                                                        \
       "the signed member table and its signers' endorsements; also sent to and by nodes whose key is unknown")        \
     X(FACTS, nothing, bytes, "a list of facts about the receiver, as in STATUS_DETAILS_REPLY")                        \
-    X(TELEMETRY, bytes, bytes, "the frame of a client's ACTIVITY or NODE_METRICS, and the frame of its response")
+    X(TELEMETRY, bytes, bytes, "the frame of a client's ACTIVITY or NODE_METRICS, and the frame of its response")     \
+    X(CHUNK_SIZES, bytes, bytes, "digests (32), each with a size (4); the bytes (8) that the receiver holds for them")
 
 enum peer_op {
 #define PEER_OP_ENUM(id, asks, answers, about) OP_##id,

@@ -51,6 +51,7 @@ static const struct row {
     [CLIENT_BUCKET_SET] = {SWARM, ACCESS_ADMIN, {0}},
     [CLIENT_BUCKET_STORAGE] = {BUCKET, ACCESS_READ, {FIELD(bucket.bucket)}},
     [CLIENT_BUCKET_STORAGE_SET] = {SWARM, ACCESS_ADMIN, {0}},
+    [CLIENT_STORED_SIZE] = {SWARM, ACCESS_READ, {0}},
     [CLIENT_UPDATE] = {NAMED, ACCESS_WRITE, {FIELD(update.name)}},
     [CLIENT_BUCKET_CHANGE] = {BUCKET, ACCESS_WRITE, {FIELD(bucket.bucket)}},
     [CLIENT_KEYS] = {NAMED, ACCESS_READ, {FIELD(space.name)}},

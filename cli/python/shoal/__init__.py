@@ -34,6 +34,7 @@ from .keys import Entry, Event, Space, Watch
 from .locks import Contender, Lock
 from .queues import Job, Queue
 from .services import Instance, Registration, Service
+from .storage import StoragePolicy
 from .transactions import Transaction, TransactionResult
 
 __all__ = [
@@ -69,6 +70,7 @@ __all__ = [
     "ShoalError",
     "Space",
     "StaleError",
+    "StoragePolicy",
     "TextWriter",
     "TimedOutError",
     "TooLargeError",

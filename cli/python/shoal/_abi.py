@@ -1,4 +1,4 @@
-"""The constants, structs and functions of shoal.h that the package uses. A test compares them with the header."""
+"""The constants, structs and functions of libshoal that the package uses. A test compares them with the headers."""
 
 from ctypes import POINTER, Structure, c_bool, c_char_p, c_int, c_int64, c_size_t, c_uint8, c_uint32, c_uint64, c_void_p
 from typing import Any
@@ -24,6 +24,16 @@ class OpenOptions(Structure):
         ("swarm", c_char_p),
         ("credentials", c_char_p),
         ("remote", c_bool),
+    ]
+
+
+class StoragePolicy(Structure):
+    _fields_ = [
+        ("size", c_size_t),
+        ("changed_ms", c_uint64),
+        ("storage_class", c_int),
+        ("after_ms", c_uint64),
+        ("compression", c_int),
     ]
 
 
@@ -327,6 +337,11 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "shoal_watch": (c_void_p, c_void_p, c_char_p, c_char_p, POINTER(ReadOptions)),
     "shoal_watch_next": (c_int, c_void_p, POINTER(c_void_p)),
     "shoal_lease_state": (c_int, c_void_p, POINTER(c_void_p)),
+    "shoal_bucket_storage": (c_void_p, c_void_p, c_char_p),
+    "shoal_bucket_storage_result": (c_int, c_void_p, POINTER(c_void_p)),
+    "shoal_bucket_set_storage": (c_void_p, c_void_p, c_char_p, POINTER(StoragePolicy)),
+    "shoal_stored_size": (c_void_p, c_void_p, c_char_p, POINTER(Version)),
+    "shoal_stored_size_result": (c_int, c_void_p, POINTER(c_uint64), POINTER(c_bool)),
     "shoal_counter_get": (c_void_p, c_void_p, c_char_p),
     "shoal_counter_add": (c_void_p, c_void_p, c_char_p, c_int64, POINTER(CounterOptions)),
     "shoal_counter_set": (c_void_p, c_void_p, c_char_p, c_int64, POINTER(CounterOptions)),

@@ -10,10 +10,11 @@ from .keys import Space
 from .locks import Locks
 from .queues import Queue
 from .services import Service
+from .storage import Storage
 from .transactions import Transaction
 
 
-class Client(Files, Locks):
+class Client(Files, Locks, Storage):
     """A connection to a swarm, from connect(). Threads may share it; a child of fork() needs its own."""
 
     def __init__(self, handle: Handle) -> None:
