@@ -425,18 +425,24 @@ function membershipTests() {
         await row(page, 'delta').waitFor({ state: 'detached' });
     });
 
-    for (const [name, restart] of [['web', () => swarm.startDashboard()], ['alpha', () => swarm.startNode('alpha')]]) {
-        test(`the overview reports stale data while the process ${name} is down`, async () => {
-            await visit(page, 'overview');
-            await verdictIs(page, 'Healthy');
-            await swarm.stop(name, 'SIGKILL');
-            await page.getByText('Stale data').waitFor();
-            await verdictIs(page, 'Unknown');
-            await restart();
-            await verdictIs(page, 'Healthy');
-            assert.ok(await page.locator('#stale').isHidden());
-        });
-    }
+    test('the overview reports stale data while its node is down, and recovers', async () => {
+        await visit(page, 'overview');
+        await verdictIs(page, 'Healthy');
+        await swarm.stop('alpha', 'SIGKILL');
+        await page.getByText('Stale data').waitFor();
+        await verdictIs(page, 'Unknown');
+        await swarm.startNode('alpha');
+        await verdictIs(page, 'Healthy');
+        assert.ok(await page.locator('#stale').isHidden());
+    });
+
+    test('the overview reports stale data while the dashboard is down, and then asks for a new login', async () => {
+        await swarm.stop('web', 'SIGKILL');
+        await page.locator('#stale', { hasText: 'does not respond' }).waitFor();
+        await verdictIs(page, 'Unknown');
+        await swarm.startDashboard();
+        await page.getByText('You are logged out').waitFor();
+    });
 }
 
 describe('the dashboard', () => {

@@ -98,9 +98,6 @@ export function mount(root, { session, signal }) {
 
     const refresh = poll(signal, INTERVAL_MS, async () => {
         const nodes = await api.get('nodes');
-        if (!nodes.status) {
-            throw new Error(nodes.error ?? 'no node responds');
-        }
         render(list, nodeTable(nodes, search.value.trim().toLowerCase(), admin, changed));
         // Tickets need the root group's quorum. The table of nodes matters most when that is lost, and must not wait.
         if (admin && Date.now() >= ticketsDueMs) {

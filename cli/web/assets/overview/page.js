@@ -31,23 +31,19 @@ export function mount(root, { signal }) {
     let ring;
     /** @type {LogEvent[]} */
     let events = [];
+    let lastEvent = 0;
 
     poll(signal, INTERVAL_MS, async () => {
         const overview = await api.get('overview');
         const { status } = overview;
-        if (!status) {
-            throw new Error(overview.error ?? 'no node responds');
-        }
-        const lastEvent = events.at(-1)?.id ?? 0;
-        // A restarted dashboard numbers its events from the start.
-        const known = overview.last_event >= lastEvent ? events : [];
         const [newRing, { samples }, news] = await Promise.all([
             ring?.version === overview.ring_version ? ring : api.get('ring'),
             api.get('charts', { after: charts.lastTimeMs }),
-            overview.last_event === lastEvent ? { events: [] } : api.get('events', { after: known.at(-1)?.id }),
+            overview.last_event === lastEvent ? { events: [] } : api.get('events', { after: events.at(-1)?.id }),
         ]);
         ring = newRing;
-        events = [...known, ...news.events].slice(-EVENTS_MAX);
+        lastEvent = overview.last_event;
+        events = [...events, ...news.events].slice(-EVENTS_MAX);
         details.hidden = false;
         render(top, verdict(status));
         render(side, capacity(overview), repairProgress(overview));
