@@ -8,16 +8,17 @@
 #include "cli/term/format.h"
 #include "crypto/errors.h"
 #include "cli/term/connect.h"
+#include "cli/tree/stored_sum.h"
 
 #define OPERANDS_MAX 11
 
-enum { OPTION_JSON = 256 };
+enum { OPTION_JSON = 256, OPTION_STORED };
 
 struct bucket_command {
     struct cli_args args;
     struct shoal *shoal;
     const char *bucket;
-    bool json, any;
+    bool json, stored, any;
     bool sets_limits, sets_storage; /* a setting of that kind was given */
     struct shoal_bucket_options record;
 };
@@ -129,9 +130,13 @@ static void print_record(const struct shoal_bucket_record *r) {
     }
 }
 
-static void print_json(const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
+static void print_json(const struct shoal_bucket *b, const struct shoal_storage_policy *p,
+                       const uint64_t *stored_bytes) {
     putchar('{');
     bucket_print_members(stdout, b, p);
+    if (stored_bytes) {
+        printf(",\"stored_size\":%" PRIu64, *stored_bytes);
+    }
     putchar('}');
 }
 
@@ -154,7 +159,7 @@ static int print_line(struct bucket_command *c, const struct shoal_bucket *b) {
             return exit_code;
         }
         fputs(c->any ? ",\n " : "[", stdout);
-        print_json(b, &policy);
+        print_json(b, &policy, NULL);
     } else {
         char size[FORMAT_SIZE_MAX];
         format_size(b->bytes, size);
@@ -217,14 +222,18 @@ static void print_storage(const struct shoal_storage_policy *p) {
 static int bucket_stat(struct bucket_command *c) {
     struct shoal_storage_policy policy;
     struct shoal_bucket b;
+    uint64_t stored_bytes = 0;
     char size[FORMAT_SIZE_MAX], kept[FORMAT_SIZE_MAX], most[FORMAT_SIZE_MAX];
     int exit_code = find(c, NULL, &b);
     exit_code = exit_code ? exit_code : find_storage(c, c->bucket, &policy);
+    if (exit_code == CLI_DONE && c->stored) {
+        exit_code = stored_sum_of_bucket(c->shoal, c->bucket, &stored_bytes);
+    }
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
     if (c->json) {
-        print_json(&b, &policy);
+        print_json(&b, &policy, c->stored ? &stored_bytes : NULL);
         puts("");
         return 0;
     }
@@ -244,6 +253,10 @@ static int bucket_stat(struct bucket_command *c) {
     }
     print_record(&b.record);
     print_storage(&policy);
+    if (c->stored) {
+        format_size(stored_bytes, size);
+        printf("stored    %s on all nodes together, without kept versions\n", size);
+    }
     if (b.settings.files_max > 0) {
         printf("at most   %" PRIu64 " files\n", b.settings.files_max);
     }
@@ -392,17 +405,20 @@ static int check_name(struct bucket_command *c, char name[SHOAL_BUCKET_MAX + 3])
 }
 
 static int bucket_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS, {"json", no_argument, NULL, OPTION_JSON}, {0}};
+    static const struct option options[] = {
+        CLI_LONG_OPTIONS, {"json", no_argument, NULL, OPTION_JSON}, {"stored", no_argument, NULL, OPTION_STORED}, {0}};
     struct bucket_command c = {.args = {.command = &command_bucket,
                                         .argc = argc,
                                         .argv = argv,
                                         .short_options = CLI_SHORT_OPTIONS,
                                         .long_options = options}};
     char name[SHOAL_BUCKET_MAX + 3];
-    for (int option; (option = cli_next(&c.args)) != CLI_END; c.json = true) {
+    for (int option; (option = cli_next(&c.args)) != CLI_END;) {
         if (option == CLI_STOP) {
             return c.args.exit;
         }
+        c.json |= option == OPTION_JSON;
+        c.stored |= option == OPTION_STORED;
     }
     if (cli_expect_operands(&c.args, 1, OPERANDS_MAX) == CLI_STOP) {
         return c.args.exit;
@@ -410,6 +426,10 @@ static int bucket_run(int argc, char **argv) {
     const struct bucket_verb *verb = verb_of(c.args.operands[0]);
     if (!verb) {
         (void)cli_refuse(&c.args, "bucket: unknown action '%s': use ls, stat, create, set or rm", c.args.operands[0]);
+        return c.args.exit;
+    }
+    if (c.stored && verb->run != bucket_stat) {
+        (void)cli_refuse(&c.args, "bucket: --stored applies only to stat");
         return c.args.exit;
     }
     if (cli_expect_operands(&c.args, verb->least, verb->most) == CLI_STOP ||
@@ -427,7 +447,7 @@ const struct cli_command command_bucket = {
     .name = "bucket",
     .summary = "list buckets, and set their quotas, retention, coding and compression",
     .usage = "  shoal bucket [-d DIR] [--json] ls\n"
-             "  shoal bucket [-d DIR] [--json] stat BUCKET\n"
+             "  shoal bucket [-d DIR] [--json] [--stored] stat BUCKET\n"
              "  shoal bucket [-d DIR] create BUCKET [SETTING=VALUE...]\n"
              "  shoal bucket [-d DIR] set BUCKET SETTING=VALUE...\n"
              "  shoal bucket [-d DIR] rm BUCKET\n"
@@ -437,6 +457,8 @@ const struct cli_command command_bucket = {
              "                        One that was created explicitly adds {created, owner, versioning,\n"
              "                        object_lock}, and a default retention {retention, retention_days,\n"
              "                        retention_years}.\n"
+             "  --stored              Add the files' disk space on all nodes together, or the field stored_size.\n"
+             "                        This takes a request per file.\n"
              "  -d, --data DIR        Use the node whose data directory is DIR.\n"
              "\n"
              "A bucket is the part of a name before the first slash. Names without a slash are in bucket default.\n"
