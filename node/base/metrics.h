@@ -61,6 +61,9 @@
     X(COUNTER, chunk_fetches_late, NONE, NONE, "Chunk reads sent to a second node because the first was slow.")      \
     X(COUNTER, chunks_decoded, NONE, NONE, "Chunks rebuilt from erasure-coded shards.")                              \
     X(GAUGE, chunk_repairs_waiting, NONE, NONE, "Chunks queued for repair.")                                         \
+    X(COUNTER, chunks_coded_written, NONE, NONE, "Chunks that this node wrote as shards.")                           \
+    X(COUNTER, chunks_coded_fallbacks, NONE, NONE, "Chunks written whole because a replica could not take a shard.") \
+    X(COUNTER, chunks_swapped, NONE, NONE, "Local copies of chunks replaced by shards.")                             \
     X(COUNTER, chunks_spared_bytes, NONE, NONE, "Chunk bytes not sent because the receiving node already had them.") \
     X(COUNTER, scrubbed_rows, NONE, NONE, "Rows verified by the scrub.")                                             \
     X(COUNTER, scrubbed_chunks, NONE, NONE, "Chunks verified by the scrub.")                                         \

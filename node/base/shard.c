@@ -58,7 +58,11 @@ static uint64_t checksum(const struct digest *digest, const uint8_t *bytes, size
 
 int shard_check(const struct digest *digest, const uint8_t *bytes, size_t size, struct shard_info *out) {
     int rc = shard_parse(bytes, size, out);
-    return rc ? rc : get_u64(bytes + CHECKSUM_OFFSET) == checksum(digest, bytes, size) ? 0 : ERR_CORRUPT;
+    return rc ? rc : shard_checksum(bytes) == checksum(digest, bytes, size) ? 0 : ERR_CORRUPT;
+}
+
+uint64_t shard_checksum(const uint8_t bytes[SHARD_HEADER_SIZE]) {
+    return get_u64(bytes + CHECKSUM_OFFSET);
 }
 
 /* ---- the code ---------------------------------------------------------------------------------------------------- */

@@ -57,6 +57,8 @@ bool shard_is(const uint8_t *bytes, size_t size);
 int shard_parse(const uint8_t *bytes, size_t size, struct shard_info *out);
 /* Like shard_parse, and also returns ERR_CORRUPT if the checksum is wrong for the chunk with this digest. */
 int shard_check(const struct digest *digest, const uint8_t *bytes, size_t size, struct shard_info *out);
+/* The checksum in the header of a shard. */
+uint64_t shard_checksum(const uint8_t bytes[SHARD_HEADER_SIZE]);
 
 /* Writes shard `index` of a verified chunk to `out`, which holds shard_size(k, chunk_size) bytes.
  * Returns that size. */

@@ -19,6 +19,7 @@ struct chunks_tuning {
     uint32_t repair_items;    /* chunks that are looked after at once: two at least */
     uint64_t scrub_period_ms; /* within it every row and chunk is read again */
     uint32_t page_rows;       /* of what background work looks at in one go; at most CHUNKS_PAGE_MAX */
+    uint32_t code_min_bytes;  /* smaller chunks are never coded; above the size of any chunk list */
 };
 
 struct chunks_hooks {
@@ -52,8 +53,7 @@ void chunks_stop(struct chunks *c);
 void chunks_measure(struct chunks *c); /* the gauge of the metrics that is the chunks' */
 
 /* From groups: see struct groups_hooks. */
-void chunks_applied(struct chunks *c, uint32_t group, uint64_t index, const struct machine_effect *effects,
-                    size_t count);
+void chunks_applied(struct chunks *c, uint32_t group, const struct machine_effect *effects, size_t count);
 void chunks_installed(struct chunks *c, uint32_t group);
 void chunks_removed(struct chunks *c, uint32_t group);
 bool chunks_complete(const struct chunks *c, uint32_t group, uint64_t index);
@@ -81,6 +81,7 @@ struct chunk_writer {
     bool before;                  /* the last one that became durable was stored before; until then, the last of all */
     uint64_t progress_ms;         /* when one of them last came nearer to being durable */
     uint64_t since_ms;            /* when the first of them was referenced, as the results say; 0: none is yet */
+    uint64_t whole_until_ms;      /* after a voter failed to store its shard, chunks are written whole until then */
     void (*failed)(struct chunk_writer *w, int status); /* one cannot become durable */
     void (*ended)(struct chunk_writer *w, struct chunk_ref *ref, size_t size, bool durable);
 };
@@ -113,6 +114,15 @@ struct chunk_sizes {
 /* Adds at most CHUNKS_SIZES_MAX chunks. Returns false if no replica is reachable; `added` is then not called. Needs
  * FEATURE_COMPRESSION. */
 bool chunk_sizes_add(struct chunks *c, struct chunk_sizes *s, const struct chunk_ref *refs, uint32_t count);
+
+/* Erasure coding in the background (CODING.md). */
+bool chunks_codes_size(const struct chunks *c, uint64_t size); /* whether a chunk with so much content may be coded */
+bool chunks_can_mark(const struct chunks *c, uint32_t group);  /* whether the group is settled, with all voters up */
+/* Marks a chunk that `version` references in the local replica. ERR_IN_USE: a reference needs whole copies.
+ * ERR_NOT_FOUND: a voter lacks the chunk. ERR_STALE: the references or the voters have changed meanwhile. */
+typedef void chunk_marked_cb(void *ctx, int status);
+void chunk_mark(struct chunks *c, const struct digest *digest, const struct version *version, chunk_marked_cb *cb,
+                void *ctx);
 
 /* The scrub of this node: all of its rows and chunks are read again, and mended from the others'. */
 struct chunks_scrub {

@@ -20,11 +20,14 @@ struct chunks {
     bool stopped;
     /* What came of reading the own copy of a chunk: see repair_looked. */
     void (*looked)(struct chunks *c, const struct digest *digest, int status, bool promised);
+    void (*storing)(struct chunks *c, const struct digest *digest); /* a write or a claim is being queued */
     TAILQ_HEAD(, arrival) arrivals;
     TAILQ_HEAD(, incoming) incoming; /* sent to us, until they are answered */
     uint64_t waiting_bytes;          /* of incoming and arrivals */
     uint64_t writing_bytes;          /* of them, what is queued for the disk */
     TAILQ_HEAD(, chunk_write) writes;
+    TAILQ_HEAD(, shard_write) shard_writes;
+    TAILQ_HEAD(, marking) markings;
     bool written_before; /* the last one that became durable was stored before */
     struct written {
         struct digest digest;
@@ -36,6 +39,7 @@ struct chunks {
     struct latency *latencies; /* by node */
     bool compares_shard;       /* a peer doubted a local shard, and a fetch checks it */
     struct repair *repair;
+    struct swaps *swaps;
     struct drops *drops;
     struct sweep *sweep;
     struct scrub *scrub;
@@ -74,6 +78,7 @@ void store_chunk_release(struct chunks *c);
 /* serve.c: what other nodes ask of the chunks here */
 int serve_chunk_refusal(const struct chunks *c,
                         size_t size); /* why a chunk cannot be taken at this moment; 0: it can */
+int serve_shard_refusal(const struct chunks *c, const struct digest *digest, size_t size); /* the same for a shard */
 void serve_chunk_release(struct chunks *c);
 
 /* serve_get.c */

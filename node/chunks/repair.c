@@ -15,6 +15,7 @@
 
 #include "node/base/container.h"
 #include "node/chunks/repair_internal.h"
+#include "node/chunks/swap_internal.h"
 
 #define REPAIR_GRACES 16 /* for a chunk that may be on its way, at most */
 
@@ -144,6 +145,7 @@ void chunks_installed(struct chunks *c, uint32_t group) {
         return;
     }
     struct repair_group *g = repair_group_of(r, group);
+    swap_restart(c, NULL); /* The new state may lack a mark whose removal was never reported. */
     g->here = true;
     repair_group_set_unverified(r, g, r->started || r->distrusted);
     repair_audit_request(r, g);

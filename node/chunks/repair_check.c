@@ -6,6 +6,7 @@
 #include "node/base/container.h"
 #include "node/chunks/held.h"
 #include "node/chunks/repair_internal.h"
+#include "node/chunks/swap_internal.h"
 #include "node/groups/slots.h"
 #include "node/machine/marks.h"
 
@@ -93,6 +94,9 @@ static void check_done(struct disk_op *op, int status) {
         } else if (i >= c->looked) {
             repair_item_ready(it);
         } else if (is_enough(it, f) && !it->bad) {
+            if (f->holding == HOLDS_COPY && f->marked_k > 0) {
+                swap_add(r->chunks, &it->digest);
+            }
             repair_item_settled(it);
         } else if (may_be_on_its_way(it)) {
             repair_item_grace(it);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/chunks/copies_internal.h"
+#include "node/chunks/held.h"
 
 #define CHUNKS_WAITING_MAX (64 * 1024 * 1024) /* bytes held for references that have not arrived */
 
@@ -20,12 +21,15 @@ struct incoming {
     struct version version;
     uint8_t *bytes; /* NULL: a claim */
     size_t size;
+    enum chunk_form form;
+    uint8_t k, slot; /* of the shard that also meets a claim */
+    uint64_t checksum;
 };
 
 static int incoming_run(struct txn *t, struct disk_op *op) {
     struct incoming *in = (struct incoming *)op;
     (void)t;
-    return copies_verify(&in->digest, in->bytes, in->size);
+    return held_check(&in->digest, in->form, in->bytes, in->size);
 }
 
 static void incoming_free(struct incoming *in) {
@@ -58,19 +62,32 @@ static void incoming_done(struct disk_op *op, int status) {
     } else if (status) {
         stored(in, status, false);
     } else {
-        struct blob *bytes = in->bytes ? blob_take(in->bytes, in->size) : NULL;
+        const struct store_request request = {.group = in->group,
+                                              .digest = &in->digest,
+                                              .version = &in->version,
+                                              .form = in->form,
+                                              .bytes = in->bytes ? blob_take(in->bytes, in->size) : NULL,
+                                              .wait = true};
         in->bytes = NULL;
-        store_chunk(c, in->group, &in->digest, &in->version, bytes, true, stored, in);
+        store_chunk_as(c, &request, stored, in);
     }
+}
+
+static bool is_claimed_shard(const struct incoming *in, const uint8_t *bytes, size_t size) {
+    struct shard_info info;
+    return in->form == CHUNK_SHARD && shard_parse(bytes, size, &info) == 0 && info.k == in->k &&
+           info.index == in->slot && (in->checksum == 0 || in->checksum == shard_checksum(bytes));
 }
 
 /* The asker has no bytes to verify, so the digest is verified here. */
 static int claim_run(struct txn *t, struct disk_op *op) {
     const struct incoming *in = (const struct incoming *)op;
     uint8_t *bytes = malloc(CHUNK_STORED_MAX);
+    enum chunk_form form;
     size_t size;
-    int rc = bytes ? chunk_get(t, &in->digest, bytes, CHUNK_STORED_MAX, &size) : ERR_NOMEM;
-    rc = rc == 0 ? copies_verify(&in->digest, bytes, size) : rc;
+    int rc = bytes ? held_read(t, &in->digest, bytes, &form, &size) : ERR_NOMEM;
+    rc = rc == 0 ? held_check(&in->digest, form, bytes, size) : rc;
+    rc = rc == 0 && form == CHUNK_SHARD && !is_claimed_shard(in, bytes, size) ? ERR_NOT_FOUND : rc;
     free(bytes);
     return rc;
 }
@@ -91,13 +108,23 @@ int serve_chunk_refusal(const struct chunks *c, size_t size) {
     return size > 0 && !store_chunk_room(c, size) ? ERR_NO_SPACE : 0;
 }
 
+/* Only a verified copy can replace one that is known to be wrong. */
+int serve_shard_refusal(const struct chunks *c, const struct digest *digest, size_t size) {
+    return size > 0 && repair_is_bad(c, digest) ? ERR_EXISTS : serve_chunk_refusal(c, size);
+}
+
 static void serve_put(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size) {
     struct chunk_put_request req;
     int rc = chunk_put_decode(body, size, &req);
     if (!rc && (req.size > CHUNK_STORED_MAX || req.group != chunks_group_of(c, &req.digest))) {
         rc = ERR_INVALID;
     }
-    rc = rc ? rc : serve_chunk_refusal(c, req.size);
+    if (!rc && req.form != CHUNK_WHOLE && req.form != CHUNK_SHARD) {
+        rc = ERR_INVALID;
+    }
+    if (!rc) {
+        rc = req.form == CHUNK_SHARD ? serve_shard_refusal(c, &req.digest, req.size) : serve_chunk_refusal(c, req.size);
+    }
     c->params.metrics->disk_refusals[DISK_CHUNKS] += rc == ERR_NO_SPACE;
     bool claim = !rc && req.size == 0;
     if (claim && repair_is_bad(c, &req.digest)) {
@@ -117,6 +144,10 @@ static void serve_put(struct chunks *c, struct peers_call *call, const uint8_t *
     memcpy(in->version.bytes, req.version, sizeof(in->version.bytes));
     in->bytes = bytes;
     in->size = req.size;
+    in->form = req.form;
+    in->k = req.k;
+    in->slot = req.slot;
+    in->checksum = req.checksum;
     c->waiting_bytes += req.size;
     TAILQ_INSERT_TAIL(&c->incoming, in, link);
     if (claim) {

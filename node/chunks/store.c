@@ -148,6 +148,7 @@ static void arrival_write(struct arrival *a) {
     }
     timer_stop(c->params.timers, &a->timer);
     sweep_spare(c, &a->digest);
+    c->storing(c, &a->digest);
     queue_write(a);
 }
 

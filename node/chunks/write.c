@@ -5,17 +5,26 @@
  * when they lack them. So of what is stored again no more is sent than at the beginning, where nothing is known, and
  * what is new waits for no such question. What the same version contains again is durable already.
  *
- *   HASHING ──▶ SENDING ──durable, or nobody waits for it──▶ over: an empty shell until all answers are in */
+ * A chunk that is coded while it is written commits its reference first, because the voters of that commit decide its
+ * shards. If one of them does not store its shard, the chunk is written whole (CODING.md).
+ *
+ *   HASHING ──▶ CODING ──▶ FALLING BACK ──reference committed──▶ SENDING ──durable, or nobody waits for it──▶ over
+ *      └────────────────────────────────────────────────────────────▲      (an empty shell until all responses are in)
+ */
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/base/container.h"
 #include "node/chunks/copies_internal.h"
+#include "node/chunks/mark_internal.h"
+#include "node/chunks/write_shards_internal.h"
+#include "node/groups/slots.h"
 
 #define WRITE_MAGIC 0x50434b21u
 #define WRITE_RETRY_MS 200       /* pause before a node is asked again */
 #define WRITE_MOVED_MS 1000      /* after a commit of the reference, before it may be committed again */
 #define WRITE_REFERENCE_MS 20000 /* for the reference to be committed */
+#define WRITE_WHOLE_MS 5000      /* for which a writer does not code after a voter has failed it */
 
 struct chunk_write {
     uint32_t magic;
@@ -33,6 +42,10 @@ struct chunk_write {
     struct chunk_ref *ref; /* the writer's */
     struct copies copies;
     uint64_t referenced_ms; /* UINT64_MAX while the reference is being committed */
+    /* Copies wait for the commit of the reference, which removes any mark. Else a replica could acknowledge its copy
+     * on the strength of an earlier, coded reference of this version, and then replace it with a shard. */
+    bool holds_back;
+    struct shard_write *shards; /* while they are being stored */
 };
 
 static void write_free(struct chunk_write *c) {
@@ -53,6 +66,10 @@ static void write_unref(struct chunk_write *c) {
 static void write_over(struct chunk_write *c, bool durable) {
     struct chunk_writer *w = c->writer;
     c->writer = NULL;
+    if (c->shards) {
+        shard_write_cancel(c->shards);
+        c->shards = NULL;
+    }
     timer_stop(c->chunks->params.timers, &c->timer);
     blob_unref(c->bytes);
     c->bytes = NULL;
@@ -81,11 +98,15 @@ static bool is_repeated(const struct chunk_write *c) {
     return digest_equal(&w->digest, &c->digest) && memcmp(&w->version, version, sizeof(*version)) == 0;
 }
 
+static void write_durable(struct chunk_write *c, bool before) {
+    *written_at(c) = (struct written){.digest = c->digest, .version = c->writer->reference.u.refs.version};
+    c->writer->before = c->chunks->written_before = before;
+    write_over(c, true);
+}
+
 static void check(struct chunk_write *c) {
     if (copies_durable(&c->copies)) {
-        *written_at(c) = (struct written){.digest = c->digest, .version = c->writer->reference.u.refs.version};
-        c->writer->before = c->chunks->written_before = copies_before(&c->copies);
-        write_over(c, true);
+        write_durable(c, copies_before(&c->copies));
     } else if (!copies_possible(&c->copies)) {
         c->writer->failed(c->writer, ERR_NO_SPACE);
     }
@@ -167,6 +188,9 @@ static void send_copy(struct chunk_write *c, struct copy *copy, struct buf *requ
 static void send_all(struct chunk_write *c) {
     const struct chunks_params *p = &c->chunks->params;
     struct buf claim, bytes;
+    if (c->holds_back) {
+        return;
+    }
     buf_init(&claim, PEER_BODY_MAX);
     buf_init(&bytes, PEER_BODY_MAX);
     copies_plan(&c->copies, groups_route(p->groups, c->group));
@@ -183,13 +207,19 @@ static void send_all(struct chunk_write *c) {
 
 static void referenced(void *ctx, int status, const struct raft_config *config, const struct command_result *result);
 
-static void commit_reference(struct chunk_write *c) {
-    struct command *reference = &c->writer->reference;
-    reference->u.refs.chunk_count = 1;
-    reference->u.refs.chunks = c->ref;
+static void commit_reference(struct chunk_write *c, bool coded, groups_command_cb *done) {
+    struct command reference = c->writer->reference;
+    reference.u.refs.chunk_count = 1;
+    reference.u.refs.chunks = c->ref;
+    reference.u.refs.coded = coded;
     c->referenced_ms = UINT64_MAX;
     c->refs++;
-    groups_command(c->chunks->params.groups, c->group, reference, WRITE_REFERENCE_MS, referenced, c);
+    groups_command(c->chunks->params.groups, c->group, &reference, WRITE_REFERENCE_MS, done, c);
+}
+
+static void note_referenced(struct chunk_write *c, const struct command_result *result) {
+    c->writer->since_ms = c->writer->since_ms ? c->writer->since_ms : result->modified_ms;
+    c->writer->progress_ms = clock_now_ms(c->chunks->params.clock);
 }
 
 /* Replicas that have left the group accept no chunk. If the reference's configuration has no majority without them, the
@@ -206,7 +236,7 @@ static void write_fire(struct timer *t) {
     c->refs++;
     if (wanted(c)) {
         if (group_has_moved(c)) {
-            commit_reference(c);
+            commit_reference(c, false, referenced);
         }
         send_all(c);
         ask_again(c, WRITE_RETRY_MS);
@@ -222,13 +252,91 @@ static void referenced(void *ctx, int status, const struct raft_config *config, 
     } else if (c->writer) {
         copies_set_config(&c->copies, config);
         c->referenced_ms = clock_now_ms(c->chunks->params.clock);
-        c->writer->since_ms = c->writer->since_ms ? c->writer->since_ms : result->modified_ms;
-        c->writer->progress_ms = clock_now_ms(c->chunks->params.clock);
+        c->holds_back = false;
+        note_referenced(c, result);
         send_all(c);
         check(c);
     }
     write_unref(c);
 }
+
+/* ---- coded while it is written ---- */
+
+static void fall_back(struct chunk_write *c) {
+    CHECK(c->holds_back && !c->shards);
+    c->chunks->params.metrics->chunks_coded_fallbacks++;
+    commit_reference(c, false, referenced);
+}
+
+static void shards_reported(void *ctx, enum shard_write_event event) {
+    struct chunk_write *c = ctx;
+    CHECK(c->magic == WRITE_MAGIC && c->writer && c->shards);
+    c->refs++;
+    c->shards = event == SHARDS_PROGRESS ? c->shards : NULL;
+    if (wanted(c) && event == SHARDS_FAILED) {
+        c->writer->whole_until_ms = clock_now_ms(c->chunks->params.clock) + WRITE_WHOLE_MS;
+        fall_back(c);
+    } else if (c->writer) {
+        note_progress(c);
+        if (event != SHARDS_PROGRESS) {
+            c->chunks->params.metrics->chunks_coded_written++;
+            write_durable(c, event == SHARDS_FOUND);
+        }
+    }
+    write_unref(c);
+}
+
+static void send_shards(struct chunk_write *c, const struct raft_config *config, const struct command_result *result) {
+    const uint32_t marked_k = result->node;
+    const struct shard_write_params params = {.group = c->group,
+                                              .digest = c->digest,
+                                              .version = c->writer->reference.u.refs.version,
+                                              .chunk = c->bytes,
+                                              .config = config,
+                                              .k = mark_k_for(c->chunks, c->group, config),
+                                              .coded_index = result->epoch,
+                                              .marked = marked_k != 0,
+                                              .claims = (c->claims || marked_k != 0) && !c->writer->always_sends,
+                                              .report = shards_reported,
+                                              .ctx = c};
+    if (params.k == 0 || params.coded_index == 0 || (params.marked && marked_k != params.k)) {
+        fall_back(c);
+    } else {
+        c->shards = shard_write_begin(c->chunks, &params);
+    }
+}
+
+static void referenced_coded(void *ctx, int status, const struct raft_config *config,
+                             const struct command_result *result) {
+    struct chunk_write *c = ctx;
+    CHECK(c->magic == WRITE_MAGIC);
+    if (wanted(c) && status) {
+        c->writer->failed(c->writer, status);
+    } else if (c->writer) {
+        note_referenced(c, result);
+        send_shards(c, config, result);
+    }
+    write_unref(c);
+}
+
+static bool wants_shards(const struct chunk_write *c) {
+    const struct storage_policy *policy = &c->writer->policy;
+    return policy->storage_class == STORAGE_CODED && policy->after_ms == 0 &&
+           chunks_codes_size(c->chunks, c->ref->size) && groups_placed_k(c->chunks->params.groups, c->group) > 0;
+}
+
+/* The route is only a hint, which saves the commit of a reference that would have to be replaced. */
+static bool shards_may_succeed(const struct chunk_write *c) {
+    const struct chunks_params *p = &c->chunks->params;
+    const struct route *route = groups_route(p->groups, c->group);
+    bool may = clock_now_ms(p->clock) >= c->writer->whole_until_ms;
+    for (uint32_t i = 0; i < route->count; i++) {
+        may = may && peers_reaches(p->peers, route->nodes[i]);
+    }
+    return may;
+}
+
+/* ---- the start ---- */
 
 static int hash_run(struct txn *t, struct disk_op *op) {
     struct chunk_write *c = CONTAINER(op, struct chunk_write, op);
@@ -239,7 +347,14 @@ static int hash_run(struct txn *t, struct disk_op *op) {
 
 static void reference_and_send(struct chunk_write *c) {
     c->group = chunks_group_of(c->chunks, &c->digest);
-    commit_reference(c);
+    c->holds_back = wants_shards(c);
+    if (!c->holds_back) {
+        commit_reference(c, false, referenced);
+    } else if (shards_may_succeed(c)) {
+        commit_reference(c, true, referenced_coded);
+    } else {
+        fall_back(c);
+    }
     send_all(c);
     ask_again(c, WRITE_RETRY_MS);
 }

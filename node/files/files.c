@@ -24,6 +24,7 @@ int files_new(const struct files_params *params, struct files **ret_files) {
     rc = rc ? rc : past_new(f);
     rc = rc ? rc : upload_sweep_new(f);
     rc = rc ? rc : settle_new(f);
+    rc = rc ? rc : convert_new(f);
     if (rc) {
         files_free(f);
         return rc;
@@ -40,6 +41,7 @@ void files_free(struct files *f) {
     duty_free(f->past);
     duty_free(f->upload_sweep);
     settle_free(f->settle);
+    convert_free(f->convert);
     put_release(f);
     get_release(f);
     pins_release(f);
@@ -71,6 +73,7 @@ void files_leader(struct files *f, uint32_t group, bool leading) {
         duty_due(f->past, group);
         duty_due(f->upload_sweep, group);
         settle_due(f->settle, group);
+        convert_due(f->convert, group);
     }
 }
 

@@ -24,10 +24,11 @@
 struct files;
 
 struct files_tuning {
-    uint64_t settle_ms;       /* age at which an unconfirmed reference is settled; sooner while room is scarce */
-    uint64_t settle_every_ms; /* how often a leader looks */
-    uint64_t past_every_ms;   /* likewise, for kept versions that are over */
-    uint32_t put_window;      /* chunks of one put under way, at most */
+    uint64_t settle_ms;        /* age at which an unconfirmed reference is settled; sooner while room is scarce */
+    uint64_t settle_every_ms;  /* how often a leader looks */
+    uint64_t past_every_ms;    /* likewise, for kept versions that are over */
+    uint64_t convert_every_ms; /* likewise, for chunks to code or decode */
+    uint32_t put_window;       /* chunks of one put under way, at most */
     uint32_t list_chunks; /* of a file stand in one list, at most COMMAND_CHUNKS_MAX; what is more, in lists of lists */
     uint32_t gets_chunks; /* of all gets, here or on their way: beyond, they wait for each other */
     uint32_t ref_dels;    /* removals of references that are not answered, of all groups together */

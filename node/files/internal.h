@@ -63,6 +63,7 @@ struct files {
     struct pin *pins; /* by version */
     struct duty *outbox, *past, *upload_sweep;
     struct settle *settle;
+    struct convert *convert;
 };
 
 /* attributes.c: a copy of attributes, with everything that they point to. It begins as zeros. */
@@ -174,6 +175,11 @@ int upload_sweep_new(struct files *f);
 /* settle.c: references whose version may never have come to be */
 int settle_new(struct files *f);
 void settle_free(struct settle *s); /* NULL is fine */
+
+/* convert.c: codes and decodes the chunks of existing files */
+int convert_new(struct files *f);
+void convert_due(struct convert *v, uint32_t group);
+void convert_free(struct convert *v);
 void settle_due(struct settle *s, uint32_t group);
 
 #endif

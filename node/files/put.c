@@ -530,6 +530,7 @@ static void reference_stored(struct files_put *p) {
     while (p->state == PUT_FILLING && has_policy(p) && p->referencing < PUT_REFERENCES &&
            walk_next(&p->stored, p->referencing > 0, &batch) == WALK_BATCH) {
         struct command c = p->writer.reference;
+        c.u.refs.coded = p->writer.policy.storage_class == STORAGE_CODED; /* so that coded chunks stay coded */
         c.u.refs.chunks = batch.chunks;
         c.u.refs.chunk_count = batch.count;
         p->referencing++;

@@ -137,17 +137,22 @@ struct removed_replica {
 
 /* What the leader of a group is doing about its configuration. */
 struct move {
-    uint64_t created;    /* replica id whose node said it exists, */
-    uint64_t refused;    /* or that it is dead there for ever */
-    uint64_t deciding;   /* replica id that is to be promoted, once it lacks nothing referenced */
-    uint64_t decided_at; /* up to this index */
-    uint64_t dead;       /* replica id that its node has buried */
-    uint64_t complete;   /* replica id that lacks no chunk */
-    uint64_t joint;      /* index of the joint configuration that is to be left */
-    uint32_t whole;      /* bits of its rows: replicas that lack nothing referenced before it */
-    uint32_t asked_row;
+    uint64_t created;     /* replica id whose node said it exists, */
+    uint64_t refused;     /* or that it is dead there for ever */
+    uint64_t deciding;    /* replica id that is to be promoted, once it lacks nothing referenced */
+    uint64_t decided_at;  /* up to this index */
+    uint64_t dead;        /* replica id that its node has buried */
+    uint64_t marks_for;   /* index of the configuration in which the arc's marks were read */
+    uint64_t whole_at;    /* the commit index after that read */
+    uint32_t whole;       /* bits of that configuration's rows: replicas that lack nothing referenced up to whole_at */
+    uint8_t marks_k;      /* the highest k of any mark; 0: the arc has none */
+    uint8_t marks_second; /* of the clock, modulo 256, in which they were last read */
+    bool marks_reading;
+    bool decoding;     /* a voter had to stay because of marks */
     uint64_t asked_ms; /* last message */
     bool asking;
+    bool complete; /* `deciding` lacks no chunk */
+    uint8_t asked_row;
     uint8_t heard; /* voters, when the next step was ready to be taken; 0: it was not */
     uint32_t removed_count;
     struct removed_replica removed[GROUPS_REMOVED_MAX];
@@ -615,6 +620,12 @@ const struct raft_replica *substitute_leaver(const struct groups *g,
                                              const struct raft_config *c); /* NULL: no voter drains */
 bool substitute_fits(const struct groups *g, const struct raft_config *c, uint32_t node);
 uint32_t substitute_choose(const struct groups *g, const struct raft_config *c); /* 0: no node fits */
+
+/* shard_guard.c, for a leader */
+bool shard_guard_ready(struct replica *r); /* whether the marks were read in the present configuration */
+bool shard_guard_may_drop(struct replica *r, const struct raft_replica *leaving); /* without a replacement */
+/* The joint configuration, once it is ready. */
+bool shard_guard_may_leave(const struct replica *r, bool (*is_complete)(void *ctx, uint64_t id), void *ctx);
 
 /* reconcile.c: the leader moves its group toward the placement */
 void reconcile_fire(struct timer *t);

@@ -99,7 +99,7 @@ _Static_assert(RAFT_REPLICAS_MAX <= 32, "a row has a bit in move.whole");
 static void joint_whole(struct replica *r, uint64_t id) {
     const struct raft_config *c = raft_config(r->raft);
     const struct raft_replica *row = raft_config_find(c, id);
-    if (row && raft_config_joint(c) && c->index == r->move.joint) {
+    if (row && raft_config_joint(c) && c->index == r->move.marks_for) {
         r->move.whole |= 1u << (row - c->replicas);
     }
 }
@@ -122,11 +122,12 @@ static void asked(void *ctx, int status, const uint8_t *body, size_t size) {
             r->move.created = a->target;
         } else if (a->op == OP_REPLICA_CREATE && status == ERR_STALE) {
             r->move.refused = a->target;
-        } else if (a->op == OP_REPLICA_CHUNKS && status == 0 && a->index == r->move.joint) {
+        } else if (a->op == OP_REPLICA_CHUNKS && status == 0 && a->index == r->move.whole_at &&
+                   raft_config_joint(raft_config(r->raft))) {
             joint_whole(r, a->target);
         } else if (a->op == OP_REPLICA_CHUNKS && status == 0 && r->move.deciding == a->target &&
                    r->move.decided_at == a->index) {
-            r->move.complete = a->target;
+            r->move.complete = true;
         } else if (a->op == OP_REPLICA_CHUNKS && status == ERR_MOVED) {
             r->move.created = 0;
         } else if (a->op == OP_REPLICA_REMOVE && (status == 0 || status == ERR_MOVED || status == ERR_STALE)) {
@@ -284,11 +285,12 @@ static void with_learner(struct replica *r, const struct raft_status *st, const 
     } else if (r->move.created != learner->id || silent) {
         ask(r, learner->node, OP_REPLICA_CREATE, learner->id, c->index);
     } else if (replica_caught_up(st, learner->id)) {
-        if (r->move.complete != learner->id) {
-            if (r->move.deciding != learner->id) {
-                r->move.deciding = learner->id;
-                r->move.decided_at = st->commit;
-            }
+        if (r->move.deciding != learner->id) {
+            r->move.deciding = learner->id;
+            r->move.decided_at = st->commit;
+            r->move.complete = false;
+        }
+        if (!r->move.complete) {
             ask(r, learner->node, OP_REPLICA_CHUNKS, learner->id, r->move.decided_at);
             return;
         }
@@ -301,19 +303,19 @@ static void with_learner(struct replica *r, const struct raft_status *st, const 
 
 /* What was referenced before the joint configuration is on a majority of the old voters, which need not be one of the
  * new: those who leave may take the last copy with them. So the old half stays until a majority of the new voters lacks
- * nothing of it. What is referenced since is on majorities of both. */
+ * nothing of it. What is referenced since is on majorities of both. Shards need more: shard_guard.c. */
 static void with_joint(struct replica *r, const struct raft_config *c) {
     const struct groups_hooks *hooks = &r->groups->params.hooks;
     struct raft_config final;
-    if (r->move.joint != c->index) {
-        r->move.joint = c->index;
-        r->move.whole = 0;
+    if (!shard_guard_ready(r)) {
+        return;
     }
-    if (r->lack == RAFT_WHOLE && r->applied >= c->index && hooks->complete(hooks->ctx, r->group, c->index)) {
+    const uint64_t index = r->move.whole_at;
+    if (r->lack == RAFT_WHOLE && r->applied >= index && hooks->complete(hooks->ctx, r->group, index)) {
         joint_whole(r, r->id);
     }
     raft_config_leave(c, &final);
-    if (raft_config_quorum_left(&final, r->move.dead, is_whole, r)) {
+    if (raft_config_quorum_left(&final, r->move.dead, is_whole, r) && shard_guard_may_leave(r, is_whole, r)) {
         struct raft_event ev = {.kind = RAFT_EV_LEAVE, .index = c->index};
         (void)replica_step(r, &ev);
         return;
@@ -321,7 +323,7 @@ static void with_joint(struct replica *r, const struct raft_config *c) {
     for (uint32_t i = 0; i < c->count && !r->move.asking; i++) {
         const struct raft_replica *row = &c->replicas[r->move.asked_row++ % c->count];
         if (row->id != r->id && (row->flags & RAFT_VOTER) && !is_whole(r, row->id)) {
-            ask(r, row->node, OP_REPLICA_CHUNKS, row->id, c->index);
+            ask(r, row->node, OP_REPLICA_CHUNKS, row->id, index);
             return;
         }
     }
@@ -384,6 +386,9 @@ static enum replica_progress step(struct replica *r, bool may_start) {
         return !missing ? WAITING : !may_start ? READY : add_learner(r, c, missing) ? MOVING : WAITING;
     }
     const struct raft_replica *extra = voter_count(c) > goal.count ? surplus(r, c, &goal, 0) : NULL;
+    if (extra && !shard_guard_may_drop(r, extra)) {
+        return WAITING;
+    }
     if (extra) {
         return !may_start ? READY : swap_voters(r, c, 0, extra->id) ? MOVING : WAITING;
     }

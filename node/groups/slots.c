@@ -42,3 +42,28 @@ uint8_t groups_placed_k(const struct groups *g, uint32_t group) {
     const uint32_t *nodes = NULL;
     return (uint8_t)shard_k(groups_placed(g, group, &nodes));
 }
+
+bool groups_has_parity(const struct groups *g, uint32_t group, uint8_t k) {
+    CHECK(group < g->count);
+    const struct raft_config *c = g->replicas[group] ? raft_config(g->replicas[group]->raft) : NULL;
+    uint32_t voters = 0, reachable = 0;
+    for (uint32_t i = 0; c && i < c->count; i++) {
+        if (c->replicas[i].flags & RAFT_VOTER) {
+            voters++;
+            reachable += peers_reaches(g->params.peers, c->replicas[i].node);
+        }
+    }
+    return voters > k && reachable == voters && groups_code_k(c) > 0;
+}
+
+bool groups_others_lack(const struct groups *g, uint32_t group) {
+    CHECK(group < g->count && g->replicas[group]);
+    const struct raft_config *c = raft_config(g->replicas[group]->raft);
+    for (uint32_t i = 0; i < c->count; i++) {
+        const struct raft_replica *row = &c->replicas[i];
+        if ((row->flags & RAFT_VOTER) && row->node != g->self && lacking_at(g, row->node, group)) {
+            return true;
+        }
+    }
+    return false;
+}

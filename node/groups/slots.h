@@ -21,4 +21,9 @@ uint8_t groups_code_k(const struct raft_config *c);
 /* The k that the group will have when it has reached its placement; 0: too few replicas, or no placement is known. */
 uint8_t groups_placed_k(const struct groups *g, uint32_t group);
 
+/* Whether the local replica's group is not joint, and has more than k voters, which are all reachable. */
+bool groups_has_parity(const struct groups *g, uint32_t group, uint8_t k);
+/* Whether a voter on another node reports missing chunks. The group must have a local replica. */
+bool groups_others_lack(const struct groups *g, uint32_t group);
+
 #endif

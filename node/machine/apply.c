@@ -63,7 +63,7 @@ int machine_apply(struct txn *t, const struct machine_arc *arc, struct machine_t
                          .wall_ms = at.wall_ms,
                          .index = in.index,
                          .term = in.term,
-.config_index = in.config_index,
+                         .config_index = in.config_index,
                          .effects = effects};
     struct command c;
     struct chunk_ref space[COMMAND_CHUNKS_MAX];

@@ -12,7 +12,7 @@ struct applying {
     const struct machine_arc *arc;
     uint64_t stamp_ms, wall_ms; /* struct machine_time */
     uint64_t index, term;       /* of the entry */
-    uint64_t config_index; /* struct machine_place */
+    uint64_t config_index;      /* struct machine_place */
     uint64_t revision;          /* that it gives to spaces; see space_revision_load */
     uint32_t changes;           /* of keys, in all spaces */
     /* Of a command that is part of a transaction over several groups: */

@@ -54,7 +54,7 @@ int applying_effect(struct applying *a, enum machine_effect_kind kind, const str
             return rc;
         }
     }
-    e->items[e->count] = (struct machine_effect){.kind = kind};
+    e->items[e->count] = (struct machine_effect){.kind = kind, .index = a->index};
     if (d) {
         e->items[e->count].digest = *d;
     }

@@ -32,24 +32,25 @@ struct machine_arc {
 };
 
 struct machine_place {
-    uint64_t index, term; /* of the entry in the group's log: the index rises with every command */
+    uint64_t index, term;  /* of the entry in the group's log: the index rises with every command */
     uint64_t config_index; /* of the configuration in force there */
 };
 
 enum machine_effect_kind {
-    EFFECT_REF_ADDED,     /* digest, version: this replica must hold the chunk */
-    EFFECT_CHUNK_DROPPED, /* digest: no reference is left */
-    EFFECT_CHUNK_MARKED, /* digest: this replica may replace its copy with a shard */
+    EFFECT_REF_ADDED,      /* digest, version: this replica must hold the chunk */
+    EFFECT_CHUNK_DROPPED,  /* digest: no reference is left */
+    EFFECT_CHUNK_MARKED,   /* digest: this replica may replace its copy with a shard */
     EFFECT_CHUNK_UNMARKED, /* digest: this replica needs a whole copy again */
-    EFFECT_OUTBOX,        /* version: the leader has removals to drive */
-    EFFECT_ROOT,          /* the member table or the settings changed */
-    EFFECT_SPACE,         /* digest: something changed in this space */
+    EFFECT_OUTBOX,         /* version: the leader has removals to drive */
+    EFFECT_ROOT,           /* the member table or the settings changed */
+    EFFECT_SPACE,          /* digest: something changed in this space */
     EFFECT_LEASE, /* digest: of a space. version: a lease (8), and for how long (8): 0, it has ended; EFFECT_DOUBTED */
     EFFECT_TXN    /* a transaction over several groups waits for something */
 };
 #define EFFECT_DOUBTED (UINT64_C(1) << 63)
 struct machine_effect {
     enum machine_effect_kind kind;
+    uint64_t index; /* of its entry */
     struct digest digest;
     struct version version;
 };

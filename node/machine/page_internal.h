@@ -28,7 +28,8 @@ int page_finish(struct page *p, int status, struct buf *out);
 void page_put_list(struct page *p, const struct list_entry *e);
 void page_put_entry(struct page *p, const struct list_entry *e);
 void page_put_upload(struct page *p, const struct past_row *row);
-void page_put_ref(struct page *p, const struct digest *d, const struct version *v, const struct ref_value *value, uint8_t k);
+void page_put_ref(struct page *p, const struct digest *d, const struct version *v, const struct ref_value *value,
+                  uint8_t k);
 /* The value is what lies in the table: name and chunks are copied as they are encoded. */
 void page_put_outbox(struct page *p, uint64_t position, const struct version *v, struct slice value,
                      uint64_t pinned_until_ms);

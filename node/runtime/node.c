@@ -25,10 +25,12 @@ void node_tuning_default(struct node_tuning *out) {
                    .grace_ms = 2000,
                    .repair_items = 16384,
                    .scrub_period_ms = (uint64_t)30 * 24 * 3600 * 1000,
-                   .page_rows = CHUNKS_PAGE_MAX},
+                   .page_rows = CHUNKS_PAGE_MAX,
+                   .code_min_bytes = 128 * 1024},
         .files = {.settle_ms = 3600 * 1000,
                   .settle_every_ms = 60 * 1000,
                   .past_every_ms = 60 * 1000,
+                  .convert_every_ms = 60 * 1000,
                   .put_window = 8,
                   .list_chunks = COMMAND_CHUNKS_MAX,
                   .gets_chunks = 24,
@@ -218,9 +220,9 @@ static bool on_make_ping(void *ctx, struct peer_ping *out) {
     return !groups_disk_stuck(n->groups);
 }
 
-static void on_applied(void *ctx, uint32_t group, uint64_t index, const struct machine_effect *effects, size_t count) {
+static void on_applied(void *ctx, uint32_t group, const struct machine_effect *effects, size_t count) {
     struct node *n = ctx;
-    chunks_applied(n->chunks, group, index, effects, count);
+    chunks_applied(n->chunks, group, effects, count);
     txns_applied(n->txns, group, effects, count);
     files_applied(n->files, group, effects, count);
     spaces_applied(n->spaces, group, effects, count);

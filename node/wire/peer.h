@@ -254,6 +254,10 @@ struct chunk_put_request {
     struct digest digest;
     const uint8_t *bytes; /* stored bytes */
     size_t size;          /* 0: a claim that the receiver has them */
+    uint8_t form;         /* enum chunk_form, of the bytes; only CHUNK_WHOLE before protocol 9 */
+    /* A claim of CHUNK_SHARD is met by a full copy or by this shard; with the checksum 0, whatever its checksum. */
+    uint8_t k, slot;
+    uint64_t checksum;
 };
 struct chunk_stored {
     bool before; /* it was there already */

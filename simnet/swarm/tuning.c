@@ -69,6 +69,7 @@ void tuning_usual(struct node_tuning *out) {
     node_tuning_default(out);
     out->files.settle_ms = SETTLE_MS;
     out->files.settle_every_ms = SETTLE_EVERY_MS;
+    out->files.convert_every_ms = SETTLE_EVERY_MS;
     out->chunks.sweep_every_ms = SWEEP_EVERY_MS;
     out->groups.compare_ms = COMPARE_MS;
     out->chunks.scrub_period_ms = SCRUB_PERIOD_MS;

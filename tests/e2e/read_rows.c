@@ -218,8 +218,8 @@ static void replay(struct stopped_node *n, uint32_t group, uint64_t first, uint6
         const struct machine_time at = {.stamp_ms = get_u64(e->data), .wall_ms = wall & ~STAMP_GUESSED};
         int rc = wall & STAMP_GUESSED ? machine_restamp(n->copy, &arc, at.stamp_ms, false) : 0;
         if (rc == 0 && e->size > STAMP_BYTES) {
-            rc = machine_apply(n->copy, &arc, at, (struct machine_place){.index = e->index, .term = e->term}, e->data + STAMP_BYTES,
-                               e->size - STAMP_BYTES, &results, &effects);
+            rc = machine_apply(n->copy, &arc, at, (struct machine_place){.index = e->index, .term = e->term},
+                               e->data + STAMP_BYTES, e->size - STAMP_BYTES, &results, &effects);
         }
         require(rc == 0, "an entry cannot be applied");
         note_state(n);

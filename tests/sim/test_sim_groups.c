@@ -228,8 +228,9 @@ static void root_piece(struct fixture *f, uint64_t from, uint64_t to, struct buf
     command_encode(&c, &bytes);
     assert_int_equal(store_open_mem(&store), 0);
     assert_int_equal(store_begin(store, true, &t), 0);
-    assert_int_equal(machine_apply(t, &arc, (struct machine_time){1000, 1000}, (struct machine_place){.index = 1, .term = 1},
-                                   bytes.bytes, bytes.size, &result, &effects),
+    assert_int_equal(machine_apply(t, &arc, (struct machine_time){1000, 1000},
+                                   (struct machine_place){.index = 1, .term = 1}, bytes.bytes, bytes.size, &result,
+                                   &effects),
                      0);
     machine_cursor_init(&cursor);
     assert_int_equal(machine_export(t, &arc, &cursor, MACHINE_PIECE_MAX, &rows), 0);

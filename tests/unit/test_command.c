@@ -456,14 +456,10 @@ static void check_fields(const struct command *a, const struct command *b) {
         assert_true(same_version(a->u.rm.match, b->u.rm.match) && a->u.rm.removal == b->u.rm.removal);
         break;
     case COMMAND_REF_ADD:
-        check_name(&a->u.refs.name, &b->u.refs.name);
-        assert_true(same_version(a->u.refs.version, b->u.refs.version));
-        assert_int_equal(a->u.refs.chunk_count, b->u.refs.chunk_count);
-        check_chunks(a->u.refs.chunks, b->u.refs.chunks, a->u.refs.chunk_count);
-        break;
     case COMMAND_REF_DEL:
     case COMMAND_REF_CONFIRM:
     case COMMAND_REF_CLASS:
+        check_name(&a->u.refs.name, &b->u.refs.name);
         assert_true(same_version(a->u.refs.version, b->u.refs.version) && a->u.refs.coded == b->u.refs.coded);
         assert_int_equal(a->u.refs.chunk_count, b->u.refs.chunk_count);
         check_chunks(a->u.refs.chunks, b->u.refs.chunks, a->u.refs.chunk_count);

@@ -1,0 +1,148 @@
+/* Marks a chunk that is stored whole, once every voter has verified its copy (CODING.md).
+ *
+ *   read the references ──▶ a claim to every voter ──▶ CHUNK_MARK
+ *
+ * The claims verify the copies, because two undetected corrupt ones beside a good one would be lost data after the
+ * good one has become a shard. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/chunks/mark_internal.h"
+#include "node/groups/slots.h"
+#include "node/machine/marks.h"
+
+#define MARKING_MAGIC 0x4d41524bu
+#define MARK_COMMIT_MS 20000
+
+struct marking {
+    uint32_t magic;
+    struct chunks *chunks;
+    TAILQ_ENTRY(marking) link;
+    uint32_t group;
+    struct version version;
+    struct command command;
+    uint32_t claims; /* without a response */
+    int status;
+    chunk_marked_cb *cb;
+    void *ctx;
+};
+
+static void marking_free(struct marking *m) {
+    TAILQ_REMOVE(&m->chunks->markings, m, link);
+    m->magic = 0;
+    free(m);
+}
+
+static void marking_end(struct marking *m, int status) {
+    CHECK(m->magic == MARKING_MAGIC);
+    if (!m->chunks->stopped) {
+        m->cb(m->ctx, status);
+    }
+    marking_free(m);
+}
+
+static void mark_committed(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
+    (void)config;
+    (void)r;
+    marking_end(ctx, status);
+}
+
+static void claim_answered(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct marking *m = ctx;
+    (void)body;
+    (void)size;
+    CHECK(m->magic == MARKING_MAGIC && m->claims > 0);
+    m->status = m->status ? m->status : status;
+    if (--m->claims > 0) {
+        return;
+    }
+    if (m->status || m->chunks->stopped) {
+        marking_end(m, m->status);
+    } else {
+        groups_command(m->chunks->params.groups, m->group, &m->command, MARK_COMMIT_MS, mark_committed, m);
+    }
+}
+
+static void send_claim(struct marking *m, const struct raft_replica *voter) {
+    struct chunk_put_request claim = {.group = m->group,
+                                      .digest = m->command.u.mark.digest,
+                                      .form = CHUNK_SHARD,
+                                      .k = m->command.u.mark.k,
+                                      .slot = raft_slot(voter->id)};
+    struct buf body;
+    memcpy(claim.version, m->version.bytes, sizeof(claim.version));
+    buf_init(&body, PEER_BODY_MAX);
+    chunk_put_encode(&claim, &body);
+    m->claims++;
+    peers_request(m->chunks->params.peers, voter->node, LANE_BULK, OP_CHUNK_PUT, &body, CHUNKS_ATTEMPT_MS,
+                  claim_answered, m);
+    buf_release(&body);
+}
+
+static void references_read(void *ctx, int status, const struct raft_config *none, const uint8_t *result, size_t size) {
+    struct marking *m = ctx;
+    struct chunk_mark mark;
+    struct groups_info info;
+    (void)none;
+    int rc = status ? status : machine_mark_answer(result, size, &mark);
+    if (rc || mark.since == 0 || m->chunks->stopped) {
+        marking_end(m, rc || mark.k ? rc : ERR_IN_USE);
+        return;
+    }
+    groups_info(m->chunks->params.groups, m->group, &info);
+    m->command.u.mark.k = mark_k_for(m->chunks, m->group, &info.config);
+    m->command.u.mark.config_index = info.config.index;
+    m->command.u.mark.since = mark.since;
+    /* Another entry could take the index of an uncommitted configuration. */
+    if (m->command.u.mark.k == 0 || info.config.index != info.committed.index) {
+        marking_end(m, ERR_UNAVAILABLE);
+        return;
+    }
+    for (uint32_t i = 0; i < info.config.count; i++) {
+        if (info.config.replicas[i].flags & RAFT_VOTER) {
+            send_claim(m, &info.config.replicas[i]);
+        }
+    }
+}
+
+void chunk_mark(struct chunks *c, const struct digest *digest, const struct version *version, chunk_marked_cb *cb,
+                void *ctx) {
+    struct marking *m = calloc(1, sizeof(*m));
+    CHECK(m);
+    *m = (struct marking){.magic = MARKING_MAGIC,
+                          .chunks = c,
+                          .group = chunks_group_of(c, digest),
+                          .version = *version,
+                          .command = {.kind = COMMAND_CHUNK_MARK, .u.mark.digest = *digest},
+                          .cb = cb,
+                          .ctx = ctx};
+    TAILQ_INSERT_TAIL(&c->markings, m, link);
+    groups_query_local(c->params.groups, m->group, &(const struct query){.kind = QUERY_MARK, .digest = *digest},
+                       references_read, m);
+}
+
+uint8_t mark_k_for(const struct chunks *c, uint32_t group, const struct raft_config *config) {
+    const uint8_t k = groups_code_k(config);
+    for (uint32_t i = 0; i < config->count; i++) {
+        if ((config->replicas[i].flags & RAFT_VOTER) && !peers_reaches(c->params.peers, config->replicas[i].node)) {
+            return 0;
+        }
+    }
+    return k == groups_placed_k(c->params.groups, group) ? k : 0;
+}
+
+bool chunks_can_mark(const struct chunks *c, uint32_t group) {
+    struct groups_glance replica;
+    groups_glance(c->params.groups, group, &replica);
+    return replica.raft && mark_k_for(c, group, raft_config(replica.raft)) > 0;
+}
+
+bool chunks_codes_size(const struct chunks *c, uint64_t size) {
+    return size >= c->params.tuning.code_min_bytes && groups_has_feature(c->params.groups, FEATURE_CODED_CHUNKS);
+}
+
+void mark_release(struct chunks *c) {
+    while (!TAILQ_EMPTY(&c->markings)) {
+        marking_free(TAILQ_FIRST(&c->markings));
+    }
+}

@@ -1,0 +1,226 @@
+#include "node/chunks/write_shards_internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/base/container.h"
+#include "node/base/shard.h"
+#include "node/chunks/copies_internal.h"
+#include "node/groups/slots.h"
+
+#define SHARD_WRITE_MAGIC 0x53485744u
+#define SHARD_LOOK_MS 200  /* between retries, and between looks at whether the voters are reachable */
+#define SHARD_LATE_MS 1000 /* the least time for which k stored shards wait for the others */
+#define SHARD_MARK_MS 20000
+
+struct shard_target {
+    struct shard_write *write;
+    uint32_t node;
+    uint8_t slot;
+    enum copy_state state;
+    bool given; /* gets the bytes, and not a claim */
+};
+
+struct shard_write {
+    uint32_t magic;
+    struct chunks *chunks;
+    TAILQ_ENTRY(shard_write) link;
+    struct shard_write_params params; /* without the configuration; `report` is NULL once it has ended */
+    uint64_t config_index;
+    struct timer timer;
+    uint64_t begun_ms, late_ms;
+    uint32_t pending; /* callbacks; it is freed when it has ended and none is left */
+    bool before;
+    uint32_t count, stored;
+    struct shard_target targets[RAFT_REPLICAS_MAX];
+};
+
+static void write_free(struct shard_write *w) {
+    TAILQ_REMOVE(&w->chunks->shard_writes, w, link);
+    timer_stop(w->chunks->params.timers, &w->timer);
+    blob_unref(w->params.chunk);
+    w->magic = 0;
+    free(w);
+}
+
+static void write_unref(struct shard_write *w) {
+    CHECK(w->magic == SHARD_WRITE_MAGIC && w->pending > 0);
+    if (--w->pending == 0 && !w->params.report) {
+        write_free(w);
+    }
+}
+
+void shard_write_cancel(struct shard_write *w) {
+    w->pending++;
+    w->params.report = NULL;
+    timer_stop(w->chunks->params.timers, &w->timer);
+    blob_unref(w->params.chunk);
+    w->params.chunk = NULL;
+    write_unref(w);
+}
+
+static void write_end(struct shard_write *w, enum shard_write_event event) {
+    const struct shard_write_params params = w->params;
+    shard_write_cancel(w);
+    params.report(params.ctx, event);
+}
+
+static void mark_answered(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
+    (void)ctx;
+    (void)status;
+    (void)config;
+    (void)r;
+}
+
+/* The put need not wait for the mark: without it, the replicas rebuild whole copies from these shards. */
+static void write_succeed(struct shard_write *w) {
+    const struct shard_write_params *p = &w->params;
+    const struct command mark = {
+        .kind = COMMAND_CHUNK_MARK,
+        .u.mark = {.digest = p->digest, .k = p->k, .config_index = w->config_index, .since = p->coded_index}};
+    if (!p->marked) {
+        groups_command(w->chunks->params.groups, p->group, &mark, SHARD_MARK_MS, mark_answered, NULL);
+    }
+    write_end(w, w->before ? SHARDS_FOUND : SHARDS_STORED);
+}
+
+/* A voter is slow if it needs much longer than the first k, so a link that is narrow for all is not taken for that. */
+static void note_stored(struct shard_target *t, bool before) {
+    struct shard_write *w = t->write;
+    const struct chunks_params *p = &w->chunks->params;
+    const uint64_t now = clock_now_ms(p->clock);
+    t->state = COPY_STORED;
+    w->before = w->before || before;
+    if (!t->given && t->node != groups_self(p->groups)) {
+        p->metrics->chunks_spared_bytes += shard_size(w->params.k, w->params.chunk->size);
+    }
+    if (++w->stored == w->count) {
+        write_succeed(w);
+        return;
+    }
+    w->late_ms = w->stored == w->params.k ? now + SHARD_LATE_MS + (now - w->begun_ms) : w->late_ms;
+    w->params.report(w->params.ctx, SHARDS_PROGRESS);
+}
+
+static void send_shard(struct shard_target *t);
+
+static void shard_answered(void *ctx, int status, bool before) {
+    struct shard_target *t = ctx;
+    struct shard_write *w = t->write;
+    CHECK(w->magic == SHARD_WRITE_MAGIC && t->state == COPY_ASKED);
+    t->state = COPY_IDLE;
+    if (w->params.report && !w->chunks->stopped) {
+        if (status == 0) {
+            note_stored(t, before);
+        } else if (status == ERR_NOT_FOUND && !t->given) {
+            t->given = true;
+            send_shard(t);
+        } else if (status != ERR_BUSY || clock_now_ms(w->chunks->params.clock) >= w->begun_ms + CHUNKS_ATTEMPT_MS) {
+            write_end(w, SHARDS_FAILED);
+        }
+    }
+    write_unref(w);
+}
+
+static void shard_sent(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct chunk_stored stored = {0};
+    const bool decoded = status == 0 && chunk_stored_decode(body, size, &stored) == 0;
+    shard_answered(ctx, status, decoded && stored.before);
+}
+
+static void send_request(struct shard_target *t, const struct blob *shard) {
+    const struct shard_write_params *p = &t->write->params;
+    struct chunk_put_request request = {.group = p->group, .digest = p->digest, .form = CHUNK_SHARD};
+    struct buf body;
+    memcpy(request.version, p->version.bytes, sizeof(request.version));
+    if (t->given) {
+        request.bytes = shard->bytes;
+        request.size = shard->size;
+    } else {
+        request.k = p->k;
+        request.slot = t->slot;
+        request.checksum = shard_checksum(shard->bytes);
+    }
+    buf_init(&body, PEER_BODY_MAX);
+    chunk_put_encode(&request, &body);
+    peers_request(t->write->chunks->params.peers, t->node, LANE_BULK, OP_CHUNK_PUT, &body, CHUNKS_ATTEMPT_MS,
+                  shard_sent, t);
+    buf_release(&body);
+}
+
+static void send_shard(struct shard_target *t) {
+    struct chunks *c = t->write->chunks;
+    const struct shard_write_params *p = &t->write->params;
+    uint8_t *bytes = malloc(shard_size(p->k, p->chunk->size));
+    CHECK(bytes && t->state == COPY_IDLE);
+    struct blob *shard = blob_take(bytes, shard_cut(&p->digest, p->chunk->bytes, p->chunk->size, p->k, t->slot, bytes));
+    t->state = COPY_ASKED;
+    t->write->pending++;
+    if (t->given && t->node == groups_self(c->params.groups) && serve_shard_refusal(c, &p->digest, shard->size) == 0) {
+        const struct store_request request = {.group = p->group,
+                                              .digest = &p->digest,
+                                              .version = &p->version,
+                                              .form = CHUNK_SHARD,
+                                              .bytes = shard,
+                                              .wait = true};
+        store_chunk_as(c, &request, shard_answered, t);
+    } else {
+        send_request(t, shard);
+        blob_unref(shard);
+    }
+}
+
+static void send_idle(struct shard_write *w) {
+    const struct chunks_params *p = &w->chunks->params;
+    for (uint32_t i = 0; i < w->count; i++) {
+        if (w->targets[i].state == COPY_IDLE) {
+            send_shard(&w->targets[i]);
+        }
+    }
+    timer_start(p->timers, &w->timer, clock_now_ms(p->clock) + SHARD_LOOK_MS);
+}
+
+static void write_fire(struct timer *timer) {
+    struct shard_write *w = CONTAINER(timer, struct shard_write, timer);
+    const struct chunks_params *p = &w->chunks->params;
+    bool failed = w->chunks->stopped || clock_now_ms(p->clock) >= w->late_ms;
+    CHECK(w->magic == SHARD_WRITE_MAGIC && w->params.report);
+    for (uint32_t i = 0; i < w->count; i++) {
+        failed = failed || (w->targets[i].state != COPY_STORED && !peers_reaches(p->peers, w->targets[i].node));
+    }
+    if (failed) {
+        write_end(w, SHARDS_FAILED);
+    } else {
+        send_idle(w);
+    }
+}
+
+struct shard_write *shard_write_begin(struct chunks *c, const struct shard_write_params *params) {
+    struct shard_write *w = calloc(1, sizeof(*w));
+    CHECK(w && params->k > 0 && params->k == groups_code_k(params->config));
+    *w = (struct shard_write){.magic = SHARD_WRITE_MAGIC,
+                              .chunks = c,
+                              .params = *params,
+                              .config_index = params->config->index,
+                              .timer.fire = write_fire,
+                              .begun_ms = clock_now_ms(c->params.clock),
+                              .late_ms = UINT64_MAX};
+    w->params.config = NULL;
+    blob_ref(params->chunk);
+    for (uint32_t i = 0; i < params->config->count; i++) {
+        const struct raft_replica *row = &params->config->replicas[i];
+        if (row->flags & RAFT_VOTER) {
+            w->targets[w->count++] = (struct shard_target){
+                .write = w, .node = row->node, .slot = raft_slot(row->id), .given = !params->claims};
+        }
+    }
+    TAILQ_INSERT_TAIL(&c->shard_writes, w, link);
+    send_idle(w);
+    return w;
+}
+
+void shard_write_release(struct chunks *c) {
+    while (!TAILQ_EMPTY(&c->shard_writes)) {
+        write_free(TAILQ_FIRST(&c->shard_writes));
+    }
+}

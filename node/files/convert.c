@@ -1,0 +1,201 @@
+/* Brings the references of an arc in line with the storage class of their buckets, and marks the chunks that may become
+ * shards (node/chunks/CODING.md). It is a duty of the leader of the chunks' group, because a reference names its
+ * bucket. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/files/internal.h"
+#include "node/groups/slots.h"
+
+#define CONVERT_GROUPS_MAX 4 /* at once */
+#define CONVERT_WINDOW 8     /* unanswered commands and queries */
+#define CONVERT_PAUSE_MS 20  /* between pages of a group */
+#define CONVERT_BUCKETS 256
+
+enum conversion_step {
+    CONVERSION_POLICY, /* the bucket's present policy decides */
+    CONVERSION_DECODE,
+    CONVERSION_ALLOW, /* the reference stops needing whole copies */
+    CONVERSION_MARK,
+    CONVERSION_NONE
+};
+
+struct conversion {
+    struct duty_item item; /* the first member */
+    struct convert *convert;
+    uint32_t group;
+    enum conversion_step step;
+    struct ref_row ref;
+    uint64_t age_ms;
+    struct chunk_ref chunk; /* of the command */
+};
+
+/* These entries only let a walk skip references, so they may be older than those of policy.c. */
+struct seen_policy {
+    char bucket[NAME_BUCKET_MAX + 1];
+    uint64_t until_ms;
+    struct storage_policy policy;
+};
+
+struct convert {
+    struct files *files;
+    struct duty *duty;
+    struct seen_policy seen[CONVERT_BUCKETS];
+};
+
+static struct seen_policy *seen_of(struct convert *v, const struct name *n) {
+    return &v->seen[name_shard_position(n->bucket, n->bucket_size, 0) % CONVERT_BUCKETS];
+}
+
+/* A code that is too wide for the placed replicas is decoded at once, because the group cannot shrink before that. One
+ * that is too narrow only wastes space, so it stays until the new code can be used. */
+static bool has_wrong_k(const struct conversion *c) {
+    const struct files_params *p = &c->convert->files->params;
+    const uint32_t *nodes = NULL;
+    const uint8_t k = groups_placed_k(p->groups, c->group);
+    return c->ref.k != 0 && c->ref.k != k && groups_placed(p->groups, c->group, &nodes) > 0 &&
+           (c->ref.k > k || chunks_can_mark(p->chunks, c->group));
+}
+
+static enum conversion_step step_for(const struct conversion *c, const struct storage_policy *policy) {
+    if (policy->storage_class != STORAGE_CODED) {
+        return c->ref.coded ? CONVERSION_DECODE : CONVERSION_NONE;
+    }
+    if (c->ref.k != 0 || c->age_ms < policy->after_ms || !chunks_can_mark(c->convert->files->params.chunks, c->group)) {
+        return CONVERSION_NONE;
+    }
+    return c->ref.coded ? CONVERSION_MARK : CONVERSION_ALLOW;
+}
+
+/* ---- rows ---- */
+
+static void ask(void *ctx, const struct duty_page *p, struct query *out) {
+    const struct convert *v = ctx;
+    out->kind = QUERY_REFS;
+    out->limit = chunks_page_rows(v->files->params.chunks, CHUNKS_PAGE_MAX);
+    out->after_digest = p->digest;
+    out->after_version = p->version;
+}
+
+static enum conversion_step first_step(struct conversion *c) {
+    const struct files_params *p = &c->convert->files->params;
+    const struct seen_policy *seen = seen_of(c->convert, &c->ref.name);
+    if (has_wrong_k(c)) {
+        return CONVERSION_DECODE;
+    }
+    if (c->ref.k == 0 && !chunks_codes_size(p->chunks, c->ref.size)) {
+        return CONVERSION_NONE;
+    }
+    const bool is_seen = clock_now_ms(p->clock) < seen->until_ms && strcmp(seen->bucket, c->ref.name.bucket) == 0;
+    return is_seen && step_for(c, &seen->policy) == CONVERSION_NONE ? CONVERSION_NONE : CONVERSION_POLICY;
+}
+
+static int read_row(void *ctx, struct duty_page *p) {
+    struct conversion c = {.convert = ctx, .group = p->group};
+    int rc = page_ref_next(&p->rows, &c.ref);
+    if (rc) {
+        return rc;
+    }
+    const uint64_t now_ms = groups_stamp_ms(c.convert->files->params.groups, p->group);
+    p->digest = c.ref.digest;
+    p->version = c.ref.version;
+    c.age_ms = now_ms > c.ref.stamp_ms ? now_ms - c.ref.stamp_ms : 0;
+    c.step = first_step(&c);
+    if (c.step != CONVERSION_NONE) {
+        struct conversion *item = malloc(sizeof(*item));
+        CHECK(item);
+        *item = c;
+        TAILQ_INSERT_TAIL(&p->items, &item->item, link);
+    }
+    return 0;
+}
+
+/* ---- one reference ---- */
+
+static void decide(struct conversion *c, const struct storage_policy *policy) {
+    const struct files_params *p = &c->convert->files->params;
+    struct seen_policy *seen = seen_of(c->convert, &c->ref.name);
+    memcpy(seen->bucket, c->ref.name.bucket, sizeof(seen->bucket));
+    seen->until_ms = clock_now_ms(p->clock) + p->tuning.convert_every_ms / 2;
+    seen->policy = *policy;
+    c->step = step_for(c, policy);
+}
+
+static void policy_read(void *ctx, int status, const struct storage_policy *policy) {
+    struct conversion *c = ctx;
+    c->step = CONVERSION_NONE;
+    if (status == 0) {
+        decide(c, policy);
+    }
+    duty_answer(&c->item);
+}
+
+/* After a failure, the next walk tries again. */
+static void chunk_marked(void *ctx, int status) {
+    struct conversion *c = ctx;
+    (void)status;
+    duty_answer(&c->item);
+}
+
+static bool next_command(void *ctx, struct duty_item *i, struct command *out, uint32_t *group) {
+    struct files *f = ((struct convert *)ctx)->files;
+    struct conversion *c = (struct conversion *)i;
+    struct storage_policy policy;
+    *group = c->group;
+    if (i->waiting > 0) {
+        return false;
+    }
+    if (c->step == CONVERSION_POLICY && policy_known(f, &c->ref.name, &policy)) {
+        decide(c, &policy);
+    }
+    if (c->step == CONVERSION_POLICY) {
+        duty_wait(i);
+        policy_ask(f, &c->ref.name, policy_read, c);
+    } else if (c->step == CONVERSION_MARK) {
+        c->step = CONVERSION_NONE;
+        duty_wait(i);
+        chunk_mark(f->params.chunks, &c->ref.digest, &c->ref.version, chunk_marked, c);
+    } else if (c->step != CONVERSION_NONE) {
+        const bool coded = c->step == CONVERSION_ALLOW;
+        c->step = coded ? CONVERSION_MARK : CONVERSION_NONE;
+        c->chunk.digest = c->ref.digest;
+        *out = (struct command){
+            .kind = COMMAND_REF_CLASS,
+            .u.refs = {.version = c->ref.version, .chunk_count = 1, .chunks = &c->chunk, .coded = coded}};
+        return true;
+    }
+    return false;
+}
+
+/* ---- from outside ---- */
+
+void convert_due(struct convert *v, uint32_t group) {
+    duty_due(v->duty, group);
+}
+
+int convert_new(struct files *f) {
+    struct convert *v = calloc(1, sizeof(*v));
+    if (!v) {
+        return ERR_NOMEM;
+    }
+    v->files = f;
+    f->convert = v;
+    const struct duty_params params = {.groups = f->params.groups,
+                                       .pages_max = CONVERT_GROUPS_MAX,
+                                       .commands_max = CONVERT_WINDOW,
+                                       .pause_ms = CONVERT_PAUSE_MS,
+                                       .retry_ms = f->params.tuning.convert_every_ms,
+                                       .every_ms = f->params.tuning.convert_every_ms,
+                                       .ask = ask,
+                                       .row = read_row,
+                                       .next = next_command,
+                                       .ctx = v};
+    return duty_new(&params, &v->duty);
+}
+
+void convert_free(struct convert *v) {
+    if (v) {
+        duty_free(v->duty);
+        free(v);
+    }
+}
