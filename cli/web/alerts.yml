@@ -59,7 +59,7 @@ groups:
       - alert: ShoalRequestsFailing
         expr: >
           sum without (node, operation, result) (rate(
-            shoal_operations_total{result=~"UNAVAILABLE|TIMEOUT|BUSY|UNSURE|IO|NOMEM|NO_SPACE|CORRUPT|DAMAGED"}[5m]))
+            shoal_operations_total{result=~"unavailable|timeout|busy|unsure|io|nomem|no_space|corrupt|damaged"}[5m]))
           / sum without (node, operation, result) (rate(shoal_operations_total[5m])) > 0.05
         for: 5m
         labels: {severity: warning}

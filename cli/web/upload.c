@@ -1,24 +1,42 @@
-/* Stores a request's body as it arrives. The body is read only as fast as the node takes it. */
+/* Stores a request's body as it arrives. The body is read only as fast as the node takes it.
+ *
+ * HTTP allows a response before the body or after it. A large body is therefore read only after the node has had time
+ * to refuse it. After a later failure, the rest is discarded, so that the client still gets the reason. */
 #include "cli/web/parameters.h"
 #include "crypto/digest.h"
 
+#define LARGE_BYTES (1 << 20)
+#define PROBE_TIMEOUT_MS 1000
+
 struct web_upload {
     const char *name;
+    struct shoal_op *probe;
     bool received, ended;
+    int failure;
+    const char *message;
 };
 
-/* The dashboard keeps no copy of the body, so it cannot move an upload to another node. */
-static bool has_result(struct web_request *r, int rc) {
-    if (rc == SHOAL_REWIND) {
-        web_fail(r, SHOAL_ERR_CLOSED, "the node failed during the upload; upload the file again");
+/* Returns whether the step has succeeded. The dashboard keeps no copy of the body, so it cannot follow a failover. */
+static bool note_result(struct web_request *r, int rc) {
+    struct web_upload *u = r->state;
+    if (rc < 0 || rc == SHOAL_REWIND) {
+        u->failure = rc < 0 ? rc : SHOAL_ERR_CLOSED;
+        u->message = s3_arena_printf(&r->arena, "%s",
+                                     rc < 0 ? shoal_op_error(r->op)
+                                            : "the node failed during the upload; upload the file again");
+        shoal_op_free(r->op);
+        r->op = NULL;
     }
-    return rc != SHOAL_REWIND && web_has_result(r, rc);
+    return rc == 0;
 }
 
 static size_t write_body(struct web_request *r, const uint8_t *bytes, size_t size) {
+    const struct web_upload *u = r->state;
     size_t written = 0;
-    (void)has_result(r, shoal_write(r->op, bytes, size, &written));
-    return written;
+    if (u->failure == 0) {
+        (void)note_result(r, shoal_write(r->op, bytes, size, &written));
+    }
+    return u->failure == 0 ? written : size;
 }
 
 static void finish_upload(struct web_request *r) {
@@ -26,12 +44,14 @@ static void finish_upload(struct web_request *r) {
     const struct shoal_file *f;
     char version[HEX_SIZE(sizeof(f->version.bytes))];
     u->received = true;
-    u->ended = u->ended || has_result(r, shoal_write_end(r->op));
-    if (u->ended && has_result(r, shoal_file_info(r->op, &f))) {
+    u->ended = u->ended || (u->failure == 0 && note_result(r, shoal_write_end(r->op)));
+    if (u->ended && note_result(r, shoal_file_info(r->op, &f))) {
         hex_encode(f->version.bytes, sizeof(f->version.bytes), version);
         web_put_text(r, "{\"name\":", u->name);
         fprintf(r->out, ",\"size\":%" PRIu64 ",\"version\":\"%s\"", f->size, version);
         web_send(r, "}");
+    } else if (u->failure != 0) {
+        web_fail(r, u->failure, "%s", u->message);
     }
 }
 
@@ -41,6 +61,39 @@ static void upload_progressed(struct web_request *r) {
     } else {
         http_resume(r->http);
     }
+}
+
+static void release_probe(struct web_request *r) {
+    struct web_upload *u = r->state;
+    shoal_op_free(u->probe);
+    u->probe = NULL;
+}
+
+/* The node does not acknowledge the start of a put. Listing the bucket takes as long as its checks of the rights, the
+ * condition and the quota, and starts after them. */
+static void probe_returned(struct shoal_op *op, void *ctx) {
+    struct web_request *r = ctx;
+    const struct web_upload *u = r->state;
+    const struct shoal_bucket *bucket;
+    if (shoal_bucket_next(op, &bucket) == SHOAL_PENDING) {
+        return;
+    }
+    release_probe(r);
+    (void)write_body(r, (const uint8_t *)"", 0);
+    if (u->failure != 0) {
+        web_fail(r, u->failure, "%s", u->message);
+    } else {
+        http_read_body(r->http);
+    }
+}
+
+static void start_probe(struct web_request *r, struct web_upload *u) {
+    const size_t size = strcspn(u->name, "/");
+    const char *bucket = u->name[size] == '/' ? s3_arena_copy(&r->arena, u->name, size) : "default";
+    (void)write_body(r, (const uint8_t *)"", 0);
+    r->release = release_probe;
+    u->probe =
+        shoal_op_notify(shoal_op_set_timeout(shoal_bucket_list(r->shoal, bucket), PROBE_TIMEOUT_MS), probe_returned, r);
 }
 
 void web_route_upload(struct web_request *r) {
@@ -61,5 +114,10 @@ void web_route_upload(struct web_request *r) {
                                 SHOAL_OPTIONS(shoal_change_options, .if_absent = if_absent, .expected_size = size,
                                               .rewindable = true)),
                       upload_progressed);
-    http_read_body(r->http);
+    if (r->http->body_size > LARGE_BYTES && !r->over) {
+        start_probe(r, u);
+    }
+    if (!u->probe) {
+        http_read_body(r->http);
+    }
 }

@@ -43,6 +43,7 @@ static void begin(struct channel *a, const struct operation *op, const struct cl
     bool displaced = a->crowded && !may_use_reserve(op, a->principal);
     struct service_request *r = NULL;
     char why[CLIENT_MESSAGE_MAX] = "";
+    s->params.metrics->operation_names[op->asked] = client_kind_name(op->asked);
     int rc = rights_check(&a->principal->rights, m, why);
     if (rc) {
         log_denial(a, op, why);
@@ -188,11 +189,13 @@ void service_stored(void *service) {
 
 /* ---- life ------------------------------------------------------------------------------------------------------- */
 
+/* Each named operation adds 4 KiB to a text of at most CLIENT_TEXT_MAX. Those on files and spaces are exported from the
+ * start, so that rate() sees their first errors, and the administrative ones after their first request. */
 static void name_operations(struct metrics *m) {
     _Static_assert(CLIENT_KINDS <= METRIC_OPERATIONS, "every request has its metrics");
     for (unsigned kind = 0; kind < CLIENT_KINDS; kind++) {
-        bool asks = service_operation((enum client_kind)kind) != NULL;
-        m->operation_names[kind] = asks ? client_kind_name((enum client_kind)kind) : NULL;
+        bool exported = service_operation((enum client_kind)kind) && !rights_is_operational((enum client_kind)kind);
+        m->operation_names[kind] = exported ? client_kind_name((enum client_kind)kind) : NULL;
     }
 }
 

@@ -8,7 +8,7 @@ tests:
       - {series: shoal_swarm_health, values: 0 1 1 0x6 1x50}
       - {series: 'shoal_node_up{node="2"}', values: 1 0 0 1x6 0x50}
       - {series: 'shoal_node_maintenance{node="2"}', values: 0x9 1x50}
-      - {series: 'shoal_operations_total{node="1",operation="get",result="NOT_FOUND"}', values: 0+100x60}
+      - {series: 'shoal_operations_total{node="1",operation="get",result="not_found"}', values: 0+100x60}
       - {series: 'shoal_damage_found_total{node="1",kind="chunks"}', values: 3x60}
       - {series: 'shoal_disk_capacity_bytes{node="1"}', values: 100x60}
       - {series: 'shoal_disk_used_bytes{node="1"}', values: 80x60}
@@ -25,7 +25,7 @@ tests:
       - {series: 'shoal_node_up{node="2"}', values: 0x20}
       - {series: 'shoal_node_maintenance{node="2"}', values: 0x20}
       - {series: 'shoal_operations_total{node="1",operation="put",result="ok"}', values: 0+90x20}
-      - {series: 'shoal_operations_total{node="1",operation="put",result="UNAVAILABLE"}', values: 0+10x20}
+      - {series: 'shoal_operations_total{node="1",operation="put",result="unavailable"}', values: 0+10x20}
       - {series: 'shoal_damage_found_total{node="1",kind="chunks"}', values: 0x10 1x9}
       - {series: 'shoal_disk_capacity_bytes{node="1"}', values: 100x20}
       - {series: 'shoal_disk_used_bytes{node="1"}', values: 90x20}

@@ -374,6 +374,12 @@ class Files(Case):
             writer.ok("PUT /api/content", small, name="files/small")
             self.assertEqual(reader.send("GET /api/content", {"name": "files/small"}).body, small)
 
+    def test_a_refused_upload_gets_its_reason(self):
+        shoal("bucket", "create", "tiny", "size=1MB")
+        block = bytes(2**20)
+        self.expect(507, admin.send("PUT /api/content", {"name": "tiny/f"}, block * 3))
+        self.expect(403, limited.send("PUT /api/content", {"name": "tiny/f"}, iter([block] * 80)))
+
     def test_an_interrupted_upload_stores_nothing(self):
         host, port = web.address.split(":")
         headers = "".join(f"{name}: {value}\r\n" for name, value in {**admin.headers, "Host": web.address}.items())
@@ -548,6 +554,13 @@ class Swarm(Case):
         self.assertEqual(len(families), len(set(families)))
         self.assertEqual(sorted(re.findall(r'^shoal_members\{node="(\d)"\} 3$', text, re.MULTILINE)), ["1", "2", "3"])
         self.assertFalse(re.findall(r'^shoal_(?!swarm_)(?!\w+\{node=").*', text, re.MULTILINE))
+
+    def test_the_alert_rules_name_real_metrics_and_results(self):
+        text, rules = reader.send("GET /metrics").body.decode(), (TOP / "cli/web/alerts.yml").read_text()
+        for name in re.findall(r"shoal_\w+", rules):
+            self.assertTrue(name == "shoal_swarm_reason" or f"\n{name}" in text, name)
+        for result in re.search(r'result=~"(.*?)"', rules)[1].split("|"):
+            self.assertTrue(f'result="{result}"' in text, result)
 
     def test_the_overview_follows_failures_and_an_operator_logs_in_without_a_quorum(self):
         def overview(user=admin):
