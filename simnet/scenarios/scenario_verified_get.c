@@ -1,0 +1,173 @@
+/* Content that was written wrong, so that its checksums match and only its digest differs. The node sends whole files
+ * unverified, and the client must notice before it delivers a byte (I8). */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/client/files.h"
+#include "node/store/chunks.h"
+#include "node/store/store.h"
+#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/scenarios.h"
+#include "simnet/world/content.h"
+#include "simnet/world/driver.h"
+
+#define NODES 3
+#define NAME "file"
+#define INLINE_SIZE 4096
+/* Two batches. The last chunk is short, so it arrives in several frames. */
+#define FILE_SIZE ((DIGEST_BATCH + 2) * (uint64_t)CHUNK_PLAIN_MAX + 300000)
+#define FORGED_AT ((DIGEST_BATCH - 1) * (uint64_t)CHUNK_PLAIN_MAX)
+#define BLOCK_SIZE 65536
+#define GET_MS 120000
+#define SETTLE_MS 5000
+
+/* ---- a reader that compares every byte -------------------------------------------------------------------------- */
+
+struct compared_get {
+    struct script *script;
+    struct client_op *op;
+    uint64_t content, size;
+};
+
+/* The task runs when it is waited for, which is the latest that a thread could run it. */
+struct late_task {
+    void (*run)(void *arg);
+    void *arg;
+};
+
+static void *late_task_start(void (*run)(void *arg), void *arg) {
+    struct late_task *t = malloc(sizeof(*t));
+    CHECK(t);
+    *t = (struct late_task){run, arg};
+    return t;
+}
+
+static void late_task_wait(void *task) {
+    struct late_task *t = task;
+    t->run(t->arg);
+    free(t);
+}
+
+static const struct client_worker late_worker = {.start = late_task_start, .wait = late_task_wait};
+
+static void compare_bytes(void *ctx, struct client_op *op) {
+    struct compared_get *x = ctx;
+    uint8_t expected[BLOCK_SIZE];
+    const uint8_t *bytes;
+    size_t size;
+    while (client_get_read(op, &bytes, &size) == 0) {
+        for (size_t i = 0, part; i < size; i += part) {
+            part = size - i < BLOCK_SIZE ? size - i : BLOCK_SIZE;
+            content_fill(x->content, x->size + i, expected, part);
+            script_expect(x->script, memcmp(bytes + i, expected, part) == 0,
+                          "a get returns wrong bytes after offset %" PRIu64, x->size + i);
+        }
+        x->size += size;
+    }
+}
+
+static bool get_ended(const void *ctx) {
+    return ((const struct compared_get *)ctx)->op->status != CLIENT_PENDING;
+}
+
+/* Reads the file through node 1. */
+static void expect_get(struct drill *d, uint64_t content, const struct client_worker *worker, int status,
+                       uint64_t size) {
+    static const uint32_t hosts[] = {1};
+    struct compared_get x = {.script = d->script, .content = content};
+    const struct client_message get = {.kind = CLIENT_GET,
+                                       .u.get = {.name = client_text_of(NAME), .length = CLIENT_SIZE_UNKNOWN}};
+    struct sim_driver *driver = sim_driver_new(
+        d->stage.swarm.sim,
+        &(const struct sim_driver_params){.hosts = hosts, .host_count = 1, .ready = compare_bytes, .ctx = &x});
+    x.op = client_get(sim_driver_client(driver), NULL,
+                      &(const struct client_get_params){.request = &get, .worker = worker});
+    CHECK(x.op);
+    script_expect(d->script, drill_until(d, GET_MS, get_ended, &x), "a get stalls");
+    script_expect(d->script, x.op->status == status && x.size == size,
+                  "a get ends with status %d after %" PRIu64 " bytes, not with %d after %" PRIu64, x.op->status, x.size,
+                  status, size);
+    sim_driver_free(driver);
+}
+
+/* ---- forgeries -------------------------------------------------------------------------------------------------- */
+
+static uint64_t put_file(struct drill *d, uint64_t size) {
+    const struct drill_call *put = drill_ask(d, 1, USER_PUT, NAME, size, CLIENT_ANY);
+    const bool stored = drill_heard(d, put, GET_MS) && put->result.status == 0;
+    script_arose(d->script, stored, "the file is stored");
+    drill_pass(d, SETTLE_MS);
+    return stored ? put->request.content : 0;
+}
+
+/* Flips the last bit of the only name's row, which is content, on all nodes. A second call undoes that. */
+static void forge_inline_file(struct drill *d) {
+    for (uint32_t node = 1; node <= NODES && !d->script->failed; node++) {
+        uint8_t name[TXN_KEY_MAX];
+        struct slice key, value;
+        struct txn *t;
+        CHECK(store_begin(sim_host_store(drill_host(d, node), DISK_META), false, &t) == 0);
+        CHECK(txn_seek(t, TABLE_NAMES, (struct slice){0}, &key, &value) == 0);
+        key.bytes = memcpy(name, key.bytes, key.size);
+        store_abort(t);
+        CHECK(sim_disk_forge_row(drill_host(d, node), DISK_META, TABLE_NAMES, key, 8 * value.size - 1));
+    }
+}
+
+/* Forges the copy of a node. Returns whether it was intact before. */
+static bool forge_copy(struct drill *d, uint32_t node, const uint8_t *stored, const struct digest *digest) {
+    uint8_t *held = malloc(CHUNK_STORED_MAX);
+    struct txn *t;
+    size_t size;
+    CHECK(held && store_begin(sim_host_store(drill_host(d, node), DISK_CHUNKS), true, &t) == 0);
+    const bool intact = chunk_get(t, digest, held, CHUNK_STORED_MAX, &size) == 0 && size == CHUNK_STORED_MAX &&
+                        memcmp(held, stored, size) == 0;
+    memcpy(held, stored, CHUNK_STORED_MAX);
+    held[CHUNK_STORED_MAX / 2] ^= 1;
+    CHECK(chunk_replace(t, digest, CHUNK_WHOLE, held, CHUNK_STORED_MAX) == 0 && store_commit(t) == 0);
+    swarm_damaged(&d->stage.swarm, node, digest);
+    free(held);
+    return intact;
+}
+
+static void forge_chunk(struct drill *d, uint32_t node, uint64_t content) {
+    struct digest digest;
+    if (d->script->failed) {
+        return;
+    }
+    uint8_t *stored = malloc(CHUNK_STORED_MAX);
+    CHECK(stored);
+    chunk_header_encode(stored, 0, CHUNK_PLAIN_MAX);
+    content_fill(content, FORGED_AT, stored + CHUNK_HEADER_SIZE, CHUNK_PLAIN_MAX);
+    digest_of(stored, CHUNK_STORED_MAX, &digest);
+    script_expect(d->script, forge_copy(d, node, stored, &digest), "node %" PRIu32 " has not repaired its copy", node);
+    free(stored);
+}
+
+void scenario_verified_get(struct script *s) {
+    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = NODES, .bits = 1, .unique = true});
+    uint64_t content = put_file(d, INLINE_SIZE);
+    forge_inline_file(d);
+    expect_get(d, content, NULL, ERR_CORRUPT, 0);
+    forge_inline_file(d);
+    expect_get(d, content, NULL, 0, INLINE_SIZE);
+
+    content = put_file(d, FILE_SIZE);
+    expect_get(d, content, &late_worker, 0, FILE_SIZE);
+    for (int round = 0; round < 2; round++) {
+        forge_chunk(d, 1, content);
+        expect_get(d, content, round == 0 ? NULL : &late_worker, 0, FILE_SIZE);
+        drill_pass(d, SETTLE_MS);
+    }
+
+    for (uint32_t node = 1; node <= NODES; node++) {
+        forge_chunk(d, node, content);
+    }
+    expect_get(d, content, &late_worker, ERR_CORRUPT, FORGED_AT);
+    script_expect(s, drill_heard(d, drill_ask(d, 1, USER_REMOVE, NAME, 0, CLIENT_ANY), GET_MS),
+                  "the file is not removed");
+    drill_end(d);
+}
