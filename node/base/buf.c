@@ -6,7 +6,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
-#define BUF_CAPACITY_MIN 64
+#define BUF_CAPACITY_MIN 256 /* most messages fit, so they are allocated once */
 
 void buf_init(struct buf *b, size_t limit) {
     *b = (struct buf){.limit = limit};

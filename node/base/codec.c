@@ -9,7 +9,22 @@
 
 #define CBOR_HEAD_MAX 9 /* initial byte and a 64-bit argument: RFC 8949 §3 */
 
+/* Most heads are one byte: the major type in the top three bits, and an argument below 24 (RFC 8949 §3). These bypass
+ * libcbor, whose calls cost several times as much. */
+#define MAJOR_SHIFT 5
+#define MAJOR_UINT 0
+#define MAJOR_ARRAY 4
+#define TINY_ARGUMENTS 24
+
 /* ---- writing ---- */
+
+static bool put_tiny(struct buf *b, unsigned major, uint64_t argument) {
+    if (argument >= TINY_ARGUMENTS || b->size == b->capacity || b->error) {
+        return false;
+    }
+    b->bytes[b->size++] = (uint8_t)(major << MAJOR_SHIFT | argument);
+    return true;
+}
 
 static void put_head(struct buf *b, const uint8_t head[CBOR_HEAD_MAX], size_t size) {
     CHECK(size > 0);
@@ -19,7 +34,9 @@ static void put_head(struct buf *b, const uint8_t head[CBOR_HEAD_MAX], size_t si
 
 void cbor_put_uint(struct buf *b, uint64_t v) {
     uint8_t head[CBOR_HEAD_MAX];
-    put_head(b, head, cbor_encode_uint(v, head, sizeof(head)));
+    if (!put_tiny(b, MAJOR_UINT, v)) {
+        put_head(b, head, cbor_encode_uint(v, head, sizeof(head)));
+    }
 }
 
 void cbor_put_int(struct buf *b, int64_t v) {
@@ -54,7 +71,9 @@ void cbor_put_bool(struct buf *b, bool v) {
 
 void cbor_put_array(struct buf *b, uint64_t count) {
     uint8_t head[CBOR_HEAD_MAX];
-    put_head(b, head, cbor_encode_array_start(count, head, sizeof(head)));
+    if (!put_tiny(b, MAJOR_ARRAY, count)) {
+        put_head(b, head, cbor_encode_array_start(count, head, sizeof(head)));
+    }
 }
 
 /* ---- reading: one call of the streaming decoder yields one item ---- */
@@ -179,6 +198,16 @@ void cbor_reader_init(struct cbor_reader *r, const void *bytes, size_t size) {
     *r = (struct cbor_reader){.bytes = bytes, .size = size};
 }
 
+static bool get_tiny(struct cbor_reader *r, unsigned major, uint64_t max, uint64_t *ret_argument) {
+    if (r->error || r->offset >= r->size) {
+        return false;
+    }
+    *ret_argument = r->bytes[r->offset] ^ major << MAJOR_SHIFT;
+    const bool is_tiny = *ret_argument < TINY_ARGUMENTS && *ret_argument <= max;
+    r->offset += is_tiny;
+    return is_tiny;
+}
+
 /* The argument of the next item, which must be of the wanted kind and at most max; 0 after an error. */
 static uint64_t get_argument(struct cbor_reader *r, enum item_kind wanted, uint64_t max) {
     struct cbor_head item = next_item(r, wanted);
@@ -190,7 +219,8 @@ static uint64_t get_argument(struct cbor_reader *r, enum item_kind wanted, uint6
 }
 
 uint64_t cbor_get_uint(struct cbor_reader *r, uint64_t max) {
-    return get_argument(r, ITEM_UINT, max);
+    uint64_t v;
+    return get_tiny(r, MAJOR_UINT, max, &v) ? v : get_argument(r, ITEM_UINT, max);
 }
 
 int64_t cbor_get_int(struct cbor_reader *r) {
@@ -279,12 +309,13 @@ bool cbor_get_bool(struct cbor_reader *r) {
 }
 
 uint64_t cbor_get_array(struct cbor_reader *r, uint64_t max) {
-    return get_argument(r, ITEM_ARRAY, max);
+    uint64_t count;
+    return get_tiny(r, MAJOR_ARRAY, max, &count) ? count : get_argument(r, ITEM_ARRAY, max);
 }
 
 /* The major type is the top three bits, RFC 8949 §3.1. */
 bool cbor_next_is_array(const struct cbor_reader *r) {
-    return !r->error && r->offset < r->size && r->bytes[r->offset] >> 5 == 4;
+    return !r->error && r->offset < r->size && r->bytes[r->offset] >> MAJOR_SHIFT == MAJOR_ARRAY;
 }
 
 void cbor_expect_array(struct cbor_reader *r, uint64_t count) {

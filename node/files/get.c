@@ -55,7 +55,7 @@ struct files_get {
     struct pin_holder pin;
     uint32_t pins_missed;
     struct kept_attributes attributes;
-    uint8_t *inline_bytes;
+    bool is_inline;
     uint64_t at, end;              /* next byte to deliver, and the first one not wanted */
     struct sequence_reader asking; /* for the next chunk */
     struct chunk_slot slots[FILES_GET_WINDOW];
@@ -70,7 +70,6 @@ static void get_free(struct files_get *g) {
     for (int i = 0; i < FILES_GET_WINDOW; i++) {
         free(g->slots[i].bytes);
     }
-    free(g->inline_bytes);
     attributes_release(&g->attributes);
     sequence_reader_release(&g->asking);
     g->magic = 0;
@@ -361,7 +360,7 @@ static bool may_deliver(struct files_get *g) {
 static void deliver_layout(struct files_get *g) {
     struct sequence_place place;
     struct buf path;
-    if (g->inline_bytes || g->at >= g->head.size) {
+    if (g->is_inline || g->at >= g->head.size) {
         get_fail(g, ERR_INVALID, "no chunk holds this offset");
         return;
     }
@@ -444,26 +443,16 @@ static int take_row(struct files_get *g, const struct name_row *row, struct sequ
     g->end = g->at + (g->params.length < left ? g->params.length : left);
     sequence_read(&g->asking, chunks);
     sequence_seek(&g->asking, g->at);
-    free(g->inline_bytes);
-    g->inline_bytes = NULL;
-    if (row->is_inline) {
-        g->inline_bytes = malloc(row->size ? row->size : 1);
-        if (!g->inline_bytes) {
-            return ERR_NOMEM;
-        }
-        if (row->size) {
-            memcpy(g->inline_bytes, row->bytes, row->size);
-        }
-    }
+    g->is_inline = row->is_inline;
     return 0;
 }
 
 static bool spans_chunks(const struct files_get *g) {
-    return !g->inline_bytes && g->end > g->at &&
+    return !g->is_inline && g->end > g->at &&
            (g->head.composed || g->at / CHUNK_PLAIN_MAX != (g->end - 1) / CHUNK_PLAIN_MAX);
 }
 
-static void begin_reading(struct files_get *g) {
+static void begin_reading(struct files_get *g, const struct name_row *row) {
     g->state = GET_READING;
     if (g->params.layout) {
         read_on(g);
@@ -472,12 +461,12 @@ static void begin_reading(struct files_get *g) {
     if (spans_chunks(g)) {
         pin_version(g);
     }
-    if (g->inline_bytes) {
+    if (g->is_inline) {
         announce(g);
     }
-    if (g->inline_bytes && g->state == GET_READING) {
+    if (g->is_inline && g->state == GET_READING) {
         if (g->end > g->at) {
-            g->params.data(g->params.ctx, g->inline_bytes + g->at, (size_t)(g->end - g->at));
+            g->params.data(g->params.ctx, row->bytes + g->at, (size_t)(g->end - g->at));
         }
         g->at = g->end;
     }
@@ -519,7 +508,7 @@ static void first_look(struct files_get *g, const struct name_row *row, int rc, 
     if (rc) {
         get_fail(g, rc, rc == ERR_INVALID ? "the offset is past the end of the file" : missing(g, rc));
     } else {
-        begin_reading(g);
+        begin_reading(g, row);
     }
 }
 

@@ -9,6 +9,7 @@
 #include "node/uv/uv_ports_internal.h"
 
 #define CLOCK_MAGIC 0x636c6f63u
+#define WAKES_PER_TURN 4
 
 struct clock {
     uint32_t magic;
@@ -58,8 +59,13 @@ static void clock_wake(struct clock *c) {
     }
 }
 
+/* A request passes through several timers that are due at once. Running them in one turn saves polls, and lets their
+ * messages share a write. */
 static void clock_on_check(uv_check_t *check) {
-    clock_wake(check->data);
+    struct clock *c = check->data;
+    for (int i = 0; i < WAKES_PER_TURN && uv_is_active((uv_handle_t *)check); i++) {
+        clock_wake(c);
+    }
 }
 
 static void clock_on_idle(uv_idle_t *idle) {
