@@ -132,7 +132,7 @@ part_plain() {
 
 # Fails if the build does not have these settings.
 bucket() { # SETTING...
-    "$shoal" bucket set -d "$dir/1" bench "$@" >/dev/null 2>"$top/errors" && return
+    "$shoal" bucket create -d "$dir/1" bench "$@" >/dev/null 2>"$top/errors" && return
     echo "run $run: $system: skipped $*: $(head -n 1 "$top/errors")" >&2
     return 1
 }
