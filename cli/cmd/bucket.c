@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/term/bucket_settings.h"
+#include "cli/term/bucket_text.h"
 #include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "crypto/errors.h"

@@ -1,5 +1,5 @@
 /* The routes of buckets and their settings. */
-#include "cli/term/bucket_settings.h"
+#include "cli/term/bucket_text.h"
 #include "cli/web/parameters.h"
 
 /* Takes the result of shoal_bucket_storage. The policy of a bucket that the user may see only in part stays hidden. */

@@ -5,12 +5,14 @@
 #include "cli/web/parameters.h"
 #include "crypto/digest.h"
 
-#define LARGE_BYTES (1 << 20)
+#define LARGE_BYTES (16 << 20)
+#define PROBES 2
 #define PROBE_TIMEOUT_MS 1000
 
 struct web_upload {
     const char *name;
     struct shoal_op *probe;
+    unsigned probes;
     bool received, ended;
     int failure;
     const char *message;
@@ -69,31 +71,34 @@ static void release_probe(struct web_request *r) {
     u->probe = NULL;
 }
 
-/* The node does not acknowledge the start of a put. Listing the bucket takes as long as its checks of the rights, the
- * condition and the quota, and starts after them. */
-static void probe_returned(struct shoal_op *op, void *ctx) {
-    struct web_request *r = ctx;
-    const struct web_upload *u = r->state;
-    const struct shoal_bucket *bucket;
-    if (shoal_bucket_next(op, &bucket) == SHOAL_PENDING) {
-        return;
-    }
+static shoal_callback probe_returned;
+
+/* The node does not acknowledge the start of a put. It checks the condition and the quota in up to two rounds of
+ * queries, and a listing of the bucket takes as long as one round. */
+static void probe(struct web_request *r) {
+    struct web_upload *u = r->state;
+    const size_t size = strcspn(u->name, "/");
+    const char *bucket = u->name[size] == '/' ? s3_arena_copy(&r->arena, u->name, size) : "default";
     release_probe(r);
     (void)write_body(r, (const uint8_t *)"", 0);
     if (u->failure != 0) {
         web_fail(r, u->failure, "%s", u->message);
-    } else {
+        return;
+    }
+    if (u->probes++ < PROBES) {
+        u->probe = shoal_op_notify(shoal_op_set_timeout(shoal_bucket_list(r->shoal, bucket), PROBE_TIMEOUT_MS),
+                                   probe_returned, r);
+    }
+    if (!u->probe) {
         http_read_body(r->http);
     }
 }
 
-static void start_probe(struct web_request *r, struct web_upload *u) {
-    const size_t size = strcspn(u->name, "/");
-    const char *bucket = u->name[size] == '/' ? s3_arena_copy(&r->arena, u->name, size) : "default";
-    (void)write_body(r, (const uint8_t *)"", 0);
-    r->release = release_probe;
-    u->probe =
-        shoal_op_notify(shoal_op_set_timeout(shoal_bucket_list(r->shoal, bucket), PROBE_TIMEOUT_MS), probe_returned, r);
+static void probe_returned(struct shoal_op *op, void *ctx) {
+    const struct shoal_bucket *bucket;
+    if (shoal_bucket_next(op, &bucket) != SHOAL_PENDING) {
+        probe(ctx);
+    }
 }
 
 void web_route_upload(struct web_request *r) {
@@ -114,10 +119,10 @@ void web_route_upload(struct web_request *r) {
                                 SHOAL_OPTIONS(shoal_change_options, .if_absent = if_absent, .expected_size = size,
                                               .rewindable = true)),
                       upload_progressed);
-    if (r->http->body_size > LARGE_BYTES && !r->over) {
-        start_probe(r, u);
-    }
-    if (!u->probe) {
+    if (r->http->body_size <= LARGE_BYTES) {
         http_read_body(r->http);
+    } else if (!r->over) {
+        r->release = release_probe;
+        probe(r);
     }
 }

@@ -125,7 +125,7 @@ static void on_request(void *ctx, struct peers_call *call, enum peer_op op, cons
         return;
     }
     if (op == OP_TELEMETRY) {
-        service_serve_telemetry(n->service, call, body, size);
+        service_serve_telemetry(service_node(n->service), call, body, size);
     } else if (!roster_request(n->roster, call, op, body, size) && !chunks_request(n->chunks, call, op, body, size)) {
         groups_request(n->groups, call, op, body, size);
     }

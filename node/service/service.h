@@ -118,6 +118,7 @@ void service_free(struct service *s);
 const struct service_params *service_node(const struct service *s); /* for transports */
 void service_stored(void *service);                                 /* puts have less to store */
 /* Responds to an OP_TELEMETRY. */
-void service_serve_telemetry(struct service *s, struct peers_call *call, const uint8_t *body, size_t size);
+void service_serve_telemetry(const struct service_params *node, struct peers_call *call, const uint8_t *body,
+                             size_t size);
 
 #endif

@@ -102,8 +102,8 @@ static int decode_frame(const uint8_t *frame, size_t size, struct client_message
                                     : client_decode(frame + FRAME_PREFIX_SIZE, size - FRAME_PREFIX_SIZE, out, ret_rows);
 }
 
-void service_serve_telemetry(struct service *s, struct peers_call *call, const uint8_t *body, size_t size) {
-    const struct service_params *node = service_node(s);
+void service_serve_telemetry(const struct service_params *node, struct peers_call *call, const uint8_t *body,
+                             size_t size) {
     struct client_message m;
     struct buf out;
     if (call->from == 0 || decode_frame(body, size, &m, NULL) != 0 ||

@@ -377,7 +377,7 @@ class Files(Case):
     def test_a_refused_upload_gets_its_reason(self):
         shoal("bucket", "create", "tiny", "size=1MB")
         block = bytes(2**20)
-        self.expect(507, admin.send("PUT /api/content", {"name": "tiny/f"}, block * 3))
+        self.expect(507, admin.send("PUT /api/content", {"name": "tiny/f"}, block * 17))
         self.expect(403, limited.send("PUT /api/content", {"name": "tiny/f"}, iter([block] * 80)))
 
     def test_an_interrupted_upload_stores_nothing(self):

@@ -1,6 +1,6 @@
 /* The settings of a bucket as people type them, and a bucket as JSON, for 'shoal bucket' and the dashboard. */
-#ifndef SHOAL_CLI_BUCKET_SETTINGS_H
-#define SHOAL_CLI_BUCKET_SETTINGS_H
+#ifndef SHOAL_CLI_BUCKET_TEXT_H
+#define SHOAL_CLI_BUCKET_TEXT_H
 
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-#include "cli/term/bucket_settings.h"
+#include "cli/term/bucket_text.h"
 
 #include <inttypes.h>
 #include <string.h>
