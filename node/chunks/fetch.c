@@ -215,8 +215,8 @@ static void doubt_answered(void *ctx, int status, const uint8_t *body, size_t si
     (void)size;
 }
 
-/* Returns whether the local shard is wrong. A repair replaces the local shard anyway, and so reports nothing about it.
- */
+/* Returns whether the local shard is wrong. Only a read reports that here: a repair replaces the shard anyway, and a
+ * scrub gets it as its status. */
 static bool report_findings(const struct fetch_look *k, int status) {
     struct chunks *c = k->chunks;
     bool local_wrong = false;
@@ -233,7 +233,7 @@ static bool report_findings(const struct fetch_look *k, int status) {
             local_wrong = true;
         }
     }
-    if (local_wrong && k->purpose != FETCH_REPAIR) {
+    if (local_wrong && is_read(k->purpose)) {
         c->looked(c, &k->digest, ERR_CORRUPT, true);
     }
     return local_wrong;

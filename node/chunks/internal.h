@@ -38,6 +38,7 @@ struct chunks {
     TAILQ_HEAD(, fetch_ask) asks;
     struct latency *latencies; /* by node */
     bool compares_shard;       /* a peer doubted a local shard, and a fetch checks it */
+    struct digest compared;    /* the chunk of that shard */
     struct repair *repair;
     struct swaps *swaps;
     struct drops *drops;

@@ -87,11 +87,11 @@ struct pull {
     size_t shard_size;
 };
 
-enum holding { HOLDS_NOTHING, HOLDS_COPY, HOLDS_SHARD, HOLDS_UNREADABLE };
+enum held_form { HOLDS_NOTHING, HOLDS_COPY, HOLDS_SHARD, HOLDS_UNREADABLE };
 
 /* What a check has found out about one chunk. */
 struct finding {
-    enum holding holding;
+    enum held_form holding;
     struct shard_info shard; /* HOLDS_SHARD */
     uint8_t marked_k;        /* 0: the chunk has no mark */
 };

@@ -38,19 +38,21 @@ static int outgoing_run(struct txn *t, struct disk_op *op) {
     return rc;
 }
 
-/* The fetch itself reports a wrong local shard to repair. */
 static void shard_compared(void *ctx, int status, uint8_t *stored, size_t size) {
     struct chunks *c = ctx;
-    (void)status;
     (void)size;
     free(stored);
     c->compares_shard = false;
+    if (status == ERR_DAMAGED) {
+        (void)repair_bad(c, &c->compared);
+    }
 }
 
 /* One comparison runs at a time (I14). The next read or scrub repeats a report that is dropped. */
 static void compare_shard(struct chunks *c, const struct digest *digest) {
     if (!c->compares_shard && !repair_is_bad(c, digest)) {
         c->compares_shard = true;
+        c->compared = *digest;
         (void)fetch_begin(c, digest, FETCH_SCRUB, shard_compared, c);
     }
 }
