@@ -341,7 +341,9 @@ static int go_alone(struct rescue_run *r) {
         cli_error("%s: cannot rescue the node: %s; fix the cause and retry", r->dir.path, err_text(rc));
         return rc;
     }
-    if (r->watch.counts[FILE_UNREADABLE] > 0 && (rc = audit_files(r, &swarm, AUDIT_RECORD)) != 0) {
+    bool has_losses =
+        r->watch.counts[FILE_UNREADABLE] > 0 || r->watch.counts[FILE_NAME_LOST] > 0 || shortage.chunks > 0;
+    if (has_losses && (rc = audit_files(r, &swarm, AUDIT_RECORD)) != 0) {
         printf("cannot store the list of unreadable files, so 'shoal status' will not show them: %s\n", err_text(rc));
     }
     printf("done: start the node as a new swarm with 'shoal node -d %s'.\n"

@@ -106,7 +106,7 @@ static void advance(struct file_audit *a);
 
 /* Takes over the chunk that was read if `copies`. */
 static void add_change(struct file_audit *a, enum change_kind kind, bool copies) {
-    bool records = a->params.mode == AUDIT_RECORD && kind == CHANGE_UNREADABLE;
+    bool records = a->params.mode == AUDIT_RECORD && (kind == CHANGE_UNREADABLE || kind == CHANGE_DELETE_REF);
     if (!is_merged(a) && !records) {
         return;
     }
@@ -268,7 +268,11 @@ static void chunk_was_read(struct file_audit *a, int status) {
         finish(a, ERR_ABORTED);
         return;
     }
-    if (a->in_refs) {
+    if (a->in_refs && !is_merged(a)) {
+        if (a->is_shard) {
+            add_change(a, CHANGE_DELETE_REF, false);
+        }
+    } else if (a->in_refs) {
         add_change(a, status == 0 ? CHANGE_KEEP_CHUNK : CHANGE_DELETE_REF, status == 0 && a->disks_tried > 1);
     } else if (status == 0 && (is_merged(a) || !is_arc_lost(a, ring_position(&a->ref.digest)))) {
         file_chunk_found(a, a->disks_tried > 1);
@@ -318,7 +322,8 @@ static int scan_refs(struct txn *t, struct disk_op *op) {
     int rc = 0;
     a->has_row = false;
     for (uint32_t i = 0; i < SCAN_ROWS && !a->has_row && (rc = salvage_next_ref(t, &a->cursor, &a->ref)) == 0; i++) {
-        a->has_row = is_arc_lost(a, name_position(&a->ref.name)) || (is_merged(a) && a->ref.is_pending);
+        a->has_row = is_arc_lost(a, name_position(&a->ref.name)) || (is_merged(a) && a->ref.is_pending) ||
+                     a->params.mode == AUDIT_RECORD;
     }
     return rc;
 }
@@ -345,11 +350,37 @@ static void end_file(struct file_audit *a) {
     }
 }
 
+static void audit_ref(struct file_audit *a) {
+    bool is_name_lost = is_arc_lost(a, name_position(&a->ref.name));
+    if (is_name_lost) {
+        a->params.events.lost(a->params.events.ctx, FILE_NAME_LOST, &a->ref.name);
+    }
+    if (is_name_lost && a->params.mode != AUDIT_RECORD) {
+        add_change(a, CHANGE_DELETE_REF, false);
+        advance(a);
+    } else {
+        look_for_chunk(a, false); /* A prepared transaction may still store a pending version. */
+    }
+}
+
+static int remove_marks(struct txn *t, struct disk_op *op) {
+    const struct file_audit *a = audit_of(op);
+    int rc = 0;
+    for (uint32_t i = 0; rc == 0 && i < 1u << a->params.bits; i++) {
+        struct machine_arc arc = {0};
+        ring_arc_range(i, a->params.bits, &arc.first, &arc.last);
+        rc = salvage_remove_marks(t, &arc);
+    }
+    return rc;
+}
+
 static void row_read(struct file_audit *a, int status) {
     if ((status != 0 && status != ERR_NOT_FOUND) || !a->params.events.progress(a->params.events.ctx, 0)) {
         finish(a, status != 0 && status != ERR_NOT_FOUND ? status : ERR_ABORTED);
     } else if (status == ERR_NOT_FOUND && a->batch_count > 0) {
         flush(a); /* The scan is repeated, and ends again. */
+    } else if (status == ERR_NOT_FOUND && a->in_refs && a->params.mode == AUDIT_RECORD) {
+        disk_write(a->params.disk, DISK_META, prepare(a, remove_marks, finish));
     } else if (status == ERR_NOT_FOUND && a->in_refs) {
         finish(a, 0);
     } else if (status == ERR_NOT_FOUND) {
@@ -361,12 +392,8 @@ static void row_read(struct file_audit *a, int status) {
     } else if (!a->in_refs) {
         begin_file(a);
         advance(a);
-    } else if (is_arc_lost(a, name_position(&a->ref.name))) {
-        a->params.events.lost(a->params.events.ctx, FILE_NAME_LOST, &a->ref.name);
-        add_change(a, CHANGE_DELETE_REF, false);
-        advance(a);
     } else {
-        look_for_chunk(a, false); /* A prepared transaction may still store this version. */
+        audit_ref(a);
     }
 }
 

@@ -21,7 +21,8 @@ enum file_loss {
 
 enum file_audit_mode {
     AUDIT_INSPECT, /* of a node's own disk: writes nothing */
-    AUDIT_RECORD,  /* the same, and lists the unreadable files for `shoal status` (node/swarm/unreadable.h) */
+    AUDIT_RECORD,  /* after rescue_alone: lists the unreadable files for `shoal status` (node/swarm/unreadable.h),
+                      and deletes the marks and the references to chunks of which the node has only a shard */
     AUDIT_PREVIEW, /* of a merged disk: as AUDIT_GATHER, but copies no chunks */
     AUDIT_GATHER   /* of a merged disk: copies the chunks, repairs the references, and lists the unreadable files */
 };
