@@ -397,6 +397,7 @@ static int host_start_node(struct host *h) {
         .log = &h->log,
     };
     node_tuning_default(&params.tuning);
+    params.tuning.chunks.hash_lanes = (uint32_t)digest_kernel_lanes();
     params.tuning.members.out_after_ms = h->options.out_after_ms;
     params.tuning.members.hold_upgrade = h->options.hold_upgrade;
     if (h->options.lease_reads) {

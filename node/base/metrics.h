@@ -65,6 +65,8 @@
     X(COUNTER, chunks_coded_fallbacks, NONE, NONE, "Chunks written whole because a replica could not take a shard.") \
     X(COUNTER, chunks_swapped, NONE, NONE, "Local copies of chunks replaced by shards.")                             \
     X(COUNTER, chunks_spared_bytes, NONE, NONE, "Chunk bytes not sent because the receiving node already had them.") \
+    X(COUNTER, digest_chunks, NONE, NONE, "Chunks hashed in batches. Divide by the batches for the mean size.")      \
+    X(COUNTER, digest_batches, NONE, NONE, "Batches of chunks hashed together.")                                     \
     X(COUNTER, scrubbed_rows, NONE, NONE, "Rows verified by the scrub.")                                             \
     X(COUNTER, scrubbed_chunks, NONE, NONE, "Chunks verified by the scrub.")                                         \
     X(COUNTER, damage_found, DAMAGE, NONE, "Corruption found in this node's data, by kind.")                         \

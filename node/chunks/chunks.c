@@ -21,7 +21,8 @@ int chunks_new(const struct chunks_params *params, struct chunks **ret_chunks) {
     TAILQ_INIT(&c->fetches);
     TAILQ_INIT(&c->looks);
     TAILQ_INIT(&c->asks);
-    int rc = repair_new(c);
+    int rc = hashing_new(&c->params, &c->hashing);
+    rc = rc ? rc : repair_new(c);
     rc = rc ? rc : swap_new(c);
     rc = rc ? rc : drops_new(c);
     rc = rc ? rc : sweep_new(c);
@@ -49,6 +50,7 @@ void chunks_free(struct chunks *c) {
     shard_write_release(c);
     mark_release(c);
     fetch_release(c);
+    hashing_free(c->hashing);
     free(c);
 }
 
@@ -60,6 +62,7 @@ void chunks_start(struct chunks *c) {
 
 void chunks_stop(struct chunks *c) {
     c->stopped = true;
+    hashing_stop(c->hashing);
     repair_stop(c);
     swap_stop(c);
     sweep_stop(c);

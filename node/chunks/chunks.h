@@ -19,6 +19,7 @@ struct chunks_tuning {
     uint32_t repair_items;    /* chunks that are looked after at once: two at least */
     uint64_t scrub_period_ms; /* within it every row and chunk is read again */
     uint32_t page_rows;       /* of what background work looks at in one go; at most CHUNKS_PAGE_MAX */
+    uint32_t hash_lanes;      /* chunks that are hashed together: 1 to DIGEST_BATCH */
     uint32_t code_min_bytes;  /* smaller chunks are never coded; above the size of any chunk list */
 };
 
@@ -82,12 +83,16 @@ struct chunk_writer {
     uint64_t progress_ms;         /* when one of them last came nearer to being durable */
     uint64_t since_ms;            /* when the first of them was referenced, as the results say; 0: none is yet */
     uint64_t whole_until_ms;      /* after a voter failed to store its shard, chunks are written whole until then */
+    uint32_t unhashed, hashed;    /* chunks that have not ended */
+    bool streams; /* more chunks will follow; the caller sets it, and clears it with chunk_writer_flush */
     void (*failed)(struct chunk_writer *w, int status); /* one cannot become durable */
     void (*ended)(struct chunk_writer *w, struct chunk_ref *ref, size_t size, bool durable);
 };
 /* stored: header and content; it is taken over. ref is filled in when the digest is known, and not used after the end.
  */
 void chunk_write(struct chunk_writer *w, struct chunk_ref *ref, uint8_t *stored, size_t size);
+/* No more chunks follow soon, so none is held back to be hashed with later ones. */
+void chunk_writer_flush(struct chunk_writer *w);
 
 enum fetch_purpose {
     FETCH_READ,       /* A client waits, so a slow node is overtaken. */

@@ -88,10 +88,14 @@ bool copies_before(const struct copies *c) {
     return before;
 }
 
-int copies_verify(const struct digest *digest, const uint8_t *stored, size_t size) {
-    struct digest actual;
+int copies_verify_hashed(const struct digest *digest, const struct digest *actual, const uint8_t *stored, size_t size) {
     uint32_t flags;
     uint64_t plain;
+    return digest_equal(actual, digest) ? chunk_header_decode(stored, size, &flags, &plain) : ERR_CORRUPT;
+}
+
+int copies_verify(const struct digest *digest, const uint8_t *stored, size_t size) {
+    struct digest actual;
     digest_of(stored, size, &actual);
-    return digest_equal(&actual, digest) ? chunk_header_decode(stored, size, &flags, &plain) : ERR_CORRUPT;
+    return copies_verify_hashed(digest, &actual, stored, size);
 }

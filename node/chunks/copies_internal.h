@@ -28,6 +28,8 @@ bool copies_possible(struct copies *c);     /* it is durable, or may become so *
 bool copies_before(const struct copies *c); /* somebody of those who have it had it before */
 /* ERR_CORRUPT when the bytes are not what the digest says, or no chunk. */
 int copies_verify(const struct digest *digest, const uint8_t *stored, size_t size);
+/* The same for bytes whose digest, `actual`, is known. */
+int copies_verify_hashed(const struct digest *digest, const struct digest *actual, const uint8_t *stored, size_t size);
 /* Sets the configuration in which the reference was committed. After the first, every copy must be confirmed again. */
 void copies_set_config(struct copies *c, const struct raft_config *config);
 /* Whether the nodes that now serve the group are no majority of that configuration. */

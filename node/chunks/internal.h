@@ -12,6 +12,7 @@
 #include "crypto/errors.h"
 #include "node/base/blob.h"
 #include "node/chunks/chunks.h"
+#include "node/chunks/hashing_internal.h"
 
 #define CHUNKS_WRITTEN 256
 
@@ -25,6 +26,7 @@ struct chunks {
     TAILQ_HEAD(, incoming) incoming; /* sent to us, until they are answered */
     uint64_t waiting_bytes;          /* of incoming and arrivals */
     uint64_t writing_bytes;          /* of them, what is queued for the disk */
+    uint64_t deferred_behind_bytes;  /* of those, the part that received chunks wait for before they are hashed */
     TAILQ_HEAD(, chunk_write) writes;
     TAILQ_HEAD(, shard_write) shard_writes;
     TAILQ_HEAD(, marking) markings;
@@ -39,6 +41,7 @@ struct chunks {
     struct latency *latencies; /* by node */
     bool compares_shard;       /* a peer doubted a local shard, and a fetch checks it */
     struct digest compared;    /* the chunk of that shard */
+    struct hashing *hashing;
     struct repair *repair;
     struct swaps *swaps;
     struct drops *drops;

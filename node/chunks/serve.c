@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/base/container.h"
 #include "node/chunks/copies_internal.h"
 #include "node/chunks/held.h"
 
@@ -13,13 +14,14 @@
 
 struct incoming {
     struct disk_op op;
+    struct hash_job hash;
     TAILQ_ENTRY(incoming) link;
     struct chunks *chunks;
     struct peers_call *call;
     uint32_t group;
     struct digest digest;
     struct version version;
-    uint8_t *bytes; /* NULL: a claim */
+    struct blob *bytes; /* NULL: a claim */
     size_t size;
     enum chunk_form form;
     uint8_t k, slot; /* of the shard that also meets a claim */
@@ -29,12 +31,12 @@ struct incoming {
 static int incoming_run(struct txn *t, struct disk_op *op) {
     struct incoming *in = (struct incoming *)op;
     (void)t;
-    return held_check(&in->digest, in->form, in->bytes, in->size);
+    return held_check(&in->digest, in->form, in->bytes->bytes, in->size);
 }
 
 static void incoming_free(struct incoming *in) {
     TAILQ_REMOVE(&in->chunks->incoming, in, link);
-    free(in->bytes);
+    blob_unref(in->bytes);
     free(in);
 }
 
@@ -66,10 +68,28 @@ static void incoming_done(struct disk_op *op, int status) {
                                               .digest = &in->digest,
                                               .version = &in->version,
                                               .form = in->form,
-                                              .bytes = in->bytes ? blob_take(in->bytes, in->size) : NULL,
+                                              .bytes = in->bytes,
                                               .wait = true};
         in->bytes = NULL;
         store_chunk_as(c, &request, stored, in);
+    }
+}
+
+static void incoming_hashed(struct hash_job *job, int status) {
+    struct incoming *in = CONTAINER(job, struct incoming, hash);
+    incoming_done(&in->op, status ? status : copies_verify_hashed(&in->digest, &job->digest, job->bytes, job->size));
+}
+
+/* A full chunk is probably part of a stream. While the disk is busy it would wait anyway, so it waits for company in
+ * the lanes. */
+static void incoming_hash(struct incoming *in) {
+    struct chunks *c = in->chunks;
+    in->hash = (struct hash_job){.bytes = in->bytes->bytes, .size = in->size, .done = incoming_hashed};
+    if (in->size == CHUNK_STORED_MAX && c->writing_bytes > 0) {
+        c->deferred_behind_bytes = c->deferred_behind_bytes > 0 ? c->deferred_behind_bytes : c->writing_bytes;
+        hashing_defer(c->hashing, &in->hash);
+    } else {
+        hashing_submit(c->hashing, &in->hash);
     }
 }
 
@@ -131,7 +151,7 @@ static void serve_put(struct chunks *c, struct peers_call *call, const uint8_t *
         rc = ERR_NOT_FOUND;
     }
     struct incoming *in = rc ? NULL : calloc(1, sizeof(*in));
-    uint8_t *bytes = in && !claim ? malloc(req.size) : NULL;
+    struct blob *bytes = in && !claim ? peers_keep(call, req.bytes, req.size) : NULL;
     if (!in || (!bytes && !claim)) {
         free(in);
         peers_reply(call, rc ? rc : ERR_NOMEM, NULL, 0);
@@ -153,8 +173,9 @@ static void serve_put(struct chunks *c, struct peers_call *call, const uint8_t *
     if (claim) {
         in->op = (struct disk_op){.run = claim_run, .done = claim_done};
         disk_read(c->params.disk, DISK_CHUNKS, &in->op);
+    } else if (in->form == CHUNK_WHOLE) {
+        incoming_hash(in);
     } else {
-        memcpy(bytes, req.bytes, req.size);
         in->op = (struct disk_op){.run = incoming_run, .done = incoming_done};
         disk_work(c->params.disk, &in->op);
     }

@@ -66,11 +66,22 @@ static struct arrival *arrival_of(struct disk_op *op) {
     return a;
 }
 
+/* serve.c defers the hashing of chunks until the writes that were queued before them have ended. */
+static void flush_deferred(struct chunks *c, size_t written) {
+    if (c->deferred_behind_bytes > 0 && c->deferred_behind_bytes <= written) {
+        hashing_flush(c->hashing);
+    }
+    c->deferred_behind_bytes -= written < c->deferred_behind_bytes ? written : c->deferred_behind_bytes;
+}
+
 static void arrival_free(struct arrival *a) {
     struct chunks *c = a->chunks;
     TAILQ_REMOVE(&c->arrivals, a, link);
     c->waiting_bytes -= a->size;
-    c->writing_bytes -= a->state == ARRIVAL_WRITING ? a->size : 0;
+    if (a->state == ARRIVAL_WRITING) {
+        c->writing_bytes -= a->size;
+        flush_deferred(c, a->size);
+    }
     timer_stop(c->params.timers, &a->timer);
     blob_unref(a->bytes);
     a->magic = 0;

@@ -31,7 +31,7 @@ struct chunk_write {
     struct chunks *chunks;
     struct chunk_writer *writer; /* NULL once over */
     TAILQ_ENTRY(chunk_write) link;
-    struct disk_op op;
+    struct hash_job hash;
     struct timer timer; /* asks again */
     uint32_t group;
     uint32_t refs; /* callbacks under way */
@@ -63,6 +63,19 @@ static void write_unref(struct chunk_write *c) {
     }
 }
 
+/* While most of a stream's chunks are on their way to the disks, the next ones can wait for company in the lanes at no
+ * cost in speed. Each of those ends in write_over, which decides again. */
+static void hash_unless_busy(struct chunk_writer *w) {
+    if (w->unhashed > 0 && (!w->streams || w->over || w->unhashed >= w->hashed)) {
+        hashing_flush(w->chunks->hashing);
+    }
+}
+
+void chunk_writer_flush(struct chunk_writer *w) {
+    w->streams = false;
+    hash_unless_busy(w);
+}
+
 static void write_over(struct chunk_write *c, bool durable) {
     struct chunk_writer *w = c->writer;
     c->writer = NULL;
@@ -73,6 +86,9 @@ static void write_over(struct chunk_write *c, bool durable) {
     timer_stop(c->chunks->params.timers, &c->timer);
     blob_unref(c->bytes);
     c->bytes = NULL;
+    CHECK(w->hashed > 0);
+    w->hashed--;
+    hash_unless_busy(w);
     w->ended(w, c->ref, c->size, durable);
 }
 
@@ -338,13 +354,6 @@ static bool shards_may_succeed(const struct chunk_write *c) {
 
 /* ---- the start ---- */
 
-static int hash_run(struct txn *t, struct disk_op *op) {
-    struct chunk_write *c = CONTAINER(op, struct chunk_write, op);
-    (void)t;
-    digest_of(c->bytes->bytes, c->bytes->size, &c->digest);
-    return 0;
-}
-
 static void reference_and_send(struct chunk_write *c) {
     c->group = chunks_group_of(c->chunks, &c->digest);
     c->holds_back = wants_shards(c);
@@ -359,9 +368,12 @@ static void reference_and_send(struct chunk_write *c) {
     ask_again(c, WRITE_RETRY_MS);
 }
 
-static void hash_done(struct disk_op *op, int status) {
-    struct chunk_write *c = CONTAINER(op, struct chunk_write, op);
+static void hash_done(struct hash_job *job, int status) {
+    struct chunk_write *c = CONTAINER(job, struct chunk_write, hash);
     CHECK(c->magic == WRITE_MAGIC && c->writer && (status == 0 || c->chunks->stopped));
+    c->digest = job->digest;
+    c->writer->unhashed--;
+    c->writer->hashed++;
     if (wanted(c)) {
         *c->ref = (struct chunk_ref){.digest = c->digest, .size = c->size - CHUNK_HEADER_SIZE};
         if (is_repeated(c)) {
@@ -389,8 +401,10 @@ void chunk_write(struct chunk_writer *w, struct chunk_ref *ref, uint8_t *stored,
     c->timer.fire = write_fire;
     c->refs = 1;
     TAILQ_INSERT_TAIL(&c->chunks->writes, c, link);
-    c->op = (struct disk_op){.run = hash_run, .done = hash_done};
-    disk_work(c->chunks->params.disk, &c->op);
+    c->hash = (struct hash_job){.bytes = stored, .size = size, .done = hash_done};
+    w->unhashed++;
+    hashing_defer(c->chunks->hashing, &c->hash);
+    hash_unless_busy(w);
 }
 
 void chunk_write_release(struct chunks *c) {

@@ -9,6 +9,7 @@
 #define PUT_MAGIC 0x50555421u
 #define PUT_SLOW_MS 2000   /* a chunk that takes longer has stood in a queue */
 #define PUT_WINDOW_LEAST 2 /* one is sent while the other is synced */
+#define PUT_WINDOW_FIRST 8 /* until the links are known to be fast */
 #define PUT_REFERENCES 32  /* unanswered commands for chunks that are stored already */
 
 /* A chunk, from when it is cut until all before it are durable, too. */
@@ -421,6 +422,7 @@ void files_put_data(struct files_put *p, const uint8_t *bytes, size_t size) {
         size -= take;
         p->size += take;
         if (p->fill.size == CHUNK_STORED_MAX) {
+            p->writer.streams = true;
             cut_chunk(p);
         }
     }
@@ -450,6 +452,7 @@ void files_put_end(struct files_put *p) {
     if (p->state != PUT_FILLING) {
         return;
     }
+    chunk_writer_flush(&p->writer);
     if (p->fill.size > 0 && (p->cut || p->size > INLINE_MAX)) {
         cut_chunk(p);
     }
@@ -794,7 +797,7 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
     p->params = *params;
     attributes_keep(&p->attributes, &params->attributes);
     p->timer.fire = put_fire;
-    p->window = f->params.tuning.put_window;
+    p->window = f->params.tuning.put_window < PUT_WINDOW_FIRST ? f->params.tuning.put_window : PUT_WINDOW_FIRST;
     buf_init(&p->fill, CHUNK_STORED_MAX);
     put_u64(p->version.bytes, random_u64(f->params.random));
     put_u64(p->version.bytes + sizeof(uint64_t), random_u64(f->params.random));

@@ -26,12 +26,13 @@ void node_tuning_default(struct node_tuning *out) {
                    .repair_items = 16384,
                    .scrub_period_ms = (uint64_t)30 * 24 * 3600 * 1000,
                    .page_rows = CHUNKS_PAGE_MAX,
+                   .hash_lanes = 4,
                    .code_min_bytes = 128 * 1024},
         .files = {.settle_ms = 3600 * 1000,
                   .settle_every_ms = 60 * 1000,
                   .past_every_ms = 60 * 1000,
                   .convert_every_ms = 60 * 1000,
-                  .put_window = 8,
+                  .put_window = 16,
                   .list_chunks = COMMAND_CHUNKS_MAX,
                   .gets_chunks = 24,
                   .ref_dels = 64},
@@ -41,7 +42,7 @@ void node_tuning_default(struct node_tuning *out) {
                     .look_every_ms = 1000,
                     .protocol_newest = PROTOCOL_NEWEST,
                     .finalize_after_ms = 10 * 1000},
-        .service = {.intake_bytes = 8 * 1024 * 1024},
+        .service = {.intake_bytes = 16 * 1024 * 1024},
         .detour_ms = PEERS_DETOUR_MS,
         .unused_ms = PEERS_UNUSED_MS};
 }

@@ -63,6 +63,7 @@ static void draw_own(struct node_tuning *t, struct prng *p) {
     t->chunks.grace_ms = odd64(p, t->chunks.grace_ms, 50, 8000);
     t->spaces.page_rows = odd32(p, t->spaces.page_rows, 1, 4);
     t->unused_ms = odd32(p, t->unused_ms, 200, 10000);
+    t->chunks.hash_lanes = odd32(p, t->chunks.hash_lanes, 1, DIGEST_BATCH);
 }
 
 void tuning_usual(struct node_tuning *out) {
