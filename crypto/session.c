@@ -71,7 +71,10 @@ static int make_in(struct session *s, size_t size) {
     if (size <= s->in_capacity) {
         return 0;
     }
-    size_t capacity = size <= IN_SMALL ? IN_SMALL : IN_LARGE;
+    size_t capacity = IN_SMALL; /* all of it is wiped after each read, so it should not be much larger than needed */
+    while (capacity < size) {
+        capacity = 2 * capacity < SESSION_RECORD_MAX ? 2 * capacity : IN_LARGE;
+    }
     uint8_t *in = malloc(capacity);
     if (!in) {
         return ERR_NOMEM;
