@@ -1,12 +1,11 @@
 #!/bin/sh
-# headline.sh [DIR]: measures the figures of cli/manual/performance.md, which describes the method, and prints them as
-# Markdown. Three nodes run on loopback, with their data in DIR (default build/). With the defaults it takes about three
-# minutes and needs 5 GiB of disk space.
+# headline.sh [DIR]: measures the first table of cli/manual/performance.md, which describes the method, and prints them as
+# Markdown. Three nodes run on loopback, with their data in DIR (default build/). With the defaults it takes about two
+# minutes. versus.sh measures large files and small operations.
 #
 #   SHOAL         the program (default build/release/shoal)
-#   RUN_SECONDS   the length of each timed run (default 10)
+#   RUN_SECONDS   the length of the idle measurement (default 10)
 #   IDLE_SECONDS  the wait before the idle measurement (default 70: nodes close unused connections after a minute)
-#   SIZE_MIB      the size of the large file (default 1024)
 #   TREE          the source tree (default /usr/include)
 set -eu
 export LC_ALL=C
@@ -14,7 +13,6 @@ unset SHOAL_DATA NOTIFY_SOCKET
 cd "$(dirname "$0")/../.."
 . tests/bench/lib.sh
 seconds=${RUN_SECONDS:-10}
-size_mib=${SIZE_MIB:-1024}
 tree=${TREE:-/usr/include}
 
 row() { # MEASUREMENT RESULT
@@ -55,41 +53,6 @@ measure_idle() {
         END {printf "%.2f%% of a core, %.1f MiB", us / s / 10000, kib / 1024}')"
 }
 
-measure_small() { # WORKLOAD TITLE
-    "$shoal" bench "$1" -d "$dir/1" --node "$dir/2" --node "$dir/3" --size 4KiB --clients 64 --seconds "$seconds" --json \
-        >"$dir/result" 2>"$dir/errors" || { cat "$dir/errors" >&2; exit 1; }
-    row "$2" "$(jq -r '"\(.ops_per_second | round) a second, p99 \(.latency_ms.p99 * 10 | round / 10) ms, \(.errors) errors"' \
-        "$dir/result")"
-}
-
-write_three_copies() {
-    for copy in 1 2 3; do
-        dd if="$dir/large" of="$dir/copy.$copy" bs=1M conv=fsync status=none
-    done
-}
-
-fetch_large() {
-    "$shoal" get -d "$dir/2" headline/large - >/dev/null
-}
-
-measure_large() {
-    head -c "${size_mib}M" /dev/urandom >"$dir/large"
-    sync -f "$dir"
-    timed write_three_copies
-    row "Baseline: three synced copies of $size_mib MiB" "$(rate "$size_mib" MiB)"
-    rm "$dir"/copy.*
-    sync -f "$dir"
-    timed "$shoal" put -d "$dir/1" "$dir/large" headline/large
-    row "\`put\` of $size_mib MiB" "$(rate "$size_mib" MiB)"
-    sleep 2 # the third replica may still be writing
-    sync -f "$dir"
-    for n in 1 2 3; do
-        dd if="$dir/$n/chunks/data.mdb" iflag=nocache count=0 status=none
-    done
-    timed fetch_large
-    row "\`get\` of $size_mib MiB" "$(rate "$size_mib" MiB)"
-}
-
 measure_tree() {
     files=$(find "$tree" -type f | wc -l)
     mib=$(($(find "$tree" -type f -exec cat {} + | wc -c) / 1048576))
@@ -122,8 +85,5 @@ done
 print_hardware
 printf '\n| Measurement | Result |\n|---|---|\n'
 measure_idle
-measure_small write '4 KiB durable writes, 64 clients'
-measure_small read '4 KiB reads, 64 clients'
-measure_large
 measure_tree
 measure_failover

@@ -193,6 +193,7 @@ part_small() {
         "$shoal" bench -d "$dir/1" --node "$dir/2" --node "$dir/3" --size 4KiB --clients 64 --seconds "$duration" --json \
             "$workload" >"$top/result" 2>"$top/errors" || fail "$system: bench $workload: $(tail -n 3 "$top/errors")"
         note "4 KiB ${workload}s/s" "$(jq .ops_per_second "$top/result")"
+        note "4 KiB ${workload}s, p99 in ms" "$(jq .latency_ms.p99 "$top/result")"
     done
 }
 
