@@ -96,6 +96,7 @@ void scenario_client_uploads(struct script *s) {
 #define NAME "core/file"
 #define FILE_SIZE ((size_t)2 * 1024 * 1024)
 #define BLOCK_SIZE ((size_t)64 * 1024)
+#define GET_WINDOW ((uint64_t)512 * 1024) /* the file is still on its way when its first bytes are read */
 #define TRANSFER_MS 60000
 #define SUSPEND_US (20 * (uint64_t)SIM_SECOND)
 
@@ -167,7 +168,7 @@ static struct paced_transfer *transfer_new(struct drill *d, enum client_kind kin
     x->driver = sim_driver_new(d->stage.swarm.sim, &p);
     struct client *c = sim_driver_client(x->driver);
     x->op = x->is_put ? client_put(c, NULL, &put, rewindable)
-                      : client_get(c, NULL, &(const struct client_get_params){.request = &get});
+                      : client_get(c, NULL, &(const struct client_get_params){.request = &get, .window = GET_WINDOW});
     CHECK(x->op);
     return x;
 }
@@ -179,7 +180,7 @@ static void transfer_finish(struct paced_transfer *x) {
     sim_driver_free(x->driver);
 }
 
-/* The file is smaller than the window of a get, so its connection must break while the response is on its way. */
+/* The connection breaks while the response is on its way. */
 static struct paced_transfer *interrupted_get(struct drill *d, uint64_t content) {
     struct paced_transfer *x = transfer_new(d, CLIENT_GET, content, false);
     transfer_until(x, 1);

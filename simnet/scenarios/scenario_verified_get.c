@@ -21,6 +21,8 @@
 #define FILE_SIZE ((DIGEST_BATCH + 2) * (uint64_t)CHUNK_PLAIN_MAX + 300000)
 #define FORGED_AT ((DIGEST_BATCH - 1) * (uint64_t)CHUNK_PLAIN_MAX)
 #define BLOCK_SIZE 65536
+#define CUT_CHANCE (PRNG_MILLION / 20)
+#define CUTS 2
 #define GET_MS 120000
 #define SETTLE_MS 5000
 
@@ -73,7 +75,7 @@ static bool get_ended(const void *ctx) {
     return ((const struct compared_get *)ctx)->op->status != CLIENT_PENDING;
 }
 
-/* Reads the file through node 1. */
+/* Reads the file through node 1. With a worker, the connection also breaks while chunks wait for verification. */
 static void expect_get(struct drill *d, uint64_t content, const struct client_worker *worker, int status,
                        uint64_t size) {
     static const uint32_t hosts[] = {1};
@@ -82,10 +84,12 @@ static void expect_get(struct drill *d, uint64_t content, const struct client_wo
                                        .u.get = {.name = client_text_of(NAME), .length = CLIENT_SIZE_UNKNOWN}};
     struct sim_driver *driver = sim_driver_new(
         d->stage.swarm.sim,
-        &(const struct sim_driver_params){.hosts = hosts, .host_count = 1, .ready = compare_bytes, .ctx = &x});
+        &(const struct sim_driver_params){
+            .hosts = hosts, .host_count = 1, .retry_ms = CLIENT_RETRY_MS, .ready = compare_bytes, .ctx = &x});
     x.op = client_get(sim_driver_client(driver), NULL,
                       &(const struct client_get_params){.request = &get, .worker = worker});
     CHECK(x.op);
+    sim_driver_cut(driver, CUT_CHANCE, worker ? CUTS : 0);
     script_expect(d->script, drill_until(d, GET_MS, get_ended, &x), "a get stalls");
     script_expect(d->script, x.op->status == status && x.size == size,
                   "a get ends with status %d after %" PRIu64 " bytes, not with %d after %" PRIu64, x.op->status, x.size,

@@ -50,11 +50,9 @@ static void bytes_come_back_whole_however_they_were_cut_and_written(void **state
     struct end *near = join(f, &far);
     size_t turn = 0;
     for (size_t size = 1; near->sent < 3 * MIB; size = size * 7 % 100003) {
-        if (turn++ % 3 == 0) {
-            end_send(near, size);
-        } else {
-            end_extend(near, size);
-        }
+        static void (*const senders[])(struct end *, size_t) = {end_send,       end_extend, end_extend,
+                                                                end_send_owned, end_send,   end_send_owned};
+        senders[turn++ % (sizeof(senders) / sizeof(senders[0]))](near, size);
         if (net_unsent(near->conn) > 512 * 1024) {
             WORLD_WAIT(f->w, net_unsent(near->conn) < 100 * 1024); /* also behind bytes that are under way */
         }

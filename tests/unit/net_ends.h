@@ -130,6 +130,8 @@ static inline void end_on_closed(void *owner, struct net_conn *c, int status) {
     assert_int_equal(net_send(c, (const uint8_t *)"x", 1), ERR_CLOSED);
     assert_int_equal(net_extend(c, 1, &room), ERR_CLOSED);
     assert_null(room);
+    uint8_t *buffer = calloc(1, 1);
+    assert_int_equal(net_send_owned(c, buffer, buffer, 1), ERR_CLOSED);
     e->closes++;
     e->status = status;
     e->conn = NULL;
@@ -190,6 +192,18 @@ static inline void end_extend(struct end *e, size_t size) {
     assert_int_equal(net_extend(e->conn, size, &room), 0);
     e->all->inside = false;
     pattern_copy(e->all, e->sent, room, size);
+    e->sent += size;
+}
+
+/* The same, in a buffer that the port takes over. */
+static inline void end_send_owned(struct end *e, size_t size) {
+    const size_t offset = 16;
+    uint8_t *buffer = malloc(offset + size);
+    assert_non_null(buffer);
+    pattern_copy(e->all, e->sent, buffer + offset, size);
+    e->all->inside = true;
+    assert_int_equal(net_send_owned(e->conn, buffer, buffer + offset, size), 0);
+    e->all->inside = false;
     e->sent += size;
 }
 

@@ -132,6 +132,41 @@ static void every_byte_counts(void **state) {
     free(bytes);
 }
 
+/* Adds every second piece as a chunk with its digest, and the others as bytes. */
+static bool digest_as_chunks(const uint8_t *bytes, uint64_t size, size_t piece, const struct digest *expected) {
+    struct file_digester d;
+    file_digester_init(&d, size);
+    for (uint64_t at = 0; at < size; at += piece) {
+        struct chunk_ref ref = {.size = size - at < piece ? size - at : piece};
+        uint8_t header[CHUNK_HEADER_SIZE];
+        chunk_header_encode(header, 0, ref.size);
+        digest_many(&(const struct digest_input){bytes + at, ref.size, header, sizeof(header)}, 1, &ref.digest);
+        if (at / piece % 2 == 0) {
+            file_digester_add_chunk(&d, &ref, bytes + at);
+        } else {
+            file_digester_add(&d, bytes + at, ref.size);
+        }
+    }
+    return file_digester_matches(&d, expected);
+}
+
+static void verified_chunks_count_as_their_bytes_wherever_they_were_cut(void **state) {
+    static const uint64_t sizes[] = {INLINE_MAX, INLINE_MAX + 1, LARGEST - 7};
+    uint8_t *bytes = malloc(LARGEST);
+    struct digest d;
+    (void)state;
+    assert_non_null(bytes);
+    fill(bytes, LARGEST);
+    for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+        digest_as_put(bytes, sizes[i], &d);
+        assert_true(digest_as_chunks(bytes, sizes[i], CHUNK_PLAIN_MAX, &d));
+        assert_true(digest_as_chunks(bytes, sizes[i], 700001, &d));
+        bytes[5] ^= 1;
+        assert_false(digest_as_chunks(bytes, sizes[i], CHUNK_PLAIN_MAX, &d));
+    }
+    free(bytes);
+}
+
 static void what_is_missing_counts(void **state) {
     static const uint8_t bytes[8] = "content";
     struct file_digester d;
@@ -185,6 +220,7 @@ int main(void) {
         cmocka_unit_test(put_and_reader_agree_with_python),
         cmocka_unit_test(sections_agree_with_python),
         cmocka_unit_test(every_byte_counts),
+        cmocka_unit_test(verified_chunks_count_as_their_bytes_wherever_they_were_cut),
         cmocka_unit_test(what_is_missing_counts),
         cmocka_unit_test(a_list_is_no_file),
         cmocka_unit_test(a_row_is_intact_or_not),

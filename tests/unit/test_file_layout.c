@@ -84,7 +84,7 @@ static void put_path(const struct composed_file *f, uint64_t offset, struct buf 
     sequence_put_path(&r, out);
 }
 
-static bool verifies(const struct composed_file *f, size_t size) {
+static struct file_layout *layout_of(const struct composed_file *f) {
     struct file_layout *l = file_layout_new(f->content.size, &f->digest);
     struct buf path;
     buf_init(&path, SIZE_MAX);
@@ -92,12 +92,34 @@ static bool verifies(const struct composed_file *f, size_t size) {
         put_path(f, l->known, &path);
         assert_int_equal(file_layout_add_path(l, path.bytes, path.size), 0);
     }
+    buf_release(&path);
+    return l;
+}
+
+/* Adds the content as chunks with their digests. With `skew`, they are not cut where the file was. */
+static bool verifies_chunks(const struct composed_file *f, size_t skew) {
+    struct file_layout *l = layout_of(f);
+    file_layout_add_content(l, f->content.bytes, skew);
+    for (size_t at = skew, i = 0; at < f->content.size; at += sizes[i++ % 4]) {
+        const uint8_t *content = f->content.bytes + at;
+        struct chunk_ref ref = {.size = sizes[i % 4] < f->content.size - at ? sizes[i % 4] : f->content.size - at};
+        uint8_t header[CHUNK_HEADER_SIZE];
+        chunk_header_encode(header, 0, ref.size);
+        digest_many(&(const struct digest_input){content, ref.size, header, sizeof(header)}, 1, &ref.digest);
+        file_layout_add_chunk(l, &ref, content);
+    }
+    const bool matches = file_layout_matches(l);
+    file_layout_free(l);
+    return matches;
+}
+
+static bool verifies(const struct composed_file *f, size_t size) {
+    struct file_layout *l = layout_of(f);
     for (size_t at = 0, step = 333333; at < size; at += step) {
         file_layout_add_content(l, f->content.bytes + at, size - at < step ? size - at : step);
     }
     const bool matches = file_layout_matches(l);
     file_layout_free(l);
-    buf_release(&path);
     return matches;
 }
 
@@ -110,7 +132,9 @@ static void only_the_whole_right_content_matches(void **state) {
         assert_true((f.list_count > 0) == (list_maxima[i] < CHUNKS));
         assert_true(verifies(&f, f.content.size));
         assert_false(verifies(&f, f.content.size - 1));
+        assert_true(verifies_chunks(&f, 0) && verifies_chunks(&f, 3));
         f.content.bytes[sizes[0] + 3] ^= 1;
+        assert_false(verifies_chunks(&f, 0));
         assert_false(verifies(&f, f.content.size));
         release(&f);
     }
