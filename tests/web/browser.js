@@ -80,7 +80,8 @@ export function verdictIs(page, title) {
     return page.getByRole('heading', { name: title, exact: true }).waitFor();
 }
 
-/** Returns the pixels by which the page is wider than its window. */
+/** Returns the most pixels by which the page, a table or a cell is wider than its space. */
 export function overflowPx(page) {
-    return page.evaluate(() => Math.max(0, document.documentElement.scrollWidth - window.innerWidth));
+    return page.locator('html, .table, td').evaluateAll(elements =>
+        Math.max(...elements.map(element => element.scrollWidth - element.clientWidth)));
 }

@@ -1,4 +1,4 @@
-/** measure.js [SECONDS]: prints the figures of the dashboard's pages. Each page is watched for SECONDS (default 20). */
+/** measure.js [load|kill|cost]...: prints the figures of the dashboard's pages, on three nodes with 1,024 arcs. */
 import fs from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -6,7 +6,8 @@ import { launchBrowser, logIn, verdictIs, visit } from './browser.js';
 import { pretendLargeSwarm } from './large_swarm.js';
 import { Swarm } from './swarm.js';
 
-const WATCH_MS = 1000 * Number(process.argv[2] ?? 20);
+const SETTLE_MS = 30_000;
+const WATCH_MS = 20_000;
 const RUNS = 5;
 const NODES = ['alpha', 'beta', 'gamma'];
 
@@ -62,25 +63,36 @@ async function measureCost(what, swarm) {
     console.log(`${what}: the three nodes use ${percent.toFixed(2)}% of a core`);
 }
 
+const MEASUREMENTS = {
+    async load(swarm, page) {
+        await measureLoad('overview of 3 nodes', page);
+        await pretendLargeSwarm(page);
+        await measureLoad('overview of 60 simulated nodes', page);
+        await page.unrouteAll({ behavior: 'wait' });
+    },
+    kill: measureKill,
+    async cost(swarm, page) {
+        await sleep(SETTLE_MS);
+        for (const address of ['overview', 'nodes', 'coordination?view=locks', 'jobs', 'access']) {
+            await visit(page, address);
+            await measureCost(address, swarm);
+        }
+        await page.goto('about:blank');
+        await measureCost('no page', swarm);
+        await page.goto(swarm.url);
+    },
+};
+
 const swarm = new Swarm();
 const browser = await launchBrowser();
 try {
     await swarm.open();
-    const large = await logIn(browser, await swarm.loginLink());
-    await pretendLargeSwarm(large);
-    await measureLoad('overview of 60 simulated nodes', large);
-    await large.close();
-
+    await swarm.startDashboard();
     const page = await logIn(browser, await swarm.loginLink());
-    await measureLoad('overview of 3 nodes', page);
-    await measureKill(swarm, page);
-    await swarm.awaitHealthy();
-    for (const address of ['overview', 'nodes', 'coordination?view=locks', 'jobs', 'access']) {
-        await visit(page, address);
-        await measureCost(address, swarm);
+    for (const name of process.argv.length > 2 ? process.argv.slice(2) : Object.keys(MEASUREMENTS)) {
+        await swarm.awaitHealthy();
+        await MEASUREMENTS[name](swarm, page);
     }
-    await page.close();
-    await measureCost('no page', swarm);
 } finally {
     await browser.close();
     await swarm.close();

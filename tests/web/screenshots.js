@@ -15,7 +15,7 @@ import { CAN_RUN_AGENTS, Swarm } from './swarm.js';
 
 const [folder, pattern = ''] = process.argv.slice(2);
 assert.ok(folder, 'usage: screenshots.js FOLDER [PATTERN]');
-const TRAFFIC_MS = 58_000;
+const TRAFFIC_MS = 55_000;
 const PICTURE = '<svg xmlns="http://www.w3.org/2000/svg" width="480" height="240">'
     + '<path d="M0 0h480v240H0" fill="#bde"/><circle cx="380" cy="60" r="30" fill="#fd7"/>'
     + '<path d="M0 240l150-150 90 90 60-50 180 110" fill="#476"/></svg>';
@@ -68,7 +68,7 @@ async function addServices(swarm) {
     const commands = [
         'kv put app/settings colour blue', 'kv put app/settings limits {"uploads":20,"downloads":200}',
         'kv put --lease 1h app/settings primary db-2.example.org', 'queue push resize photos/1.raw',
-        'queue push resize photos/2.raw', 'key create backups', 'invite --client --name phone',
+        'queue push resize photos/2.raw', 'key new backups', 'invite --client --name phone',
         'job key', 'job add dump --cron @daily -- pg_dump shop',
     ];
     for (const command of commands) {
@@ -115,7 +115,7 @@ async function capture(page, state, views) {
                     await open(page);
                     const fullPage = await dialog(page).count() === 0;
                     await page.screenshot({ path: path.join(folder, `${name}.png`), fullPage });
-                    console.log(name, await overflowPx(page) > 0 ? 'is wider than the window' : '');
+                    console.log(name, await overflowPx(page) > 0 ? 'overflows' : '');
                 }
             }
         }
@@ -144,6 +144,7 @@ try {
     await swarm.open();
     await addFiles(swarm);
     await addServices(swarm);
+    await swarm.startDashboard();
     const page = await logIn(browser, await swarm.loginLink());
     const { overview, nodes } = VIEWS;
     await captureForReadme(page, swarm);

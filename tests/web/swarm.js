@@ -44,7 +44,7 @@ export class Swarm {
         SHOAL_JOB_KEY: this.path('job.key'),
     };
 
-    /** Starts the nodes alpha, beta and gamma, and a dashboard on alpha. */
+    /** Starts the nodes alpha, beta and gamma. */
     async open(initOptions = []) {
         process.once('exit', () => this.#processes.forEach(child => child.kill('SIGKILL')));
         ['SIGINT', 'SIGTERM'].forEach(signal => process.once(signal, () => process.exit(1)));
@@ -54,7 +54,6 @@ export class Swarm {
             await this.startNode(name, await this.shoal(['invite']));
         }
         await this.awaitHealthy();
-        await this.startDashboard();
     }
 
     /** Ends the processes, the youngest first, so that clients end before their nodes. */

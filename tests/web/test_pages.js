@@ -448,6 +448,7 @@ function membershipTests() {
 describe('the dashboard', () => {
     before(async () => {
         await swarm.open(['--arcs', `${ARCS}`]);
+        await swarm.startDashboard();
         browser = await launchBrowser();
         page = await logIn(browser, await swarm.loginLink());
     });

@@ -27,7 +27,7 @@ export function createS3Key(onChange) {
                 { name, create_buckets: 'create_buckets' in values, ...bucket && { bucket, allow } });
             close();
             onChange();
-            showSecrets(`S3 key ${name}`, 'Copy the secret key now. The dashboard does not show it again.',
+            showSecrets(`S3 key ${name}`, 'Copy the secret key now. The list of keys does not show it.',
                 { 'Access key': key.access_key, 'Secret key': key.secret_key });
         },
     });

@@ -29,7 +29,7 @@ function participants(entries) {
     const unlisted = entries.length - LISTED_ENTRIES_MAX;
     return entries.length === 0 ? muted('none') : h('ul', {},
         entries.slice(0, LISTED_ENTRIES_MAX).map(({ who, token, shared }) =>
-            h('li', {}, visible(who), ' ', muted(`${shared ? 'shared, ' : ''}token ${token}`))),
+            h('li', {}, visible(who), ' ', muted(`· ${shared ? 'shared, ' : ''}token ${token}`))),
         unlisted > 0 && h('li', {}, muted(`and ${number(unlisted)} more`)));
 }
 
@@ -64,6 +64,6 @@ export const mountServices = polledView(async () => {
         { title: 'Address', cell: row => visible(row.address) },
         { title: 'State', cell: ({ state }) => badge(state, state === 'passing' ? 'good' : 'bad') },
         { title: 'Weight', kind: 'number', cell: row => number(row.weight) },
-        { title: 'Last check', kind: 'long', cell: row => row.reason ? visible(row.reason) : muted('no failure') },
+        { title: 'Last check', kind: 'long', cell: row => row.reason ? visible(row.reason) : '–' },
     ]), truncationNote(more)];
 });

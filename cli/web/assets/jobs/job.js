@@ -36,13 +36,18 @@ function result({ exit_status: status, signal, message }) {
     return [ending, message && visible(message)].filter(Boolean).join(': ') || '–';
 }
 
+/** @param {JobDetails} job Returns the latest run of a schedule, or else a failed task, or else the first. */
+function mostRelevant({ schedule, tasks }) {
+    return schedule ? tasks.at(-1) : tasks.find(({ state }) => state === 'failed') ?? tasks.at(0);
+}
+
 /**
  * @param {Task[]} tasks
  * @param {(task: Task) => void} showLog
  */
 function taskTable(tasks, showLog) {
     return table(tasks, task => task.task, 'No task has started yet.', [
-        { title: 'Task', cell: task => task.task },
+        { title: 'Task', cell: task => `Task ${task.task}` },
         { title: 'State', cell: task => stateBadge(task.state) },
         { title: 'Agent', cell: task => visible(task.agent ?? '–') },
         { title: 'Attempts', kind: 'number', cell: task => number(task.attempts) },
@@ -81,8 +86,7 @@ export function mountJob(root, { params, signal }, pool) {
     const refresh = poll(signal, INTERVAL_MS, async () => {
         const job = await api.get('job', { pool, name });
         const { rows, controls } = pageOf(pager, job.tasks);
-        // The tasks of a schedule are its runs, and the latest one matters most.
-        const task = job.tasks.find(({ task }) => task === chosen) ?? job.tasks.at(job.schedule ? -1 : 0);
+        const task = job.tasks.find(({ task }) => task === chosen) ?? mostRelevant(job);
         render(about, summary(job));
         render(taskList, taskTable(rows, showLog), controls);
         render(logTitle, task && `task ${task.task}`);

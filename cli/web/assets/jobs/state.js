@@ -15,5 +15,5 @@ export function stateBadge(state) {
 /** @param {Job} job */
 export function taskCounts({ counts }) {
     const states = Object.keys(TONES).filter(state => counts[state] > 0);
-    return states.map(state => `${number(counts[state])} ${state}`).join(', ') || '–';
+    return states.map(state => `${number(counts[state])}\u00a0${state}`).join(', ') || '–';
 }

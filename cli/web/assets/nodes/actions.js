@@ -91,7 +91,6 @@ export function openInvite(onChange) {
     openForm({
         title: 'Invite a machine',
         body: [
-            h('p', {}, 'A machine with the ticket can join the swarm, and can then read and change all its data.'),
             textField('expires', 'The ticket expires after', { value: '1h', required: true }),
             textField('uses', 'Number of machines', { type: 'number', min: 1, value: 1, required: true }),
         ],

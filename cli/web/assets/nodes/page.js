@@ -29,6 +29,11 @@ function connectionPath(member, { status, peers }) {
     return peer?.relay ? `relayed by node ${peer.relay}` : peer?.path ?? '–';
 }
 
+/** @param {Member} member Such members are listed first. */
+function needsAttention(member) {
+    return ['bad', 'warn'].includes(memberState(member).tone);
+}
+
 /** @param {Member} member */
 function stateCell(member) {
     const { label, tone } = memberState(member);
@@ -36,6 +41,11 @@ function stateCell(member) {
         ? `${duration(member.maintenance_ms)} left`
         : member.silent_ms !== null && `for ${duration(member.silent_ms)}`;
     return [badge(label, tone), note && h('small', {}, note)];
+}
+
+/** @param {Member} member */
+function hostCell({ host, addr }) {
+    return [h('span', { class: 'clip', title: host }, visible(host ?? '–')), h('small', {}, visible(addr))];
 }
 
 /** @param {Member} member */
@@ -58,15 +68,16 @@ function nodeTable(nodes, search, admin, onChange) {
     const members = nodes.status.members.filter(member =>
         [memberName(member), member.host, member.zone, member.addr, memberState(member).label]
             .some(text => text?.toLowerCase().includes(search)));
+    members.sort((a, b) => Number(needsAttention(b)) - Number(needsAttention(a)));
     return table(members, member => member.node, 'No node matches the filter.', [
         {
             title: 'Node',
-            cell: member => [h('b', { class: 'node-number' }, member.node),
-                button(memberName(member), () => open(member), 'link')],
+            cell: member => h('div', { class: 'node-name' },
+                h('b', { class: 'node-number' }, member.node), button(memberName(member), () => open(member), 'link')),
         },
         { title: 'State', cell: stateCell },
         { title: 'Version', cell: member => releases.get(member.node) ?? '–' },
-        { title: 'Host', cell: member => [visible(member.host ?? '–'), h('small', {}, member.addr)] },
+        { title: 'Host', cell: hostCell },
         { title: 'Zone', cell: member => visible(member.zone) || '–' },
         { title: 'Disk', cell: diskCell },
         { title: 'Replicas', kind: 'number', cell: member => number(member.replicas) },
@@ -93,7 +104,7 @@ export function mount(root, { session, signal }) {
     const search = searchField('Filter nodes', () => refresh());
     root.append(
         pageHeader('Nodes', search, admin && button('Invite a machine', () => openInvite(changed), 'primary')),
-        h('section', { class: 'card' }, list),
+        h('section', { class: 'card nodes' }, list),
         tickets);
 
     const refresh = poll(signal, INTERVAL_MS, async () => {

@@ -18,7 +18,7 @@ export function capacity({ capacity: { used, total }, status }) {
         h('p', { class: 'figure' }, size(used), ' ', muted(`of ${size(total)} used`)),
         usageBar(used, total),
         facts([
-            ['Free', `${size(Math.max(total - used, 0))}, before replication`],
+            ['Free', `${size(Math.max(total - used, 0))} for all replicas`],
             ['Fullest node', fullest && `${memberName(fullest)}, ${percent(fullness(fullest))}`],
         ]),
     ]);

@@ -16,7 +16,7 @@ import { card, muted } from '../ui/widgets.js';
 
 const LIBRARY = '/assets/vendor/chart.js';
 /** The time axis grows through these lengths as samples arrive. */
-const WINDOWS_MS = [60_000, 120_000, 240_000, 600_000];
+const WINDOWS_MS = [60_000, 120_000, 240_000, 360_000, 600_000];
 /** A line is broken between samples that are further apart. Without an open page, they are 10 s apart. */
 const GAP_MS = 25_000;
 
@@ -162,10 +162,13 @@ export class Charts {
             }));
         }
         // The packaged build is not a module: it defines a global.
-        await import(LIBRARY);
-        /** @type {typeof Chart} */
-        const Library = Reflect.get(globalThis, 'Chart');
+        /** @type {typeof Chart | null} */
+        const Library = await import(LIBRARY).then(() => Reflect.get(globalThis, 'Chart'), () => null);
         for (const view of this.#signal.aborted ? [] : this.#views) {
+            if (!Library) {
+                view.canvas.replaceWith(muted('The chart has not loaded. Reload the page.'));
+                continue;
+            }
             const config = configure(view.plot, this.#samples);
             view.chart ??= new Library(view.canvas, { type: 'line', ...config });
             Object.assign(view.chart, config).update();

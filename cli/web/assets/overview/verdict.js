@@ -7,7 +7,7 @@ import { count, sentence } from '../lib/format.js';
 /** @type {Record<Health, {title: string, tone: Tone, meaning: string}>} */
 const VERDICTS = {
     ok: { title: 'Healthy', tone: 'good', meaning: 'Every arc has all its replicas.' },
-    degraded: { title: 'Degraded', tone: 'warn', meaning: 'Files can be read and written.' },
+    degraded: { title: 'Degraded', tone: 'warn', meaning: 'The swarm is serving, but needs attention.' },
     unavailable: { title: 'Unavailable', tone: 'bad', meaning: 'Some files cannot be read or written.' },
 };
 

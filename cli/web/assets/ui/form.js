@@ -36,14 +36,14 @@ function followDryRun(form, dryRun, output, confirm) {
     /** @type {(tone: string, text: string) => void} */
     const show = (tone, text) => {
         output.className = `dry-run ${tone}`;
-        confirm.disabled = tone !== 'busy';
+        confirm.disabled = tone !== 'warn';
         render(output, h('strong', {}, 'Dry run'), h('p', {}, text));
     };
     const run = async () => {
         const startedAt = edits;
         const result = await dryRun(valuesOf(form)).catch(error => ({ message: errorText(error), safe: false }));
         if (startedAt === edits) {
-            show(result.safe ? 'busy' : 'bad', sentence(result.message));
+            show(result.safe ? 'warn' : 'bad', sentence(result.message));
         }
     };
     const runSoon = afterTyping(run);
