@@ -44,7 +44,10 @@ function expandStatus(status) {
 
 const EXPANSIONS = {
     overview: real => ({
-        ...real, status: expandStatus(real.status), capacity: { total: 464 * TIB, used: 232 * TIB },
+        ...real,
+        status: expandStatus(real.status),
+        capacity: { total: 464 * TIB, used: 232 * TIB },
+        repair: { arcs_left: 102, arcs_total: 160, chunks_waiting: 4200, bytes_per_second: 8e8, eta_ms: 6e6 },
     }),
     ring: real => ({ ...real, arcs, shares }),
     nodes: real => ({

@@ -16,6 +16,7 @@ import { CAN_RUN_AGENTS, Swarm } from './swarm.js';
 const [folder, pattern = ''] = process.argv.slice(2);
 assert.ok(folder, 'usage: screenshots.js FOLDER [PATTERN]');
 const TRAFFIC_MS = 55_000;
+const SIZES = { wide: WIDE, tablet: { width: 800, height: 1000 }, narrow: NARROW };
 const PICTURE = '<svg xmlns="http://www.w3.org/2000/svg" width="480" height="240">'
     + '<path d="M0 0h480v240H0" fill="#bde"/><circle cx="380" cy="60" r="30" fill="#fd7"/>'
     + '<path d="M0 240l150-150 90 90 60-50 180 110" fill="#476"/></svg>';
@@ -51,6 +52,12 @@ const VIEWS = {
     settings: page => openDialog(page, 'files', 'Settings photos'),
     file: page => openDialog(page, 'files?path=photos/2026/', 'mountains.svg'),
     client: page => openDialog(page, 'access', 'New client'),
+    upload: async page => {
+        await visit(page, 'files?path=docs/');
+        const [chooser] = await Promise.all([page.waitForEvent('filechooser'), button(page, 'Upload files').click()]);
+        await chooser.setFiles({ name: 'report.pdf', mimeType: 'application/pdf', buffer: Buffer.from('draft') });
+        await button(page, 'Replace').waitFor();
+    },
 };
 
 async function addFiles(swarm) {
@@ -105,7 +112,7 @@ function wanted(name) {
 }
 
 async function capture(page, state, views) {
-    for (const [size, viewport] of [['wide', WIDE], ['narrow', NARROW]]) {
+    for (const [size, viewport] of Object.entries(SIZES)) {
         for (const colorScheme of ['light', 'dark']) {
             for (const [view, open] of Object.entries(views)) {
                 const name = `${state}-${view}-${size}-${colorScheme}`;
@@ -116,6 +123,9 @@ async function capture(page, state, views) {
                     const fullPage = await dialog(page).count() === 0;
                     await page.screenshot({ path: path.join(folder, `${name}.png`), fullPage });
                     console.log(name, await overflowPx(page) > 0 ? 'overflows' : '');
+                    if (view === 'upload') {
+                        await button(page, 'Close').click();
+                    }
                 }
             }
         }

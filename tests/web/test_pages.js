@@ -165,6 +165,31 @@ function transferTests() {
     });
 }
 
+function interruptionTests() {
+    const files = Object.fromEntries(['a', 'b', 'c', 'd', 'e'].map(name => [name, name]));
+
+    test('a failed upload is reported by name, and can be retried', async () => {
+        await visit(page, 'files?path=docs/');
+        await page.route(url => url.searchParams.get('name') === 'docs/flaky/c', route => route.abort(), { times: 1 });
+        await choose('Upload folder', writeTree('flaky', files));
+        await page.getByRole('heading', { name: 'Uploaded 4 files' }).waitFor();
+        await page.getByText('docs/flaky/c: the connection was lost').waitFor();
+        await button(page, 'Retry').click();
+        await uploadsEndWith('Uploaded 5 files');
+        assert.equal(`${await stored('docs/flaky/c')}`, 'c');
+    });
+
+    test('a cancelled upload starts no further file', async () => {
+        await page.route('**/api/content?*', () => {});
+        await choose('Upload folder', writeTree('stuck', files));
+        await page.getByRole('progressbar', { name: 'Upload progress' }).waitFor();
+        await button(page, 'Cancel').click();
+        await uploadsEndWith('Cancelled after 0 files');
+        await page.unrouteAll();
+        assert.deepEqual(await names('docs/stuck/'), []);
+    });
+}
+
 function removalTests() {
     test('a removal is undone', async () => {
         await swarm.put('docs/precious', 'only copy');
@@ -458,6 +483,7 @@ describe('the dashboard', () => {
     });
     suite('login', loginTests);
     suite('transfers', transferTests);
+    suite('interrupted uploads', interruptionTests);
     suite('removal and settings', removalTests);
     suite('markup stays text', markupTests);
     suite('coordination', coordinationTests);

@@ -10,7 +10,7 @@ import { badge, muted, placeholder } from '../ui/widgets.js';
 /** @import { LockEntry, Page } from '../lib/types.js' */
 
 /** Each update lists the spaces of all arcs. */
-const INTERVAL_MS = 5000;
+const INTERVAL_MS = 10_000;
 const LISTED_ENTRIES_MAX = 10;
 
 /**
