@@ -5,6 +5,7 @@
 #include "node/base/container.h"
 #include "node/chunks/copies_internal.h"
 #include "node/chunks/held.h"
+#include "node/store/compress.h"
 
 #define CHUNKS_WAITING_MAX (64 * 1024 * 1024) /* bytes held for references that have not arrived */
 
@@ -26,17 +27,29 @@ struct incoming {
     enum chunk_form form;
     uint8_t k, slot; /* of the shard that also meets a claim */
     uint64_t checksum;
+    uint8_t *frame; /* of the whole copy that met a claim of CHUNK_ZSTD */
+    size_t frame_size;
 };
+
+static int verify_frame(const struct incoming *in) {
+    size_t size;
+    uint8_t *chunk = malloc(CHUNK_STORED_MAX);
+    int rc = chunk ? chunk_decompress(in->bytes->bytes, in->size, chunk, CHUNK_STORED_MAX, &size) : ERR_NOMEM;
+    rc = rc ? rc : copies_verify(&in->digest, chunk, size);
+    free(chunk);
+    return rc;
+}
 
 static int incoming_run(struct txn *t, struct disk_op *op) {
     struct incoming *in = (struct incoming *)op;
     (void)t;
-    return held_check(&in->digest, in->form, in->bytes->bytes, in->size);
+    return in->form == CHUNK_ZSTD ? verify_frame(in) : held_check(&in->digest, in->form, in->bytes->bytes, in->size);
 }
 
 static void incoming_free(struct incoming *in) {
     TAILQ_REMOVE(&in->chunks->incoming, in, link);
     blob_unref(in->bytes);
+    free(in->frame);
     free(in);
 }
 
@@ -101,19 +114,33 @@ static bool is_claimed_shard(const struct incoming *in, const uint8_t *bytes, si
 
 /* The asker has no bytes to verify, so the digest is verified here. */
 static int claim_run(struct txn *t, struct disk_op *op) {
-    const struct incoming *in = (const struct incoming *)op;
+    struct incoming *in = (struct incoming *)op;
     uint8_t *bytes = malloc(CHUNK_STORED_MAX);
     enum chunk_form form;
     size_t size;
     int rc = bytes ? held_read(t, &in->digest, bytes, &form, &size) : ERR_NOMEM;
     rc = rc == 0 ? held_check(&in->digest, form, bytes, size) : rc;
     rc = rc == 0 && form == CHUNK_SHARD && !is_claimed_shard(in, bytes, size) ? ERR_NOT_FOUND : rc;
+    if (rc == 0 && form == CHUNK_WHOLE && in->form == CHUNK_ZSTD) {
+        in->frame = chunk_compress(bytes, size, &in->frame_size);
+    }
     free(bytes);
     return rc;
 }
 
+/* The whole copy meets the claim by itself, so the result does not matter. */
+static void frame_swapped(void *ctx, int status, bool before) {
+    (void)ctx;
+    (void)status;
+    (void)before;
+}
+
 static void claim_done(struct disk_op *op, int status) {
-    const struct incoming *in = (const struct incoming *)op;
+    struct incoming *in = (struct incoming *)op;
+    if (in->frame && !in->chunks->stopped) {
+        store_swap(in->chunks, &in->digest, CHUNK_ZSTD, blob_take(in->frame, in->frame_size), frame_swapped, NULL);
+        in->frame = NULL;
+    }
     if (status == ERR_CORRUPT && !in->chunks->stopped) {
         repair_bad(in->chunks, &in->digest);
     }
@@ -139,7 +166,7 @@ static void serve_put(struct chunks *c, struct peers_call *call, const uint8_t *
     if (!rc && (req.size > CHUNK_STORED_MAX || req.group != chunks_group_of(c, &req.digest))) {
         rc = ERR_INVALID;
     }
-    if (!rc && req.form != CHUNK_WHOLE && req.form != CHUNK_SHARD) {
+    if (!rc && req.form >= CHUNK_FORMS) {
         rc = ERR_INVALID;
     }
     if (!rc) {

@@ -8,6 +8,8 @@
  * A chunk that is coded while it is written commits its reference first, because the voters of that commit decide its
  * shards. If one of them does not store its shard, the chunk is written whole (CODING.md).
  *
+ * In a bucket with compression, the chunk is compressed after it is hashed, and its full copies are that frame.
+ *
  *   HASHING ──▶ CODING ──▶ FALLING BACK ──reference committed──▶ SENDING ──durable, or nobody waits for it──▶ over
  *      └────────────────────────────────────────────────────────────▲      (an empty shell until all responses are in)
  */
@@ -15,10 +17,12 @@
 #include <string.h>
 
 #include "node/base/container.h"
+#include "node/base/shard.h"
 #include "node/chunks/copies_internal.h"
 #include "node/chunks/mark_internal.h"
 #include "node/chunks/write_shards_internal.h"
 #include "node/groups/slots.h"
+#include "node/store/compress.h"
 
 #define WRITE_MAGIC 0x50434b21u
 #define WRITE_RETRY_MS 200       /* pause before a node is asked again */
@@ -32,12 +36,16 @@ struct chunk_write {
     struct chunk_writer *writer; /* NULL once over */
     TAILQ_ENTRY(chunk_write) link;
     struct hash_job hash;
+    struct disk_op compress;
     struct timer timer; /* asks again */
     uint32_t group;
     uint32_t refs; /* callbacks under way */
     struct blob *bytes;
     size_t size;
-    bool claims; /* asks before it sends */
+    uint8_t *compressed; /* while it is being compressed */
+    size_t compressed_size;
+    struct blob *frame; /* NULL: full copies are whole */
+    bool claims;        /* asks before it sends */
     struct digest digest;
     struct chunk_ref *ref; /* the writer's */
     struct copies copies;
@@ -52,6 +60,8 @@ static void write_free(struct chunk_write *c) {
     TAILQ_REMOVE(&c->chunks->writes, c, link);
     timer_stop(c->chunks->params.timers, &c->timer);
     blob_unref(c->bytes);
+    blob_unref(c->frame);
+    free(c->compressed);
     c->magic = 0;
     free(c);
 }
@@ -85,7 +95,8 @@ static void write_over(struct chunk_write *c, bool durable) {
     }
     timer_stop(c->chunks->params.timers, &c->timer);
     blob_unref(c->bytes);
-    c->bytes = NULL;
+    blob_unref(c->frame);
+    c->bytes = c->frame = NULL;
     CHECK(w->hashed > 0);
     w->hashed--;
     hash_unless_busy(w);
@@ -167,23 +178,39 @@ static void sent(void *ctx, int status, const uint8_t *body, size_t size) {
     answered(ctx, status, told && stored.before);
 }
 
+static struct blob *copy_bytes(const struct chunk_write *c) {
+    return c->frame ? c->frame : c->bytes;
+}
+
+static enum chunk_form copy_form(const struct chunk_write *c) {
+    return c->frame ? CHUNK_ZSTD : CHUNK_WHOLE;
+}
+
 /* This node's own copy. Its digest was just made here, so nobody makes it again. False: it is to be asked like others,
  * which tells why it cannot be. */
 static bool keep_copy(struct chunk_write *c, struct copy *copy) {
     struct chunks *chunks = c->chunks;
-    if (copy->node != groups_self(chunks->params.groups) || serve_chunk_refusal(chunks, c->bytes->size) != 0) {
+    if (copy->node != groups_self(chunks->params.groups) || serve_chunk_refusal(chunks, copy_bytes(c)->size) != 0) {
         return false;
     }
     copy->state = COPY_ASKED;
     c->refs++;
-    store_chunk(chunks, c->group, &c->digest, &c->writer->reference.u.refs.version, blob_ref(c->bytes), true, answered,
-                copy);
+    const struct store_request request = {.group = c->group,
+                                          .digest = &c->digest,
+                                          .version = &c->writer->reference.u.refs.version,
+                                          .form = copy_form(c),
+                                          .bytes = blob_ref(copy_bytes(c)),
+                                          .wait = true};
+    store_chunk_as(chunks, &request, answered, copy);
     return true;
 }
 
 static void encode_request(const struct chunk_write *c, bool with_bytes, struct buf *out) {
-    struct chunk_put_request req = {
-        .group = c->group, .digest = c->digest, .bytes = c->bytes->bytes, .size = with_bytes ? c->bytes->size : 0};
+    struct chunk_put_request req = {.group = c->group,
+                                    .digest = c->digest,
+                                    .form = copy_form(c),
+                                    .bytes = copy_bytes(c)->bytes,
+                                    .size = with_bytes ? copy_bytes(c)->size : 0};
     memcpy(req.version, c->writer->reference.u.refs.version.bytes, sizeof(req.version));
     chunk_put_encode(&req, out);
 }
@@ -335,10 +362,14 @@ static void referenced_coded(void *ctx, int status, const struct raft_config *co
     write_unref(c);
 }
 
+/* Compressed copies that are no larger than shards take less space, and are safer. */
 static bool wants_shards(const struct chunk_write *c) {
     const struct storage_policy *policy = &c->writer->policy;
-    return policy->storage_class == STORAGE_CODED && policy->after_ms == 0 &&
-           chunks_codes_size(c->chunks, c->ref->size) && groups_placed_k(c->chunks->params.groups, c->group) > 0;
+    if (policy->storage_class != STORAGE_CODED || policy->after_ms > 0 || !chunks_codes_size(c->chunks, c->ref->size)) {
+        return false;
+    }
+    unsigned k = groups_placed_k(c->chunks->params.groups, c->group);
+    return k > 0 && (!c->frame || c->frame->size > shard_size(k, c->size));
 }
 
 /* The route is only a hint, which saves the commit of a reference that would have to be replaced. */
@@ -368,6 +399,24 @@ static void reference_and_send(struct chunk_write *c) {
     ask_again(c, WRITE_RETRY_MS);
 }
 
+static int compress_run(struct txn *t, struct disk_op *op) {
+    struct chunk_write *c = CONTAINER(op, struct chunk_write, compress);
+    (void)t;
+    c->compressed = chunk_compress(c->bytes->bytes, c->bytes->size, &c->compressed_size);
+    return 0;
+}
+
+static void compress_done(struct disk_op *op, int status) {
+    struct chunk_write *c = CONTAINER(op, struct chunk_write, compress);
+    CHECK(c->magic == WRITE_MAGIC && c->writer && (status == 0 || c->chunks->stopped));
+    c->frame = c->compressed ? blob_take(c->compressed, c->compressed_size) : NULL;
+    c->compressed = NULL;
+    if (wanted(c)) {
+        reference_and_send(c);
+    }
+    write_unref(c);
+}
+
 static void hash_done(struct hash_job *job, int status) {
     struct chunk_write *c = CONTAINER(job, struct chunk_write, hash);
     CHECK(c->magic == WRITE_MAGIC && c->writer && (status == 0 || c->chunks->stopped));
@@ -379,6 +428,10 @@ static void hash_done(struct hash_job *job, int status) {
         if (is_repeated(c)) {
             c->writer->before = true;
             write_over(c, true);
+        } else if (c->writer->policy.compression == COMPRESSION_ZSTD) {
+            c->refs++;
+            c->compress = (struct disk_op){.run = compress_run, .done = compress_done};
+            disk_work(c->chunks->params.disk, &c->compress);
         } else {
             reference_and_send(c);
         }
