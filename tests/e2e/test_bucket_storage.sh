@@ -55,7 +55,7 @@ wait_for 30 "random data stays whole" stored_is 2 cold/noise/ $WHOLE
 stored_is 2 cold/old/ $WHOLE || fail "a setting changed an existing file"
 
 shrunk() {
-    [ "$(stored 1 cold/old/)" -lt $((WHOLE / 3)) ]
+    [ "$(stored 1 cold/old/)" -lt $MIB ] # no whole copy is left
 }
 put 1 "$work/noise" cold/noise/b # after a duplicate, the node asks the replicas before it sends a chunk
 put 1 "$work/text" cold/old/text
