@@ -59,6 +59,9 @@ static void report(struct bucket_work *w) {
     if (w->sets && w->bucket.bucket_size > 0 && w->storage.changed_ms == 0) {
         learn_quota(w);
     }
+    if (w->sets && w->storage.changed_ms != 0 && w->result.status == 0) {
+        convert_announce(w->files);
+    }
     if (w->done) {
         w->done(w->ctx, &w->result);
     } else {

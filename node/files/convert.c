@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/base/container.h"
 #include "node/files/internal.h"
 #include "node/groups/slots.h"
 
@@ -11,6 +12,7 @@
 #define CONVERT_WINDOW 8     /* unanswered commands and queries */
 #define CONVERT_PAUSE_MS 20  /* between pages of a group */
 #define CONVERT_BUCKETS 256
+#define CONVERT_SOON_MS 1000 /* after a change of a policy, when policy.c has forgotten the old one */
 
 enum conversion_step {
     CONVERSION_POLICY, /* the bucket's present policy decides */
@@ -40,6 +42,7 @@ struct seen_policy {
 struct convert {
     struct files *files;
     struct duty *duty;
+    struct timer soon;
     struct seen_policy seen[CONVERT_BUCKETS];
 };
 
@@ -167,6 +170,48 @@ static bool next_command(void *ctx, struct duty_item *i, struct command *out, ui
     return false;
 }
 
+/* ---- after a change of a policy ---- */
+
+static void soon_fire(struct timer *t) {
+    struct convert *v = CONTAINER(t, struct convert, soon);
+    memset(v->seen, 0, sizeof(v->seen));
+    duty_hurry(v->duty);
+}
+
+void files_serve_policy_changed(struct files *f, struct peers_call *call) {
+    if (f->convert->soon.slot == 0) {
+        timer_start(f->params.timers, &f->convert->soon, clock_now_ms(f->params.clock) + CONVERT_SOON_MS);
+    }
+    peers_reply(call, 0, NULL, 0);
+}
+
+static void announced(void *ctx, int status, const uint8_t *body, size_t size) {
+    (void)ctx;
+    (void)status;
+    (void)body;
+    (void)size;
+}
+
+/* A leader that misses this finds the change in its next regular walk. */
+void convert_announce(struct files *f) {
+    const struct groups *g = f->params.groups;
+    uint32_t *leaders = calloc(groups_count(g), sizeof(*leaders)), count = 0;
+    struct buf empty;
+    buf_init(&empty, PEER_BODY_MAX);
+    for (uint32_t group = GROUPS_ROOT + 1; leaders && group < groups_count(g); group++) {
+        uint32_t i = 0;
+        leaders[count] = groups_known_leader(g, group);
+        while (leaders[i] != leaders[count]) {
+            i++;
+        }
+        if (i == count && leaders[i] != 0) {
+            peers_request(f->params.peers, leaders[count++], LANE_CONTROL, OP_POLICY_CHANGED, &empty, CHUNKS_ATTEMPT_MS,
+                          announced, NULL);
+        }
+    }
+    free(leaders);
+}
+
 /* ---- from outside ---- */
 
 void convert_due(struct convert *v, uint32_t group) {
@@ -179,6 +224,7 @@ int convert_new(struct files *f) {
         return ERR_NOMEM;
     }
     v->files = f;
+    v->soon.fire = soon_fire;
     f->convert = v;
     const struct duty_params params = {.groups = f->params.groups,
                                        .pages_max = CONVERT_GROUPS_MAX,
@@ -195,6 +241,7 @@ int convert_new(struct files *f) {
 
 void convert_free(struct convert *v) {
     if (v) {
+        timer_stop(v->files->params.timers, &v->soon);
         duty_free(v->duty);
         free(v);
     }

@@ -38,6 +38,7 @@ struct files_params {
     struct clock *clock;
     struct random *random;
     struct timers *timers;
+    struct peers *peers;
     struct groups *groups;
     struct chunks *chunks;
     struct txns *txns;
@@ -47,6 +48,7 @@ struct files_params {
 int files_new(const struct files_params *params, struct files **ret_files);
 void files_free(struct files *f);
 void files_stop(struct files *f);
+void files_serve_policy_changed(struct files *f, struct peers_call *call); /* OP_POLICY_CHANGED */
 
 struct files_result {
     int status;

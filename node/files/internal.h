@@ -179,6 +179,7 @@ void settle_free(struct settle *s); /* NULL is fine */
 /* convert.c: codes and decodes the chunks of existing files */
 int convert_new(struct files *f);
 void convert_due(struct convert *v, uint32_t group);
+void convert_announce(struct files *f); /* makes all leaders look soon; needs FEATURE_CODED_CHUNKS */
 void convert_free(struct convert *v);
 void settle_due(struct settle *s, uint32_t group);
 

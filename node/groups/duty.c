@@ -245,6 +245,15 @@ void duty_due(struct duty *d, uint32_t group) {
     walk_after(w, d->params.every_ms + d->params.delay_ms);
 }
 
+void duty_hurry(struct duty *d) {
+    for (struct duty_walk *w = d->walks; w; w = w->hh.next) {
+        w->again = true;
+        if (w->state == WALK_WAITING && !w->more) {
+            walk_after(w, d->params.delay_ms);
+        }
+    }
+}
+
 int duty_new(const struct duty_params *params, struct duty **ret_duty) {
     struct duty *d = calloc(1, sizeof(*d));
     if (!d) {

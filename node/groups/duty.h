@@ -70,6 +70,7 @@ void duty_wait(struct duty_item *i);
 void duty_answer(struct duty_item *i); /* it has come */
 /* There may be something to do for the group. Nothing happens if it is not led here, nor from inside this call. */
 void duty_due(struct duty *d, uint32_t group);
+void duty_hurry(struct duty *d);      /* the next walk of every group that has one begins without its pause */
 bool duty_busy(const struct duty *d); /* some command is not answered yet */
 
 #endif

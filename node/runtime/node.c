@@ -127,6 +127,8 @@ static void on_request(void *ctx, struct peers_call *call, enum peer_op op, cons
     }
     if (op == OP_TELEMETRY) {
         service_serve_telemetry(service_node(n->service), call, body, size);
+    } else if (op == OP_POLICY_CHANGED) {
+        files_serve_policy_changed(n->files, call);
     } else if (!roster_request(n->roster, call, op, body, size) && !chunks_request(n->chunks, call, op, body, size)) {
         groups_request(n->groups, call, op, body, size);
     }
@@ -457,6 +459,7 @@ static int make_parts(struct node *n) {
     struct files_params fp = {.clock = np->clock,
                               .random = np->random,
                               .timers = &n->timers,
+                              .peers = n->peers,
                               .groups = n->groups,
                               .chunks = n->chunks,
                               .txns = n->txns,

@@ -153,34 +153,35 @@ struct peer_farewell {
 
 /* Questions, by their numbers: new ones come at the end, and none is used again. X(id, asks, answers, about): both are
  * bodies, or `nothing`, or `bytes` of whatever is asked for. */
-#define PEER_QUESTIONS(X)                                                                                             \
-    X(JOIN, join_request, join_reply, "a new node requests admission")                                                \
-    X(MEMBERS, members_request, members_delta, "the newer rows of the member table")                                  \
-    X(PROPOSE, group_request, propose_reply,                                                                          \
-      "a command for a group; TIMEOUT: it may still commit; any other error: this attempt never will")                \
-    X(QUERY, group_request, bytes, "reads a group's state")                                                           \
-    X(REPLICA_CREATE, replica_request, nothing, "creates a replica")                                                  \
-    X(REPLICA_REMOVE, replica_request, nothing, "reports that a replica was removed")                                 \
-    X(REPLICA_CHUNKS, replica_request, nothing,                                                                       \
-      "checks that the replica has all chunks referenced up to index; BUSY: it does not")                             \
-    X(SNAPSHOT, snapshot_piece, nothing, "a piece of a group's state; bulk lane")                                     \
-    X(CHUNK_PUT, chunk_put, chunk_stored,                                                                             \
-      "bulk lane; without bytes, checks whether the receiver has the chunk; NOT_FOUND: it does not")                  \
-    X(CHUNK_GET, chunk_get, bytes, "the stored bytes; bulk lane")                                                     \
-    X(REPLICA_ASK, replica_request, replica_answer, "the replica's view of its group")                                \
-    X(CENSUS, census_request, census, "the groups that the receiver leads, and those that include a given member")    \
-    X(REPLICA_DEAD, replica_request, nothing,                                                                         \
-      "the addressed replica does not exist; index: its tombstone; STALE: it is a voter that lost its state, so its " \
-      "id must be tombstoned; MOVED: the node has no replica of the group")                                           \
-    X(REPLICA_DIGEST, replica_request, bytes,                                                                         \
-      "the digest of the replica's state at that index; BUSY: not computed yet")                                      \
-    X(REPLICA_DIFFERS, replica_request, nothing, "from the leader: the replica's state differs from the others")      \
-    X(RELAY, relay, bytes, "forwards a request to a member that the sender cannot reach, and returns its response")   \
-    X(TABLE_PROOF, proof_request, table_proof,                                                                        \
-      "the signed member table and its signers' endorsements; also sent to and by nodes whose key is unknown")        \
-    X(FACTS, nothing, bytes, "a list of facts about the receiver, as in STATUS_DETAILS_REPLY")                        \
-    X(TELEMETRY, bytes, bytes, "the frame of a client's ACTIVITY or NODE_METRICS, and the frame of its response")     \
-    X(CHUNK_SIZES, bytes, bytes, "digests (32), each with a size (4); the bytes (8) that the receiver holds for them")
+#define PEER_QUESTIONS(X)                                                                                              \
+    X(JOIN, join_request, join_reply, "a new node requests admission")                                                 \
+    X(MEMBERS, members_request, members_delta, "the newer rows of the member table")                                   \
+    X(PROPOSE, group_request, propose_reply,                                                                           \
+      "a command for a group; TIMEOUT: it may still commit; any other error: this attempt never will")                 \
+    X(QUERY, group_request, bytes, "reads a group's state")                                                            \
+    X(REPLICA_CREATE, replica_request, nothing, "creates a replica")                                                   \
+    X(REPLICA_REMOVE, replica_request, nothing, "reports that a replica was removed")                                  \
+    X(REPLICA_CHUNKS, replica_request, nothing,                                                                        \
+      "checks that the replica has all chunks referenced up to index; BUSY: it does not")                              \
+    X(SNAPSHOT, snapshot_piece, nothing, "a piece of a group's state; bulk lane")                                      \
+    X(CHUNK_PUT, chunk_put, chunk_stored,                                                                              \
+      "bulk lane; without bytes, checks whether the receiver has the chunk; NOT_FOUND: it does not")                   \
+    X(CHUNK_GET, chunk_get, bytes, "the stored bytes; bulk lane")                                                      \
+    X(REPLICA_ASK, replica_request, replica_answer, "the replica's view of its group")                                 \
+    X(CENSUS, census_request, census, "the groups that the receiver leads, and those that include a given member")     \
+    X(REPLICA_DEAD, replica_request, nothing,                                                                          \
+      "the addressed replica does not exist; index: its tombstone; STALE: it is a voter that lost its state, so its "  \
+      "id must be tombstoned; MOVED: the node has no replica of the group")                                            \
+    X(REPLICA_DIGEST, replica_request, bytes,                                                                          \
+      "the digest of the replica's state at that index; BUSY: not computed yet")                                       \
+    X(REPLICA_DIFFERS, replica_request, nothing, "from the leader: the replica's state differs from the others")       \
+    X(RELAY, relay, bytes, "forwards a request to a member that the sender cannot reach, and returns its response")    \
+    X(TABLE_PROOF, proof_request, table_proof,                                                                         \
+      "the signed member table and its signers' endorsements; also sent to and by nodes whose key is unknown")         \
+    X(FACTS, nothing, bytes, "a list of facts about the receiver, as in STATUS_DETAILS_REPLY")                         \
+    X(TELEMETRY, bytes, bytes, "the frame of a client's ACTIVITY or NODE_METRICS, and the frame of its response")      \
+    X(CHUNK_SIZES, bytes, bytes, "digests (32), each with a size (4); the bytes (8) that the receiver holds for them") \
+    X(POLICY_CHANGED, nothing, nothing, "the storage policy of some bucket has changed, so leaders should apply it")
 
 enum peer_op {
 #define PEER_OP_ENUM(id, asks, answers, about) OP_##id,
