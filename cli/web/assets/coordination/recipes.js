@@ -41,7 +41,7 @@ export const mountLocks = polledView(async () => {
         { title: 'Kind', cell: lock => lock.kind },
         { title: 'Holders', kind: 'long', cell: lock => participants(lock.entries.filter(entry => entry.holds)) },
         { title: 'Waiters', kind: 'long', cell: lock => participants(lock.entries.filter(entry => !entry.holds)) },
-    ]), truncationNote(more)];
+    ]), truncationNote(more || locks.some(lock => lock.more))];
 });
 
 export const mountQueues = polledView(async () => {
@@ -61,9 +61,9 @@ export const mountServices = polledView(async () => {
     const whenEmpty = ['There are no services. ', h('code', {}, 'shoal service register'), ' adds one.'];
     return [table(rows, row => `${row.name} ${row.address}`, whenEmpty, [
         { title: 'Service', cell: row => visible(row.name) },
-        { title: 'Address', cell: row => visible(row.address) },
+        { title: 'Address', kind: 'long', cell: row => visible(row.address) },
         { title: 'State', cell: ({ state }) => badge(state, state === 'passing' ? 'good' : 'bad') },
         { title: 'Weight', kind: 'number', cell: row => number(row.weight) },
         { title: 'Last check', kind: 'long', cell: row => row.reason ? visible(row.reason) : '–' },
-    ]), truncationNote(more)];
+    ]), truncationNote(more || services.some(service => service.more))];
 });

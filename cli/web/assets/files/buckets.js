@@ -9,7 +9,7 @@ import { dialogFooter, openDialog } from '../ui/dialog.js';
 import { textField } from '../ui/fields.js';
 import { openForm } from '../ui/form.js';
 import { Pager, pageOf } from '../ui/pager.js';
-import { table } from '../ui/table.js';
+import { table, truncationNote } from '../ui/table.js';
 import { button, facts, muted, pageHeader, placeholder, usageBar } from '../ui/widgets.js';
 import { entryLabel } from './entry.js';
 
@@ -23,6 +23,9 @@ const HINTS = {
     size: 'Limit for the total size, such as 2TB; 0 means none',
     versioning: 'enabled or suspended. It cannot be turned off again.',
     'object-lock': 'on, governance:30d or compliance:7y. It cannot be turned off again.',
+    class: 'replicated, or coded to store large files in less space',
+    after: 'The age at which files are coded, such as 30d; 0 codes them as they are written',
+    compress: 'zstd or none',
 };
 
 /**
@@ -85,7 +88,8 @@ export function mountBuckets(root, { session, signal }) {
         h('section', { class: 'card' }, list));
 
     const refresh = poll(signal, ON_DEMAND, async () => {
-        const { rows, controls } = pageOf(pager, (await api.get('buckets')).buckets);
+        const { buckets, more } = await api.get('buckets');
+        const { rows, controls } = pageOf(pager, buckets);
         /** @param {Bucket} bucket */
         const openSettings = bucket => isAdmin(session) ? editSettings(bucket, refresh) : showSettings(bucket);
         render(list, table(rows, bucket => bucket.name, 'There are no buckets yet.', [
@@ -105,6 +109,6 @@ export function mountBuckets(root, { session, signal }) {
                 kind: 'actions',
                 cell: bucket => button('Settings', () => openSettings(bucket), 'quiet', bucket.name),
             },
-        ]), controls);
+        ]), controls, truncationNote(more));
     });
 }

@@ -29,7 +29,7 @@ function jobTable(jobs, pool) {
         { title: 'Job', cell: ({ name }) => h('a', { href: link('jobs', { pool, job: name }) }, visible(name)) },
         { title: 'State', cell: job => stateBadge(job.state) },
         { title: 'Kind', cell: job => [job.kind, job.schedule && h('small', {}, job.schedule)] },
-        { title: 'Tasks', cell: taskCounts },
+        { title: 'Tasks', cell: job => h('span', { class: 'words' }, taskCounts(job)) },
         { title: 'Command', kind: 'long', cell: commandCell },
         { title: 'Submitted', kind: 'time', cell: job => dateTime(job.submitted) },
     ]);

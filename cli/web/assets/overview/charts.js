@@ -17,8 +17,8 @@ import { card, muted } from '../ui/widgets.js';
 const LIBRARY = '/assets/vendor/chart.js';
 /** The time axis grows through these lengths as samples arrive. */
 const WINDOWS_MS = [60_000, 120_000, 240_000, 360_000, 600_000];
-/** A line is broken between samples that are further apart. Without an open page, they are 10 s apart. */
-const GAP_MS = 25_000;
+/** A line is broken between samples that are further apart. Without an open page, a large swarm has one a minute. */
+const GAP_MS = 90_000;
 
 /** @param {number} peak */
 function decimalCeiling(peak) {

@@ -8,6 +8,9 @@ import { button, card } from './widgets.js';
 
 /** @import { Ticket } from '../lib/types.js' */
 
+/** Commands accept a prefix of an id. */
+const SHORT_ID_DIGITS = 12;
+
 /**
  * @param {Ticket} ticket
  * @param {() => void} onChange
@@ -29,7 +32,7 @@ function confirmRevoke(ticket, onChange) {
 export function openTickets(tickets, onChange) {
     const open = tickets.filter(ticket => !ticket.over && ticket.uses > 0);
     return open.length > 0 && card('Open tickets', table(open, ticket => ticket.id, null, [
-        { title: 'Ticket', cell: ticket => h('code', {}, ticket.id) },
+        { title: 'Ticket', cell: ticket => h('code', { title: ticket.id }, ticket.id.slice(0, SHORT_ID_DIGITS)) },
         {
             title: 'For',
             cell: ({ client }) => client ? `${visible(client.name || 'a client')} (${client.access})` : 'a node',
