@@ -69,7 +69,7 @@ done
 ok "text takes $packed bytes instead of $WHOLE, and random data stays whole"
 
 kill_nodes 3
-stored_is 1 cold/old/ $((packed / 3 * 2)) || fail "the stored size of two replicas"
+stored_is 1 cold/old/ $((packed * 2 / 3)) || fail "the stored size of two replicas"
 grep -q 'did not respond' "$work/warning" || fail "no warning about the missing node"
 join 4 1
 wait_for 60 "the lost node is removed" shoal 1 remove 3 >/dev/null 2>&1

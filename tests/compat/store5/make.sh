@@ -1,11 +1,11 @@
 #!/bin/sh
 # Makes nodes.tar.xz with the program $SHOAL: three nodes of protocol 9 and store format 5, with storage policies,
 # compressed chunks, and shards that were written directly and by conversion.
-# shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
+# shellcheck shell=dash disable=SC2154,SC2034 source-path=SCRIPTDIR
 . "$(dirname "$0")/../../e2e/lib.sh"
 e2e=$(cd "$(dirname "$0")/../../e2e" && pwd)
-. "$e2e/../compat/lib.sh"
-. "$compat/store5/lib.sh"
+. "$(dirname "$0")/../lib.sh"
+. "$(dirname "$0")/lib.sh"
 
 store() { # BUCKET SETTING...
     shoal 1 bucket create "$@" 2>/dev/null || fail "bucket $1 cannot be created"
