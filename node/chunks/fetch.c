@@ -15,7 +15,7 @@
 
 #include "node/base/container.h"
 #include "node/base/shard_set.h"
-#include "node/chunks/copies_internal.h"
+#include "node/chunks/hashing_internal.h"
 #include "node/chunks/held.h"
 #include "node/chunks/latency_internal.h"
 #include "node/groups/slots.h"
@@ -27,9 +27,11 @@
 
 enum look_kind { LOOK_LOCAL, LOOK_WHOLE, LOOK_SHARDS };
 
-/* One step on the pool: it reads the local disk, verifies a peer's whole copy, or decodes shards. */
+/* One attempt at the chunk, on the pool. It reads the local disk, takes a peer's copy or joins shards, and hashes the
+ * result in a batch with other chunks. If joined shards do not match, it searches the other subsets. */
 struct fetch_look {
     struct disk_op op;
+    struct hash_job hash;
     TAILQ_ENTRY(fetch_look) link;
     struct chunks *chunks;
     struct fetch *fetch; /* NULL: abandoned */
@@ -159,10 +161,6 @@ static int check_header(const struct fetch_look *k) {
     return chunk_header_decode(k->bytes, k->size, &flags, &plain_size);
 }
 
-static int check_whole(const struct fetch_look *k) {
-    return k->purpose == FETCH_UNVERIFIED ? check_header(k) : copies_verify(&k->digest, k->bytes, k->size);
-}
-
 static int read_local(struct txn *t, struct fetch_look *k) {
     enum chunk_form form = CHUNK_SHARD;
     int rc = k->only_shard ? chunk_form_of(t, &k->digest, &form) : 0;
@@ -172,40 +170,42 @@ static int read_local(struct txn *t, struct fetch_look *k) {
     k->bytes = malloc(CHUNK_STORED_MAX);
     rc = k->bytes ? held_read(t, &k->digest, k->bytes, &form, &k->size) : ERR_NOMEM;
     k->found_shard = rc == 0 && form == CHUNK_SHARD;
-    return rc || k->found_shard ? rc : check_whole(k);
+    return rc;
 }
 
-/* The digest covers the shards that were used, so their checksums matter only after a mismatch. */
-static int decode(struct fetch_look *k) {
+static int join(struct fetch_look *k) {
     k->bytes = malloc(CHUNK_STORED_MAX);
-    if (!k->bytes) {
-        return ERR_NOMEM;
-    }
-    if (shard_set_join(&k->shards, k->bytes, &k->size) == 0 && check_whole(k) == 0) {
-        return 0;
-    }
-    k->compares = true;
-    int rc = shard_set_rebuild(&k->shards, &k->digest, k->bytes, &k->size);
-    if (rc == ERR_CORRUPT) {
-        k->wrong = shard_set_corrupt(&k->shards, &k->digest);
-    }
-    return rc ? rc : check_header(k);
+    int rc = k->bytes ? shard_set_join(&k->shards, k->bytes, &k->size) : ERR_NOMEM;
+    return rc == ERR_INVALID ? ERR_CORRUPT : rc;
 }
 
 static int decompress(struct fetch_look *k) {
     k->bytes = malloc(CHUNK_STORED_MAX);
-    int rc =
-        k->bytes ? chunk_decompress(k->frame->bytes, k->frame->size, k->bytes, CHUNK_STORED_MAX, &k->size) : ERR_NOMEM;
-    return rc ? rc : check_whole(k);
+    return k->bytes ? chunk_decompress(k->frame->bytes, k->frame->size, k->bytes, CHUNK_STORED_MAX, &k->size)
+                    : ERR_NOMEM;
 }
 
 static int look_run(struct txn *t, struct disk_op *op) {
     struct fetch_look *k = (struct fetch_look *)op;
-    if (k->kind == LOOK_LOCAL) {
-        return read_local(t, k);
+    int rc = k->kind == LOOK_LOCAL ? read_local(t, k) : k->kind == LOOK_SHARDS ? join(k) : k->frame ? decompress(k) : 0;
+    return rc || k->found_shard ? rc : check_header(k);
+}
+
+static int compare_run(struct txn *t, struct disk_op *op) {
+    struct fetch_look *k = (struct fetch_look *)op;
+    (void)t;
+    return shard_set_wrong(&k->shards, &k->digest, k->bytes, k->size, &k->wrong);
+}
+
+/* The digest covers the shards that were used, so their checksums matter only if no subset matches. */
+static int search_run(struct txn *t, struct disk_op *op) {
+    struct fetch_look *k = (struct fetch_look *)op;
+    int rc = shard_set_rebuild(&k->shards, &k->digest, k->bytes, &k->size);
+    if (rc == ERR_CORRUPT) {
+        k->wrong = shard_set_corrupt(&k->shards, &k->digest);
     }
-    int rc = k->kind == LOOK_SHARDS ? decode(k) : k->frame ? decompress(k) : check_whole(k);
-    return rc || !k->compares ? rc : shard_set_wrong(&k->shards, &k->digest, k->bytes, k->size, &k->wrong);
+    rc = rc ? rc : check_header(k);
+    return rc ? rc : compare_run(t, op);
 }
 
 static void doubt_answered(void *ctx, int status, const uint8_t *body, size_t size) {
@@ -272,10 +272,37 @@ static void look_done(struct disk_op *op, int status) {
     look_free(k);
 }
 
+static void look_verified(struct fetch_look *k, int status) {
+    bool searches = status == ERR_CORRUPT && k->kind == LOOK_SHARDS;
+    if (!k->chunks->stopped && (searches || (status == 0 && k->compares))) {
+        k->op = (struct disk_op){.run = searches ? search_run : compare_run, .done = look_done};
+        disk_work(k->chunks->params.disk, &k->op);
+    } else {
+        look_done(&k->op, status);
+    }
+}
+
+static void look_hashed(struct hash_job *job, int status) {
+    struct fetch_look *k = CONTAINER(job, struct fetch_look, hash);
+    look_verified(k, status || digest_equal(&job->digest, &k->digest) ? status : ERR_CORRUPT);
+}
+
+static void look_assembled(struct disk_op *op, int status) {
+    struct fetch_look *k = (struct fetch_look *)op;
+    if (k->chunks->stopped || k->found_shard) {
+        look_done(op, status);
+    } else if (status || k->purpose == FETCH_UNVERIFIED) {
+        look_verified(k, status);
+    } else {
+        k->hash = (struct hash_job){.bytes = k->bytes, .size = k->size, .done = look_hashed};
+        hashing_submit(k->chunks->hashing, &k->hash);
+    }
+}
+
 static struct fetch_look *look_new(struct fetch *x, enum look_kind kind) {
     struct fetch_look *k = calloc(1, sizeof(*k));
     CHECK(k && !x->look);
-    k->op = (struct disk_op){.run = look_run, .done = look_done};
+    k->op = (struct disk_op){.run = look_run, .done = look_assembled};
     k->chunks = x->chunks;
     k->fetch = x;
     k->digest = x->digest;
