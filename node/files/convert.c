@@ -11,7 +11,7 @@
 #define CONVERT_GROUPS_MAX 4 /* at once */
 #define CONVERT_WINDOW 8     /* unanswered commands and queries */
 #define CONVERT_PAUSE_MS 20  /* between pages of a group */
-#define CONVERT_BUCKETS 256
+#define CONVERT_BUCKETS_MAX 16384
 #define CONVERT_SOON_MS 1000 /* after a change of a policy, when policy.c has forgotten the old one */
 
 enum conversion_step {
@@ -35,19 +35,47 @@ struct conversion {
 /* These entries only let a walk skip references, so they may be older than those of policy.c. */
 struct seen_policy {
     char bucket[NAME_BUCKET_MAX + 1];
-    uint64_t until_ms;
     struct storage_policy policy;
+    UT_hash_handle hh;
 };
 
 struct convert {
     struct files *files;
     struct duty *duty;
     struct timer soon;
-    struct seen_policy seen[CONVERT_BUCKETS];
+    struct seen_policy *seen; /* by bucket */
+    uint64_t seen_until_ms;
 };
 
-static struct seen_policy *seen_of(struct convert *v, const struct name *n) {
-    return &v->seen[name_shard_position(n->bucket, n->bucket_size, 0) % CONVERT_BUCKETS];
+static void seen_clear(struct convert *v) {
+    struct seen_policy *seen, *next;
+    HASH_ITER(hh, v->seen, seen, next) {
+        HASH_DEL(v->seen, seen);
+        free(seen);
+    }
+}
+
+/* All entries expire together, so the policy of a bucket is read at most twice in the time between two walks. */
+static struct seen_policy *seen_find(struct convert *v, const struct name *n) {
+    const struct files_params *p = &v->files->params;
+    struct seen_policy *seen;
+    if (clock_now_ms(p->clock) >= v->seen_until_ms) {
+        seen_clear(v);
+        v->seen_until_ms = clock_now_ms(p->clock) + p->tuning.convert_every_ms / 2;
+    }
+    HASH_FIND(hh, v->seen, n->bucket, n->bucket_size, seen);
+    return seen;
+}
+
+static void seen_note(struct convert *v, const struct name *n, const struct storage_policy *policy) {
+    struct seen_policy *seen = seen_find(v, n);
+    if (!seen && HASH_COUNT(v->seen) < CONVERT_BUCKETS_MAX && (seen = calloc(1, sizeof(*seen))) != NULL) {
+        memcpy(seen->bucket, n->bucket, n->bucket_size);
+        HASH_ADD(hh, v->seen, bucket, n->bucket_size, seen);
+    }
+    if (seen) {
+        seen->policy = *policy;
+    }
 }
 
 /* A code that is too wide for the placed replicas is decoded at once, because the group cannot shrink before that. One
@@ -82,15 +110,14 @@ static void ask(void *ctx, const struct duty_page *p, struct query *out) {
 
 static enum conversion_step first_step(struct conversion *c) {
     const struct files_params *p = &c->convert->files->params;
-    const struct seen_policy *seen = seen_of(c->convert, &c->ref.name);
     if (has_wrong_k(c)) {
         return CONVERSION_DECODE;
     }
     if (c->ref.k == 0 && !chunks_codes_size(p->chunks, c->ref.size)) {
         return CONVERSION_NONE;
     }
-    const bool is_seen = clock_now_ms(p->clock) < seen->until_ms && strcmp(seen->bucket, c->ref.name.bucket) == 0;
-    return is_seen && step_for(c, &seen->policy) == CONVERSION_NONE ? CONVERSION_NONE : CONVERSION_POLICY;
+    const struct seen_policy *seen = seen_find(c->convert, &c->ref.name);
+    return seen && step_for(c, &seen->policy) == CONVERSION_NONE ? CONVERSION_NONE : CONVERSION_POLICY;
 }
 
 static int read_row(void *ctx, struct duty_page *p) {
@@ -116,11 +143,7 @@ static int read_row(void *ctx, struct duty_page *p) {
 /* ---- one reference ---- */
 
 static void decide(struct conversion *c, const struct storage_policy *policy) {
-    const struct files_params *p = &c->convert->files->params;
-    struct seen_policy *seen = seen_of(c->convert, &c->ref.name);
-    memcpy(seen->bucket, c->ref.name.bucket, sizeof(seen->bucket));
-    seen->until_ms = clock_now_ms(p->clock) + p->tuning.convert_every_ms / 2;
-    seen->policy = *policy;
+    seen_note(c->convert, &c->ref.name, policy);
     c->step = step_for(c, policy);
 }
 
@@ -174,7 +197,7 @@ static bool next_command(void *ctx, struct duty_item *i, struct command *out, ui
 
 static void soon_fire(struct timer *t) {
     struct convert *v = CONTAINER(t, struct convert, soon);
-    memset(v->seen, 0, sizeof(v->seen));
+    seen_clear(v);
     duty_hurry(v->duty);
 }
 
@@ -243,6 +266,7 @@ void convert_free(struct convert *v) {
     if (v) {
         timer_stop(v->files->params.timers, &v->soon);
         duty_free(v->duty);
+        seen_clear(v);
         free(v);
     }
 }
