@@ -121,20 +121,25 @@ static void run_cipher(bool aesgcm, struct speed speeds[SIZES], double seconds, 
     end_free(responder);
 }
 
-static void run_digest(double seconds, bool json) {
-    uint8_t *bytes = calloc(1, CHUNK_STORED_MAX);
-    struct digest digest;
+static void run_digest(size_t batch, double seconds, bool json) {
+    uint8_t *bytes = malloc(batch * CHUNK_STORED_MAX);
+    struct digest_input inputs[DIGEST_BATCH];
+    struct digest digests[DIGEST_BATCH];
     uint64_t count = 0;
+    CHECK(bytes && batch <= DIGEST_BATCH);
+    memset(bytes, 1, batch * CHUNK_STORED_MAX);
+    for (size_t i = 0; i < batch; i++) {
+        inputs[i] = (struct digest_input){.bytes = bytes + i * CHUNK_STORED_MAX, .size = CHUNK_STORED_MAX};
+    }
     double start = measure_cpu(), elapsed = 0;
-    CHECK(bytes);
     do {
-        digest_of(bytes, CHUNK_STORED_MAX, &digest);
-        count++;
+        digest_many(inputs, batch, digests);
+        count += batch;
         elapsed = measure_cpu() - start;
     } while (elapsed < seconds);
     const struct measure line = {.what = "digest",
-                                 .how = "BLAKE2b",
-                                 .group = 1,
+                                 .how = batch == 1 ? "BLAKE2b" : digest_kernel_name(),
+                                 .group = (unsigned)batch,
                                  .size = CHUNK_STORED_MAX,
                                  .operations = (double)count / elapsed};
     measure_print(&line, json);
@@ -162,7 +167,8 @@ int main(int argc, char **argv) {
         return usage();
     }
     CHECK(crypto_init() == 0);
-    run_digest(seconds, json);
+    run_digest(1, seconds, json);
+    run_digest(DIGEST_BATCH, seconds, json);
     struct speed speeds[SIZES];
     run_cipher(false, speeds, seconds, json);
     if (noise_aesgcm_available()) {
