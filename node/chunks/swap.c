@@ -72,6 +72,12 @@ static void postpone(struct swaps *s, struct swap_item *item) {
     }
 }
 
+static void item_free(struct swaps *s, struct swap_item *item) {
+    CHECK(s->items);
+    HASH_DEL(s->items, item);
+    free(item);
+}
+
 static void run_end(struct swap_run *run, enum swap_outcome outcome) {
     struct swaps *s = run->swaps;
     struct swap_item *item = run->item;
@@ -84,8 +90,7 @@ static void run_end(struct swap_run *run, enum swap_outcome outcome) {
     if (outcome == SWAP_POSTPONED || item->restarted) {
         postpone(s, item);
     } else {
-        HASH_DEL(s->items, item);
-        free(item);
+        item_free(s, item);
     }
     work(s);
 }
@@ -187,8 +192,7 @@ static struct swap_item *take_item(struct swaps *s) {
         TAILQ_REMOVE(&s->queued, item, link);
         groups_glance(s->chunks->params.groups, chunks_group_of(s->chunks, &item->digest), &replica);
         if (!replica.raft) {
-            HASH_DEL(s->items, item);
-            free(item);
+            item_free(s, item);
         } else if (may_swap(s->chunks, &item->digest, 0)) {
             return item;
         } else {
@@ -295,8 +299,7 @@ void swap_free(struct chunks *c) {
     }
     swap_stop(c);
     HASH_ITER(hh, s->items, item, next) {
-        HASH_DEL(s->items, item);
-        free(item);
+        item_free(s, item);
     }
     for (unsigned i = 0; i < SWAPS_AT_ONCE; i++) {
         free(s->runs[i].shard);
