@@ -7,6 +7,7 @@
 #include "crypto/errors.h"
 #include "node/base/buf.h"
 #include "node/store/compress.h"
+#include "node/store/prefetch_internal.h"
 #include "node/store/store.h"
 
 #define CHUNK_LENGTH_SIZE 8
@@ -91,10 +92,19 @@ static int find_copy(struct txn *t, const struct digest *d, enum chunk_form last
     return size == 0 || size > CHUNK_STORED_MAX ? ERR_CORRUPT : 0;
 }
 
+static void prefetch_rest(const struct held_copy *c) {
+    uint8_t key[CHUNK_KEY_SIZE];
+    const size_t rest = c->size > piece_offset(c, 1) ? c->size - piece_offset(c, 1) : 0;
+    if (rest > CHUNK_PIECE) {
+        txn_prefetch(c->txn, TABLE_CHUNKS, piece_key(c, 1, key), (rest + CHUNK_PIECE - 1) / CHUNK_PIECE);
+    }
+}
+
 /* Reads every piece; `value` is the first. Copies the bytes to `out` and compares them with `expected`, unless these
  * are NULL. ERR_EXISTS: the copy is intact, but differs. */
 static int read_pieces(const struct held_copy *c, struct slice value, uint8_t *out, const uint8_t *expected) {
     bool differs = false;
+    prefetch_rest(c);
     for (size_t piece = 0; piece_offset(c, piece) < c->size; piece++) {
         size_t at = piece_offset(c, piece), size = piece_size(c, piece), prefix = piece == 0 ? CHUNK_LENGTH_SIZE : 0;
         int rc = piece == 0 ? 0 : piece_get(c, piece, &value);

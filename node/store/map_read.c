@@ -1,6 +1,7 @@
 #include "node/store/map_read_internal.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -79,6 +80,13 @@ static struct map_loan *loan_take(struct map_read *r, size_t size) {
 static bool in_map(const struct map_read *r, const uint8_t *at) {
     MDB_envinfo info;
     return r->base && mdb_env_info(r->env, &info) == 0 && at >= r->base && at < r->base + info.me_mapsize;
+}
+
+void map_prefetch(const struct map_read *r, const void *at, size_t size) {
+    mdb_filehandle_t fd;
+    if (size > 0 && in_map(r, at) && mdb_env_get_fd(r->env, &fd) == 0) {
+        (void)posix_fadvise(fd, (off_t)((const uint8_t *)at - r->base), (off_t)size, POSIX_FADV_WILLNEED);
+    }
 }
 
 int map_check_run(const struct map_read *r, const void *at, size_t size) {

@@ -28,6 +28,8 @@ struct map_read {
  * map_read_end. HEAP_DAMAGED: they cannot be read. ENOMEM. */
 int map_read(struct map_read *r, const void *at, size_t size, const uint8_t **ret_bytes);
 void map_read_end(struct map_read *r);
+/* Starts to read these bytes into the page cache, if they lie in the map. */
+void map_prefetch(const struct map_read *r, const void *at, size_t size);
 /* To delete a large value, LMDB frees the pages that the head of their run names, and no checksum covers that head.
  * MDB_CORRUPTED: it cannot be read, or does not name exactly the pages of these `size` bytes. */
 int map_check_run(const struct map_read *r, const void *at, size_t size);

@@ -17,9 +17,10 @@ struct txn_ops {
     int (*del)(struct txn *t, enum txn_table table, struct slice key);
     /* First entry >= key; an empty key: the first. key may have TXN_KEY_MAX + 1 bytes. */
     int (*seek)(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_key, struct slice *ret_stored);
-    int (*commit)(struct txn *t);        /* frees t, also on failure */
-    void (*abort)(struct txn *t);        /* frees t */
-    void (*forget)(struct txn *t);       /* txn_forget(); NULL: nothing is kept */
+    int (*commit)(struct txn *t);  /* frees t, also on failure */
+    void (*abort)(struct txn *t);  /* frees t */
+    void (*forget)(struct txn *t); /* txn_forget(); NULL: nothing is kept */
+    void (*prefetch)(struct txn *t, enum txn_table table, struct slice key, size_t count); /* may be NULL */
     int (*require_forms)(struct txn *t); /* NULL: the store records no format */
 };
 

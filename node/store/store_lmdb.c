@@ -29,6 +29,7 @@
 #define LARGE_MIN 4081 /* lies in several pages, of which only the first is looked at when it is opened */
 #define CACHED_TAIL ((uint64_t)16 << 20) /* the end of a bulk store leaves the page cache in steps of this size */
 #define READ_AHEAD_ROWS 17               /* as many as a chunk has */
+#define PREFETCH_GAP_MAX 65536           /* between two values that are still read in one request */
 #define LOCK_NAME "exclusive.lock"
 #define FORMAT_VALUE STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT)
 #define FORMAT_VALUE_SPAN STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_SPAN)
@@ -279,6 +280,29 @@ static void lmdb_txn_abort(struct txn *base) {
     free(t);
 }
 
+/* Values that were written together mostly follow each other in the file, and then become one request. */
+static void lmdb_txn_prefetch(struct txn *base, enum txn_table table, struct slice key, size_t count) {
+    struct lmdb_txn *t = lmdb_txn_of(base);
+    const uint8_t *start = NULL;
+    size_t size = 0;
+    MDB_cursor *cursor;
+    MDB_val k = to_val(key), v;
+    if (cursor_of(t, table, &cursor) != 0) {
+        return;
+    }
+    for (size_t i = 0; i < count && mdb_cursor_get(cursor, &k, &v, i == 0 ? MDB_SET : MDB_NEXT) == 0; i++) {
+        if (v.mv_size < LARGE_MIN || v.mv_size > TXN_VALUE_MAX) {
+            continue;
+        }
+        if ((uintptr_t)v.mv_data - ((uintptr_t)start + size) > PREFETCH_GAP_MAX) {
+            map_prefetch(&t->read, start, size);
+            start = v.mv_data;
+        }
+        size = (size_t)((const uint8_t *)v.mv_data - start) + v.mv_size;
+    }
+    map_prefetch(&t->read, start, size);
+}
+
 static void lmdb_txn_forget(struct txn *base) {
     map_read_end(&lmdb_txn_of(base)->read);
 }
@@ -297,6 +321,7 @@ static const struct txn_ops lmdb_txn_ops = {
     .commit = lmdb_txn_commit,
     .abort = lmdb_txn_abort,
     .forget = lmdb_txn_forget,
+    .prefetch = lmdb_txn_prefetch,
     .require_forms = lmdb_txn_require_forms,
 };
 

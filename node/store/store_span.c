@@ -16,6 +16,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/store/room.h"
+#include "node/store/prefetch_internal.h"
 #include "node/store/store_impl.h"
 
 #define PATH_SIZE 4096
@@ -244,6 +245,15 @@ static int span_txn_commit(struct txn *base) {
     return rc;
 }
 
+static void span_txn_prefetch(struct txn *base, enum txn_table table, struct slice key, size_t count) {
+    struct span_txn *t = span_txn_of(base);
+    for (unsigned i = 0; i < STORE_FILES_MAX; i++) {
+        if (t->txns[i]) {
+            txn_prefetch(t->txns[i], table, key, count);
+        }
+    }
+}
+
 static void span_txn_forget(struct txn *base) {
     struct span_txn *t = span_txn_of(base);
     for (unsigned i = 0; i < STORE_FILES_MAX; i++) {
@@ -270,6 +280,7 @@ static const struct txn_ops span_txn_ops = {
     .commit = span_txn_commit,
     .abort = span_txn_abort,
     .forget = span_txn_forget,
+    .prefetch = span_txn_prefetch,
     .require_forms = span_txn_require_forms,
 };
 

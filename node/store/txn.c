@@ -6,6 +6,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/buf.h"
+#include "node/store/prefetch_internal.h"
 #include "node/store/store_impl.h"
 
 /* A page of a B-tree that is changed is held in memory; changes that lie close together share one. */
@@ -230,6 +231,13 @@ int txn_del_range(struct txn *t, enum txn_table table, struct slice first, struc
     CHECK(deleted <= max);
     *ret_deleted = deleted;
     return 0;
+}
+
+void txn_prefetch(struct txn *t, enum txn_table table, struct slice key, size_t count) {
+    CHECK(table < TABLE_COUNT && key_valid(key));
+    if (t->ops->prefetch && !t->error && !t->write) {
+        t->ops->prefetch(t, table, key, count);
+    }
 }
 
 void txn_forget(struct txn *t) {
