@@ -278,11 +278,9 @@ static inline void on_arm(void *ctx, uint64_t at_ms) {
     clock_wake_at(((struct group_host *)ctx)->ports.clock, at_ms);
 }
 
-static inline void hook_applied(void *ctx, uint32_t group, uint64_t index, const struct machine_effect *effects,
-                                size_t count) {
+static inline void hook_applied(void *ctx, uint32_t group, const struct machine_effect *effects, size_t count) {
     (void)ctx;
     (void)group;
-    (void)index;
     (void)effects;
     (void)count;
 }

@@ -24,8 +24,8 @@ static int apply_until(struct world *w, const struct command *c, bool commits) {
     command_encode(c, &w->command);
     struct txn *t = begin(w->store, true);
     int rc = machine_apply(t, &w->arc, (struct machine_time){w->stamp_ms, w->stamp_ms},
-                           (struct machine_place){.index = ++w->index, .term = 1}, w->command.bytes, w->command.size, &w->answer,
-                           &w->effects);
+                           (struct machine_place){.index = ++w->index, .term = 1}, w->command.bytes, w->command.size,
+                           &w->answer, &w->effects);
     if (commits) {
         assert_int_equal(store_commit(t), 0);
     } else {
