@@ -272,7 +272,7 @@ class QueueOptions(Structure):
     ]
 
 
-class Job(Structure):
+class QueueJob(Structure):
     _fields_ = [
         ("space", c_char_p),
         ("key", c_char_p),

@@ -10,13 +10,13 @@ from .errors import EmptyError, NotFoundError
 from .keys import entries, finish_write
 
 
-def _copy_job(job: _abi.Job) -> tuple[bytes, int]:
+def _copy_job(job: _abi.QueueJob) -> tuple[bytes, int]:
     return ctypes.string_at(job.value, job.value_size), job.tries
 
 
 def _await_job(op: Operation) -> tuple[bytes, int]:
     try:
-        return op.take("shoal_queue_job", _abi.Job, _copy_job)
+        return op.take("shoal_queue_job", _abi.QueueJob, _copy_job)
     except BaseException as error:
         op.close()
         if isinstance(error, NotFoundError):
