@@ -1,4 +1,5 @@
 /* The three forms of a chunk in the store: what each function sees of them, which replaces which, and the format. */
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,6 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 #include <cmocka.h>
 
 #include "crypto/errors.h"
@@ -211,6 +214,38 @@ static void test_a_replacement_may_go_to_another_file(void **state) {
     expect_held(f, CHUNK_SHARD);
 }
 
+static int syncs_left = -1; /* before one fails */
+
+/* LMDB calls this one instead of the C library's. */
+int fdatasync(int fildes) {
+    if (syncs_left >= 0 && syncs_left-- == 0) {
+        errno = EIO;
+        return -1;
+    }
+    return (int)syscall(SYS_fdatasync, fildes);
+}
+
+static void test_a_crash_between_two_files_leaves_a_copy(void **state) {
+    struct forms *f = *state;
+    replace(f, CHUNK_WHOLE);
+    fill_first_file(f);
+    for (int syncs = 0; syncs < 2; syncs++) {
+        store_abort(f->txn);
+        store_span_allow_files(f->store);
+        f->txn = begin(f->store, true);
+        replace(f, CHUNK_SHARD);
+        syncs_left = syncs;
+        assert_int_not_equal(store_commit(f->txn), 0);
+        f->txn = begin(f->store, false);
+        reopen(f);
+        expect_held(f, CHUNK_WHOLE);
+    }
+    struct digest next;
+    assert_int_equal(chunk_del(f->txn, &chunk), 0);
+    assert_int_equal(chunk_next(f->txn, NULL, &next), 0);
+    assert_false(digest_equal(&next, &chunk));
+}
+
 static void test_a_second_file_does_not_lower_the_format(void **state) {
     struct forms *f = *state;
     replace(f, CHUNK_ZSTD);
@@ -277,6 +312,7 @@ int main(void) {
         TEST(test_a_whole_copy_repairs_a_wrong_frame),
         TEST(test_the_format_rises_with_the_first_new_form),
         TEST(test_a_replacement_may_go_to_another_file),
+        TEST(test_a_crash_between_two_files_leaves_a_copy),
         TEST(test_a_second_file_does_not_lower_the_format),
         TEST(test_a_frame_must_save_an_eighth),
         TEST(test_only_one_bounded_frame_is_accepted),
