@@ -65,11 +65,16 @@ static int check_settings(struct bucket_command *c) {
                 return cli_refuse(&c->args, "bucket: '%s' contradicts '%s': give each setting once", text, other);
             }
         }
-        c->sets_limits |= setting->take != NULL;
-        c->sets_storage |= setting->take_storage != NULL;
-        int rc = setting->take          ? setting->take(value, &s)
-                 : setting->take_record ? setting->take_record(value, &c->record)
-                                        : setting->take_storage(value, &policy);
+        int rc;
+        if (setting->take) {
+            c->sets_limits = true;
+            rc = setting->take(value, &s);
+        } else if (setting->take_record) {
+            rc = setting->take_record(value, &c->record);
+        } else {
+            c->sets_storage = true;
+            rc = setting->take_storage(value, &policy);
+        }
         if (rc != 0) {
             return cli_refuse(&c->args, "bucket: '%s': %s", text, setting->remedy);
         }
