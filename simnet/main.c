@@ -73,6 +73,8 @@ static void print_counts(const struct run_result *r) {
     const uint64_t *refused = m->disk_refusals;
     printf(" elections=%" PRIu64 " commits=%" PRIu64 " snapshots=%" PRIu64 " repaired=%" PRIu64, m->raft_elections_won,
            m->raft_commits, m->snapshots_installed, m->chunks_repaired);
+    printf(" coded=written:%" PRIu64 ",swapped:%" PRIu64 ",decoded:%" PRIu64, m->chunks_coded_written,
+           m->chunks_swapped, m->chunks_decoded);
     printf(" transactions=%" PRIu64 " changes=%" PRIu64 " turns=%" PRIu64 " trades=%" PRIu64, r->transactions,
            r->revisions, r->turns, r->trades);
     printf(" passages=%" PRIu64 " deliveries=%" PRIu64 " registrations=%" PRIu64, r->passages, r->deliveries,

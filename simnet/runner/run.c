@@ -50,14 +50,15 @@ static bool break_everything(struct run *r) {
 }
 
 static bool phases(struct run *r, struct user_result *first, struct user_result *answer) {
-    if (!stage_gather(&r->stage, answer) || !stage_wait_healthy(&r->stage, answer) || !break_everything(r)) {
+    if (!stage_gather(&r->stage, answer) || !stage_wait_healthy(&r->stage, answer) ||
+        !stage_draw_policies(&r->stage, false, answer) || !break_everything(r)) {
         return false;
     }
     sim_note(r->stage.swarm.sim, "healed");
     /* Each of these is worth knowing even if one before it failed; the first one is the reason. */
     bool good = stage_wait_healthy(&r->stage, answer) && stage_write_all(&r->stage, answer) &&
                 stage_read_all_back(&r->stage, first, answer) && stage_list_all(&r->stage, answer) &&
-                stage_still_admits(&r->stage, answer);
+                stage_still_admits(&r->stage, answer) && stage_draw_policies(&r->stage, true, answer);
     good = stage_check_history(&r->stage) && good;
     good = stage_check_spaces(&r->stage, &r->spaces) && good;
     return good && stage_wait_quiet(&r->stage);

@@ -8,6 +8,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "simnet/swarm/audit.h"
+#include "simnet/swarm/storage.h"
 
 _Static_assert(RUN_USERS_MAX == WORKLOAD_USERS_MAX, "as many selections as users");
 
@@ -20,6 +21,8 @@ _Static_assert(RUN_USERS_MAX == WORKLOAD_USERS_MAX, "as many selections as users
 /* For what waits for a reference to be two minutes old, by clocks that may differ by six. */
 #define QUIET_US (720 * (uint64_t)SIM_SECOND)
 #define POLL_US SIM_SECOND
+#define POLICY_STREAM 42
+#define LAST_POLICY_MS (2 * (uint64_t)SIM_WALL_START_MS) /* later than any faulty clock */
 
 /* The first trouble is the reason. Always false. */
 bool stage_fail(struct stage *t, const char *format, ...) {
@@ -294,6 +297,25 @@ static bool forget_bounds(struct stage *t, struct user_result *answer) {
             return stage_fail(t, "node %" PRIu32 " cannot forget the settings of a bucket: %s: %.80s", number,
                               err_name(answer->status), answer->message);
         }
+    }
+    return true;
+}
+
+bool stage_draw_policies(struct stage *t, bool last, struct user_result *answer) {
+    struct prng prng;
+    prng_init(&prng, t->swarm.seed, PRNG_SCENARIO, (uint64_t)last << 32 | POLICY_STREAM);
+    t->checking = RUN_WRITING;
+    for (uint32_t i = 0; i < STORAGE_BUCKETS && t->swarm.coded; i++) {
+        struct user_request q = {0};
+        storage_draw(i, &prng, &q);
+        q.storage.changed_ms = last ? LAST_POLICY_MS : 0;
+        if (!stage_ask(t, stage_next(t, 0), &q, answer)) {
+            return false;
+        }
+        if (answer->status != 0 && (answer->status != ERR_VERSION || !t->swarm.mixed)) {
+            return stage_fail(t, "cannot set a storage policy: %s: %.80s", err_name(answer->status), answer->message);
+        }
+        storage_record(&t->swarm, &q, answer->status);
     }
     return true;
 }

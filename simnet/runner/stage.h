@@ -45,6 +45,8 @@ bool stage_gather(struct stage *t, struct user_result *answer);
 
 /* Every node sees every arc healthy and every member alive, in time. */
 bool stage_wait_healthy(struct stage *t, struct user_result *answer);
+/* In a run with storage policies, gives each bucket a random one. The last ones override all earlier requests. */
+bool stage_draw_policies(struct stage *t, bool last, struct user_result *answer);
 /* A small and a large file through every node: each write succeeds, at once. */
 bool stage_write_all(struct stage *t, struct user_result *answer);
 /* Every name through every node. */

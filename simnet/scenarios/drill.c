@@ -8,6 +8,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/store/store.h"
+#include "simnet/swarm/storage.h"
 #include "simnet/world/content.h"
 #include "simnet/world/sim.h"
 
@@ -225,9 +226,10 @@ static void on_done(void *ctx, const struct user_result *result) {
 
 static struct drill_call *begin_call(struct drill *d, uint32_t node, const struct user_request *request) {
     static const char *const kinds[] = {
-        [USER_PUT] = "put",   [USER_GET] = "get",       [USER_REMOVE] = "remove",     [USER_LIST] = "list",
-        [USER_STAT] = "stat", [USER_STATUS] = "status", [USER_INVITE] = "invite",     [USER_MEMBER] = "member",
-        [USER_MOVE] = "move", [USER_RESTORE] = "undo",  [USER_REPLICAS] = "replicas", [USER_BUCKET] = "bucket"};
+        [USER_PUT] = "put",        [USER_GET] = "get",       [USER_REMOVE] = "remove",     [USER_LIST] = "list",
+        [USER_STAT] = "stat",      [USER_STATUS] = "status", [USER_INVITE] = "invite",     [USER_MEMBER] = "member",
+        [USER_MOVE] = "move",      [USER_RESTORE] = "undo",  [USER_REPLICAS] = "replicas", [USER_BUCKET] = "bucket",
+        [USER_STORAGE] = "storage"};
     if (failed(d) || node == 0) {
         return NULL;
     }
@@ -319,6 +321,15 @@ int drill_bucket(struct drill *d, uint32_t node, const char *name, const struct 
     struct user_request q = {.kind = USER_BUCKET, .bucket = *settings};
     snprintf(q.name, sizeof(q.name), "%s", name);
     return finish(d, begin_call(d, node, &q));
+}
+
+int drill_storage(struct drill *d, uint32_t node, const char *bucket, const struct storage_policy *policy) {
+    struct user_request q = {.kind = USER_STORAGE, .storage = *policy};
+    snprintf(q.name, sizeof(q.name), "%s/", bucket);
+    int status = finish(d, begin_call(d, node, &q));
+    storage_record(&d->stage.swarm, &q, status);
+    d->stage.swarm.coded = true;
+    return status;
 }
 
 int drill_set(struct drill *d, uint32_t node, uint32_t member, const struct member_settings *settings) {

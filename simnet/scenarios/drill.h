@@ -79,6 +79,7 @@ int drill_get(struct drill *d, uint32_t node, const char *name);
 int drill_keep(struct drill *d, uint32_t node, const char *name);
 int drill_restore(struct drill *d, uint32_t node, const struct drill_call *put); /* what it has stored */
 int drill_bucket(struct drill *d, uint32_t node, const char *name, const struct bucket_settings *settings);
+int drill_storage(struct drill *d, uint32_t node, const char *bucket, const struct storage_policy *policy);
 int drill_set(struct drill *d, uint32_t node, uint32_t member, const struct member_settings *settings);
 int drill_replicas(struct drill *d, uint32_t node, uint32_t replicas);
 int drill_member(struct drill *d, uint32_t node, enum client_action action, uint32_t member, bool force);

@@ -327,7 +327,18 @@
     X(pipelines, "pipelines", "I13, programs that send the next file without waiting for their answer")               \
     X(remote_login, "remote-login", "a login that works on every node at once, false keys, and a failed node")        \
     X(remote_rights, "remote-rights", "a client with prefixes: listings, compose and deduplication")                  \
-    X(remote_revoked, "remote-revoked", "a revocation while a node is cut off, and a restart of all nodes")
+    X(remote_revoked, "remote-revoked", "a revocation while a node is cut off, and a restart of all nodes")           \
+    X(coded_write, "coded-write", "coded writes while one voter is down, full or slow: never k shards")               \
+    X(coded_mark, "coded-mark", "a conversion while a reachable voter lacks the chunk")                               \
+    X(coded_full_disk, "coded-full-disk", "a conversion on full disks, and its reversal")                             \
+    X(coded_shared, "coded-shared", "a put and a copy of coded content into a replicated bucket")                     \
+    X(coded_late_swap, "coded-late-swap", "a copy that could become a shard after another voter has lost its disk")   \
+    X(coded_wrong_shard, "coded-wrong-shard", "a peer's shard with a valid checksum, for a node with an intact one")  \
+    X(coded_move, "coded-move", "a joint configuration whose new voter lacks its shard")                              \
+    X(coded_shrink, "coded-shrink", "five voters become four while one that stays lacks its shard")                   \
+    X(coded_replicas, "coded-replicas", "replica counts of 5, 3, 2 and 5 with coded data")                            \
+    X(coded_drain, "coded-drain", "a drain from three nodes to two, without and with space to decode")                \
+    X(coded_may_stop, "coded-may-stop", "ok-to-stop and remove with a quorum of voters but too few shards")
 
 #define SCENARIO_FUNCTION(function, name, attacks) void scenario_##function(struct script *s);
 SCENARIOS_OF_CORES(SCENARIO_FUNCTION)

@@ -15,8 +15,11 @@
 #include "node/store/store.h"
 #include "simnet/swarm/holdings.h"
 #include "simnet/swarm/machines.h"
+#include "simnet/swarm/storage.h"
+#include "simnet/swarm/witness.h"
 
 #define AUDIT_ROWS_MAX (1u << 22)
+#define BUCKET_SIZE_MASK 0x3f /* of the byte after the position in a name's key */
 
 /* A growing list of (digest, version), to be sorted and searched. */
 struct pair {
@@ -33,9 +36,11 @@ struct audit {
     struct swarm *swarm;
     char *message;
     size_t message_size;
-    struct pairs live;   /* what live versions need; each version once with a zero digest, too */
-    struct pairs *refs;  /* by node: references on its disk */
-    struct pairs *bytes; /* by node: chunks on its disk, with zero versions */
+    struct pairs live; /* what live versions need; each version once with a zero digest, too */
+    struct pairs needs[STORAGE_NEEDS_EITHER + 1]; /* chunks by the form that a live version asks for */
+    struct slice bucket;                          /* of the row that is being read */
+    struct pairs *refs;                           /* by node: references on its disk */
+    struct pairs *bytes;                          /* by node: chunks on its disk, with zero versions */
 };
 
 static bool trouble(struct audit *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -184,7 +189,10 @@ static bool add_list(struct audit *a, const struct version *v, const struct chun
 static bool add_needed(struct audit *a, const struct version *v, const struct chunk_ref *chunks, uint32_t count) {
     bool good = true;
     for (uint32_t i = 0; i < count && good; i++) {
+        uint64_t size = chunk_ref_is_list(&chunks[i]) ? 0 : chunks[i].size; /* Lists stay whole. */
         pairs_add(&a->live, &chunks[i].digest, v);
+        pairs_add(&a->needs[storage_need_of(a->swarm, (const char *)a->bucket.bytes, a->bucket.size, size)],
+                  &chunks[i].digest, NULL);
         good = !chunk_ref_is_list(&chunks[i]) || add_list(a, v, &chunks[i]);
     }
     return good;
@@ -201,6 +209,7 @@ static bool read_names(struct audit *a, uint32_t i, struct txn *t, enum txn_tabl
             return trouble(a, "node %" PRIu32 ": a name that cannot be decoded", i + 1);
         }
         pairs_add(&a->live, NULL, &row->version);
+        a->bucket = (struct slice){key.bytes + sizeof(uint64_t) + 1, key.bytes[sizeof(uint64_t)] & BUCKET_SIZE_MASK};
         if (!row->is_inline && !add_needed(a, &row->version, row->chunks, row->chunk_count)) {
             return trouble(a, "node %" PRIu32 ": a list of chunks of a live version is nowhere to be had", i + 1);
         }
@@ -365,6 +374,31 @@ static bool live_is_referenced(struct audit *a) {
     return true;
 }
 
+/* One file that needs full copies keeps a shared chunk whole. */
+static bool forms_are_settled(struct audit *a) {
+    struct swarm *w = a->swarm;
+    char word[HEX_SIZE(6)];
+    for (int need = 0; need <= STORAGE_NEEDS_EITHER; need++) {
+        pairs_sort(&a->needs[need]);
+    }
+    for (int need = 0; need <= STORAGE_NEEDS_EITHER; need++) {
+        for (size_t i = 0; i < a->needs[need].count; i++) {
+            const struct digest *d = &a->needs[need].items[i].digest;
+            bool repeated = i > 0 && digest_equal(d, &a->needs[need].items[i - 1].digest);
+            bool overruled = (need != STORAGE_NEEDS_COPIES && pairs_have(&a->needs[STORAGE_NEEDS_COPIES], d, NULL)) ||
+                             (need == STORAGE_NEEDS_SHARDS && pairs_have(&a->needs[STORAGE_NEEDS_EITHER], d, NULL));
+            const struct raft_config *config = witness_config(w->witness, 1 + ring_arc(ring_position(d), w->bits));
+            const char *wrong =
+                repeated || overruled ? NULL : storage_check_forms(w, config, d, (enum storage_need)need);
+            if (wrong) {
+                digest_word(d, word);
+                return trouble(a, "chunk %s %s", word, wrong);
+            }
+        }
+    }
+    return true;
+}
+
 static bool audit_run(struct audit *a) {
     struct chunk_ref *space = calloc(COMMAND_CHUNKS_MAX, sizeof(*space));
     struct name_row *row = calloc(1, sizeof(*row));
@@ -385,7 +419,7 @@ static bool audit_run(struct audit *a) {
     for (uint32_t i = 0; i < a->swarm->count && good; i++) {
         good = a->swarm->nodes[i].left || node_is_consistent(a, i);
     }
-    good = good && live_is_referenced(a);
+    good = good && live_is_referenced(a) && forms_are_settled(a);
     free(space);
     free(row);
     return good;
@@ -405,6 +439,9 @@ bool audit_swarm(struct swarm *w, char *message, size_t message_size) {
     free(a.refs);
     free(a.bytes);
     free(a.live.items);
+    for (int need = 0; need <= STORAGE_NEEDS_EITHER; need++) {
+        free(a.needs[need].items);
+    }
     return good;
 }
 

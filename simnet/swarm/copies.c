@@ -49,7 +49,8 @@ static bool spare(struct swarm *w, uint32_t host, const struct digest *d) {
     for (uint32_t i = 0; i < c->count; i++) {
         uint32_t other = copies_host(w, c->replicas[i].node);
         bool votes = (c->replicas[i].flags & RAFT_VOTER) != 0;
-        struct holding h = votes && other != 0 && other != host ? holdings_read(w, other, d) : (struct holding){0};
+        struct disk_holding h =
+            votes && other != 0 && other != host ? holdings_read(w, other, d) : (struct disk_holding){0};
         voters += votes;
         others.full += h.intact && h.form == HOLDING_FULL;
         if (h.intact && h.form == HOLDING_SHARD) {

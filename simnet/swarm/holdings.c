@@ -12,12 +12,20 @@ static struct txn *begin_read(struct swarm *w, uint32_t host) {
     return t;
 }
 
-enum holding_form holdings_form(struct swarm *w, uint32_t host, const struct digest *d) {
+static struct disk_holding read_form(struct swarm *w, uint32_t host, const struct digest *d) {
     struct txn *t = begin_read(w, host);
     enum chunk_form form = CHUNK_WHOLE;
     int rc = chunk_form_of(t, d, &form);
     store_abort(t);
-    return rc != 0 ? HOLDING_NONE : form == CHUNK_SHARD ? HOLDING_SHARD : HOLDING_FULL;
+    if (rc != 0) {
+        return (struct disk_holding){.form = HOLDING_NONE};
+    }
+    return (struct disk_holding){.form = form == CHUNK_SHARD ? HOLDING_SHARD : HOLDING_FULL,
+                                 .compressed = form == CHUNK_ZSTD};
+}
+
+enum holding_form holdings_form(struct swarm *w, uint32_t host, const struct digest *d) {
+    return read_form(w, host, d).form;
 }
 
 static bool has_digest(const uint8_t *bytes, size_t size, const struct digest *d) {
@@ -44,8 +52,8 @@ static bool read_shard(struct swarm *w, uint32_t host, const struct digest *d, u
     return rc == 0 && form == CHUNK_SHARD && erasure_parse(space, size, out) && out->chunk_size <= CHUNK_STORED_MAX;
 }
 
-struct holding holdings_read(struct swarm *w, uint32_t host, const struct digest *d) {
-    struct holding h = {.form = holdings_form(w, host, d)};
+struct disk_holding holdings_read(struct swarm *w, uint32_t host, const struct digest *d) {
+    struct disk_holding h = read_form(w, host, d);
     struct erasure_shard shard;
     size_t size = 0;
     uint8_t *space = malloc(CHUNK_STORED_MAX);
@@ -53,7 +61,7 @@ struct holding holdings_read(struct swarm *w, uint32_t host, const struct digest
     if (h.form == HOLDING_FULL) {
         h.intact = read_full(w, host, d, space, &size);
     } else if (h.form == HOLDING_SHARD && read_shard(w, host, d, space, &shard)) {
-        h = (struct holding){.form = HOLDING_SHARD, .intact = true, .k = shard.k, .index = shard.index};
+        h = (struct disk_holding){.form = HOLDING_SHARD, .intact = true, .k = shard.k, .index = shard.index};
     }
     free(space);
     return h;

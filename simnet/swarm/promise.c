@@ -47,7 +47,7 @@ static void count_voter(struct swarm *w, uint32_t group, const struct raft_repli
     out->in_doubt = out->in_doubt || forgot || w->witness->hosts[host - 1].outlived;
     out->tally.full += form == HOLDING_FULL;
     if (form == HOLDING_SHARD) {
-        struct holding shard = holdings_read(w, holder, d);
+        struct disk_holding shard = holdings_read(w, holder, d);
         out->has_shards = true;
         out->tally.unknown += !shard.intact;
         if (shard.intact) {

@@ -14,6 +14,7 @@
 #include "simnet/swarm/machines.h"
 #include "simnet/swarm/nat.h"
 #include "simnet/swarm/programs.h"
+#include "simnet/swarm/storage.h"
 #include "simnet/swarm/tuning.h"
 #include "simnet/swarm/witness.h"
 #include "simnet/world/sim.h"
@@ -126,6 +127,7 @@ static void tune(const struct swarm *w, uint32_t host, struct node_tuning *t) {
     if (w->read_lease) {
         node_tuning_lease(t);
     }
+    t->chunks.code_min_bytes = w->code_min_bytes;
     t->detour_ms = w->no_detours ? UINT32_MAX : t->detour_ms;
     t->files.settle_ms = w->settle_ms != 0 ? w->settle_ms : t->files.settle_ms;
     t->members.join_after_ms = w->join_after_ms != 0 ? w->join_after_ms : t->members.join_after_ms;
@@ -395,6 +397,7 @@ void swarm_init(struct swarm *w, const struct swarm_options *options) {
     w->read_lease = options->read_lease;
     programs_init(w, options);
     nat_init(w, options);
+    storage_init(w, options);
     if (options->odd ? tuning_near(options->seed) : options->near) {
         sim_set_near(w->sim);
     }

@@ -11,6 +11,7 @@
 #include "simnet/world/sim.h"
 
 #define SWARM_MESSAGE_SIZE 256
+#define SWARM_POLICIES_MAX 8
 
 struct forger;
 struct forger_script;
@@ -59,6 +60,11 @@ struct swarm_damage {
     struct digest digest;
 };
 
+struct swarm_policy { /* see storage.h */
+    char bucket[NAME_BUCKET_MAX + 1];
+    bool known, coded;
+};
+
 struct swarm {
     struct sim *sim;
     struct swarm_node *nodes; /* index number - 1 */
@@ -67,7 +73,9 @@ struct swarm {
     uint32_t machines; /* see machines.h */
     uint8_t id[32];    /* of the swarm, once it is founded */
     uint64_t seed, capacity, settle_ms, scrub_ms, compare_ms, out_after_ms, join_after_ms;
-    uint32_t intake_bytes, list_chunks;
+    uint32_t intake_bytes, list_chunks, code_min_bytes;
+    struct swarm_policy policies[SWARM_POLICIES_MAX];
+    uint32_t policy_count;
     bool odd, read_lease, no_detours;
     bool founded;
     bool coded;            /* users may set buckets to be coded or compressed */

@@ -64,6 +64,7 @@ static void draw_own(struct node_tuning *t, struct prng *p) {
     t->spaces.page_rows = odd32(p, t->spaces.page_rows, 1, 4);
     t->unused_ms = odd32(p, t->unused_ms, 200, 10000);
     t->chunks.hash_lanes = odd32(p, t->chunks.hash_lanes, 1, DIGEST_BATCH);
+    t->files.convert_every_ms = odd64(p, t->files.convert_every_ms, 1000, 10000);
 }
 
 void tuning_usual(struct node_tuning *out) {

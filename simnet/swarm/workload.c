@@ -9,6 +9,8 @@
 #include "crypto/errors.h"
 #include "node/base/container.h"
 #include "node/machine/command.h"
+#include "simnet/swarm/storage.h"
+#include "simnet/world/content.h"
 #include "simnet/world/sim.h"
 
 #define KIB 1024u
@@ -25,6 +27,8 @@
 #define SLOW_US (TIMEOUT_US / 2) /* so long at most */
 #define AGAIN_CHANCE 250000      /* by so many millionths of the puts, */
 #define AGAIN_RUNS 500000        /* in so many millionths of the runs */
+#define POLICY_CHANCE 15000      /* millionths of the requests, in a run with storage policies */
+#define SPARSE_CHANCE 300000     /* and of its contents */
 #define LINE_SIZE 320
 
 /* Streams of random numbers of the purpose PRNG_SCENARIO + 2: what the users are like is 0, the others by index. */
@@ -109,10 +113,16 @@ static uint32_t draw_name(struct worker *w) {
     return *name;
 }
 
+static uint64_t draw_content(const struct workload *l, struct prng *p) {
+    uint64_t content = prng_u64(p);
+    bool is_sparse = l->swarm->coded && prng_chance(p, SPARSE_CHANCE);
+    return is_sparse ? content_sparse(content, (unsigned)prng_range(p, 1, 6)) : content;
+}
+
 static void draw_put(struct worker *w, uint64_t size) {
     struct user_request *q = &w->request;
     q->kind = USER_PUT;
-    q->content = prng_u64(&w->prng);
+    q->content = draw_content(w->load, &w->prng);
     q->size = size;
     w->load->bytes_put += size;
     if (prng_chance(&w->prng, SLOW_CHANCE)) {
@@ -129,7 +139,7 @@ static void draw_again(struct worker *w) {
     }
     draw_stream(w->load, STREAM_CONTENT + prng_below(&w->prng, CONTENTS), &p);
     w->load->bytes_put -= q->size;
-    q->content = prng_u64(&p);
+    q->content = draw_content(w->load, &p);
     q->size = prng_range(&p, INLINE_MAX + 1, KEEPSAKE_SIZE_MAX);
     w->load->bytes_put += q->size;
 }
@@ -181,6 +191,10 @@ static void draw_request(struct worker *w) {
         return;
     }
     w->name = draw_name(w);
+    if (l->swarm->coded && prng_chance(&w->prng, POLICY_CHANCE)) {
+        storage_draw((uint32_t)prng_below(&w->prng, STORAGE_BUCKETS), &w->prng, q);
+        return;
+    }
     snprintf(q->name, sizeof(q->name), "%s", l->history->names[w->name].text);
     if (at < 42) {
         draw_put(w, draw_size(&w->prng));
@@ -210,9 +224,9 @@ static void draw_request(struct worker *w) {
 
 static const char *kind_name(enum user_kind kind) {
     static const char *const names[] = {
-        [USER_PUT] = "put",       [USER_GET] = "get",      [USER_REMOVE] = "remove",
-        [USER_LIST] = "list",     [USER_STAT] = "stat",    [USER_STATUS] = "status",
-        [USER_INVITE] = "invite", [USER_RESTORE] = "undo", [USER_BUCKET] = "bucket",
+        [USER_PUT] = "put",       [USER_GET] = "get",         [USER_REMOVE] = "remove", [USER_LIST] = "list",
+        [USER_STAT] = "stat",     [USER_STATUS] = "status",   [USER_INVITE] = "invite", [USER_RESTORE] = "undo",
+        [USER_BUCKET] = "bucket", [USER_STORAGE] = "storage",
     };
     CHECK((size_t)kind < sizeof(names) / sizeof(names[0]));
     return names[kind];
@@ -237,9 +251,13 @@ static void tell_request(struct worker *w, uint32_t host) {
     const struct user_request *q = &w->request;
     static const char *const conditions[] = {
         [CLIENT_ANY] = "", [CLIENT_ABSENT] = " if absent", [CLIENT_MATCH] = " if unchanged"};
-    char size[40] = "";
+    char size[64] = "";
     if (q->kind == USER_PUT) {
         snprintf(size, sizeof(size), ", %" PRIu64 " bytes%s", q->size, q->pieces > 0 ? " in pieces" : "");
+    }
+    if (q->kind == USER_STORAGE) {
+        snprintf(size, sizeof(size), ", class %u after %" PRIu64 " ms, zstd %u", q->storage.storage_class,
+                 q->storage.after_ms, q->storage.compression);
     }
     tell(w, "%s '%s'%s%s at node %" PRIu32, kind_name(q->kind), q->name, size, conditions[q->condition], host);
 }
@@ -314,7 +332,7 @@ static void take_listing(struct worker *w, const struct user_result *r) {
 }
 
 static bool is_of_name(enum user_kind kind) {
-    return kind != USER_LIST && kind != USER_BUCKET;
+    return kind != USER_LIST && kind != USER_BUCKET && kind != USER_STORAGE;
 }
 
 static void on_done(void *ctx, const struct user_result *result) {
@@ -403,7 +421,7 @@ void workload_init(struct workload *l, struct swarm *w, struct history *h) {
     for (uint32_t i = 0; i < l->keepsake_count; i++) {
         l->keepsakes[i] = new_name(l, &prng);
     }
-    l->again = prng_chance(&prng, AGAIN_RUNS);
+    l->again = prng_chance(&prng, AGAIN_RUNS) || w->coded;
     for (uint32_t i = 0; i < l->users; i++) {
         l->workers[i].load = l;
         l->workers[i].user = i + 1;

@@ -11,10 +11,20 @@
 #define CHUNK_MAX (1u << 20)
 #define CHUNK_MARK 16 /* bytes before a chunk's own: "SHC1", four of zero, its length in eight */
 #define ENTRY 36
+#define SPARSE_SHIFT 32 /* 3 bits from here count the random bytes, and the next 28 hold SPARSE_TAG */
+#define SPARSE_MASK (UINT64_C(0x7fffffff) << SPARSE_SHIFT)
+#define SPARSE_TAG UINT64_C(0x5a5a5a5)
+
+uint64_t content_sparse(uint64_t number, unsigned random_bytes) {
+    CHECK(random_bytes > 0 && random_bytes < WORD);
+    return (number & ~SPARSE_MASK) | (SPARSE_TAG << 3 | random_bytes) << SPARSE_SHIFT;
+}
 
 static uint64_t word_at(uint64_t number, uint64_t index) {
     index = number & CONTENT_REPEATS ? index % (CHUNK_MAX / WORD) : index;
-    return index == 0 ? number : prng_mix(number + index * 0xd1342543de82ef95u);
+    uint64_t sparse = (number & SPARSE_MASK) >> SPARSE_SHIFT;
+    uint64_t kept = sparse >> 3 == SPARSE_TAG ? (UINT64_C(1) << 8 * (sparse & 7)) - 1 : UINT64_MAX;
+    return index == 0 ? number : prng_mix(number + index * 0xd1342543de82ef95u) & kept;
 }
 
 void content_fill(uint64_t number, uint64_t offset, uint8_t *out, size_t size) {

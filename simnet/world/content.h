@@ -11,6 +11,8 @@
 
 #define CONTENT_REPEATS (UINT64_C(1) << 63) /* in its number: all of its chunks are alike */
 
+/* A number like this one whose content is compressible: of every 8 bytes, only `random_bytes` (1 to 7) are not zero. */
+uint64_t content_sparse(uint64_t number, unsigned random_bytes);
 /* The bytes [offset, offset + size) of the content with this number. */
 void content_fill(uint64_t number, uint64_t offset, uint8_t *out, size_t size);
 

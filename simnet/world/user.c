@@ -130,6 +130,11 @@ static struct client_message file_request(const struct user_request *q) {
         m.u.bucket.bucket = bucket_of(q->name);
         m.u.bucket.settings = q->bucket;
         break;
+    case USER_STORAGE:
+        m.kind = CLIENT_BUCKET_STORAGE_SET;
+        m.u.bucket.bucket = bucket_of(q->name);
+        m.u.bucket.storage = q->storage;
+        break;
     case USER_MOVE:
     case USER_COPY:
         m.kind = CLIENT_COPY;

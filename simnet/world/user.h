@@ -25,7 +25,8 @@ enum user_kind {
     USER_RESTORE, /* the version `match` */
     USER_UPGRADE,
     USER_REPLICAS,
-    USER_BUCKET /* its settings: the name is that of any file in it */
+    USER_BUCKET, /* its settings: the name is that of any file in it */
+    USER_STORAGE /* the same for its storage policy */
 };
 
 struct user_request {
@@ -47,6 +48,7 @@ struct user_request {
     bool force;
     struct member_settings settings; /* MEMBER: SET */
     struct bucket_settings bucket;
+    struct storage_policy storage;
     enum client_upgrade_action upgrade;
     uint32_t replicas; /* REPLICAS */
     uint32_t failover; /* a second host that the client may use; 0: none */

@@ -1,0 +1,199 @@
+/* Scenarios about writing, converting and sharing erasure-coded chunks. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/base/shard.h"
+#include "simnet/faults/forge.h"
+#include "simnet/scenarios/coded_drill.h"
+#include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/holdings.h"
+
+#define NODES 3
+#define FILES 6
+#define RESPONSE_MS 60000
+#define NO_REUSE_BYTES ((uint64_t)48 << 20) /* so little free space that chunks may not even take freed pages */
+
+static const struct coded_count all_shards = {.shards = NODES}, all_copies = {.copies = NODES};
+
+/* Node 3 cannot store its shard. Two shards must neither be acknowledged, nor be made of the copies later. */
+static struct coded_file put_without_third(struct drill *d, const char *when) {
+    uint64_t fallbacks = coded_metrics(d).chunks_coded_fallbacks;
+    struct coded_file f = coded_put(d);
+    coded_expect_kept(&f, (struct coded_count){.copies = 2}, when);
+    script_arose(d->script, coded_metrics(d).chunks_coded_fallbacks > fallbacks, "a coded write falls back %s", when);
+    return f;
+}
+
+void scenario_coded_write(struct script *s) {
+    struct drill *d = coded_drill(s, NODES, NODES);
+    coded_set_class(d, STORAGE_CODED, 0);
+    coded_fill_disk(d, 3, true);
+    struct coded_file f = put_without_third(d, "while a voter's disk is full");
+    coded_fill_disk(d, 3, false);
+    coded_await(&f, all_shards, "after the voter has free space again");
+
+    drill_crash(d, 3, SIM_CRASH_POWER);
+    f = put_without_third(d, "while a voter is down");
+    drill_start(d, 3);
+    coded_await(&f, all_shards, "after the voter has returned");
+
+    drill_pass(d, 5000);
+    drill_hang_one(d, 3, DISK_CHUNKS, 2 * CODED_PASSES_MS);
+    f = put_without_third(d, "while a voter's disk hangs");
+    coded_await(&f, all_shards, "after the voter's disk has recovered");
+    drill_end(d);
+}
+
+/* Node 3 is reachable and its disk works, but the link is too narrow for it to get the chunk. */
+void scenario_coded_mark(struct script *s) {
+    struct drill *d = coded_drill(s, NODES, NODES);
+    coded_throttle(d, 3, true);
+    struct coded_file f = coded_put(d);
+    coded_set_class(d, STORAGE_CODED, 1);
+    coded_expect_kept(&f, (struct coded_count){.copies = 2}, "while a voter lacks the chunk");
+    script_arose(s, coded_count(&f).copies == 2, "a voter lacks a chunk during the conversion");
+    script_expect(s, coded_metrics(d).chunks_coded == 0, "a chunk is marked although a voter lacks it");
+    coded_throttle(d, 3, false);
+    coded_await(&f, all_shards, "after the voter has fetched the chunk");
+    drill_end(d);
+}
+
+static void fill_all(struct drill *d, bool full) {
+    for (uint32_t node = 1; node <= NODES; node++) {
+        coded_fill_disk(d, node, full);
+    }
+}
+
+void scenario_coded_full_disk(struct script *s) {
+    struct drill *d = coded_drill(s, NODES, NODES);
+    struct coded_file files[FILES];
+    for (uint32_t i = 0; i < FILES; i++) {
+        files[i] = coded_put(d);
+        coded_await(&files[i], all_copies, "before the conversion");
+    }
+    fill_all(d, true);
+    drill_pass(d, 2000);
+    script_arose(s, drill_put(d, 2, "more", CODED_FILE_SIZE) == ERR_NO_SPACE, "all disks are full");
+    coded_set_class(d, STORAGE_CODED, 1);
+    for (uint32_t i = 0; i < FILES; i++) {
+        coded_await(&files[i], all_shards, "converting on full disks");
+    }
+    coded_set_class(d, STORAGE_REPLICATED, 0);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        sim_disk_fill(drill_host(d, node), NO_REUSE_BYTES);
+    }
+    coded_expect_kept(&files[0], all_shards, "decoding on full disks");
+    struct metrics m = coded_metrics(d);
+    script_arose(s, m.chunks_coded == 0 && coded_count(&files[0]).copies == 0, "decoding waits for free space");
+    for (uint32_t i = 0; i < FILES && !s->failed; i++) {
+        script_expect(s, drill_get(d, 1 + i % NODES, files[i].put->request.name) == 0,
+                      "a file that waits to be decoded cannot be read");
+    }
+    fill_all(d, false);
+    for (uint32_t i = 0; i < FILES; i++) {
+        coded_await(&files[i], all_copies, "decoding with free space");
+    }
+    drill_end(d);
+}
+
+static void expect_done(struct drill *d, const struct drill_call *call, const char *what) {
+    script_expect(d->script, drill_heard(d, call, RESPONSE_MS) && call->result.status == 0, "%s fails", what);
+}
+
+/* The second put finds its chunk stored, so the third one asks the replicas before it sends any bytes. */
+void scenario_coded_shared(struct script *s) {
+    const struct user_request copy = {.kind = USER_COPY, .name = CODED_BUCKET "/again", .after = "copies/whole"};
+    struct drill *d = coded_drill(s, NODES, NODES);
+    struct drill_aside *copied = drill_alloc(d, sizeof(*copied));
+    struct coded_file f = coded_put_shards(d, NODES);
+    expect_done(d, drill_ask_same(d, 1, f.put, copy.name), "a second put of coded content");
+    script_arose(s, coded_metrics(d).chunks_spared_bytes > 0 && coded_count(&f).copies == 0,
+                 "a put is deduplicated against shards");
+    expect_done(d, drill_ask_same(d, 1, f.put, "whole"), "a put of coded content into a replicated bucket");
+    coded_expect_kept(&f, (struct coded_count){.copies = 2}, "after a put into a replicated bucket");
+    coded_await(&f, all_copies, "after a put into a replicated bucket");
+    expect_done(d, drill_ask(d, 2, USER_REMOVE, "whole", 0, CLIENT_ANY), "a removal");
+    coded_await(&f, all_shards, "after the replicated file is removed");
+    drill_aside(d, 3, &copy, copied);
+    drill_await(d, copied);
+    script_expect(s, copied->heard && copied->result.status == 0, "a coded file cannot be copied");
+    coded_await(&f, all_copies, "after a copy into a replicated bucket");
+    drill_end(d);
+}
+
+static bool has_a_shard(const void *ctx) {
+    return coded_count(ctx).shards > 0;
+}
+
+/* A mark proves that every voter had the chunk, not that it still has. */
+void scenario_coded_late_swap(struct script *s) {
+    struct drill *d = coded_drill(s, NODES, NODES);
+    struct coded_file f = coded_put(d);
+    uint32_t late = 0;
+    coded_set_class(d, STORAGE_CODED, 1);
+    bool converting = drill_until(d, CODED_PASSES_MS, has_a_shard, &f);
+    for (uint32_t node = 1; node <= NODES && converting; node++) {
+        drill_crash(d, node, SIM_CRASH_POWER);
+        late = holdings_form(&d->stage.swarm, node, &f.digest) == HOLDING_FULL ? node : late;
+    }
+    script_arose(s, late != 0, "the power fails after the first swap of a chunk and before the last");
+    uint32_t lost = drill_other(d, late, 0);
+    coded_lose_chunks(d, lost);
+    drill_start(d, late);
+    drill_start(d, drill_other(d, late, lost));
+    coded_expect_kept(&f, (struct coded_count){.copies = 1, .shards = 1}, "while a voter is lost");
+    drill_start(d, lost);
+    coded_await(&f, all_shards, "after the repair");
+    drill_end(d);
+}
+
+struct forged_put {
+    bool done;
+    int status;
+};
+
+static void forged_put_done(void *ctx, int status, const uint8_t *body, size_t size) {
+    (void)body;
+    (void)size;
+    *(struct forged_put *)ctx = (struct forged_put){.done = true, .status = status};
+}
+
+static bool is_done(const void *ctx) {
+    return ((const struct forged_put *)ctx)->done;
+}
+
+/* The shard has the receiver's slot and a valid checksum, but is cut from other bytes. */
+static void send_wrong_shard(const struct coded_file *f, uint32_t to, struct forged_put *result) {
+    struct swarm *w = &f->drill->stage.swarm;
+    const struct disk_holding own = holdings_read(w, to, &f->digest);
+    struct chunk_put_request request = {.group = CODED_GROUP, .digest = f->digest, .form = CHUNK_SHARD};
+    uint8_t *chunk = calloc(1, CHUNK_STORED_MAX), *shard = malloc(SHARD_SIZE_MAX);
+    struct buf body;
+    CHECK(chunk && shard);
+    memcpy(request.version, f->put->result.version, sizeof(request.version));
+    request.size = shard_cut(&f->digest, chunk, CHUNK_HEADER_SIZE + CODED_FILE_SIZE, own.k, own.index, shard);
+    request.bytes = shard;
+    buf_init(&body, PEER_BODY_MAX);
+    chunk_put_encode(&request, &body);
+    peers_request(forge_peers(w, 1), swarm_node(w, to)->number, LANE_BULK, OP_CHUNK_PUT, &body, RESPONSE_MS,
+                  forged_put_done, result);
+    buf_release(&body);
+    free(chunk);
+    free(shard);
+}
+
+void scenario_coded_wrong_shard(struct script *s) {
+    struct drill *d = coded_drill(s, NODES, NODES);
+    struct coded_file f = coded_put_shards(d, NODES);
+    for (uint32_t to = 2; to <= NODES && !s->failed; to++) {
+        struct forged_put *result = drill_alloc(d, sizeof(*result));
+        send_wrong_shard(&f, to, result);
+        bool responded = drill_until(d, RESPONSE_MS, is_done, result);
+        script_expect(s, holdings_verify(&d->stage.swarm, to, &f.digest), "a peer's shard has replaced an intact one");
+        script_arose(s, responded && result->status == ERR_EXISTS, "a wrong shard reaches the store: %s",
+                     err_name(result->status));
+    }
+    drill_end(d);
+}

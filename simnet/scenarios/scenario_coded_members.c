@@ -1,0 +1,159 @@
+/* Scenarios about erasure-coded chunks while the voters change, and about the checks of operators' requests. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "dht/placement.h"
+#include "simnet/scenarios/coded_drill.h"
+#include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/copies.h"
+#include "simnet/swarm/holdings.h"
+
+#define CHANGE_MS 60000
+#define RACING_PUTS 12
+#define LARGE_FILE_SIZE ((uint64_t)15 << 20)
+#define SMALL_CAPACITY ((uint64_t)16 << 20) /* enough for half of the large file, but not for all of it */
+
+static bool is_joint(const void *ctx) {
+    struct drill *d = ((const struct coded_file *)ctx)->drill;
+    struct groups_info info = drill_info(d, stage_leader(&d->stage, CODED_GROUP), CODED_GROUP);
+    return info.here && raft_config_joint(&info.config);
+}
+
+/* A host that keeps the arc with this many replicas. */
+static uint32_t placed_host(struct drill *d, uint32_t replicas) {
+    struct swarm *w = &d->stage.swarm;
+    struct placement *placement = NULL;
+    const uint32_t *nodes = NULL;
+    if (d->script->failed) {
+        return 0;
+    }
+    CHECK(placement_new(node_members(swarm_node(w, 1)->node), w->bits, replicas, &placement) == 0);
+    CHECK(placement_of(placement, 0, &nodes) == replicas);
+    uint32_t host = copies_host(w, nodes[replicas - 1]);
+    placement_free(placement);
+    return host;
+}
+
+/* The node runs without its shard, and has no space to repair it. */
+static void take_shard(struct drill *d, uint32_t node) {
+    coded_lose_chunks(d, node);
+    coded_fill_disk(d, node, true);
+    drill_start(d, node);
+}
+
+/* The two voters that stay are a majority of the new ones, and hold exactly k shards. */
+void scenario_coded_move(struct script *s) {
+    struct drill *d = coded_drill(s, 4, 3);
+    struct coded_file f = coded_put_shards(d, 3);
+    struct drill_aside *drained = drill_alloc(d, sizeof(*drained));
+    const struct user_request drain = {.kind = USER_MEMBER, .action = CLIENT_DRAIN, .member = 3};
+    drill_join(d, 4, 1);
+    if (!drill_until(d, 15000, is_joint, &f)) { /* The placement has kept the arc on the founders. */
+        drill_aside(d, 1, &drain, drained);
+    }
+    script_arose(s, drill_until(d, CHANGE_MS, is_joint, &f), "a new voter replaces another");
+    take_shard(d, 4);
+    coded_expect_kept(&f, (struct coded_count){.shards = 3}, "while the new voter lacks its shard");
+    script_arose(s, holdings_form(&d->stage.swarm, 4, &f.digest) == HOLDING_NONE, "the new voter lacks its shard");
+    coded_fill_disk(d, 4, false);
+    drill_end(d);
+}
+
+/* Five and four voters both have k = 3, and three of the four are a majority. */
+void scenario_coded_shrink(struct script *s) {
+    struct drill *d = coded_drill(s, 5, 5);
+    struct coded_file f = coded_put_shards(d, 5);
+    uint32_t victim = placed_host(d, 4);
+    take_shard(d, victim);
+    drill_pass(d, 5000);
+    script_expect(s, drill_replicas(d, drill_other(d, victim, 0), 4) == 0, "the replica count cannot be lowered");
+    coded_expect_kept(&f, (struct coded_count){.shards = 4}, "while a voter that stays lacks its shard");
+    script_arose(s, placed_host(d, 4) == victim && coded_count(&f).shards == 4, "a voter that stays lacks its shard");
+    coded_fill_disk(d, victim, false);
+    drill_end(d);
+}
+
+static void set_replicas(const struct coded_file *f, uint32_t replicas, struct coded_count wanted) {
+    char when[64];
+    snprintf(when, sizeof(when), "with %" PRIu32 " replicas", replicas);
+    int rc = drill_replicas(f->drill, 1, replicas);
+    script_expect(f->drill->script, rc == 0, "the replica count cannot be changed: %s", err_name(rc));
+    coded_await(f, wanted, when);
+}
+
+/* The promises are checked at each configuration on the way. Marks of coded writes race with the step below three. */
+void scenario_coded_replicas(struct script *s) {
+    struct drill *d = coded_drill(s, 5, 5);
+    struct coded_file f = coded_put_shards(d, 5);
+    set_replicas(&f, 3, (struct coded_count){.shards = 3});
+    script_expect(s, s->failed || holdings_read(&d->stage.swarm, placed_host(d, 3), &f.digest).k == 2,
+                  "three replicas keep the code of five");
+    for (uint32_t i = 0; i < RACING_PUTS; i++) {
+        char name[USER_NAME_SIZE];
+        snprintf(name, sizeof(name), CODED_BUCKET "/racing %" PRIu32, i);
+        (void)drill_ask(d, 1 + i % 5, USER_PUT, name, CODED_FILE_SIZE, CLIENT_ANY);
+        drill_pass(d, 2);
+    }
+    set_replicas(&f, 2, (struct coded_count){.copies = 2});
+    set_replicas(&f, 5, (struct coded_count){.shards = 5});
+    drill_end(d);
+}
+
+/* Any two of the three nodes include one of these. */
+static void set_capacities(struct drill *d, uint64_t bytes) {
+    const struct member_settings settings = {.which = SETTING_ALLOWED, .allowed = bytes};
+    for (uint32_t node = 2; node <= 3; node++) {
+        script_expect(d->script, drill_set(d, 1, node, &settings) == 0, "a capacity cannot be set");
+    }
+    drill_pass(d, 3000);
+}
+
+static bool has_left(const void *ctx) {
+    return ((const struct swarm_node *)ctx)->left;
+}
+
+void scenario_coded_drain(struct script *s) {
+    struct drill *d = coded_drill(s, 3, 3);
+    struct coded_file f = coded_put_shards(d, 3);
+    script_expect(s, drill_put(d, 1, CODED_BUCKET "/large", LARGE_FILE_SIZE) == 0, "a large put fails");
+    set_capacities(d, SMALL_CAPACITY);
+    int rc = drill_member(d, 1, CLIENT_DRAIN, 3, false);
+    script_expect(s, rc == ERR_NO_SPACE, "a drain whose decoded data does not fit gets %s", err_name(rc));
+    rc = drill_replicas(d, 1, 2);
+    script_expect(s, rc == ERR_NO_SPACE, "a replica count whose decoded data does not fit gets %s", err_name(rc));
+    set_capacities(d, d->stage.swarm.capacity);
+    script_expect(s, drill_member(d, 1, CLIENT_DRAIN, 3, false) == 0, "a drain whose decoded data fits is refused");
+    script_expect(s, drill_until(d, CHANGE_MS, has_left, swarm_node(&d->stage.swarm, 3)), "the drain does not end");
+    struct coded_count count = coded_count(&f);
+    script_expect(s, count.copies == 2, "a drain to two nodes leaves %" PRIu32 " full copies", count.copies);
+    drill_end(d);
+}
+
+/* Node 3 votes and keeps up with the log, but its shard is still on the way. */
+void scenario_coded_may_stop(struct script *s) {
+    struct drill *d = coded_drill(s, 3, 3);
+    struct coded_file f = coded_put_shards(d, 3);
+    script_expect(s, drill_member(d, 1, CLIENT_MAY_STOP, 2, false) == 0, "a node of a healthy swarm may not stop");
+    coded_lose_chunks(d, 3);
+    coded_throttle(d, 3, true);
+    drill_start(d, 3);
+    drill_pass(d, 20000);
+    script_expect(s, drill_member(d, 1, CLIENT_MAY_STOP, 3, false) == 0, "the node without a shard may not stop");
+    script_expect(s, drill_member(d, 1, CLIENT_MAY_STOP, 2, false) == ERR_REFUSED,
+                  "a node may stop although it holds one of the last k shards");
+    script_arose(s, s->failed || strstr(d->calls[d->call_count - 1]->result.message, "too few shards") != NULL,
+                 "the other nodes have a quorum, but too few shards");
+    drill_crash(d, 2, SIM_CRASH_POWER);
+    drill_pass(d, 10000);
+    script_expect(s, drill_member(d, 1, CLIENT_DISMISS, 2, false) == ERR_REFUSED,
+                  "a node is removed although it holds one of the last k shards");
+    drill_start(d, 2);
+    coded_throttle(d, 3, false);
+    coded_await(&f, (struct coded_count){.shards = 3}, "after the repair");
+    drill_pass(d, 15000);
+    script_expect(s, drill_member(d, 1, CLIENT_MAY_STOP, 2, false) == 0, "a node may not stop after the repair");
+    drill_end(d);
+}
