@@ -184,6 +184,7 @@ const struct cli_command command_drain = {
              "The drain waits for another unreachable node only if no reachable node can take its place.\n"
              "Interrupting this command does not stop the drain.\n\n"
              "A drain is refused if no other node is up, or if the remaining nodes have too little free space. If\n"
-             "fewer nodes remain than the configured number of replicas, the swarm keeps fewer replicas.\n",
+             "fewer nodes remain than the configured number of replicas, the swarm keeps fewer replicas. It\n"
+             "first decodes the erasure-coded files that need more replicas, and they must fit too.\n",
     .run = drain_run,
 };

@@ -30,6 +30,17 @@ static int wait_for_leaders(const struct cli_args *args, struct shoal *s, uint32
     return exit_code;
 }
 
+/* Maintenance stops nothing, so too few shards are only a warning. */
+static void warn_of_few_shards(const struct cli_args *args, struct shoal *s, const struct cli_member *member) {
+    const struct shoal_swarm *swarm = NULL;
+    struct shoal_op *op = shoal_status_get(s, true);
+    uint32_t node = 0;
+    if (shoal_status_result(op, &swarm) == 0 && swarm->coded_chunks > 0) {
+        (void)member_change(args, s, member, SHOAL_NODE_CHECK_STOP, NULL, &node);
+    }
+    shoal_op_free(op);
+}
+
 static int maintain_do(const struct cli_args *args, struct shoal *s, const struct cli_member *member,
                        uint64_t lasts_ms) {
     char span[CLOCKS_SPAN_MAX];
@@ -42,6 +53,9 @@ static int maintain_do(const struct cli_args *args, struct shoal *s, const struc
     }
     if (exit_code != CLI_DONE) {
         return exit_code;
+    }
+    if (lasts_ms > 0) {
+        warn_of_few_shards(args, s, member);
     }
     clocks_span((int64_t)lasts_ms, span);
     if (lasts_ms == 0) {
@@ -106,6 +120,7 @@ const struct cli_command command_maintain = {
              "The node hands over leadership, and its data stays where it is while it is down. It is not marked\n"
              "'out' until maintenance has ended and the --out-after time has passed after that. 'shoal status'\n"
              "shows a note, not a fault. Its arcs have one replica fewer while it is down, so run\n"
-             "'shoal ok-to-stop' before you stop it.\n",
+             "'shoal ok-to-stop' before you stop it. With erasure-coded files, this command also runs that check\n"
+             "and prints a refusal as a warning.\n",
     .run = maintain_run,
 };

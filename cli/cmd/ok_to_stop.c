@@ -34,6 +34,8 @@ const struct cli_command command_ok_to_stop = {
              "NODE is a number or name from 'shoal status'.\n\n"
              "Exits with status 0 if all data stays readable and writable while NODE is stopped. Otherwise prints\n"
              "the reason and exits with status 1. The result holds for this moment and for one node: check again\n"
-             "before you stop the next one.\n",
+             "before you stop the next one.\n\n"
+             "Erasure-coded files also need enough shards, so a replica that is still being repaired does not\n"
+             "count.\n",
     .run = ok_to_stop_run,
 };

@@ -42,7 +42,8 @@ const struct cli_command command_remove = {
     .summary = "remove a node that will not come back",
     .usage = "  shoal remove [-d DIR] [--force] [--keep-tickets] NODE\n\n"
              "  --force         Remove the node even if it is running, or if an arc would be left without a\n"
-             "                  quorum. The root group, which holds the member table, still needs a quorum.\n"
+             "                  quorum or with too few shards. The root group, which holds the member table,\n"
+             "                  still needs a quorum.\n"
              "  --keep-tickets  Keep the tickets that the node created; by default they are revoked.\n"
              "  -d, --data DIR  Use the node with this data directory.\n\n"
              "NODE is a number or name from 'shoal status'.\n\n"

@@ -75,6 +75,7 @@ static char *status_summarize(const struct shoal_swarm *swarm) {
     }
     stable.reason_count = 0;
     stable.clocks_differ_ms = swarm->clocks_differ_ms > 0;
+    stable.coded_chunks = stable.coded_bytes = 0;
     stable.node_count = 1;
     for (size_t i = 0; i < swarm->node_count; i++) {
         struct shoal_node node = *swarm->nodes[i];
@@ -193,6 +194,7 @@ const struct cli_command command_status = {
              "                  arcs: {total, healthy, under_replicated, leaderless},\n"
              "                  copies: [arcs with no replica, with one, ...],\n"
              "                  damage: {state, chunks, journal, replicas, local: {found, mended}},\n"
+             "                  coded: {chunks, bytes},\n"
              "                  members: [{node, name, id, addr, zone, state, alive, capacity, leaders,\n"
              "                  replicas, clock_off, used, disk, clock_ms, damage: {found, mended}, silent_ms,\n"
              "                  out_ms, maintenance_ms, scrub: {running, done, rows, chunks, damaged, last},\n"
@@ -206,7 +208,7 @@ const struct cli_command command_status = {
              "An arc is a slice of the data, replicated on a fixed set of nodes. It is healthy when all its\n"
              "replicas are on working disks, under-replicated when one is not, and leaderless when no leader is\n"
              "reachable, usually because it has no quorum. The 'damage' line counts the corruption that the local\n"
-             "node has found and repaired since it started.\n\n"
+             "node has found and repaired since it started. The 'coded' line counts erasure-coded chunks.\n\n"
              "In the member table, * marks the local node. The columns are:\n"
              "  state           joining, up, draining, out (unreachable for too long; it comes up again when it\n"
              "                  returns) or gone (permanently).\n"
@@ -219,7 +221,8 @@ const struct cli_command command_status = {
              "and out_ms are null for a reachable one; out_ms is also null if the member will not be marked out.\n"
              "clock_ms is the lead of a node's clock over the majority's; a clock that is off by more than 30 s\n"
              "is reported and ignored. The reason names are stable: leaderless, unreadable, chunks, stale,\n"
-             "unconfirmed, copies, lost, hung, full, damage, few, clock, clocks and moving, and the notes\n"
-             "replicas, electing, maintenance, drain, out, relay, mended and hosts. host is null if it is unknown.\n",
+             "unconfirmed, copies, shards, lost, hung, full, damage, few, clock, clocks and moving, and the notes\n"
+             "replicas, decoding, electing, maintenance, drain, out, relay, mended, spread and hosts. host is null\n"
+             "if it is unknown.\n",
     .run = status_run,
 };

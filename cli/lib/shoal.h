@@ -808,10 +808,9 @@ struct shoal_node {
     const char *state_name;
     bool reachable;
     uint64_t capacity;
-    uint32_t leaders, replicas; /* the arcs that it leads, and the groups that it serves */
-    uint64_t maintenance_ms;    /* that remain; 0: it is not in maintenance */
-    uint64_t unreachable_ms;    /* so far */
-    uint64_t out_after_ms;      /* until others rebuild its replicas, or SHOAL_FOREVER */
+    uint32_t leaders, replicas;            /* the arcs that it leads, and the groups that it serves */
+    uint64_t maintenance_ms;               /* that remain; 0: it is not in maintenance */
+    uint64_t unreachable_ms, out_after_ms; /* so far; until others rebuild its replicas, or SHOAL_FOREVER */
     /* While it is reachable: */
     const char *disk; /* "works", "full", "hung" or "lost" */
     uint64_t used;
@@ -838,8 +837,9 @@ struct shoal_swarm { /* as the responding node sees it */
     size_t corruption_count;
     const struct shoal_node *const *nodes; /* also those that are gone */
     size_t node_count;
+    uint64_t coded_chunks, coded_bytes; /* erasure-coded chunks in arcs with a leader, and their content */
 };
-/* `with_health` takes a second request, and fills in the health, its reasons and the hosts. */
+/* `with_health` takes a second request, and fills in the health, its reasons, the hosts and the coded chunks. */
 struct shoal_op *shoal_status_get(struct shoal *s, bool with_health);
 int shoal_status_result(struct shoal_op *op, const struct shoal_swarm **ret_swarm);
 

@@ -100,6 +100,9 @@ static void describe_swarm(struct lib_status_op *s, const struct client_status *
         const struct verdict_reason *reason = &r->verdict->reasons[i];
         s->reasons[i] = (struct shoal_reason){reason->name, (int)reason->state, reason->what, reason->remedy};
     }
+    const struct fact coded = facts_sum(&r->facts, FACT_CODED);
+    s->swarm.coded_chunks = coded.value;
+    s->swarm.coded_bytes = coded.other;
     for (int kind = 0; kind < DAMAGE_KINDS_COUNT; kind++) {
         const struct damage_count *count = &m->u.status_reply.damage[kind];
         s->corruption[kind] =

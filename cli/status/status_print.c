@@ -52,6 +52,12 @@ static void print_head(FILE *out, const struct status_page *a) {
             (unsigned long long)s->epoch, s->replicas);
     fprintf(out, "arcs      %u: %u healthy, %u under-replicated, %u leaderless\n", s->arcs, s->arcs_healthy,
             s->arcs_under_replicated, s->arcs_leaderless);
+    if (s->coded_chunks > 0) {
+        char size[FORMAT_SIZE_MAX];
+        format_size(s->coded_bytes, size);
+        fprintf(out, "coded     %llu %s, %s\n", (unsigned long long)s->coded_chunks,
+                s->coded_chunks == 1 ? "chunk" : "chunks", size);
+    }
     if (a->repair_ms > 0) {
         char span[CLOCKS_SPAN_MAX];
         clocks_span((int64_t)a->repair_ms, span);
@@ -150,7 +156,8 @@ static void print_head_json(FILE *out, const struct status_page *a) {
         fprintf(out, "%s\"%s\":{\"found\":%llu,\"mended\":%llu}", kind > 0 ? "," : "", s->corruption[kind].kind,
                 (unsigned long long)count->found, (unsigned long long)count->repaired);
     }
-    fprintf(out, "},");
+    fprintf(out, "},\"coded\":{\"chunks\":%llu,\"bytes\":%llu},", (unsigned long long)s->coded_chunks,
+            (unsigned long long)s->coded_bytes);
 }
 
 /* What is known of a member only while it is heard. */

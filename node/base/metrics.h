@@ -63,6 +63,9 @@
     X(GAUGE, chunk_repairs_waiting, NONE, NONE, "Chunks queued for repair.")                                         \
     X(COUNTER, chunks_coded_written, NONE, NONE, "Chunks that this node wrote as shards.")                           \
     X(COUNTER, chunks_coded_fallbacks, NONE, NONE, "Chunks written whole because a replica could not take a shard.") \
+    X(GAUGE, chunks_coded, NONE, NONE, "Erasure-coded chunks in the arcs that this node leads.")                     \
+    X(GAUGE, chunks_coded_bytes, NONE, NONE, "Content bytes of those chunks.")                                       \
+    X(GAUGE, arcs_without_spare_shard, NONE, NONE, "Arcs led here with coded chunks and no shard to spare.")         \
     X(COUNTER, chunks_swapped, NONE, NONE, "Local copies of chunks replaced by shards.")                             \
     X(COUNTER, chunks_spared_bytes, NONE, NONE, "Chunk bytes not sent because the receiving node already had them.") \
     X(COUNTER, digest_chunks, NONE, NONE, "Chunks hashed in batches. Divide by the batches for the mean size.")      \

@@ -168,17 +168,6 @@ static uint64_t largest_value(const struct swarm_seen *s, enum fact_kind kind) {
     return value;
 }
 
-/* The sums of a kind of fact that each node reports for the arcs that it leads. */
-static struct fact sum_facts(const struct swarm_seen *s, enum fact_kind kind) {
-    struct fact sum = {.kind = kind};
-    for (uint32_t i = 0; i < s->facts->count; i++) {
-        const struct fact *f = &s->facts->items[i];
-        sum.value += f->kind == kind ? f->value : 0;
-        sum.other += f->kind == kind ? f->other : 0;
-    }
-    return sum;
-}
-
 /* Arcs have no leader, and it is no election of a few: that would be over, or there is no majority to win it. */
 static bool is_unavailable(const struct swarm_seen *s) {
     uint32_t leaderless = s->status->u.status_reply.arcs_leaderless;
@@ -485,7 +474,7 @@ static uint32_t clamp_arcs(const struct swarm_seen *s, uint64_t count) {
 }
 
 static bool tell_shards(const struct swarm_seen *s, struct verdict_reason *out) {
-    struct fact few = sum_facts(s, FACT_FEW_SHARDS);
+    struct fact few = facts_sum(s->facts, FACT_FEW_SHARDS);
     if (few.other > 0) {
         add_arcs(s, clamp_arcs(s, few.other), "has", "have", out);
         add(out->what, " too few shards within reach, so some coded files may be unreadable");
@@ -499,19 +488,11 @@ static bool tell_shards(const struct swarm_seen *s, struct verdict_reason *out) 
     return out->what[0] != '\0';
 }
 
-static bool tell_coding(const struct swarm_seen *s, struct verdict_reason *out) {
-    struct fact waiting = sum_facts(s, FACT_CONVERTING);
-    if (waiting.value == 0 && waiting.other == 0) {
-        return false;
-    }
-    add(out->what, "chunks are being converted: %" PRIu64 " coded", sum_facts(s, FACT_CODED).value);
-    if (waiting.value > 0) {
-        add(out->what, ", %" PRIu64 " to be coded", waiting.value);
-    }
-    if (waiting.other > 0) {
-        add(out->what, ", %" PRIu64 " to be decoded for another replica count", waiting.other);
-    }
-    return true;
+static bool tell_decoding(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint64_t count = facts_sum(s->facts, FACT_DECODING).value;
+    add(out->what, "%" PRIu64 " coded %s to be decoded, because the number of replicas has changed", count,
+        count == 1 ? "chunk waits" : "chunks wait");
+    return count > 0;
 }
 
 static bool tell_few(const struct swarm_seen *s, struct verdict_reason *out) {
@@ -560,7 +541,7 @@ static bool tell_maintenance(const struct swarm_seen *s, struct verdict_reason *
     add(out->what, count == 1 ? " is in maintenance, " : " are in maintenance, the first with ");
     add_span(out->what, least_ms);
     add(out->what, " left");
-    if (is_excused(s) && sum_facts(s, FACT_FEW_SHARDS).value > 0) {
+    if (is_excused(s) && facts_sum(s->facts, FACT_FEW_SHARDS).value > 0) {
         add(out->what, ", and coded files have no shard to spare meanwhile");
     }
     return true;
@@ -679,10 +660,10 @@ static const struct verdict_row {
      .state = VERDICT_OK,
      .tell = tell_replicas,
      .remedy = "wait: files stay readable and writable meanwhile"},
-    {.name = "coding",
+    {.name = "decoding",
      .state = VERDICT_OK,
-     .tell = tell_coding,
-     .remedy = "wait: a chunk is coded when all replicas of its arc are reachable"},
+     .tell = tell_decoding,
+     .remedy = "wait, and watch the free space: decoded chunks take their full size on every replica"},
     {.name = "electing",
      .state = VERDICT_OK,
      .tell = tell_electing,

@@ -36,6 +36,7 @@ static void count_group(const struct replica *r, uint32_t node, struct census *o
     }
     out->named++;
     out->stuck += stuck(r);
+    out->unreadable += !coded_readable_without(r, node);
     out->halting += !reconcile_goes_on(r, node);
     if (groups_majority_heard(g, c, RAFT_VOTER, node) && groups_majority_heard(g, c, RAFT_VOTER_OLD, node)) {
         return;

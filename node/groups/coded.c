@@ -65,7 +65,7 @@ static void read_next(struct groups *g, uint32_t after) {
 }
 
 void coded_refresh(struct groups *g) {
-    if (g->marks_reading == GROUPS_ROOT && groups_has_feature(g, FEATURE_CODED_CHUNKS)) {
+    if (g->marks_reading == GROUPS_ROOT && peers_has_feature(g->params.peers, FEATURE_CODED_CHUNKS)) {
         read_next(g, GROUPS_ROOT);
     }
 }
@@ -94,7 +94,7 @@ static uint32_t count_complete(const struct replica *r, uint32_t without) {
  * complete replica is enough. */
 bool coded_readable_without(const struct replica *r, uint32_t node) {
     uint32_t k = mark_counts_k_max(marks_of(r));
-    return r->group == GROUPS_ROOT || !groups_has_feature(r->groups, FEATURE_CODED_CHUNKS) ||
+    return r->group == GROUPS_ROOT || !peers_has_feature(r->groups->params.peers, FEATURE_CODED_CHUNKS) ||
            count_complete(r, node) >= (k > 0 ? k : 1);
 }
 

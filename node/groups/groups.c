@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "node/base/container.h"
+#include "node/groups/coded.h"
 #include "node/groups/internal.h"
 
 static void flush_fire(struct timer *t) {
@@ -358,8 +359,13 @@ uint64_t groups_messages(const struct groups *g) {
 
 void groups_measure(struct groups *g) {
     struct metrics *m = g->params.metrics;
+    struct coded_summary coded;
     uint32_t led, healthy, under;
     groups_health(g, &led, &healthy, &under);
+    groups_coded_summary(g, &coded);
+    m->chunks_coded = coded.chunks;
+    m->chunks_coded_bytes = coded.bytes;
+    m->arcs_without_spare_shard = coded.arcs_at_k + coded.arcs_below_k;
     m->arcs_led = led;
     m->arcs_healthy = healthy;
     m->arcs_under_replicated = under;

@@ -89,6 +89,7 @@ static void take_answer(struct census_round *c, uint32_t from, const struct cens
     sum->named += answer->named;
     sum->stuck += answer->stuck;
     sum->stranded += answer->stranded;
+    sum->unreadable += answer->unreadable;
     sum->halting += answer->halting;
     for (uint32_t i = 0; i < answer->listed; i++) {
         if (answer->groups[i] < groups) {

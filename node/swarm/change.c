@@ -141,6 +141,14 @@ static bool data_fits(struct change *c, uint32_t leaving, uint32_t replicas, str
     if (out->too_small == 0) {
         return true;
     }
+    if (out->decodes) {
+        finish(c, ERR_NO_SPACE,
+               "coded files must first be decoded, and node %" PRIu32 " would then hold about %" PRIu64
+               " MiB, more than 90%% of its %" PRIu64 " MiB; add a node, raise a capacity or remove files first",
+               out->too_small, out->needed_bytes / MIB,
+               members_find(c->roster->members, out->too_small)->capacity / MIB);
+        return false;
+    }
     finish(c, ERR_NO_SPACE,
            "the %snodes have too little free space for the stored data: node %" PRIu32 " would hold about %" PRIu64
            " MiB, more than 90%% of its %" PRIu64 " MiB; add a node, raise a capacity or remove files first",
@@ -243,12 +251,25 @@ static void count_fire(struct timer *t) {
     }
 }
 
+/* The other replicas have a quorum, but some of them lack their shards. */
+static void refuse_unreadable(struct change *c, uint32_t arcs) {
+    finish(c, ERR_REFUSED,
+           "without node %" PRIu32 ", %" PRIu32 " %s would have too few shards or copies to read every file; %s",
+           c->row.node, arcs, arcs == 1 ? "arc" : "arcs",
+           c->action == CLIENT_MAY_STOP ? "wait until 'shoal status' reports ok"
+                                        : "start the node so that the others can repair, or use --force if it is lost");
+}
+
 static void counted(void *ctx, const struct census_sum *sum) {
     struct change *c = ctx;
     char names[256];
     bool asks = c->action == CLIENT_MAY_STOP;
     if (sum->heard && !asks) {
         refuse_alive(c); /* others hear from it */
+        return;
+    }
+    if (sum->stranded == 0 && sum->unreadable > 0) {
+        refuse_unreadable(c, sum->unreadable);
         return;
     }
     if (sum->stranded == 0 && asks && sum->unled == 0 && sum->halting == 0) {
@@ -289,7 +310,7 @@ static uint32_t count_serving(const struct members *m) {
 }
 
 /* Finishes the change if the swarm cannot hold the new replicas. A lower count is the way out of a full swarm, so it is
- * never refused. */
+ * refused only if coded chunks would grow. */
 static bool may_set_replicas(struct change *c, uint32_t before, struct forecast *out) {
     uint32_t count = c->replicas.count, serving = count_serving(c->roster->members);
     if (count <= before) {
@@ -297,7 +318,7 @@ static bool may_set_replicas(struct change *c, uint32_t before, struct forecast 
         if (rc) {
             finish_plain(c, rc);
         }
-        return rc == 0;
+        return rc == 0 && (count == before || !out->decodes || data_fits(c, 0, count, out));
     }
     if (count > serving) {
         finish(c, ERR_REFUSED,

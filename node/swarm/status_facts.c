@@ -90,7 +90,7 @@ static void add_coded(const struct roster *r, struct facts *out) {
     groups_coded_summary(r->params.groups, &coded);
     add_counts(r, FACT_CODED, coded.chunks, coded.bytes, out);
     add_counts(r, FACT_FEW_SHARDS, coded.arcs_at_k, coded.arcs_below_k, out);
-    add_counts(r, FACT_CONVERTING, 0, coded.outdated, out);
+    add_counts(r, FACT_DECODING, coded.outdated, 0, out);
 }
 
 /* Facts about this node. Peers get them too, up to FACTS_PEER_MAX. */

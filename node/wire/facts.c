@@ -37,6 +37,16 @@ const struct fact *facts_find(const struct facts *list, enum fact_kind kind, uin
     return NULL;
 }
 
+struct fact facts_sum(const struct facts *list, enum fact_kind kind) {
+    struct fact sum = {.kind = kind};
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct fact *f = &list->items[i];
+        sum.value += f->kind == kind ? f->value : 0;
+        sum.other += f->kind == kind ? f->other : 0;
+    }
+    return sum;
+}
+
 void fact_set_text(struct fact *fact, const char *text) {
     static const char ellipsis[] = "...";
     size_t size = strlen(text);

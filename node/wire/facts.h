@@ -27,7 +27,7 @@
     X(HOST_TOO_SMALL, "`node` withholds its host, because member `other` lacks the space for placement by host") \
     X(CODED, "the arcs that `node` leads have `value` coded chunks with `other` bytes of content")               \
     X(FEW_SHARDS, "of those arcs, `value` have no shard to spare, and `other` have too few to read")             \
-    X(CONVERTING, "of their chunks, `value` wait to be coded and `other` to be decoded")
+    X(DECODING, "of their coded chunks, `value` wait to be decoded because the number of replicas has changed")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,
@@ -54,6 +54,8 @@ void facts_add(struct facts *list, const struct fact *fact);
 void facts_release(struct facts *list);
 /* The first fact of this kind, about `node` unless that is 0. NULL: there is none. */
 const struct fact *facts_find(const struct facts *list, enum fact_kind kind, uint32_t node);
+/* Adds up `value` and `other` over all facts of this kind. */
+struct fact facts_sum(const struct facts *list, enum fact_kind kind);
 /* Sets the text from UTF-8. A text that is too long is cut between characters and ends with "...". */
 void fact_set_text(struct fact *fact, const char *text);
 

@@ -289,12 +289,13 @@ struct members_delta {
 /* What one node knows about a member, for whoever decides about that member's state. */
 #define CENSUS_LISTED_MAX 8
 struct census {
-    uint64_t epoch;    /* of the table that the answer was given by */
-    bool heard;        /* the member is alive, as seen from here */
-    uint32_t named;    /* groups led here whose configuration, committed or not yet, holds the member; */
-    uint32_t stuck;    /* of these, the ones that can only wait for a node that is dead; */
-    uint32_t stranded; /* and the ones that lack a living majority without the member */
-    uint32_t halting;  /* and the ones that would stand still without it until others have caught up */
+    uint64_t epoch;      /* of the table that the answer was given by */
+    bool heard;          /* the member is alive, as seen from here */
+    uint32_t named;      /* groups led here whose configuration, committed or not yet, holds the member; */
+    uint32_t stuck;      /* of these, the ones that can only wait for a node that is dead; */
+    uint32_t stranded;   /* and the ones that lack a living majority without the member */
+    uint32_t halting;    /* and the ones that would stand still without it until others have caught up */
+    uint32_t unreadable; /* and the ones with too few shards without it (FEATURE_CODED_CHUNKS) */
     uint32_t listed;
     uint32_t groups[CENSUS_LISTED_MAX]; /* the first of the stranded */
     const uint8_t *led;                 /* a bit for each group led here: bit g % 8 of byte g / 8 */

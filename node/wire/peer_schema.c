@@ -273,7 +273,7 @@ const struct schema census_request_schema = {SCHEMA(struct census_request, censu
 
 static bool census_valid(const void *value) {
     const struct census *c = value;
-    return c->stuck <= c->named && c->stranded <= c->named && c->listed <= c->stranded;
+    return c->stuck <= c->named && c->stranded <= c->named && c->unreadable <= c->named && c->listed <= c->stranded;
 }
 
 static const struct field census_fields[] = {F_UINT(struct census, epoch),
@@ -283,8 +283,9 @@ static const struct field census_fields[] = {F_UINT(struct census, epoch),
                                              F_UINT(struct census, stranded),
                                              F_UINT(struct census, halting),
                                              F_NUMBERS(struct census, groups, listed),
-                                             F_BYTES(struct census, led, led_size, CENSUS_LED_BYTES_MAX)};
-const struct schema census_schema = {SCHEMA(struct census, census_fields), .valid = census_valid};
+                                             F_BYTES(struct census, led, led_size, CENSUS_LED_BYTES_MAX),
+                                             F_UINT(struct census, unreadable)};
+const struct schema census_schema = {SCHEMA(struct census, census_fields), .later = 1, .valid = census_valid};
 
 /* ---- their encoders and decoders -------------------------------------------------------------------------------- */
 

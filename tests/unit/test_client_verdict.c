@@ -210,19 +210,15 @@ static void shards_are_counted_over_all_leaders(void **state) {
     struct client_member members[] = {{UP}, {UP}, {UP}};
     struct fact at_k[] = {{FACT_FEW_SHARDS, 1, .value = 2}, {FACT_FEW_SHARDS, 3, .value = 3}};
     struct fact below_k[] = {{FACT_FEW_SHARDS, 1, .value = 2}, {FACT_FEW_SHARDS, 3, .other = 1}};
-    struct fact converting[] = {{FACT_CODED, 1, .value = 5},
-                                {FACT_CODED, 2, .value = 4},
-                                {FACT_CONVERTING, 1, .value = 7},
-                                {FACT_CONVERTING, 2, .value = 1, .other = 4}};
+    struct fact coded[] = {{FACT_CODED, 1, .value = 5}, {FACT_DECODING, 1, .value = 5}, {FACT_DECODING, 2, .value = 4}};
     (void)state;
     expect_first_reason(members, 0, (struct facts){at_k, 2, 2}, VERDICT_DEGRADED,
                         "5 of 64 arcs have no shard to spare, so one more failure makes coded files unreadable");
     expect_first_reason(members, 0, (struct facts){below_k, 2, 2}, VERDICT_DEGRADED,
                         "1 of 64 arcs has too few shards within reach, so some coded files may be unreadable");
-    expect_first_reason(members, 0, (struct facts){converting, 2, 2}, VERDICT_OK, "");
-    expect_first_reason(
-        members, 0, (struct facts){converting, 4, 4}, VERDICT_OK,
-        "chunks are being converted: 9 coded, 8 to be coded, 4 to be decoded for another replica count");
+    expect_first_reason(members, 0, (struct facts){coded, 1, 1}, VERDICT_OK, "");
+    expect_first_reason(members, 0, (struct facts){coded, 3, 3}, VERDICT_OK,
+                        "9 coded chunks wait to be decoded, because the number of replicas has changed");
 }
 
 static void a_withheld_host_is_a_note(void **state) {

@@ -365,6 +365,9 @@ static inline void sample_census(struct samples *s) {
     census.led_size = 2;
     census_encode(&census, &s->buf);
     sample_done(s, "peer", "census", "usual", 0);
+    census.unreadable = 4;
+    census_encode(&census, &s->buf);
+    sample_done(s, "peer", "census", "unreadable", 0);
     census_encode(&(struct census){0}, &s->buf);
     sample_done(s, "peer", "census", "nothing", 0);
     census_request_encode(&(const struct census_request){UINT32_MAX}, &s->buf);
