@@ -16,10 +16,11 @@
 #   snapshot     of a node that was away for long, as it takes in what it missed
 #   turn         as the journal turns to its next file
 #   holes        as the room of what was removed goes back to the file system
+#   conversion   of all nodes, as they replace copies with shards, and again as they reverse that
 . "$(dirname "$0")/lib.sh"
 
 [ -z "${SANITIZE:-}" ] || { echo "skipped: a sanitizer wants to be loaded first"; exit 77; }
-KINDS=${KINDS:-founding all one twice join growth snapshot turn holes}
+KINDS=${KINDS:-founding all one twice join growth snapshot turn holes conversion}
 POWER_CUTS=${POWER_CUTS:-1}
 SEED=${SEED:-1}
 echo "SEED=$SEED POWER_CUTS=$POWER_CUTS KINDS='$KINDS'"
@@ -248,6 +249,64 @@ cut_holes() { # ROUND
     wait_for 120 "node $victim dies as it gives room back" gone "$(pid_of "$victim")"
     wait "$(pid_of "$victim")" 2>/dev/null
     come_back "$1"
+}
+
+# --- erasure coding -------------------------------------------------------------------------------------------------
+
+CONVERTED=40 # chunks
+
+coded_chunks_are() { # COUNT
+    [ "$(status_json 1 .coded.chunks)" = "$1" ] && says 1 0 '^ok'
+}
+
+one_has_died() {
+    gone "$(pid_of 1)" || gone "$(pid_of 2)" || gone "$(pid_of 3)"
+}
+
+# Every node is set to die at one of its next writes of chunks, and the others lose their power with the first.
+cut_class_change() { # CLASS
+    local node
+    kill_nodes 1 2 3
+    for node in 1 2 3; do
+        draw 60
+        launch_recorded "$node" "chunks/data.mdb:$((drawn + 20))"
+    done
+    await 1 2 3
+    await_healthy 1 3
+    shoal 1 bucket set cold "class=$1" >/dev/null 2>&1 || one_has_died || fail "the class cannot be set"
+    wait_for 120 "a node dies while chunks become $1" one_has_died
+    kill_some 1 2 3
+    cut 1 2 3
+    relaunch_all
+    await_healthy 1 3
+    must_be_same 1 cold/file "$work/file"
+    # This saves the minute until the next pass.
+    shoal 1 bucket set cold "class=$1" >/dev/null 2>&1 || fail "the class cannot be set again"
+}
+
+# Each pair of nodes must be able to rebuild the file.
+read_without_each_node() {
+    local node
+    for node in 1 2 3; do
+        kill_nodes "$node"
+        must_be_same $((node % 3 + 1)) cold/file "$work/file"
+        launch_recorded "$node"
+        await "$node"
+        await_healthy 1 3
+    done
+}
+
+cut_conversion() {
+    random_file "$work/file" $((CONVERTED * 1048576))
+    put 1 "$work/file" cold/file || fail "a file cannot be stored"
+    await_healthy 1 3
+    cut_class_change coded
+    wait_for 120 "the conversion continues" coded_chunks_are $CONVERTED
+    read_without_each_node
+    cut_class_change replicated
+    wait_for 120 "the reversal continues" coded_chunks_are 0
+    read_without_each_node
+    shoal 1 rm --now cold/file || fail "a file cannot be removed"
 }
 
 # --- beginnings -----------------------------------------------------------------------------------------------------
