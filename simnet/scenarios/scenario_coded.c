@@ -85,8 +85,8 @@ void scenario_coded_full_disk(struct script *s) {
         sim_disk_fill(drill_host(d, node), NO_REUSE_BYTES);
     }
     coded_expect_kept(&files[0], all_shards, "decoding on full disks");
-    struct metrics m = coded_metrics(d);
-    script_arose(s, m.chunks_coded == 0 && coded_count(&files[0]).copies == 0, "decoding waits for free space");
+    script_expect(s, coded_metrics(d).chunks_coded == 0, "chunks of a replicated bucket stay marked");
+    script_arose(s, coded_count(&files[0]).copies == 0, "decoding waits for free space");
     for (uint32_t i = 0; i < FILES && !s->failed; i++) {
         script_expect(s, drill_get(d, 1 + i % NODES, files[i].put->request.name) == 0,
                       "a file that waits to be decoded cannot be read");
