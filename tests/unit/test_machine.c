@@ -366,6 +366,17 @@ static int used_status(struct world *w, uint8_t chunk) {
     return world_status(w, &q);
 }
 
+/* Repair compares this index with that of a configuration change, which may lie in the same batch of entries. */
+static void test_effect_has_the_index_of_its_entry(void **state) {
+    struct world *w = *state;
+    for (uint8_t i = 1; i <= 2; i++) {
+        struct chunk_ref chunk = chunked(i);
+        assert_int_equal(apply_status(w, refs(COMMAND_REF_ADD, i, "f", &chunk, 1)), 0);
+        assert_int_equal(effects_of(w, EFFECT_REF_ADDED), 1);
+        assert_int_equal(w->effects.items[0].index, w->index);
+    }
+}
+
 static void test_ref_add(void **state) {
     struct world *w = *state;
     struct chunk_ref chunks[] = {chunked(1), chunked(2)};
@@ -951,6 +962,7 @@ int main(void) {
         TEST(test_who_has_no_lock_is_refused),
         TEST(test_old_fences_still_hold),
         TEST(test_what_is_being_written_is_not_settled),
+        TEST(test_effect_has_the_index_of_its_entry),
         TEST(test_ref_add),
         TEST(test_ref_del_drops_the_chunk_with_its_last_reference),
         TEST(test_pending_until_confirmed),
