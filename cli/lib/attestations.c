@@ -57,7 +57,8 @@ static int take_attestation(struct shoal_op *op, void *ret_attestation) {
         o->result = (struct shoal_attestation){.text = o->text,
                                                .client_key = memcmp(a.client, local, sizeof(local)) ? o->key : NULL,
                                                .issued_ms = a.issued_ms,
-                                               .expires_ms = a.expires_ms};
+                                               .expires_ms = a.expires_ms,
+                                               .signer = a.node};
     }
     *(const struct shoal_attestation **)ret_attestation = &o->result;
     return 0;

@@ -21,6 +21,7 @@ struct shoal_attestation {
     const char *text;               /* a secret; letters, digits, '-' and '_'. An attestation has only this text. */
     const char *client_key;         /* in hexadecimal; NULL for a client of a node's socket */
     uint64_t issued_ms, expires_ms; /* since 1970, by the swarm's clock */
+    uint32_t signer;                /* the number of the node */
 };
 /* Has the node sign that this client has requested it, for a purpose that is any text. It needs no quorum. */
 struct shoal_op *shoal_attest(struct shoal *s, const char *purpose, uint64_t lifetime_ms);

@@ -2,6 +2,7 @@
 
 #include <strings.h>
 
+#include "cli/web/monitor.h"
 #include "cli/web/parameters.h"
 #include "cli/web/sessions.h"
 
@@ -101,6 +102,18 @@ static bool is_from_own_page(struct web_request *r) {
     return csrf && web_secrets_equal(csrf, r->csrf) && (!site || strcmp(site, "same-origin") == 0);
 }
 
+/* A removed node may be in other hands, and whoever has it could have made the link for any client. The monitor's
+ * reading decides, so that a session still gets the last status while the dashboard's node is down. */
+static bool signer_has_left(const struct web_request *r, const struct web_session *s) {
+    const struct shoal_swarm *swarm = web_monitor_reading(r->service->monitor)->swarm;
+    for (size_t i = 0; swarm && i < swarm->node_count; i++) {
+        if (swarm->nodes[i]->number == s->signer) {
+            return swarm->nodes[i]->state == SHOAL_NODE_GONE;
+        }
+    }
+    return false;
+}
+
 void web_authenticate(struct web_request *r, web_step *next) {
     const char *authorization = web_header(r, "Authorization"), *cookie = find_cookie(r);
     const struct web_session *s = cookie ? web_session_find(r->service->sessions, cookie, web_wall_ms()) : NULL;
@@ -111,6 +124,10 @@ void web_authenticate(struct web_request *r, web_step *next) {
     }
     if (!s) {
         web_fail(r, SHOAL_ERR_AUTH, "you are not logged in; " NEW_LINK);
+        return;
+    }
+    if (signer_has_left(r, s)) {
+        web_fail(r, SHOAL_ERR_AUTH, "the node that made your login link has left the swarm; " NEW_LINK);
         return;
     }
     r->cookie = cookie;

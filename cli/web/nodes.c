@@ -128,6 +128,28 @@ void web_route_drain(struct web_request *r) {
     web_follow(r, shoal_node_change(r->shoal, c->node, action, NULL), change_decided);
 }
 
+static void describe_removal(struct web_request *r) {
+    const struct web_node_change *c = r->state;
+    const struct shoal_swarm *swarm;
+    const struct shoal_node *node = node_of_status(r, &swarm);
+    uint32_t remaining = 0;
+    if (!node) {
+        return;
+    }
+    for (size_t i = 0; i < swarm->node_count; i++) {
+        remaining += swarm->nodes[i] != node && swarm->nodes[i]->state == SHOAL_NODE_UP;
+    }
+    const char *effect = remaining >= swarm->replicas ? "other nodes would rebuild its replicas"
+                                                      : s3_arena_printf(&r->arena,
+                                                                        "every arc would have %" PRIu32 " of %" PRIu32
+                                                                        " replicas until you add a node",
+                                                                        remaining, swarm->replicas);
+    send_outcome(r,
+                 s3_arena_printf(&r->arena, "node %" PRIu32 " would be removed permanently, and %s%s", c->node, effect,
+                                 c->message),
+                 true);
+}
+
 void web_route_remove_node(struct web_request *r) {
     struct web_node_change *c = read_change(r);
     const bool force = web_flag(r, "force");
@@ -135,9 +157,8 @@ void web_route_remove_node(struct web_request *r) {
         return;
     }
     if (c->dry_run) {
-        c->message = s3_arena_printf(
-            &r->arena, "node %" PRIu32 " would be removed permanently, and other nodes would rebuild its replicas%s",
-            c->node, force ? "; data that only this node holds would be lost" : "");
+        c->message = force ? "; data that only this node holds would be lost" : "";
+        c->describe = describe_removal;
         web_follow(r, shoal_node_check_remove(r->shoal, c->node, force), change_decided);
     } else {
         c->message = s3_arena_printf(&r->arena, "node %" PRIu32 " is no longer a member", c->node);

@@ -105,7 +105,8 @@ int web_session_start(struct web_sessions *all, const struct shoal_attestation *
     }
     struct web_slot *s = &all->slots[all->count++];
     derive_secret(all, id, 0, out_cookie);
-    *s = (struct web_slot){.session.started_ms = now_ms, .link = id, .cookie = digest_of_text(out_cookie)};
+    *s = (struct web_slot){
+        .session = {.signer = link->signer, .started_ms = now_ms}, .link = id, .cookie = digest_of_text(out_cookie)};
     derive_secret(all, id, 1, s->session.csrf);
     (void)snprintf(s->session.client_key, sizeof(s->session.client_key), "%s", key);
     return 0;

@@ -15,6 +15,7 @@
 struct web_session {
     char client_key[WEB_KEY_SIZE]; /* "": a client of a node's socket */
     char csrf[WEB_SECRET_SIZE];
+    uint32_t signer;     /* of its link */
     uint64_t started_ms; /* since 1970, as are all times here */
 };
 

@@ -130,6 +130,7 @@ static bool get_take(void *ctx, uint8_t *buffer, const uint8_t *bytes, size_t si
     if (!events || !events->take_data || !events->take_data(r->channel, buffer, bytes, size)) {
         return false;
     }
+    r->node->metrics->client_sent_bytes += size;
     if (request_is_full(r)) {
         files_get_pause(r->work);
     }

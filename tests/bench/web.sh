@@ -1,8 +1,8 @@
 #!/bin/sh
 # The cost of the dashboard's server. tests/web/measure.js measures its pages.
 #
-#   SHOAL=build/release/shoal sh tests/bench/web.sh transfer [MIB]    its peak memory during an upload and a download
-#   SHOAL=build/release/shoal sh tests/bench/web.sh poll [NODES]      the CPU time of all nodes, without and with a page
+#   SHOAL=build/release/shoal sh tests/bench/web.sh transfer [MIB]       its peak memory during an upload and a download
+#   SHOAL=build/release/shoal sh tests/bench/web.sh poll [NODES [ARCS]] the CPU time of all nodes, without and with a page
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/../e2e/lib.sh"
 
@@ -63,8 +63,8 @@ page() {
     request /api/overview >/dev/null
 }
 
-poll() { # NODES
-    HEALTHY_LIMIT=600 swarm "$1"
+poll() { # NODES ARCS
+    HEALTHY_LIMIT=600 swarm "$1" --arcs "$2"
     measure "settling" true
     measure "without the dashboard" true
     start_dashboard
@@ -79,6 +79,6 @@ poll() { # NODES
 
 case ${1:-} in
 transfer) transfer "${2:-4096}" ;;
-poll) poll "${2:-3}" ;;
-*) fail "usage: web.sh transfer [MIB] | poll [NODES]" ;;
+poll) poll "${2:-3}" "${3:-1024}" ;;
+*) fail "usage: web.sh transfer [MIB] | poll [NODES [ARCS]]" ;;
 esac

@@ -22,7 +22,7 @@ static int log_in(struct web_sessions *all, const char *key, unsigned link, uint
                   char cookie[WEB_SECRET_SIZE]) {
     char text[64];
     (void)snprintf(text, sizeof(text), "%s %u", key, link);
-    return web_session_start(all, &(const struct shoal_attestation){text, key, now_ms, now_ms + WEB_LINK_MS}, now_ms,
+    return web_session_start(all, &(const struct shoal_attestation){text, key, now_ms, now_ms + WEB_LINK_MS, 1}, now_ms,
                              cookie);
 }
 

@@ -531,7 +531,7 @@ class Swarm(Case):
             wait_for(lambda: admin.ok("POST /api/nodes/maintain", node=3, dry_run=True)["safe"])
             self.assertEqual(admin.ok("POST /api/nodes/drain", node=3, dry_run=True)["message"], shoal("drain", "--dry-run", "3"))
             self.assertFalse(admin.ok("POST /api/nodes/remove", node=3, dry_run=True)["safe"])
-            self.assertTrue(admin.ok("POST /api/nodes/remove", node=3, force=True, dry_run=True)["safe"])
+            self.assertIn("2 of 3", admin.ok("POST /api/nodes/remove", node=3, force=True, dry_run=True)["message"])
             self.expect(404, admin.send("POST /api/nodes/drain", {"node": 9, "dry_run": True}))
 
     def test_maintenance(self):
@@ -547,6 +547,15 @@ class Swarm(Case):
         shoal("get", "-d", f"{WORK}/3", "files/charted", "-")
         for member in ("written_bytes", "read_bytes", "p99_ms"):
             wait_for(lambda m=member: any(s[m] for s in reader.ok("GET /api/charts", after=after)["samples"]))
+
+    def test_the_counters_have_all_content(self):
+        def counted(name):
+            return int(re.search(rf"\nshoal_client_{name}_bytes_total (\d+)", shoal("metrics", "-d", f"{WORK}/2"))[1])
+
+        size, received, sent = 3 * 2**20 + 1, counted("received"), counted("sent")
+        shoal("put", "-d", f"{WORK}/2", "-", "files/counted", stdin=os.urandom(size))
+        shoal("get", "-d", f"{WORK}/2", "files/counted", f"{WORK}/counted")
+        self.assertEqual((counted("received") - received, counted("sent") - sent), (size, size))
 
     def test_metrics_have_each_family_once_and_every_node(self):
         text = reader.send("GET /metrics").body.decode()
@@ -583,6 +592,18 @@ class Swarm(Case):
             pause(1)
             wait_for(lambda: overview()["stale"])
         wait_for(lambda: not overview()["stale"] and overview()["status"]["verdict"]["state"] == "ok")
+
+
+class Withdrawal(Case):
+    """This runs last, because it leaves two nodes."""
+
+    def test_the_removal_of_a_node_ends_what_it_has_signed(self):
+        node = ("-d", f"{WORK}/3")
+        browser, script = web.browser(node), web.script(*node)
+        admin.ok("POST /api/nodes/drain", node=3)
+        wait_for(lambda: len(admin.ok("GET /api/nodes")["status"]["members"]) == 2)
+        for user in (browser, script):
+            self.expect(401, user.send("POST /api/nodes/invite"))
 
 
 if __name__ == "__main__":
