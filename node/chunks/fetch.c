@@ -453,12 +453,14 @@ static void ask_next(struct fetch *x) {
 
 /* ---- the next step ----------------------------------------------------------------------------------------------- */
 
+/* One late copy is overtaken, or as many late shards as the code has parity. */
 static bool may_ask(const struct fetch *x, unsigned wanted) {
+    const unsigned late_max = x->shards.count > 0 ? x->shards.at[0].info.k - 1u : 1;
     unsigned timely = 0;
     for (uint32_t i = 0; i < x->ask_count; i++) {
         timely += !x->asks[i]->late;
     }
-    return x->candidate_count > 0 && timely < wanted && x->ask_count < 2 * wanted;
+    return x->candidate_count > 0 && timely < wanted && x->ask_count < wanted + late_max;
 }
 
 static void watch_lateness(struct fetch *x) {
