@@ -277,6 +277,11 @@
     X(scrub_page, "scrub-page", "I8, a broken page in the tree of a store that is too large to check at a start")     \
     X(scrub_rows, "scrub-rows", "I8, rows that rot and that nobody reads")                                            \
     X(scrub_restarts, "scrub-restarts", "I8, chunks that rot on a node that restarts more often than a scrub takes")  \
+    X(shard_wrong_read, "shard-wrong-read", "I8, a wrong shard with a valid checksum, which a get meets")             \
+    X(shard_wrong_scrub, "shard-wrong-scrub", "I8, a wrong shard with a valid checksum, which nobody reads")          \
+    X(shard_wrong_slot, "shard-wrong-slot", "a node that starts with the shard of another node")                      \
+    X(shard_late, "shard-late", "a get while two of five holders of shards respond late")                             \
+    X(shard_lost, "shard-lost", "three nodes that lose their shards one after the other")                             \
     X(host_lost, "host-lost", "four nodes on three machines, each of which fails in turn")                            \
     X(host_moves, "host-moves", "replicas that move between nodes of shared machines")                                \
     X(host_out, "host-out", "a machine with two nodes that stays away")                                               \
