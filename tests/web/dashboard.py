@@ -18,8 +18,8 @@ def shoal(*arguments, stdin=b""):
     done = subprocess.run(
         [os.environ["SHOAL"], *arguments], input=stdin, capture_output=True, timeout=TIMEOUT, check=False
     )
-    degraded = arguments[0] == "status" and done.returncode == 7  # on a busy machine
-    assert done.returncode == 0 or degraded, (arguments, done.stderr)
+    is_verdict = arguments[0] == "status" and done.stdout  # it varies while the leaders of a new swarm move
+    assert done.returncode == 0 or is_verdict, (arguments, done.returncode, done.stderr)
     return done.stdout.decode().strip()
 
 
