@@ -112,7 +112,9 @@ void web_route_remove_file(struct web_request *r) {
 void web_route_undo(struct web_request *r) {
     const char *name = web_file_name(r);
     const struct shoal_version version = web_version(r);
+    const struct shoal_change_options options = {
+        .size = sizeof(options), .version = version, .if_absent = web_flag(r, "if_absent")};
     if (!r->over) {
-        web_finish(r, shoal_restore(r->shoal, name, SHOAL_OPTIONS(shoal_change_options, .version = version)));
+        web_finish(r, shoal_restore(r->shoal, name, &options));
     }
 }

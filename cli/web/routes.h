@@ -44,7 +44,7 @@ enum web_need {
     X(GET, "/api/file", READ, file, "name version?") \
     X(DELETE, "/api/file", WRITE, remove_file, "name") \
     X(GET, "/api/versions", READ, versions, "name") \
-    X(POST, "/api/undo", WRITE, undo, "name version?") \
+    X(POST, "/api/undo", WRITE, undo, "name version? if_absent?") \
     X(GET, "/api/content", READ, download, "name version? preview?") \
     X(PUT, "/api/content", WRITE, upload, "name if_absent?") \
     X(POST, "/api/share", WRITE, share, "name expires?") \

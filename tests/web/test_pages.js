@@ -203,6 +203,18 @@ function removalTests() {
         assert.equal(`${await stored('docs/precious')}`, 'only copy');
     });
 
+    test('undoing a removal keeps a newer file of that name', async () => {
+        await swarm.put('docs/reused', 'older');
+        await visit(page, 'files?path=docs/');
+        await button(page, 'Remove reused').click();
+        await confirm('Remove');
+        await row(page, 'reused').waitFor({ state: 'detached' });
+        await swarm.put('docs/reused', 'newer');
+        await button(page, 'Undo').click();
+        await button(page.locator('.toast', { hasText: 'The name reused is in use again' }), 'Dismiss').click();
+        assert.equal(`${await stored('docs/reused')}`, 'newer');
+    });
+
     test('a folder is removed without its neighbour, and restored', async () => {
         await swarm.put('docs/project.txt', 'neighbour');
         const all = await names('docs/project');

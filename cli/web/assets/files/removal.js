@@ -1,5 +1,5 @@
 /** Removes and restores files and folders. */
-import { api, hasCode } from '../lib/api.js';
+import { ApiError, api, hasCode } from '../lib/api.js';
 import { h, render } from '../lib/dom.js';
 import { count, errorText, visible } from '../lib/format.js';
 import { withBucket } from '../lib/rights.js';
@@ -10,12 +10,21 @@ import { baseName } from './entry.js';
 const PARALLEL_REQUESTS = 4;
 const RETENTION = 'can be restored for as long as the bucket keeps old versions. The default is one hour.';
 
+/** @param {string} name A removed file. A file that has been stored under this name since then stays. */
+function undoRemoval(name) {
+    return api.post('undo', { name, if_absent: true }).catch(error => {
+        throw hasCode(error, 'EXISTS', 'PRECONDITION')
+            ? new ApiError('EXISTS', `the name ${visible(baseName(name))} is in use again; open it to see its versions`)
+            : error;
+    });
+}
+
 /**
  * @param {string} name
  * @param {() => void} onChange
  */
 export async function restoreFile(name, onChange) {
-    await api.post('undo', { name });
+    await undoRemoval(name);
     toast(`Restored ${visible(baseName(name))}.`);
     onChange();
 }
@@ -110,7 +119,7 @@ export function confirmRestoreFolder(prefix, onChange) {
         title: 'Restore all',
         body: [h('p', {}, `This restores every removed file whose name starts with ${visible(prefix)}.`), progress],
         confirm: 'Restore all',
-        submit: () => changeEach({ prefix, removed: true }, name => api.post('undo', { name }), progress)
+        submit: () => changeEach({ prefix, removed: true }, undoRemoval, progress)
             .then(changed => toast(`Restored ${count(changed, 'file')}.`))
             .finally(onChange),
     });
