@@ -255,6 +255,7 @@ struct drill_call *drill_ask(struct drill *d, uint32_t node, enum user_kind kind
     struct user_request q = {.kind = kind, .size = size, .condition = condition, .now = true};
     snprintf(q.name, sizeof(q.name), "%s", name);
     q.content = prng_mix(d->script->seed ^ prng_mix(d->call_count)) & ~(d->unique ? CONTENT_REPEATS : 0);
+    q.content = d->random_bytes > 0 ? content_sparse(q.content, d->random_bytes) : q.content;
     return begin_call(d, node, &q);
 }
 

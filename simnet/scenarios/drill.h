@@ -42,6 +42,7 @@ struct drill {
     struct drill_call *calls[DRILL_CALLS_MAX];
     uint32_t call_count;
     bool unique;
+    unsigned random_bytes;              /* of later puts, as in content_sparse(); 0: they are incompressible */
     struct user_result *first, *answer; /* space */
     struct drill_memory *memory;        /* of drill_alloc */
 };

@@ -333,6 +333,8 @@
     X(remote_login, "remote-login", "a login that works on every node at once, false keys, and a failed node")        \
     X(remote_rights, "remote-rights", "a client with prefixes: listings, compose and deduplication")                  \
     X(remote_revoked, "remote-revoked", "a revocation while a node is cut off, and a restart of all nodes")           \
+    X(compressed_copies, "compressed-copies", "compression by claims, in a repair, and a peer's wrong frame")         \
+    X(compressed_coded, "compressed-coded", "a coded bucket with compression: each chunk takes the smaller form")     \
     X(coded_write, "coded-write", "coded writes while one voter is down, full or slow: never k shards")               \
     X(coded_mark, "coded-mark", "a conversion while a reachable voter lacks the chunk")                               \
     X(coded_full_disk, "coded-full-disk", "a conversion on full disks, and its reversal")                             \
