@@ -2,7 +2,7 @@
  *
  * For a whole file the node hashes nothing. It announces each chunk with its digest, and the chunk waits here until it
  * is verified. The file's digest then follows from those of the chunks. After a mismatch the download continues like a
- * range, which the node verifies: the node then uses another replica, and repairs the corrupt copy. */
+ * range, which the node verifies: the node then finds an intact copy, and reports each corrupt one that it reads. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -40,6 +40,11 @@ struct client_get {
 };
 
 /* ---- verification ----------------------------------------------------------------------------------------------- */
+
+/* A caller with a small window has no memory for batches of chunks. */
+static bool may_hold_batches(uint64_t window) {
+    return window >= GET_WINDOW;
+}
 
 static int request_layout(struct client_get *g) {
     struct client_message m = {.kind = CLIENT_LAYOUT,
@@ -100,7 +105,8 @@ static int begin_digest(struct client_get *g) {
     if (g->is_inline) {
         return 0;
     }
-    g->hasher_state = g->hasher && !client_call_accepts_chunks(g->call) ? g->hasher->begin(size) : NULL;
+    const bool uses_hasher = g->hasher && may_hold_batches(g->window) && !client_call_accepts_chunks(g->call);
+    g->hasher_state = uses_hasher ? g->hasher->begin(size) : NULL;
     if (g->hasher_state) {
         return 0;
     }
@@ -422,9 +428,8 @@ static void get_release(struct client_op *op) {
     buf_release(&g->head_frame);
 }
 
-/* A caller with a small window has no memory for batches of chunks. */
 static bool verifies_chunks(const struct client_message *request, uint64_t window) {
-    return request->u.get.offset == 0 && request->u.get.length == CLIENT_SIZE_UNKNOWN && window >= GET_WINDOW;
+    return request->u.get.offset == 0 && request->u.get.length == CLIENT_SIZE_UNKNOWN && may_hold_batches(window);
 }
 
 struct client_op *client_get(struct client *c, struct client_op *parent, const struct client_get_params *params) {

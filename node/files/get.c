@@ -46,7 +46,8 @@ struct files_get {
     size_t text_size;
     enum get_state state;
     bool abandoned, reported, paused, headed, recheck;
-    bool looking; /* the name is asked for */
+    bool looking;      /* the name is asked for */
+    bool verifies_all; /* a chunk had the wrong size, and only its digest leads a fetch to another copy */
     enum get_place place;
     uint64_t lined_ms; /* when it got in line */
     TAILQ_ENTRY(files_get) line_link;
@@ -227,6 +228,7 @@ static void slot_filled(void *ctx, int status, uint8_t *stored, size_t size) {
     s->fetch = NULL;
     s->bytes = stored;
     s->status = status || size == (size_t)s->at.chunk.size + CHUNK_HEADER_SIZE ? status : ERR_CORRUPT;
+    g->verifies_all = g->verifies_all || s->status != status;
     s->state = s->status ? SLOT_FAILED : SLOT_READY;
     get_soon(g);
     get_unref(g);
@@ -250,7 +252,8 @@ static void slot_fetch(struct files_get *g, struct chunk_slot *s, const struct s
     s->state = SLOT_FETCHING;
     g->files->get_chunks++;
     g->refs++;
-    s->unverified = g->params.unverified && at->start >= g->at && at->chunk.size <= g->end - at->start;
+    s->unverified =
+        g->params.unverified && !g->verifies_all && at->start >= g->at && at->chunk.size <= g->end - at->start;
     s->fetch = fetch_begin(chunks, &s->at.chunk.digest, s->unverified ? FETCH_UNVERIFIED : FETCH_READ, slot_filled, s);
     sequence_seek(&g->asking, at->start + at->chunk.size);
 }

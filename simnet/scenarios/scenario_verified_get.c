@@ -20,6 +20,8 @@
 /* Two batches. The last chunk is short, so it arrives in several frames. */
 #define FILE_SIZE ((DIGEST_BATCH + 2) * (uint64_t)CHUNK_PLAIN_MAX + 300000)
 #define FORGED_AT ((DIGEST_BATCH - 1) * (uint64_t)CHUNK_PLAIN_MAX)
+#define SHORT_SIZE 1000 /* of a forged chunk */
+#define SMALL_WINDOW (256 * 1024)
 #define BLOCK_SIZE 65536
 #define CUT_CHANCE (PRNG_MILLION / 20)
 #define CUTS 2
@@ -55,6 +57,26 @@ static void late_task_wait(void *task) {
 
 static const struct client_worker late_worker = {.start = late_task_start, .wait = late_task_wait};
 
+/* The library's hasher holds batches of chunks. This one fails every get that uses it. */
+static void *costly_begin(uint64_t size) {
+    (void)size;
+    return malloc(1);
+}
+
+static void costly_add(void *state, const uint8_t *bytes, size_t size) {
+    (void)state;
+    (void)bytes;
+    (void)size;
+}
+
+static int costly_finish(void *state, struct digest *out) {
+    (void)out;
+    free(state);
+    return ERR_NOMEM;
+}
+
+static const struct client_hasher costly_hasher = {.begin = costly_begin, .add = costly_add, .finish = costly_finish};
+
 static void compare_bytes(void *ctx, struct client_op *op) {
     struct compared_get *x = ctx;
     uint8_t expected[BLOCK_SIZE];
@@ -76,8 +98,7 @@ static bool get_ended(const void *ctx) {
 }
 
 /* Reads the file through node 1. With a worker, the connection also breaks while chunks wait for verification. */
-static void expect_get(struct drill *d, uint64_t content, const struct client_worker *worker, int status,
-                       uint64_t size) {
+static void expect_get(struct drill *d, uint64_t content, struct client_get_params params, int status, uint64_t size) {
     static const uint32_t hosts[] = {1};
     struct compared_get x = {.script = d->script, .content = content};
     const struct client_message get = {.kind = CLIENT_GET,
@@ -86,10 +107,10 @@ static void expect_get(struct drill *d, uint64_t content, const struct client_wo
         d->stage.swarm.sim,
         &(const struct sim_driver_params){
             .hosts = hosts, .host_count = 1, .retry_ms = CLIENT_RETRY_MS, .ready = compare_bytes, .ctx = &x});
-    x.op = client_get(sim_driver_client(driver), NULL,
-                      &(const struct client_get_params){.request = &get, .worker = worker});
+    params.request = &get;
+    x.op = client_get(sim_driver_client(driver), NULL, &params);
     CHECK(x.op);
-    sim_driver_cut(driver, CUT_CHANCE, worker ? CUTS : 0);
+    sim_driver_cut(driver, CUT_CHANCE, params.worker ? CUTS : 0);
     script_expect(d->script, drill_until(d, GET_MS, get_ended, &x), "a get stalls");
     script_expect(d->script, x.op->status == status && x.size == size,
                   "a get ends with status %d after %" PRIu64 " bytes, not with %d after %" PRIu64, x.op->status, x.size,
@@ -121,8 +142,9 @@ static void forge_inline_file(struct drill *d) {
     }
 }
 
-/* Forges the copy of a node. Returns whether it was intact before. */
-static bool forge_copy(struct drill *d, uint32_t node, const uint8_t *stored, const struct digest *digest) {
+/* Replaces the copy of a node with a chunk of `plain_size` other bytes. Returns whether it was intact before. */
+static bool forge_copy(struct drill *d, uint32_t node, const uint8_t *stored, const struct digest *digest,
+                       size_t plain_size) {
     uint8_t *held = malloc(CHUNK_STORED_MAX);
     struct txn *t;
     size_t size;
@@ -130,14 +152,15 @@ static bool forge_copy(struct drill *d, uint32_t node, const uint8_t *stored, co
     const bool intact = chunk_get(t, digest, held, CHUNK_STORED_MAX, &size) == 0 && size == CHUNK_STORED_MAX &&
                         memcmp(held, stored, size) == 0;
     memcpy(held, stored, CHUNK_STORED_MAX);
-    held[CHUNK_STORED_MAX / 2] ^= 1;
-    CHECK(chunk_replace(t, digest, CHUNK_WHOLE, held, CHUNK_STORED_MAX) == 0 && store_commit(t) == 0);
+    chunk_header_encode(held, 0, plain_size);
+    held[CHUNK_HEADER_SIZE + plain_size / 2] ^= 1;
+    CHECK(chunk_replace(t, digest, CHUNK_WHOLE, held, CHUNK_HEADER_SIZE + plain_size) == 0 && store_commit(t) == 0);
     swarm_damaged(&d->stage.swarm, node, digest);
     free(held);
     return intact;
 }
 
-static void forge_chunk(struct drill *d, uint32_t node, uint64_t content) {
+static void forge_chunk(struct drill *d, uint32_t node, uint64_t content, size_t plain_size) {
     struct digest digest;
     if (d->script->failed) {
         return;
@@ -147,30 +170,34 @@ static void forge_chunk(struct drill *d, uint32_t node, uint64_t content) {
     chunk_header_encode(stored, 0, CHUNK_PLAIN_MAX);
     content_fill(content, FORGED_AT, stored + CHUNK_HEADER_SIZE, CHUNK_PLAIN_MAX);
     digest_of(stored, CHUNK_STORED_MAX, &digest);
-    script_expect(d->script, forge_copy(d, node, stored, &digest), "node %" PRIu32 " has not repaired its copy", node);
+    script_expect(d->script, forge_copy(d, node, stored, &digest, plain_size),
+                  "node %" PRIu32 " has not repaired its copy", node);
     free(stored);
 }
 
 void scenario_verified_get(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = NODES, .bits = 1, .unique = true});
+    const struct client_get_params alone = {0}, threaded = {.worker = &late_worker},
+                                   small = {.hasher = &costly_hasher, .window = SMALL_WINDOW};
     uint64_t content = put_file(d, INLINE_SIZE);
     forge_inline_file(d);
-    expect_get(d, content, NULL, ERR_CORRUPT, 0);
+    expect_get(d, content, alone, ERR_CORRUPT, 0);
     forge_inline_file(d);
-    expect_get(d, content, NULL, 0, INLINE_SIZE);
+    expect_get(d, content, alone, 0, INLINE_SIZE);
 
     content = put_file(d, FILE_SIZE);
-    expect_get(d, content, &late_worker, 0, FILE_SIZE);
-    for (int round = 0; round < 2; round++) {
-        forge_chunk(d, 1, content);
-        expect_get(d, content, round == 0 ? NULL : &late_worker, 0, FILE_SIZE);
+    expect_get(d, content, threaded, 0, FILE_SIZE);
+    expect_get(d, content, small, 0, FILE_SIZE);
+    for (int round = 0; round < 3; round++) {
+        forge_chunk(d, 1, content, round < 2 ? CHUNK_PLAIN_MAX : SHORT_SIZE);
+        expect_get(d, content, round == 0 ? alone : threaded, 0, FILE_SIZE);
         drill_pass(d, SETTLE_MS);
     }
 
     for (uint32_t node = 1; node <= NODES; node++) {
-        forge_chunk(d, node, content);
+        forge_chunk(d, node, content, CHUNK_PLAIN_MAX);
     }
-    expect_get(d, content, &late_worker, ERR_CORRUPT, FORGED_AT);
+    expect_get(d, content, threaded, ERR_CORRUPT, FORGED_AT);
     script_expect(s, drill_heard(d, drill_ask(d, 1, USER_REMOVE, NAME, 0, CLIENT_ANY), GET_MS),
                   "the file is not removed");
     drill_end(d);
