@@ -1,4 +1,4 @@
-/* Scenarios about erasure-coded chunks while the voters change, and about the checks of operators' requests. */
+/* Scenarios about chunks and their shards while the voters change, and about the checks of operators' requests. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,6 +12,7 @@
 #include "simnet/swarm/holdings.h"
 
 #define CHANGE_MS 60000
+#define BATCH_HANG_MS 8000 /* less than makes a node stop its pings */
 #define RACING_PUTS 12
 #define LARGE_FILE_SIZE ((uint64_t)15 << 20)
 #define SMALL_CAPACITY ((uint64_t)16 << 20) /* enough for half of the large file, but not for all of it */
@@ -73,6 +74,30 @@ void scenario_coded_shrink(struct script *s) {
     coded_expect_kept(&f, (struct coded_count){.shards = 4}, "while a voter that stays lacks its shard");
     script_arose(s, placed_host(d, 4) == victim && coded_count(&f).shards == 4, "a voter that stays lacks its shard");
     coded_fill_disk(d, victim, false);
+    drill_end(d);
+}
+
+/* A voter that stays applies a reference, the joint configuration and a later entry in one batch, and lacks the chunk.
+ */
+void scenario_joint_batch(struct script *s) {
+    struct drill *d = coded_drill(s, 3, 3);
+    const struct coded_file any = {.drill = d};
+    drill_pass(d, 15000); /* for the leadership to follow the placement */
+    uint32_t leader = drill_leader(d, CODED_GROUP), victim = placed_host(d, 2);
+    script_arose(s, victim != leader, "a follower stays");
+    coded_throttle(d, victim, true);
+    drill_hang_one(d, victim, DISK_META, BATCH_HANG_MS);
+    script_expect(s, drill_put(d, leader, "before the batch", 1) == 0, "a put fails");
+    drill_pass(d, 1000);
+    script_expect(s, drill_put(d, leader, "in the batch", CODED_FILE_SIZE) == 0, "a put fails");
+    script_expect(s, drill_replicas(d, leader, 2) == 0, "the replica count cannot be lowered");
+    script_arose(s, drill_until(d, BATCH_HANG_MS / 2, is_joint, &any), "the group begins to shrink");
+    script_expect(s, drill_put(d, leader, "after the change", 1) == 0, "a put fails");
+    script_arose(s, drill_info(d, victim, CODED_GROUP).applied + 3 <= drill_info(d, leader, CODED_GROUP).config.index,
+                 "a voter has yet to apply the reference");
+    drill_pass(d, 3 * BATCH_HANG_MS);
+    script_expect(s, is_joint(&any), "a voter leaves while one of the two that stay lacks a chunk");
+    coded_throttle(d, victim, false);
     drill_end(d);
 }
 

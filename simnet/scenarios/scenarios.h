@@ -341,6 +341,7 @@
     X(coded_shared, "coded-shared", "a put and a copy of coded content into a replicated bucket")                     \
     X(coded_late_swap, "coded-late-swap", "a copy that could become a shard after another voter has lost its disk")   \
     X(coded_wrong_shard, "coded-wrong-shard", "a peer's shard with a valid checksum, for a node with an intact one")  \
+    X(joint_batch, "joint-batch", "I6, a reference that a voter applies in one batch with a joint configuration")     \
     X(coded_move, "coded-move", "a joint configuration whose new voter lacks its shard")                              \
     X(coded_shrink, "coded-shrink", "five voters become four while one that stays lacks its shard")                   \
     X(coded_replicas, "coded-replicas", "replica counts of 5, 3, 2 and 5 with coded data")                            \
