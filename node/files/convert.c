@@ -6,6 +6,7 @@
 
 #include "node/base/container.h"
 #include "node/files/internal.h"
+#include "node/groups/coded.h"
 #include "node/groups/slots.h"
 
 #define CONVERT_GROUPS_MAX 4 /* at once */
@@ -88,6 +89,13 @@ static bool has_wrong_k(const struct conversion *c) {
            (c->ref.k > k || chunks_can_mark(p->chunks, c->group));
 }
 
+/* No operator's check precedes the loss of a node. If the decoding then filled the disks, the replacement would need
+ * full copies too, and no chunk could be coded again before it has them all. */
+static bool may_decode(const struct conversion *c) {
+    const struct groups *g = c->convert->files->params.groups;
+    return groups_has_parity(g, c->group, c->ref.k) || groups_decoding_fits(g, c->group);
+}
+
 static enum conversion_step step_for(const struct conversion *c, const struct storage_policy *policy) {
     if (policy->storage_class != STORAGE_CODED) {
         return c->ref.coded ? CONVERSION_DECODE : CONVERSION_NONE;
@@ -110,7 +118,7 @@ static void ask(void *ctx, const struct duty_page *p, struct query *out) {
 
 static enum conversion_step first_step(struct conversion *c) {
     const struct files_params *p = &c->convert->files->params;
-    if (has_wrong_k(c)) {
+    if (has_wrong_k(c) && may_decode(c)) {
         return CONVERSION_DECODE;
     }
     if (c->ref.k == 0 && !chunks_codes_size(p->chunks, c->ref.size)) {

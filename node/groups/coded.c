@@ -8,6 +8,8 @@
 #include "node/groups/slots.h"
 #include "node/machine/marks.h"
 
+#define SPARE_PARTS 10 /* decoding leaves one of so many parts of a node's capacity free */
+
 /* ---- the copy ---------------------------------------------------------------------------------------------------- */
 
 static const struct mark_counts *marks_of(const struct replica *r) {
@@ -136,4 +138,40 @@ void groups_coded_forecast(const struct groups *g, uint32_t replicas, struct cod
     }
     local = local > 0 ? local : 1;
     *out = (struct coded_forecast){sum.bytes_now / local, sum.bytes_peak / local, sum.bytes_after / local};
+}
+
+/* ---- space for decoding ------------------------------------------------------------------------------------------ */
+
+static uint64_t decoding_growth(const struct groups *g) {
+    uint64_t growth = 0;
+    for (uint32_t group = GROUPS_ROOT + 1; group < g->count; group++) {
+        const struct replica *r = g->replicas[group];
+        for (unsigned k = SHARD_K_MAX; r && k >= SHARD_K_MIN && k > groups_placed_k(g, group); k--) {
+            growth += marks_of(r)->bytes[k] - marks_of(r)->bytes[k] / k;
+        }
+    }
+    return growth;
+}
+
+/* An unreachable node decodes nothing, so it needs no space. */
+static bool has_space(const struct groups *g, uint32_t node, uint64_t growth) {
+    const struct member *m = members_find(g->members, node);
+    const struct peer_ping *ping = node == g->self ? NULL : peers_last_ping(g->params.peers, node);
+    if (!m || (node != g->self && (!ping || !peers_alive(g->params.peers, node)))) {
+        return true;
+    }
+    const uint64_t used = ping ? ping->used : disk_used_bytes(g->params.disk);
+    const uint64_t limit = m->capacity - m->capacity / SPARE_PARTS;
+    return used <= limit && growth <= limit - used;
+}
+
+bool groups_decoding_fits(const struct groups *g, uint32_t group) {
+    CHECK(group < g->count);
+    const struct raft_config *c = g->replicas[group] ? raft_config(g->replicas[group]->raft) : NULL;
+    const uint64_t growth = decoding_growth(g);
+    bool fits = c && disk_has_room(g->params.disk, DISK_CHUNKS, growth);
+    for (uint32_t i = 0; fits && i < c->count; i++) {
+        fits = !(c->replicas[i].flags & RAFT_VOTER) || has_space(g, c->replicas[i].node, growth);
+    }
+    return fits;
 }

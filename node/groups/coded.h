@@ -1,5 +1,5 @@
 /* The coded data of this node's replicas, for status, metrics and the checks of operators' requests. The counts are up
- * to a second old, so no replica acts on them. */
+ * to a second old, so the safety of no chunk depends on them. */
 #ifndef SHOAL_GROUPS_CODED_H
 #define SHOAL_GROUPS_CODED_H
 
@@ -20,5 +20,9 @@ struct coded_forecast {
     uint64_t bytes_now, bytes_peak, bytes_after;
 };
 void groups_coded_forecast(const struct groups *g, uint32_t replicas, struct coded_forecast *out);
+
+/* Whether every reachable voter of the arc has the space to decode all chunks whose code is too wide for the placement.
+ * The arcs of this node stand for those of the others. */
+bool groups_decoding_fits(const struct groups *g, uint32_t group);
 
 #endif

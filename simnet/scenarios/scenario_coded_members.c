@@ -130,7 +130,7 @@ void scenario_coded_replicas(struct script *s) {
 /* Any two of the three nodes include one of these. */
 static void set_capacities(struct drill *d, uint64_t bytes) {
     const struct member_settings settings = {.which = SETTING_ALLOWED, .allowed = bytes};
-    for (uint32_t node = 2; node <= 3; node++) {
+    for (uint32_t node = 1; node <= 2; node++) {
         script_expect(d->script, drill_set(d, 1, node, &settings) == 0, "a capacity cannot be set");
     }
     drill_pass(d, 3000);
@@ -154,6 +154,32 @@ void scenario_coded_drain(struct script *s) {
     script_expect(s, drill_until(d, CHANGE_MS, has_left, swarm_node(&d->stage.swarm, 3)), "the drain does not end");
     struct coded_count count = coded_count(&f);
     script_expect(s, count.copies == 2, "a drain to two nodes leaves %" PRIu32 " full copies", count.copies);
+    drill_end(d);
+}
+
+static void lose_node(struct drill *d, uint32_t node) {
+    coded_lose_chunks(d, node);
+    drill_pass(d, 10000);
+    int rc = drill_member(d, 1, CLIENT_DISMISS, node, false);
+    script_expect(d->script, rc == 0, "a lost node cannot be removed: %s", err_name(rc));
+}
+
+/* Nodes 1 and 2 have the space for their shards, but not for full copies. The replacement of node 3 must get shards. */
+void scenario_coded_lost_node(struct script *s) {
+    struct drill *d = coded_drill(s, 4, 3);
+    struct coded_file f = coded_put_shards(d, 3);
+    script_expect(s, drill_put(d, 1, CODED_BUCKET "/large", LARGE_FILE_SIZE) == 0, "a large put fails");
+    set_capacities(d, SMALL_CAPACITY);
+    const uint64_t repaired = coded_metrics(d).chunks_repaired;
+    lose_node(d, 3);
+    drill_pass(d, CODED_PASSES_MS);
+    script_expect(s, coded_metrics(d).chunks_repaired == repaired, "chunks are decoded although they do not fit");
+    drill_join(d, 4, 1);
+    coded_await(&f, (struct coded_count){.shards = 3}, "after the replacement");
+    set_capacities(d, d->stage.swarm.capacity);
+    drill_pass(d, CODED_PASSES_MS);
+    lose_node(d, 4);
+    coded_await(&f, (struct coded_count){.copies = 2}, "after a loss with the space to decode");
     drill_end(d);
 }
 

@@ -346,6 +346,7 @@
     X(coded_shrink, "coded-shrink", "five voters become four while one that stays lacks its shard")                   \
     X(coded_replicas, "coded-replicas", "replica counts of 5, 3, 2 and 5 with coded data")                            \
     X(coded_drain, "coded-drain", "a drain from three nodes to two, without and with space to decode")                \
+    X(coded_lost_node, "coded-lost-node", "one of three nodes is lost, without and with space to decode")             \
     X(coded_may_stop, "coded-may-stop", "ok-to-stop and remove with a quorum of voters but too few shards")
 
 #define SCENARIO_FUNCTION(function, name, attacks) void scenario_##function(struct script *s);
