@@ -205,24 +205,17 @@ void scenario_clock_settles(struct script *s) {
     }
     drill_pass(d, SOON_MS);
     use(d, "while all clocks are a day ahead");
-    bool begun = false;
-    for (uint32_t i = 0; i < 10 && !begun && !s->failed; i++) { /* until its chunk has another leader than its name */
-        char name[USER_NAME_SIZE];
-        snprintf(name, sizeof(name), "given up %" PRIu32, i);
-        uint32_t leader = drill_leader(d, drill_group(d, name));
-        uint32_t asked = drill_other(d, leader, 0);
-        drill_cut(d, asked, leader, true);
-        (void)drill_ask(d, asked, USER_PUT, name, CHUNKY_BYTES + i, CLIENT_ANY);
-        begun = drill_until(d, 2000, no_refs, &some);
-        drill_cut(d, asked, leader, begun);
+    for (uint32_t node = 1; node <= 3; node++) {
+        drill_hang_one(d, node, DISK_CHUNKS, 3000);
     }
+    const struct drill_call *put = drill_ask(d, 1, USER_PUT, "given up", CHUNKY_BYTES, CLIENT_ANY);
+    bool begun = drill_until(d, 2000, no_refs, &some) && !drill_heard(d, put, 500);
     script_arose(s, begun, "a put under way has references");
     for (uint32_t node = 1; node <= 3; node++) {
         drill_crash(d, node, SIM_CRASH_POWER);
         drill_set_clock(d, node, 0);
     }
     for (uint32_t node = 1; node <= 3; node++) {
-        drill_isolate(d, node, false);
         drill_start(d, node);
     }
     script_expect(s, drill_until(d, 2 * MINUTE_MS, no_refs, &none),

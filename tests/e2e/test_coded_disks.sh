@@ -11,7 +11,7 @@ check_disk_use() { # N...
     local node percent
     for node; do
         percent=$(($(du -sk "$work/$node/chunks" | cut -f1) * 100 / (CHUNKS * 1024)))
-        [ "$percent" -ge 50 ] && [ "$percent" -le 56 ] || fail "node $node stores $percent % of the file's size"
+        [ $((percent >= 50 && percent <= 56)) = 1 ] || fail "node $node stores $percent % of the file's size"
         ok "node $node stores $percent % of the file's size"
     done
 }
