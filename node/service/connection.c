@@ -177,13 +177,6 @@ bool connection_is_idle(const struct connection *c) {
     return !c->plain.channel.request && !c->streams && c->params.transport->unsent(c->params.ctx) == 0;
 }
 
-void principal_close_connections(struct principal *p) {
-    struct connection *c;
-    LIST_FOREACH(c, &p->connections, link) {
-        connection_close(c);
-    }
-}
-
 /* ---- life ------------------------------------------------------------------------------------------------------- */
 
 int connection_new(const struct connection_params *params, struct connection **ret_connection) {

@@ -48,7 +48,4 @@ void connection_close(struct connection *c);
 /* Whether it has no request in progress and no unsent response. */
 bool connection_is_idle(const struct connection *c);
 
-/* Calls connection_close for each connection of the principal. */
-void principal_close_connections(struct principal *p);
-
 #endif
