@@ -172,7 +172,8 @@ static uint64_t largest_value(const struct swarm_seen *s, enum fact_kind kind) {
 static bool is_unavailable(const struct swarm_seen *s) {
     uint32_t leaderless = s->status->u.status_reply.arcs_leaderless;
     bool lost = count_members(s, is_silent) > 0 && count_below(s, copies_expected(s) / 2 + 1) > 0;
-    bool most = leaderless > s->status->u.status_reply.arcs_total / 2;
+    bool handover = s->status->u.status_reply.leaderless_ms == 0 && count_members(s, is_silent) == 0;
+    bool most = !handover && leaderless > s->status->u.status_reply.arcs_total / 2;
     if (largest_value(s, FACT_NO_QUORUM) > 0) {
         return true;
     }

@@ -305,7 +305,8 @@ void upkeep_free(struct upkeep *u);
 void upkeep_silence(const struct upkeep *u, size_t place, uint64_t *ret_silent_ms, uint64_t *ret_out_ms);
 /* For how long it is in maintenance yet; 0: it is not. */
 uint64_t upkeep_away_ms(const struct upkeep *u, size_t place);
-/* How long ago every arc had a leader. */
+/* How long ago every arc had a leader. It is 0 during a handover between reachable nodes, when the old leader has
+ * stopped counting an arc and the ping of the new one has not arrived. */
 uint64_t upkeep_leaderless_ms(const struct upkeep *u);
 /* One step of a member through its states, decided on its row as given. */
 struct command upkeep_step(const struct member *row, enum member_state to);

@@ -41,6 +41,7 @@ struct upkeep {
     uint64_t led_ms;    /* when every arc had a leader, or when we began to look */
     uint64_t out_ms;    /* when a member last became out, or when we began to look */
     uint32_t out_count; /* members that are out */
+    bool all_led;       /* the last look found a leader for every arc */
     struct duty *duty;
 };
 
@@ -83,7 +84,8 @@ static void note_alive(struct upkeep *u) {
             u->heard[i].excused_ms = now;
         }
     }
-    if (away || led >= groups_count(r->params.groups) - 1) {
+    u->all_led = led >= groups_count(r->params.groups) - 1;
+    if (away || u->all_led) {
         u->led_ms = now;
     }
 }
@@ -278,7 +280,21 @@ void upkeep_silence(const struct upkeep *u, size_t place, uint64_t *ret_silent_m
     }
 }
 
+static bool all_reachable(const struct upkeep *u) {
+    const struct roster *r = u->roster;
+    for (size_t i = 0; i < u->count; i++) {
+        const struct member *row = members_at(r->members, i);
+        if (row->state != MEMBER_GONE && row->node != r->swarm.self && !peers_alive(r->params.peers, row->node)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 uint64_t upkeep_leaderless_ms(const struct upkeep *u) {
+    if (u->all_led && all_reachable(u)) {
+        return 0;
+    }
     return clock_now_ms(u->roster->params.clock) - u->led_ms;
 }
 

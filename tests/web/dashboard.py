@@ -18,8 +18,7 @@ def shoal(*arguments, stdin=b""):
     done = subprocess.run(
         [os.environ["SHOAL"], *arguments], input=stdin, capture_output=True, timeout=TIMEOUT, check=False
     )
-    is_verdict = arguments[0] == "status" and done.stdout  # it varies while the leaders of a new swarm move
-    assert done.returncode == 0 or is_verdict, (arguments, done.returncode, done.stderr)
+    assert done.returncode == 0, (arguments, done.returncode, done.stderr)
     return done.stdout.decode().strip()
 
 
