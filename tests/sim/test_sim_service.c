@@ -43,6 +43,21 @@ void roster_peers(const struct roster *r, uint32_t after, struct client_peer *ro
     *ret_more = false;
 }
 
+int roster_arcs(struct roster *r, uint32_t first, struct arc_view out[TELEMETRY_ARCS_MAX], uint32_t *ret_count,
+                bool *ret_more) {
+    (void)r;
+    (void)first;
+    (void)out;
+    *ret_count = 0;
+    *ret_more = false;
+    return ERR_UNAVAILABLE;
+}
+
+uint32_t roster_self(const struct roster *r) {
+    (void)r;
+    return 1;
+}
+
 void roster_tickets(struct roster *r, const struct client_message *m, roster_tickets_cb *done, void *ctx) {
     (void)r;
     (void)m;
