@@ -41,11 +41,32 @@ static bool check_names(struct web_request *r) {
     return !r->over;
 }
 
+/* Mail and chat services append their own parameters to links, in any number and encoding. */
+static const char *without_unknown(struct web_request *r, const char *query) {
+    char *kept = s3_arena_alloc(&r->arena, strlen(query) + 2);
+    size_t kept_size = 0;
+    for (const char *at = query; *at; at += strspn(at, "&")) {
+        const size_t size = strcspn(at, "&");
+        const char *name = s3_url_decode(&r->arena, at, strcspn(at, "&="), true);
+        if (name && is_listed(r->route->parameters, name)) {
+            memcpy(kept + kept_size, at, size);
+            kept_size += size;
+            kept[kept_size++] = '&';
+        }
+        at += size;
+    }
+    kept[kept_size] = '\0';
+    return kept;
+}
+
 bool web_parse_query(struct web_request *r) {
-    const char *query = strchr(r->http->target, '?');
+    const char *mark = strchr(r->http->target, '?'), *query = mark ? mark + 1 : "";
     struct s3_pair *pairs;
     size_t count;
-    bool valid = s3_parse_query(&r->arena, query ? query + 1 : "", PARAMETERS_MAX, &pairs, &count);
+    if (r->route->need == WEB_CODE) {
+        query = without_unknown(r, query);
+    }
+    bool valid = s3_parse_query(&r->arena, query, PARAMETERS_MAX, &pairs, &count);
     r->parameters = json_object();
     for (size_t i = 0; valid && i < count; i++) {
         valid = !json_object_get(r->parameters, pairs[i].name) &&

@@ -277,6 +277,14 @@ class Logins(Case):
         self.assertTrue(cookie.endswith("; HttpOnly; SameSite=Strict"), cookie)
         self.assertIn(b"already used", self.expect(401, web.nobody.open(link)).body)
 
+    def test_links_ignore_appended_parameters(self):
+        shared = admin.ok("POST /api/share", name="secret/file")["url"]
+        content = self.expect(200, web.nobody.open(shared)).body
+        for appended in ("&fbclid=1", "&utm_source=mail" * 20, "&utm_term=%E9%00&%zz&"):
+            self.assertEqual(self.expect(200, web.nobody.open(shared + appended)).body, content)
+            self.assertIn("Set-Cookie", self.expect(200, web.nobody.open(web.link() + appended)).headers)
+        self.expect(400, web.nobody.open(shared + "&name=files/other"))
+
     def test_a_restart_keeps_tokens_and_revives_no_link(self):
         first = Dashboard()
         link, script = first.link(), first.script()
@@ -316,7 +324,8 @@ class BadInput(Case):
     def test_unknown_and_missing_parameters_are_refused(self):
         with self.nothing_changes():
             for route, (_, parameters) in ROUTES.items():
-                self.expect(400, sample(admin, route, {"dryrun": "1"}), route)
+                is_link = route in ("GET /login", "GET /share")  # only the sample's code is wrong
+                self.expect(401 if is_link else 400, sample(admin, route, {"dryrun": "1"}), route)
                 for name in (p for p in parameters if p[-1] != "?"):
                     rest = {key: value for key, value in SAMPLES[route].items() if key != name}
                     self.expect(400, admin.send(route, rest), (route, name))
