@@ -11,6 +11,7 @@
 #include "cli/tree/stored_sum.h"
 
 #define OPERANDS_MAX 11
+#define CODED_REPLICAS_MIN 3
 
 enum { OPTION_JSON = 256, OPTION_STORED };
 
@@ -100,7 +101,7 @@ static void take_settings(const struct bucket_command *c, struct shoal_bucket_se
     }
 }
 
-/* Returns false if a delay is given for a bucket that is not coded. */
+/* Returns false if a delay other than 0 is given for a bucket that is not coded. */
 static bool take_storage(const struct bucket_command *c, struct shoal_storage_policy *p) {
     bool has_delay = false;
     for (int i = 2; i < c->args.operand_count; i++) {
@@ -111,8 +112,12 @@ static bool take_storage(const struct bucket_command *c, struct shoal_storage_po
         }
         has_delay |= strcmp(setting->key, "after") == 0;
     }
-    p->after_ms = p->storage_class == SHOAL_CLASS_CODED ? p->after_ms : 0;
-    return !has_delay || p->storage_class == SHOAL_CLASS_CODED;
+    if (p->storage_class == SHOAL_CLASS_CODED) {
+        return true;
+    }
+    const bool valid = !has_delay || p->after_ms == 0;
+    p->after_ms = 0;
+    return valid;
 }
 
 /* ---- what there is ----------------------------------------------------------------------------------------------- */
@@ -290,6 +295,33 @@ static int send_record(struct bucket_command *c, const struct shoal_bucket_recor
     return rc == SHOAL_ERR_VERSION && c->record.versioning == SHOAL_VERSIONING_OFF ? CLI_DONE : cli_report_last(rc);
 }
 
+/* An arc has no more replicas than the swarm has nodes. */
+static uint32_t replicas_placed(const struct shoal_swarm *swarm) {
+    uint32_t nodes = 0;
+    for (size_t i = 0; i < swarm->node_count; i++) {
+        nodes += swarm->nodes[i]->state == SHOAL_NODE_UP;
+    }
+    return nodes < swarm->replicas ? nodes : swarm->replicas;
+}
+
+/* The class is already set, so a failure to read the status only makes the note more general. */
+static void print_coded_note(struct bucket_command *c) {
+    struct shoal_op *op = shoal_status_get(c->shoal, false);
+    const struct shoal_swarm *swarm;
+    if (shoal_status_result(op, &swarm) == 0 && replicas_placed(swarm) < CODED_REPLICAS_MIN) {
+        cli_error("note: bucket %s has class=coded, but nothing will be coded until there are %d replicas, and the "
+                  "swarm keeps %" PRIu32 "; %s",
+                  c->bucket, CODED_REPLICAS_MIN, replicas_placed(swarm),
+                  swarm->replicas < CODED_REPLICAS_MIN ? "run 'shoal set swarm replicas=3' once it has 3 nodes"
+                                                       : "add nodes with 'shoal invite'");
+    } else {
+        cli_error("note: bucket %s is coded. With 3 replicas, 'shoal rescue' needs 2 of the 3 disks for its files, and "
+                  "one lost disk plus one bad sector loses a chunk; see 'shoal bucket --help'",
+                  c->bucket);
+    }
+    shoal_op_free(op);
+}
+
 static int change_storage(struct bucket_command *c) {
     struct shoal_storage_policy policy;
     int exit_code = find_storage(c, c->bucket, &policy);
@@ -303,9 +335,7 @@ static int change_storage(struct bucket_command *c) {
     }
     exit_code = cli_finish(shoal_bucket_set_storage(c->shoal, c->bucket, &policy));
     if (exit_code == CLI_DONE && !was_coded && policy.storage_class == SHOAL_CLASS_CODED) {
-        cli_error("note: bucket %s is coded. With 3 replicas, 'shoal rescue' needs 2 of the 3 disks for its files, and "
-                  "one lost disk plus one bad sector loses a chunk; see 'shoal bucket --help'",
-                  c->bucket);
+        print_coded_note(c);
     }
     return exit_code;
 }

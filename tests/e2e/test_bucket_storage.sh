@@ -28,6 +28,9 @@ shoal 1 bucket stat cold | grep -q '^class     coded, after 7' || fail "stat doe
 [ "$(shoal 1 bucket --json ls | jq -r '.[0].class')" = coded ] || fail "ls does not show the class"
 expect 0 "back to replicas" shoal 1 bucket set cold class=replicated
 policy_is 3 cold 'replicated 0 zstd'
+expect 0 "the defaults, spelled out" shoal 1 bucket set cold class=replicated after=0
+expect 0 "no delay alone" shoal 1 bucket set cold after=0
+policy_is 3 cold 'replicated 0 zstd'
 expect 0 "its removal" shoal 1 bucket rm cold
 expect 0 "the same name again" shoal 1 bucket create cold
 policy_is 2 cold 'replicated 0 none'
@@ -97,6 +100,9 @@ expect 0 "a restore" shoal 5 restore "$work/backup"
 policy_is 5 both 'coded 0 zstd'
 policy_is 5 cold 'replicated 0 zstd'
 stored_is 5 cold/old/ $((packed / 3)) || fail "the restored file is not compressed"
+expect 0 "a coded bucket with too few replicas" shoal 5 bucket create few class=coded
+grep -q 'nothing will be coded until there are 3 replicas, and the swarm keeps 1' "$work/stderr" ||
+    fail "no note that nothing is coded"
 
 stop_node 1
 stop_node 2
