@@ -48,8 +48,8 @@ static void stat_print_text(const struct shoal_file *f, const char *version, con
     if (f->is_inline) {
         printf("chunks    0 (stored with the name)\n");
     } else {
-        printf("chunks    %u%s, each kept by %u node%s or more\n", f->chunks, f->composed ? " or more" : "",
-               f->chunk_replicas_min, f->chunk_replicas_min == 1 ? "" : "s");
+        printf("chunks    %u%s, each with a copy or a shard on %u node%s or more\n", f->chunks,
+               f->composed ? " or more" : "", f->chunk_replicas_min, f->chunk_replicas_min == 1 ? "" : "s");
     }
     printf("arc       %u\nkept by   node%s ", f->arc, f->replica_count == 1 ? "" : "s");
     stat_print_replicas(f);
@@ -126,6 +126,7 @@ const struct cli_command command_stat = {
              "same digest, except for composed files (see 'shoal compose').\n"
              "\n"
              "'kept by' and 'replicas' list the nodes assigned to the name, and 'chunk_replicas_min' is the\n"
-             "fewest nodes assigned to any chunk. A node that was unreachable may not have its replica yet.\n",
+             "fewest nodes assigned to any chunk. A node that was unreachable may not have its replica yet.\n"
+             "In a coded bucket, a node may hold only a shard of a chunk; a majority of the shards rebuilds it.\n",
     .run = stat_run,
 };

@@ -426,7 +426,7 @@ static void stat_tells_who_is_to_keep_the_file(void **state) {
     assert_int_equal(finish(f), CLI_DONE);
     assert_non_null(strstr(f->out, "digest    d19e0000"));
     assert_non_null(strstr(f->out, "source    a file of mode 0640, changed 1970-01-01T00:00:01Z\nmeta      k=v\n"));
-    assert_non_null(strstr(f->out, "chunks    2, each kept by 2 nodes or more\n"));
+    assert_non_null(strstr(f->out, "chunks    2, each with a copy or a shard on 2 nodes or more\n"));
     assert_non_null(strstr(f->out, "kept by   nodes 1, 3; led by node 3\n"));
 }
 
