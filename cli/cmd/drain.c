@@ -119,6 +119,7 @@ static int drain_do(struct drain *d) {
     if (exit_code != CLI_DONE || d->wait) {
         return exit_code ? exit_code : drain_wait(d);
     }
+    d->reading.with_health = d->action == SHOAL_NODE_CHECK_DRAIN;
     exit_code = drain_look(d);
     if (exit_code != CLI_DONE) {
         return exit_code;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/term/format.h"
+#include "node/base/shard.h"
 
 void peer_print_json(FILE *out, const struct shoal_peer *p) {
     fprintf(out, "{\"node\":%" PRIu32 ",", p->number);
@@ -38,6 +39,29 @@ void peer_print_json(FILE *out, const struct shoal_peer *p) {
     }
 }
 
+static void print_decoding(FILE *out, const struct shoal_swarm *swarm, uint32_t remaining) {
+    const bool code_fits = shard_k(remaining) > 0 && shard_k(remaining) == shard_k(remaining + 1);
+    if (swarm->coded_chunks > 0 && !code_fits) {
+        char bytes[FORMAT_SIZE_MAX];
+        format_size(swarm->coded_bytes, bytes);
+        fprintf(out, ". The remaining nodes would first decode %s of coded data into full copies", bytes);
+    }
+}
+
+static void print_unreachable(FILE *out, const struct shoal_swarm *swarm, const struct shoal_node *leaving) {
+    uint32_t count = 0;
+    for (size_t i = 0; i < swarm->node_count; i++) {
+        const struct shoal_node *n = swarm->nodes[i];
+        if (n != leaving && !n->reachable && (n->state == SHOAL_NODE_UP || n->state == SHOAL_NODE_DRAINING)) {
+            fprintf(out, "%s %" PRIu32, count++ == 0 ? ". Node" : " and node", n->number);
+        }
+    }
+    if (count > 0) {
+        fprintf(out, " %s unreachable, and the drain may have to wait for %s", count == 1 ? "is" : "are",
+                count == 1 ? "it" : "them");
+    }
+}
+
 /* If fewer nodes than replicas remain, no node is left to take over the replicas: they are dropped. */
 void drain_print_forecast(FILE *out, const struct shoal_swarm *swarm, const struct shoal_node *leaving) {
     uint32_t remaining = 0, node = leaving->number, replicas = swarm->replicas;
@@ -47,10 +71,12 @@ void drain_print_forecast(FILE *out, const struct shoal_swarm *swarm, const stru
     if (remaining < replicas) {
         fprintf(out, "node %u may drain, but every arc would be left with %u of %u replicas; add a node first", node,
                 remaining, replicas);
+        print_decoding(out, swarm, remaining);
     } else {
         char bytes[FORMAT_SIZE_MAX];
         format_size(leaving->used, bytes);
         fprintf(out, "node %u may drain: %u groups would move to other nodes, about %s", node, leaving->replicas,
                 bytes);
     }
+    print_unreachable(out, swarm, leaving);
 }

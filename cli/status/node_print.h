@@ -7,7 +7,7 @@
 #include "cli/lib/shoal.h"
 
 void peer_print_json(FILE *out, const struct shoal_peer *p);
-/* Prints the effect of a drain that has passed its dry run, without a newline. */
+/* Prints the effect of a drain that has passed its dry run, without a newline. `swarm` must include the health. */
 void drain_print_forecast(FILE *out, const struct shoal_swarm *swarm, const struct shoal_node *leaving);
 
 #endif

@@ -12,7 +12,7 @@ static bool is_member(const struct shoal_node *node, const struct cli_member *me
 int member_read(const struct cli_args *args, struct shoal *s, const struct cli_member *member,
                 struct member_reading *r) {
     shoal_op_free(r->op);
-    r->op = shoal_status_get(s, false);
+    r->op = shoal_status_get(s, r->with_health);
     int rc = shoal_status_result(r->op, &r->swarm);
     if (rc != 0) {
         return rc == SHOAL_ERR_ABORTED ? CLI_FAILED : cli_report(r->op, rc);

@@ -6,6 +6,7 @@
 
 /* One reading of the swarm. All zeros at first; shoal_close frees it. */
 struct member_reading {
+    bool with_health; /* set by the caller; see shoal_status_get */
     struct shoal_op *op;
     const struct shoal_swarm *swarm;
     const struct shoal_node *node;

@@ -26,7 +26,7 @@ static void change_decided(struct web_request *r) {
     if (c->dry_run && (rc == SHOAL_ERR_REFUSED || rc == SHOAL_ERR_NO_SPACE)) {
         send_outcome(r, shoal_op_error(r->op), false);
     } else if (rc == 0 && c->describe) {
-        web_follow(r, shoal_status_get(r->shoal, false), c->describe);
+        web_follow(r, shoal_status_get(r->shoal, true), c->describe);
     } else if (web_has_result(r, rc)) {
         send_outcome(r, c->message, true);
     }

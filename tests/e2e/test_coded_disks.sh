@@ -45,6 +45,11 @@ refused 1 'must first be decoded' "a drain to two nodes without the space to dec
 shoal 1 set 2 capacity=all >/dev/null || fail "a capacity cannot be set"
 
 lose_disk 3 1
+forecast_is_complete() {
+    shoal 1 drain --dry-run 2 >"$work/forecast" &&
+        grep -q 'would first decode 32.* of coded data.*Node 3 is unreachable' "$work/forecast"
+}
+wait_for 30 "a dry run reports the decoding and the unreachable node" forecast_is_complete
 join 4 1
 wait_for 60 "the lost node is removed" shoal 1 remove 3 >/dev/null 2>&1
 await_healthy 1 3

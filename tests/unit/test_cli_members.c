@@ -5,7 +5,7 @@
 static void answer_status(struct fixture *f, enum member_state state, uint32_t replicas) {
     receive(f, CLIENT_STATUS);
     const struct client_message m = {.kind = CLIENT_STATUS_REPLY, .u.status_reply = {.self = 2}};
-    const struct client_member members[2] = {{.node = 1, .state = MEMBER_UP, .replicas = 9},
+    const struct client_member members[2] = {{.node = 1, .state = MEMBER_UP, .alive = true, .replicas = 9},
                                              {.node = 2, .state = (uint8_t)state, .replicas = replicas}};
     struct buf b;
     buf_init(&b, PREFIX_SIZE + FRAME_MAX);
@@ -94,12 +94,19 @@ static void drain_is_cancelled(void **state) {
     assert_string_equal(f->out, "node 2 is up\n");
 }
 
+/* As a node of an earlier release does. */
+static void refuse_details(struct fixture *f) {
+    receive(f, CLIENT_STATUS_DETAILS);
+    answer_result(f, ERR_VERSION, "");
+}
+
 static void a_dry_run_drains_nothing(void **state) {
     struct fixture *f = *state;
     START(f, &command_drain, "--dry-run", "2");
     expect_change(f, CLIENT_MAY_DRAIN, 2, false);
     answer_result(f, 0, "");
     answer_status(f, MEMBER_UP, 7);
+    refuse_details(f);
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(f->out, "node 2 may drain: 7 groups would move to other nodes, about 0 B\n");
 }
@@ -107,14 +114,15 @@ static void a_dry_run_drains_nothing(void **state) {
 static void a_dry_run_reports_when_replicas_would_be_dropped(void **state) {
     struct fixture *f = *state;
     const struct client_message m = {.kind = CLIENT_STATUS_REPLY, .u.status_reply = {.self = 2, .replicas = 3}};
-    const struct client_member members[] = {{.node = 1, .state = MEMBER_UP},
+    const struct client_member members[] = {{.node = 1, .state = MEMBER_UP, .alive = true},
                                             {.node = 2, .state = MEMBER_UP, .replicas = 7},
                                             {.node = 3, .state = MEMBER_GONE},
-                                            {.node = 4, .state = MEMBER_UP},
+                                            {.node = 4, .state = MEMBER_UP, .alive = true},
                                             {.node = 5, .state = MEMBER_UP}};
     const char *const expected[] = {
         "node 2 may drain, but every arc would be left with 2 of 3 replicas; add a node first\n",
-        "node 2 may drain: 7 groups would move to other nodes, about 0 B\n"};
+        "node 2 may drain: 7 groups would move to other nodes, about 0 B. Node 5 is unreachable, and the drain may "
+        "have to wait for it\n"};
     for (uint32_t spare = 0; spare < 2; spare++) {
         struct buf b;
         START(f, &command_drain, "--dry-run");
@@ -124,6 +132,7 @@ static void a_dry_run_reports_when_replicas_would_be_dropped(void **state) {
         buf_init(&b, PREFIX_SIZE + FRAME_MAX);
         client_encode_rows(&m, members, 4 + spare, &b);
         send_buf(f, &b);
+        refuse_details(f);
         assert_int_equal(finish(f), CLI_DONE);
         assert_string_equal(f->out, expected[spare]);
     }
