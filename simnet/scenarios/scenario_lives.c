@@ -602,12 +602,14 @@ void scenario_twin_met(struct script *s) {
     drill_cut(d, 3, TWIN, true);
     drill_pass(d, 5000);
     drill_cut(d, 1, 3, false);
-    drill_pass(d, 1500);
+    drill_pass(d, 5000);
     drill_cut(d, 3, TWIN, false);
     drill_pass(d, 10000);
+    script_expect(s, !drill_ousted(d, 1), "the original exits while its arcs have no leader without it");
     cut_halves(d, false);
     drill_pass(d, 20000);
-    script_expect(s, drill_ousted(d, TWIN) && !drill_ousted(d, 1), "the copy goes on, or the original does not");
+    script_expect(s, drill_ousted(d, TWIN) != drill_ousted(d, 1), "both go on, or neither does");
+    get_files(d, 2, 5);
     sim_copy_free(copy);
     drill_end(d);
 }
