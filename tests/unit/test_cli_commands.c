@@ -655,6 +655,8 @@ static void a_name_that_cannot_be_is_told_the_rule(void **state) {
         {"/key", "no bucket"},         {"b/", "no key"},        {"a\tb", "control"},
         {"B/\xff", "no capitals"},     {"b/\xff", "UTF-8"},
     };
+    close(f->listener); /* a name with a control character is looked up, and the test sends no response */
+    f->listener = -1;
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         START(f, strcmp(names[i][0], "b/") == 0 ? &command_rm : &command_compose, names[i][0], "b/part");
         assert_int_equal(finish(f), CLI_USAGE);
