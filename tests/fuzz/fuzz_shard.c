@@ -29,7 +29,7 @@ static void cut_and_rebuild(const uint8_t *chunk, size_t size, unsigned k, uint8
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static uint8_t chunk[CHUNK_STORED_MAX], out[CHUNK_STORED_MAX];
     const struct digest unknown = {{0}};
-    struct shard shards[SHARDS_MAX];
+    struct shard shards[SHARDS_MAX] = {0};
     struct shard_info info;
     unsigned count = 0;
     size_t chunk_size;
