@@ -101,9 +101,10 @@ static void move_output(struct jobs_agent *a, struct jobs_attempt *at, const cha
     buf_release(&name);
 }
 
+/* ERR_STALE is temporary: the move raced with an earlier move of the same output, which may have succeeded. */
 static bool is_permanent(int status) {
     return status == ERR_INVALID || status == ERR_TOO_LARGE || status == ERR_DENIED || status == ERR_FULL ||
-           status == ERR_NOT_FOUND || status == ERR_STALE;
+           status == ERR_NOT_FOUND;
 }
 
 static void output_moved(struct jobs_agent *a, struct jobs_attempt *at) {
