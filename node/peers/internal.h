@@ -409,6 +409,7 @@ int circuit_frame(struct link *l, const uint8_t *frame, size_t size); /* a relay
 /* relay.c */
 int relay_accept(struct link *l, struct peer *peer, const struct hello *hello); /* HELLO_CIRCUIT, from `opened` */
 void relay_tick(struct peers *p);                                               /* with every ping */
+void relay_session_opened(const struct peer *peer);                             /* sends the waiting invitations */
 void relay_measure(const struct peers *p);
 void relay_release(struct peers *p);
 

@@ -35,15 +35,24 @@ static bool relay_reaches(const struct peer *relay, const struct peer *to) {
            (in && in->relay == relay->node && !to->alive);
 }
 
+/* A member that is refused because it has lost writes recovers only after the others have elected leaders. Nodes behind
+ * NAT may need it as their relay for that. Its pings are ignored, so it is tried without knowing which nodes it
+ * reaches. */
 static bool can_relay(const struct peer *relay, const struct peer *to) {
-    return relay != to && relay->alive && !relay->distant && relay->path.direct_works && relay_reaches(relay, to);
+    bool useful =
+        relay->alive ? relay_reaches(relay, to) : peers_behind(to->peers, relay->node) && address_behind_nat(to);
+    return relay != to && !relay->distant && relay->path.direct_works && useful;
 }
 
-/* A relay behind NAT serves only its own network, so it comes after all others. */
-static uint32_t count_relays(const struct peer *to, bool behind_nat) {
+/* These relays come after all others: one behind NAT serves only its own network, and a refused one responds slowly. */
+static bool is_last_resort(const struct peer *relay) {
+    return address_behind_nat(relay) || !relay->alive;
+}
+
+static uint32_t count_relays(const struct peer *to, bool last_resort) {
     uint32_t count = 0;
     for (const struct peer *relay = to->peers->peers; relay; relay = relay->hh.next) {
-        count += can_relay(relay, to) && address_behind_nat(relay) == behind_nat;
+        count += can_relay(relay, to) && is_last_resort(relay) == last_resort;
     }
     return count;
 }
@@ -55,12 +64,12 @@ static uint32_t relay_count(const struct peer *to) {
 /* The pairs of nodes spread over the relays, and each failed attempt moves on to the next relay. NULL: there is none.
  */
 static struct peer *choose_relay(const struct peer *to) {
-    uint32_t reachable = count_relays(to, false), count = relay_count(to);
+    uint32_t preferred = count_relays(to, false), count = relay_count(to);
     uint32_t turn = count > 0 ? to->path.relay_failures % count : 0;
-    bool behind_nat = turn >= reachable;
-    uint32_t skip = behind_nat ? turn - reachable : (to->peers->self + to->node + turn) % reachable;
+    bool last_resort = turn >= preferred;
+    uint32_t skip = last_resort ? turn - preferred : (to->peers->self + to->node + turn) % preferred;
     for (struct peer *relay = to->peers->peers; relay; relay = relay->hh.next) {
-        if (can_relay(relay, to) && address_behind_nat(relay) == behind_nat && skip-- == 0) {
+        if (can_relay(relay, to) && is_last_resort(relay) == last_resort && skip-- == 0) {
             return relay;
         }
     }

@@ -23,7 +23,7 @@ struct circuit {
     uint64_t id;
     enum lane lane;
     bool spliced;
-    uint64_t invitation_serial; /* of the link that carried the invitation to the callee */
+    uint64_t invitation_serial; /* of the link that carried the invitation to the callee; 0: not sent yet */
     struct circuit_end {
         struct peer *peer;
         struct link *link; /* NULL: not connected yet, or closed */
@@ -126,6 +126,30 @@ static bool can_invite(const struct peer *callee) {
     return out && out->state == LINK_OPEN && out->path != PATH_RELAYED && (!in || in->path == PATH_DIRECT);
 }
 
+/* Peers refuse a node that has lost writes, so its sessions end as soon as they open. They still accept the invitations
+ * at the start of a session. A circuit then waits for the next session, until the caller's handshake times out. */
+static bool invites_between_refusals(const struct peer *callee) {
+    const struct link *in = callee->in[LANE_CONTROL];
+    return (callee->peers->claim.flags & LIFE_FORGOT) != 0 && in && in->path == PATH_DIRECT;
+}
+
+static void invite(struct circuit *c) {
+    const struct peer *callee = c->ends[CALLEE].peer;
+    struct buf *out = can_invite(callee) ? peers_control(callee->peers, callee->node) : NULL;
+    if (out) {
+        c->invitation_serial = callee->out[LANE_CONTROL]->serial;
+        peer_circuit_frame(&(const struct peer_circuit){.id = c->id, .lane = c->lane}, out);
+    }
+}
+
+void relay_session_opened(const struct peer *peer) {
+    for (struct circuit *c = peer->peers->circuits; c; c = c->hh.next) {
+        if (c->ends[CALLEE].peer == peer && c->invitation_serial == 0) {
+            invite(c);
+        }
+    }
+}
+
 static bool has_slot(const struct peer *caller, enum lane lane) {
     const struct peers *p = caller->peers;
     size_t count = HASH_COUNT(p->circuits), most = PEERS_CIRCUITS_MAX - (lane == LANE_BULK ? CONTROL_RESERVE : 0);
@@ -150,22 +174,19 @@ static void attach(struct circuit *c, int end, struct link *l) {
 static int accept_caller(struct link *l, struct peer *caller, const struct hello *hello) {
     struct peers *p = l->peers;
     struct peer *callee = peer_find(p, hello->callee);
-    if (!callee || callee == caller || callee->gone || !can_invite(callee)) {
+    if (!callee || callee == caller || callee->gone || !(can_invite(callee) || invites_between_refusals(callee))) {
         return ERR_UNREACHABLE;
     }
-    struct buf *invitation = has_slot(caller, hello->lane) ? peers_control(p, callee->node) : NULL;
-    struct circuit *c = invitation ? calloc(1, sizeof(*c)) : NULL;
+    struct circuit *c = has_slot(caller, hello->lane) ? calloc(1, sizeof(*c)) : NULL;
     if (!c) {
         return ERR_BUSY;
     }
-    *c = (struct circuit){.id = l->serial,
-                          .lane = hello->lane,
-                          .invitation_serial = callee->out[LANE_CONTROL]->serial,
-                          .ends = {[CALLER].peer = caller, [CALLEE].peer = callee}};
+    *c = (struct circuit){
+        .id = l->serial, .lane = hello->lane, .ends = {[CALLER].peer = caller, [CALLEE].peer = callee}};
     HASH_ADD(hh, p->circuits, id, sizeof(c->id), c);
     caller->circuit_count++;
     attach(c, CALLER, l);
-    peer_circuit_frame(&(const struct peer_circuit){.id = c->id, .lane = c->lane}, invitation);
+    invite(c);
     return 0;
 }
 
@@ -207,9 +228,10 @@ int relay_accept(struct link *l, struct peer *peer, const struct hello *hello) {
 
 void relay_tick(struct peers *p) {
     for (struct circuit *c = p->circuits; c; c = c->hh.next) {
-        const struct link *out = c->ends[CALLEE].peer->out[LANE_CONTROL];
+        const struct peer *callee = c->ends[CALLEE].peer;
+        const struct link *out = callee->out[LANE_CONTROL];
         bool invitation_lost = !c->spliced && (!out || out->serial != c->invitation_serial);
-        if (invitation_lost || c->ends[CALLER].peer->gone || c->ends[CALLEE].peer->gone) {
+        if ((invitation_lost && !invites_between_refusals(callee)) || c->ends[CALLER].peer->gone || callee->gone) {
             circuit_close(c);
         }
     }

@@ -6,7 +6,8 @@
 /* ---- opened ----------------------------------------------------------------------------------------------------- */
 
 /* Told that another life of it counts, or that it has forgotten promises; nothing it says is heard but its answers
- * about what is committed: those are true even so, and it may be the only one who can tell. */
+ * about what is committed: those are true even so, and it may be the only one who can tell. It may also be the only
+ * relay, so its invitations to circuits are accepted. */
 static int accept_refused(struct link *l, uint32_t node, const struct peer_life *why) {
     l->node = node;
     link_open_as(l, LINK_REFUSED, FRAME_MAX);
@@ -100,6 +101,7 @@ static int dialled_opened(struct link *l, const uint8_t *key) {
         }
         address_say(l);
         addresses_say(peer);
+        relay_session_opened(peer);
         if (watch_ping(p, &ping)) {
             peer_ping_frame(&ping, &l->out);
             link_queue(l);
@@ -243,7 +245,7 @@ static const struct {
     [PEER_ADDRESS] = {.member = address_frame, .refused = address_frame},
     [PEER_MET] = {.member = met_frame},
     [PEER_OUTDATED] = {.called = outdated_frame},
-    [PEER_CIRCUIT] = {.member = circuit_frame},
+    [PEER_CIRCUIT] = {.member = circuit_frame, .refused = circuit_frame},
 };
 
 static int session_frame(struct link *l, enum peer_kind kind, const uint8_t *frame, size_t size) {

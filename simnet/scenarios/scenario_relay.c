@@ -110,6 +110,44 @@ void scenario_relay_old_copy(struct script *s) {
     drill_end(d);
 }
 
+static bool second_refuses_first(const void *ctx) {
+    const struct swarm *w = ctx;
+    return peers_behind(node_peers(w->nodes[1].node), w->nodes[0].number);
+}
+
+static bool second_accepts_first(const void *ctx) {
+    return !second_refuses_first(ctx);
+}
+
+static void expect_relay_recovers(struct drill *d, const char *name) {
+    struct swarm *w = &d->stage.swarm;
+    drill_pass(d, SOON_MS); /* all leaders step down */
+    drill_start(d, 1);
+    script_arose(d->script, drill_until(d, SOON_MS, second_refuses_first, w), "node 2 refuses the relay");
+    script_expect(d->script, drill_until(d, 3 * SOON_MS, second_accepts_first, w), "the only relay does not recover");
+    expect_transfer(d, 2, 3, name);
+}
+
+/* Node 1 stays passive until the others have elected leaders, and they reach each other only through node 1. */
+void scenario_relay_loses_writes(struct script *s) {
+    struct drill *d =
+        drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 1, .behind_nat = HOST(2) | HOST(3)});
+    drill_keep_records(d, 1);
+    expect_transfer(d, 2, 3, "before the loss");
+    drill_pass(d, 3000);
+    drill_lose_records(d, 1, 0, s->failed ? 1 : sim_journal_kept(drill_host(d, 1)));
+    expect_relay_recovers(d, "after the loss");
+    drill_pass(d, SOON_MS);
+    struct sim_copy *copy = drill_copy(d, 1);
+    expect_transfer(d, 2, 3, "after the copy");
+    drill_pass(d, 3000);
+    drill_crash(d, 1, SIM_CRASH_POWER);
+    drill_put_back(d, 1, copy, SIM_ENVS_ALL);
+    sim_copy_free(copy);
+    expect_relay_recovers(d, "after the rollback");
+    drill_end(d);
+}
+
 static uint32_t relay_host(struct drill *d, uint32_t from, uint32_t to) {
     return way_of(d, from, to).relay == node_of(d, 1)->number ? 1 : 2;
 }
