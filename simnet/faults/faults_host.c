@@ -427,12 +427,13 @@ static uint32_t vacant_host(struct plan *p) {
     return 0;
 }
 
-/* The original goes on beside it, or is cut off for a while. */
+/* The original goes on beside it, or is cut off for a while. The only relay gets no twin: the copy may take its place
+ * at an address that the nodes behind NAT cannot learn or reach. */
 static void start_twin(struct plan_fault *f) {
     struct plan *p = f->plan;
     uint32_t host = vacant_host(p);
     const struct swarm_node *n = swarm_node(p->swarm, f->host);
-    if (host == 0 || !n->ready || !may_lose(p, f->host) || fault_forging(p, f)) {
+    if (host == 0 || !n->ready || !may_lose(p, f->host) || nat_needs(p->swarm, f->host) || fault_forging(p, f)) {
         fault_step_after(f, start_twin, FAULT_LOSE_AGAIN_US);
         return;
     }
