@@ -47,6 +47,8 @@ foreach(source ${sim_tests})
   get_filename_component(name ${source} NAME_WE)
   shoal_test(${name} ${source} shoal_scenarios sim)
 endforeach()
+# It starts no node, so nothing else asks for the ports, which precede the node on the link line.
+target_link_options(test_sim_slots PRIVATE LINKER:--undefined=drill_new)
 
 # Seeded runs of whole swarms, in as many tests as make good use of the processors; each takes its share of the seeds.
 if(TARGET shoal-simnet)
