@@ -153,6 +153,7 @@ struct peer {
         bool direct_works;         /* the last attempt to dial it succeeded */
         uint64_t failing_since_ms; /* it has been running without a direct session since then; 0: not so */
         uint32_t relay_failures;   /* circuits to it that have failed in a row */
+        uint32_t bulk_failures;    /* direct dials of the bulk lane that have found no route in a row */
         uint32_t logged_relay;
         struct link *probe; /* in progress; NULL: none */
         char probe_addr[MEMBER_ADDR_SIZE];
@@ -418,6 +419,7 @@ void relay_release(struct peers *p);
 int path_dial(struct peer *peer, enum lane lane, struct link **ret_link);
 void path_opened(struct peer *peer, const struct link *l); /* of the control session that this node dialled */
 void path_closed(struct peer *peer, const struct link *l);
+void path_bulk_closed(struct peer *peer, const struct link *l, int status);
 void path_tick(struct peer *peer); /* with every ping */
 
 /* dial.c */

@@ -13,6 +13,7 @@
 
 #define PROBE_PAUSE_MIN_MS 1000
 #define PROBE_PAUSE_MAX_MS 30000
+#define BULK_FAILURES_MAX 3
 
 static bool is_open(const struct link *l, enum peers_path path) {
     return l && l->state == LINK_OPEN && l->path == path;
@@ -114,6 +115,7 @@ int path_dial(struct peer *peer, enum lane lane, struct link **ret_link) {
 
 void path_opened(struct peer *peer, const struct link *l) {
     struct log *log = peer->peers->params.log;
+    peer->path.bulk_failures = 0;
     if (l->path == PATH_DIRECT) {
         peer->path.direct_works = true;
         peer->path.failing_since_ms = 0;
@@ -136,6 +138,19 @@ void path_closed(struct peer *peer, const struct link *l) {
     } else if (l->path == PATH_RELAYED) {
         peer->path.relay_failures = settled ? 0 : peer->path.relay_failures + 1;
     }
+}
+
+/* A lack of resources at either end says nothing about the route. */
+void path_bulk_closed(struct peer *peer, const struct link *l, int status) {
+    bool no_route = l->path == PATH_DIRECT && !l->session && status != ERR_NO_FILES && status != ERR_NOMEM;
+    peer->path.bulk_failures = no_route ? peer->path.bulk_failures + 1 : 0;
+}
+
+/* A firewall can keep an established session and block new ones. The bulk lane takes the path of the control lane, so
+ * that one must look for another path. */
+static bool has_outlived_route(const struct peer *peer) {
+    return is_open(peer->out[LANE_CONTROL], PATH_DIRECT) && peer->path.bulk_failures >= BULK_FAILURES_MAX &&
+           peers_has_feature(peer->peers, FEATURE_RELAYS);
 }
 
 /* ---- looking for a direct path ----------------------------------------------------------------------------------- */
@@ -197,6 +212,9 @@ static void probe_direct(struct peer *peer, uint64_t now) {
 void path_tick(struct peer *peer) {
     struct peer_path *path = &peer->path;
     uint64_t now = clock_now_ms(peer->peers->params.clock);
+    if (has_outlived_route(peer)) {
+        link_close(peer->out[LANE_CONTROL], NULL);
+    }
     if (peer->gone || peer->distant || is_open(peer->out[LANE_CONTROL], PATH_DIRECT) ||
         !peers_has_feature(peer->peers, FEATURE_RELAYS)) {
         return;

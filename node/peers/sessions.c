@@ -263,7 +263,6 @@ static int session_frame(struct link *l, enum peer_kind kind, const uint8_t *fra
 
 static void session_closed(struct link *l, int status) {
     struct peer *peer = l->node ? peer_find(l->peers, l->node) : NULL;
-    (void)status;
     if (!peer) {
         return;
     }
@@ -285,6 +284,9 @@ static void session_closed(struct link *l, int status) {
     if (l->opened && clock_now_ms(l->peers->params.clock) >= l->opened_ms + PEERS_SETTLED_MS) {
         /* Not sooner: who does not know us (any more) cuts us off only after the session opened on our side. */
         peer->redial[l->lane].backoff_ms = PEERS_REDIAL_MIN_MS;
+    }
+    if (l->lane == LANE_BULK) {
+        path_bulk_closed(peer, l, status);
     }
     if (l->lane == LANE_CONTROL) {
         path_closed(peer, l);

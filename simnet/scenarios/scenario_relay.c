@@ -225,6 +225,18 @@ void scenario_relay_detour(struct script *s) {
     drill_end(d);
 }
 
+void scenario_relay_old_session(struct script *s) {
+    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 2, .detours = true});
+    expect_path(d, 1, 3, PATH_DIRECT, SOON_MS);
+    drill_pass(d, 2 * PEERS_UNUSED_MS); /* the bulk lanes close */
+    script_tell(s, "a firewall in front of node 3 blocks new connections only");
+    sim_host_set_router(drill_host(d, 3), 3);
+    drill_work(d);
+    expect_path(d, 1, 3, PATH_CALLBACK, 2 * PROBED_MS);
+    expect_transfer(d, 1, 3, "through a firewall");
+    drill_end(d);
+}
+
 struct slow_put_watch {
     struct drill *drill;
     const struct drill_call *put;
