@@ -449,6 +449,8 @@ static inline void sample_client(struct samples *s, enum client_kind kind, bool 
         m.u.status_reply.damage[DAMAGE_LOCAL] = (struct damage_count){15, 5};
     } else if (kind == CLIENT_RESULT) {
         m.u.result.status = most ? ERR_DAMAGED : ERR_NOT_FOUND;
+    } else if (kind == CLIENT_MEMBER && most) {
+        m.u.member.action = CLIENT_SET; /* the last one of its first release */
     }
     if (schema->rows) {
         uint8_t *rows = calloc(2, schema->rows->size);
