@@ -57,7 +57,9 @@ fixture=$e2e/../compat/backup-1
 tar -C "$work" -xf "$fixture/backup.tar.xz" || fail "unpacking the fixture"
 expect 0 "a backup of format 1 is intact" "$SHOAL" backup --verify "$work/backup-1"
 expect 0 "and is restored" shoal 3 restore "$work/backup-1"
-describe_swarm 3 | diff "$fixture/expected.txt" - || fail "the restored fixture differs"
+# The fixture is older than storage policies, so its buckets get the default one.
+describe_swarm 3 | sed 's/^{"after_seconds":0,"class":"replicated","compress":"none",/{/' |
+    diff "$fixture/expected.txt" - || fail "the restored fixture differs"
 check_fences 3 "$(cat "$fixture/token.txt")"
 
 header='{"format":2}'

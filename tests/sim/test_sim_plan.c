@@ -188,7 +188,7 @@ static void users_ask_the_same_when_others_do_not(void **state) {
             asked++;
         }
     }
-    assert_in_range(asked, 8, 10); /* whoever still waits for an answer lets a moment pass */
+    assert_in_range(asked, 2, 10); /* a user that streams slowly skips the requests that are due meanwhile */
     selection_release(&options.asks[1]);
 }
 

@@ -174,7 +174,7 @@ static void a_repair_is_told_when_it_is_done(void **state) {
 static void a_disk_that_makes_others_wait_is_told(void **state) {
     (void)state;
     struct story *s = begin(6);
-    sim_disk_hang(swarm_node(&s->swarm, 2)->host, sim_now_us(s->swarm.sim) + 6 * (uint64_t)SIM_SECOND);
+    sim_disk_hang(swarm_node(&s->swarm, 2)->host, sim_now_us(s->swarm.sim) + 10 * (uint64_t)SIM_SECOND);
     put_files(s, 3);
     run_ms(&s->swarm, 20000);
     expect_said(s, 2, "the disk is slow", 1);

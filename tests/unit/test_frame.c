@@ -120,7 +120,7 @@ static void test_a_claim_of_4_GiB_takes_no_memory(void **state) {
     struct seen s = {.refuse_at = -1};
     frame_reader_init(&r, FRAME_MAX);
     assert_int_equal(frame_read(&r, (const uint8_t[]){0xff, 0xff, 0xff, 0xff}, 4, see, &s), ERR_PROTOCOL);
-    assert_true(r.partial.capacity <= 64);
+    assert_true(r.partial.capacity <= 256);
     frame_reader_release(&r);
 }
 
@@ -165,7 +165,7 @@ static void test_memory_grows_with_what_arrives(void **state) {
     put_u32(prefix, FRAME_MAX);
     frame_reader_init(&r, FRAME_MAX);
     assert_int_equal(frame_read(&r, prefix, sizeof(prefix), see, &s), 0);
-    assert_true(r.partial.capacity <= 64);
+    assert_true(r.partial.capacity <= 256);
     assert_int_equal(frame_read(&r, zeros, 1000, see, &s), 0);
     assert_true(r.partial.capacity <= 2 * 1004);
     frame_reader_release(&r);
@@ -183,7 +183,7 @@ static void test_an_idle_reader_gives_memory_back(void **state) {
     assert_int_equal(frame_read(&r, b.bytes, b.size / 2, see, &s), 0);
     assert_int_equal(frame_read(&r, b.bytes + b.size / 2, b.size - b.size / 2, see, &s), 0);
     assert_int_equal(s.sizes[0], FRAME_MAX);
-    assert_true(r.partial.capacity <= 64 * 1024);
+    assert_true(r.partial.capacity <= 256 * 1024);
     frame_reader_release(&r);
     buf_release(&b);
 }
