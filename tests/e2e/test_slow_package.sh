@@ -163,7 +163,7 @@ unit_has shoal-s3 Result success || fail "the S3 gateway does not stop cleanly"
 as_user alice 'shoal job key >trusted-keys' 2>/dev/null || fail "job key"
 expect 0 "the agent starts" as_root 'install -m 644 ~alice/trusted-keys /etc/shoal; systemctl start shoal-agent'
 expect 0 "a job runs as the package's user" as_user alice 'shoal run -- id -un </dev/null | grep -x shoal-jobs'
-expect 0 "the agent stops" as_root 'systemctl stop shoal-agent'
+expect 0 "the agent stops" as_root 'systemctl stop shoal-agent; rm /etc/shoal/trusted-keys'
 unit_has shoal-agent Result success || fail "the agent does not stop cleanly"
 expect 0 "the dashboard starts" as_root 'systemctl start shoal-web'
 expect 0 "the sandboxed dashboard accepts a token" as_root "bash -c 'exec 3<>/dev/tcp/127.0.0.1/3901

@@ -52,7 +52,7 @@ put 1 "$work/large" large >/dev/null || fail "a put fails"
 wait_for 20 "node 1 knows the disk use" shows 1 '([.members[].used] | add) > 55000000'
 refused 1 'node 5 would hold' "more data than node 5 can hold" shoal 1 set swarm replicas=5
 expect 0 "its capacity is raised" shoal 1 set swarm capacity=all
-wait_for 20 "node 5 offers its disk" shows 1 '.members[4].capacity > 100000000'
+wait_for 20 "node 5 offers its disk" shows 1 '.members[4] | .capacity > 100000000 and .disk == "works"'
 expect 0 "a dry run" shoal 1 set swarm replicas=5 --dry-run
 grep -q '^would change the replica count from 3 to 5' "$work/stdout" || fail "a dry run prints: $(cat "$work/stdout")"
 wait_for 60 "a dry run changes nothing" has_count 3
