@@ -20,7 +20,8 @@ export function launchBrowser() {
     assert.ok(executablePath, `${name} is not installed`);
     const args = ['--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking',
         '--disable-component-update', '--disable-sync', '--no-proxy-server'];
-    return chromium.launch({ executablePath, args, timeout: LIMIT_MS });
+    const env = { ...process.env, LC_ALL: 'C.UTF-8' }; // in the C locale, it cannot open files with non-ASCII names
+    return chromium.launch({ executablePath, args, env, timeout: LIMIT_MS });
 }
 
 /**
