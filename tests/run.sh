@@ -244,7 +244,7 @@ stage_release() {
 # longest tests are left out: the scenarios reach the same code.
 stage_asan() {
     long_sim='sim_steps|sim_mutate|test_sim_(lag|members|quiesce|repair|swarm)'
-    long_e2e='slow_.*|addresses|captured_member|damaged_stores|founding|large_file|lives|lost_disk|manual|membership|power_cuts|space'
+    long_e2e='slow_.*|addresses|captured_member|damaged_stores|founding|large_file|lives|lost_disk|manual|membership|power_cuts|reference|space'
     SIM_SEEDS=8 run_ctest asan $((2 * jobs)) -E "^($long_sim|e2e_($long_e2e))\$"
 }
 
