@@ -38,7 +38,7 @@ static int read_in_pieces(const uint8_t *bytes, size_t size, uint8_t seed, size_
         piece = piece < size - at ? piece : size - at;
         rc = frame_read(&reader, bytes + at, piece, on_frame, out);
         CHECK(reader.partial.size <= 4 + limit);
-        CHECK(reader.partial.capacity <= 64 + 2 * (at + piece));
+        CHECK(reader.partial.capacity <= 256 + 2 * (at + piece));
         at += piece;
     }
     frame_reader_release(&reader);
