@@ -55,7 +55,9 @@ healthy() { # all arcs are
 swarm() { # NODES [ARGUMENT...]: founds one and waits until it is healthy; its nodes are 1, 2 and so on
     last=$1
     shift
-    "$shoal" init -d "$dir/1" ${ARCS:+--arcs "$ARCS"} >/dev/null
+    if "$shoal" help init >/dev/null 2>&1; then # release 8c580d7 founds a swarm at its first start
+        "$shoal" init -d "$dir/1" ${ARCS:+--arcs "$ARCS"} >/dev/null
+    fi
     start 1 "$@"
     for n in $(seq 2 "$last"); do
         start "$n" --join "$("$shoal" invite -d "$dir/1")" "$@"
