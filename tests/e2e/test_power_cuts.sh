@@ -263,16 +263,21 @@ one_has_died() {
     gone "$(pid_of 1)" || gone "$(pid_of 2)" || gone "$(pid_of 3)"
 }
 
-# Every node is set to die at one of its next writes of chunks, and the others lose their power with the first.
+# Every node is set to die at one of its next writes of chunks, and the others lose their power with the first. The count
+# starts when the swarm is healthy, because a node that starts also writes: it repairs and returns free pages.
 cut_class_change() { # CLASS
     local node
     kill_nodes 1 2 3
+    rm -f "$work/armed"
+    export CUT_ARMED="$work/armed"
     for node in 1 2 3; do
         draw 60
         launch_recorded "$node" "chunks/data.mdb:$((drawn + 20))"
     done
+    unset CUT_ARMED
     await 1 2 3
     await_healthy 1 3
+    : >"$work/armed"
     shoal 1 bucket set cold "class=$1" >/dev/null 2>&1 || one_has_died || fail "the class cannot be set"
     wait_for 120 "a node dies while chunks become $1" one_has_died
     kill_some 1 2 3

@@ -6,6 +6,7 @@
  *   CUT_KILL     N: the process kills itself in front of its N-th change or sync; NAME:N, counting only those of files
  *                whose path holds NAME; +NAME:N, and of these only the changes that make a file longer; -NAME:N, only
  *                those that give room back to the file system, and behind the N-th of them
+ *   CUT_ARMED    a file; if set, CUT_KILL counts only while that file exists
  *   CUT_COUNT    a file that is told at the end how many changes and syncs there were
  *
  * Of changes by mmap nothing is seen: LMDB makes them to its lock file only, which means nothing after a reboot. */
@@ -43,7 +44,8 @@ static struct {
     char root[PATH_MAX];
     char morgue[PATH_MAX];
     char kill_name[PATH_MAX];
-    char kill_only; /* '+', '-'; 0: at any change or sync */
+    char armed[PATH_MAX]; /* empty: always */
+    char kill_only;       /* '+', '-'; 0: at any change or sync */
     long kill_at;
     long count, kill_count;
     uint64_t next_id;
@@ -90,6 +92,9 @@ static void log_record(struct cut_record *r, const void *data) {
 static void tick(const char *path, char kind) {
     cut.count++;
     if (!strstr(path, cut.kill_name) || (cut.kill_only && cut.kill_only != kind)) {
+        return;
+    }
+    if (cut.armed[0] && access(cut.armed, F_OK) != 0) {
         return;
     }
     if (++cut.kill_count == cut.kill_at) {
@@ -153,6 +158,8 @@ __attribute__((constructor)) static void begin(void) {
             snprintf(cut.kill_name, sizeof(cut.kill_name), "%.*s", (int)(number - kill), kill);
         }
         cut.kill_at = strtol(number ? number + 1 : kill, NULL, 10);
+        const char *armed = getenv("CUT_ARMED");
+        snprintf(cut.armed, sizeof(cut.armed), "%s", armed ? armed : "");
     }
     unsetenv("LD_PRELOAD");                 /* this process and no other */
     cut.next_id = (uint64_t)getpid() << 32; /* several processes may write one log, one after the other */
