@@ -21,6 +21,7 @@ enum {
     OPTION_REGION,
     OPTION_ACCESS_LOG,
     OPTION_MAX_CONNECTIONS,
+    OPTION_MAX_PER_ADDRESS,
     OPTION_TIMEOUT
 };
 
@@ -64,6 +65,12 @@ static int read_option(struct cli_args *args, int option, struct s3_command *c) 
             return cli_refuse(args, "--max-connections needs a number from 1 to %d", CONNECTIONS_MAX);
         }
         http->connections_max = (unsigned)count;
+        break;
+    case OPTION_MAX_PER_ADDRESS:
+        if (parse_count(optarg, 1, CONNECTIONS_MAX, &count) != 0) {
+            return cli_refuse(args, "--max-per-address needs a number from 1 to %d", CONNECTIONS_MAX);
+        }
+        http->address_connections_max = (unsigned)count;
         break;
     default:
         if (parse_duration(optarg, &http->timeout_ms) != 0 || http->timeout_ms < 1000 ||
@@ -153,6 +160,7 @@ static int s3_run(int argc, char **argv) {
                                             {"region", required_argument, NULL, OPTION_REGION},
                                             {"access-log", required_argument, NULL, OPTION_ACCESS_LOG},
                                             {"max-connections", required_argument, NULL, OPTION_MAX_CONNECTIONS},
+                                            {"max-per-address", required_argument, NULL, OPTION_MAX_PER_ADDRESS},
                                             {"timeout", required_argument, NULL, OPTION_TIMEOUT},
                                             {0}};
     struct cli_args args = {.command = &command_s3,
@@ -180,7 +188,8 @@ const struct cli_command command_s3 = {
              "  --domain NAME        Also accept the bucket in the host name, as BUCKET.NAME. May be repeated.\n"
              "  --region NAME        Report this region (default us-east-1). Clients may sign for any region.\n"
              "  --access-log FILE    Append a line for each request to this file, or to standard output for -.\n"
-             "  --max-connections N  Serve at most N connections at a time (default 1024). Others wait.\n"
+             "  --max-connections N  Serve at most N connections at a time (default 1024). Idle ones yield to others.\n"
+             "  --max-per-address N  Accept at most N connections from one IP address (default: no limit).\n"
              "  --timeout DURATION   Disconnect a client that is silent for this long (default 60s).\n\n"
              "Runs an S3 gateway in the foreground, and prints 'ready: S3 gateway at URL' when it listens. S3\n"
              "clients and the other commands see the same files. A gateway keeps no state, so any number can\n"

@@ -64,6 +64,7 @@ static void wake(struct http_exchange *x) {
     if (x->suspended) {
         x->suspended = false;
         restart_timeout(x);
+        x->connection->idle_since_ms = x->progress_ms;
         x->connection->server->resumed = true;
         library_of(x)->resume_connection(x->connection->mhd);
     }
@@ -117,6 +118,7 @@ void http_respond(struct http_request *request, unsigned status, void *bytes, si
 
 void http_respond_stream(struct http_request *request, unsigned status, uint64_t size) {
     http_respond(request, status, NULL, 0);
+    request->admitted = true;
     exchange_of(request)->response_size = size;
     exchange_of(request)->streaming = size > 0;
 }
@@ -170,6 +172,7 @@ static int collect(struct http_exchange *x) {
 }
 
 static enum MHD_Result queue_response(struct http_exchange *x) {
+    const struct http_server *server = x->connection->server;
     const struct http_library *mhd = library_of(x);
     struct MHD_Response *response;
     int collected = x->streaming && sends_body(x) && x->response_size <= BLOCK_SIZE ? collect(x) : 1;
@@ -191,7 +194,7 @@ static enum MHD_Result queue_response(struct http_exchange *x) {
         (void)mhd->add_response_header(response, name, value);
         at += (size_t)(value - name) + strlen(value) + 1;
     }
-    if (x->last || x->connection->server->draining) {
+    if (x->last || server->draining || (server->crowded && !x->request.admitted)) {
         (void)mhd->add_response_header(response, "Connection", "close");
     }
     x->queued = true;
@@ -241,6 +244,7 @@ static struct http_exchange *exchange_new(struct http_connection *c, const char 
         return NULL;
     }
     x->connection = c;
+    c->idle_since_ms = uv_now(c->server->loop);
     (void)snprintf(x->method, sizeof(x->method), "%s", method);
     buf_init(&x->response_headers, RESPONSE_HEAD_MAX);
     x->request = (struct http_request){.method = x->method,
@@ -346,6 +350,10 @@ void http_exchange_check(struct http_connection *c) {
     if (trickles || poll(&p, 1, 0) > 0) {
         http_abort(&x->request);
     }
+}
+
+bool http_exchange_is_busy(const struct http_connection *c) {
+    return c->exchange->request.admitted || c->exchange->suspended;
 }
 
 void http_exchange_abort(struct http_connection *c) {

@@ -39,8 +39,8 @@ struct http_connection {
     char address[HTTP_ADDRESS_SIZE];
     char *target;                   /* of the request whose head is arriving */
     struct http_exchange *exchange; /* NULL between requests */
-    uint64_t idle_since_ms;
-    bool unread_input; /* the client may still be sending a body that was refused */
+    uint64_t idle_since_ms;         /* when the server last began to wait for the client */
+    bool unread_input;              /* the client may still be sending a body that was refused */
 };
 
 struct http_lingering {
@@ -53,6 +53,7 @@ struct http_server {
     struct http_options options;
     struct MHD_Daemon *daemon;
     char *cert, *key;
+    int listen_fd; /* belongs to the library, and is closed by draining */
     char address[HTTP_ADDRESS_SIZE];
     uv_loop_t *loop;
     uv_poll_t poll;
@@ -63,7 +64,8 @@ struct http_server {
     LIST_HEAD(, http_connection) connections;
     size_t connection_count;
     struct http_lingering lingering;
-    bool resumed; /* a connection has been resumed since the library last began to run */
+    bool resumed; /* a connection or the listening socket has been resumed since the library last began to run */
+    bool crowded; /* at the last sweep, the server was full and clients were waiting */
     bool draining;
 };
 
@@ -72,10 +74,14 @@ enum MHD_Result http_exchange_step(struct http_connection *c, const char *method
 void http_exchange_finish(struct http_connection *c);
 /* Aborts the exchange if its client has gone before the response began, or sends its body too slowly. */
 void http_exchange_check(struct http_connection *c);
+/* Whether the request is admitted, or waits for the application. */
+bool http_exchange_is_busy(const struct http_connection *c);
 void http_exchange_abort(struct http_connection *c);
 
 /* socket.c. Returns a listening socket and its address, or -1 and a message. */
 int http_listen(const char *text, char address[HTTP_ADDRESS_SIZE], char error[HTTP_ERROR_SIZE]);
+/* The number of connections that wait to be accepted. */
+size_t http_listen_queue_length(int fd);
 void http_host_text(const struct sockaddr *address, char out[HTTP_ADDRESS_SIZE]);
 
 /* linger.c. Keeps a copy of `fd` open for a while, and discards its input. */

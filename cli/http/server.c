@@ -5,12 +5,17 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/http/eviction.h"
 #include "cli/http/internal.h"
 
 #define CONNECTION_MEMORY ((size_t)128 * 1024) /* half of it is the read buffer */
 #define SWEEP_INTERVAL_MS 1000
 #define PEM_SIZE_MAX ((size_t)256 * 1024)
 #define TLS_PRIORITIES "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1"
+
+static bool is_full(const struct http_server *s) {
+    return s->connection_count >= s->options.connections_max;
+}
 
 /* ---- callbacks of the library ----------------------------------------------------------------------------------- */
 
@@ -42,6 +47,7 @@ static void connection_changed(void *ctx, struct MHD_Connection *mhd, void **dat
             http_linger(&s->lingering, s->loop, c->fd);
         }
         LIST_REMOVE(c, link);
+        s->resumed |= is_full(s); /* the library listens again only in its next run */
         s->connection_count--;
         free(c->target);
         free(c);
@@ -107,6 +113,29 @@ static void sockets_ready(uv_poll_t *poll, int status, int events) {
     work_pending(&((struct http_server *)poll->data)->idle);
 }
 
+static void evict_idle_connections(struct http_server *s) {
+    const size_t waiting = is_full(s) && !s->draining ? http_listen_queue_length(s->listen_fd) : 0;
+    s->crowded = waiting > 0;
+    struct http_idler *idlers = s->crowded ? calloc(s->connection_count, sizeof(*idlers)) : NULL;
+    if (!idlers) {
+        return;
+    }
+    struct http_connection *c;
+    size_t count = 0;
+    LIST_FOREACH(c, &s->connections, link) {
+        if (!c->exchange || !http_exchange_is_busy(c)) {
+            idlers[count++] = (struct http_idler){
+                .connection = c, .address = c->address, .idle_ms = uv_now(s->loop) - c->idle_since_ms};
+        }
+    }
+    count = http_choose_evictions(idlers, count, waiting);
+    for (size_t i = 0; i < count; i++) {
+        c = idlers[i].connection;
+        (void)shutdown(c->fd, SHUT_RDWR);
+    }
+    free(idlers);
+}
+
 /* The library's timeout restarts with every byte, so it does not end a head that arrives slowly. */
 static void sweep_due(uv_timer_t *timer) {
     struct http_server *s = timer->data;
@@ -124,6 +153,7 @@ static void sweep_due(uv_timer_t *timer) {
         (void)fflush(s->options.access_log);
     }
     work_pending(&s->idle);
+    evict_idle_connections(s); /* after the library has read the requests that have arrived */
 }
 
 /* ---- opening and closing ---------------------------------------------------------------------------------------- */
@@ -161,19 +191,19 @@ static bool start_daemon(struct http_server *s, char error[HTTP_ERROR_SIZE]) {
     if (o->cert_path && (!(s->cert = read_pem(o->cert_path, error)) || !(s->key = read_pem(o->key_path, error)))) {
         return false;
     }
-    int fd = http_listen(o->listen, s->address, error);
-    if (fd < 0) {
+    s->listen_fd = http_listen(o->listen, s->address, error);
+    if (s->listen_fd < 0) {
         return false;
     }
     /* Without TLS, the list ends before the last three options. */
     s->daemon = s->mhd.start_daemon(
         MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | (s->cert ? MHD_USE_TLS : 0), 0, NULL, NULL, request_advanced, s,
-        MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT, o->connections_max,
-        MHD_OPTION_CONNECTION_MEMORY_LIMIT, CONNECTION_MEMORY, MHD_OPTION_CONNECTION_TIMEOUT,
-        (unsigned)((o->timeout_ms + 999) / 1000), MHD_OPTION_NOTIFY_CONNECTION, connection_changed, s,
-        MHD_OPTION_URI_LOG_CALLBACK, target_arrived, s, MHD_OPTION_NOTIFY_COMPLETED, request_ended, s,
-        s->cert ? MHD_OPTION_HTTPS_MEM_CERT : MHD_OPTION_END, s->cert, MHD_OPTION_HTTPS_MEM_KEY, s->key,
-        MHD_OPTION_HTTPS_PRIORITIES, TLS_PRIORITIES, MHD_OPTION_END);
+        MHD_OPTION_LISTEN_SOCKET, s->listen_fd, MHD_OPTION_CONNECTION_LIMIT, o->connections_max,
+        MHD_OPTION_PER_IP_CONNECTION_LIMIT, o->address_connections_max, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+        CONNECTION_MEMORY, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)((o->timeout_ms + 999) / 1000),
+        MHD_OPTION_NOTIFY_CONNECTION, connection_changed, s, MHD_OPTION_URI_LOG_CALLBACK, target_arrived, s,
+        MHD_OPTION_NOTIFY_COMPLETED, request_ended, s, s->cert ? MHD_OPTION_HTTPS_MEM_CERT : MHD_OPTION_END, s->cert,
+        MHD_OPTION_HTTPS_MEM_KEY, s->key, MHD_OPTION_HTTPS_PRIORITIES, TLS_PRIORITIES, MHD_OPTION_END);
     if (!s->daemon && s->cert) {
         (void)snprintf(error, HTTP_ERROR_SIZE,
                        "cannot start TLS: %.150s must be a PEM certificate chain, and %.150s its unencrypted key",

@@ -35,6 +35,7 @@ struct http_request {
     uint64_t received_bytes, sent_bytes;
     uint64_t started_ns; /* uv_hrtime */
 
+    bool admitted;    /* set by the application for an authorized request, which a full server then never evicts */
     void *data;       /* for the application */
     const char *note; /* set by the application, for the end of the line in the access log; printable ASCII */
 };
@@ -54,7 +55,8 @@ struct http_handlers {
 struct http_options {
     const char *listen;               /* HOST:PORT, [IPV6]:PORT or :PORT */
     const char *cert_path, *key_path; /* PEM files; NULL without TLS */
-    unsigned connections_max;         /* further clients wait in the listen queue */
+    unsigned connections_max;         /* further clients wait in the listen queue, and evict idle connections */
+    unsigned address_connections_max; /* further connections from one address are closed; 0: no limit */
     uint64_t timeout_ms;              /* for a silent client, and for the whole head of a request */
     FILE *access_log;                 /* or NULL */
     const struct http_handlers *handlers;
@@ -80,7 +82,7 @@ void http_resume(struct http_request *request);
 void http_add_header(struct http_request *request, const char *name, const char *value);
 /* Takes over `bytes`, which is NULL or from malloc. Any unread part of the request's body is discarded. */
 void http_respond(struct http_request *request, unsigned status, void *bytes, size_t size);
-/* Takes `size` bytes from the handler `fill`, unless the method or the status forbids a body. */
+/* Takes `size` bytes from the handler `fill`, unless the method or the status forbids a body. Admits the request. */
 void http_respond_stream(struct http_request *request, unsigned status, uint64_t size);
 /* Closes the connection. */
 void http_abort(struct http_request *request);

@@ -2,6 +2,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netdb.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -86,4 +87,11 @@ int http_listen(const char *text, char address[HTTP_ADDRESS_SIZE], char error[HT
                        text, strerror(-fd));
     }
     return fd < 0 ? -1 : fd;
+}
+
+/* For a listening socket, Linux reports this length in the place of the unacknowledged segments. */
+size_t http_listen_queue_length(int fd) {
+    struct tcp_info info = {0};
+    socklen_t size = sizeof(info);
+    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 ? info.tcpi_unacked : 0;
 }

@@ -70,6 +70,7 @@ static void run_route(struct web_request *r) {
 /* ---- rights ----------------------------------------------------------------------------------------------------- */
 
 static void user_identified(struct web_request *r) {
+    r->http->admitted = true;
     if (!r->route) {
         refuse_route(r);
         return;

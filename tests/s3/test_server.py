@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import hashlib
+import json
 import os
 import random
 import select
@@ -120,11 +121,76 @@ def test_a_stop_lets_an_upload_finish(swarm, s3, bucket):
     assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"first second"
 
 
+def test_idle_and_unauthorized_connections_yield_to_a_new_client(swarm, s3, bucket):
+    data = bytes(8 * MIB)
+    s3.put_object(Bucket=bucket, Key="public", Body=data)
+    statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{bucket}/*"}
+    s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
+    gateway = swarm.start_gateway("--max-connections", "6", "--timeout", "1h")
+    form = {"content-type": "multipart/form-data; boundary=B", "content-length": "9999"}
+    starts = [
+        b"",
+        b"GET / HTTP/1.1\r\nX-Slow: ",
+        gateway.head("PUT", f"/{bucket}/k", body=bytes(9999), key=None),
+        gateway.head("POST", f"/{bucket}", form, key=None),
+    ]
+    with contextlib.ExitStack() as stack:
+
+        def send(request):
+            connection = stack.enter_context(gateway.connect())
+            connection.sendall(request)
+            return connection
+
+        def begin_upload():
+            connection = send(gateway.head("PUT", f"/{bucket}/k", {"expect": "100-continue"}, b"data"))
+            assert connection.recv(100).startswith(b"HTTP/1.1 100")
+            return connection
+
+        download = send(gateway.head("GET", f"/{bucket}/public", key=None))
+        assert download.recv(1, socket.MSG_PEEK)
+        uploads = [begin_upload()]
+        strangers = [send(start) for start in starts]
+        uploads += [begin_upload() for _ in strangers]
+        for stranger in strangers:
+            assert read_to_end(stranger) == 0
+        assert read_response(download).body == data
+        for upload in uploads:
+            upload.sendall(b"data")
+            assert read_response(upload).status == 200
+
+
+def test_a_stranger_that_keeps_sending_requests_yields_too(swarm, bucket):
+    gateway = swarm.start_gateway("--max-connections", "1", "--timeout", "1h")
+
+    def keeps_its_connection():
+        with contextlib.suppress(ConnectionError):
+            stranger.sendall(gateway.head("GET", "/_shoal/health", key=None))
+            return read_response(stranger).headers.get("connection") != "close"
+        return False
+
+    with gateway.connect() as stranger, gateway.connect() as client:
+        client.sendall(gateway.head("GET", f"/{bucket}"))
+        wait_for("the stranger is disconnected", lambda: not keeps_its_connection())
+        assert read_response(client).status == 200
+
+
+def test_the_limit_for_one_address_spares_other_addresses(swarm, bucket):
+    gateway = swarm.start_gateway("--max-per-address", "2", "--timeout", "1h")
+    with contextlib.ExitStack() as stack:
+        first, second, third = [stack.enter_context(gateway.connect()) for _ in range(3)]
+        assert read_to_end(third) == 0
+        other = stack.enter_context(socket.create_connection(first.getpeername(), first.gettimeout(), ("127.0.0.2", 0)))
+        for connection in (first, second, other):
+            connection.sendall(gateway.head("GET", f"/{bucket}"))
+            assert read_response(connection).status == 200
+
+
 def test_a_failed_start_names_its_cause(swarm, gateway):
     free, certificate = ["--listen", "127.0.0.1:0"], swarm.certificate
     for options, status, cause in [
         (["--listen", gateway.host], 1, "already in use"),
         (["--listen", "127.0.0.1:99999"], 1, "HOST:PORT"),
+        ([*free, "--max-per-address", "0"], 2, "a number from 1"),
         ([*free, "--cert", certificate], 2, "both --cert and --key"),
         ([*free, "--cert", certificate, "--key", certificate.with_suffix(".missing")], 1, "No such file"),
         ([*free, "--cert", certificate, "--key", certificate], 1, "unencrypted key"),

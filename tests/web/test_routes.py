@@ -5,17 +5,19 @@ import ctypes
 import json
 import os
 import re
+import selectors
 import signal
 import socket
 import subprocess
 import unittest
 from urllib.parse import parse_qs, urlencode, urlsplit
 
-from dashboard import TOP, WORK, Dashboard, User, new_client, route_table, shoal, shoal_json, wait_for
+from dashboard import TIMEOUT, TOP, WORK, Dashboard, User, new_client, route_table, shoal, shoal_json, wait_for
 
 ROUTES = route_table()
 MARKUP = "<script>alert(\"x\")</script>'&"
 NO_VERSION = "01" * 16
+CONNECTIONS_MAX = 256
 
 # Parameters for each route that needs some. All names lie outside the prefix "own/", and contain "secret".
 SAMPLES = {
@@ -359,6 +361,27 @@ class BadInput(Case):
         for path in ("/api", "/assets/", "/assets/../routes.h", "/assets/%2e%2e/main.js", "//", "/api/files/"):
             self.expect(404, admin.send(f"GET {path}"), path)
         self.assertEqual(self.expect(405, admin.send("PUT /api/file")).headers["Allow"], "GET, DELETE")
+
+
+class Connections(Case):
+    def test_idle_connections_yield_to_a_user_and_an_upload_does_not(self):
+        def connect():
+            return stack.enter_context(socket.create_connection(("127.0.0.1", urlsplit(web.url).port), TIMEOUT))
+
+        headers = {"Host": web.address, "Content-Length": 4, "Expect": "100-continue", **admin.headers}
+        head = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
+        with contextlib.ExitStack() as stack:
+            upload = connect()
+            upload.sendall(f"PUT /api/content?name=files/crowded HTTP/1.1\r\n{head}\r\n".encode())
+            self.assertIn(b" 100 ", upload.recv(100))
+            idle = [connect() for _ in range(CONNECTIONS_MAX)]
+            admin.ok("GET /api/session")
+            with selectors.DefaultSelector() as selector:
+                for connection in idle:
+                    selector.register(connection, selectors.EVENT_READ)
+                self.assertIn(len(selector.select(0)), range(2, CONNECTIONS_MAX // 2), "closed connections")
+            upload.sendall(b"data")
+            self.assertIn(b" 200 ", upload.recv(100))
 
 
 class Files(Case):
