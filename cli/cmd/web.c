@@ -26,6 +26,7 @@ enum {
     OPTION_ACCESS_LOG,
     OPTION_ASSETS,
     OPTION_URL,
+    OPTION_OFFLINE,
     OPTION_VALID_FOR
 };
 
@@ -82,9 +83,15 @@ static int print_attestation(struct shoal *s, const char *before, const char *pu
 }
 
 static int print_link(struct web_command *c, struct shoal *s) {
-    char purpose[sizeof(WEB_PURPOSE_LOGIN) + WEB_HOST_SIZE], before[WEB_URL_SIZE + 16];
-    (void)snprintf(purpose, sizeof(purpose), WEB_PURPOSE_LOGIN "%s", c->host);
-    (void)snprintf(before, sizeof(before), "%s/login?code=", c->url);
+    const bool offline = c->given & OPTION_BIT(OPTION_OFFLINE);
+    char purpose[sizeof(WEB_PURPOSE_OFFLINE_LOGIN) + WEB_HOST_SIZE], before[WEB_URL_SIZE + 32];
+    if (offline && shoal_is_remote(s)) {
+        cli_error("web login: --offline needs the socket of the dashboard's node; run it there, with -d");
+        shoal_close(s);
+        return CLI_USAGE;
+    }
+    (void)snprintf(purpose, sizeof(purpose), "%s%s", offline ? WEB_PURPOSE_OFFLINE_LOGIN : WEB_PURPOSE_LOGIN, c->host);
+    (void)snprintf(before, sizeof(before), "%s/login?%scode=", c->url, offline ? "offline=1&" : "");
     return print_attestation(s, before, purpose, WEB_LINK_MS);
 }
 
@@ -104,7 +111,7 @@ static const struct web_verb {
     int (*run)(struct web_command *c, struct shoal *s); /* closes the handle */
 } verbs[] = {
     {"", "when serving", OPTION_BIT(OPTION_URL) - 1, serve},
-    {"login", "with 'login'", OPTION_BIT(OPTION_URL), print_link},
+    {"login", "with 'login'", OPTION_BIT(OPTION_URL) | OPTION_BIT(OPTION_OFFLINE), print_link},
     {"token", "with 'token'", OPTION_BIT(OPTION_VALID_FOR), print_token},
 };
 
@@ -138,6 +145,8 @@ static int read_option(struct web_command *c, int option) {
         return 0;
     case OPTION_ASSETS:
         c->server.assets_dir = optarg;
+        return 0;
+    case OPTION_OFFLINE:
         return 0;
     case OPTION_URL:
         return web_parse_url(optarg, c->url, c->host)
@@ -185,6 +194,7 @@ static int web_run(int argc, char **argv) {
                                             {"access-log", required_argument, NULL, OPTION_ACCESS_LOG},
                                             {"assets", required_argument, NULL, OPTION_ASSETS},
                                             {"url", required_argument, NULL, OPTION_URL},
+                                            {"offline", no_argument, NULL, OPTION_OFFLINE},
                                             {"valid-for", required_argument, NULL, OPTION_VALID_FOR},
                                             {0}};
     struct web_command c = {
@@ -211,7 +221,7 @@ const struct cli_command command_web = {
     .name = "web",
     .summary = "serve a dashboard, and the metrics of all nodes",
     .usage = "  shoal web [-d DIR] [--listen HOST:PORT] [--cert FILE --key FILE] [--host NAME]... [OPTION...]\n"
-             "  shoal web [-d DIR] login [--url URL]\n"
+             "  shoal web [-d DIR] login [--url URL] [--offline]\n"
              "  shoal web [-d DIR] token [--valid-for TIME]\n\n"
              "  -d, --data DIR      Use the node with this data directory.\n"
              "  --listen HOST:PORT  Listen on this address (default 127.0.0.1:3901).\n"
@@ -222,6 +232,7 @@ const struct cli_command command_web = {
              "  --access-log FILE   Append a line for each request to this file, or to standard output for -.\n"
              "  --assets DIR        Serve the pages from this directory, to develop them without a build.\n"
              "  --url URL           Make the link for this address (default http://127.0.0.1:3901).\n"
+             "  --offline           Make a link that needs no quorum, for a dashboard on this node.\n"
              "  --valid-for TIME    Let the token expire after this time (default 1h).\n\n"
              "Runs the dashboard in the foreground, and prints 'ready: URL' when it listens. It shows the swarm's\n"
              "health, nodes, files, locks and jobs. It runs on a node's machine, or elsewhere with an admin login.\n\n"

@@ -7,8 +7,11 @@
 #include "cli/web/sessions.h"
 
 #define RIGHTS_TIMEOUT_MS 6000 /* a node takes up to 4.5 seconds to confirm or refuse a client */
+#define RECORD_TIMEOUT_MS 10000
+#define USED_LINKS_SPACE "s3-system/web-logins" /* the nodes reserve only this prefix for admins */
 #define BEARER "Bearer "
 #define NEW_LINK "run 'shoal web login', and open the link that it prints"
+#define NEW_OFFLINE_LINK "run 'shoal web login --offline' on the dashboard's node"
 
 /* ---- the user --------------------------------------------------------------------------------------------------- */
 
@@ -141,14 +144,19 @@ void web_authenticate(struct web_request *r, web_step *next) {
     }
 }
 
-/* ---- routes ----------------------------------------------------------------------------------------------------- */
+/* ---- login links ------------------------------------------------------------------------------------------------- */
+
+struct web_login {
+    bool offline;
+    struct shoal_attestation link;
+    char cookie[WEB_SECRET_SIZE];
+};
 
 /* Returns false, and sends nothing, unless the status is a fault of the link. */
 static bool refuse_link(struct web_request *r, int rc) {
     const char *fault = rc == SHOAL_ERR_INVALID   ? "is incomplete, or is for another address or swarm (see --url)"
                         : rc == SHOAL_ERR_EXPIRED ? "has expired"
                         : rc == SHOAL_ERR_USED_UP ? "was already used"
-                        : rc == SHOAL_ERR_STALE   ? "is from before the dashboard started"
                                                   : NULL;
     if (fault) {
         web_fail(r, SHOAL_ERR_AUTH, "this login link %s; " NEW_LINK, fault);
@@ -157,38 +165,92 @@ static bool refuse_link(struct web_request *r, int rc) {
 }
 
 /* After a redirect, a browser would withhold the strict cookie if the link was on another site's page. */
-static void start_session(struct web_request *r) {
+static void send_session(struct web_request *r) {
     static const char page[] = "<!doctype html><meta http-equiv=\"refresh\" content=\"0; url=/\"><title>Shoal</title>"
                                "<a href=\"/\">Continue to the dashboard</a>\n";
-    char cookie[WEB_SECRET_SIZE];
-    const int rc = web_session_start(r->service->sessions, r->state, web_wall_ms(), cookie);
-    if (rc == 0) {
-        set_cookie(r, cookie, WEB_SESSION_MS);
-        web_send_bytes(r, 200, "text/html; charset=utf-8", page, strlen(page));
+    const struct web_login *login = r->state;
+    set_cookie(r, login->cookie, WEB_SESSION_MS);
+    web_send_bytes(r, 200, "text/html; charset=utf-8", page, strlen(page));
+}
+
+static void link_recorded(struct web_request *r) {
+    const struct web_login *login = r->state;
+    const int rc = shoal_wait(r->op);
+    if (rc < 0) {
+        web_session_end(r->service->sessions, login->cookie);
+    }
+    if (rc == SHOAL_ERR_PRECONDITION) {
+        (void)refuse_link(r, SHOAL_ERR_USED_UP);
+    } else if (rc < 0) {
+        web_fail(r, SHOAL_ERR_UNAVAILABLE, "the swarm cannot record this login link as used (%s); " NEW_OFFLINE_LINK,
+                 shoal_status_text(rc));
+    } else if (rc != SHOAL_PENDING) {
+        send_session(r);
+    }
+}
+
+/* The dashboard's own handle writes the record, because the user may have no right to write. */
+static void record_link(struct web_request *r) {
+    const struct web_login *login = r->state;
+    const struct shoal_write_options once = {.size = sizeof(once), .if_absent = true, .ttl_ms = WEB_REMEMBER_MS};
+    struct digest id;
+    char key[HEX_SIZE(DIGEST_SIZE)];
+    digest_of(login->link.text, strlen(login->link.text), &id);
+    hex_encode(id.bytes, DIGEST_SIZE, key);
+    struct shoal_op *put = shoal_kv_put(r->service->shoal, USED_LINKS_SPACE, key, "", 0, &once);
+    web_follow_stream(r, shoal_op_set_timeout(put, RECORD_TIMEOUT_MS), link_recorded);
+}
+
+/* The session comes first, so that the limit on a client's sessions also limits its records. */
+static void start_session(struct web_request *r) {
+    struct web_login *login = r->state;
+    const int rc = web_session_start(r->service->sessions, &login->link, web_wall_ms(), login->cookie);
+    if (rc == 0 && login->offline) {
+        send_session(r);
+    } else if (rc == 0) {
+        record_link(r);
     } else if (!refuse_link(r, rc)) {
         web_fail(r, rc, "there have been too many logins; retry in 20 minutes");
     }
 }
 
+/* The swarm has no record of an offline link, so it must not work at another node or after a restart. */
+static const char *offline_fault(const struct web_service *service, const struct shoal_attestation *link) {
+    if (link->client_key || link->signer != service->own_node) {
+        return "was not made on the socket that this dashboard uses";
+    }
+    return link->issued_ms < service->started_ms ? "is from before the dashboard started" : NULL;
+}
+
 static void link_verified(struct web_request *r) {
+    struct web_login *login = r->state;
     const struct shoal_attestation *a;
     const int rc = shoal_attestation_result(r->op, &a);
     if (refuse_link(r, rc) || !web_has_result(r, rc)) {
         return;
     }
-    struct shoal_attestation *link = web_new_state(r, sizeof(*link));
-    *link = *a;
-    link->text = s3_arena_printf(&r->arena, "%s", a->text);
-    link->client_key = a->client_key ? s3_arena_printf(&r->arena, "%s", a->client_key) : NULL;
-    web_become(r, link->client_key, start_session);
+    const char *fault = login->offline ? offline_fault(r->service, a) : NULL;
+    if (fault) {
+        web_fail(r, SHOAL_ERR_AUTH, "this offline login link %s; " NEW_OFFLINE_LINK, fault);
+        return;
+    }
+    login->link = *a;
+    login->link.text = s3_arena_printf(&r->arena, "%s", a->text);
+    login->link.client_key = a->client_key ? s3_arena_printf(&r->arena, "%s", a->client_key) : NULL;
+    web_become(r, login->link.client_key, start_session);
 }
+
+/* ---- routes ------------------------------------------------------------------------------------------------------ */
 
 /* Programs that check links send HEAD, which must not use one up. */
 void web_route_login(struct web_request *r) {
-    const char *purpose = s3_arena_printf(&r->arena, WEB_PURPOSE_LOGIN "%s", r->host);
+    struct web_login *login = web_new_state(r, sizeof(*login));
+    login->offline = web_flag(r, "offline");
+    const char *purpose =
+        s3_arena_printf(&r->arena, "%s%s", login->offline ? WEB_PURPOSE_OFFLINE_LOGIN : WEB_PURPOSE_LOGIN, r->host);
     if (strcmp(r->http->method, "HEAD") == 0) {
         web_fail(r, SHOAL_ERR_AUTH, "a login link needs GET");
-    } else {
+    } else if (!r->over) {
         web_follow(r, shoal_verify(r->service->shoal, purpose, web_text(r, "code", "")), link_verified);
     }
 }

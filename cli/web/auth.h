@@ -5,7 +5,8 @@
 
 #include "cli/web/request.h"
 
-#define WEB_PURPOSE_LOGIN "web login " /* followed by the normalized host */
+#define WEB_PURPOSE_LOGIN "web login "                 /* followed by the normalized host */
+#define WEB_PURPOSE_OFFLINE_LOGIN "web offline login " /* likewise */
 #define WEB_PURPOSE_TOKEN "web token"
 #define WEB_PURPOSE_SHARE "web share " /* followed by the version, a space and the name */
 

@@ -47,6 +47,8 @@ struct web_service {
     size_t host_count;
     bool open_metrics;
     const char *assets_dir; /* or NULL */
+    uint64_t started_ms;    /* since 1970, by the swarm's clock */
+    uint32_t own_node;      /* whose socket the dashboard uses; 0 with a login */
     size_t request_count;   /* in progress */
 };
 

@@ -20,7 +20,7 @@ enum web_need {
 #define WEB_ROUTES(X) \
     X(GET, "/healthz", NOTHING, health, "") \
     X(GET, "/metrics", METRICS, metrics, "") \
-    X(GET, "/login", CODE, login, "code") \
+    X(GET, "/login", CODE, login, "code offline?") \
     X(GET, "/share", CODE, shared_file, "name version code") \
     X(GET, "/", READ, asset, "") \
     X(GET, "/assets/*", READ, asset, "") \

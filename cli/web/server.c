@@ -57,11 +57,11 @@ static void announce(const struct web_server *w, bool tls) {
     notify("READY=1");
 }
 
-static void serve(struct web_server *w, const struct web_options *options, uint64_t started_ms) {
+static void serve(struct web_server *w, const struct web_options *options) {
     struct web_service *service = &w->service;
     uint8_t seed[32];
     CHECK(getentropy(seed, sizeof(seed)) == 0);
-    service->sessions = web_sessions_new(started_ms, seed);
+    service->sessions = web_sessions_new(seed);
     explicit_bzero(seed, sizeof(seed));
     service->handles = web_handles_open(options->swarm, &w->loop);
     service->monitor = web_monitor_open(service->shoal, &w->loop);
@@ -88,7 +88,8 @@ static void serve(struct web_server *w, const struct web_options *options, uint6
 
 /* Reads the swarm's clock, which dates the login links. This also shows that the node is recent enough, and that the
  * handle has admin access, on which the logins of local users rely. Returns an exit code. */
-static int check_node(struct shoal *s, uint64_t *ret_now_ms) {
+static int check_node(struct web_service *service) {
+    struct shoal *s = service->shoal;
     const struct shoal_attestation *a;
     const struct shoal_client *self;
     struct shoal_op *rights = shoal_rights(s), *attest = shoal_attest(s, "web start", 1);
@@ -101,7 +102,10 @@ static int check_node(struct shoal *s, uint64_t *ret_now_ms) {
         exit_code = CLI_FAILED;
     }
     exit_code = exit_code ? exit_code : cli_report(attest, shoal_attestation_result(attest, &a));
-    *ret_now_ms = exit_code == CLI_DONE ? a->issued_ms : 0;
+    if (exit_code == CLI_DONE) {
+        service->started_ms = a->issued_ms;
+        service->own_node = shoal_is_remote(s) ? 0 : a->signer;
+    }
     shoal_op_free(rights);
     shoal_op_free(attest);
     return exit_code;
@@ -124,7 +128,6 @@ int web_server_run(struct shoal *s, const struct web_options *options) {
                                        .host_count = options->host_count,
                                        .open_metrics = options->open_metrics,
                                        .assets_dir = options->assets_dir}};
-    uint64_t started_ms;
     if (uv_loop_init(&w.loop) != 0) {
         cli_error("cannot start the dashboard: out of memory or file descriptors");
         shoal_close(s);
@@ -133,11 +136,11 @@ int web_server_run(struct shoal *s, const struct web_options *options) {
     (void)signal(SIGPIPE, SIG_IGN);
     (void)mallopt(M_MMAP_THRESHOLD, HEAP_BUFFER_MAX);
     (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT);
-    int exit_code = check_node(s, &started_ms);
+    int exit_code = check_node(&w.service);
     exit_code = exit_code ? exit_code : cli_report_last(shoal_attach_uv(s, &w.loop));
     exit_code = exit_code ? exit_code : open_http(&w, options->http);
     if (exit_code == CLI_DONE) {
-        serve(&w, options, started_ms);
+        serve(&w, options);
     }
     shoal_close(s);
     (void)uv_run(&w.loop, UV_RUN_DEFAULT);

@@ -6,10 +6,6 @@
 
 #include "crypto/check.h"
 
-/* An ended session keeps its slot for this long, so that its link cannot be used again. The factor allows for the
- * difference between this machine's clock and the swarm's. */
-#define REMEMBER_MS (2 * WEB_LINK_MS)
-
 struct web_slot {
     struct web_session session;
     struct digest link, cookie; /* digests of their texts */
@@ -17,7 +13,6 @@ struct web_slot {
 };
 
 struct web_sessions {
-    uint64_t started_ms;
     uint8_t seed[32];
     size_t count;
     struct web_slot slots[WEB_SESSIONS_MAX]; /* oldest first */
@@ -34,10 +29,9 @@ bool web_secrets_equal(const char *a, const char *b) {
     return digest_equal(&x, &y);
 }
 
-struct web_sessions *web_sessions_new(uint64_t started_ms, const uint8_t seed[32]) {
+struct web_sessions *web_sessions_new(const uint8_t seed[32]) {
     struct web_sessions *all = calloc(1, sizeof(*all));
     CHECK(all);
-    all->started_ms = started_ms;
     memcpy(all->seed, seed, sizeof(all->seed));
     return all;
 }
@@ -52,7 +46,7 @@ static bool is_live(const struct web_slot *s, uint64_t now_ms) {
 }
 
 static bool is_recent(const struct web_slot *s, uint64_t now_ms) {
-    return now_ms < s->session.started_ms + REMEMBER_MS;
+    return now_ms < s->session.started_ms + WEB_REMEMBER_MS;
 }
 
 /* Frees the slots that are no longer needed, and one of this client's if it has its share. Returns whether the client
@@ -91,9 +85,6 @@ int web_session_start(struct web_sessions *all, const struct shoal_attestation *
     const char *key = link->client_key ? link->client_key : "";
     if (link->expires_ms - link->issued_ms > WEB_LINK_MS) {
         return SHOAL_ERR_INVALID;
-    }
-    if (link->issued_ms < all->started_ms) {
-        return SHOAL_ERR_STALE;
     }
     for (size_t i = 0; i < all->count; i++) {
         if (digest_equal(&all->slots[i].link, &id)) {

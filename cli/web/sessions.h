@@ -1,5 +1,5 @@
-/* The sessions of browsers, and the login links that have been used. Both are only in memory, so a restart ends all
- * sessions. No function here does IO. */
+/* The sessions of browsers, and the login links that this dashboard has used. Both are only in memory, so a restart
+ * ends all sessions. No function here does IO. */
 #ifndef SHOAL_WEB_SESSIONS_H
 #define SHOAL_WEB_SESSIONS_H
 
@@ -7,6 +7,8 @@
 #include "crypto/digest.h"
 
 #define WEB_LINK_MS ((uint64_t)10 * 60 * 1000)
+/* A used link is remembered for this long. The factor allows for the difference between clocks. */
+#define WEB_REMEMBER_MS (2 * WEB_LINK_MS)
 #define WEB_SESSION_MS ((uint64_t)12 * 3600 * 1000)
 #define WEB_SESSIONS_MAX 4096
 #define WEB_SESSIONS_PER_CLIENT 64
@@ -19,13 +21,12 @@ struct web_session {
     uint64_t started_ms; /* since 1970, as are all times here */
 };
 
-/* Links from before `started_ms` are refused, because an earlier process may have accepted them. `seed` is secret. */
-struct web_sessions *web_sessions_new(uint64_t started_ms, const uint8_t seed[32]);
+/* `seed` is secret. */
+struct web_sessions *web_sessions_new(const uint8_t seed[32]);
 void web_sessions_free(struct web_sessions *all);
 
-/* Uses up a verified link. The errors are SHOAL_ERR_USED_UP, SHOAL_ERR_STALE for a link from before the start,
- * SHOAL_ERR_INVALID for one that lasts too long, and SHOAL_ERR_BUSY. A client's oldest session makes way for its new
- * one. */
+/* Uses up a verified link. The errors are SHOAL_ERR_USED_UP, SHOAL_ERR_INVALID for one that lasts too long, and
+ * SHOAL_ERR_BUSY. A client's oldest session makes way for its new one. */
 int web_session_start(struct web_sessions *all, const struct shoal_attestation *link, uint64_t now_ms,
                       char out_cookie[WEB_SECRET_SIZE]);
 /* Returns NULL if there is none. The result is valid until the next call of these functions. */

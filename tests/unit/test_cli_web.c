@@ -27,10 +27,9 @@ static int log_in(struct web_sessions *all, const char *key, unsigned link, uint
 }
 
 static void a_session_expires(void **state) {
-    struct web_sessions *all = web_sessions_new(START_MS, seed);
+    struct web_sessions *all = web_sessions_new(seed);
     char cookie[WEB_SECRET_SIZE];
     (void)state;
-    assert_int_equal(log_in(all, "a", 0, START_MS - 1, cookie), SHOAL_ERR_STALE);
     assert_int_equal(log_in(all, "a", 0, START_MS, cookie), 0);
     const struct web_session *s = web_session_find(all, cookie, START_MS + WEB_SESSION_MS - 1);
     assert_string_equal(s->client_key, "a");
@@ -40,7 +39,7 @@ static void a_session_expires(void **state) {
 }
 
 static void neither_a_logout_nor_other_logins_revive_a_link(void **state) {
-    struct web_sessions *all = web_sessions_new(START_MS, seed);
+    struct web_sessions *all = web_sessions_new(seed);
     char cookie[WEB_SECRET_SIZE];
     (void)state;
     for (unsigned i = 0; i < WEB_SESSIONS_PER_CLIENT; i++) {
@@ -53,7 +52,7 @@ static void neither_a_logout_nor_other_logins_revive_a_link(void **state) {
 }
 
 static void a_client_displaces_only_its_own_oldest_session(void **state) {
-    struct web_sessions *all = web_sessions_new(START_MS, seed);
+    struct web_sessions *all = web_sessions_new(seed);
     char other[WEB_SECRET_SIZE], cookies[WEB_SESSIONS_PER_CLIENT + 1][WEB_SECRET_SIZE];
     const uint64_t end_ms = START_MS + WEB_SESSIONS_PER_CLIENT * MINUTE_MS;
     (void)state;

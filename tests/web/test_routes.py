@@ -1,5 +1,6 @@
 """The routes of `shoal web`. The tests of rights cover every row of cli/web/routes.h."""
 
+import concurrent.futures
 import contextlib
 import ctypes
 import json
@@ -46,6 +47,7 @@ SAMPLES = {
     "DELETE /api/s3-keys": {"name": "secret-key"},
 }
 LOGOUT = "DELETE /api/session"
+OFFLINE = ("--offline",)
 
 cleanup = contextlib.ExitStack()
 web = admin = reader = writer = limited = None
@@ -268,6 +270,8 @@ class Library(Case):
             code = self.attest(login, f"web share {version} secret/file", days)
             self.expect(status, web.nobody.send("GET /share", {"name": "secret/file", "version": version, "code": code}))
         self.expect(401, web.nobody.send("GET /login", {"code": self.attest("reader", f"web login {web.address}", 1)}))
+        code = self.attest("reader", f"web offline login {web.address}", 1)
+        self.assertIn(b"not made on the socket", web.nobody.send("GET /login", {"code": code, "offline": 1}).body)
         self.expect(401, User(web, {"Authorization": "Bearer " + self.attest(None, "web token", 2)}).send("GET /"))
 
 
@@ -279,6 +283,31 @@ class Logins(Case):
         self.assertTrue(cookie.endswith("; HttpOnly; SameSite=Strict"), cookie)
         self.assertIn(b"already used", self.expect(401, web.nobody.open(link)).body)
 
+    def test_one_of_two_dashboards_accepts_a_link(self):
+        other = Dashboard("-d", f"{WORK}/2")
+        self.addCleanup(other.stop)
+        browsers = [User(dashboard, {"Host": web.address}) for dashboard in (web, other)]
+        for login in ((), ("-s", "reader")):
+            route = "GET /login?" + urlsplit(web.link(login)).query
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                responses = pool.map(User.send, browsers, [route, route])
+                accepted, refused = sorted(responses, key=lambda response: response.status)
+            self.assertIn("Set-Cookie", self.expect(200, accepted).headers)
+            self.assertIn(b"already used", self.expect(401, refused).body)
+            self.assertNotIn("Set-Cookie", refused.headers)
+        self.expect(403, writer.send("GET /api/keys", {"space": "s3-system/web-logins"}))
+
+    def test_an_offline_link_works_once_and_only_on_its_node(self):
+        link = web.link(OFFLINE)
+        self.expect(401, web.nobody.open(link.replace("offline=1&", "")))
+        self.expect(401, web.nobody.open(web.link() + "&offline=1"))
+        self.expect(200, web.nobody.open(link))
+        self.assertIn(b"already used", self.expect(401, web.nobody.open(link)).body)
+        elsewhere = web.link((*OFFLINE, "-d", f"{WORK}/2"))
+        self.assertIn(b"not made on the socket", self.expect(401, web.nobody.open(elsewhere)).body)
+        with self.assertRaisesRegex(AssertionError, "needs the socket"):
+            web.link((*OFFLINE, "-s", "reader"))
+
     def test_links_ignore_appended_parameters(self):
         shared = admin.ok("POST /api/share", name="secret/file")["url"]
         content = self.expect(200, web.nobody.open(shared)).body
@@ -289,11 +318,15 @@ class Logins(Case):
 
     def test_a_restart_keeps_tokens_and_revives_no_link(self):
         first = Dashboard()
-        link, script = first.link(), first.script()
-        self.expect(200, first.nobody.open(link))
+        used = [first.link(), first.link(("-s", "reader")), first.link(OFFLINE)]
+        unused, script = first.link(), first.script()
+        for link in used:
+            self.expect(200, first.nobody.open(link))
         first.stop()
         self.addCleanup(Dashboard(listen=first.address).stop)
-        self.expect(401, first.nobody.open(link))
+        for link in used:
+            self.expect(401, first.nobody.open(link))
+        self.expect(200, first.nobody.open(unused))
         self.expect(200, script.send("GET /api/session"))
 
     def test_a_secret_has_only_its_own_purpose(self):
@@ -620,7 +653,8 @@ class Swarm(Case):
             self.assertEqual(overview()["status"]["verdict"]["reasons"][0]["state"], "degraded")
             pause(2)
             wait_for(lambda: arc_states(admin) == {"leaderless"})
-            self.assertFalse(overview(web.browser())["stale"])
+            self.assertIn(b"--offline", self.expect(503, web.nobody.open(web.link())).body)
+            self.assertFalse(overview(web.browser(OFFLINE))["stale"])
             pause(1)
             wait_for(lambda: overview()["stale"])
         wait_for(lambda: not overview()["stale"] and overview()["status"]["verdict"]["state"] == "ok")
