@@ -15,15 +15,6 @@ static const char *state_of(const struct shoal_agent_info *a) {
     return a->drain == SHOAL_DRAIN_NONE ? "active" : a->attempts > 0 ? "draining" : "drained";
 }
 
-static void print_json_list(FILE *out, const char *name, shoal_strings words) {
-    fprintf(out, ",\"%s\":[", name);
-    for (size_t i = 0; words && words[i]; i++) {
-        fputs(i > 0 ? "," : "", out);
-        format_json(out, words[i], strlen(words[i]));
-    }
-    putc(']', out);
-}
-
 void agent_print_json(FILE *out, const struct shoal_agent_info *a) {
     const char *const texts[][2] = {{"name", a->name}, {"state", state_of(a)}, {"host", a->host}, {"zone", a->zone}};
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
@@ -34,8 +25,8 @@ void agent_print_json(FILE *out, const struct shoal_agent_info *a) {
             a->cpu_milli_reserved / MILLI);
     fprintf(out, ",\"memory\":%s,\"memory_reserved\":%s", format_json_uint(a->memory_bytes).text,
             format_json_uint(a->memory_bytes_reserved).text);
-    print_json_list(out, "labels", a->labels);
-    print_json_list(out, "features", a->features);
+    format_json_list(out, "labels", a->labels, SIZE_MAX);
+    format_json_list(out, "features", a->features, SIZE_MAX);
     putc('}', out);
 }
 

@@ -108,20 +108,11 @@ static void json_flag(FILE *out, const char *name, bool flag) {
     fprintf(out, ",\"%s\":%s", name, flag ? "true" : "false");
 }
 
-static void json_list(FILE *out, const char *name, shoal_strings list) {
-    fprintf(out, ",\"%s\":[", name);
-    for (size_t i = 0; list && list[i]; i++) {
-        fputs(i > 0 ? "," : "", out);
-        format_json(out, list[i], strlen(list[i]));
-    }
-    putc(']', out);
-}
-
 void job_print_members(FILE *out, const struct shoal_job_info *job) {
     format_json_pair(out, "name", job->spec->name, strlen(job->spec->name));
     json_text(out, "kind", kind_name(job->spec->kind));
     json_text(out, "state", shoal_job_state_name(job->state));
-    json_list(out, "command", job->spec->command);
+    format_json_list(out, "command", job->spec->command, SIZE_MAX);
     json_number(out, "generation", job->generation);
     json_time(out, "submitted", job->submitted_ms);
     fprintf(out, ",\"counts\":{\"total\":%s", format_json_uint(job->tasks).text);
@@ -171,11 +162,11 @@ void job_print_details_json(FILE *out, struct shoal_op *view, const char *name, 
     job_print_members(out, job);
     json_text(out, "key", key);
     json_time(out, "expires", job->expires_ms);
-    json_list(out, "on", job->spec->selector);
-    json_list(out, "environment", job->spec->environment);
-    json_list(out, "inputs", job->spec->inputs);
-    json_list(out, "outputs", job->spec->outputs);
-    json_list(out, "settings", job->spec->settings);
+    format_json_list(out, "on", job->spec->selector, SIZE_MAX);
+    format_json_list(out, "environment", job->spec->environment, SIZE_MAX);
+    format_json_list(out, "inputs", job->spec->inputs, SIZE_MAX);
+    format_json_list(out, "outputs", job->spec->outputs, SIZE_MAX);
+    format_json_list(out, "settings", job->spec->settings, SIZE_MAX);
     fprintf(out, ",\"cpus\":%g", job->spec->cpu_milli / 1000.0);
     json_number(out, "memory", job->spec->memory_bytes);
     json_number(out, "tries", job->spec->tries);

@@ -14,12 +14,8 @@ void client_print_prefixes(const struct shoal_client *c) {
 
 static void print_rights_json(FILE *out, const struct shoal_client *c) {
     format_json_pair(out, "name", c->name, strlen(c->name));
-    fprintf(out, ",\"access\":\"%s\",\"prefixes\":[", shoal_access_name(c->access));
-    for (size_t i = 0; i < c->prefix_count; i++) {
-        fputs(i > 0 ? "," : "", out);
-        format_json(out, c->prefixes[i], strlen(c->prefixes[i]));
-    }
-    putc(']', out);
+    fprintf(out, ",\"access\":\"%s\"", shoal_access_name(c->access));
+    format_json_list(out, "prefixes", c->prefixes, c->prefix_count);
 }
 
 void client_print_json(FILE *out, const struct shoal_client *c) {

@@ -142,6 +142,15 @@ void format_json_pair(FILE *out, const char *name, const char *text, size_t size
     format_json(out, text, size);
 }
 
+void format_json_list(FILE *out, const char *name, const char *const *texts, size_t count_max) {
+    fprintf(out, ",\"%s\":[", name);
+    for (size_t i = 0; texts && i < count_max && texts[i]; i++) {
+        fputs(i > 0 ? "," : "", out);
+        format_json(out, texts[i], strlen(texts[i]));
+    }
+    putc(']', out);
+}
+
 static struct format_number json_number(const char *sign, uint64_t magnitude) {
     struct format_number n;
     const char *quote = magnitude > (uint64_t)1 << 53 ? "\"" : "";

@@ -29,6 +29,8 @@ void format_planned(const char *verb, const char *name);
 void format_json(FILE *out, const char *text, size_t size);
 /* A pair in a JSON object: "name":"text". */
 void format_json_pair(FILE *out, const char *name, const char *text, size_t size);
+/* A further member of a JSON object, with its comma: ,"name":["a","b"]. The list ends at NULL or after `count_max`. */
+void format_json_list(FILE *out, const char *name, const char *const *texts /* or NULL */, size_t count_max);
 
 /* A whole number in JSON. Beyond 2^53 it is a string, because many readers would round it (RFC 7493 §2.2). */
 struct format_number {

@@ -258,11 +258,8 @@ void web_route_login(struct web_request *r) {
 void web_route_session(struct web_request *r) {
     web_put_text(r, "{\"name\":", r->user->name);
     web_put_text(r, ",\"access\":", shoal_access_name(r->user->access));
-    web_begin_list(r, ",\"prefixes\":[");
-    for (size_t i = 0; i < r->user->prefix_count; i++) {
-        format_json(web_item(r), r->user->prefixes[i], strlen(r->user->prefixes[i]));
-    }
-    fprintf(r->out, "],\"local\":%s", r->handle ? "false" : "true");
+    format_json_list(r->out, "prefixes", r->user->prefixes, r->user->prefix_count);
+    fprintf(r->out, ",\"local\":%s", r->handle ? "false" : "true");
     web_put_text(r, ",\"csrf\":", r->csrf);
     web_put_time(r, ",\"expires\":", r->expires_ms);
     web_put_text(r, ",\"release\":", shoal_release());

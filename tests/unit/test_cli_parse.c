@@ -235,8 +235,15 @@ static void json_strings_are_escaped(void **state) {
     FILE *f = open_memstream(&text, &size);
     assert_non_null(f);
     format_json_pair(f, "name", "a\"b\\c\n\x01\xc3\xa9/", 10);
-    fclose(f);
+    fflush(f);
     assert_string_equal(text, "\"name\":\"a\\\"b\\\\c\\u000a\\u0001\xc3\xa9/\"");
+    const size_t pair_size = size;
+    const char *const texts[] = {"\"", "b", NULL};
+    format_json_list(f, "all", texts, SIZE_MAX);
+    format_json_list(f, "one", texts, 1);
+    format_json_list(f, "none", NULL, SIZE_MAX);
+    fclose(f);
+    assert_string_equal(text + pair_size, ",\"all\":[\"\\\"\",\"b\"],\"one\":[\"\\\"\"],\"none\":[]");
     free(text);
 }
 
