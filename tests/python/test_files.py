@@ -32,6 +32,20 @@ class WholeFiles(Case):
         self.assertEqual((target.read_bytes(), target.stat().st_mode & 0o777), (b"new\0", 0o600))
         self.assertEqual(sorted(folder.iterdir()), [source, target])
 
+    def test_a_folder_as_the_target(self):
+        c, bucket = self.client, self.name
+        source = Path(self.enterContext(tempfile.TemporaryDirectory())) / "a b.txt"
+        source.write_bytes(b"text")
+        c.upload(source, f"{bucket}/")
+        c.copy(f"{bucket}/a b.txt", f"{bucket}/copied/")
+        c.move(f"{bucket}/a b.txt", f"{bucket}/moved/")
+        c.put(f"{bucket}/empty/", b"")
+        self.assertRaisesRegex(shoal.InvalidError, "is a folder", c.put, f"{bucket}/d/", b"text")
+        self.assertRaisesRegex(shoal.InvalidError, "is a folder", c.upload, io.BytesIO(b"text"), f"{bucket}/d/")
+        self.assertRaisesRegex(shoal.InvalidError, "is a folder", c.open, f"{bucket}/d/", "w")
+        names = [f.name.removeprefix(bucket) for f in c.list(f"{bucket}/")]
+        self.assertEqual(names, ["/copied/a b.txt", "/empty/", "/moved/a b.txt"])
+
     def test_stat_list_copy_move_remove(self):
         c, bucket = self.client, self.name
         stored = c.put(self.file, "é", meta={"type": "text"})
@@ -92,6 +106,13 @@ class FileObjects(Case):
             self.assertFalse(self.client.exists(self.file))
         with self.client.open(self.file) as file:
             self.assertEqual(list(file), ["één\n", "twee\n"])
+
+    def test_text_keeps_its_byte_order_mark(self):
+        for encoding in ("UTF16", "utf-32", "utf-8-sig", "utf-16-be"):
+            with self.client.open(self.file, "w", encoding=encoding) as file:
+                file.write("één")
+                file.write("twee")
+            self.assertEqual(self.client.get(self.file), "ééntwee".encode(encoding))
 
     def test_seeks_stay_in_one_version(self):
         content = os.urandom(3 * MIB)

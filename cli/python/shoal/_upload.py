@@ -1,7 +1,9 @@
 """Stores a file from a stream."""
 
+import codecs
 import ctypes
 import io
+import sys
 import threading
 from typing import TYPE_CHECKING, BinaryIO
 
@@ -143,6 +145,10 @@ class TextWriter(io.TextIOWrapper):
 
     def __init__(self, writer: Writer, encoding: str, errors: str | None, newline: str | None) -> None:
         self._writer = writer
+        codec = codecs.lookup(encoding).name
+        if codec in ("utf-16", "utf-32"):  # the base class writes their byte order mark only to a seekable file
+            writer.write("".encode(codec))
+            encoding = f"{codec}-{'le' if sys.byteorder == 'little' else 'be'}"
         super().__init__(writer, encoding, errors, newline)
 
     def close(self) -> None:

@@ -22,8 +22,21 @@ from .file_info import (
 )
 
 
+def _target_name(target: str, source: str) -> str:
+    """Resolves a target that is a folder to the name of the source inside it."""
+    return target + source.rpartition("/")[2] if _convert.text(target).endswith(b"/") else target
+
+
+def _refuse_folder(name: str) -> None:
+    """The commands take a name with a final slash for a folder, so they could not fetch its content by that name."""
+    if _convert.text(name).endswith(b"/"):
+        raise InvalidError(f"{name[:80]!r} is a folder; add the name of the file")
+
+
 class Files:
     """A name is BUCKET/KEY, or a key without a slash in the bucket "default".
+
+    A name that ends in a slash is a folder. upload() of a path, copy() and move() put the file into it.
 
     A change accepts conditions: `if_absent` (ExistsError), `if_version` (PreconditionError) and `fence` (StaleError).
     """
@@ -84,6 +97,7 @@ class Files:
         if reads:
             reader = Reader(Download(self._handle, name, version))
             return reader if binary else io.TextIOWrapper(reader, encoding or "utf-8", errors, newline)
+        _refuse_folder(name)
         if mode[0] == "x":
             options["if_absent"] = True
         writer = Writer(self._handle, name, change_options(**options))
@@ -92,6 +106,8 @@ class Files:
     def put(self, name: str, content: _convert.Data, **options: Unpack[PutOptions]) -> FileInfo:
         """Stores bytes, or text as UTF-8, and returns when the file is durable."""
         content, change = _convert.data(content), change_options(**options)
+        if content:
+            _refuse_folder(name)
         if len(content) > PIECE_SIZE:
             change.expected_size = len(content)
             return upload(self._handle, io.BytesIO(content), name, change)
@@ -105,9 +121,10 @@ class Files:
     def upload(self, source: _convert.FilePath | BinaryIO, name: str, **options: Unpack[PutOptions]) -> FileInfo:
         """Stores a local file, or the rest of a binary stream. A seekable source is read again if the node fails."""
         if not isinstance(source, str | os.PathLike):
+            _refuse_folder(name)
             return upload(self._handle, source, name, change_options(**options))
         with open(source, "rb") as file:
-            return upload(self._handle, file, name, change_options(**options))
+            return upload(self._handle, file, _target_name(name, os.fspath(source)), change_options(**options))
 
     def download(self, name: str, path: _convert.FilePath, *, version: str | None = None) -> FileInfo:
         """Writes a file to a local path, which keeps its old content unless the whole download succeeds."""
@@ -155,10 +172,12 @@ class Files:
 
     def copy(self, source: str, target: str, **options: Unpack[CopyOptions]) -> FileInfo:
         """Copies a file without transferring its content."""
+        target = _target_name(target, source)
         return self._change("shoal_copy", change_options(**options), _convert.text(source), _convert.text(target))
 
     def move(self, source: str, target: str, **options: Unpack[CopyOptions]) -> FileInfo:
         """Renames a file, also between buckets."""
+        target = _target_name(target, source)
         return self._change("shoal_move", change_options(**options), _convert.text(source), _convert.text(target))
 
     def _change(self, function: str, change: _abi.ChangeOptions, *arguments: object) -> FileInfo:
