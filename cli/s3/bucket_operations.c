@@ -9,6 +9,7 @@
 
 #define DEFAULT_REGION "us-east-1"
 #define COMMANDS_BUCKET "default"
+#define JOBS_BUCKET "jobs"
 #define LISTED_BUCKETS_MAX 10000
 #define RETENTION_YEARS_MAX 100
 
@@ -184,6 +185,8 @@ void s3_create_bucket(struct s3_request *r) {
                  r->caller->name);
     } else if (by_rule != S3_ALLOWED && strcmp(r->bucket, COMMANDS_BUCKET) == 0) {
         s3_failf(r, S3_BucketAlreadyExists, "This bucket holds the files that commands store without a bucket name.");
+    } else if (by_rule != S3_ALLOWED && strcmp(r->bucket, JOBS_BUCKET) == 0) {
+        s3_failf(r, S3_BucketAlreadyExists, "This bucket holds the input, logs and state of the swarm's jobs.");
     } else if (s3_acl_is_acceptable(r, draft, draft->acl)) {
         const struct shoal_bucket_options *options =
             SHOAL_OPTIONS(shoal_bucket_options, .owner = r->caller->name, .object_lock = draft->record.object_lock);

@@ -1,6 +1,7 @@
 #include "cli/s3/object_headers.h"
 
 #include <string.h>
+#include <strings.h>
 
 #include "node/base/codec.h"
 
@@ -110,12 +111,53 @@ bool s3_metadata_from_request(struct s3_request *r, struct s3_object *o) {
 
 /* ---- responses -------------------------------------------------------------------------------------------------- */
 
-static const char *response_value(const struct s3_request *r, const struct s3_object *o,
+/* Reads the next pair of the user metadata, which `c` has been opened on. Returns false at the end. */
+static bool next_user_pair(struct s3_request *r, const struct s3_object *o, struct cbor_reader *c, uint64_t *left,
+                           struct s3_pair *out) {
+    size_t key_size = 0, value_size = 0;
+    if (*left == 0) {
+        return false;
+    }
+    --*left;
+    const char *key = cbor_get_text(c, o->attributes.user_size, &key_size);
+    const char *value = cbor_get_text(c, o->attributes.user_size, &value_size);
+    if (!c->error) {
+        *out = (struct s3_pair){s3_printf(r, "%.*s", (int)key_size, key), s3_printf(r, "%.*s", (int)value_size, value)};
+    }
+    return !c->error;
+}
+
+/* Returns the number of pairs. */
+static uint64_t open_user_pairs(const struct s3_object *o, struct cbor_reader *out) {
+    const size_t size = o->attributes.user_size;
+    cbor_reader_init(out, o->attributes.user, size);
+    return size > 0 ? cbor_get_array(out, size) / 2 : 0;
+}
+
+/* The commands and the library have only user metadata, as in `put --meta content-type=text/html`. Their files are
+ * recognized by an ETag with the suffix -1 that no multipart upload has produced. */
+static const char *header_of_commands(struct s3_request *r, const struct s3_object *o, const char *name) {
+    static const struct shoal_version no_upload;
+    struct cbor_reader c;
+    struct s3_pair pair;
+    if (o->summary.part_count != 1 || memcmp(&o->upload, &no_upload, sizeof(no_upload)) != 0) {
+        return NULL;
+    }
+    for (uint64_t left = open_user_pairs(o, &c); next_user_pair(r, o, &c, &left, &pair);) {
+        if (strcasecmp(pair.name, name) == 0 && pair.value[0] != '\0') {
+            return pair.value;
+        }
+    }
+    return NULL;
+}
+
+static const char *response_value(struct s3_request *r, const struct s3_object *o,
                                   const struct s3_content_header *header) {
     const char *value = header->override ? s3_query(r, header->override) : NULL;
     for (size_t i = 0; !value && i < o->header_count; i++) {
         value = strcmp(o->headers[i].name, header->name) == 0 ? o->headers[i].value : NULL;
     }
+    value = value || !header->override ? value : header_of_commands(r, o, header->name);
     if (!value && strcmp(header->name, "content-type") == 0) {
         bool is_folder = o->summary.size == 0 && r->key[strlen(r->key) - 1] == '/';
         return is_folder ? "application/x-directory" : "binary/octet-stream";
@@ -133,17 +175,11 @@ static bool add_user_pair(struct s3_request *r, const char *name, const char *va
 }
 
 static void add_user_metadata(struct s3_request *r, const struct s3_object *o) {
-    size_t size = o->attributes.user_size, key_size = 0, value_size = 0;
     unsigned missing = 0;
     struct cbor_reader c;
-    cbor_reader_init(&c, o->attributes.user, size);
-    for (uint64_t left = size > 0 ? cbor_get_array(&c, size) / 2 : 0; left > 0; left--) {
-        const char *key = cbor_get_text(&c, size, &key_size), *value = cbor_get_text(&c, size, &value_size);
-        if (c.error) {
-            break;
-        }
-        missing += !add_user_pair(r, s3_printf(r, META_PREFIX "%.*s", (int)key_size, key),
-                                  s3_printf(r, "%.*s", (int)value_size, value));
+    struct s3_pair pair;
+    for (uint64_t left = open_user_pairs(o, &c); next_user_pair(r, o, &c, &left, &pair);) {
+        missing += !add_user_pair(r, s3_printf(r, META_PREFIX "%s", pair.name), pair.value);
     }
     for (size_t i = 0; i < o->header_count; i++) {
         missing += is_metadata(o->headers[i].name) && !add_user_pair(r, o->headers[i].name, o->headers[i].value);

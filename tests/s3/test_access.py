@@ -87,8 +87,9 @@ def test_a_slow_request_does_not_reach_a_later_bucket_of_the_same_name(gateway, 
     assert other.list_objects_v2(Bucket=bucket)["KeyCount"] == 1
 
 
-def test_a_key_cannot_take_the_default_bucket(other):
-    assert error_of(other.create_bucket, Bucket="default") == (409, "BucketAlreadyExists")
+@pytest.mark.parametrize("name", ["default", "jobs"])
+def test_a_key_cannot_take_a_bucket_of_the_commands(other, name):
+    assert error_of(other.create_bucket, Bucket=name) == (409, "BucketAlreadyExists")
 
 
 def test_a_put_cannot_evade_a_denial_of_acls_or_tags(s3, bucket):

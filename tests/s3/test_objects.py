@@ -37,6 +37,17 @@ def test_a_file_of_the_commands_has_an_etag_that_is_not_taken_for_an_md5(s3, swa
     assert s3.head_object(Bucket=bucket, Key="a")["ETag"] != head["ETag"]
 
 
+def test_the_commands_set_content_headers_as_metadata(s3, swarm, bucket):
+    meta = ["--meta", "content-type=text/html", "--meta", "Cache-Control: no-cache"]
+    swarm.shoal("put", *meta, "-", f"{bucket}/page", stdin=b"<p>")
+    s3.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/page")
+    for key in ("page", "copy"):
+        head = s3.head_object(Bucket=bucket, Key=key)
+        assert (head["ContentType"], head["CacheControl"]) == ("text/html", "no-cache")
+    s3.put_object(Bucket=bucket, Key="other", Metadata={"cache-control": "no-cache"})
+    assert "CacheControl" not in s3.head_object(Bucket=bucket, Key="other")
+
+
 def test_the_commands_see_the_content_and_the_metadata(s3, swarm, bucket):
     s3.put_object(Bucket=bucket, Key="d/a", Body=b"text", Metadata={"colour": "red"})
     assert swarm.shoal("get", f"{bucket}/d/a", "-") == "text"
