@@ -182,7 +182,9 @@ static void grant_rights(struct web_request *r, struct s3_key *key) {
     if (rights == 0) {
         web_fail(r, SHOAL_ERR_INVALID, "allow: expected read, write or owner");
     } else if (target[0] == '\0') {
-        return;
+        if (web_text(r, "allow", NULL)) {
+            web_fail(r, SHOAL_ERR_INVALID, "allow: give the bucket to which it applies, or \"*\" for all");
+        }
     } else if (!s3_key_read_target(target, bucket, &prefix, why)) {
         web_fail(r, SHOAL_ERR_INVALID, "bucket: %s", why);
     } else if (prefix[0] != '\0' && (rights & S3_RIGHT_OWNER)) {

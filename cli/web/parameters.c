@@ -85,9 +85,11 @@ bool web_parse_body(struct web_request *r) {
         web_fail(r, SHOAL_ERR_INVALID, "this route takes its parameters in a JSON body, not in the query");
         return false;
     }
-    r->parameters = r->body.size == 0
-                        ? json_object()
-                        : json_loadb((const char *)r->body.bytes, r->body.size, JSON_REJECT_DUPLICATES, &error);
+    static const char mark[] = {'\xef', '\xbb', '\xbf'}; /* the byte order mark; RFC 8259 §8.1 allows ignoring it */
+    const char *body = (const char *)r->body.bytes;
+    const size_t start = r->body.size >= sizeof(mark) && memcmp(body, mark, sizeof(mark)) == 0 ? sizeof(mark) : 0;
+    r->parameters = r->body.size == 0 ? json_object()
+                                      : json_loadb(body + start, r->body.size - start, JSON_REJECT_DUPLICATES, &error);
     if (!json_is_object(r->parameters)) {
         web_fail(r, SHOAL_ERR_INVALID, "the body is not a JSON object: %s",
                  r->parameters ? "it is an array" : error.text);

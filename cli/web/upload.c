@@ -109,6 +109,9 @@ void web_route_upload(struct web_request *r) {
     if (web_header(r, "Content-Range")) { /* RFC 9110 §14.5 */
         web_fail(r, SHOAL_ERR_INVALID, "an upload replaces the whole file, and cannot have a Content-Range");
     }
+    if (!r->over && r->http->body_size != 0 && u->name[strlen(u->name) - 1] == '/') {
+        web_fail(r, SHOAL_ERR_INVALID, "name: a name that ends in '/' is a folder; add the name of the file");
+    }
     if (r->over) {
         return;
     }

@@ -445,6 +445,10 @@ class Files(Case):
         self.expect(507, admin.send("PUT /api/content", {"name": "tiny/f"}, block * 17))
         self.expect(403, limited.send("PUT /api/content", {"name": "tiny/f"}, iter([block] * 80)))
 
+    def test_a_folder_takes_no_content(self):
+        self.expect(400, admin.send("PUT /api/content", {"name": "files/folder/"}, b"text"))
+        self.expect(404, admin.send("GET /api/file", {"name": "files/folder/"}))
+
     def test_an_interrupted_upload_stores_nothing(self):
         host, port = web.address.split(":")
         headers = "".join(f"{name}: {value}\r\n" for name, value in {**admin.headers, "Host": web.address}.items())
@@ -575,7 +579,12 @@ class Access(Case):
         admin.ok("DELETE /api/tickets", id=ticket["id"])
         self.assertFalse([t for t in shoal_json("invite", "--list") if t["uses"] == 7 and not t["over"]])
 
+    def test_a_body_may_have_a_byte_order_mark(self):
+        self.assertEqual(admin.ok("POST /api/s3-keys", '\ufeff{"name": "marked"}\r\n'.encode())["name"], "marked")
+        admin.ok("DELETE /api/s3-keys", name="marked")
+
     def test_s3_keys(self):
+        self.expect(400, admin.send("POST /api/s3-keys", {"name": "alice", "allow": "read"}))
         key = admin.ok("POST /api/s3-keys", name="alice", bucket="photos/2026/", allow="read")
         self.assertEqual(key, shoal_json("key", "show", "--secret", "alice"))
         self.assertEqual(key["rights"], [{"bucket": "photos", "prefix": "2026/", "allow": ["read"], "deny": []}])
