@@ -1,6 +1,7 @@
 /* shoal invite: creates, lists and revokes the tickets with which nodes join and clients log in. */
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
@@ -49,7 +50,7 @@ static int read_client_option(struct cli_args *args, struct invite *i, int optio
         return CLI_END;
     case OPTION_ALLOW:
         for (t->access = SHOAL_ACCESS_READ; t->access <= SHOAL_ACCESS_ADMIN; t->access++) {
-            if (strcmp(optarg, shoal_access_name(t->access)) == 0) {
+            if (strcasecmp(optarg, shoal_access_name(t->access)) == 0) {
                 return CLI_END;
             }
         }

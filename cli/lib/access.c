@@ -1,4 +1,5 @@
 /* Tickets and the administration of remote clients. */
+#include <stdio.h>
 #include <string.h>
 
 #include "cli/lib/internal.h"
@@ -7,6 +8,7 @@
 #include "node/client/call.h"
 #include "node/client/remote.h"
 
+#define S3_SCHEME "s3://"
 #define TICKET_DEFAULT_MS ((uint64_t)3600 * 1000)
 #define PREFIXES_MAX (ACCESS_PREFIXES_SIZE / 3) /* the shortest line is "a/\n" */
 
@@ -67,6 +69,21 @@ static void describe_record(struct access_op *a, uint64_t expires_ms) {
 
 /* ---- tickets ---------------------------------------------------------------------------------------------------- */
 
+/* Accepts "s3://", as the commands do in names. Returns NULL, or the problem. */
+static const char *add_typed_prefix(struct access_rights *rights, const char *typed) {
+    char prefix[ACCESS_PREFIX_MAX + 2]; /* a truncated one is still too long */
+    const char *name = strncmp(typed, S3_SCHEME, strlen(S3_SCHEME)) == 0 ? typed + strlen(S3_SCHEME) : typed;
+    (void)snprintf(prefix, sizeof(prefix), "%s%s", name, name != typed && !strchr(name, '/') ? "/" : "");
+    if (name[0] != '\0' && name[strlen(name) - 1] == '*') {
+        return "a prefix is not a pattern; leave out the '*'";
+    }
+    const int rc = access_add_prefix(rights, prefix, strlen(prefix));
+    if (rc == ERR_TOO_LARGE) {
+        return "too long: the limits are 255 bytes for a prefix, and 1 KiB for all";
+    }
+    return rc == 0 ? NULL : "invalid: use BUCKET/, BUCKET/KEY... or KEY..., with a bucket name from [a-z0-9.-]";
+}
+
 static struct shoal_op *invite_client(struct shoal_op *op, const struct shoal_invite_options *o) {
     struct access_rights rights = {.access = (uint8_t)((o->access ? o->access : SHOAL_ACCESS_WRITE) - 1)};
     if ((unsigned)o->access > SHOAL_ACCESS_ADMIN || o->client_lifetime_ms > ACCESS_LIFETIME_MAX_MS) {
@@ -84,13 +101,9 @@ static struct shoal_op *invite_client(struct shoal_op *op, const struct shoal_in
     }
     for (size_t i = 0; i < o->prefix_count; i++) {
         const char *prefix = o->prefixes && o->prefixes[i] ? o->prefixes[i] : "";
-        int rc = access_add_prefix(&rights, prefix, strlen(prefix));
-        if (rc != 0) {
-            return lib_refuse(
-                op, ERR_INVALID, "invite: prefix '%.100s': %s", prefix,
-                rc == ERR_TOO_LARGE
-                    ? "too long: the limits are 255 bytes for a prefix, and 1 KiB for all"
-                    : "invalid: use BUCKET/, BUCKET/KEY... or KEY..., with a bucket name from [a-z0-9.-]");
+        const char *problem = add_typed_prefix(&rights, prefix);
+        if (problem) {
+            return lib_refuse(op, ERR_INVALID, "invite: prefix '%.100s': %s", prefix, problem);
         }
     }
     const struct client_message request = {.kind = CLIENT_INVITE_CLIENT,

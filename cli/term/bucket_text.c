@@ -26,7 +26,7 @@ static int take_versions(const char *text, struct shoal_bucket_settings *s) {
 }
 
 static int take_keep(const char *text, struct shoal_bucket_settings *s) {
-    if (strcmp(text, "forever") == 0) {
+    if (strcasecmp(text, "forever") == 0) {
         s->keep_ms = 0;
         return 0;
     }
@@ -45,35 +45,45 @@ static int take_size(const char *text, struct shoal_bucket_settings *s) {
 }
 
 static int take_versioning(const char *text, struct shoal_bucket_options *o) {
-    o->versioning = strcmp(text, "enabled") == 0 || strcmp(text, "on") == 0 ? SHOAL_VERSIONING_ENABLED
-                    : strcmp(text, "suspended") == 0                        ? SHOAL_VERSIONING_SUSPENDED
-                                                                            : SHOAL_VERSIONING_OFF;
+    o->versioning = strcasecmp(text, "enabled") == 0 || strcasecmp(text, "on") == 0 ? SHOAL_VERSIONING_ENABLED
+                    : strcasecmp(text, "suspended") == 0                            ? SHOAL_VERSIONING_SUSPENDED
+                                                                                    : SHOAL_VERSIONING_OFF;
     return o->versioning == SHOAL_VERSIONING_OFF ? ERR_INVALID : 0;
 }
 
-/* "on", or MODE:Nd or MODE:Ny */
-static int take_object_lock(const char *text, struct shoal_bucket_options *o) {
-    const size_t mode_size = strcspn(text, ":"), size = strlen(text);
+/* Accepts the first letter, the singular and the plural. */
+static bool is_unit(const char *text, const char *plural) {
+    const size_t size = strlen(text);
+    return (size == 1 || size + 1 >= strlen(plural)) && strncasecmp(text, plural, size) == 0;
+}
+
+/* S3 keeps the unit of a period, so it is a whole number of days or of years, and not a duration. */
+static int take_period(const char *text, struct shoal_bucket_options *o) {
+    const size_t size = strspn(text, "0123456789");
+    const char *unit = text + size + (text[size] == ' ');
+    const bool years = is_unit(unit, "years");
     char digits[PERIOD_DIGITS_MAX + 1];
     uint64_t period = 0;
-    o->object_lock = true;
-    if (strcmp(text, "on") == 0) {
-        return 0;
-    }
-    for (int mode = SHOAL_RETENTION_GOVERNANCE; mode <= SHOAL_RETENTION_COMPLIANCE; mode++) {
-        if (mode_size == strlen(retention_names[mode]) && memcmp(text, retention_names[mode], mode_size) == 0) {
-            o->default_retention = mode;
-        }
-    }
-    if (o->default_retention == SHOAL_RETENTION_NONE || size < mode_size + 3 ||
-        size - mode_size - 2 > PERIOD_DIGITS_MAX || !strchr("dy", text[size - 1])) {
+    if (size > PERIOD_DIGITS_MAX || (!years && !is_unit(unit, "days"))) {
         return ERR_INVALID;
     }
-    const bool years = text[size - 1] == 'y';
-    (void)snprintf(digits, sizeof(digits), "%.*s", (int)(size - mode_size - 2), text + mode_size + 1);
+    (void)snprintf(digits, sizeof(digits), "%.*s", (int)size, text);
     int rc = parse_count(digits, 1, years ? YEARS_MAX : DAYS_MAX, &period);
     *(years ? &o->default_years : &o->default_days) = (uint32_t)period;
     return rc;
+}
+
+/* "on", or MODE:PERIOD */
+static int take_object_lock(const char *text, struct shoal_bucket_options *o) {
+    o->object_lock = true;
+    for (int mode = SHOAL_RETENTION_GOVERNANCE; mode <= SHOAL_RETENTION_COMPLIANCE; mode++) {
+        const size_t size = strlen(retention_names[mode]);
+        if (strncasecmp(text, retention_names[mode], size) == 0 && text[size] == ':') {
+            o->default_retention = mode;
+            return take_period(text + size + 1, o);
+        }
+    }
+    return strcasecmp(text, "on") == 0 ? 0 : ERR_INVALID;
 }
 
 static int take_class(const char *text, struct shoal_storage_policy *p) {

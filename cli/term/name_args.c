@@ -177,9 +177,11 @@ int names_find_prefix(struct cli_args *args, const char *text, char out[NAMES_TE
     if (names_read(args, text, out) == CLI_STOP) {
         return CLI_STOP;
     }
-    if (!strchr(out, '/') && is_bucket_name(out, strlen(out)) && shows_nothing(args, out)) {
+    const int in_default = !strchr(out, '/') && is_bucket_name(out, strlen(out)) ? has_names(args, out, true) : 1;
+    if (in_default == 0 || in_default == SHOAL_ERR_DENIED) {
         (void)snprintf(bucket, sizeof(bucket), "%.*s/", SHOAL_BUCKET_MAX, out);
-        if (is_in_use(args, bucket)) {
+        const int in_bucket = has_names(args, bucket, true);
+        if (in_bucket == 1 || (in_bucket == 0 && in_default == SHOAL_ERR_DENIED)) {
             memcpy(out, bucket, sizeof(bucket));
         }
     }

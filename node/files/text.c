@@ -45,7 +45,7 @@ void files_fail(struct files_result *result, int status, const char *verb, const
     char shown[NAME_SHOWN_SIZE];
     name_show(name, name_size, shown);
     *result = (struct files_result){.status = status};
-    (void)snprintf(result->message, sizeof(result->message), "%s %s: %s", verb, shown,
+    (void)snprintf(result->message, sizeof(result->message), "%s%s%s: %s", verb, name_size > 0 ? " " : "", shown,
                    remedy ? remedy : files_remedy(status));
 }
 

@@ -15,7 +15,7 @@ for node in 1 2; do
 done
 expect 0 "the calls of the library" "$TOOLS/library_objects" store "$work/1"
 
-must shoal 1 bucket create docs versioning=enabled versions=0
+must shoal 1 bucket create docs versioning=Enabled versions=0
 for text in one two; do
     must put_text 1 docs/a "$text"
 done
@@ -49,7 +49,11 @@ refused 4 'rm -r --now' "removing the bucket" shoal 1 bucket rm vault
 shoal 1 get --version "$version" vault/d/record - | cmp - "$work/record" || fail "the locked version is lost"
 ok "a locked version survives every command"
 
-must shoal 1 bucket set vault object-lock=governance:1y
+for case in 'GOVERNANCE:30D 30,0' 'Governance:2days 2,0' 'governance:1year 0,1'; do
+    must shoal 1 bucket set vault "object-lock=${case% *}"
+    [ "$(shoal 1 bucket stat --json vault | jq -r '"\(.retention) \(.retention_days),\(.retention_years)"')" = \
+        "governance ${case#* }" ] || fail "object-lock=${case% *} is misread"
+done
 must put_text 1 vault/g text
 shoal 1 invite --client --allow write | must "$SHOAL" login --as writer
 refused 1 'admin access' "a bypass without admin access" "$SHOAL" rm -s writer --now --bypass-governance vault/g

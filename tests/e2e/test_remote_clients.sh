@@ -32,6 +32,7 @@ found 1 --arcs 16
 refused 2 "need --client" "rights on a node's ticket" shoal 1 invite --prefix app/
 refused 2 "prefixes cannot limit" "an admin with a prefix" shoal 1 invite --client --allow admin --prefix app/
 refused 2 "prefix 'App/': invalid" "a prefix that no name has" shoal 1 invite --client --prefix App/
+refused 2 "not a pattern" "a pattern as a prefix" shoal 1 invite --client --prefix 'app/*'
 refused 2 "no ticket found" "text that is no ticket" "$SHOAL" login hello
 for_node=$(shoal 1 invite)
 for_client=$(ticket --allow admin --name boss)
@@ -55,7 +56,7 @@ refused 4 "already has this name" "a ticket for a taken name" "$SHOAL" invite --
 expect 0 "the only login is used by itself" "$SHOAL" client ls
 refused 5 "$work/none" "SHOAL_DATA keeps its meaning" env SHOAL_DATA="$work/none" SHOAL_SWARM=default "$SHOAL" client ls
 refused 2 "exclude each other" "-d with -s" shoal 1 client ls -s default
-log_in app --prefix app/ --prefix logs/app-
+log_in app --allow Write --prefix s3://app --prefix logs/app-
 refused 1 "several logins" "two logins need a choice" "$SHOAL" client ls
 refused 1 "no login named typo" "an unknown login" "$SHOAL" -s typo client ls
 expect 0 "SHOAL_SWARM chooses" env SHOAL_SWARM=default "$SHOAL" client show --json app
@@ -85,6 +86,7 @@ random_file "$work/tree/large" 3000000
 for name in logs/app-1 logs/db-1 secret/file; do
     put 1 "$work/tree/large" "$name" >/dev/null || fail "the owner cannot put $name"
 done
+expect 0 "the client's bucket without a slash, while it is empty" as_app ls app
 expect 0 "a tree within the prefixes" as_app put -r "$work/tree" app/tree/
 expect 0 "the same tree back" as_app get -r app/tree/ "$work/back"
 cmp -s "$work/tree/large" "$work/back/large" || fail "the remote client got other bytes"

@@ -23,7 +23,7 @@ class Connecting(Case):
 
         command("login", "--as", "test", input=ticket())
         credentials = command("login", "--print", input=ticket()).decode()
-        for target in ({"swarm": "test"}, {"credentials": credentials}):
+        for target in ({"swarm": "test"}, {"credentials": credentials}, {"credentials": f"\ufeff{credentials}\r\n"}):
             with shoal.connect(**target, timeout=LIMIT) as client:
                 client.put(self.file, b"remote")
                 self.assertEqual(client.get(self.file), b"remote")
