@@ -200,7 +200,7 @@ static int supervise(struct lock_runner *r) {
     (void)shoal_op_set_wait(shoal_op_notify(p->lock, NULL, NULL), SHOAL_FOREVER);
     supervisor_wait(&r->supervisor);
     if (result->start_error != 0) {
-        cli_error("cannot run '%s': %s", p->argv[0], strerror(result->start_error));
+        cli_error("cannot run '%s': %s", p->argv[0], process_exec_error(p->argv[0], result->start_error));
     }
     if (WIFSIGNALED(result->status) && WTERMSIG(result->status) == SIGINT) {
         (void)raise(SIGINT); /* stays pending until the lock is released, and then stops a calling script */

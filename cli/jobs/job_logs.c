@@ -49,15 +49,37 @@ static int print_finished(struct job_logs *l, size_t *next, struct attempt_id la
     return rc;
 }
 
-/* A `revision` of 0 closes every attempt. */
-static int print_stored(struct job_logs *l, uint64_t revision) {
+static int list_stored(struct job_logs *l, struct attempt_id **ret_list, size_t *ret_count) {
     char digits[24] = "";
-    struct attempt_id *list;
-    size_t count, next = 0;
     if (l->task != JOB_ALL_TASKS) {
         (void)snprintf(digits, sizeof(digits), "%" PRIu64 "/", l->task);
     }
-    int rc = follow_list(&l->follow, digits, &list, &count);
+    return follow_list(&l->follow, digits, ret_list, ret_count);
+}
+
+/* A service that has shrunk keeps the logs of its former instances, and -f can wait for a later run of a schedule. */
+static bool lacks_task(struct job_logs *l, const struct shoal_job_info *job, bool follows) {
+    const struct shoal_task_info *task;
+    struct attempt_id *list;
+    size_t count;
+    if (l->task == JOB_ALL_TASKS || (job->spec->kind == SHOAL_PERIODIC ? follows : l->task < job->tasks)) {
+        return false;
+    }
+    for (size_t i = 0; shoal_pool_task(l->view, l->name, i, &task) == 0; i++) {
+        if (task->task == l->task) {
+            return false;
+        }
+    }
+    const int rc = list_stored(l, &list, &count);
+    free(list);
+    return rc == 0 && count == 0;
+}
+
+/* A `revision` of 0 closes every attempt. */
+static int print_stored(struct job_logs *l, uint64_t revision) {
+    struct attempt_id *list;
+    size_t count, next = 0;
+    int rc = list_stored(l, &list, &count);
     for (size_t i = 0; rc == 0 && i < count; i++) {
         rc = print_finished(l, &next, list[i]);
         rc =
@@ -106,6 +128,12 @@ int job_logs_print(struct shoal *s, struct shoal_op *view, uint64_t revision, co
     struct job_logs l = {.view = view, .name = p->name, .task = p->task, .id = job->id};
     const bool single = p->task != JOB_ALL_TASKS || (job->spec->kind != SHOAL_PERIODIC && job->tasks <= 1);
     follow_init(&l.follow, s, job->files, p->json ? FOLLOW_JSON : single ? FOLLOW_RAW : FOLLOW_BY_TASK);
+    if (lacks_task(&l, job, p->follow)) {
+        follow_release(&l.follow);
+        cli_error("job %s has no task %" PRIu64 "; tasks are numbered from 0, see 'shoal job show %s'", p->name,
+                  p->task, p->name);
+        return CLI_NOT_FOUND;
+    }
     int rc = p->follow ? print_until_finished(&l, revision) : 0;
     rc = rc ? rc : print_stored(&l, 0);
     rc = rc ? rc : follow_finish(&l.follow);

@@ -102,7 +102,7 @@ static const char *set_grant(struct job_settings *s, const char *value) {
         return "a job has at most 16 prefixes";
     }
     s->grants[s->grant_count++] = value;
-    return value[0] != '\0' ? NULL : "expected a prefix, such as app/";
+    return value[0] != '\0' && value[strlen(value) - 1] != '*' ? NULL : "expected a prefix without '*', such as app/";
 }
 
 static const char *set_sandbox(struct job_settings *s, const char *value) {

@@ -7,6 +7,7 @@
 #include "crypto/digest.h"
 
 #define TRUST_LINE_SIZE 1024
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define BLANKS " \t\r\n"
 
 void trust_print_line(FILE *out, const struct shoal_job_key *key, const char *comment) {
@@ -15,9 +16,10 @@ void trust_print_line(FILE *out, const struct shoal_job_key *key, const char *co
     fprintf(out, TRUST_LINE_TAG " %s%s%s\n", hex, comment[0] != '\0' ? " " : "", comment);
 }
 
-/* Returns NULL, or the problem. */
+/* Returns NULL, or the problem. Any line may have a byte order mark, because trust files are joined from several. */
 static const char *add_line(struct trust *t, char *line) {
     char *rest;
+    line += strncmp(line, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0 ? strlen(BYTE_ORDER_MARK) : 0;
     const char *tag = strtok_r(line, BLANKS, &rest), *hex = tag ? strtok_r(NULL, BLANKS, &rest) : NULL;
     if (!tag || tag[0] == '#') {
         return NULL;

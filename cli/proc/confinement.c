@@ -90,6 +90,8 @@ void confinement_exec(const struct confinement *c, char *const *argv) {
         memcpy(all + before, argv, count * sizeof(*all));
         execvp(program, all);
     }
-    (void)report_failure("run ", program);
+    const int error = errno;
+    (void)dprintf(CONFINEMENT_REPORT_FD, "cannot run %.200s: %s", program, process_exec_error(program, error));
     free(all);
+    errno = error;
 }

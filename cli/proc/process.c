@@ -15,6 +15,8 @@
 
 #include "crypto/check.h"
 
+#define SCRIPT_HEAD_SIZE 256 /* the kernel reads no more of a #! line */
+
 #define WATCH_INTERVAL_MS 100
 #define DESCRIPTORS_MAX (1 << 20)
 
@@ -29,6 +31,24 @@ uint64_t process_now_ms(void) {
 
 int process_exit_code(int status) {
     return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+}
+
+const char *process_exec_error(const char *program, int error) {
+    char head[SCRIPT_HEAD_SIZE];
+    const int fd = error == ENOENT && strchr(program, '/') ? open(program, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+    if (fd < 0) {
+        return error == ENOENT && strchr(program, ' ')
+                   ? "no program has this name; pass each argument as a word of its own, or use sh -c"
+                   : strerror(error);
+    }
+    const ssize_t size = read(fd, head, sizeof(head) - 1);
+    close(fd);
+    head[size > 0 ? size : 0] = '\0';
+    if (strncmp(head, "#!", 2) != 0) {
+        return "its dynamic loader is missing; it may be built for another system";
+    }
+    return head[strcspn(head, "\r\n")] == '\r' ? "the script has Windows line endings (CRLF); convert them to LF"
+                                               : "the interpreter in its #! line is missing";
 }
 
 bool process_has_proc(void) {

@@ -16,6 +16,8 @@ struct process_info {
 uint64_t process_now_ms(void);
 /* Converts a status of wait(2) to the exit status that a shell would report. */
 int process_exit_code(int status);
+/* Describes a failure of execvp(3). ENOENT also has causes other than a missing program, which this names. */
+const char *process_exec_error(const char *program, int error);
 /* Whether /proc is mounted and shows this PID namespace. */
 bool process_has_proc(void);
 /* Reads /proc/PID/stat. Returns false if the process is not visible there. */

@@ -16,6 +16,7 @@ refused 1 'shoal job key' "a missing key" "$SHOAL" run --key absent -- true
 refused 1 'not a job key' "the public line in place of the key" "$SHOAL" run --key trust -- true
 refused 2 'after --' "a command without --" "$SHOAL" run true
 refused 2 'takes a number of cores' "a decimal comma" "$SHOAL" run --cpus 1,5 -- true
+refused 2 "prefix without '" "a pattern as a grant" "$SHOAL" run --grant 'app/*' -- true
 printf 'a\nb\na\n' >twice
 refused 2 'as an argument' "{} in a shell script" "$SHOAL" run --each twice -- sh -c 'echo {}'
 refused 2 'needs \{\}' "a list without {}" "$SHOAL" run --each twice -- echo
@@ -26,6 +27,7 @@ refused 2 "hour '25'" "an invalid schedule" "$SHOAL" job add x --cron '0 25 * * 
 refused 2 'unknown time zone' "an unknown zone" "$SHOAL" job add x --cron @daily --time-zone Mars/Olympus -- true
 refused 2 'count cannot be used with --cron' "a count of a schedule" "$SHOAL" job add x --cron @daily --count 2 -- true
 
+printf '\357\273\277# saved on Windows\r\n\357\273\277%s\r\n' "$("$SHOAL" job key)" >trust
 found 1 --arcs 4
 expect 75 "a job without an agent" "$SHOAL" run --wait 10ms -- true
 complains 'the pool has no agent'
@@ -39,6 +41,12 @@ prints 'out\n'
 [ "$(cat stderr)" = err ] || fail "standard error is: $(cat stderr)"
 expect 138 "a signal" "$SHOAL" run -- sh -c 'kill -USR1 $$'
 refused 127 'no-such-program' "an unknown command" "$SHOAL" run -- no-such-program
+refused 127 'or use sh -c' "a command line as one word" "$SHOAL" run -- 'echo hi'
+printf '#!/bin/sh\r\necho hi\r\n' >"$shared/windows.sh"
+printf '#!/no/such/shell\n' >"$shared/foreign.sh"
+chmod 755 "$shared/windows.sh" "$shared/foreign.sh"
+refused 127 'Windows line endings' "a script with CRLF" "$SHOAL" run -- "$shared/windows.sh"
+refused 127 'interpreter .* is missing' "a script without its interpreter" "$SHOAL" lock x -- "$shared/foreign.sh"
 COPIED='a b' expect 0 "--on and --env" "$SHOAL" run --on gpu --env COPIED --env SET=c=d -- printenv SHOAL_AGENT COPIED SET
 prints 'ant\na b\nc=d\n'
 random_file noise 1500000
@@ -89,6 +97,7 @@ complains 'line 1 \(bad\) failed on'
 [ "$("$SHOAL" ls res/)" = res/good ] && [ "$("$SHOAL" cat res/good)" = 14 ] || fail "outputs: $("$SHOAL" ls res/)"
 expect 0 "logs have every attempt" "$SHOAL" job logs double
 prints '0: bad 1\n0: bad 2\n1: good 1\n'
+refused 3 'has no task 2' "the log of a task that does not exist" "$SHOAL" job logs double --task 2
 refused 1 'res/none' "a missing output" "$SHOAL" run --out res/none -- true
 
 # --- why no agent fits ---
