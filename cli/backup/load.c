@@ -75,8 +75,8 @@ static int claim_swarm(const struct load_params *p, bool *ret_resumed) {
     int rc = read_claim(p->shoal, LOAD_KEY, found);
     *ret_resumed = found[0] != '\0';
     if (rc == CLI_DONE && *ret_resumed && strcmp(found, claim) != 0) {
-        cli_error("the swarm has an unfinished restore of another backup (snapshot %.*s); resume that one, or restore "
-                  "into a new swarm",
+        cli_error("the swarm has an unfinished restore of another snapshot; resume it with its backup and --snapshot "
+                  "%.*s, or restore into a new swarm",
                   (int)strcspn(found, " "), found);
         return CLI_PRECONDITION;
     }

@@ -1,5 +1,8 @@
 /* shoal backup: writes a snapshot of a running swarm into a local directory. */
+#include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -10,6 +13,7 @@
 #include "cli/backup/save.h"
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
+#include "cli/tree/node_guard.h"
 
 enum { OPTION_JSON = 256, OPTION_VERIFY, OPTION_KEEP, OPTION_FULL };
 
@@ -70,8 +74,8 @@ static int take_snapshot(struct backup_run *b, const struct cli_args *args) {
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);
     b->snapshot.began_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-    int rc = check_not_restoring(b->shoal);
-    rc = rc ? rc : read_era(b, &swarm);
+    int rc = read_era(b, &swarm); /* first, because its refusal names the access that a backup needs */
+    rc = rc ? rc : check_not_restoring(b->shoal);
     rc = rc ? rc : archive_prepare(&b->archive, &swarm);
     if (rc != CLI_DONE) {
         return rc;
@@ -106,12 +110,37 @@ static int print_result(const struct backup_run *b) {
     return cli_finish_output();
 }
 
+/* A backup in a data directory would fill the node's disk, and be lost or wiped with it. */
+static bool is_in_node(const struct cli_args *args, const char *path) {
+    char copy[PATH_MAX];
+    struct node_guard guard;
+    (void)snprintf(copy, sizeof(copy), "%s", path);
+    int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    fd = fd >= 0 ? fd : open(dirname(copy), O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) {
+        return false;
+    }
+    node_guard_init(&guard, args->dir);
+    const bool found = node_guard_encloses(&guard, fd);
+    close(fd);
+    return found;
+}
+
 static int back_up(struct backup_run *b, const struct cli_args *args) {
+    const char *path = args->operands[0];
+    if (strcmp(path, "-") == 0 || strncmp(path, "s3://", strlen("s3://")) == 0) {
+        cli_error("backup: '%s' is not a local directory; back up to one, and copy or archive it afterwards", path);
+        return CLI_USAGE;
+    }
+    if (is_in_node(args, path)) {
+        cli_error("backup: %s belongs to the data directory of a node; choose a directory on another disk", path);
+        return CLI_FAILED;
+    }
     int rc = cli_connect(args, NULL, -1, &b->shoal);
     if (rc != CLI_DONE) {
         return rc;
     }
-    rc = archive_open(&b->archive, args->operands[0], ARCHIVE_WRITE);
+    rc = archive_open(&b->archive, path, ARCHIVE_WRITE);
     rc = rc ? rc : take_snapshot(b, args);
     rc = rc ? rc : print_result(b);
     shoal_close(b->shoal);

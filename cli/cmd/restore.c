@@ -1,11 +1,16 @@
 /* shoal restore: loads a snapshot of `shoal backup` into a new swarm. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "cli/backup/load.h"
 #include "cli/backup/maintain.h"
+#include "cli/jobs/job_print.h"
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
+
+#define POOL_KEY_START "[\"space\",\"jobs/" /* of the catalogue's entries for the space of a pool */
+#define POOL_WAIT_MS 30000
 
 enum { OPTION_JSON = 256, OPTION_VERIFY, OPTION_SNAPSHOT, OPTION_SKIP_CORRUPT };
 
@@ -45,6 +50,35 @@ static int print_result(const struct load_params *p, const struct load_result *r
     return cli_finish_output();
 }
 
+/* A job's signature names its swarm, so the agents of this one refuse it. */
+static void note_jobs_of_pool(struct shoal *s, const char *pool) {
+    const struct shoal_job_info *job;
+    struct shoal_op *view = shoal_op_set_wait(shoal_pool_watch(s, pool), POOL_WAIT_MS);
+    const int rc = shoal_pool_next(view, NULL);
+    for (size_t i = 0; rc == 0 && shoal_pool_job(view, NULL, i, &job) == 0; i++) {
+        if (!job_state_is_final(job->state)) {
+            cli_error(
+                "note: job %s in pool %s will not run until you submit it again; 'shoal job show' has its options",
+                job->spec->name, pool);
+        }
+    }
+    shoal_op_free(view);
+}
+
+static void note_jobs(const struct load_params *p) {
+    for (const struct catalog_entry *e = p->catalog->entries; e; e = e->hh.next) {
+        struct catalog_item item;
+        if (strncmp(e->key, POOL_KEY_START, strlen(POOL_KEY_START)) != 0) {
+            continue;
+        }
+        catalog_item_init(&item, e);
+        if (!item.part) {
+            note_jobs_of_pool(p->shoal, strchr(item.name, '/') + 1);
+        }
+        catalog_item_release(&item);
+    }
+}
+
 static int restore(const struct cli_args *args, const struct restore_options *o) {
     struct archive archive;
     struct saved_snapshot snapshot = {0};
@@ -58,6 +92,9 @@ static int restore(const struct cli_args *args, const struct restore_options *o)
     rc = rc ? rc : cli_connect(args, NULL, -1, &p.shoal);
     rc = rc ? rc : load_snapshot(&p, &result);
     rc = rc ? rc : print_result(&p, &result, skipped, o->json);
+    if (rc == CLI_DONE) {
+        note_jobs(&p);
+    }
     shoal_close(p.shoal);
     catalog_clear(&catalog);
     json_decref(snapshot.catalog);
@@ -117,6 +154,7 @@ const struct cli_command command_restore = {
              "tokens continue above those of the old swarm. Files get new version ids and storage times. Start\n"
              "other clients only afterwards. If the command is interrupted, run it again to resume.\n"
              "\n"
+             "Jobs are signed for one swarm, so submit them again; the command lists those that were active.\n"
              "To bring back a removed or replaced file, use 'shoal undo'.\n",
     .run = restore_run,
 };

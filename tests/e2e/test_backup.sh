@@ -15,6 +15,9 @@ for node in 1 2 3; do
     found "$node" --arcs 16 --replicas 1
 done
 fill_swarm 1
+export SHOAL_JOB_KEY="$work/job.key"
+must "$SHOAL" job key
+must shoal 1 job add nightly --pool night --cron @daily -- true
 describe_swarm 1 >"$work/before"
 must shoal 1 kv put config2 leased 1 --lease 1h
 log_in 1 write writer
@@ -30,6 +33,9 @@ expect 0 "verification needs no swarm" "$SHOAL" backup --verify "$b"
 mkdir "$work/other" && echo mine >"$work/other/file"
 refused 1 'neither empty nor' "a directory with other files" shoal 1 backup "$work/other"
 [ "$(ls "$work/other")" = file ] || fail "the refused directory was changed"
+refused 2 'not a local directory' "standard output as the backup" shoal 1 backup -
+refused 1 'data directory of a node' "a backup inside a node" shoal 1 backup "$work/2/backup/"
+[ ! -e "$work/2/backup" ] || fail "the refused directory was created"
 refused 1 'not a Shoal backup' "a restore from it" shoal 2 restore "$work/other"
 refused 4 'another swarm' "the backup of another swarm" shoal 2 backup "$b"
 refused 1 'in use' "two runs at once" flock "$b" "$SHOAL" backup -d "$work/1" "$b"
@@ -37,6 +43,7 @@ refused 4 'not empty' "a restore into a swarm with data" shoal 1 restore "$b"
 refused 3 'no snapshot 9' "an unknown snapshot" shoal 2 restore --snapshot 9 "$b"
 
 expect 0 "a restore by a remote client" "$SHOAL" restore -s new "$b"
+said_once 'job nightly in pool night will not run' "a restored job" "$work/stderr"
 describe_swarm 2 | diff "$work/before" - || fail "the restored swarm differs"
 check_fences 2 "$token"
 expect 0 "a backup of the restored swarm" shoal 2 backup "$work/second"
