@@ -1,5 +1,5 @@
-/* An audit walks all references of a group, once after its state came from elsewhere than its log: at the start, after
- * a snapshot, and when there were more items than are remembered. Later references are seen as they are applied. */
+/* An audit walks all references of a group: at the start, after a snapshot, and after the table of items has
+ * overflowed. Repair tracks later references as they are applied. */
 #include "node/base/container.h"
 #include "node/chunks/repair_internal.h"
 
@@ -12,7 +12,7 @@ static int audit_read_page(struct chunk_audit *a, const uint8_t *bytes, size_t s
     int rc = page_open(bytes, size, &page);
     while (!rc && rows < CHUNKS_PAGE_MAX && (rc = page_ref_next(&page, &row)) == 0) {
         rows++;
-        /* The versions of one chunk are neighbours, though not always on one page. */
+        /* The references of one chunk are adjacent, but may span pages. */
         if (!a->begun || !digest_equal(&row.digest, &a->after_digest) || (a->count == 0 && !row.pending)) {
             a->promised[a->count] = false;
             a->page[a->count++] = row.digest;
@@ -36,7 +36,7 @@ static void audit_page(void *ctx, int status, const struct raft_config *config, 
     CHECK(a->magic == AUDIT_MAGIC && a->reading && a->count == 0);
     a->reading = false;
     if (a->group && (status || audit_read_page(a, result, size))) {
-        /* From the first reference on again: what this page held is not known. */
+        /* The content of this page is unknown, so the audit restarts. */
         a->begun = false;
         a->more = true;
         a->count = 0;
@@ -85,7 +85,7 @@ static void audit_over(struct chunk_audit *a) {
         g->again = false;
         repair_audit_request(r, g);
     } else {
-        repair_group_set_unverified(r, g, false); /* its items are, that have yet to be looked for */
+        repair_group_set_unverified(r, g, false); /* its unchecked items stay unverified */
     }
 }
 
@@ -122,7 +122,7 @@ void repair_audit_work(struct chunk_audit *a) {
         a->next++;
     }
     if (a->next < a->count) {
-        return; /* goes on when items have gone */
+        return; /* the audit continues when items are released */
     }
     if (a->more) {
         audit_read(a);

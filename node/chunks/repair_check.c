@@ -1,4 +1,4 @@
-/* Looks for a batch of items on the local disk. The look runs behind a barrier, an empty write, so that all deletions
+/* Looks for a batch of items on the local disk. The check runs behind a barrier, an empty write, so that all deletions
  * queued before it are done and a chunk that is found stays. The marks are read after the chunks, because a
  * replica swaps its copy for a shard only after the mark has committed. */
 #include <stdlib.h>
@@ -10,14 +10,14 @@
 #include "node/groups/slots.h"
 #include "node/machine/marks.h"
 
-#define REPAIR_FLOWING (CHUNK_PLAIN_MAX / 4) /* bytes that arrive within a grace where a queue of chunks moves */
+#define REPAIR_FLOWING (CHUNK_PLAIN_MAX / 4) /* bytes per grace period that show a transfer in progress */
 
 static struct check *check_of(struct disk_op *op) {
     return CONTAINER(op, struct check, op);
 }
 
-/* A chunk behind a broken page of the store counts as missing. To write it ends the node, and the next start mends the
- * store. */
+/* A chunk behind a broken page of the store counts as missing. Writing it stops the node, and the next start repairs
+ * the store. */
 static int check_run(struct txn *t, struct disk_op *op) {
     struct check *c = check_of(op);
     int rc = 0;

@@ -145,7 +145,7 @@ void repair_item_settled(struct repair_item *it) {
         item_set_missing(it, false);
         repair_item_ready(it);
     } else {
-        it->state = ITEM_WAITING; /* held by nobody */
+        it->state = ITEM_WAITING; /* no check or pull holds it */
         repair_item_forget(it);
     }
 }
@@ -156,5 +156,5 @@ void repair_item_failed(struct repair_item *it) {
     if (it->backoff_ms < REPAIR_BACKOFF_MAX_MS) {
         it->backoff_ms *= 2;
     }
-    it->again = false; /* it will be looked at anyhow */
+    it->again = false; /* the retry checks it anyway */
 }

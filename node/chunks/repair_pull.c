@@ -12,7 +12,7 @@
 #include "node/chunks/repair_internal.h"
 #include "node/groups/slots.h"
 
-#define REPAIR_REFS 16 /* of one chunk, looked at to see whether anybody was promised it */
+#define REPAIR_REFS 16 /* references of one chunk that are searched for a confirmed one */
 
 static struct repair_item *pull_item(struct pull *p) {
     CHECK(p->magic == PULL_MAGIC);
@@ -33,7 +33,7 @@ void repair_log_repaired(const struct repair_item *it, bool is_fetched) {
     }
 }
 
-/* ERR_NOT_FOUND: nobody references it any more. */
+/* ERR_NOT_FOUND: the chunk has no reference any more. */
 static void pull_over(struct pull *p, int status) {
     struct repair_item *it = pull_item(p);
     p->item = NULL;
@@ -122,8 +122,8 @@ static void pull_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     }
 }
 
-/* ERR_NOT_FOUND: nobody references it. Otherwise the own references say whether anybody was promised it, and not who
- * asks for it: others look for it for the same reason as this node. */
+/* ERR_NOT_FOUND: the chunk has no reference. Only the local references show whether its write was acknowledged. A
+ * peer's request does not, because the peer may be repairing the same chunk. */
 static int pull_references(struct pull *p, const uint8_t *bytes, size_t size) {
     struct repair_item *it = p->item;
     struct page_reader page;
@@ -160,7 +160,7 @@ static void pull_used(void *ctx, int status, const struct raft_config *config, c
     }
 }
 
-/* Whether it is still referenced comes first, so that nothing is asked for for ever. */
+/* The references are read first, so that an unreferenced chunk is not requested forever. */
 static void pull_begin(struct pull *p, struct repair_item *it) {
     struct query q = {.kind = QUERY_REFS,
                       .limit = chunks_page_rows(p->repair->chunks, REPAIR_REFS),
