@@ -79,6 +79,7 @@ const struct cli_command command_compose = {
              "\n"
              "NEW consists of the stored files PART, in order; at most 10000 of them. To append to a file, give\n"
              "it as NEW and as the first PART. No data is copied, and later changes to a PART do not affect NEW.\n"
+             "A coded PART is decoded first if NEW is in a replicated bucket.\n"
              "\n"
              "Nodes verify a composed file on every read. Unless each PART but the last is a whole number of MiB,\n"
              "its digest differs from the one that 'shoal digest' prints for the same content. Then\n"

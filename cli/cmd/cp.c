@@ -133,7 +133,7 @@ const struct cli_command command_cp = {
              "If NEW ends in a slash, the last part of NAME is appended to it.\n"
              "\n"
              "A copy shares its data with the original, so it takes no extra space. Later changes to one do not\n"
-             "affect the other.\n"
+             "affect the other. A coded file that is copied into a replicated bucket is decoded first.\n"
              "\n" TREE_PATTERN_USAGE,
     .run = cp_run,
 };

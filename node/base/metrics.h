@@ -67,6 +67,7 @@
     X(GAUGE, chunks_coded_bytes, NONE, NONE, "Content bytes of those chunks.")                                       \
     X(GAUGE, arcs_without_spare_shard, NONE, NONE, "Arcs led here with coded chunks and no shard to spare.")         \
     X(COUNTER, chunks_swapped, NONE, NONE, "Local copies of chunks replaced by shards.")                             \
+    X(COUNTER, conversion_references, NONE, NONE, "References that leaders read to find chunks to code or decode.")  \
     X(COUNTER, chunks_spared_bytes, NONE, NONE, "Chunk bytes not sent because the receiving node already had them.") \
     X(COUNTER, digest_chunks, NONE, NONE, "Chunks hashed in batches. Divide by the batches for the mean size.")      \
     X(COUNTER, digest_batches, NONE, NONE, "Batches of chunks hashed together.")                                     \

@@ -18,6 +18,7 @@ int chunks_new(const struct chunks_params *params, struct chunks **ret_chunks) {
     TAILQ_INIT(&c->writes);
     TAILQ_INIT(&c->shard_writes);
     TAILQ_INIT(&c->markings);
+    TAILQ_INIT(&c->confirmations);
     TAILQ_INIT(&c->fetches);
     TAILQ_INIT(&c->looks);
     TAILQ_INIT(&c->asks);
@@ -49,6 +50,7 @@ void chunks_free(struct chunks *c) {
     chunk_write_release(c);
     shard_write_release(c);
     mark_release(c);
+    confirm_release(c);
     fetch_release(c);
     hashing_free(c->hashing);
     free(c);

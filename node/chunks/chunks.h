@@ -74,14 +74,14 @@ bool chunks_hopeless(const struct chunks *c, const struct digest *digest);
 /* Whoever writes the chunks of one version. The struct is the caller's until every one of them has ended. */
 struct chunk_writer {
     struct chunks *chunks;
-    struct command reference;     /* COMMAND_REF_ADD but for its chunk: what references them */
+    struct command reference;     /* the COMMAND_REF_ADD for the version's chunks, without a chunk */
     struct storage_policy policy; /* of the version's bucket; set by the caller before the first chunk */
     bool always_sends;            /* set by the caller: replicas receive the bytes even if they already store them */
-    bool over;                    /* set by the caller: nobody waits for them any more, and they end one by one */
-    bool begun;                   /* one of them was written, or is */
-    bool before;                  /* the last one that became durable was stored before; until then, the last of all */
-    uint64_t progress_ms;         /* when one of them last came nearer to being durable */
-    uint64_t since_ms;            /* when the first of them was referenced, as the results say; 0: none is yet */
+    bool over;                    /* set by the caller: the writes are cancelled, and end one by one */
+    bool begun;                   /* the write of a chunk has begun */
+    bool before;                  /* the last durable chunk was a duplicate; at first, the node's last one */
+    uint64_t progress_ms;         /* when a write last made progress */
+    uint64_t since_ms;            /* the time in the result of the first reference; 0: none has committed */
     uint64_t whole_until_ms;      /* after a voter failed to store its shard, chunks are written whole until then */
     uint32_t unhashed, hashed;    /* chunks that have not ended */
     bool streams; /* more chunks will follow; the caller sets it, and clears it with chunk_writer_flush */
@@ -119,6 +119,12 @@ struct chunk_sizes {
 /* Adds at most CHUNKS_SIZES_MAX chunks. Returns false if no replica is reachable; `added` is then not called. Needs
  * FEATURE_COMPRESSION. */
 bool chunk_sizes_add(struct chunks *c, struct chunk_sizes *s, const struct chunk_ref *refs, uint32_t count);
+
+/* Checks that a majority of `config` holds full copies of at most COMMAND_CHUNKS_MAX chunks of one group. A reference
+ * that needs them must have committed in that configuration. Needs FEATURE_CODED_CHUNKS. */
+typedef void chunks_confirmed_cb(void *ctx, bool confirmed);
+void chunks_confirm_copies(struct chunks *c, const struct raft_config *config, const struct chunk_ref *refs,
+                           uint32_t count, chunks_confirmed_cb *cb, void *ctx);
 
 /* Erasure coding in the background (CODING.md). */
 bool chunks_codes_size(const struct chunks *c, uint64_t size); /* whether a chunk with so much content may be coded */

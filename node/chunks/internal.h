@@ -30,6 +30,7 @@ struct chunks {
     TAILQ_HEAD(, chunk_write) writes;
     TAILQ_HEAD(, shard_write) shard_writes;
     TAILQ_HEAD(, marking) markings;
+    TAILQ_HEAD(, confirmation) confirmations;
     bool written_before; /* the last one that became durable was stored before */
     struct written {
         struct digest digest;
@@ -90,6 +91,10 @@ void serve_chunk_get(struct chunks *c, struct peers_call *call, const uint8_t *b
 
 /* sizes.c */
 void serve_chunk_sizes(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size);
+
+/* confirm.c */
+void serve_chunk_copies(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size);
+void confirm_release(struct chunks *c);
 
 /* fetch.c */
 /* Inside the callback of a successful fetch: the compressed form in which a peer sent the chunk, or NULL. */

@@ -209,8 +209,11 @@ static void serve_put(struct chunks *c, struct peers_call *call, const uint8_t *
 }
 
 bool chunks_request(struct chunks *c, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
-    static void (*const served[PEER_OPS])(struct chunks *, struct peers_call *, const uint8_t *, size_t) = {
-        [OP_CHUNK_PUT] = serve_put, [OP_CHUNK_GET] = serve_chunk_get, [OP_CHUNK_SIZES] = serve_chunk_sizes};
+    static void (*const served[PEER_OPS])(struct chunks *, struct peers_call *, const uint8_t *,
+                                          size_t) = {[OP_CHUNK_PUT] = serve_put,
+                                                     [OP_CHUNK_GET] = serve_chunk_get,
+                                                     [OP_CHUNK_SIZES] = serve_chunk_sizes,
+                                                     [OP_CHUNK_COPIES] = serve_chunk_copies};
     if (served[op]) {
         served[op](c, call, body, size);
     }

@@ -1,13 +1,17 @@
 /* Buckets: how much there is in each, and what their settings are. Every shard of a bucket has a row about itself in
  * the group of its arc. So who wants to know of all buckets asks all groups; of one, and to change its settings, the
  * groups of its shards. */
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/base/container.h"
 #include "node/files/internal.h"
+#include "node/groups/coded.h"
 
 #define BUCKETS_WINDOW 64 /* questions under way */
+#define MIB (UINT64_C(1) << 20)
 
 struct bucket_question {
     struct bucket_work *work; /* NULL: it is free */
@@ -60,7 +64,7 @@ static void report(struct bucket_work *w) {
         learn_quota(w);
     }
     if (w->sets && w->storage.changed_ms != 0 && w->result.status == 0) {
-        convert_announce(w->files);
+        convert_notice_send(w->files, OP_POLICY_CHANGED);
     }
     if (w->done) {
         w->done(w->ctx, &w->result);
@@ -319,13 +323,49 @@ void files_bucket_set(struct files *f, const char *bucket, size_t size, const st
     set_begin(w, done, ctx);
 }
 
+static void check_decoding(struct bucket_work *w, const struct files_bucket *b) {
+    struct decoding_shortage shortage;
+    char remedy[FILES_MESSAGE_MAX / 2];
+    if (b->storage.storage_class != STORAGE_CODED ||
+        groups_bucket_decoding_fits(w->files->params.groups, b->count.bytes + b->count.past_bytes, &shortage)) {
+        return;
+    }
+    (void)snprintf(remedy, sizeof(remedy),
+                   "decoding needs about %" PRIu64 " MiB on node %" PRIu32 ", which has %" PRIu64
+                   " MiB to spare; add a node, raise a capacity or remove files first",
+                   (shortage.growth_bytes + MIB - 1) / MIB, shortage.node, shortage.free_bytes / MIB);
+    fail(w, ERR_NO_SPACE, remedy);
+}
+
+static void usage_found(void *ctx, const struct files_result *result, const struct files_bucket *rows, uint32_t count,
+                        bool more) {
+    struct bucket_work *w = ctx;
+    (void)more;
+    if (result->status == 0 && count > 0) {
+        check_decoding(w, &rows[0]);
+    } else if (result->status != ERR_NOT_FOUND) {
+        fail(w, result->status, NULL);
+    }
+    if (w->result.status) {
+        report(w);
+    } else {
+        set_begin(w, w->done, w->ctx);
+    }
+}
+
 void files_bucket_set_storage(struct files *f, const char *bucket, size_t size, const struct storage_policy *policy,
                               files_done_cb *done, void *ctx) {
     struct bucket_work *w = work_new(f, "bucket set", bucket, size, false);
     uint64_t now = clock_wall_ms(f->params.clock);
     w->storage = *policy;
     w->storage.changed_ms = policy->changed_ms > now ? policy->changed_ms : now + 1; /* never 0 */
-    set_begin(w, done, ctx);
+    if (policy->storage_class == STORAGE_CODED || w->result.status) {
+        set_begin(w, done, ctx);
+        return;
+    }
+    w->done = done;
+    w->ctx = ctx;
+    bucket_count(f, &w->bucket, w->timeout_ms, usage_found, w);
 }
 
 /* ---- changes of the record --------------------------------------------------------------------------------------- */

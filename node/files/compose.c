@@ -9,7 +9,8 @@
  *
  * A few bytes that lie with a name, or at the end of a file, are read and go with the ones beside them into one chunk.
  * So of two neighbours in a composed file one has more than INLINE_MAX bytes, however often something was appended.
- * A part may be a range of a file. The chunks at its edges are then read as well, and their bytes are stored anew. */
+ * A part may be a range of a file. The chunks at its edges are then read as well, and their bytes are stored anew.
+ * So is a chunk from another bucket, if the new file needs full copies and a majority does not have them. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -229,6 +230,9 @@ static void take_row(struct composing *c, struct composed_part *p, const struct 
     const bool renames = c->kind == FILES_MOVE && strcmp(name.bucket, c->to.bucket) == 0;
     p->version = row->version;
     p->end = p->piece.length == PIECE_TO_END ? row->size : p->piece.offset + p->piece.length;
+    if (strcmp(name.bucket, c->to.bucket) != 0) {
+        put_imports(c->put);
+    }
     if (c->kind == FILES_MOVE) {
         put_moves(c->put, &name, &row->version);
     }
@@ -331,7 +335,7 @@ static bool reference_gathered(struct composing *c) {
 /* Of the part whose turn it is. What nobody can be asked for at the moment is asked for again when the put looks at its
  * progress. */
 static void missed(struct composing *c, int status) {
-    const struct composed_part *p = &c->parts[c->taken];
+    const struct composed_part *p = &c->parts[c->taken < c->count ? c->taken : c->count - 1];
     uint64_t now = clock_now_ms(c->files->params.clock);
     c->missed_ms = c->missed_ms ? c->missed_ms : now;
     if (status == ERR_NOT_FOUND) {
@@ -358,6 +362,29 @@ static void few_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     }
     free(stored);
     composing_unref(c);
+}
+
+static void decoded(void *ctx, int status, uint8_t *stored, size_t size) {
+    struct composing *c = ctx;
+    c->few = 0;
+    if (c->put && !put_is_over(c->put) && status) {
+        missed(c, status);
+    } else if (c->put && !put_is_over(c->put)) {
+        c->missed_ms = 0;
+        put_rewrite(c->put, stored, size);
+        stored = NULL;
+        go_on(c);
+    }
+    free(stored);
+    composing_unref(c);
+}
+
+static void decode(struct composing *c, const struct chunk_ref *chunk) {
+    if (may_keep_more(c)) {
+        c->few = (size_t)chunk->size;
+        c->refs++;
+        (void)fetch_begin(c->files->params.chunks, &chunk->digest, FETCH_READ, decoded, c);
+    }
 }
 
 /* Whether the chunk's bytes are stored anew. A small one that stands alone between large ones would do so again. */
@@ -456,7 +483,10 @@ static void go_on(struct composing *c) {
     bool goes = c->state == COMPOSING_READING || c->state == COMPOSING_CHECKING;
     while (goes && c->put && files_put_wants(c->put) && c->few == 0) {
         ask_ahead(c);
-        if (c->taken == c->count) {
+        if (put_unconfirmed(c->put)) {
+            decode(c, put_unconfirmed(c->put));
+            goes = false;
+        } else if (c->taken == c->count) {
             end_state(c);
         } else {
             goes = c->state == COMPOSING_READING && take_part(c);

@@ -1,6 +1,6 @@
 /* Brings the references of an arc in line with the storage class of their buckets, and marks the chunks that may become
  * shards (node/chunks/CODING.md). It is a duty of the leader of the chunks' group, because a reference names its
- * bucket. */
+ * bucket. The leader walks the references only if its arc has marks, or after a notice (convert_notice.c). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,7 +13,8 @@
 #define CONVERT_WINDOW 8     /* unanswered commands and queries */
 #define CONVERT_PAUSE_MS 20  /* between pages of a group */
 #define CONVERT_BUCKETS_MAX 16384
-#define CONVERT_SOON_MS 1000 /* after a change of a policy, when policy.c has forgotten the old one */
+#define CONVERT_SOON_MS 1000     /* after a change of a policy, when policy.c has forgotten the old one */
+#define CONVERT_NOTICE_PERIODS 3 /* for which a notice keeps the walks going */
 
 enum conversion_step {
     CONVERSION_POLICY, /* the bucket's present policy decides */
@@ -46,6 +47,7 @@ struct convert {
     struct timer soon;
     struct seen_policy *seen; /* by bucket */
     uint64_t seen_until_ms;
+    uint64_t noticed_until_ms;
 };
 
 static void seen_clear(struct convert *v) {
@@ -108,6 +110,15 @@ static enum conversion_step step_for(const struct conversion *c, const struct st
 
 /* ---- rows ---- */
 
+static bool has_notice(const struct convert *v) {
+    return clock_now_ms(v->files->params.clock) < v->noticed_until_ms;
+}
+
+static bool is_walk_wanted(void *ctx, uint32_t group) {
+    const struct convert *v = ctx;
+    return has_notice(v) || groups_has_marks(v->files->params.groups, group);
+}
+
 static void ask(void *ctx, const struct duty_page *p, struct query *out) {
     const struct convert *v = ctx;
     out->kind = QUERY_REFS;
@@ -135,6 +146,7 @@ static int read_row(void *ctx, struct duty_page *p) {
         return rc;
     }
     const uint64_t now_ms = groups_stamp_ms(c.convert->files->params.groups, p->group);
+    c.convert->files->params.metrics->conversion_references++;
     p->digest = c.ref.digest;
     p->version = c.ref.version;
     c.age_ms = now_ms > c.ref.stamp_ms ? now_ms - c.ref.stamp_ms : 0;
@@ -201,49 +213,30 @@ static bool next_command(void *ctx, struct duty_item *i, struct command *out, ui
     return false;
 }
 
-/* ---- after a change of a policy ---- */
+/* ---- notices ---- */
 
 static void soon_fire(struct timer *t) {
     struct convert *v = CONTAINER(t, struct convert, soon);
     seen_clear(v);
-    duty_hurry(v->duty);
+    duty_hurry(v->duty, GROUPS_ROOT);
 }
 
-void files_serve_policy_changed(struct files *f, struct peers_call *call) {
-    if (f->convert->soon.slot == 0) {
-        timer_start(f->params.timers, &f->convert->soon, clock_now_ms(f->params.clock) + CONVERT_SOON_MS);
+void files_serve_notice(struct files *f, struct peers_call *call, enum peer_op op) {
+    struct convert *v = f->convert;
+    const uint64_t soon_ms = clock_now_ms(f->params.clock) + CONVERT_SOON_MS;
+    if ((op == OP_POLICY_CHANGED || !has_notice(v)) && v->soon.slot == 0) {
+        timer_start(f->params.timers, &v->soon, soon_ms);
     }
+    v->noticed_until_ms = soon_ms + CONVERT_NOTICE_PERIODS * f->params.tuning.convert_every_ms;
     peers_reply(call, 0, NULL, 0);
 }
 
-static void announced(void *ctx, int status, const uint8_t *body, size_t size) {
-    (void)ctx;
-    (void)status;
-    (void)body;
-    (void)size;
-}
-
-/* A leader that misses this finds the change in its next regular walk. */
-void convert_announce(struct files *f) {
-    const struct groups *g = f->params.groups;
-    uint32_t *leaders = calloc(groups_count(g), sizeof(*leaders)), count = 0;
-    struct buf empty;
-    buf_init(&empty, PEER_BODY_MAX);
-    for (uint32_t group = GROUPS_ROOT + 1; leaders && group < groups_count(g); group++) {
-        uint32_t i = 0;
-        leaders[count] = groups_known_leader(g, group);
-        while (leaders[i] != leaders[count]) {
-            i++;
-        }
-        if (i == count && leaders[i] != 0) {
-            peers_request(f->params.peers, leaders[count++], LANE_CONTROL, OP_POLICY_CHANGED, &empty, CHUNKS_ATTEMPT_MS,
-                          announced, NULL);
-        }
-    }
-    free(leaders);
-}
-
 /* ---- from outside ---- */
+
+void files_must_decode(struct files *f, uint32_t group) {
+    CHECK(group != GROUPS_ROOT);
+    duty_hurry(f->convert->duty, group);
+}
 
 void convert_due(struct convert *v, uint32_t group) {
     duty_due(v->duty, group);
@@ -263,6 +256,7 @@ int convert_new(struct files *f) {
                                        .pause_ms = CONVERT_PAUSE_MS,
                                        .retry_ms = f->params.tuning.convert_every_ms,
                                        .every_ms = f->params.tuning.convert_every_ms,
+                                       .wanted = is_walk_wanted,
                                        .ask = ask,
                                        .row = read_row,
                                        .next = next_command,

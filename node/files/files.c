@@ -25,6 +25,7 @@ int files_new(const struct files_params *params, struct files **ret_files) {
     rc = rc ? rc : upload_sweep_new(f);
     rc = rc ? rc : settle_new(f);
     rc = rc ? rc : convert_new(f);
+    rc = rc ? rc : convert_notice_new(f);
     if (rc) {
         files_free(f);
         return rc;
@@ -40,6 +41,7 @@ void files_free(struct files *f) {
     duty_free(f->outbox);
     duty_free(f->past);
     duty_free(f->upload_sweep);
+    duty_free(f->convert_notice);
     settle_free(f->settle);
     convert_free(f->convert);
     put_release(f);
@@ -74,6 +76,7 @@ void files_leader(struct files *f, uint32_t group, bool leading) {
         duty_due(f->upload_sweep, group);
         settle_due(f->settle, group);
         convert_due(f->convert, group);
+        duty_due(f->convert_notice, group);
     }
 }
 

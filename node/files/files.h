@@ -42,13 +42,15 @@ struct files_params {
     struct groups *groups;
     struct chunks *chunks;
     struct txns *txns;
+    struct metrics *metrics;
     struct files_tuning tuning;
 };
 
 int files_new(const struct files_params *params, struct files **ret_files);
 void files_free(struct files *f);
 void files_stop(struct files *f);
-void files_serve_policy_changed(struct files *f, struct peers_call *call); /* OP_POLICY_CHANGED */
+/* OP_POLICY_CHANGED and OP_CODED_BUCKET. */
+void files_serve_notice(struct files *f, struct peers_call *call, enum peer_op op);
 
 struct files_result {
     int status;
@@ -292,6 +294,7 @@ void files_bucket_set_storage(struct files *f, const char *bucket, size_t size, 
 /* From groups: see struct groups_hooks. */
 void files_applied(struct files *f, uint32_t group, const struct machine_effect *effects, size_t count);
 void files_leader(struct files *f, uint32_t group, bool leading);
+void files_must_decode(struct files *f, uint32_t group);
 
 /* Does a user wait for a file? */
 bool files_busy(const struct files *f);

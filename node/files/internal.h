@@ -61,7 +61,8 @@ struct files {
     TAILQ_HEAD(, policy_query) policy_queries;
     struct cached_policy policies[POLICIES_CACHED];
     struct pin *pins; /* by version */
-    struct duty *outbox, *past, *upload_sweep;
+    struct duty *outbox, *past, *upload_sweep, *convert_notice;
+    uint64_t notice_due_ms; /* see convert_notice.c */
     struct settle *settle;
     struct convert *convert;
 };
@@ -113,6 +114,11 @@ void pins_release(struct files *f); /* pin.c */
 /* put.c: content that is stored already, in the place of data. It takes the chunks over; files_put_wants is true again
  * when the new version references all of them. */
 void put_chunks(struct files_put *p, struct chunk_ref *chunks, uint32_t count);
+/* Stored chunks come from another bucket, so they may be shards where this one needs full copies. Before the put ends,
+ * the caller must read each chunk that put_unconfirmed returns, and pass it to put_rewrite, which takes it over. */
+void put_imports(struct files_put *p);
+const struct chunk_ref *put_unconfirmed(const struct files_put *p); /* NULL: none is left */
+void put_rewrite(struct files_put *p, uint8_t *stored, size_t size);
 void put_describe(struct files_put *p, const struct attributes *attributes);
 void put_in_place(struct files_put *p);              /* it renames within its bucket, and adds no file */
 void put_frees(struct files_put *p, uint64_t bytes); /* so many bytes leave its bucket when it is named */
@@ -175,12 +181,15 @@ int upload_sweep_new(struct files *f);
 /* settle.c: references whose version may never have come to be */
 int settle_new(struct files *f);
 void settle_free(struct settle *s); /* NULL is fine */
+void settle_due(struct settle *s, uint32_t group);
 
 /* convert.c: codes and decodes the chunks of existing files */
 int convert_new(struct files *f);
 void convert_due(struct convert *v, uint32_t group);
-void convert_announce(struct files *f); /* makes all leaders look soon; needs FEATURE_CODED_CHUNKS */
 void convert_free(struct convert *v);
-void settle_due(struct settle *s, uint32_t group);
+
+/* convert_notice.c */
+int convert_notice_new(struct files *f);
+void convert_notice_send(struct files *f, enum peer_op op); /* to all nodes; needs FEATURE_CODED_CHUNKS */
 
 #endif

@@ -19,9 +19,16 @@ struct put_chunk {
     uint64_t cut_ms;
     uint8_t *held; /* its stored bytes, until the policy is known */
     size_t held_size;
-    bool is_list;   /* of others: in no order, and gone when it is durable */
+    bool is_extra;  /* a list, or a stored chunk that is written again: in no order, and gone when it is durable */
     bool is_stored; /* already: durable when all of these are referenced */
     bool durable;
+};
+
+/* Stored chunks of one group that get their references with one command. */
+struct put_batch {
+    struct files_put *put; /* NULL: unused */
+    struct chunk_ref *chunks;
+    uint32_t count;
 };
 
 /* FILLING ──end──▶ DRAINING ──every chunk durable──▶ CLOSING ──every list, too──▶ ASKING ──its bucket has room──▶
@@ -63,11 +70,14 @@ struct files_put {
     struct sequence_writer sequence;
     struct digest digest; /* of the content */
     struct chunk_writer writer;
-    uint32_t window;      /* so many chunks may be under way */
-    uint32_t active;      /* chunks that are not durable, */
-    size_t storing;       /* and bytes of them */
-    struct walk stored;   /* those that are to be referenced; */
-    uint32_t referencing; /* commands for them that are not answered */
+    uint32_t window;             /* so many chunks may be under way */
+    uint32_t active;             /* chunks that are not durable, */
+    size_t storing;              /* and bytes of them */
+    struct walk stored;          /* those that are to be referenced; */
+    uint32_t referencing;        /* commands for them that are not answered */
+    struct put_batch *batches;   /* PUT_REFERENCES of them; NULL until the first is needed */
+    bool imports;                /* some stored chunks come from another bucket */
+    struct sequence unconfirmed; /* stored chunks that may be shards, but need full copies */
     struct slow_version slow;
     struct timer timer; /* watches progress; OVER: reports */
     struct files_result result;
@@ -86,6 +96,8 @@ static void put_free(struct files_put *p) {
     attributes_release(&p->attributes);
     sequence_writer_release(&p->sequence);
     walk_release(&p->stored);
+    sequence_release(&p->unconfirmed);
+    free(p->batches);
     while (!TAILQ_EMPTY(&p->chunks)) {
         chunk_free(p, TAILQ_FIRST(&p->chunks));
     }
@@ -386,16 +398,16 @@ static void cut_chunk(struct files_put *p) {
 static void write_list(struct sequence_writer *w, const struct digest *digest, uint8_t *stored, size_t size) {
     struct files_put *p = CONTAINER(w, struct files_put, sequence);
     (void)digest;
-    write_chunk(p, stored, size)->is_list = true;
+    write_chunk(p, stored, size)->is_extra = true;
 }
 
 /* Those go into the sequence that are durable, and all before them, too. */
 static int gather_chunks(struct files_put *p) {
     struct put_chunk *c, *after;
     int rc = 0;
-    for (c = TAILQ_FIRST(&p->chunks); c && rc == 0 && (c->durable || c->is_list); c = after) {
+    for (c = TAILQ_FIRST(&p->chunks); c && rc == 0 && (c->durable || c->is_extra); c = after) {
         if (c->durable) {
-            rc = c->is_list ? 0 : sequence_add(&p->sequence, &c->ref);
+            rc = c->is_extra ? 0 : sequence_add(&p->sequence, &c->ref);
         }
         after = TAILQ_NEXT(c, link);
         if (c->durable) {
@@ -452,6 +464,7 @@ void files_put_end(struct files_put *p) {
     if (p->state != PUT_FILLING) {
         return;
     }
+    CHECK(p->unconfirmed.count == 0);
     chunk_writer_flush(&p->writer);
     if (p->fill.size > 0 && (p->cut || p->size > INLINE_MAX)) {
         cut_chunk(p);
@@ -498,7 +511,7 @@ static void chunk_ended(struct chunk_writer *w, struct chunk_ref *ref, size_t si
     if (durable) {
         struct put_chunk *c = CONTAINER(ref, struct put_chunk, ref);
         c->durable = true;
-        p->before += w->before && !w->always_sends && !c->is_list ? ref->size : 0;
+        p->before += w->before && !w->always_sends && !c->is_extra ? ref->size : 0;
         p->active--;
         adapt_window(p, clock_now_ms(p->files->params.clock) - c->cut_ms);
         go_on(p);
@@ -508,16 +521,11 @@ static void chunk_ended(struct chunk_writer *w, struct chunk_ref *ref, size_t si
 
 /* ---- content that is stored already ------------------------------------------------------------------------------ */
 
-static void stored_referenced(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
-    struct files_put *p = ctx;
+static void batch_over(struct put_batch *b) {
+    struct files_put *p = b->put;
     struct put_chunk *c;
-    (void)config;
+    b->put = NULL;
     p->referencing--;
-    if (status) {
-        put_fail(p, status, NULL);
-    } else if (p->writer.since_ms == 0) {
-        p->writer.since_ms = r->modified_ms;
-    }
     reference_stored(p);
     if (p->state == PUT_FILLING && p->stored.level_count == 0) {
         TAILQ_FOREACH(c, &p->chunks, link) {
@@ -528,6 +536,59 @@ static void stored_referenced(void *ctx, int status, const struct raft_config *c
     put_unref(p);
 }
 
+static void batch_confirmed(void *ctx, bool confirmed) {
+    struct put_batch *b = ctx;
+    struct sequence *unconfirmed = &b->put->unconfirmed;
+    for (uint32_t i = 0; i < b->count && !confirmed; i++) {
+        CHECK(chunk_refs_grow(&unconfirmed->chunks, unconfirmed->count) == 0);
+        unconfirmed->chunks[unconfirmed->count++] = b->chunks[i];
+    }
+    batch_over(b);
+}
+
+/* Leaves in the batch the chunks that may be shards although the bucket needs full copies. A chunk from the same bucket
+ * is as safe as the bucket's other files, so a rename works even while the bucket waits for space to decode. */
+static void keep_doubtful(struct put_batch *b) {
+    const struct files_put *p = b->put;
+    const bool needs_copies = p->imports && p->writer.policy.storage_class != STORAGE_CODED;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < b->count && needs_copies; i++) {
+        if (chunks_codes_size(p->files->params.chunks, b->chunks[i].size)) {
+            b->chunks[kept++] = b->chunks[i];
+        }
+    }
+    b->count = kept;
+}
+
+static void stored_referenced(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
+    struct put_batch *b = ctx;
+    struct files_put *p = b->put;
+    if (status) {
+        put_fail(p, status, NULL);
+    } else if (p->writer.since_ms == 0) {
+        p->writer.since_ms = r->modified_ms;
+    }
+    keep_doubtful(b);
+    if (p->state == PUT_FILLING && b->count > 0) {
+        chunks_confirm_copies(p->files->params.chunks, config, b->chunks, b->count, batch_confirmed, b);
+    } else {
+        batch_over(b);
+    }
+}
+
+static struct put_batch *batch_begin(struct files_put *p, const struct walk_batch *chunks) {
+    p->batches = p->batches ? p->batches : calloc(PUT_REFERENCES, sizeof(*p->batches));
+    CHECK(p->batches && p->referencing < PUT_REFERENCES);
+    struct put_batch *b = p->batches;
+    while (b->put) {
+        b++;
+    }
+    *b = (struct put_batch){.put = p, .chunks = chunks->chunks, .count = chunks->count};
+    p->referencing++;
+    p->refs++;
+    return b;
+}
+
 static void reference_stored(struct files_put *p) {
     struct walk_batch batch;
     while (p->state == PUT_FILLING && has_policy(p) && p->referencing < PUT_REFERENCES &&
@@ -536,9 +597,8 @@ static void reference_stored(struct files_put *p) {
         c.u.refs.coded = p->writer.policy.storage_class == STORAGE_CODED; /* so that coded chunks stay coded */
         c.u.refs.chunks = batch.chunks;
         c.u.refs.chunk_count = batch.count;
-        p->referencing++;
-        p->refs++;
-        groups_command(p->files->params.groups, batch.group, &c, FILES_TIMEOUT_MS, stored_referenced, p);
+        groups_command(p->files->params.groups, batch.group, &c, FILES_TIMEOUT_MS, stored_referenced,
+                       batch_begin(p, &batch));
     }
 }
 
@@ -558,6 +618,23 @@ void put_chunks(struct files_put *p, struct chunk_ref *chunks, uint32_t count) {
     p->writer.begun = p->writer.before = true; /* the lists of them may be there, too, and a full disk takes no bytes */
     walk_begin(&p->stored, chunks, count);
     reference_stored(p);
+}
+
+void put_imports(struct files_put *p) {
+    p->imports = true;
+}
+
+const struct chunk_ref *put_unconfirmed(const struct files_put *p) {
+    return p->unconfirmed.count > 0 ? &p->unconfirmed.chunks[p->unconfirmed.count - 1] : NULL;
+}
+
+void put_rewrite(struct files_put *p, uint8_t *stored, size_t size) {
+    CHECK(p->state == PUT_FILLING && p->unconfirmed.count > 0);
+    if (--p->unconfirmed.count == 0) {
+        sequence_release(&p->unconfirmed);
+    }
+    p->writer.before = true; /* A replica that has decoded the chunk needs no bytes. */
+    write_chunk(p, stored, size)->is_extra = true;
 }
 
 /* A lock belongs to one version, so a copy does not inherit it. */

@@ -157,6 +157,7 @@ static void report_effects(struct replica *r, struct apply_op *a) {
         root = root || a->effects.items[i].kind == EFFECT_ROOT;
     }
     coded_note_effects(r, &a->effects);
+    shard_guard_note_effects(r, &a->effects);
     hooks->applied(hooks->ctx, r->group, a->effects.items, a->effects.count);
     if (root) {
         hooks->root_changed(hooks->ctx);

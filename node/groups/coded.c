@@ -72,6 +72,11 @@ void coded_refresh(struct groups *g) {
     }
 }
 
+bool groups_has_marks(const struct groups *g, uint32_t group) {
+    CHECK(group < g->count);
+    return g->replicas[group] && mark_counts_k_max(marks_of(g->replicas[group])) > 0;
+}
+
 /* ---- counting shards --------------------------------------------------------------------------------------------- */
 
 static bool is_readable(const struct groups *g, uint32_t node) {
@@ -153,16 +158,17 @@ static uint64_t decoding_growth(const struct groups *g) {
     return growth;
 }
 
-/* An unreachable node decodes nothing, so it needs no space. */
-static bool has_space(const struct groups *g, uint32_t node, uint64_t growth) {
+/* The bytes by which decoding may grow the node. An unreachable node decodes nothing, so it has no limit. */
+static uint64_t space_of(const struct groups *g, uint32_t node) {
     const struct member *m = members_find(g->members, node);
     const struct peer_ping *ping = node == g->self ? NULL : peers_last_ping(g->params.peers, node);
     if (!m || (node != g->self && (!ping || !peers_alive(g->params.peers, node)))) {
-        return true;
+        return UINT64_MAX;
     }
     const uint64_t used = ping ? ping->used : disk_used_bytes(g->params.disk);
     const uint64_t limit = m->capacity - m->capacity / SPARE_PARTS;
-    return used <= limit && growth <= limit - used;
+    const bool is_full = (ping ? ping->disk : groups_disk_state(g)) == DISK_FULL;
+    return used < limit && !is_full ? limit - used : 0;
 }
 
 bool groups_decoding_fits(const struct groups *g, uint32_t group) {
@@ -171,7 +177,36 @@ bool groups_decoding_fits(const struct groups *g, uint32_t group) {
     const uint64_t growth = decoding_growth(g);
     bool fits = c && disk_has_room(g->params.disk, DISK_CHUNKS, growth);
     for (uint32_t i = 0; fits && i < c->count; i++) {
-        fits = !(c->replicas[i].flags & RAFT_VOTER) || has_space(g, c->replicas[i].node, growth);
+        fits = !(c->replicas[i].flags & RAFT_VOTER) || growth <= space_of(g, c->replicas[i].node);
     }
+    return fits;
+}
+
+/* Keys are hashed, so the arcs of this node stand for all, and each has an equal part of the bucket. */
+static uint64_t arc_growth(const struct groups *g, uint64_t bucket_bytes) {
+    struct coded_forecast all;
+    groups_coded_forecast(g, 1, &all);
+    const uint64_t part = bucket_bytes / (g->count - 1), growth = all.bytes_peak - all.bytes_now;
+    return part >= all.bytes_peak ? growth : (uint64_t)((double)growth * (double)part / (double)all.bytes_peak);
+}
+
+bool groups_bucket_decoding_fits(const struct groups *g, uint64_t bucket_bytes, struct decoding_shortage *out) {
+    const uint64_t growth = arc_growth(g, bucket_bytes);
+    uint64_t *growths = calloc(MEMBERS_MAX + 1, sizeof(*growths)); /* by node */
+    bool fits = true;
+    CHECK(growths);
+    for (uint32_t group = GROUPS_ROOT + 1; group < g->count; group++) {
+        const uint32_t *nodes = NULL;
+        for (unsigned i = groups_placed(g, group, &nodes); i-- > 0;) {
+            growths[nodes[i] <= MEMBERS_MAX ? nodes[i] : 0] += growth;
+        }
+    }
+    for (uint32_t node = 1; fits && node <= MEMBERS_MAX; node++) {
+        fits = growths[node] == 0 || growths[node] <= space_of(g, node);
+        if (!fits) {
+            *out = (struct decoding_shortage){node, growths[node], space_of(g, node)};
+        }
+    }
+    free(growths);
     return fits;
 }

@@ -5,6 +5,9 @@
 
 #include "node/groups/groups.h"
 
+/* Whether the local replica of the arc has marked chunks. */
+bool groups_has_marks(const struct groups *g, uint32_t group);
+
 /* Sums over the arcs that this node leads. */
 struct coded_summary {
     uint64_t chunks, bytes; /* marked chunks, and their content */
@@ -24,5 +27,13 @@ void groups_coded_forecast(const struct groups *g, uint32_t replicas, struct cod
 /* Whether every reachable voter of the arc has the space to decode all chunks whose code is too wide for the placement.
  * The arcs of this node stand for those of the others. */
 bool groups_decoding_fits(const struct groups *g, uint32_t group);
+
+/* Estimates whether every reachable node has the space to decode a bucket with so many bytes of content. The bucket is
+ * taken to be coded entirely, as far as the swarm has that much coded data. `out` is filled only if a node has not. */
+struct decoding_shortage {
+    uint32_t node;
+    uint64_t growth_bytes, free_bytes; /* on that node */
+};
+bool groups_bucket_decoding_fits(const struct groups *g, uint64_t bucket_bytes, struct decoding_shortage *out);
 
 #endif

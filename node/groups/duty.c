@@ -166,6 +166,10 @@ static void read_page(struct duty_walk *w) {
     }
     w->state = WALK_READING;
     d->page_count++;
+    if (!w->more && d->params.wanted && !d->params.wanted(d->params.ctx, w->page.group)) {
+        read_rows(w, ERR_NOT_FOUND, false);
+        return;
+    }
     if (!d->params.ask) {
         read_rows(w, 0, false);
         return;
@@ -245,12 +249,21 @@ void duty_due(struct duty *d, uint32_t group) {
     walk_after(w, d->params.every_ms + d->params.delay_ms);
 }
 
-void duty_hurry(struct duty *d) {
-    for (struct duty_walk *w = d->walks; w; w = w->hh.next) {
-        w->again = true;
-        if (w->state == WALK_WAITING && !w->more) {
-            walk_after(w, d->params.delay_ms);
-        }
+static void walk_hurry(struct duty_walk *w) {
+    w->again = true;
+    if (w->state == WALK_WAITING && !w->more) {
+        walk_after(w, w->duty->params.delay_ms);
+    }
+}
+
+void duty_hurry(struct duty *d, uint32_t group) {
+    struct duty_walk *w;
+    HASH_FIND(hh, d->walks, &group, sizeof(group), w);
+    if (w) {
+        walk_hurry(w);
+    }
+    for (w = d->walks; w && group == GROUPS_ROOT; w = w->hh.next) {
+        walk_hurry(w);
     }
 }
 

@@ -46,6 +46,8 @@ struct duty_params {
     uint64_t retry_ms;     /* from a walk in which something failed to the next */
     uint64_t every_ms;     /* from when a group is due to its walk, and on to the next; 0: one walk, at once, */
     uint64_t delay_ms;     /* or after this */
+    /* Called before each walk; false skips that walk. NULL: none is skipped. */
+    bool (*wanted)(void *ctx, uint32_t group);
     /* The query for a page of rows; its from_start is set already. NULL: the rows are in memory, and a page ends with
      * the first of them that something is to be done about. */
     void (*ask)(void *ctx, const struct duty_page *p, struct query *out);
@@ -53,7 +55,7 @@ struct duty_params {
      * with one of them. ERR_NOT_FOUND: there was none left. */
     int (*row)(void *ctx, struct duty_page *p);
     /* The next command of an item. False: none, or none before it has been answered. *group: the item's own; another
-     * one's, if the command goes there. */
+     * one's, if the command goes there. NULL if `row` adds no items. */
     bool (*next)(void *ctx, struct duty_item *i, struct command *out, uint32_t *group);
     /* A command was carried out. May be NULL. */
     void (*answered)(void *ctx, struct duty_item *i, const struct command_result *result);
@@ -70,7 +72,8 @@ void duty_wait(struct duty_item *i);
 void duty_answer(struct duty_item *i); /* it has come */
 /* There may be something to do for the group. Nothing happens if it is not led here, nor from inside this call. */
 void duty_due(struct duty *d, uint32_t group);
-void duty_hurry(struct duty *d);      /* the next walk of every group that has one begins without its pause */
+/* The next walk of the group, if it has one, begins without its pause. GROUPS_ROOT: of every group. */
+void duty_hurry(struct duty *d, uint32_t group);
 bool duty_busy(const struct duty *d); /* some command is not answered yet */
 
 #endif

@@ -43,6 +43,8 @@ struct groups_hooks {
     void (*removed)(void *ctx, uint32_t group);
     /* From inside a step of the replica: nothing may be asked here that leads to another. */
     void (*leader)(void *ctx, uint32_t group, bool leading);
+    /* The group, which is led here, cannot shrink until its chunks are decoded. Called like `leader`; may be NULL. */
+    void (*must_decode)(void *ctx, uint32_t group);
     /* Does the replica lack no chunk that was referenced at `index`? */
     bool (*complete)(void *ctx, uint32_t group, uint64_t index);
     /* Does the replica lack chunks that somebody has, or may have been promised? GROUPS_ROOT: does any? */

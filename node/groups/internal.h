@@ -148,8 +148,8 @@ struct move {
     uint8_t marks_k;      /* the highest k of any mark; 0: the arc has none */
     uint8_t marks_second; /* of the clock, modulo 256, in which they were last read */
     bool marks_reading;
-    bool decoding;     /* a voter had to stay because of marks */
-    uint64_t asked_ms; /* last message */
+    bool decoding_requested; /* the hook `must_decode` was called for the marks that were read last */
+    uint64_t asked_ms;       /* last message */
     bool asking;
     bool complete; /* `deciding` lacks no chunk */
     uint8_t asked_row;
@@ -188,6 +188,7 @@ struct replica {
     struct replica_list *apply_list; /* apply or apply_later; NULL: on neither */
     bool applying;
     bool marks_fresh;         /* see coded.c */
+    bool decoding;            /* marks were removed so that the group can shrink; see shard_guard.c */
     bool asking;              /* something about it is asked of others */
     bool compare_holds;       /* a view of the state as it is will be opened: nothing is applied until then */
     bool handed_over;         /* a leader has asked it to take over since it last led */
@@ -621,7 +622,8 @@ const struct raft_replica *substitute_leaver(const struct groups *g,
 bool substitute_fits(const struct groups *g, const struct raft_config *c, uint32_t node);
 uint32_t substitute_choose(const struct groups *g, const struct raft_config *c); /* 0: no node fits */
 
-/* shard_guard.c, for a leader */
+/* shard_guard.c; all but the first are for a leader */
+void shard_guard_note_effects(struct replica *r, const struct machine_effects *effects);
 bool shard_guard_ready(struct replica *r); /* whether the marks were read in the present configuration */
 bool shard_guard_may_drop(struct replica *r, const struct raft_replica *leaving); /* without a replacement */
 /* The joint configuration, once it is ready. */

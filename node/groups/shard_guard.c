@@ -4,6 +4,7 @@
 
 #include "node/base/container.h"
 #include "node/groups/internal.h"
+#include "node/groups/slots.h"
 #include "node/machine/marks.h"
 
 /* ---- the arc's marks ---- */
@@ -18,6 +19,7 @@ static void note_marks(struct replica *r, uint8_t k) {
         m->marks_k = k;
         m->whole_at = status.commit;
         m->whole = 0;
+        m->decoding_requested = false;
     }
 }
 
@@ -112,6 +114,22 @@ static bool needs_decoding(const struct replica *r, const struct raft_config *c,
     return r->move.marks_k > shard_k(voters) && !is_destroyed(r, leaving);
 }
 
+static void request_decoding(struct replica *r) {
+    const struct groups_hooks *hooks = &r->groups->params.hooks;
+    if (!r->move.decoding_requested && hooks->must_decode) {
+        hooks->must_decode(hooks->ctx, r->group);
+    }
+    r->move.decoding_requested = true;
+}
+
+/* Every replica notes this, because a new leader would find no marks and could not tell that they were just removed. */
+void shard_guard_note_effects(struct replica *r, const struct machine_effects *effects) {
+    for (size_t i = 0; i < effects->count; i++) {
+        r->decoding = r->decoding || effects->items[i].kind == EFFECT_CHUNK_UNMARKED;
+    }
+    r->decoding = r->decoding && groups_placed_k(r->groups, r->group) < groups_code_k(raft_config(r->raft));
+}
+
 /* Decoding may take long or run out of space. It therefore happens before the joint configuration, in which the group
  * could not replace a failed voter. */
 bool shard_guard_may_drop(struct replica *r, const struct raft_replica *leaving) {
@@ -120,10 +138,10 @@ bool shard_guard_may_drop(struct replica *r, const struct raft_replica *leaving)
         return false;
     }
     if (needs_decoding(r, c, leaving)) {
-        r->move.decoding = true;
+        request_decoding(r);
         return false;
     }
-    for (uint32_t i = 0; r->move.decoding && i < c->count; i++) {
+    for (uint32_t i = 0; r->decoding && i < c->count; i++) {
         const struct raft_replica *row = &c->replicas[i];
         if (row->id != leaving->id && !is_given_up(r, row) && lacking_at(r->groups, row->node, r->group)) {
             return false;

@@ -101,7 +101,8 @@ bool peers_reaches(const struct peers *p, uint32_t node) {
 }
 
 bool reach_may_pass(enum peer_op op) {
-    return op == OP_PROPOSE || op == OP_QUERY || op == OP_CHUNK_PUT || op == OP_CHUNK_GET || op == OP_CHUNK_SIZES;
+    return op == OP_PROPOSE || op == OP_QUERY || op == OP_CHUNK_PUT || op == OP_CHUNK_GET || op == OP_CHUNK_SIZES ||
+           op == OP_CHUNK_COPIES || op == OP_POLICY_CHANGED || op == OP_CODED_BUCKET;
 }
 
 /* Any of those who can, so that none has to do it for all. */

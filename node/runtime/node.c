@@ -127,8 +127,8 @@ static void on_request(void *ctx, struct peers_call *call, enum peer_op op, cons
     }
     if (op == OP_TELEMETRY) {
         service_serve_telemetry(service_node(n->service), call, body, size);
-    } else if (op == OP_POLICY_CHANGED) {
-        files_serve_policy_changed(n->files, call);
+    } else if (op == OP_POLICY_CHANGED || op == OP_CODED_BUCKET) {
+        files_serve_notice(n->files, call, op);
     } else if (!roster_request(n->roster, call, op, body, size) && !chunks_request(n->chunks, call, op, body, size)) {
         groups_request(n->groups, call, op, body, size);
     }
@@ -254,6 +254,11 @@ static void on_leader(void *ctx, uint32_t group, bool leading) {
     files_leader(n->files, group, leading);
     spaces_leader(n->spaces, group, leading);
     boot_check_ready(n);
+}
+
+static void on_must_decode(void *ctx, uint32_t group) {
+    struct node *n = ctx;
+    files_must_decode(n->files, group);
 }
 
 static bool on_complete(void *ctx, uint32_t group, uint64_t index) {
@@ -432,6 +437,7 @@ static int make_parts(struct node *n) {
                                          .installed = on_installed,
                                          .removed = on_removed,
                                          .leader = on_leader,
+                                         .must_decode = on_must_decode,
                                          .complete = on_complete,
                                          .lacking = on_lacking,
                                          .renewed = on_renewed,
@@ -463,6 +469,7 @@ static int make_parts(struct node *n) {
                               .groups = n->groups,
                               .chunks = n->chunks,
                               .txns = n->txns,
+                              .metrics = &n->metrics,
                               .tuning = np->tuning.files};
     rc = rc ? rc : files_new(&fp, &n->files);
     struct spaces_params sp = {

@@ -181,7 +181,9 @@ struct peer_farewell {
     X(FACTS, nothing, bytes, "a list of facts about the receiver, as in STATUS_DETAILS_REPLY")                         \
     X(TELEMETRY, bytes, bytes, "the frame of a client's ACTIVITY or NODE_METRICS, and the frame of its response")      \
     X(CHUNK_SIZES, bytes, bytes, "digests (32), each with a size (4); the bytes (8) that the receiver holds for them") \
-    X(POLICY_CHANGED, nothing, nothing, "the storage policy of some bucket has changed, so leaders should apply it")
+    X(POLICY_CHANGED, nothing, nothing, "the storage policy of some bucket has changed, so leaders should apply it")   \
+    X(CHUNK_COPIES, bytes, nothing, "digests (32); bulk lane; NOT_FOUND: the receiver lacks a full copy of one")       \
+    X(CODED_BUCKET, nothing, nothing, "some bucket is coded, so leaders should keep looking for chunks to convert")
 
 enum peer_op {
 #define PEER_OP_ENUM(id, asks, answers, about) OP_##id,

@@ -312,7 +312,8 @@ bool stage_draw_policies(struct stage *t, bool last, struct user_result *answer)
         if (!stage_ask(t, stage_next(t, 0), &q, answer)) {
             return false;
         }
-        if (answer->status != 0 && (answer->status != ERR_VERSION || !t->swarm.mixed)) {
+        const bool cannot_decode = answer->status == ERR_NO_SPACE && t->swarm.low_on_disk;
+        if (answer->status != 0 && !cannot_decode && (answer->status != ERR_VERSION || !t->swarm.mixed)) {
             return stage_fail(t, "cannot set a storage policy: %s: %.80s", err_name(answer->status), answer->message);
         }
         storage_record(&t->swarm, &q, answer->status);

@@ -1,4 +1,5 @@
 /* Scenarios about writing, converting and sharing erasure-coded chunks. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -80,7 +81,10 @@ void scenario_coded_full_disk(struct script *s) {
     for (uint32_t i = 0; i < FILES; i++) {
         coded_await(&files[i], all_shards, "converting on full disks");
     }
+    fill_all(d, false);
+    drill_pass(d, 3000);
     coded_set_class(d, STORAGE_REPLICATED, 0);
+    fill_all(d, true); /* after the check of free space, and before the first chunk is decoded */
     for (uint32_t node = 1; node <= NODES; node++) {
         sim_disk_fill(drill_host(d, node), NO_REUSE_BYTES);
     }
@@ -120,6 +124,86 @@ void scenario_coded_shared(struct script *s) {
     drill_await(d, copied);
     script_expect(s, copied->heard && copied->result.status == 0, "a coded file cannot be copied");
     coded_await(&f, all_copies, "after a copy into a replicated bucket");
+    drill_end(d);
+}
+
+static int run_aside(struct drill *d, enum user_kind kind, const char *name, const char *other) {
+    struct user_request request = {.kind = kind, .now = true};
+    struct drill_aside *call = drill_alloc(d, sizeof(*call));
+    if (d->script->failed) {
+        return 0;
+    }
+    snprintf(request.name, sizeof(request.name), "%s", name);
+    snprintf(request.after, sizeof(request.after), "%s", other);
+    drill_aside(d, 2, &request, call);
+    drill_await(d, call);
+    return call->heard ? call->result.status : ERR_TIMEOUT;
+}
+
+static void expect_decoded(const struct coded_file *f, enum user_kind kind, const char *name, const char *other) {
+    struct drill *d = f->drill;
+    coded_await(f, all_shards, "before a copy");
+    int rc = run_aside(d, kind, name, other);
+    script_expect(d->script, rc == 0, "'%s', '%s': %s", name, other, err_name(rc));
+    script_expect(d->script, coded_count(f).copies >= 2, "'%s', '%s': acknowledged without full copies on a majority",
+                  name, other);
+}
+
+void scenario_coded_copy(struct script *s) {
+    struct drill *d = coded_drill(s, NODES, NODES);
+    const struct coded_file f = coded_put_shards(d, NODES);
+    const char *source = s->failed ? "" : f.put->request.name;
+    fill_all(d, true);
+    for (uint32_t attempt = 0; attempt < 2; attempt++) { /* The second one finds shards, but no mark. */
+        int rc = run_aside(d, USER_COPY, source, "whole/refused");
+        script_expect(s, rc == ERR_NO_SPACE, "a copy whose full copies do not fit gets %s", err_name(rc));
+    }
+    script_arose(s, coded_metrics(d).disk_refusals[DISK_CHUNKS] > 0, "the replicas refuse the full copies");
+    fill_all(d, false);
+    drill_pass(d, CODED_PASSES_MS);
+    expect_decoded(&f, USER_COPY, source, "whole/copy");
+    script_expect(s, run_aside(d, USER_REMOVE, "whole/copy", "") == 0, "a removal fails");
+    expect_decoded(&f, USER_COMPOSE, "whole/composed", source);
+    script_expect(s, run_aside(d, USER_REMOVE, "whole/composed", "") == 0, "a removal fails");
+    coded_await(&f, all_shards, "after the copies are removed");
+    script_expect(s, run_aside(d, USER_COPY, source, CODED_BUCKET "/moved") == 0 && coded_count(&f).copies == 0,
+                  "a copy within a coded bucket fails or decodes");
+    drill_crash(d, 3, SIM_CRASH_POWER);
+    expect_decoded(&f, USER_MOVE, CODED_BUCKET "/moved", "whole/moved");
+    drill_start(d, 3);
+    coded_await(&f, all_copies, "after the third node has returned");
+    const uint64_t spared = coded_metrics(d).chunks_spared_bytes;
+    script_expect(s, run_aside(d, USER_COPY, "whole/moved", "other/copy") == 0, "a copy of full copies fails");
+    script_expect(s, coded_metrics(d).chunks_spared_bytes < spared + CODED_FILE_SIZE, "a copy rewrites full copies");
+    drill_end(d);
+}
+
+static void expect_no_walks(struct drill *d, const char *when) {
+    const uint64_t before = coded_metrics(d).conversion_references;
+    drill_pass(d, CODED_PASSES_MS);
+    script_expect(d->script, coded_metrics(d).conversion_references == before, "leaders walk references %s", when);
+}
+
+/* The restart makes every node forget the change of the policy, before any chunk is old enough for a mark. */
+void scenario_coded_idle(struct script *s) {
+    struct drill *d = coded_drill(s, NODES, NODES);
+    struct coded_file f = coded_put(d);
+    expect_no_walks(d, "although no bucket was ever coded");
+    coded_set_class(d, STORAGE_CODED, 2 * CODED_PASSES_MS);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        drill_crash(d, node, SIM_CRASH_POWER);
+        drill_start(d, node);
+    }
+    script_arose(s, coded_count(&f).shards == 0, "all nodes restart before the conversion");
+    coded_await(&f, all_shards, "after all nodes have restarted");
+    coded_set_class(d, STORAGE_REPLICATED, 0);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        drill_crash(d, node, SIM_CRASH_POWER);
+        drill_start(d, node);
+    }
+    coded_await(&f, all_copies, "after all nodes have missed the reversal");
+    drill_pass(d, CODED_PASSES_MS);
+    expect_no_walks(d, "after the last chunk was decoded");
     drill_end(d);
 }
 

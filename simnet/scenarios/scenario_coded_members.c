@@ -12,7 +12,8 @@
 #include "simnet/swarm/holdings.h"
 
 #define CHANGE_MS 60000
-#define BATCH_HANG_MS 8000 /* less than makes a node stop its pings */
+#define BATCH_HANG_MS 8000      /* less than makes a node stop its pings */
+#define DECODING_STARTS_MS 5000 /* half of the time between two walks */
 #define RACING_PUTS 12
 #define LARGE_FILE_SIZE ((uint64_t)15 << 20)
 #define SMALL_CAPACITY ((uint64_t)16 << 20) /* enough for half of the large file, but not for all of it */
@@ -154,6 +155,65 @@ void scenario_coded_drain(struct script *s) {
     script_expect(s, drill_until(d, CHANGE_MS, has_left, swarm_node(&d->stage.swarm, 3)), "the drain does not end");
     struct coded_count count = coded_count(&f);
     script_expect(s, count.copies == 2, "a drain to two nodes leaves %" PRIu32 " full copies", count.copies);
+    drill_end(d);
+}
+
+void scenario_coded_reversal(struct script *s) {
+    const struct storage_policy replicated = {.storage_class = STORAGE_REPLICATED};
+    struct drill *d = coded_drill(s, 3, 3);
+    struct coded_file f = coded_put_shards(d, 3);
+    script_expect(s, drill_put(d, 1, CODED_BUCKET "/large", LARGE_FILE_SIZE) == 0, "a large put fails");
+    set_capacities(d, SMALL_CAPACITY);
+    int rc = drill_storage(d, 3, CODED_BUCKET, &replicated);
+    script_expect(s, rc == ERR_NO_SPACE, "a reversal that exceeds the capacity of other nodes gets %s", err_name(rc));
+    script_expect(s, drill_storage(d, 3, "other", &replicated) == 0, "a bucket without coded data is refused");
+    set_capacities(d, d->stage.swarm.capacity);
+    coded_fill_disk(d, 2, true);
+    drill_pass(d, 3000);
+    rc = drill_storage(d, 3, CODED_BUCKET, &replicated);
+    script_expect(s, rc == ERR_NO_SPACE, "a reversal while a disk is full gets %s", err_name(rc));
+    coded_fill_disk(d, 2, false);
+    drill_pass(d, CODED_PASSES_MS);
+    coded_await(&f, (struct coded_count){.shards = 3}, "after the refusals");
+    script_expect(s, coded_metrics(d).chunks_repaired == 0, "a refused reversal decodes chunks");
+    coded_set_class(d, STORAGE_REPLICATED, 0);
+    coded_await(&f, (struct coded_count){.copies = 3}, "after a reversal that fits");
+    drill_end(d);
+}
+
+/* Returns just after a periodic walk, so that the next one is a whole period away. */
+static void await_walk(struct drill *d) {
+    const uint64_t before = coded_metrics(d).conversion_references;
+    for (uint64_t ms = 0; ms < CODED_PASSES_MS && coded_metrics(d).conversion_references == before; ms += 100) {
+        drill_pass(d, 100);
+    }
+}
+
+/* Four voters have k = 3 and three have k = 2. One of the three cannot fetch its full copy. */
+void scenario_coded_new_leader(struct script *s) {
+    struct drill *d = coded_drill(s, 4, 4);
+    struct coded_file f = coded_put_shards(d, 4);
+    const uint32_t victim = placed_host(d, 3);
+    drill_pass(d, CODED_PASSES_MS); /* until the file's reference is confirmed */
+    coded_lose_chunks(d, victim);
+    coded_throttle(d, victim, true);
+    drill_start(d, victim);
+    drill_pass(d, 15000);
+    await_walk(d);
+    const uint32_t leader = drill_leader(d, CODED_GROUP);
+    script_expect(s, drill_replicas(d, leader, 3) == 0, "the replica count cannot be lowered");
+    drill_pass(d, DECODING_STARTS_MS);
+    script_expect(s, coded_metrics(d).chunks_coded == 0, "decoding waits for the next periodic walk");
+    drill_crash(d, leader, SIM_CRASH_POWER);
+    drill_pass(d, 3000);
+    script_arose(s, drill_leader(d, CODED_GROUP) != leader, "another voter leads");
+    drill_start(d, leader);
+    drill_pass(d, 15000);
+    script_arose(s, holdings_form(&d->stage.swarm, victim, &f.digest) == HOLDING_NONE, "a voter has yet to decode");
+    script_expect(s, !is_joint(&f) && drill_info(d, victim, CODED_GROUP).config.count == 4,
+                  "a new leader shrinks the group before the voters that stay have decoded");
+    coded_throttle(d, victim, false);
+    coded_await(&f, (struct coded_count){.shards = 3}, "with three replicas");
     drill_end(d);
 }
 

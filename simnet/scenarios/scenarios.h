@@ -341,6 +341,8 @@
     X(coded_mark, "coded-mark", "a conversion while a reachable voter lacks the chunk")                               \
     X(coded_full_disk, "coded-full-disk", "a conversion on full disks, and its reversal")                             \
     X(coded_shared, "coded-shared", "a put and a copy of coded content into a replicated bucket")                     \
+    X(coded_copy, "coded-copy", "cp, mv and compose of shards into a replicated bucket, with and without free space") \
+    X(coded_idle, "coded-idle", "leaders walk their references only while something is coded")                        \
     X(coded_late_swap, "coded-late-swap", "a copy that could become a shard after another voter has lost its disk")   \
     X(coded_wrong_shard, "coded-wrong-shard", "a peer's shard with a valid checksum, for a node with an intact one")  \
     X(joint_batch, "joint-batch", "I6, a reference that a voter applies in one batch with a joint configuration")     \
@@ -348,6 +350,8 @@
     X(coded_shrink, "coded-shrink", "five voters become four while one that stays lacks its shard")                   \
     X(coded_replicas, "coded-replicas", "replica counts of 5, 3, 2 and 5 with coded data")                            \
     X(coded_drain, "coded-drain", "a drain from three nodes to two, without and with space to decode")                \
+    X(coded_reversal, "coded-reversal", "a bucket returns to full copies, without and with space to decode")          \
+    X(coded_new_leader, "coded-new-leader", "the leader changes while a group decodes in order to shrink")            \
     X(coded_lost_node, "coded-lost-node", "one of three nodes is lost, without and with space to decode")             \
     X(coded_may_stop, "coded-may-stop", "ok-to-stop and remove with a quorum of voters but too few shards")
 

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Erasure-coded files on three nodes take 1.5 times their size. They survive the loss of a disk and, after the repair, of
-# another. Meanwhile `status` counts shards, and a drain needs the space to decode them.
+# another. Meanwhile `status` counts shards, and a drain or a reversal needs the space to decode them.
 . "$(dirname "$0")/lib.sh"
 
 MIB=1048576
@@ -42,6 +42,7 @@ wait_for 60 "a node may stop" shoal 1 ok-to-stop 3 >/dev/null
 shoal 1 set 2 capacity=34MiB >/dev/null || fail "a capacity cannot be set"
 wait_for 30 "the capacity is known" status_is 1 ".members[1].capacity == $((34 * MIB)) and .members[1].used > $((16 * MIB))"
 refused 1 'must first be decoded' "a drain to two nodes without the space to decode" shoal 1 drain 3
+refused 1 'decoding needs about .* MiB on node 2' "a reversal without the space" shoal 1 bucket set cold class=replicated
 shoal 1 set 2 capacity=all >/dev/null || fail "a capacity cannot be set"
 
 lose_disk 3 1
@@ -58,3 +59,9 @@ check_disk_use 4
 
 lose_disk 1 4
 must_be_same 2 cold/file "$work/file"
+
+expect 0 "a copy into a replicated bucket" shoal 2 cp cold/file warm/file
+stored=$(shoal 2 du --json --stored warm/ 2>/dev/null | jq '.[-1].stored_size')
+[ "$stored" -ge $((2 * CHUNKS * MIB)) ] || fail "the copy was acknowledged with only $stored bytes on two nodes"
+must_be_same 4 warm/file "$work/file"
+ok "a copy into a replicated bucket has full copies on a majority when it is acknowledged"

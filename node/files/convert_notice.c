@@ -1,0 +1,73 @@
+/* Notifies all nodes that leaders may have chunks to convert. Only the groups of a bucket's shards know its policy, and
+ * a leader does not walk its references without a notice or a mark (convert.c).
+ *
+ * A change of a policy is sent once. As long as a bucket is coded, the leader of its first shard also sends a notice
+ * in every period, which covers lost notices, restarts and new nodes. */
+#include "node/files/internal.h"
+
+#define NOTICE_GROUPS_MAX 4
+#define NOTICE_PAUSE_MS 20
+
+static void notice_sent(void *ctx, int status, const uint8_t *body, size_t size) {
+    (void)ctx;
+    (void)status;
+    (void)body;
+    (void)size;
+}
+
+void convert_notice_send(struct files *f, enum peer_op op) {
+    struct buf empty;
+    CHECK(op == OP_POLICY_CHANGED || op == OP_CODED_BUCKET);
+    buf_init(&empty, PEER_BODY_MAX);
+    for (uint32_t node = 1; node <= MEMBERS_MAX; node++) {
+        if (peers_reaches(f->params.peers, node)) {
+            peers_request(f->params.peers, node, LANE_CONTROL, op, &empty, CHUNKS_ATTEMPT_MS, notice_sent, NULL);
+        }
+    }
+}
+
+/* One notice stands for all buckets, so the other groups of this node are skipped for half a period. */
+static bool is_notice_due(void *ctx, uint32_t group) {
+    const struct files *f = ctx;
+    (void)group;
+    return clock_now_ms(f->params.clock) >= f->notice_due_ms &&
+           groups_has_feature(f->params.groups, FEATURE_CODED_CHUNKS);
+}
+
+static void ask(void *ctx, const struct duty_page *p, struct query *out) {
+    (void)ctx;
+    out->kind = QUERY_BUCKETS;
+    out->name = p->name;
+    out->shard = (uint32_t)p->position;
+}
+
+static int read_row(void *ctx, struct duty_page *p) {
+    struct files *f = ctx;
+    struct bucket_row row;
+    int rc = page_bucket_next(&p->rows, &row);
+    if (rc) {
+        return rc;
+    }
+    p->name = (struct name){.bucket_size = row.bucket_size};
+    memcpy(p->name.bucket, row.bucket, row.bucket_size);
+    p->position = row.shard;
+    if (row.shard == 0 && row.storage.storage_class == STORAGE_CODED && is_notice_due(f, p->group)) {
+        f->notice_due_ms = clock_now_ms(f->params.clock) + f->params.tuning.convert_every_ms / 2;
+        convert_notice_send(f, OP_CODED_BUCKET);
+    }
+    return 0;
+}
+
+int convert_notice_new(struct files *f) {
+    const struct duty_params params = {.groups = f->params.groups,
+                                       .pages_max = NOTICE_GROUPS_MAX,
+                                       .commands_max = 1,
+                                       .pause_ms = NOTICE_PAUSE_MS,
+                                       .retry_ms = f->params.tuning.convert_every_ms,
+                                       .every_ms = f->params.tuning.convert_every_ms,
+                                       .wanted = is_notice_due,
+                                       .ask = ask,
+                                       .row = read_row,
+                                       .ctx = f};
+    return duty_new(&params, &f->convert_notice);
+}
