@@ -72,7 +72,7 @@ static const char *subject_of(const struct client_call *call, char out[SUBJECT_S
 
 /* Release 0.1.0 closes the connection for a request that it does not know. */
 static bool is_unknown_to_node(const struct client_call *call) {
-    return call->opened && call->kind >= CLIENT_HELLO && call->op.client->nodes[call->channel.node].plain;
+    return call->opened && call->kind >= CLIENT_HELLO && call->channel.plain;
 }
 
 /* A group records its own refusals under the key, so they also hold for an earlier attempt that arrives late. A node's
@@ -405,7 +405,7 @@ const struct client_message *client_call_refusal(const struct client_op *op) {
 }
 
 bool client_call_is_plain(const struct client_op *op) {
-    return op->client->nodes[((const struct client_call *)op)->channel.node].plain;
+    return ((const struct client_call *)op)->channel.plain;
 }
 
 bool client_call_needs_restart(const struct client_op *op) {

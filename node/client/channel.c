@@ -41,6 +41,7 @@ int client_channel_attach(struct client_channel *ch) {
     }
     ch->conn = conn;
     ch->node = conn->node;
+    ch->plain = conn->plain;
     ch->state = CHANNEL_WAITING;
     ch->active_ms = conn->client->now_ms;
     TAILQ_INSERT_TAIL(&conn->waiting, ch, waiting_link);

@@ -207,9 +207,9 @@ static bool may_fall_back(const struct client_conn *conn) {
     return !conn->client->nodes[conn->node].endpoint.remote && !conn->client->acts;
 }
 
-/* Release 0.2.0 refuses MULTIPLEX, and release 0.1.0 closes the connection. The waiting channels attach again. */
-static void fall_back_to_plain(struct client_conn *conn) {
-    conn->client->nodes[conn->node].plain = true;
+/* Closes the connection. Its waiting channels attach again, to a plain connection if `plain`. */
+static void reconnect(struct client_conn *conn, bool plain) {
+    conn->client->nodes[conn->node].plain_until_ms = plain ? conn->client->now_ms + CLIENT_PLAIN_MS : 0;
     while (!TAILQ_EMPTY(&conn->waiting)) {
         struct client_channel *ch = TAILQ_FIRST(&conn->waiting);
         client_conn_remove_channel(ch);
@@ -219,15 +219,26 @@ static void fall_back_to_plain(struct client_conn *conn) {
     client_conn_fail(conn, ERR_VERSION, NULL);
 }
 
+/* Release 0.1.0 closes the connection for MULTIPLEX, but so does a node of any release that stops at that moment. Only
+ * the former does it twice in a row. */
+static void negotiation_closed(struct client_conn *conn) {
+    struct client_node *node = &conn->client->nodes[conn->node];
+    bool is_second = node->closed_negotiation;
+    node->closed_negotiation = !is_second;
+    reconnect(conn, is_second);
+}
+
+/* Release 0.2.0 refuses MULTIPLEX with ERR_VERSION. */
 static int finish_negotiation(struct client_conn *conn, const struct client_message *m) {
     if (m->kind != CLIENT_RESULT || !err_known(m->u.result.status)) {
         return ERR_PROTOCOL;
     }
+    conn->client->nodes[conn->node].closed_negotiation = false;
     if (m->u.result.status == 0) {
         conn->sends_chunks = m->u.result.size >= SOCKET_PROTOCOL_CHUNKS;
         become_ready(conn);
-    } else if (may_fall_back(conn)) {
-        fall_back_to_plain(conn);
+    } else if (m->u.result.status == ERR_VERSION && may_fall_back(conn)) {
+        reconnect(conn, true);
     } else {
         char message[CLIENT_MESSAGE_MAX + 1] = "";
         size_t size = m->u.result.message.size;
@@ -317,7 +328,7 @@ static void socket_sent(struct client_conn *conn, size_t size) {
 static void socket_failed(struct client_conn *conn, int status, const char *message) {
     CHECK(status < 0);
     if (conn->state == CLIENT_CONN_NEGOTIATING && may_fall_back(conn)) {
-        fall_back_to_plain(conn);
+        negotiation_closed(conn);
     } else if (conn->session) {
         client_session_closed(conn, status, message);
     } else {
@@ -410,9 +421,15 @@ void client_conn_set_socket(struct client_conn *conn, void *socket) {
 
 /* ---- lifetime --------------------------------------------------------------------------------------------------- */
 
+static bool uses_plain(const struct client *c) {
+    return c->now_ms < c->nodes[c->current].plain_until_ms;
+}
+
 static bool takes_channel(const struct client_conn *conn) {
+    const struct client *c = conn->client;
     bool is_idle = conn->open_count == 0 && TAILQ_EMPTY(&conn->waiting);
-    return conn->node == conn->client->current && conn->state != CLIENT_CONN_CLOSING && (!conn->plain || is_idle);
+    return conn->node == c->current && conn->state != CLIENT_CONN_CLOSING &&
+           (!conn->plain || (is_idle && uses_plain(c)));
 }
 
 struct client_conn *client_conn_find(struct client *c) {
@@ -429,7 +446,7 @@ struct client_conn *client_conn_find(struct client *c) {
     }
     *conn = (struct client_conn){.client = c,
                                  .node = c->current,
-                                 .plain = c->nodes[c->current].plain,
+                                 .plain = uses_plain(c),
                                  .reads = true,
                                  .driver_reads = true,
                                  .timer.fire = liveness_due};

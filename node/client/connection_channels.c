@@ -74,7 +74,8 @@ void client_avoid_node(struct client *c, uint32_t node) {
 /* A node that was restarted may run a newer release, so the next connection negotiates again. */
 void client_conn_fail(struct client_conn *conn, int status, const char *message) {
     if (conn->state == CLIENT_CONN_CONNECTING) {
-        conn->client->nodes[conn->node].plain = false;
+        conn->client->nodes[conn->node].plain_until_ms = 0;
+        conn->client->nodes[conn->node].closed_negotiation = false;
     }
     conn->state = CLIENT_CONN_CLOSING;
     client_conn_mark_output(conn);

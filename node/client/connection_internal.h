@@ -4,11 +4,14 @@
  *                                  └──────── plain ────────▲          ▲ from every state
  *
  * One connection carries all channels to a node (node/wire/multiplex.h). A node of an older release refuses that. Each
- * channel then gets a plain connection, which is reused when its request has ended. */
+ * channel then gets a plain connection, which is reused when its request has ended. The client negotiates again after
+ * CLIENT_PLAIN_MS, because the node may have been upgraded. */
 #ifndef SHOAL_CLIENT_CONNECTION_INTERNAL_H
 #define SHOAL_CLIENT_CONNECTION_INTERNAL_H
 
 #include "node/client/frames_internal.h"
+
+#define CLIENT_PLAIN_MS 30000
 
 enum client_channel_state {
     CHANNEL_DETACHED, /* it may be attached */
@@ -22,6 +25,7 @@ struct client_channel {
     enum client_channel_state state;
     struct client_conn *conn; /* while it is waiting or open */
     uint32_t node;            /* of its last attachment */
+    bool plain;               /* that attachment was to a plain connection */
     int status;               /* of the connection's failure */
     char *message;            /* about that failure; may be NULL */
     uint64_t id;

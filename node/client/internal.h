@@ -11,7 +11,8 @@ struct client_call;
 
 struct client_node {
     struct client_endpoint endpoint;
-    bool plain; /* its release carries one request at a time on a connection */
+    uint64_t plain_until_ms; /* until then it counts as a release that carries one request at a time on a connection */
+    bool closed_negotiation; /* it closed the last connection without a response to MULTIPLEX */
 };
 
 struct client {

@@ -33,6 +33,7 @@ struct sim_driver {
     uint64_t suspended_until_us;
     struct prng prng;
     uint32_t cut_chance, cuts_left;
+    bool cut_negotiation; /* the last read was the first of its connection, and was cut */
     bool running, freed;
     LIST_HEAD(, driver_socket) sockets;
     LIST_ENTRY(sim_driver) link;
@@ -159,9 +160,12 @@ static void socket_send(struct sim_driver *d, struct driver_socket *k, const uin
     step(d, (struct client_event){.kind = CLIENT_EVENT_SENT, .conn = k->conn, .size = size});
 }
 
-/* The first read is spared, because a client takes a failed negotiation for an old node. */
+/* Two negotiations in a row are never cut, because that is how a client recognizes release 0.1.0. */
 static void socket_maybe_cut(struct sim_driver *d, struct driver_socket *k) {
-    if (k->has_received && d->cuts_left > 0 && prng_chance(&d->prng, d->cut_chance)) {
+    bool negotiates = !k->has_received, is_spared = negotiates && d->cut_negotiation;
+    bool cuts = !is_spared && d->cuts_left > 0 && prng_chance(&d->prng, d->cut_chance);
+    d->cut_negotiation = negotiates && cuts;
+    if (cuts) {
         sim_note(d->sim, "a client's connection breaks");
         d->cuts_left--;
         k->input.size = prng_below(&d->prng, k->input.size);
