@@ -6,7 +6,12 @@
  *
  * A transaction puts all its chunks into one file, its target, and deletes rows wherever they are. It commits the
  * target first, so a crash never deletes a copy without its replacement. It can leave both, in different files. Reads
- * then return one of them, and the next deletion or replacement removes both. */
+ * then return one of them, and the next deletion or replacement removes both.
+ *
+ * A reader must not see the target before its commit and another file after its commit: the chunk would be in neither.
+ * So it takes its snapshots of all files at once, under a lock that the writer passes after it has committed the
+ * target. A reader that comes before that sees no deletion, and one that comes after it sees the new copy. */
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,7 +40,8 @@ struct span_store {
     char path[PATH_SIZE];
     struct store_options options;
     atomic_bool may_grow;
-    atomic_uint count; /* only the writer raises it, after it has filled in the file */
+    atomic_uint count;         /* only the writer raises it, after it has filled in the file */
+    pthread_mutex_t snapshots; /* held while a reader begins */
     struct span_file files[STORE_FILES_MAX];
 };
 
@@ -43,7 +49,8 @@ struct span_txn {
     struct txn base;
     struct span_store *store;
     unsigned target;
-    struct txn *txns[STORE_FILES_MAX]; /* begun when first needed */
+    unsigned count;                    /* of the files when it began */
+    struct txn *txns[STORE_FILES_MAX]; /* a writer begins each when it is first needed */
 };
 
 /* ---- files ---- */
@@ -135,7 +142,7 @@ static struct span_txn *span_txn_of(struct txn *t) {
 }
 
 static unsigned files_of(const struct span_txn *t, enum txn_table table) {
-    return table == TABLE_CHUNKS ? atomic_load(&t->store->count) : 1;
+    return table == TABLE_CHUNKS ? t->count : 1;
 }
 
 static int begin_in(struct span_txn *t, unsigned index) {
@@ -238,6 +245,7 @@ static int commit_in(struct span_txn *t, unsigned index) {
 static int span_txn_commit(struct txn *base) {
     struct span_txn *t = span_txn_of(base);
     int rc = note_result(t, t->target, commit_in(t, t->target));
+    CHECK(pthread_mutex_lock(&t->store->snapshots) == 0 && pthread_mutex_unlock(&t->store->snapshots) == 0);
     for (unsigned i = 0; i < STORE_FILES_MAX && rc == 0; i++) {
         rc = commit_in(t, i);
     }
@@ -286,6 +294,23 @@ static const struct txn_ops span_txn_ops = {
 
 /* ---- the store ---- */
 
+static int begin_reading(struct span_txn *t) {
+    int rc = 0;
+    CHECK(pthread_mutex_lock(&t->store->snapshots) == 0);
+    t->count = atomic_load(&t->store->count);
+    for (unsigned i = 0; i < t->count && rc == 0; i++) {
+        rc = begin_in(t, i);
+    }
+    CHECK(pthread_mutex_unlock(&t->store->snapshots) == 0);
+    return rc;
+}
+
+static int begin_writing(struct span_txn *t) {
+    t->target = choose_target(t->store);
+    t->count = atomic_load(&t->store->count);
+    return begin_in(t, 0);
+}
+
 static int span_begin(struct store *base, bool write, struct txn **ret_txn) {
     struct span_store *s = (struct span_store *)base;
     struct span_txn *t = calloc(1, sizeof(*t));
@@ -294,10 +319,9 @@ static int span_begin(struct store *base, bool write, struct txn **ret_txn) {
     }
     t->base = (struct txn){.ops = &span_txn_ops, .write = write};
     t->store = s;
-    t->target = write ? choose_target(s) : 0;
-    int rc = begin_in(t, 0);
+    int rc = write ? begin_writing(t) : begin_reading(t);
     if (rc != 0) {
-        free(t);
+        span_txn_abort(&t->base);
         return rc;
     }
     *ret_txn = &t->base;
@@ -360,6 +384,7 @@ static bool span_in_place(const struct store *base) {
 
 static void span_close(struct store *base) {
     for_each(base, store_close);
+    CHECK(pthread_mutex_destroy(&((struct span_store *)base)->snapshots) == 0);
     free(base);
 }
 
@@ -427,6 +452,7 @@ int store_open_span(const struct store_options *options, struct store_report *re
         return ERR_NOMEM;
     }
     s->base.ops = &span_ops;
+    CHECK(pthread_mutex_init(&s->snapshots, NULL) == 0);
     s->options = *options;
     s->options.path = s->path;
     int rc = (size_t)snprintf(s->path, sizeof(s->path), "%s", options->path) < sizeof(s->path) ? 0 : ERR_INVALID;

@@ -214,6 +214,24 @@ static void test_a_replacement_may_go_to_another_file(void **state) {
     expect_held(f, CHUNK_SHARD);
 }
 
+static void test_a_reader_finds_a_chunk_that_moves_to_an_earlier_file(void **state) {
+    struct forms *f = *state;
+    fill_first_file(f);
+    replace(f, CHUNK_WHOLE);
+    for (struct digest d = {{100}}; d.bytes[0] < 105; d.bytes[0]++) {
+        assert_int_equal(chunk_del(f->txn, &d), 0);
+    }
+    commit(f);
+    struct txn *reader = begin(f->store, false);
+    replace(f, CHUNK_SHARD);
+    assert_int_equal(store_commit(f->txn), 0);
+    f->txn = reader;
+    expect_held(f, CHUNK_WHOLE);
+    store_abort(reader);
+    f->txn = begin(f->store, false);
+    expect_held(f, CHUNK_SHARD);
+}
+
 static int syncs_left = -1; /* before one fails */
 
 /* LMDB calls this one instead of the C library's. */
@@ -312,6 +330,7 @@ int main(void) {
         TEST(test_a_whole_copy_repairs_a_wrong_frame),
         TEST(test_the_format_rises_with_the_first_new_form),
         TEST(test_a_replacement_may_go_to_another_file),
+        TEST(test_a_reader_finds_a_chunk_that_moves_to_an_earlier_file),
         TEST(test_a_crash_between_two_files_leaves_a_copy),
         TEST(test_a_second_file_does_not_lower_the_format),
         TEST(test_a_frame_must_save_an_eighth),
