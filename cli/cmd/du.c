@@ -19,6 +19,7 @@ struct sum {
 struct du {
     const char *prefix;
     bool json, any;
+    bool found;               /* a name starts with the prefix */
     struct stored_sum stored; /* it has a handle only with --stored */
     int exit_code;
     char folder[SHOAL_NAME_MAX]; /* which is being added up */
@@ -68,6 +69,7 @@ static bool add(void *ctx, const struct shoal_file *e) {
         memcpy(du->folder, e->name, size);
         du->folder_size = size;
     }
+    du->found = true;
     du->now.files += !is_directory;
     du->now.bytes += e->size;
     du->all.files += !is_directory;
@@ -87,6 +89,10 @@ static int list_folders(const struct cli_args *args, struct du *du) {
     end_folder(du);
     if (du->exit_code != CLI_DONE) {
         return du->exit_code;
+    }
+    /* Without --stored, released scripts expect zeros and status 0. */
+    if (du->stored.shoal && !du->found && du->prefix[0] != '\0') {
+        return names_complain_of_empty_folder("du", du->prefix);
     }
     print(du, du->prefix, strlen(du->prefix), &du->all);
     fputs(du->json ? "]\n" : "", stdout);
@@ -140,6 +146,8 @@ const struct cli_command command_du = {
              "\n"
              "Prints the total size and the number of files of each folder that starts with PREFIX, and then of\n"
              "all names that start with PREFIX (see 'shoal ls'). Kept versions are not counted, and replicas\n"
-             "only in the stored size. Content that files share counts for each of them.\n",
+             "only in the stored size. Content that files share counts for each of them.\n"
+             "\n"
+             "If no name starts with PREFIX, du prints zeros; with --stored it fails with status 3.\n",
     .run = du_run,
 };

@@ -69,6 +69,10 @@ for node in 1 2 3; do
 done
 [ "$(shoal 2 bucket --json --stored stat cold | jq .stored_size)" = $((2 * WHOLE + packed)) ] || fail "bucket stat --stored"
 [ "$(shoal 2 du --json cold/old/ | jq -c '.[-1] | keys')" = '["files","name","size"]' ] || fail "du has a new field"
+refused 3 "nothing below 'nosuch'" "du --stored of a name that does not exist" shoal 2 du --stored nosuch
+refused 3 "nothing below 'cold/nosuch/'" "and of a folder" shoal 2 du --stored --json cold/nosuch/
+[ ! -s "$work/stdout" ] || fail "du prints a result together with its error"
+expect 0 "plain du keeps its released exit status" shoal 2 du nosuch
 ok "text takes $packed bytes instead of $WHOLE, and random data stays whole"
 
 kill_nodes 3
