@@ -1,15 +1,33 @@
 /* shoal remove: a member that will not come back is a member no more. */
 #include <stdio.h>
 
+#include "cli/lib/shoal_gateway.h"
+#include "cli/status/node_print.h"
 #include "cli/term/command.h"
 #include "cli/term/member_args.h"
 
-enum { OPTION_FORCE = 256, OPTION_KEEP_TICKETS };
+enum { OPTION_FORCE = 256, OPTION_KEEP_TICKETS, OPTION_DRY_RUN };
+
+static int forecast_removal(const struct cli_args *args, const struct cli_member *member, bool force) {
+    struct shoal *s;
+    struct member_reading r = {0};
+    int exit_code = cli_connect(args, NULL, -1, &s);
+    exit_code = exit_code ? exit_code : member_read(args, s, member, &r);
+    exit_code = exit_code ? exit_code : cli_finish(shoal_node_check_remove(s, r.node->number, force));
+    if (exit_code == CLI_DONE) {
+        removal_print_forecast(stdout, r.swarm, r.node, force);
+        putchar('\n');
+        exit_code = cli_finish_output();
+    }
+    shoal_close(s);
+    return exit_code;
+}
 
 static int remove_run(int argc, char **argv) {
     static const struct option options[] = {CLI_LONG_OPTIONS,
                                             {"force", no_argument, NULL, OPTION_FORCE},
                                             {"keep-tickets", no_argument, NULL, OPTION_KEEP_TICKETS},
+                                            {"dry-run", no_argument, NULL, OPTION_DRY_RUN},
                                             {0}};
     struct cli_args args = {.command = &command_remove,
                             .argc = argc,
@@ -18,16 +36,21 @@ static int remove_run(int argc, char **argv) {
                             .long_options = options};
     struct shoal_node_options how = {.size = sizeof(how)};
     uint32_t node;
+    bool dry_run = false;
     for (int option; (option = cli_next(&args)) != CLI_END;) {
         if (option == CLI_STOP) {
             return args.exit;
         }
         how.force |= option == OPTION_FORCE;
         how.keep_tickets |= option == OPTION_KEEP_TICKETS;
+        dry_run |= option == OPTION_DRY_RUN;
     }
     struct cli_member member;
     if (cli_expect_member(&args, 1, 1, &member) == CLI_STOP) {
         return args.exit;
+    }
+    if (dry_run) {
+        return forecast_removal(&args, &member, how.force);
     }
     int exit_code = member_change_once(&args, &member, SHOAL_NODE_REMOVE, &how, &node);
     if (exit_code == CLI_DONE) {
@@ -40,7 +63,8 @@ static int remove_run(int argc, char **argv) {
 const struct cli_command command_remove = {
     .name = "remove",
     .summary = "remove a node that will not come back",
-    .usage = "  shoal remove [-d DIR] [--force] [--keep-tickets] NODE\n\n"
+    .usage = "  shoal remove [-d DIR] [--dry-run] [--force] [--keep-tickets] NODE\n\n"
+             "  --dry-run       Only report the effect of the removal, or fail as the removal would.\n"
              "  --force         Remove the node even if it is running, or if an arc would be left without a\n"
              "                  quorum or with too few shards. The root group, which holds the member table,\n"
              "                  still needs a quorum.\n"

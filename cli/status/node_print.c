@@ -62,12 +62,17 @@ static void print_unreachable(FILE *out, const struct shoal_swarm *swarm, const 
     }
 }
 
+static uint32_t count_remaining(const struct shoal_swarm *swarm, const struct shoal_node *leaving) {
+    uint32_t count = 0;
+    for (size_t i = 0; i < swarm->node_count; i++) {
+        count += swarm->nodes[i] != leaving && swarm->nodes[i]->state == SHOAL_NODE_UP;
+    }
+    return count;
+}
+
 /* If fewer nodes than replicas remain, no node is left to take over the replicas: they are dropped. */
 void drain_print_forecast(FILE *out, const struct shoal_swarm *swarm, const struct shoal_node *leaving) {
-    uint32_t remaining = 0, node = leaving->number, replicas = swarm->replicas;
-    for (size_t i = 0; i < swarm->node_count; i++) {
-        remaining += swarm->nodes[i] != leaving && swarm->nodes[i]->state == SHOAL_NODE_UP;
-    }
+    uint32_t remaining = count_remaining(swarm, leaving), node = leaving->number, replicas = swarm->replicas;
     if (remaining < replicas) {
         fprintf(out, "node %u may drain, but every arc would be left with %u of %u replicas; add a node first", node,
                 remaining, replicas);
@@ -79,4 +84,20 @@ void drain_print_forecast(FILE *out, const struct shoal_swarm *swarm, const stru
                 bytes);
     }
     print_unreachable(out, swarm, leaving);
+}
+
+void removal_print_forecast(FILE *out, const struct shoal_swarm *swarm, const struct shoal_node *leaving, bool force) {
+    uint32_t remaining = count_remaining(swarm, leaving);
+    if (leaving->state == SHOAL_NODE_GONE) {
+        fprintf(out, "node %" PRIu32 " is no longer a member, so nothing would change", leaving->number);
+        return;
+    }
+    fprintf(out, "node %" PRIu32 " would be removed permanently, and ", leaving->number);
+    if (remaining >= swarm->replicas) {
+        fputs("other nodes would rebuild its replicas", out);
+    } else {
+        fprintf(out, "every arc would have %" PRIu32 " of %" PRIu32 " replicas until you add a node", remaining,
+                swarm->replicas);
+    }
+    fputs(force ? "; data that only this node holds would be lost" : "", out);
 }

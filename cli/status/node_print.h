@@ -9,5 +9,7 @@
 void peer_print_json(FILE *out, const struct shoal_peer *p);
 /* Prints the effect of a drain that has passed its dry run, without a newline. `swarm` must include the health. */
 void drain_print_forecast(FILE *out, const struct shoal_swarm *swarm, const struct shoal_node *leaving);
+/* The same for a removal. */
+void removal_print_forecast(FILE *out, const struct shoal_swarm *swarm, const struct shoal_node *leaving, bool force);
 
 #endif

@@ -9,7 +9,7 @@
 
 struct web_node_change {
     uint32_t node;
-    bool dry_run;
+    bool dry_run, removes, force;
     const char *message; /* for a success */
     web_step *describe;  /* optional: sends the result of a safe dry run, from the status in `r->op` */
 };
@@ -94,7 +94,8 @@ void web_route_maintain(struct web_request *r) {
     }
 }
 
-static void describe_drain(struct web_request *r) {
+static void describe_departure(struct web_request *r) {
+    const struct web_node_change *c = r->state;
     const struct shoal_swarm *swarm;
     const struct shoal_node *node = node_of_status(r, &swarm);
     char *text = NULL;
@@ -102,7 +103,11 @@ static void describe_drain(struct web_request *r) {
     if (node) {
         FILE *out = open_memstream(&text, &size);
         CHECK(out);
-        drain_print_forecast(out, swarm, node);
+        if (c->removes) {
+            removal_print_forecast(out, swarm, node, c->force);
+        } else {
+            drain_print_forecast(out, swarm, node);
+        }
         CHECK(fclose(out) == 0);
         send_outcome(r, text, true);
         free(text);
@@ -124,30 +129,8 @@ void web_route_drain(struct web_request *r) {
         return;
     }
     const int action = cancels ? SHOAL_NODE_CANCEL_DRAIN : c->dry_run ? SHOAL_NODE_CHECK_DRAIN : SHOAL_NODE_DRAIN;
-    c->describe = c->dry_run ? describe_drain : NULL;
+    c->describe = c->dry_run ? describe_departure : NULL;
     web_follow(r, shoal_node_change(r->shoal, c->node, action, NULL), change_decided);
-}
-
-static void describe_removal(struct web_request *r) {
-    const struct web_node_change *c = r->state;
-    const struct shoal_swarm *swarm;
-    const struct shoal_node *node = node_of_status(r, &swarm);
-    uint32_t remaining = 0;
-    if (!node) {
-        return;
-    }
-    for (size_t i = 0; i < swarm->node_count; i++) {
-        remaining += swarm->nodes[i] != node && swarm->nodes[i]->state == SHOAL_NODE_UP;
-    }
-    const char *effect = remaining >= swarm->replicas ? "other nodes would rebuild its replicas"
-                                                      : s3_arena_printf(&r->arena,
-                                                                        "every arc would have %" PRIu32 " of %" PRIu32
-                                                                        " replicas until you add a node",
-                                                                        remaining, swarm->replicas);
-    send_outcome(r,
-                 s3_arena_printf(&r->arena, "node %" PRIu32 " would be removed permanently, and %s%s", c->node, effect,
-                                 c->message),
-                 true);
 }
 
 void web_route_remove_node(struct web_request *r) {
@@ -157,8 +140,9 @@ void web_route_remove_node(struct web_request *r) {
         return;
     }
     if (c->dry_run) {
-        c->message = force ? "; data that only this node holds would be lost" : "";
-        c->describe = describe_removal;
+        c->removes = true;
+        c->force = force;
+        c->describe = describe_departure;
         web_follow(r, shoal_node_check_remove(r->shoal, c->node, force), change_decided);
     } else {
         c->message = s3_arena_printf(&r->arena, "node %" PRIu32 " is no longer a member", c->node);

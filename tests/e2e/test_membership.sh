@@ -43,6 +43,12 @@ refused 2 'not a node number or name' "numbers begin at 1" "$SHOAL" remove -d "$
 refused 3 'no node 9' "a node that was never there cannot be drained" "$SHOAL" drain -d "$work/1" 9
 refused 3 'no node 9' "or removed" "$SHOAL" remove -d "$work/1" 9
 refused 1 'is still running.*drain 2.*--force' "a node that is alive is not removed just so" "$SHOAL" remove -d "$work/1" 2
+refused 1 'is still running' "a dry run fails as the removal would" shoal 1 remove --dry-run 2
+refused 3 'no such node' "also for an unknown node" shoal 1 remove --dry-run 9
+expect 0 "a forced dry run" shoal 1 remove --dry-run --force 2
+grep -q '^node 2 would be removed permanently, .*; data that only this node holds would be lost$' "$work/stdout" ||
+    fail "the dry run prints: $(cat "$work/stdout")"
+is_state 1 2 up || fail "a dry run has removed node 2"
 expect 0 "what does not drain stays, too" "$SHOAL" drain -d "$work/1" --cancel 3
 refused 2 'out-after' "a grace period of no time" "$SHOAL" node -d "$work/x" --out-after 1ms
 
@@ -116,6 +122,10 @@ silent_3() {
         [ "$(status_json 5 '.members[] | select(.node == 3) | .alive')" = false ]
 }
 wait_for 30 "nobody hears node 3" silent_3
+expect 0 "a dry run for the dead node" shoal 2 remove --dry-run 3
+grep -qx 'node 3 would be removed permanently, and other nodes would rebuild its replicas' "$work/stdout" ||
+    fail "the dry run prints: $(cat "$work/stdout")"
+! is_state 2 3 gone || fail "a dry run has removed node 3"
 expect 0 "a node that was killed, and whose disk is lost, is removed" "$SHOAL" remove -d "$work/2" 3
 wait_for 60 "all arcs healthy without it" healthy_three
 for n in 2 4 5; do
@@ -123,6 +133,7 @@ for n in 2 4 5; do
     all_same "$n"
 done
 ok "every file is whole without it"
+shoal 2 remove --dry-run 3 | grep -q 'nothing would change' || fail "a dry run for a node that is already removed"
 
 # The same machine and port, an empty directory: another member.
 join 3 2 --out-after 5s
