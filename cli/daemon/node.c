@@ -344,9 +344,17 @@ static void host_warn_if_remote(struct host *h, enum disk_env env) {
 static int host_open_disk(struct host *h) {
     h->capacity = room_capacity(h->allowed, uv_disk_total_bytes(h->dir.path));
     char reason[STORE_REPORT_TEXT] = "";
-    const struct uv_disk_options options = {
-        .dir = h->dir.path, .capacity = h->capacity, .reason = reason, .reason_size = sizeof(reason)};
+    enum disk_env failed = DISK_LOG;
+    const struct uv_disk_options options = {.dir = h->dir.path,
+                                            .capacity = h->capacity,
+                                            .reason = reason,
+                                            .reason_size = sizeof(reason),
+                                            .ret_failed = &failed,
+                                            .waits_for_space = true};
     int rc = uv_disk_open(h->world.loop, &options, &h->disk);
+    if (rc == ERR_NO_SPACE && reason[0] == '\0') {
+        (void)snprintf(reason, sizeof(reason), "free some space on the file system of %s/", parts_env_name(failed));
+    }
     if (rc != 0) {
         cli_error("%s: cannot open the store: %s%s%s%s", h->dir.path, err_text(rc),
                   rc == ERR_NOMEM ? " or address space (see ulimit -v)" : "", reason[0] != '\0' ? ": " : "", reason);

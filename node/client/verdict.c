@@ -596,6 +596,30 @@ static bool tell_hosts(const struct swarm_seen *s, struct verdict_reason *out) {
     return true;
 }
 
+/* The remedy names the directories of one node, preferably of one that cannot free space by itself. */
+static bool tell_full(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *worst = NULL;
+    if (count_members(s, disk_is_full) == 0) {
+        return false;
+    }
+    uint32_t count = add_nodes(out->what, s, disk_is_full);
+    add(out->what, count == 1 ? " has a full disk" : " have full disks");
+    for (size_t i = 0; i < s->count; i++) {
+        const struct client_member *m = &s->members[i];
+        const struct fact *full = disk_is_full(m) ? facts_find(s->facts, FACT_FULL_STORES, m->node) : NULL;
+        worst = full && (!worst || full->value > worst->value) ? full : worst;
+    }
+    add(out->remedy, "free some space");
+    if (worst) {
+        add(out->remedy, " under %s on node %" PRIu32, worst->text, worst->node);
+    }
+    add(out->remedy, worst && worst->value > 0
+                         ? ": delete other programs' files there, or enlarge the file system; until then, the node "
+                           "cannot even remove files"
+                         : ", raise the limit with 'shoal set NODE capacity=SIZE', or add a node");
+    return true;
+}
+
 /* ---- all reasons ------------------------------------------------------------------------------------------------ */
 
 /* The worst first. A row has either `tell`, which says whether it is so, and what; or `is`, for what is so of some
@@ -633,12 +657,7 @@ static const struct verdict_row {
      .one = " has a disk that does not respond",
      .many = " have disks that do not respond",
      .remedy = "check the disk, and restart the node when the disk works"},
-    {.name = "full",
-     .state = VERDICT_DEGRADED,
-     .is = disk_is_full,
-     .one = " has a full disk",
-     .many = " have full disks",
-     .remedy = "free some space, raise the limit with 'shoal set NODE capacity=SIZE', or add a node"},
+    {.name = "full", .state = VERDICT_DEGRADED, .tell = tell_full},
     {.name = "damage",
      .state = VERDICT_DEGRADED,
      .is = is_damaged,

@@ -2,7 +2,7 @@
  * A write operation's `run` is called inside one write transaction together with everything else that was queued (group
  * commit: one fsync for all), in the order of the calls; `done` is called on the loop after that transaction is
  * durable. A failed commit is fatal: `failed` of the disk is called once, nothing completes any more, and the node
- * stops serving.
+ * stops serving. A commit that finds the file system full waits for space instead: disk_waits_for_space().
  *
  * What is lazy may wait for its commit in a transaction that stays open, so that many commits become one: its results
  * are known at once, its durability comes later. Only what could be computed again after a crash may be lazy.
@@ -101,7 +101,10 @@ void disk_allow_chunk_files(struct disk *d);
 /* It does not take one more chunk: 1 or 0. */
 int disk_full(const struct disk *d);
 int disk_scarce(const struct disk *d); /* it will not take many more: room_scarce() */
-/* How long the environment has given nothing back of what it was asked for: 0 when it was asked for nothing. */
+/* The writer has paused, because an accepted write does not fit into the file system: 1 or 0. Meanwhile the environment
+ * has no room, and only disk_read and views complete. */
+int disk_waits_for_space(const struct disk *d, enum disk_env env);
+/* How long the environment has completed none of its operations: 0 when it has none, or waits for space. */
 uint64_t disk_waits_ms(const struct disk *d, enum disk_env env);
 #define DISK_HUNG_MS 10000 /* one that takes so long has stopped, whatever it may do later */
 /* Files of it are not in their place any more: deleted, or others lie there. What is written is lost when the process

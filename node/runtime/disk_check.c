@@ -2,22 +2,42 @@
  * The others hear of it in pings, `status` shows it, and the log says once what can be done. */
 #include <inttypes.h>
 
+#include "node/groups/full_stores.h"
 #include "node/runtime/internal.h"
 
 #define DISKS_HUNG_LOOKS 2 /* after a process was stopped, the first look comes before anything could be given back */
 
 static void note_full(struct node *n) {
     bool full = disk_full(n->params.disk);
-    if (full && !n->disks.full) {
+    const struct full_stores stores = full_stores_of(n->params.disk);
+    bool blocks_removals = full && stores.blocks_removals;
+    if (blocks_removals && !n->disks.blocks_removals) {
+        log_event(n->params.log, LOG_DISK, NULL,
+                  "disk full under %s, at %" PRIu64
+                  " MiB used: this node accepts no writes, not even removals; delete other programs' files from that "
+                  "file system, or enlarge it",
+                  stores.names, disk_used_bytes(n->params.disk) >> 20);
+    } else if (full && !n->disks.full) {
         log_event(n->params.log, LOG_DISK, NULL,
                   "disk full, or capacity, quota or file size limit reached, at %" PRIu64
-                  " MiB used: this node accepts no more chunks, and its replicas may become incomplete; free some "
-                  "space, raise the capacity with 'shoal set', or add a node",
-                  disk_used_bytes(n->params.disk) >> 20);
+                  " MiB used: this node accepts no more data in %s, and its replicas may become incomplete; free some "
+                  "space there, raise the capacity with 'shoal set', or add a node",
+                  disk_used_bytes(n->params.disk) >> 20, stores.names[0] != '\0' ? stores.names : "its directory");
     } else if (n->disks.full && !full) {
         log_event_as(n->params.log, LOG_DISK, LOG_INFO, NULL, "the disk has free space again");
     }
     n->disks.full = full;
+    n->disks.blocks_removals = blocks_removals;
+}
+
+void disks_note_wait(struct node *n) {
+    const struct full_stores stores = full_stores_of(n->params.disk);
+    if (stores.waits && !n->disks.waits) {
+        log_event(n->params.log, LOG_DISK, NULL,
+                  "a write waits for free space under %s: the node continues by itself when there is some",
+                  stores.names);
+    }
+    n->disks.waits = stores.waits;
 }
 
 static void note_hung(struct node *n, enum disk_env env) {
@@ -63,8 +83,9 @@ static void note_lost(struct node *n, enum disk_env env) {
 static void note_slow(struct node *n) {
     uint32_t *looks = &n->disks.slow;
     bool lost = n->disks.lost[DISK_LOG] || n->disks.lost[DISK_META];
-    if (lost || !groups_disk_stuck(n->groups)) {
-        if (*looks >= DISKS_HUNG_LOOKS && !lost) {
+    bool explained = lost || n->disks.waits;
+    if (explained || !groups_disk_stuck(n->groups)) {
+        if (*looks >= DISKS_HUNG_LOOKS && !explained) {
             log_event_as(n->params.log, LOG_SLOW, LOG_INFO, NULL,
                          "the disk is completing writes again, and this node has resumed replication");
         }
@@ -81,6 +102,7 @@ void disks_look(struct node *n) {
         disk_allow_chunk_files(n->params.disk);
     }
     note_full(n);
+    disks_note_wait(n);
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         note_hung(n, env);
         note_lost(n, env);

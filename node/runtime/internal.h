@@ -50,7 +50,7 @@ struct node {
     struct peer_ping ping;     /* the last; */
     uint64_t looked_ms;        /* its arcs are as they were then; 0: not looked at yet */
     struct {
-        bool full;
+        bool full, blocks_removals, waits;
         uint32_t hung[DISK_ENVS], slow; /* looks in a row that found it so */
         bool lost[DISK_ENVS];
     } disks; /* as they were found last */
@@ -114,12 +114,14 @@ void measure(void *node); /* all of its metrics are as it is now */
 
 /* disk_check.c */
 void disks_look(struct node *n);
+void disks_note_wait(struct node *n); /* only whether a write waits for free space */
 
 /* handover.c */
 void handover_init(struct node *n);
 
 /* periodic_check.c */
 void look_init(struct node *n);
+void look_while_booting(struct node *n);
 void look_start(struct node *n);
 void look_at_members(struct node *n);                                               /* there is a newer table */
 void look_at_silent(struct node *n, uint32_t node, uint64_t since_ms, bool closed); /* as monitor_silent has it */

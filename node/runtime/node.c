@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/groups/full_stores.h"
 #include "node/runtime/internal.h"
 #include "node/store/room.h"
 
@@ -72,8 +73,6 @@ static void on_arm(void *ctx, uint64_t at_ms) {
 
 static const char *remedy_of(int disk_status) {
     switch (disk_status) {
-    case ERR_NO_SPACE:
-        return "free some disk space";
     case ERR_NO_FILES:
         return "raise the open file limit (fs.file-max)";
     case ERR_NOMEM:
@@ -87,6 +86,14 @@ static const char *remedy_of(int disk_status) {
 
 static void on_disk_failed(void *ctx, int status) {
     struct node *n = ctx;
+    if (status == ERR_NO_SPACE) {
+        const struct full_stores full = full_stores_of(n->params.disk);
+        report_failed(&n->report, status,
+                      "disk full under %s: a commit has failed and cannot be repeated; no acknowledged data is lost. "
+                      "Free some space there and restart the node",
+                      full.names[0] != '\0' ? full.names : "the data directory");
+        return;
+    }
     report_failed(&n->report, status,
                   "the disk failed (%s), so the node stops acknowledging writes; %s and restart the node",
                   err_text(status), remedy_of(status));
@@ -500,6 +507,7 @@ int node_new(const struct node_params *params, struct node **ret_node) {
     }
     n->ping.incarnation = random_u64(params->random);
     listen_to_ports(n);
+    look_while_booting(n);
     boot_load(n);
     *ret_node = n;
     return 0;

@@ -101,10 +101,22 @@ void look_at_members(struct node *n) {
 void look_init(struct node *n) {
     n->metrics.start_time_seconds = clock_wall_ms(n->params.clock) / 1000;
     monitor_init(&n->monitor, n->params.log, count_copies, n);
-    n->look.fire = look_fire;
+}
+
+/* A start writes too, and can wait for free space before the node runs. */
+static void booting_fire(struct timer *t) {
+    struct node *n = CONTAINER(t, struct node, look);
+    disks_note_wait(n);
+    look_while_booting(n);
+}
+
+void look_while_booting(struct node *n) {
+    n->look.fire = booting_fire;
+    timer_start(&n->timers, &n->look, clock_now_ms(n->params.clock) + LOOK_MS);
 }
 
 void look_start(struct node *n) {
+    n->look.fire = look_fire;
     look_at_members(n);
     look_fire(&n->look);
 }

@@ -35,6 +35,7 @@
 /* What was logged before the names stopped is applied after it: a transaction of the state and a file of the journal
  * find their room between the level of the names and that of the logs, so that removals go on afterwards. */
 #define TXN_RESERVE_SHARE 8
+#define HEADROOM_LOGS MIB /* for the rows beside the journal, whose files are preallocated anyway */
 #define FILE_MARGIN (2 * TXN_CHUNKS)
 #define FILE_MARGIN_SHARE 32
 #define SPARE_KEPT (64 * MIB)
@@ -70,6 +71,11 @@ uint32_t room_segment(uint64_t capacity) {
 
 uint64_t room_txn(uint64_t capacity, enum room_use use) {
     return use == ROOM_CHUNKS ? TXN_CHUNKS : least(TXN, room_reserve(capacity) / TXN_RESERVE_SHARE);
+}
+
+/* A write of chunks can still be refused when it does not fit, so it needs none. */
+uint64_t room_headroom(uint64_t capacity, enum room_use use) {
+    return use == ROOM_CHUNKS ? 0 : use == ROOM_LOGS ? HEADROOM_LOGS : room_txn(capacity, use);
 }
 
 /* Of the file system, and inside the node's own files. */

@@ -1,8 +1,8 @@
 /* Whether a node may go on storing: how much of its disk each kind of write may use. Pure, and the same in reality and
  * in simulations: the disk ports say what there is, this says what of it may be taken.
  *
- * A file system that is full to its last byte ends a node and keeps it from starting, so each use stops at a level of
- * its own, the one that takes something away again last:
+ * On a file system that is full to its last byte, a node cannot even remove a file. So each use stops at a level of its
+ * own, and the one that frees space stops last:
  *
  *   free  ──────▶ chunks stop ──▶ names stop ──▶ logs stop ──▶ 0
  *                 reserve         reserve * 3/8  reserve / 8
@@ -55,6 +55,8 @@ uint64_t room_logs(uint64_t capacity);
 uint32_t room_segment(uint64_t capacity);
 /* What one transaction of the state or of the chunks may hold before it is committed. */
 uint64_t room_txn(uint64_t capacity, enum room_use use);
+/* The disk space that a store holds in advance, in case another program fills the file system. */
+uint64_t room_headroom(uint64_t capacity, enum room_use use);
 
 /* May so many bytes be written? Logs may pass the capacity, or nothing could be removed from a node that has used it.
  */

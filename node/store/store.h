@@ -5,6 +5,7 @@
 
 #include <stdbool.h>
 
+#include "node/store/space_wait.h"
 #include "node/store/store_report.h"
 #include "node/store/txn.h"
 
@@ -27,6 +28,9 @@ struct store_options {
      * there. A corrupt structure is ERR_CORRUPT, and a missing store ERR_NOT_FOUND. */
     bool read_only;
     uint32_t segment_bytes; /* of the files of a write-ahead log */
+    /* Not for a bulk store: so much disk space is held in advance, and a commit that may not fit waits for more. */
+    uint64_t headroom_bytes;
+    struct space_wait space_wait;
 };
 
 /* Opens or creates an LMDB environment. It is synced at every commit; MDB_NOSYNC and its like are never used.

@@ -16,6 +16,7 @@
 #include "crypto/errors.h"
 #include "node/store/file_system.h"
 #include "node/store/format.h"
+#include "node/store/headroom_internal.h"
 #include "node/store/heap_internal.h"
 #include "node/store/holes_internal.h"
 #include "node/store/in_place_internal.h"
@@ -50,6 +51,8 @@ struct lmdb_store {
     MDB_dbi format_table;
     struct heap heap;
     struct holes holes;
+    struct headroom headroom;
+    struct space_wait space_wait;
 };
 
 struct lmdb_txn {
@@ -252,11 +255,21 @@ static int prepare(struct lmdb_txn *t) {
     return rc ? rc : heap_prepare(&t->heap, t->cursors);
 }
 
+/* A failed commit loses its transaction, and LMDB does not report whether a write or the sync failed. So the store
+ * waits before the commit. If the owner ends the wait, the commit is attempted anyway. */
+static void wait_for_space(struct lmdb_store *s, uint64_t txn_bytes) {
+    bool waits = txn_bytes > 0;
+    while (waits) {
+        waits = !headroom_fits(&s->headroom, file_bytes(s), txn_bytes) && space_wait_pause(&s->space_wait);
+    }
+}
+
 static int lmdb_txn_commit(struct txn *base) {
     struct lmdb_txn *t = lmdb_txn_of(base);
     int rc = base->write ? prepare(t) : 0;
     close_cursors(t);
     if (rc == 0) {
+        wait_for_space(t->store, base->written_bytes);
         rc = mdb_txn_commit(t->txn);
         rc = rc == EIO && !file_system_accepts_writes(t->store->path) ? ENOSPC : rc; /* LMDB's name for a short write */
     } else {
@@ -383,7 +396,8 @@ static uint64_t lmdb_store_used_bytes(const struct store *base) {
  * holes is the file system's, and counted there. */
 static uint64_t lmdb_store_spare_bytes(const struct store *base) {
     const struct lmdb_store *s = (const struct lmdb_store *)base;
-    uint64_t used, file = file_bytes(s), held = holes_allocated(s->env);
+    uint64_t used, file = file_bytes(s), held = holes_allocated(s->env), ahead = headroom_bytes(&s->headroom, file);
+    held -= ahead < held ? ahead : held;
     file = held < file ? held : file;
     return look_at_used(s, &used) && file > used ? file - used : 0;
 }
@@ -678,6 +692,14 @@ static int check_file_limit(const struct store_options *options, struct store_re
     return ERR_NO_SPACE;
 }
 
+static void keep_headroom(struct lmdb_store *s, const struct store_options *options) {
+    mdb_filehandle_t fd;
+    CHECK(!options->bulk || options->headroom_bytes == 0);
+    CHECK(mdb_env_get_fd(s->env, &fd) == 0);
+    headroom_init(&s->headroom, fd, options->headroom_bytes, file_bytes(s));
+    s->space_wait = options->space_wait;
+}
+
 static int open_shared(const struct store_options *options, bool may_span, struct store_report *report,
                        struct store **ret_store) {
     struct store_report unseen = {.text = ""};
@@ -698,6 +720,7 @@ static int open_shared(const struct store_options *options, bool may_span, struc
         struct lmdb_store *s = (struct lmdb_store *)*ret_store;
         s->bulk = options->bulk;
         s->evicted_bytes = file_bytes(s);
+        keep_headroom(s, options);
     }
     return rc;
 }
@@ -718,6 +741,7 @@ int store_open_lmdb_alone(const struct store_options *options, struct store_repo
         .path = options->path, .map_size = options->map_size, .irreplaceable = true, .fill = fill};
     int rc = open_store(&env, MDB_NOLOCK, false, report, ret_store);
     if (rc == 0) {
+        keep_headroom((struct lmdb_store *)*ret_store, options);
         rc = lmdb_env_error(mdb_env_sync(((struct lmdb_store *)*ret_store)->env, 1));
         if (rc != 0) {
             store_close(*ret_store);

@@ -679,6 +679,7 @@ int store_open_log(const struct store_options *options, struct store_report *rep
         log_store_close(&s->base);
         return rc;
     }
+    wal_wait_for_space(s->wal, &options->space_wait);
     wal_trim(s->wal);
     wal_forget(s->wal); /* nobody reads yet */
     *ret_store = &s->base;

@@ -79,6 +79,7 @@ struct wal {
     size_t kept_bytes;  /* memory, of all segments */
     bool was_lent;      /* a value, since wal_forget */
     struct loan *loans; /* what wal_bytes gave out */
+    struct space_wait space_wait;
 };
 
 static uint32_t blocks_up(uint64_t bytes) {
@@ -387,17 +388,26 @@ void wal_forget(struct wal *w) {
 
 /* ---- writing ---- */
 
+void wal_wait_for_space(struct wal *w, const struct space_wait *wait) {
+    w->space_wait = *wait;
+}
+
+/* Whether to repeat the call that has just failed. Keeps errno. */
+static bool waited_for_space(const struct wal *w) {
+    int error = errno;
+    bool again = (error == ENOSPC || error == EDQUOT) && space_wait_pause(&w->space_wait);
+    errno = error;
+    return again;
+}
+
+/* After a wait it starts over: on NFS, the error may concern the part that was already written. */
 static int write_all(const struct wal *w, const uint8_t *bytes, size_t size, off_t offset) {
-    while (size > 0) {
-        ssize_t n = pwrite(w->fd, bytes, size, offset);
-        if (n < 0 && errno != EINTR) {
+    for (size_t done = 0; done < size;) {
+        ssize_t n = pwrite(w->fd, bytes + done, size - done, offset + (off_t)done);
+        if (n < 0 && errno != EINTR && !waited_for_space(w)) {
             return io_error();
         }
-        if (n > 0) {
-            bytes += n;
-            size -= (size_t)n;
-            offset += n;
-        }
+        done = n < 0 ? 0 : done + (size_t)n;
     }
     return 0;
 }
@@ -553,7 +563,9 @@ static int slot_open(struct wal *w, uint32_t slot, int flags) {
     if (status != 0) {
         return status;
     }
-    w->fd = open_patiently(path, O_WRONLY | O_CLOEXEC | flags);
+    do {
+        w->fd = open_patiently(path, O_WRONLY | O_CLOEXEC | flags);
+    } while (w->fd < 0 && waited_for_space(w));
     if (w->fd < 0) {
         return io_error();
     }

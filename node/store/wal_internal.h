@@ -35,6 +35,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "node/store/space_wait.h"
 #include "node/store/store_report.h"
 
 struct wal;
@@ -62,6 +63,8 @@ typedef int wal_visit(void *ctx, const struct wal_record *record);
 int wal_open(const char *path, uint32_t segment_bytes, const struct wal_mark *mark, struct store_report *report,
              struct wal **ret_wal);
 void wal_close(struct wal *w); /* NULL is fine */
+/* From here on, a write or a new file that finds the disk full is repeated after a pause. A flush never is. */
+void wal_wait_for_space(struct wal *w, const struct space_wait *wait);
 
 /* Calls visit for every record after number `after`, in order, until it returns an error. body is valid during the
  * call. ERR_IO, ERR_NOMEM. */

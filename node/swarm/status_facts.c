@@ -5,6 +5,7 @@
 
 #include "node/base/container.h"
 #include "node/groups/coded.h"
+#include "node/groups/full_stores.h"
 #include "node/swarm/internal.h"
 
 #define FACTS_TIMEOUT_MS 1000
@@ -79,6 +80,15 @@ static void add_lost_chunks(const struct roster *r, struct facts *out) {
     }
 }
 
+static void add_full_stores(const struct roster *r, struct facts *out) {
+    const struct full_stores full = full_stores_of(r->params.disk);
+    if (full.names[0] != '\0') {
+        struct fact fact = {.kind = FACT_FULL_STORES, .node = r->swarm.self, .value = full.blocks_removals};
+        fact_set_text(&fact, full.names);
+        facts_add(out, &fact);
+    }
+}
+
 static void add_counts(const struct roster *r, enum fact_kind kind, uint64_t value, uint64_t other, struct facts *out) {
     if (value > 0 || other > 0) {
         facts_add(out, &(struct fact){.kind = kind, .node = r->swarm.self, .value = value, .other = other});
@@ -94,8 +104,8 @@ static void add_coded(const struct roster *r, struct facts *out) {
 }
 
 /* Facts about this node. Peers get them too, up to FACTS_PEER_MAX. */
-static fact_source *const own_sources[] = {host_check_add_facts, lives_add_facts, add_coded, unreadable_add_facts,
-                                           add_lost_chunks};
+static fact_source *const own_sources[] = {host_check_add_facts, lives_add_facts, add_coded,
+                                           unreadable_add_facts, add_lost_chunks, add_full_stores};
 /* This node's view of the swarm and its members. Only its own clients get these. */
 static fact_source *const view_sources[] = {add_contact, add_refused_peers, add_refusing_peers, replica_count_add_facts,
                                             add_hosts};

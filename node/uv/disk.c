@@ -91,9 +91,15 @@ static bool is_full_apart(const struct disk *d, enum disk_env env) {
     return d->writers[env].device != d->writers[DISK_CHUNKS].device && !room_for(&room, use_of(env), 0);
 }
 
+int disk_waits_for_space(const struct disk *d, enum disk_env env) {
+    CHECK(env < DISK_ENVS);
+    return atomic_load(&d->writers[env].paused);
+}
+
 int disk_full(const struct disk *d) {
     const struct room room = room_of(d, DISK_CHUNKS);
-    return room_full(&room) || is_full_apart(d, DISK_META) || is_full_apart(d, DISK_LOG);
+    return room_full(&room) || is_full_apart(d, DISK_META) || is_full_apart(d, DISK_LOG) ||
+           disk_waits_for_space(d, DISK_META) || disk_waits_for_space(d, DISK_LOG);
 }
 
 int disk_scarce(const struct disk *d) {
@@ -119,7 +125,7 @@ uint64_t disk_waits_ms(const struct disk *d, enum disk_env env) {
     CHECK(env < DISK_ENVS);
     uint64_t now_ms = uv_now(d->loop);
     const struct op_wait *w = &d->waits[env];
-    return w->under_way > 0 && now_ms > w->since_ms ? now_ms - w->since_ms : 0;
+    return w->under_way > 0 && now_ms > w->since_ms && !disk_waits_for_space(d, env) ? now_ms - w->since_ms : 0;
 }
 
 int disk_lost(const struct disk *d, enum disk_env env) {
@@ -307,7 +313,8 @@ static void open_store(void *arg) {
         [DISK_LOG] = store_open_log, [DISK_META] = store_open_lmdb, [DISK_CHUNKS] = store_open_span};
     struct opening *o = arg;
     struct disk *d = o->disk;
-    const struct writer *w = &d->writers[o->env];
+    struct writer *w = &d->writers[o->env];
+    uint64_t headroom = d->waits_for_space ? room_headroom(d->capacity, use_of(o->env)) : 0;
     const struct store_options options = {.path = w->dir,
                                           .map_size = d->maps.bytes[use_of(o->env)],
                                           .file_limit = w->file_limit,
@@ -315,7 +322,9 @@ static void open_store(void *arg) {
                                           .rested_ms = o->env == DISK_META ? LOOK_AT_RESTED_MS : 0,
                                           .bulk = o->env == DISK_CHUNKS,
                                           .read_only = d->read_only[o->env],
-                                          .segment_bytes = room_segment(d->capacity)};
+                                          .segment_bytes = room_segment(d->capacity),
+                                          .headroom_bytes = headroom,
+                                          .space_wait = {writer_pause, w}};
     o->status = openers[o->env](&options, &d->reports[o->env], &d->stores[o->env]);
 }
 
@@ -412,6 +421,7 @@ int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct 
     }
     d->loop = loop;
     memcpy(d->read_only, options->read_only, sizeof(d->read_only));
+    d->waits_for_space = options->waits_for_space;
     d->pool_threads = pool_threads;
     d->async.data = d;
     CHECK(uv_idle_init(loop, &d->turn) == 0);

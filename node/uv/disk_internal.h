@@ -61,6 +61,7 @@ struct writer {
     _Atomic uint64_t free_bytes; /* of its file system */
     uv_mutex_t free_mutex; /* that of the first writer on a device guards changes to the free_bytes of all on it */
     atomic_bool refusing;  /* the file system refused a write, whatever free space it reports */
+    atomic_bool paused;    /* until the file system has space */
     atomic_bool lost;      /* files of the store are not in their place */
     bool wake_due;         /* loop */
     /* The writer thread alone: */
@@ -70,6 +71,7 @@ struct writer {
     uint64_t gather_ns;      /* how long to pause after the last commit */
     struct txn *txn;         /* open; or NULL */
     bool holds_plain;        /* the transaction */
+    bool may_pause;          /* not while the store is being opened */
     bool refuses;            /* refusable operations fail without being run */
     bool hurried;            /* hurry, as last seen */
     uint64_t due_ns;         /* when the first of `waiting` has waited long enough */
@@ -113,6 +115,7 @@ struct disk {
     struct room_maps maps;
     struct store *stores[DISK_ENVS];
     bool read_only[DISK_ENVS];
+    bool waits_for_space;
     struct store_report reports[DISK_ENVS]; /* of their openings */
     enum disk_env opening;
     _Atomic uint64_t log_position;
@@ -166,6 +169,7 @@ void disk_fail(struct disk *d, int status);
 /* disk_writer.c */
 uint64_t writer_free_bytes(const struct writer *w);
 void writer_refresh(struct writer *w); /* looks at the sizes of the environment */
+bool writer_pause(void *writer);       /* of struct space_wait */
 void writer_main(void *writer);
 void writer_hurry(struct writer *w, bool stop); /* commits without company; or ends */
 

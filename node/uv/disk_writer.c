@@ -8,6 +8,7 @@
 #define REFRESH_BUSY_NS 100000000u /* between looks at the sizes while writes go on */
 #define REFRESH_IDLE_NS 1000000000u
 #define PROBE_NS 1000000000u     /* between tests of a file system that has refused a write */
+#define PAUSE_NS 200000000u      /* between tests of a file system that has no space for a commit */
 #define GIVE_BACK_NS 1000000000u /* between two times that spare room goes back to the file system */
 #define GIVE_MORE_NS 50000000u   /* the same while there is more of it */
 /* After so many operations a writer tells the loop what has run, however many more it has at hand. */
@@ -24,7 +25,7 @@ static size_t batch_max(enum disk_env env) {
 }
 
 uint64_t writer_free_bytes(const struct writer *w) {
-    return atomic_load(&w->refusing) ? 0 : atomic_load(&w->free_bytes);
+    return atomic_load(&w->refusing) || atomic_load(&w->paused) ? 0 : atomic_load(&w->free_bytes);
 }
 
 /* Updates every store on the writer's file system. The lock keeps an older measurement from replacing a newer one. A
@@ -61,6 +62,19 @@ void writer_refresh(struct writer *w) {
 }
 
 /* ---- the thread ---- */
+
+/* It sleeps without the writer's condition, which every new operation signals. */
+bool writer_pause(void *writer) {
+    struct writer *w = writer;
+    uv_mutex_lock(&w->mutex);
+    bool pauses = w->may_pause && !w->hurry;
+    uv_mutex_unlock(&w->mutex);
+    if (pauses) {
+        atomic_store(&w->paused, true);
+        (void)nanosleep(&(const struct timespec){.tv_nsec = PAUSE_NS}, NULL);
+    }
+    return pauses;
+}
 
 /* How long to wait for operations; 0 when the transaction that is open should be committed first. */
 static uint64_t writer_patience_ns(const struct writer *w) {
@@ -121,6 +135,7 @@ static int writer_commit(struct writer *w) {
     if (rc != 0) {
         return rc;
     }
+    atomic_store(&w->paused, false);
     w->holds_plain = false;
     w->waiting_count = 0;
     w->committed_ns = uv_hrtime();
@@ -239,8 +254,17 @@ static int writer_retry(struct writer *w, struct op_queue *ops, bool refuse) {
     return rc;
 }
 
-/* A transaction of chunks did not fit. It may fit into another file; otherwise it goes on without its new chunks. Lazy
- * operations cannot be repeated, because their results are already known to the loop. */
+static bool holds_refusable(const struct writer *w) {
+    const struct disk_op *op = w->run.first;
+    while (op && !op->refusable) {
+        op = op->next_ran;
+    }
+    return op != NULL;
+}
+
+/* A transaction of chunks did not fit. It may fit into another file; otherwise it goes on without its new chunks. If
+ * it has none, it waits for space: deletions need new pages too. Lazy operations cannot be repeated, because their
+ * results are already known to the loop. */
 static int writer_recover(struct writer *w, struct op_queue *ops) {
     if (w->env != DISK_CHUNKS || w->waiting_count > 0) {
         return ERR_NO_SPACE;
@@ -249,8 +273,11 @@ static int writer_recover(struct writer *w, struct op_queue *ops) {
     if (rc != ERR_NO_SPACE || w->waiting_count > 0) {
         return rc;
     }
-    w->probed_ns = uv_hrtime();
     atomic_store(&w->refusing, true);
+    for (bool waits = !holds_refusable(w); waits;) {
+        waits = !file_system_accepts_writes(w->dir) && writer_pause(w);
+    }
+    w->probed_ns = uv_hrtime();
     return writer_retry(w, ops, true);
 }
 
@@ -258,6 +285,7 @@ void writer_main(void *writer) {
     struct writer *w = writer;
     struct op_queue ops;
     int rc = 0;
+    w->may_pause = w->disk->waits_for_space;
     while (rc == 0 && writer_take(w, &ops)) {
         rc = writer_run_all(w, &ops);
         rc = rc == ERR_NO_SPACE ? writer_recover(w, &ops) : rc;
@@ -276,6 +304,9 @@ void writer_main(void *writer) {
     }
     if (rc != 0 && rc != ERR_NO_SPACE && rc != ERR_NO_FILES && rc != ERR_NOMEM) {
         store_suspect(w->disk->stores[w->env]);
+    }
+    if (rc == ERR_NO_SPACE) {
+        atomic_store(&w->refusing, true); /* so that the node's last message names this store */
     }
     if (rc != 0) {
         disk_fail(w->disk, rc);

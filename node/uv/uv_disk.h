@@ -19,6 +19,7 @@ struct uv_disk_options {
     enum disk_env *ret_failed; /* may be NULL; gets the environment that could not be opened */
     /* By environment, except DISK_LOG: it is opened as store_options.read_only says, and must get no writes. */
     bool read_only[DISK_ENVS];
+    bool waits_for_space; /* see disk_waits_for_space(); without it, such a write fails with ERR_NO_SPACE */
 };
 
 #define UV_DISK_POOL_THREADS 4
@@ -35,7 +36,8 @@ const char *uv_disk_network_file_system(const struct disk *d, enum disk_env env)
 int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct disk **ret_disk);
 /* Finishes what is queued, without waiting for company, also what is queued by `done` callbacks meanwhile, ends the
  * threads, closes the environments, then calls `closed` on the loop; the disk is gone then. After a failure nothing is
- * finished: what is queued is forgotten without a callback. Views that are still open are closed. */
+ * finished: what is queued is forgotten without a callback. A write that waits for space fails. Views that are still
+ * open are closed. */
 void uv_disk_close(struct disk *d, void (*closed)(void *ctx), void *ctx);
 
 /* The system gives too little address space for the capacity: so much of names and of chunks is all that can be kept.

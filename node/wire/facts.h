@@ -27,7 +27,8 @@
     X(HOST_TOO_SMALL, "`node` withholds its host, because member `other` lacks the space for placement by host") \
     X(CODED, "the arcs that `node` leads have `value` coded chunks with `other` bytes of content")               \
     X(FEW_SHARDS, "of those arcs, `value` have no shard to spare, and `other` have too few to read")             \
-    X(DECODING, "of their coded chunks, `value` wait to be decoded because the number of replicas has changed")
+    X(DECODING, "of their coded chunks, `value` wait to be decoded because the number of replicas has changed")  \
+    X(FULL_STORES, "`node` has no space in the directories `text`; if `value` is 1, not even for removals")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,

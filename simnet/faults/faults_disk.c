@@ -19,8 +19,6 @@
 #define FAULT_NO_HOLES 300000
 #define FAULT_LITTLE (2u << 20)
 #define FAULT_ALLOWED (24u << 20)
-/* What a node may have on its way to the disk when others fill it: with less than this left it may end. */
-#define FAULT_UNDER_WAY (6u << 20)
 #define FAULT_ALL_ENVS ((1u << DISK_ENVS) - 1)
 
 static const char *env_name(enum disk_env env) {
@@ -141,9 +139,7 @@ void begin_commit(struct plan_fault *f) {
 }
 
 static void set_room(struct plan_fault *f, uint32_t host, bool by_others, uint64_t left) {
-    struct swarm *w = f->plan->swarm;
     if (by_others) {
-        swarm_node(w, host)->cramped = left < FAULT_UNDER_WAY;
         sim_disk_fill(plan_host(f->plan, host), left);
     } else {
         sim_disk_allow(plan_host(f->plan, host), left);
@@ -196,7 +192,6 @@ void fault_end_full(struct plan_fault *f) {
             sim_disk_refuse_holes(plan_host(p, host), false);
             sim_disk_fill(plan_host(p, host), SIM_DISK_EMPTY);
             sim_disk_allow(plan_host(p, host), SIM_DISK_EMPTY);
-            swarm_node(p->swarm, host)->cramped = false;
         }
     }
 }

@@ -105,6 +105,27 @@ void scenario_disk_full_logs(struct script *s) {
     drill_end(d);
 }
 
+/* Others take the last byte while writes are on their way. The nodes wait, also after a restart, and lose nothing. */
+void scenario_disk_full_last_byte(struct script *s) {
+    struct drill *d = drill_new(s, &three);
+    script_expect(s, drill_put(d, 1, "kept", CHUNKY) == 0, "a put fails while there is free space");
+    script_expect(s, drill_put(d, 1, "last", SMALL) == 0, "a put fails while there is free space");
+    fill_all(d, 0);
+    for (uint32_t node = 1; node <= 3; node++) {
+        drill_crash(d, node, SIM_CRASH_POWER);
+        drill_start(d, node);
+    }
+    drill_pass(d, 2 * SOON_MS);
+    script_arose(s, s->failed || sim_disk_paused(drill_host(d, 1)), "no write waits for space");
+    expect_all_up(s, d);
+    fill_all(d, SIM_DISK_EMPTY);
+    drill_pass(d, SOON_MS);
+    expect_all_up(s, d);
+    script_expect(s, drill_get(d, 3, "kept") == 0 && drill_get(d, 2, "last") == 0, "an acknowledged file is gone");
+    script_expect(s, drill_put(d, 2, "more", CHUNKY) == 0, "a put fails although there is free space again");
+    drill_end(d);
+}
+
 /* Where one of three has no room the two others are a majority; nobody may think that all is well. */
 void scenario_disk_full_follower(struct script *s) {
     struct drill *d = drill_new(s, &three);

@@ -56,6 +56,7 @@
     X(disk_full, "disk-full", "all disks filled by others as far as chunks go, then freed")                           \
     X(disk_full_names, "disk-full-names", "the same, as far as names go")                                             \
     X(disk_full_logs, "disk-full-logs", "the same, as far as logs go, with a power cut in it")                        \
+    X(disk_full_last_byte, "disk-full-last-byte", "the same, to the last byte: writes wait for space")                \
     X(disk_full_follower, "disk-full-follower", "one full disk of three, which nobody may take for healthy")          \
     X(disk_filled, "disk-filled", "disks that the nodes fill themselves, and what they remove from them")             \
     X(capacity_used, "capacity-used", "nodes that use up what they are allowed, and remove it again")                 \

@@ -76,7 +76,8 @@ static void on_failed(void *ctx, int status, const char *message) {
     struct swarm_node *n = ctx;
     struct swarm *w = n->swarm;
     sim_note(w->sim, "%u failed: %s: %s", (unsigned)sim_host_number(n->host), err_name(status), message);
-    bool cramped = n->cramped && status == ERR_NO_SPACE;
+    /* Only a transaction of chunks can end so: one whose deletions do not fit even without its new chunks. */
+    bool cramped = sim_disk_cramped(n->host) && status == ERR_NO_SPACE;
     bool broken = sim_disk_page_broken(n->host) && status == ERR_CORRUPT;
     n->refused += n->unfit;
     if (status == ERR_IN_USE && has_twin(w, sim_host_number(n->host))) {

@@ -37,7 +37,6 @@ struct swarm_node {
     uint32_t number;                    /* as which it was admitted; 0: not yet known */
     bool ready;                         /* since its start */
     bool excused;                       /* a fault was made that may end it */
-    bool cramped;                       /* others took so much of its disk that what was on its way need not fit */
     bool unfit;                         /* its directory is not whole, or not of one piece: it must not be started */
     uint32_t refused;                   /* so many starts came to nothing since it is unfit */
     bool left;             /* it is a member no more: it ends whenever its host starts again, and nobody audits it */

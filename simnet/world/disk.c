@@ -31,6 +31,9 @@
 #define SIM_RUN_JITTER_US 25
 #define SIM_RUN_OPS 64                    /* lazy ones run in one go */
 #define SIM_TXN_BYTES ((uint64_t)8 << 20) /* held before it is committed, however short the wait was */
+#define SIM_PAUSE_US (200 * SIM_MS)       /* between attempts of a commit that waits for space */
+/* What a node may have on its way to the disk when others fill it: with less than this left it may have to wait. */
+#define SIM_UNDER_WAY (6u << 20)
 #define SIM_READ_US 10
 #define SIM_READ_JITTER_US 60
 #define SIM_WORK_US 5
@@ -56,6 +59,7 @@ struct sim_writer {
     struct txn *txn;             /* open: holds what ran lazily; or NULL */
     struct sim_op_queue waiting; /* for its commit */
     bool refuses;                /* refusable operations fail without being run */
+    bool paused;                 /* the batch has run, and its transaction waits for space */
     bool due;                    /* the hold is over */
     uint64_t begun_us;           /* what the state says */
     uint64_t owed_us;            /* by the last commit: it took longer, for what it deleted */
@@ -169,55 +173,6 @@ static void punch_fire(struct event *e) {
     punch_later(d);
 }
 
-/* What a store knows of its losses lies in its files, and is copied with them. */
-struct sim_copy {
-    struct store *stores[DISK_ENVS];
-    struct store_report reports[DISK_ENVS];
-};
-
-struct sim_copy *sim_disk_copy(struct sim_host *h) {
-    struct sim_copy *copy = calloc(1, sizeof(*copy));
-    CHECK(copy);
-    for (int env = 0; env < DISK_ENVS; env++) {
-        CHECK(store_mem_copy(h->stores[env], &copy->stores[env]) == 0);
-        copy->reports[env] = h->reports[env];
-    }
-    return copy;
-}
-
-void sim_disk_put_back(struct sim_host *h, const struct sim_copy *copy, unsigned envs) {
-    CHECK(!h->up && (envs & ~SIM_ENVS_ALL) == 0);
-    sim_happened(h->sim, SIM_FAULT, h->number, envs, "put back", 8);
-    for (int env = 0; env < DISK_ENVS; env++) {
-        if ((envs & 1u << env) != 0) {
-            store_close(h->stores[env]);
-            h->made[env] = true;
-            CHECK(store_mem_copy(copy->stores[env], &h->stores[env]) == 0);
-            h->reports[env] = copy->reports[env];
-            sim_page_forget(h, (enum disk_env)env);
-            uint64_t used = store_used_bytes(h->stores[env]);
-            h->file_bytes[env] = used > h->file_bytes[env] ? used : h->file_bytes[env];
-        }
-    }
-}
-
-void sim_disk_move(struct sim_host *h) {
-    CHECK(!h->up);
-    sim_happened(h->sim, SIM_FAULT, h->number, ++h->moves, "move", 4);
-}
-
-struct store *sim_copy_store(const struct sim_copy *copy, enum disk_env env) {
-    CHECK(env < DISK_ENVS);
-    return copy->stores[env];
-}
-
-void sim_copy_free(struct sim_copy *copy) {
-    for (int env = 0; copy && env < DISK_ENVS; env++) {
-        store_close(copy->stores[env]);
-    }
-    free(copy);
-}
-
 static void refresh_used(struct disk *d) {
     d->used_bytes = 0;
     for (int env = 0; env < DISK_ENVS; env++) {
@@ -271,7 +226,13 @@ static void finish(struct disk_op *op, int status) {
 
 uint64_t disk_waits_ms(const struct disk *d, enum disk_env env) {
     CHECK(env < DISK_ENVS);
-    return d->waits[env].under_way > 0 ? (d->host->sim->now_us - d->waits[env].since_us) / SIM_MS : 0;
+    bool waits = d->waits[env].under_way > 0 && !d->writers[env].paused;
+    return waits ? (d->host->sim->now_us - d->waits[env].since_us) / SIM_MS : 0;
+}
+
+int disk_waits_for_space(const struct disk *d, enum disk_env env) {
+    CHECK(env < DISK_ENVS);
+    return d->writers[env].paused;
 }
 
 int disk_lost(const struct disk *d, enum disk_env env) {
@@ -379,9 +340,19 @@ static int writer_run_batch(struct sim_writer *w) {
     return rc;
 }
 
+/* A node that takes the last byte by itself has broken the rules of room.h. Its disk fails, and with it the run. */
+static bool writer_may_pause(const struct sim_writer *w) {
+    bool refusable = false;
+    for (const struct disk_op *op = w->batch.first; op; op = op->next) {
+        refusable = refusable || op->refusable;
+    }
+    return w->paused || (w->disk->host->cramped && !refusable);
+}
+
+/* After ERR_NO_SPACE the writer may be paused, with its transaction still open. */
 static int writer_commit(struct sim_writer *w) {
     struct sim_host *h = w->disk->host;
-    int rc = writer_run_batch(w);
+    int rc = w->paused ? 0 : writer_run_batch(w);
     if (rc != 0) {
         return rc;
     }
@@ -393,8 +364,11 @@ static int writer_commit(struct sim_writer *w) {
     uint64_t bytes = store_txn_bytes(w->txn);
     uint64_t map_bytes = w->env == DISK_LOG ? UINT64_MAX : maps_of(h).bytes[use_of(w->env)]; /* the journal has none */
     rc = rc ? rc : sim_space_allocate(h, w->env, bytes, map_bytes);
+    w->paused = rc == ERR_NO_SPACE && writer_may_pause(w);
     if (rc != 0) {
-        writer_abort(w);
+        if (!w->paused) {
+            writer_abort(w);
+        }
         return rc;
     }
     struct txn *txn = w->txn;
@@ -494,6 +468,10 @@ static void writer_fire(struct event *e) {
     }
     bool commits = w->state == WRITER_COMMITTING;
     int rc = commits ? writer_commit(w) : writer_run_batch(w);
+    if (w->paused) {
+        events_add(&d->host->sim->events, e, d->host->sim->now_us + SIM_PAUSE_US);
+        return;
+    }
     if (rc == ERR_NO_SPACE && commits && w->env == DISK_CHUNKS && w->waiting.count == 0) {
         rc = writer_commit_rest(w);
     }
@@ -726,7 +704,7 @@ static struct room room_now(const struct disk *d) {
 
 int disk_has_room(const struct disk *d, enum disk_env env, uint64_t size) {
     const struct room room = room_now(d);
-    return room_for(&room, use_of(env), size);
+    return !disk_waits_for_space(d, env) && room_for(&room, use_of(env), size);
 }
 
 int disk_full(const struct disk *d) {
@@ -918,9 +896,22 @@ void sim_disk_fill(struct sim_host *h, uint64_t left_bytes) {
     h->others_bytes = 0;
     uint64_t free_bytes = sim_disk_free_bytes(h);
     h->others_bytes = free_bytes > left_bytes ? free_bytes - left_bytes : 0;
+    h->cramped = left_bytes < SIM_UNDER_WAY;
     if (h->up) {
         punch_later(h->disk);
     }
+}
+
+bool sim_disk_paused(const struct sim_host *h) {
+    bool paused = false;
+    for (enum disk_env env = 0; h->up && env < DISK_ENVS; env++) {
+        paused = paused || disk_waits_for_space(h->disk, env);
+    }
+    return paused;
+}
+
+bool sim_disk_cramped(const struct sim_host *h) {
+    return h->cramped;
 }
 
 void sim_disk_fail_commit(struct sim_host *h, enum disk_env env) {
@@ -939,7 +930,7 @@ void sim_disk_repair(struct sim_host *h) {
     h->others_bytes = 0;
     h->allowed_bytes = 0;
     h->address_bytes = 0;
-    h->scattered = h->pins_pages = h->refuses_holes = false;
+    h->cramped = h->scattered = h->pins_pages = h->refuses_holes = false;
     h->misread_millionths = 0;
     h->page.broken = h->page.suspected; /* a start mends what a writer has met; otherwise the page is whole again */
 }

@@ -110,6 +110,7 @@ struct sim_host {
     uint64_t pinned_bytes[DISK_ENVS]; /* of these: freed, but not usable yet */
     bool pins_pages, refuses_holes;   /* see disk_space.h */
     uint64_t others_bytes;            /* of the file system, taken by others than the node */
+    bool cramped;                     /* they left so little that accepted writes need not fit */
     uint64_t allowed_bytes;           /* to the node; 0: all */
     uint64_t address_bytes;           /* for its files; 0: as much as it wants */
     bool scattered;                   /* what is free inside the files of chunks */

@@ -173,10 +173,12 @@ void sim_disk_slow(struct sim_host *h, enum disk_env env, uint32_t factor);
 void sim_disk_hang(struct sim_host *h, uint64_t until_us);
 /* The same of one environment, whatever becomes of the others. */
 void sim_disk_hang_one(struct sim_host *h, enum disk_env env, uint64_t until_us);
-/* Others take so much of the file system that no more than `left_bytes` of it are free; SIM_DISK_EMPTY: they go. What
- * then does not fit fails to be committed. */
+/* Others take so much of the file system that no more than `left_bytes` of it are free; SIM_DISK_EMPTY: they go. A
+ * commit that then does not fit waits for space, or refuses its chunks. */
 #define SIM_DISK_EMPTY UINT64_MAX
 void sim_disk_fill(struct sim_host *h, uint64_t left_bytes);
+bool sim_disk_paused(const struct sim_host *h);  /* a commit waits for space */
+bool sim_disk_cramped(const struct sim_host *h); /* others left so little that accepted writes need not fit */
 /* So much more than it uses is the node allowed to have (as by --capacity); SIM_DISK_EMPTY: everything. */
 void sim_disk_allow(struct sim_host *h, uint64_t more_bytes);
 /* The system lets the node map so many bytes of its files (as by ulimit -v); SIM_DISK_EMPTY: as many as it wants. */

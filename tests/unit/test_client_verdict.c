@@ -233,10 +233,25 @@ static void a_withheld_host_is_a_note(void **state) {
                         "replicas are not moved to separate hosts yet, because node 3 has too little space");
 }
 
+static void a_full_disk_names_the_directories_that_block_removals(void **state) {
+    const struct client_message status = {.kind = CLIENT_STATUS_REPLY,
+                                          .u.status_reply = {ARCS(64, 0, 0), COPIES = {0, 0, 0, 64}, .self = 2}};
+    const struct client_member members[] = {
+        {UP, .node = 1, .disk = DISK_FULL}, {UP, .node = 2}, {UP, .node = 3, .disk = DISK_FULL}};
+    struct fact full[] = {{FACT_FULL_STORES, 1, .text = "chunks/"}, {FACT_FULL_STORES, 3, .value = 1, .text = "log/"}};
+    struct swarm_verdict verdict;
+    (void)state;
+    verdict_reach(&status, members, 3, &(struct facts){full, 1, 1}, &verdict);
+    assert_non_null(strstr(verdict.reasons[0].remedy, "under chunks/ on node 1, raise the limit"));
+    verdict_reach(&status, members, 3, &(struct facts){full, 2, 2}, &verdict);
+    assert_non_null(strstr(verdict.reasons[0].remedy, "under log/ on node 3: delete other programs' files"));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(every_situation_has_its_verdict),
                                        cmocka_unit_test(the_only_relay_is_a_note_and_its_loss_a_cause),
                                        cmocka_unit_test(shards_are_counted_over_all_leaders),
+                                       cmocka_unit_test(a_full_disk_names_the_directories_that_block_removals),
                                        cmocka_unit_test(a_withheld_host_is_a_note),
                                        cmocka_unit_test(lost_data_is_reported_and_unknown_facts_are_ignored)};
     return cmocka_run_group_tests(tests, NULL, NULL);

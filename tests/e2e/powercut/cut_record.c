@@ -382,6 +382,9 @@ int fallocate(int fd, int mode, off_t offset, off_t size) {
     if (mode == (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE)) {
         CHANGE(fd, int, log_hole(f_, fd, (uint64_t)offset, (uint64_t)size), punch(f_, fd, mode, offset, size));
     }
+    if (mode == FALLOC_FL_KEEP_SIZE) {
+        return REAL(fallocate)(fd, mode, offset, size); /* This changes neither the size nor the content. */
+    }
     if (mode != 0 && file_of(fd)) {
         die("fallocate in a mode that is not recorded");
     }

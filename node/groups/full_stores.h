@@ -1,0 +1,17 @@
+/* The stores of this node that accept no more data, for messages that name their directories. */
+#ifndef SHOAL_FULL_STORES_H
+#define SHOAL_FULL_STORES_H
+
+#include <stdbool.h>
+
+#include "node/port/disk.h"
+
+struct full_stores {
+    char names[sizeof("log/, meta/ and chunks/")]; /* empty: no store is full */
+    bool waits;                                    /* a write that was accepted waits for free space */
+    bool blocks_removals;                          /* so only deleting other programs' files can help */
+};
+
+struct full_stores full_stores_of(const struct disk *d);
+
+#endif

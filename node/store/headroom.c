@@ -1,0 +1,75 @@
+#include "node/store/headroom_internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#include "node/store/file_system.h"
+
+#define STAT_BLOCK 512
+#define REFILL_SHARE 16                 /* of the headroom may be used before it is refilled */
+#define SLACK_SHARE 4                   /* of the headroom covers the tree's upper pages and the free list, */
+#define SLACK_MAX ((uint64_t)512 << 10) /* up to this size */
+
+static uint64_t least(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+static uint64_t excess(uint64_t bytes, uint64_t level) {
+    return bytes > level ? bytes - level : 0;
+}
+
+static uint64_t allocated_bytes(const struct headroom *h) {
+    struct stat st;
+    return fstat(h->fd, &st) == 0 ? (uint64_t)st.st_blocks * STAT_BLOCK : 0;
+}
+
+/* A file system that reports no size must not block commits. */
+static uint64_t free_bytes_of(const struct headroom *h) {
+    struct statvfs fs;
+    return fstatvfs(h->fd, &fs) == 0 && fs.f_blocks > 0 ? (uint64_t)fs.f_bavail * fs.f_frsize : INT64_MAX;
+}
+
+uint64_t headroom_bytes(const struct headroom *h, uint64_t file_bytes) {
+    return excess(atomic_load(&h->end), file_bytes);
+}
+
+/* Returns the free space that is left; 0 if a quota has refused the blocks. A refill leaves more space free than the
+ * headroom takes, so that on a small disk it does not stop removals (room.h). */
+static uint64_t refill(struct headroom *h, uint64_t file_bytes) {
+    uint64_t free_bytes = free_bytes_of(h), missing = excess(h->wanted_bytes, headroom_bytes(h, file_bytes));
+    if (!h->in_place || missing <= h->wanted_bytes / REFILL_SHARE || free_bytes < missing + h->wanted_bytes / 2 * 3) {
+        return free_bytes;
+    }
+    if (fallocate(h->fd, FALLOC_FL_KEEP_SIZE, (off_t)file_bytes, (off_t)h->wanted_bytes) != 0) {
+        return errno == ENOSPC || errno == EDQUOT ? 0 : free_bytes;
+    }
+    atomic_store(&h->end, file_bytes + h->wanted_bytes);
+    return free_bytes - missing;
+}
+
+/* The file has at least as many blocks behind its end as it has more than its pages need. */
+void headroom_init(struct headroom *h, int fd, uint64_t wanted_bytes, uint64_t file_bytes) {
+    h->fd = fd;
+    h->wanted_bytes = wanted_bytes;
+    h->in_place = file_system_holes(fd) == HOLES_PLAIN;
+    if (wanted_bytes > 0 && h->in_place) {
+        atomic_store(&h->end, least(allocated_bytes(h), file_bytes + wanted_bytes));
+        (void)refill(h, file_bytes);
+    }
+}
+
+/* LMDB does not reveal how many pages a commit writes, or where. */
+bool headroom_fits(struct headroom *h, uint64_t file_bytes, uint64_t txn_bytes) {
+    if (h->wanted_bytes == 0) {
+        return true;
+    }
+    uint64_t needed = least(txn_bytes, h->wanted_bytes) / 2 * 3 + least(h->wanted_bytes / SLACK_SHARE, SLACK_MAX);
+    uint64_t free_bytes = refill(h, file_bytes), held = headroom_bytes(h, file_bytes);
+    if (free_bytes >= needed) {
+        return true;
+    }
+    uint64_t hole_bytes = excess(file_bytes + held, allocated_bytes(h));
+    return free_bytes + held >= needed && free_bytes >= hole_bytes;
+}
