@@ -13,11 +13,11 @@
 #include "cli/term/parse.h"
 #include "cli/term/verb_options.h"
 #include "crypto/check.h"
+#include "node/base/utf8_bom.h"
 
 #define INPUT_MAX ((size_t)8 * 1024 * 1024)      /* holds the largest transaction even if every byte is escaped */
 #define FILE_STEPS_MAX (2 * SHOAL_TXN_STEPS_MAX) /* a condition and a change for each file */
 #define VERSION_SIZE 16
-#define UTF8_BOM "\xef\xbb\xbf"
 
 enum { OPTION_ID = 256, OPTION_JSON };
 
@@ -380,7 +380,7 @@ static int run(struct txn_command *t) {
 
 static json_t *parse(const char *path, const char *text, size_t size) {
     json_error_t error;
-    const size_t bom = size >= 3 && memcmp(text, UTF8_BOM, 3) == 0 ? 3 : 0;
+    const size_t bom = utf8_bom_size(text, size);
     if (size > INPUT_MAX) {
         cli_error("txn: %s: the input exceeds the limit of 8 MiB; split the transaction", path);
         return NULL;

@@ -10,8 +10,8 @@
 #include "crypto/check.h"
 #include "node/base/buf.h"
 #include "node/base/codec.h"
+#include "node/base/utf8_bom.h"
 
-#define UTF8_BOM "\xef\xbb\xbf"
 #define NO_BREAK_SPACE "\xc2\xa0"
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */

@@ -5,9 +5,9 @@
 
 #include "cli/term/command.h"
 #include "crypto/digest.h"
+#include "node/base/utf8_bom.h"
 
 #define TRUST_LINE_SIZE 1024
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define BLANKS " \t\r\n"
 
 void trust_print_line(FILE *out, const struct shoal_job_key *key, const char *comment) {
@@ -19,7 +19,7 @@ void trust_print_line(FILE *out, const struct shoal_job_key *key, const char *co
 /* Returns NULL, or the problem. Any line may have a byte order mark, because trust files are joined from several. */
 static const char *add_line(struct trust *t, char *line) {
     char *rest;
-    line += strncmp(line, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0 ? strlen(BYTE_ORDER_MARK) : 0;
+    line += utf8_bom_size(line, strlen(line));
     const char *tag = strtok_r(line, BLANKS, &rest), *hex = tag ? strtok_r(NULL, BLANKS, &rest) : NULL;
     if (!tag || tag[0] == '#') {
         return NULL;

@@ -7,11 +7,11 @@
 #include "cli/lib/internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/utf8_bom.h"
 
 #define FORMAT_NAME "shoal-credentials-"
 #define FORMAT FORMAT_NAME "1"
 #define SPACES " \t\r\n\"'"
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define HEX_DIGITS ((size_t)64) /* of a key or an id */
 
 _Static_assert(CREDENTIALS_TEXT_SIZE > 512 + CLIENT_ENDPOINTS_MAX * (8 + HEX_DIGITS + CLIENT_ENDPOINT_SIZE),
@@ -78,7 +78,7 @@ static bool parse_words(const char *text, struct lib_target *t) {
 
 int credentials_parse(const char *text, const char *source, struct lib_target *out) {
     struct word first;
-    text += strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0 ? strlen(BYTE_ORDER_MARK) : 0;
+    text += utf8_bom_size(text, strlen(text));
     if (!next_word(&text, &first) || !strip(&first, FORMAT_NAME)) {
         return lib_set_error(ERR_INVALID,
                              "%s: no credentials found; they start with '" FORMAT "' and are printed by "

@@ -9,8 +9,8 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/utf8_bom.h"
 
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define BLANKS " \t\r"
 
 static int __attribute__((format(printf, 3, 4))) fail(struct node_config *c, int status, const char *format, ...) {
@@ -86,10 +86,6 @@ static int parse_line(struct node_config *c, const char *path, char *line, unsig
     return 0;
 }
 
-static size_t mark_size(const char *text) {
-    return strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0 ? strlen(BYTE_ORDER_MARK) : 0;
-}
-
 int node_config_parse(struct node_config *c, const char *path, const char *text, size_t size) {
     CHECK(path && text != c->text);
     c->count = 0;
@@ -103,7 +99,7 @@ int node_config_parse(struct node_config *c, const char *path, const char *text,
     memcpy(c->text, text, size);
     c->text[size] = '\0';
     memcpy(c->values, c->text, size + 1);
-    char *rest = c->values + mark_size(c->values);
+    char *rest = c->values + utf8_bom_size(c->values, strlen(c->values));
     int rc = 0;
     for (unsigned number = 1; rc == 0 && rest; number++) {
         rc = parse_line(c, path, strsep(&rest, "\n"), number);
@@ -166,7 +162,7 @@ int node_config_set(struct node_config *c, const char *path, const char *name, c
     FILE *f = fmemopen(text, sizeof(text), "w");
     CHECK(f);
     const struct node_config_entry *first = node_config_find(c, name);
-    const char *line = c->text + mark_size(c->text);
+    const char *line = c->text + utf8_bom_size(c->text, strlen(c->text));
     for (unsigned number = 1; *line != '\0'; number++) {
         size_t size = strcspn(line, "\n");
         if (!line_sets(c, number, name)) {

@@ -9,9 +9,9 @@
 #include "cli/tree/past_listing.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/base/utf8_bom.h"
 
 #define PATTERN_FILE_MAX (1 << 20)
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 void tree_options_init(struct tree_options *o, const struct cli_args *args, enum plan_direction direction) {
     *o = (struct tree_options){.command = args->command->name,
@@ -61,7 +61,7 @@ static int add_file(struct cli_args *args, struct tree_options *o, const char *p
                           : strlen(text) < size     ? "not a text file; save it as UTF-8"
                                                     : NULL;
     int rc = problem ? cli_refuse(args, "%s: --exclude-from %s: %s", o->command, path, problem) : CLI_END;
-    char *rest = text + (strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0 ? strlen(BYTE_ORDER_MARK) : 0);
+    char *rest = text + utf8_bom_size(text, strlen(text));
     while (rest && rc == CLI_END) {
         rc = add_line(args, o, strsep(&rest, "\n"), path);
     }

@@ -1,6 +1,7 @@
 #include "cli/web/parameters.h"
 
 #include "cli/term/parse.h"
+#include "node/base/utf8_bom.h"
 
 #define PARAMETERS_MAX 16
 #define DURATION_MIN_MS 1000
@@ -85,9 +86,8 @@ bool web_parse_body(struct web_request *r) {
         web_fail(r, SHOAL_ERR_INVALID, "this route takes its parameters in a JSON body, not in the query");
         return false;
     }
-    static const char mark[] = {'\xef', '\xbb', '\xbf'}; /* the byte order mark; RFC 8259 §8.1 allows ignoring it */
     const char *body = (const char *)r->body.bytes;
-    const size_t start = r->body.size >= sizeof(mark) && memcmp(body, mark, sizeof(mark)) == 0 ? sizeof(mark) : 0;
+    const size_t start = utf8_bom_size(body, r->body.size); /* RFC 8259 §8.1 allows ignoring it */
     r->parameters = r->body.size == 0 ? json_object()
                                       : json_loadb(body + start, r->body.size - start, JSON_REJECT_DUPLICATES, &error);
     if (!json_is_object(r->parameters)) {
