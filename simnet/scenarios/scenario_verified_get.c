@@ -11,6 +11,7 @@
 #include "node/store/store.h"
 #include "simnet/scenarios/drill.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/rot.h"
 #include "simnet/world/content.h"
 #include "simnet/world/driver.h"
 
@@ -128,17 +129,10 @@ static uint64_t put_file(struct drill *d, uint64_t size) {
     return stored ? put->request.content : 0;
 }
 
-/* Flips the last bit of the only name's row, which is content, on all nodes. A second call undoes that. */
+/* Flips the last bit of the name's row, which is content, on all nodes. A second call undoes that. */
 static void forge_inline_file(struct drill *d) {
     for (uint32_t node = 1; node <= NODES && !d->script->failed; node++) {
-        uint8_t name[TXN_KEY_MAX];
-        struct slice key, value;
-        struct txn *t;
-        CHECK(store_begin(sim_host_store(drill_host(d, node), DISK_META), false, &t) == 0);
-        CHECK(txn_seek(t, TABLE_NAMES, (struct slice){0}, &key, &value) == 0);
-        key.bytes = memcpy(name, key.bytes, key.size);
-        store_abort(t);
-        CHECK(sim_disk_forge_row(drill_host(d, node), DISK_META, TABLE_NAMES, key, 8 * value.size - 1));
+        CHECK(rot_name(&d->stage.swarm, node, NAME, WITNESS_FORGED));
     }
 }
 
