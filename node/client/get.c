@@ -11,7 +11,7 @@
 #include "node/client/chunk_queue_internal.h"
 #include "node/wire/file_layout.h"
 
-#define GET_WINDOW ((uint64_t)4 * 1024 * 1024)
+#define GET_WINDOW MULTIPLEX_CHUNKS_WINDOW
 #define BATCH_WAIT_MS 50 /* on a slow link, a chunk waits at most this long for the rest of its batch */
 
 struct client_get {
@@ -43,7 +43,7 @@ struct client_get {
 
 /* A caller with a small window has no memory for batches of chunks. */
 static bool may_hold_batches(uint64_t window) {
-    return window >= GET_WINDOW;
+    return window >= MULTIPLEX_CHUNKS_WINDOW;
 }
 
 static int request_layout(struct client_get *g) {
@@ -265,7 +265,8 @@ static bool is_expected(const struct client_get *g, const struct client_message 
     case CLIENT_HEAD:
         return memcmp(m->u.head.version, g->head.u.head.version, sizeof(m->u.head.version)) == 0;
     case CLIENT_CHUNK:
-        return client_call_accepts_chunks(g->call) && !g->is_inline && missing == 0 && m->u.chunk.size <= left;
+        return client_call_accepts_chunks(g->call) && may_hold_batches(g->window) && !g->is_inline && missing == 0 &&
+               m->u.chunk.size <= left;
     case CLIENT_DATA:
         return g->is_inline ? m->u.data.size == left : m->u.data.size <= (missing > 0 ? missing : left);
     default:
@@ -428,8 +429,8 @@ static void get_release(struct client_op *op) {
     buf_release(&g->head_frame);
 }
 
-static bool verifies_chunks(const struct client_message *request, uint64_t window) {
-    return request->u.get.offset == 0 && request->u.get.length == CLIENT_SIZE_UNKNOWN && may_hold_batches(window);
+static bool is_for_whole_file(const struct client_message *request) {
+    return request->u.get.offset == 0 && request->u.get.length == CLIENT_SIZE_UNKNOWN;
 }
 
 struct client_op *client_get(struct client *c, struct client_op *parent, const struct client_get_params *params) {
@@ -444,7 +445,7 @@ struct client_op *client_get(struct client *c, struct client_op *parent, const s
     g->hasher = params->hasher;
     g->worker = params->worker;
     g->window = params->window ? params->window : GET_WINDOW;
-    g->call = begin_call(g, params->request, verifies_chunks(params->request, g->window));
+    g->call = begin_call(g, params->request, is_for_whole_file(params->request));
     if (!g->call || g->call->status < 0) {
         client_op_fail_as(&g->op, g->call);
         return &g->op;

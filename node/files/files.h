@@ -130,13 +130,14 @@ struct files_get_params {
     struct version version;  /* zeros: the one under the name */
     uint64_t offset, length; /* length UINT64_MAX: to the end */
     bool as_object;          /* a marker, or an offset past the end, gives a head and no data */
+    bool verifies_inline;    /* the reader verifies a whole inline file with the digest in its head (I8) */
     void (*head)(void *ctx, const struct files_head *head);
     void (*data)(void *ctx, const uint8_t *bytes, size_t size);
     /* If set, it is offered the content of each whole chunk before `data` is. It returns whether it takes `buffer`,
      * which holds the content and was allocated with malloc. */
     bool (*take)(void *ctx, uint8_t *buffer, const uint8_t *bytes, size_t size);
     /* If set, whole chunks are not hashed here. It gets each one's digest before its content, which the reader must
-     * verify before use (I8). The reader must also verify a whole inline file, with the digest in its head. */
+     * verify before use (I8). */
     void (*unverified)(void *ctx, const struct chunk_ref *chunk);
     /* If set, it receives the path to the byte at `offset` (file_layout.h), in place of the head, the data and a
      * successful `done`. */

@@ -496,7 +496,7 @@ static const char *missing(const struct files_get *g, int status) {
 }
 
 static bool reader_verifies_row(const struct files_get *g, const struct name_row *row) {
-    return g->params.unverified && row->is_inline && row->size > 0 && g->params.offset == 0 &&
+    return g->params.verifies_inline && row->is_inline && row->size > 0 && g->params.offset == 0 &&
            g->params.length >= row->size;
 }
 

@@ -164,7 +164,8 @@ static void get_begin(struct service_request *r, const struct client_message *m)
                                  .head = get_head,
                                  .data = get_data,
                                  .take = get_take,
-                                 .unverified = r->channel->accepts_chunks ? get_unverified : NULL,
+                                 .verifies_inline = r->channel->verifies_inline,
+                                 .unverified = r->channel->verifies_chunks ? get_unverified : NULL,
                                  .done = get_read,
                                  .ctx = r};
     r->work = files_get_begin(r->node->files, &p);

@@ -70,7 +70,8 @@ struct channel { /* embedded in its carrier */
     bool streams;                    /* more of the request's body is to come */
     bool skips_stream;               /* its last request was unknown, and may have a body */
     bool crowded;                    /* it has one of the operator's connection slots */
-    bool accepts_chunks;             /* as in multiplex_open */
+    bool verifies_inline;            /* its client verifies inline files (multiplex.h) */
+    bool verifies_chunks;            /* and whole chunks */
     size_t most;                     /* as last passed to events->read */
     struct clients *clients;
     struct intake_source source; /* while its body is being received */

@@ -256,7 +256,8 @@ static int stream_open(struct connection *c, const struct client_message *m) {
     buf_init(&s->request, FRAME_PREFIX_SIZE + FRAME_MAX);
     channel_init(&s->channel, c->params.service, &events, c->params.principal, c->params.caller);
     s->channel.crowded = c->params.crowded;
-    s->channel.accepts_chunks = open.accepts_chunks;
+    s->channel.verifies_inline = open.accepts_chunks;
+    s->channel.verifies_chunks = open.accepts_chunks && open.window >= MULTIPLEX_CHUNKS_WINDOW;
     if (open.key != 0 && client_request_is_keyed(m)) {
         s->channel.key =
             (struct idempotency_key){c->session, open.key, open.floor < open.key ? open.floor : open.key, open.retry};

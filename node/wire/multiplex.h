@@ -23,9 +23,10 @@
  * day. A retried PUT that fails early for a reason of its own may return that result, a success, before END.
  *
  * From socket protocol 4 on, `size` in the RESULT of MULTIPLEX is the node's newest socket protocol, and the client may
- * set `accepts_chunks`. The node may then send CHUNK before the DATA of a chunk. It has not hashed that content, so the
- * client must compare it with the digest before use (I8). The same holds for a whole file of 1 to INLINE_MAX bytes that
- * is not composed: it comes in one DATA, and its digest is in the HEAD. The node has verified all other DATA. */
+ * set `accepts_chunks`. With a window of at least MULTIPLEX_CHUNKS_WINDOW, the node may then send CHUNK before the DATA
+ * of a chunk. It has not hashed that content, so the client must compare it with the digest before use (I8). With any
+ * window, the same holds for a whole file of 1 to INLINE_MAX bytes that is not composed: it comes in one DATA, and its
+ * digest is in the HEAD. The node has verified all other DATA. */
 #ifndef SHOAL_MULTIPLEX_H
 #define SHOAL_MULTIPLEX_H
 
@@ -34,6 +35,7 @@
 
 #define MULTIPLEX_SESSION_SIZE 16
 #define MULTIPLEX_INITIAL_CREDIT ((uint64_t)40 * 1024) /* an inline file needs no round trip for credit */
+#define MULTIPLEX_CHUNKS_WINDOW ((uint64_t)4 << 20)    /* a client with a smaller one has no memory for whole chunks */
 #define MULTIPLEX_KEY_MAX (UINT64_MAX >> 4)
 
 struct multiplex_open {

@@ -176,8 +176,10 @@ void scenario_verified_get(struct script *s) {
     uint64_t content = put_file(d, INLINE_SIZE);
     forge_inline_file(d);
     expect_get(d, content, alone, ERR_CORRUPT, 0);
+    expect_get(d, content, small, ERR_CORRUPT, 0);
     forge_inline_file(d);
     expect_get(d, content, alone, 0, INLINE_SIZE);
+    expect_get(d, content, small, 0, INLINE_SIZE);
 
     content = put_file(d, FILE_SIZE);
     expect_get(d, content, threaded, 0, FILE_SIZE);
