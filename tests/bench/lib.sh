@@ -67,6 +67,15 @@ swarm() { # NODES [ARGUMENT...]: founds one and waits until it is healthy; its n
     done
 }
 
+# A new swarm is healthy before its first node has handed over leaderships, which takes some seconds of processor time.
+await_leaders() {
+    leaders=
+    until previous=$leaders && leaders=$("$shoal" status -d "$dir/1" --json | jq -c '[.members[].leaders]') &&
+        [ "$leaders" = "$previous" ] && [ "$(echo "$leaders" | jq 'min > max / 2')" = true ]; do
+        sleep 1
+    done
+}
+
 stop_all() {
     for pid in $pids; do
         kill "$pid" 2>/dev/null || true

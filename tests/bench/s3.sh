@@ -48,6 +48,7 @@ note() { # WHAT VALUE
 
 start_shoal() {
     swarm 3
+    await_leaders
     "$shoal" key new bench -d "$dir/1" --create-buckets --json >"$dir/key"
     AWS_ACCESS_KEY_ID=$(jq -r .access_key "$dir/key")
     AWS_SECRET_ACCESS_KEY=$(jq -r .secret_key "$dir/key")

@@ -188,6 +188,7 @@ part_compress() {
 
 part_small() {
     swarm 3
+    await_leaders
     settle
     for workload in write read; do
         "$shoal" bench -d "$dir/1" --node "$dir/2" --node "$dir/3" --size 4KiB --clients 64 --seconds "$duration" --json \
