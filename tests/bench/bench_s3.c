@@ -1,5 +1,6 @@
-/* A light load generator for an S3 server on the loopback address; s3.sh uses it. Each client is a thread with one
- * connection. Requests have Signature Version 4 and an unsigned payload. Any status but 200 or 206 ends the run.
+/* A light load generator for an S3 server on the loopback address; s3.sh uses it. Each client has one connection, and
+ * a thread unless it gets small objects. Requests have Signature Version 4 and an unsigned payload. Any status but 200
+ * or 206 ends the run.
  *
  *     bench_s3 PORT create BUCKET
  *     bench_s3 PORT put BUCKET CLIENTS SECONDS COUNT SIZE    objects with distinct content, in 1,000 folders
@@ -20,6 +21,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <time.h>
@@ -34,6 +36,7 @@
 #define PARTS_MAX 10000
 #define SAMPLES_MAX 1000000
 #define BUFFER_SIZE ((size_t)256 * 1024)
+#define SMALL_SIZE_MAX 8192
 #define LINE_SIZE 2048
 #define ETAG_SIZE 80
 #define SIGNED_HEADERS "host;x-amz-content-sha256;x-amz-date"
@@ -57,6 +60,8 @@ struct client {
     struct load *load;
     pthread_t thread;
     FILE *in;
+    uint64_t index, start_us; /* of the request in progress */
+    bool was_sent;
     uint8_t *content;
     char etag[ETAG_SIZE];
     size_t received;
@@ -158,8 +163,8 @@ static unsigned long read_response(struct client *c) {
 }
 
 /* `key` is empty or begins with a slash. `header` is empty or a whole line. */
-static void request(struct client *c, const char *method, const char *key, const char *query, const char *header,
-                    void *body, size_t size) {
+static void send_request(struct client *c, const char *method, const char *key, const char *query, const char *header,
+                         void *body, size_t size) {
     const struct load *l = c->load;
     char head[LINE_SIZE], signature[65];
     sign(l, method, key, query, signature);
@@ -174,10 +179,20 @@ static void request(struct client *c, const char *method, const char *key, const
     ssize_t sent = sendmsg(fileno(c->in), &(struct msghdr){.msg_iov = parts, .msg_iovlen = 2}, MSG_NOSIGNAL);
     /* A delayed acknowledgement would cost a server that uses Nagle's algorithm 40 ms. */
     (void)setsockopt(fileno(c->in), IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
+    c->was_sent = sent == (ssize_t)(strlen(head) + size);
+}
+
+static void expect_success(struct client *c, const char *method, const char *key) {
     unsigned long status = read_response(c);
-    if ((status != 200 && status != 206) || sent != (ssize_t)(strlen(head) + size)) {
-        errx(1, "%s /%s%s: status %lu: %.500s", method, l->bucket, key, status, c->body);
+    if ((status != 200 && status != 206) || !c->was_sent) {
+        errx(1, "%s /%s%s: status %lu: %.500s", method, c->load->bucket, key, status, c->body);
     }
+}
+
+static void request(struct client *c, const char *method, const char *key, const char *query, const char *header,
+                    void *body, size_t size) {
+    send_request(c, method, key, query, header, body, size);
+    expect_success(c, method, key);
 }
 
 /* ---- workloads -------------------------------------------------------------------------------------------------- */
@@ -198,15 +213,26 @@ static void put_object(struct client *c, uint64_t index) {
     request(c, "PUT", key, "", "", c->content, size);
 }
 
-static void get_object(struct client *c, uint64_t index) {
+static void send_get(struct client *c, uint64_t index) {
+    char key[64];
+    object_key(index % c->load->objects, key);
+    send_request(c, "GET", key, "", "", NULL, 0);
+}
+
+static void receive_object(struct client *c, uint64_t index) {
     char key[64];
     index %= c->load->objects;
     object_key(index, key);
-    request(c, "GET", key, "", "", NULL, 0);
+    expect_success(c, "GET", key);
     if (c->received != c->load->size ||
         (c->received >= sizeof(index) && c->received <= BUFFER_SIZE && memcmp(c->body, &index, sizeof(index)) != 0)) {
         errx(1, "%s has the wrong content", key);
     }
+}
+
+static void get_object(struct client *c, uint64_t index) {
+    send_get(c, index);
+    receive_object(c, index);
 }
 
 static void list_page(struct client *c, uint64_t index) {
@@ -236,13 +262,21 @@ static void download_part(struct client *c, uint64_t index) {
     }
 }
 
+/* Returns false when the run is over. */
+static bool take_request(struct client *c) {
+    struct load *l = c->load;
+    return (c->start_us = now_us()) < l->until_us && (c->index = l->next++) < l->requests_max;
+}
+
+static void count_request(const struct client *c) {
+    c->load->latencies_us[c->load->done++ % SAMPLES_MAX] = (uint32_t)(now_us() - c->start_us);
+}
+
 static void *client_run(void *ctx) {
     struct client *c = ctx;
-    struct load *l = c->load;
-    uint64_t index;
-    for (uint64_t start_us; (start_us = now_us()) < l->until_us && (index = l->next++) < l->requests_max;) {
-        l->step(c, index);
-        l->latencies_us[l->done++ % SAMPLES_MAX] = (uint32_t)(now_us() - start_us);
+    while (take_request(c)) {
+        c->load->step(c, c->index);
+        count_request(c);
     }
     return NULL;
 }
@@ -257,6 +291,39 @@ static void run_clients(struct load *l, size_t count) {
     }
     for (size_t i = 0; i < count; i++) {
         pthread_join(clients[i]->thread, NULL);
+    }
+}
+
+static bool send_next_get(struct client *c) {
+    bool goes_on = take_request(c);
+    if (goes_on) {
+        send_get(c, c->index);
+    }
+    return goes_on;
+}
+
+/* One thread serves all clients, because a thread switch for each response would take processor time from the server.
+ * A small response is complete soon after its first byte, so reading it may block. */
+static void run_small_gets(struct load *l, size_t count) {
+    struct epoll_event events[CLIENTS_MAX];
+    int epoll = epoll_create1(0);
+    size_t waiting = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct client *c = client_new(l);
+        struct epoll_event readable = {.events = EPOLLIN, .data.ptr = c};
+        if (epoll_ctl(epoll, EPOLL_CTL_ADD, fileno(c->in), &readable) != 0) {
+            err(1, "cannot watch a connection");
+        }
+        waiting += send_next_get(c);
+    }
+    while (waiting > 0) {
+        int ready = epoll_wait(epoll, events, CLIENTS_MAX, -1);
+        for (int i = 0; i < ready; i++) {
+            struct client *c = events[i].data.ptr;
+            receive_object(c, c->index);
+            count_request(c);
+            waiting -= !send_next_get(c);
+        }
     }
 }
 
@@ -314,7 +381,8 @@ static void run_mode(struct load *l, const char *mode, int count, char **args) {
         l->objects = number(args[2], 1, INT64_MAX);
         l->requests_max = mode[0] == 'p' ? l->objects : UINT64_MAX;
         l->size = number(args[3], 0, INT32_MAX / 2);
-        run_clients(l, number(args[0], 1, CLIENTS_MAX));
+        (mode[0] == 'g' && l->size <= SMALL_SIZE_MAX ? run_small_gets : run_clients)(l,
+                                                                                     number(args[0], 1, CLIENTS_MAX));
     } else if (strcmp(mode, "list") == 0 && count == 2) {
         l->step = list_page;
         l->query = args[0];
