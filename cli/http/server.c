@@ -8,7 +8,9 @@
 #include "cli/http/eviction.h"
 #include "cli/http/internal.h"
 
-#define CONNECTION_MEMORY ((size_t)128 * 1024) /* half of it is the read buffer */
+/* It holds the heads of a request and its response, and half of it is the read buffer. The library zeroes it more than
+ * once for each request, which is the largest cost of a small one. */
+#define CONNECTION_MEMORY ((size_t)64 * 1024)
 #define SWEEP_INTERVAL_MS 1000
 #define PEM_SIZE_MAX ((size_t)256 * 1024)
 #define TLS_PRIORITIES "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1"

@@ -36,6 +36,14 @@ def trickle(connection, start):
         wait_for("a disconnection", lambda: select.select([connection], [], [], 0)[0] or not connection.send(b"x"))
 
 
+def test_the_largest_request_head_leaves_space_for_the_largest_stored_headers(gateway, bucket):
+    stored = {"content-disposition": "d" * 8100, "x-amz-meta-m": "m" * 2047}
+    assert gateway.raw("PUT", f"/{bucket}/k", stored, b"content").status == 200
+    response = gateway.raw("GET", f"/{bucket}/k", {f"x-{n:03}": "x" * 114 for n in range(250)})
+    assert (response.status, response.body) == (200, b"content")
+    assert {name: response.headers[name] for name in stored} == stored
+
+
 def test_oversized_requests_are_refused_at_once(gateway, bucket):
     too_large = (400, "RequestHeaderSectionTooLarge")
     assert gateway.raw("GET", "/", {"x-long": "x" * 33000}).error == too_large
