@@ -119,10 +119,14 @@ ok "and all of it outlives the node"
 join 2 1
 join 3 1
 await_healthy 1 3
-# Down to where nothing is taken any more, and not to the last byte: that would end the node.
-free=$(df -k "$work/small" | awk 'END { print $4 }')
-[ "$free" -le 3072 ] || head -c "$((free - 3072))k" /dev/zero >"$work/small/others"
-wait_for 10 "status says that the disk is full again" says 1 7 '^degraded: '
+# Leave too little space for a chunk. Each attempt fills the disk again, because the node may still be returning the
+# space of removed files.
+fill_and_see_degraded() {
+    free=$(df -k "$work/small" | awk 'END { print $4 }')
+    [ "$free" -le 3072 ] || head -c "$((free - 3072))k" /dev/zero >>"$work/small/others"
+    says 1 7 '^degraded: '
+}
+wait_for 10 "status says that the disk is full again" fill_and_see_degraded
 i=0
 while [ "$i" -lt 30 ]; do
     filling "$i"
