@@ -7,6 +7,7 @@
 #   PATH=$PWD/build/peers/bin:$PATH sh tests/bench/s3.sh
 #
 #   SYSTEMS    default "shoal minio garage seaweedfs"
+#   ONLY_SMALL if set, only the small requests are measured
 #   DURATION   seconds of each run of small requests (default 10)
 #   CLIENTS    of those runs, and streams of the memory test (default 64)
 #   LARGE_MIB  size of the multipart upload (default 1024); it has parts of 16 MiB, STREAMS at a time (default 4)
@@ -187,8 +188,10 @@ for system in $systems; do
     export AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
     "start_$system" >"$dir/setup.log"
     small_objects
-    large_object
-    [ "$system" != shoal ] || shoal_only
+    if [ -z "${ONLY_SMALL:-}" ]; then
+        large_object
+        [ "$system" != shoal ] || shoal_only
+    fi
     stop_all
     rm -rf "$dir"
 done
