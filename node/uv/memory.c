@@ -35,6 +35,14 @@ static void memory_look(uv_timer_t *timer) {
     }
 }
 
+/* By default, freed chunk buffers go back to the kernel at once, and the next ones cost a fault for every page. The
+ * stores are opened before this changes: in reused memory, calloc would touch all of LMDB's 2 MiB page lists. */
+static void loop_started(uv_timer_t *timer) {
+    (void)mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_MAX);
+    (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT);
+    CHECK(uv_timer_start(timer, memory_look, LOOK_MS, LOOK_MS) == 0);
+}
+
 int memory_watch(uv_loop_t *loop, struct uv_memory **ret_memory) {
     struct uv_memory *m = calloc(1, sizeof(*m));
     if (!m) {
@@ -43,10 +51,7 @@ int memory_watch(uv_loop_t *loop, struct uv_memory **ret_memory) {
     CHECK(uv_timer_init(loop, &m->timer) == 0);
     m->timer.data = m;
     (void)mallopt(M_ARENA_MAX, 1); /* of the others malloc_trim leaves the end, which may be most of them */
-    /* By default, freed chunk buffers go back to the kernel at once, and the next ones cost a fault for every page. */
-    (void)mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_MAX);
-    (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT);
-    CHECK(uv_timer_start(&m->timer, memory_look, LOOK_MS, LOOK_MS) == 0);
+    CHECK(uv_timer_start(&m->timer, loop_started, 0, 0) == 0);
     *ret_memory = m;
     return 0;
 }
