@@ -254,17 +254,20 @@ static int writer_retry(struct writer *w, struct op_queue *ops, bool refuse) {
     return rc;
 }
 
-static bool holds_refusable(const struct writer *w) {
-    const struct disk_op *op = w->run.first;
-    while (op && !op->refusable) {
-        op = op->next_ran;
+/* Returns whether it has paused. */
+static bool writer_await_space(struct writer *w) {
+    bool paused = false;
+    while (!file_system_accepts_writes(w->dir) && writer_pause(w)) {
+        paused = true;
     }
-    return op != NULL;
+    w->probed_ns = uv_hrtime();
+    return paused;
 }
 
 /* A transaction of chunks did not fit. It may fit into another file; otherwise it goes on without its new chunks. If
- * it has none, it waits for space: deletions need new pages too. Lazy operations cannot be repeated, because their
- * results are already known to the loop. */
+ * the rest does not fit either, it waits for space: deletions need new pages too. README.md explains why this is safe
+ * even if the sync has failed. Lazy operations cannot be repeated, because their results are already known to the loop.
+ */
 static int writer_recover(struct writer *w, struct op_queue *ops) {
     if (w->env != DISK_CHUNKS || w->waiting_count > 0) {
         return ERR_NO_SPACE;
@@ -274,11 +277,13 @@ static int writer_recover(struct writer *w, struct op_queue *ops) {
         return rc;
     }
     atomic_store(&w->refusing, true);
-    for (bool waits = !holds_refusable(w); waits;) {
-        waits = !file_system_accepts_writes(w->dir) && writer_pause(w);
-    }
     w->probed_ns = uv_hrtime();
-    return writer_retry(w, ops, true);
+    rc = writer_retry(w, ops, true);
+    for (bool again = true; again && rc == ERR_NO_SPACE && w->waiting_count == 0;) {
+        again = writer_await_space(w); /* without a pause, the cause is not a full disk, or the node is stopping */
+        rc = writer_retry(w, ops, true);
+    }
+    return rc;
 }
 
 void writer_main(void *writer) {

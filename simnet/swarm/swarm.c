@@ -76,13 +76,11 @@ static void on_failed(void *ctx, int status, const char *message) {
     struct swarm_node *n = ctx;
     struct swarm *w = n->swarm;
     sim_note(w->sim, "%u failed: %s: %s", (unsigned)sim_host_number(n->host), err_name(status), message);
-    /* Only a transaction of chunks can end so: one whose deletions do not fit even without its new chunks. */
-    bool cramped = sim_disk_cramped(n->host) && status == ERR_NO_SPACE;
     bool broken = sim_disk_page_broken(n->host) && status == ERR_CORRUPT;
     n->refused += n->unfit;
     if (status == ERR_IN_USE && has_twin(w, sim_host_number(n->host))) {
         n->left = n->ousted = true;
-    } else if (!n->excused && !cramped && !broken && !n->newcomer && !n->unfit) {
+    } else if (!n->excused && !broken && !n->newcomer && !n->unfit) {
         swarm_fail(w, "node %u ended: %s", (unsigned)sim_host_number(n->host), message);
     }
     sim_at(w->sim, &n->down, sim_now_us(w->sim) + SWARM_EXIT_US);

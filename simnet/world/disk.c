@@ -344,7 +344,7 @@ static int writer_run_batch(struct sim_writer *w) {
 static bool writer_may_pause(const struct sim_writer *w) {
     bool refusable = false;
     for (const struct disk_op *op = w->batch.first; op; op = op->next) {
-        refusable = refusable || op->refusable;
+        refusable = refusable || (op->refusable && !w->refuses);
     }
     return w->paused || (w->disk->host->cramped && !refusable);
 }
@@ -468,12 +468,12 @@ static void writer_fire(struct event *e) {
     }
     bool commits = w->state == WRITER_COMMITTING;
     int rc = commits ? writer_commit(w) : writer_run_batch(w);
+    if (rc == ERR_NO_SPACE && commits && !w->paused && w->env == DISK_CHUNKS && w->waiting.count == 0) {
+        rc = writer_commit_rest(w);
+    }
     if (w->paused) {
         events_add(&d->host->sim->events, e, d->host->sim->now_us + SIM_PAUSE_US);
         return;
-    }
-    if (rc == ERR_NO_SPACE && commits && w->env == DISK_CHUNKS && w->waiting.count == 0) {
-        rc = writer_commit_rest(w);
     }
     if (rc != 0) {
         disk_break(d, rc);
@@ -908,10 +908,6 @@ bool sim_disk_paused(const struct sim_host *h) {
         paused = paused || disk_waits_for_space(h->disk, env);
     }
     return paused;
-}
-
-bool sim_disk_cramped(const struct sim_host *h) {
-    return h->cramped;
 }
 
 void sim_disk_fail_commit(struct sim_host *h, enum disk_env env) {

@@ -177,8 +177,7 @@ void sim_disk_hang_one(struct sim_host *h, enum disk_env env, uint64_t until_us)
  * commit that then does not fit waits for space, or refuses its chunks. */
 #define SIM_DISK_EMPTY UINT64_MAX
 void sim_disk_fill(struct sim_host *h, uint64_t left_bytes);
-bool sim_disk_paused(const struct sim_host *h);  /* a commit waits for space */
-bool sim_disk_cramped(const struct sim_host *h); /* others left so little that accepted writes need not fit */
+bool sim_disk_paused(const struct sim_host *h); /* a commit waits for space */
 /* So much more than it uses is the node allowed to have (as by --capacity); SIM_DISK_EMPTY: everything. */
 void sim_disk_allow(struct sim_host *h, uint64_t more_bytes);
 /* The system lets the node map so many bytes of its files (as by ulimit -v); SIM_DISK_EMPTY: as many as it wants. */
