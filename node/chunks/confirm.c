@@ -57,8 +57,9 @@ static void barrier_done(struct disk_op *op, int status) {
 
 /* A swap that has yet to queue its write starts over, and the barrier waits for the others. */
 void serve_chunk_copies(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size) {
+    const struct disk *d = c->params.disk;
     int rc = size > 0 && size % DIGEST_SIZE == 0 && size / DIGEST_SIZE <= COMMAND_CHUNKS_MAX ? 0 : ERR_PROTOCOL;
-    if (rc == 0 && disk_waits_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS) {
+    if (rc == 0 && (disk_waits_for_space(d, DISK_CHUNKS) || disk_waits_ms(d, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS)) {
         rc = ERR_BUSY;
     }
     struct copies_lookup *l = rc ? NULL : malloc(sizeof(*l) + size);

@@ -147,7 +147,11 @@ static void claim_done(struct disk_op *op, int status) {
     incoming_done(op, status == ERR_CORRUPT ? ERR_NOT_FOUND : status);
 }
 
+/* A request without bytes needs no space, but it would queue behind a write that waits for some. */
 int serve_chunk_refusal(const struct chunks *c, size_t size) {
+    if (disk_waits_for_space(c->params.disk, DISK_CHUNKS)) {
+        return ERR_NO_SPACE;
+    }
     if (disk_waits_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS ||
         c->waiting_bytes + size > CHUNKS_WAITING_MAX) {
         return ERR_BUSY;

@@ -83,6 +83,36 @@ for store in log meta; do
     ok "a write that does not fit into $store/ waits, and the node continues by itself"
 done
 
+has_holes() { # FILE
+    [ "$(du -B1 "$1" | cut -f1)" -lt "$(wc -c <"$1")" ]
+}
+
+# Once the node has returned the free pages of its chunks, a deletion needs new blocks.
+found chunks --arcs 4 --capacity 64MiB
+stores_all chunks
+random_file "$work/removed" 300000
+put chunks "$work/removed" removed || fail "cannot store"
+stop_node chunks
+cp -a --sparse=never "$work/chunks/chunks" "$small/"
+rm -r "$work/chunks/chunks"
+ln -s "$small/chunks" "$work/chunks/chunks"
+start chunks
+fill
+wait_for 30 "the free pages are returned" has_holes "$small/chunks/data.mdb"
+stop_node chunks
+fill
+start chunks
+shoal chunks rm --now removed || fail "cannot remove a file"
+wait_for 30 "the log names chunks/" waits_logged chunks 1
+refused 1 'disk full' "a copy that would queue behind the deletion" shoal chunks cp chunked other/copy
+reads_all chunks
+rm "$small/other"
+wait_for 30 "a copy after space was freed" shoal chunks cp chunked other/copy 2>/dev/null
+must_be_same chunks other/copy "$work/chunked"
+stop_node chunks
+rm -r "$small/chunks"
+ok "while a deletion waits for space in chunks/, other writes of chunks are refused"
+
 # The journal of a follower has space, so the entries that it has accepted use up the headroom of its state.
 found 2 --arcs 4 --capacity 64MiB
 join 3 2 --capacity 64MiB
