@@ -90,6 +90,7 @@ static void start_run(struct run *r, const struct run_options *options) {
     r->plan.aim = leader_of_a_name;
     r->plan.aim_ctx = r;
     r->plan.select = &options->faults;
+    r->stage.load.interrupts = true;
     r->stage.load.select = options->asks;
     r->stage.load.acknowledged = plan_acknowledged;
     r->stage.load.acknowledged_ctx = &r->plan;

@@ -87,6 +87,10 @@ void scenario_client_txns(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_TENANTS | 1u << SPACE_LOAD_TRADERS);
 }
 
+void scenario_client_retries(struct script *s) {
+    run_load(s, 1u << SPACE_LOAD_RETRIERS);
+}
+
 void scenario_client_uploads(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_UPLOADERS);
 }

@@ -19,7 +19,8 @@
     X(UPLOADERS, uploaders)   \
     X(ARCHIVISTS, archivists) \
     X(LANDLORDS, landlords)   \
-    X(SUBMITTERS, submitters)
+    X(SUBMITTERS, submitters) \
+    X(RETRIERS, retriers)
 
 enum space_load_kind {
 #define SPACE_LOAD_ENUM(id, name) SPACE_LOAD_##id,

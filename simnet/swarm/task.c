@@ -16,6 +16,8 @@
 #define FAULT_GAP_MAX_US (30 * SIM_SECOND)
 #define SUSPEND_MAX_US (10 * SIM_SECOND)
 #define CUT_CHANCE_MAX 100000
+#define UNRELIABLE_CUT_CHANCE 250000
+#define UNRELIABLE_PROCESS (TASK_PROCESSES - 1)
 #define TTL_MAX_MS 9000
 
 static struct sim *sim_of(const struct task_process *p) {
@@ -118,7 +120,7 @@ static void timer_fired(struct event *e) {
 
 void task_add(struct task_group *g, struct task *t, const struct task_type *type) {
     *t = (struct task){.type = type, .group = g, .number = g->task_count++};
-    t->process = &g->pool->processes[prng_below(&g->prng, TASK_PROCESSES)];
+    t->process = &g->pool->processes[type->unreliable ? UNRELIABLE_PROCESS : prng_below(&g->prng, UNRELIABLE_PROCESS)];
     prng_init(&t->prng, prng_u64(&g->prng), PRNG_SCENARIO, 0);
     sim_event_init(&t->timer, timer_fired, 0);
     SLIST_INSERT_HEAD(&t->process->tasks, t, link);
@@ -126,7 +128,25 @@ void task_add(struct task_group *g, struct task *t, const struct task_type *type
 
 /* ---- processes --------------------------------------------------------------------------------------------------- */
 
-static void start_process(struct task_process *p) {
+/* Failovers go round the hosts, so a retry goes from a new node to the old one, the reverse, or between new ones. */
+static void start_unreliable_process(struct task_process *p) {
+    const uint32_t count = p->pool->swarm->count, first = (uint32_t)prng_below(&p->prng, count);
+    p->host_count = sizeof(p->hosts) / sizeof(p->hosts[0]);
+    for (uint32_t i = 0; i < p->host_count; i++) {
+        p->hosts[i] = 1 + (first + i) % count;
+    }
+    const uint32_t old = p->hosts[prng_below(&p->prng, p->host_count)];
+    const struct sim_driver_params params = {.hosts = p->hosts,
+                                             .host_count = p->host_count,
+                                             .retry_ms = CLIENT_RETRY_MS,
+                                             .plain_hosts = (uint64_t)1 << old % 64,
+                                             .ready = op_ready,
+                                             .ctx = p};
+    p->driver = sim_driver_new(sim_of(p), &params);
+    sim_driver_cut(p->driver, UNRELIABLE_CUT_CHANCE, p->pool->faulty ? UINT32_MAX : 0);
+}
+
+static void start_ordinary_process(struct task_process *p) {
     const bool fails_over = prng_chance(&p->prng, PRNG_MILLION / 2);
     const uint64_t age = prng_below(&p->prng, 8); /* of its nodes: all old, some old, or mostly none */
     p->host_count = fails_over ? (uint32_t)prng_range(&p->prng, 2, 3) : 1;
@@ -137,10 +157,14 @@ static void start_process(struct task_process *p) {
     params.retry_ms = fails_over || prng_chance(&p->prng, PRNG_MILLION / 2) ? CLIENT_RETRY_MS : 0;
     params.plain_hosts = age == 0 ? UINT64_MAX : age == 1 ? prng_u64(&p->prng) : 0;
     p->driver = sim_driver_new(sim_of(p), &params);
-    p->resumes_us = 0;
     if (p->pool->faulty && prng_chance(&p->prng, PRNG_MILLION / 2)) {
         sim_driver_cut(p->driver, (uint32_t)prng_below(&p->prng, CUT_CHANCE_MAX), UINT32_MAX);
     }
+}
+
+static void start_process(struct task_process *p) {
+    p->resumes_us = 0;
+    (p == &p->pool->processes[UNRELIABLE_PROCESS] ? start_unreliable_process : start_ordinary_process)(p);
 }
 
 static void crash_process(struct task_process *p) {

@@ -9,7 +9,7 @@
 #include "node/client/op.h"
 #include "simnet/swarm/swarm.h"
 
-#define TASK_PROCESSES 4
+#define TASK_PROCESSES 5 /* the last one runs the unreliable tasks, and no others */
 
 struct task;
 struct task_group;
@@ -23,6 +23,7 @@ struct task_type {
     void (*ended)(struct task *t, int status);
     uint64_t pause_us; /* the mean */
     bool background;   /* it continues after its group has stopped */
+    bool unreliable;   /* its process loses many responses, and fails over between one old node and two new ones */
 };
 
 struct task_process {

@@ -29,6 +29,9 @@
 #define AGAIN_RUNS 500000        /* in so many millionths of the runs */
 #define POLICY_CHANCE 15000      /* millionths of the requests, in a run with storage policies */
 #define SPARSE_CHANCE 300000     /* and of its contents */
+#define INTERRUPTED_GETS 500000  /* millionths of those that can fail over */
+#define INTERRUPTED_PUTS 200000
+#define INTERRUPTED_GAP_US (10 * SIM_MS) /* between the blocks of such a put */
 #define LINE_SIZE 320
 
 /* Streams of random numbers of the purpose PRNG_SCENARIO + 2: what the users are like is 0, the others by index. */
@@ -220,6 +223,18 @@ static void draw_request(struct worker *w) {
     }
 }
 
+/* A get stops for about as long as a user pauses, so that other users can replace its file meanwhile. */
+static void draw_interruption(struct worker *w) {
+    struct user_request *q = &w->request;
+    if (q->kind == USER_GET && prng_chance(&w->prng, INTERRUPTED_GETS)) {
+        q->interruption_us = 1 + prng_below(&w->prng, w->load->think_us);
+        q->interrupts_early = prng_chance(&w->prng, PRNG_MILLION / 4);
+    } else if (q->kind == USER_PUT && q->gap_us == 0 && q->pieces == 0 && prng_chance(&w->prng, INTERRUPTED_PUTS)) {
+        q->interruption_us = 1;
+        q->gap_us = INTERRUPTED_GAP_US;
+    }
+}
+
 /* ---- what is told ------------------------------------------------------------------------------------------------ */
 
 static const char *kind_name(enum user_kind kind) {
@@ -367,6 +382,9 @@ static void ask(struct worker *w) {
     const bool is_unusual = prng_below(&w->prng, 4) == 0;
     w->request.plain = is_unusual && !w->request.failover;
     w->request.cuts = is_unusual && w->request.failover;
+    if (l->interrupts && w->request.failover) {
+        draw_interruption(w);
+    }
     if (!history_room(l->history, w->name)) {
         return;
     }

@@ -53,6 +53,7 @@ struct workload {
     void *tell_ctx;
     bool hot;                         /* few names, much asked */
     bool again;                       /* few contents, stored again and again */
+    bool interrupts;                  /* some puts and gets lose their connection halfway */
     char failure[SWARM_MESSAGE_SIZE]; /* an answer no fault excuses; "" otherwise */
 };
 

@@ -312,3 +312,14 @@ void sim_driver_cut(struct sim_driver *d, uint32_t chance, uint32_t count) {
     d->cut_chance = chance;
     d->cuts_left = count;
 }
+
+void sim_driver_disconnect(struct sim_driver *d) {
+    struct driver_socket *k;
+    sim_note(d->sim, "a client's connections break");
+    LIST_FOREACH(k, &d->sockets, link) {
+        buf_clear(&k->input);
+        if (k->client) {
+            sim_client_close(k->client);
+        }
+    }
+}

@@ -14,6 +14,7 @@
 
 #define WRITE_SIZE ((size_t)64 * 1024)
 #define CUT_CHANCE 200000
+#define INTERRUPTED_WINDOW 16 /* bytes: the node sends each response only after the client has taken the one before */
 
 struct user_call {
     struct sim *sim;
@@ -26,7 +27,7 @@ struct user_call {
     struct event timeout;
     struct event next;  /* block of a put that comes slowly */
     uint64_t sent, due; /* bytes of its content: written, and available so far */
-    bool ended;
+    bool ended, interrupted;
     uint32_t pieces; /* that are stored */
     user_done *done;
     void *ctx;
@@ -190,7 +191,9 @@ static struct client_op *start_op(struct client *client, const struct user_reque
     case CLIENT_PUT:
         return client_put(client, NULL, &m, q->content % 2 == 0 || q->size > CLIENT_PUT_KEPT_MAX);
     case CLIENT_GET:
-        return client_get(client, NULL, &(const struct client_get_params){.request = &m});
+        return client_get(client, NULL,
+                          &(const struct client_get_params){.request = &m,
+                                                            .window = q->interruption_us > 0 ? INTERRUPTED_WINDOW : 0});
     case CLIENT_COMPOSE:
         memcpy(parts, q->after, sizeof(parts));
         return client_file_request(client, NULL, &m,
@@ -321,6 +324,17 @@ static void advance_call(struct user_call *c) {
 
 /* ---- streams ----------------------------------------------------------------------------------------------------- */
 
+/* Returns whether the transfer was interrupted now. */
+static bool interrupt_once(struct user_call *c) {
+    if (c->request.interruption_us == 0 || c->interrupted) {
+        return false;
+    }
+    c->interrupted = true;
+    sim_driver_disconnect(c->driver);
+    sim_driver_suspend(c->driver, sim_now_us(c->sim) + c->request.interruption_us);
+    return true;
+}
+
 /* Returns as client_put_write. */
 static int write_content(struct user_call *c) {
     const struct user_request *q = &c->current;
@@ -360,6 +374,10 @@ static void advance_put(struct user_call *c) {
 
 static void block_due(struct event *e) {
     struct user_call *c = CONTAINER(e, struct user_call, next);
+    if (c->sent > 0 && !c->ended && interrupt_once(c)) {
+        sim_at(c->sim, &c->next, sim_now_us(c->sim) + c->request.interruption_us + c->current.gap_us);
+        return;
+    }
     c->due += USER_BLOCK;
     if (c->due < c->current.size + USER_BLOCK) {
         sim_at(c->sim, &c->next, sim_now_us(c->sim) + c->current.gap_us);
@@ -399,9 +417,13 @@ static void advance_get(struct user_call *c) {
         c->result.size = head->u.head.size;
         memcpy(c->result.version, head->u.head.version, sizeof(c->result.version));
         content_reader_init(&c->content, head->u.head.size);
+        if (c->request.interrupts_early) {
+            (void)interrupt_once(c);
+        }
     }
     while ((rc = client_get_read(c->op, &bytes, &size)) == 0) {
         content_reader_add(&c->content, bytes, size);
+        (void)interrupt_once(c);
     }
     if (rc == CLIENT_DONE) {
         check_content(c);

@@ -54,6 +54,10 @@ struct user_request {
     uint32_t failover; /* a second host that the client may use; 0: none */
     bool plain;        /* the client takes the node for one of release 361ed56 */
     uint32_t cuts;     /* so many of its connections may break */
+    /* GET, and PUT with `gap_us`: the connection breaks once during the transfer, and the client then stops for this
+     * long. 0: no interruption. */
+    uint64_t interruption_us;
+    bool interrupts_early; /* GET: right after the head, instead of after the first content */
     uint64_t timeout_us;
 };
 
