@@ -62,6 +62,14 @@ contents() {
         members: [.members[] | select(.state == "up") | {node, name, id, zone, capacity}]}' -c
 }
 
+# records N: prints the clients, S3 keys and jobs, which exist from 0.3.0 on, in the same way.
+records() {
+    shoal "$1" client ls --json | jq -c '.[] | {name, access, prefixes, key, created_by, created, ticket, expires}'
+    shoal "$1" key show --secret --json app |
+        jq -c '{name, access_key, secret_key, created, create_buckets, rights: [.rights[] | {bucket, prefix, allow, deny}]}'
+    shoal "$1" job show --json worker | jq -c '{name, kind, command, generation, submitted, on, environment, inputs, settings}'
+}
+
 # rows SET: prints the rows of the unpacked nodes, as the code of this tree reads and writes them.
 rows() {
     local node

@@ -63,6 +63,17 @@ store_spaces() {
     must upgrade resume
 }
 
+store_records() {
+    export XDG_CONFIG_HOME="$work/config" SHOAL_JOB_KEY="$work/job.key"
+    must invite --client --name reader --allow read --prefix files/tree/
+    "$SHOAL" login <"$work/must" >/dev/null || fail "shoal login"
+    must key new app --create-buckets
+    must key allow app --read files
+    must key deny app files/tree/
+    "$SHOAL" job key >/dev/null 2>&1 || fail "shoal job key"
+    must job add worker --count 2 --on nowhere --env COLOR=blue --in files/tree/small --memory 64MiB -- echo 'two words'
+}
+
 # Owners, extended attributes, hard links, holes and a name that is not UTF-8.
 store_metadata() {
     local tree=$work/metadata
@@ -94,6 +105,7 @@ await_healthy 1 3
 store_files
 store_metadata
 store_spaces
+store_records
 # An upload that never ends leaves pending references.
 mkfifo "$work/upload"
 "$SHOAL" put -d "$work/1" - files/unfinished <"$work/upload" 2>/dev/null &
@@ -139,6 +151,7 @@ for n in 1 2 3; do launch "$n"; done
 await 1 2 3
 await_healthy 1 3
 contents 1 >"$out/killed.contents"
+records 1 >"$out/killed.records"
 stop_unpacked
 
 names='stopped killed'

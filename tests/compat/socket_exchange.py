@@ -4,9 +4,11 @@
     socket_exchange.py replay NODE_DIR RECORDING
 
 Both run against the fixture `stopped`. A response that depends only on stored data must come back byte for byte. Any
-other must have the recorded shape: the same message kind, number of fields and field types.
+other must have the recorded shape: the same message kind, number of fields and field types. On a
+multiplexed connection, the order counts only within each request, and flow control is ignored.
 """
 
+import collections
 import json
 import os
 import select
@@ -21,6 +23,7 @@ import cbor2
 SOCKET = "shoal.sock"
 TIMEOUT_SECONDS = 60
 RESULT = 14  # The kind of the message whose first field is a status.
+SELECT, CREDIT, PING, PONG = 48, 50, 51, 52
 
 # How the response is compared, the command, and its standard input.
 COMMANDS = [
@@ -33,7 +36,6 @@ COMMANDS = [
     ("shape", "stat files/copy", ""),
     ("shape", "status", ""),
     ("shape", "peers", ""),
-    ("shape", "metrics", ""),
     ("shape", "invite", ""),
     ("shape", "invite --list", ""),
     ("shape", "ok-to-stop 2", ""),
@@ -57,6 +59,12 @@ COMMANDS = [
     ("shape", "upgrade hold", ""),
     ("shape", "upgrade resume", ""),
     ("shape", "upgrade finalize", ""),
+    ("shape", "client ls", ""),
+    ("shape", "invite --client --name another", ""),
+    ("shape", "client revoke reader", ""),
+    ("shape", "bucket set new compress=zstd", ""),
+    ("shape", "du --stored kept/", ""),
+    ("shape", "web token", ""),
     ("shape", "txn", '{"space": "new", "then": [{"put": "a", "value": "b"}, {"file": "new/txn", "text": "c"}]}'),
 ]
 
@@ -133,18 +141,44 @@ def comparable(frame, compare):
     return message[: 2 if message[0] == RESULT else 1], shape(message)
 
 
+class Responses:
+    """Sorts the frames that a node has sent by their request. Without multiplexing, all belong to request 0."""
+
+    def __init__(self):
+        self.selected, self.frames = 0, collections.defaultdict(collections.deque)
+
+    def add(self, frame):
+        kind, *rest = cbor2.loads(frame[4:])
+        if kind == SELECT:
+            self.selected = rest[0]
+        elif kind not in (CREDIT, PING, PONG):
+            self.frames[self.selected].append(frame)
+
+    def read(self, request, node):
+        """Returns the next frame of this request, or b"" at the end of the stream."""
+        while not self.frames[request]:
+            if not (frame := read_frame(node)):
+                return b""
+            self.add(frame)
+        return self.frames[request].popleft()
+
+
 def replay(node_dir, path):
     with open(path) as recording:
         exchanges = json.load(recording)
     for exchange in exchanges:
+        expected, received = Responses(), Responses()
         with connect(node_dir) as node:
             for line in exchange["frames"]:
                 recorded = bytes.fromhex(line[2:])
                 if line[0] == ">":
                     node.sendall(recorded)
                     continue
-                frame = read_frame(node)
-                wanted = comparable(recorded, exchange["compare"])
+                expected.add(recorded)
+                if not expected.frames[expected.selected]:
+                    continue
+                frame = received.read(expected.selected, node)
+                wanted = comparable(expected.frames[expected.selected].popleft(), exchange["compare"])
                 got = comparable(frame, exchange["compare"]) if frame else "a closed connection"
                 if got != wanted:
                     sys.exit(f"{exchange['command']}:\n  recorded {wanted}\n  received {got}")

@@ -336,6 +336,24 @@ static void copy_life_rows(struct txn *t, struct txn *copy) {
     }
 }
 
+/* The records are stored as they were signed, so the signatures of members pin their layout. */
+static void copy_endorsement_rows(struct txn *t, struct txn *copy, struct roster *r) {
+    struct slice key = {(const uint8_t *)"v", 1}, value;
+    for (int rc = txn_seek(t, TABLE_LOCAL, key, &key, &value); rc == 0 && key.size == 5 && key.bytes[0] == 'v';
+         rc = txn_next(t, TABLE_LOCAL, key, &key, &value)) {
+        require(swarm_row_get(t, &r->swarm) == 0 && value.size % PROOF_SIGNATURE_SIZE == 0, "a v row fails");
+        for (const uint8_t *record = value.bytes; record < value.bytes + value.size; record += PROOF_SIGNATURE_SIZE) {
+            const struct member *subject = members_find(r->members, record_subject(record));
+            const struct member *signer = members_find(r->members, record_signer(record));
+            require(signer && (!subject || endorsement_valid(r, record, signer->id, subject->id)),
+                    "an endorsement is invalid");
+            printf("v %" PRIu32 ": subject %" PRIu32 " signer %" PRIu32 "\n", get_u32(key.bytes + 1),
+                   record_subject(record), record_signer(record));
+        }
+        require(txn_put(copy, TABLE_LOCAL, key, value) == 0, "a v row cannot be written");
+    }
+}
+
 static void copy_member_rows(struct txn *t, struct txn *copy) {
     static struct roster r;
     r = (struct roster){.table_trusted = true};
@@ -354,6 +372,7 @@ static void copy_member_rows(struct txn *t, struct txn *copy) {
                    w->told.count, w->told.addr, w->addrs[0]);
         }
     }
+    copy_endorsement_rows(t, copy, &r);
     members_free(r.members);
     free(r.places);
 }

@@ -20,6 +20,9 @@ for expected in "$compat"/*/*.contents; do
         diff -u "$expected" "$work/contents.$n" || fail "$what: node $n serves other data than was stored"
         [ "$(status_json "$n" '[.damage[].found] | add')" = 0 ] || fail "$what: node $n reports corruption"
     done
+    if [ -f "$fixture.records" ]; then
+        records 2 | diff -u "$fixture.records" - || fail "$what: the clients, keys or jobs differ"
+    fi
     echo stale >"$work/stale"
     expect 1 "$what: a stale fencing token is still refused" shoal 1 put --fence guard:1 "$work/stale" files/fenced
     [ "$(shoal 1 cat files/fenced)" = fenced ] || fail "$what: a stale fencing token replaced a file"
