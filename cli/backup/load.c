@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/term/used_links.h"
 #include "cli/tree/worker_pool.h"
 #include "crypto/check.h"
 
@@ -45,6 +46,11 @@ static int end_search(struct shoal_op *op, int status, const char *kind, const c
     return rc;
 }
 
+/* An operator may look at the new swarm in the dashboard first. */
+static bool has_data(const struct shoal_space *space) {
+    return space->keys > 0 && strcmp(space->name, USED_LINKS_SPACE) != 0;
+}
+
 static int check_empty(struct shoal *s) {
     const struct shoal_bucket *bucket = NULL;
     const struct shoal_space *space = NULL;
@@ -58,7 +64,7 @@ static int check_empty(struct shoal *s) {
         return rc;
     }
     op = shoal_space_list_current(s);
-    while ((status = shoal_space_next(op, &space)) == 0 && space->keys == 0) {
+    while ((status = shoal_space_next(op, &space)) == 0 && !has_data(space)) {
     }
     rc = end_search(op, status, "keys in the space ", status == 0 ? space->name : "");
     if (rc != CLI_DONE) {

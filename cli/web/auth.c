@@ -2,13 +2,13 @@
 
 #include <strings.h>
 
+#include "cli/term/used_links.h"
 #include "cli/web/monitor.h"
 #include "cli/web/parameters.h"
 #include "cli/web/sessions.h"
 
 #define RIGHTS_TIMEOUT_MS 6000 /* a node takes up to 4.5 seconds to confirm or refuse a client */
 #define RECORD_TIMEOUT_MS 10000
-#define USED_LINKS_SPACE "s3-system/web-logins" /* the nodes reserve only this prefix for admins */
 #define BEARER "Bearer "
 #define NEW_LINK "run 'shoal web login', and open the link that it prints"
 #define NEW_OFFLINE_LINK "run 'shoal web login --offline' on the dashboard's node"

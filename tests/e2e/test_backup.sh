@@ -42,6 +42,7 @@ refused 1 'in use' "two runs at once" flock "$b" "$SHOAL" backup -d "$work/1" "$
 refused 4 'not empty' "a restore into a swarm with data" shoal 1 restore "$b"
 refused 3 'no snapshot 9' "an unknown snapshot" shoal 2 restore --snapshot 9 "$b"
 
+must shoal 2 kv put --lease 20m s3-system/web-logins link '' # the record of a login at the new swarm's dashboard
 expect 0 "a restore by a remote client" "$SHOAL" restore -s new "$b"
 said_once 'job nightly in pool night will not run' "a restored job" "$work/stderr"
 describe_swarm 2 | diff "$work/before" - || fail "the restored swarm differs"
