@@ -11,6 +11,7 @@
 #define PARTIES_MAX 5
 #define BARRIERS_MAX 200
 #define WAIT_MS 1500 /* the mean */
+#define PASSAGE_MAX_US (200 * SIM_MS)
 
 struct barrier_tally {
     uint32_t limit;
@@ -29,7 +30,21 @@ struct parties {
     struct party all[PARTIES_MAX];
     struct barrier_tally barriers[BARRIERS_MAX];
     uint32_t current;
+    const struct task *latest; /* the party that arrived last, */
+    uint64_t arrived_us;       /* and when */
+    uint64_t passage_us;       /* from the arrival that completed the last group to its passage */
 };
+
+/* The races of a barrier last only a few commits after an arrival: this party cancels while it joins, or a waiting one
+ * cancels while the group passes. */
+static void draw_cancellation(struct parties *all, struct task *t) {
+    struct task *other = &all->all[prng_below(&t->prng, all->group.task_count)].task;
+    if (prng_chance(&t->prng, PRNG_MILLION / 3)) {
+        task_set_timer(t, prng_below(&t->prng, all->passage_us));
+    } else if (other->op) {
+        task_set_timer(other, prng_below(&t->prng, all->passage_us));
+    }
+}
 
 static struct client_op *party_start(struct task *t, struct client *c) {
     struct parties *all = (struct parties *)t->group;
@@ -47,9 +62,9 @@ static struct client_op *party_start(struct task *t, struct client *c) {
                                          .ttl_ms = task_draw_ttl_ms(t),
                                          .wait_ms = prng_exponential(&t->prng, WAIT_MS) % (10 * WAIT_MS),
                                          .limit = b->limit};
-    if (prng_chance(&t->prng, PRNG_MILLION / 6)) {
-        task_set_timer(t, prng_exponential(&t->prng, 50 * SIM_MS));
-    }
+    all->latest = t;
+    all->arrived_us = task_now_us(t);
+    draw_cancellation(all, t);
     return client_lock(c, NULL, &p);
 }
 
@@ -58,7 +73,11 @@ static void party_cancel(struct task *t) {
 }
 
 static void party_ended(struct task *t, int status) {
+    struct parties *all = (struct parties *)t->group;
     struct barrier_tally *b = ((struct party *)t)->barrier;
+    if (status == 0 && t == all->latest && task_now_us(t) - all->arrived_us < PASSAGE_MAX_US) {
+        all->passage_us = task_now_us(t) - all->arrived_us;
+    }
     b->undecided -= status != ERR_UNSURE;
     b->passed += status == 0;
     t->group->completed += status == 0;
@@ -75,6 +94,7 @@ static void parties_init(struct task_group *g) {
     static const struct task_type party = {
         .start = party_start, .timer = party_cancel, .ended = party_ended, .pause_us = 2 * SIM_SECOND};
     struct parties *all = (struct parties *)g;
+    all->passage_us = PASSAGE_MAX_US / 4;
     for (struct barrier_tally *b = all->barriers; b < all->barriers + BARRIERS_MAX; b++) {
         b->limit = (uint32_t)prng_range(&g->prng, 2, 3);
         b->arrivals_left = (uint32_t)prng_range(&g->prng, b->limit, 3 * (uint64_t)b->limit);
@@ -85,4 +105,4 @@ static void parties_init(struct task_group *g) {
 }
 
 const struct task_group_type parties_type = {
-    .name = "barrier", .size = sizeof(struct parties), .chance = 250000, .init = parties_init};
+    .name = "barrier", .size = sizeof(struct parties), .chance = 400000, .init = parties_init};
