@@ -18,13 +18,14 @@ shoal 1 metrics | grep -qx "shoal_disk_capacity_bytes $((64 << 20))" || fail "th
 random_file "$work/kept" 5000000
 random_file "$work/large" 70000000
 put 1 "$work/kept" kept || fail "cannot store"
-refused 1 'disk full' "a file that is larger than the mount of chunks/" put 1 "$work/large" large
 cat /dev/zero >"$work/1/chunks/other" 2>/dev/null
 tail -c 20000000 "$work/large" >"$work/more"
 refused 1 'disk full' "a put after another program has taken the last byte" put 1 "$work/more" more
 must_be_same 1 kept "$work/kept"
 rm "$work/1/chunks/other"
 wait_for 30 "a put succeeds again" put 1 "$work/more" more 2>/dev/null
+# This comes last, because the store reuses the pages of a refused file, even on a full disk.
+refused 1 'disk full' "a file that is larger than the mount of chunks/" put 1 "$work/large" large
 stop_node 1
 [ "$status" -eq 0 ] || fail "the node has failed"
 
