@@ -174,6 +174,16 @@ void census_stop_remedy(const struct roster *r, uint32_t node, char *out, size_t
     }
 }
 
+/* The leaders of idle groups still count this node's silent replicas, so it reports those groups itself. */
+static uint32_t count_silent_shared(struct roster *r, uint32_t about) {
+    const bool is_silent = about != r->swarm.self && lives_await_rebuild(r->lives);
+    uint32_t count = 0;
+    for (uint32_t group = 0; is_silent && group < groups_count(r->params.groups); group++) {
+        count += may_hold(r, group, r->swarm.self) && may_hold(r, group, about);
+    }
+    return count;
+}
+
 void census_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size) {
     struct census_request request;
     struct census census;
@@ -183,6 +193,7 @@ void census_serve(struct roster *r, struct peers_call *call, const uint8_t *body
     buf_init(&out, PEER_BODY_MAX);
     if (!rc) {
         groups_census(r->params.groups, request.node, &space, &census);
+        census.halting += count_silent_shared(r, request.node);
         census_encode(&census, &out);
         rc = space.error ? space.error : out.error;
     }

@@ -30,6 +30,7 @@ struct change {
     bool dry_run; /* of a dismissal */
     bool revokes; /* a dismissal: with the tickets that the member made */
     bool decided; /* the root group has applied it */
+    bool replied; /* the client has its response, and the change only waits for its last callback */
     bool current; /* this node has the table that the root group returned, or a newer one */
     uint32_t attempts, censuses, waits;
     struct timer timer;              /* to the next census, or to another look at the table */
@@ -64,6 +65,18 @@ static void change_free(struct waiter *w) {
     free(c);
 }
 
+static void reply(struct change *c, int status, const char *line) {
+    if (c->replied) {
+        return;
+    }
+    c->replied = true;
+    if (c->replicas.count > 0) {
+        c->replicas.done(c->ctx, status, line, &c->replicas.forecast);
+    } else {
+        c->done(c->ctx, status, line);
+    }
+}
+
 static void __attribute__((format(printf, 3, 4))) finish(struct change *c, int status, const char *format, ...) {
     char line[CLIENT_MESSAGE_MAX] = "", reason[CLIENT_MESSAGE_MAX - 64];
     va_list args;
@@ -73,11 +86,7 @@ static void __attribute__((format(printf, 3, 4))) finish(struct change *c, int s
         va_end(args);
         (void)snprintf(line, sizeof(line), "%s: %s", verb_of(c), reason);
     }
-    if (c->replicas.count > 0) {
-        c->replicas.done(c->ctx, status, line, &c->replicas.forecast);
-    } else {
-        c->done(c->ctx, status, line);
-    }
+    reply(c, status, line);
     change_free(&c->waiter);
 }
 
@@ -287,10 +296,12 @@ static void counted(void *ctx, const struct census_sum *sum) {
         return;
     }
     if (sum->stranded == 0) {
+        /* Both a leader and a follower may have counted an arc. */
+        const uint32_t arcs = groups_count(c->roster->params.groups) - 1, halting = sum->halting + sum->unled;
         finish(c, ERR_REFUSED,
                "without node %" PRIu32 ", %" PRIu32
                " arcs would be unavailable while other replicas catch up; wait until 'shoal status' reports ok",
-               c->row.node, sum->halting + sum->unled);
+               c->row.node, halting < arcs ? halting : arcs);
         return;
     }
     char remedy[CLIENT_MESSAGE_MAX / 2] = "start the nodes that are down, or use --force if they are lost";
@@ -438,6 +449,14 @@ static void read_table(struct change *c) {
     table_query_root(c->roster, table_read, c);
 }
 
+/* The other members no longer respond to this node, so the change would wait until the process ends. */
+static void node_left(struct waiter *w) {
+    struct change *c = (struct change *)w;
+    if (c->decided || (c->action == CLIENT_DRAIN && c->target == c->roster->swarm.self)) {
+        reply(c, 0, "");
+    }
+}
+
 static struct change *change_new(struct roster *r, enum client_action action, uint32_t target, void *ctx) {
     struct change *c = calloc(1, sizeof(*c));
     CHECK(c && action < CLIENT_ACTIONS);
@@ -447,6 +466,7 @@ static struct change *change_new(struct roster *r, enum client_action action, ui
     c->target = target ? target : r->swarm.self;
     c->ctx = ctx;
     c->waiter.free = change_free;
+    c->waiter.node_left = node_left;
     LIST_INSERT_HEAD(&r->waiters, &c->waiter, link);
     return c;
 }

@@ -25,7 +25,8 @@ typedef void census_cb(void *ctx, const struct census_sum *sum);
 /* Something that waits for an answer. The first in its struct; it is freed with the roster, if not before. */
 struct waiter {
     LIST_ENTRY(waiter) link;
-    void (*free)(struct waiter *w); /* takes it from the list, too */
+    void (*free)(struct waiter *w);      /* takes it from the list, too */
+    void (*node_left)(struct waiter *w); /* optional: this node has learned that it is gone. It frees nothing. */
 };
 
 struct endorsements;
@@ -327,6 +328,7 @@ int heard_put(struct txn *t, const struct heard_row *row);
 int heard_decode(struct slice key, struct slice value, struct heard_row *out);
 int lives_new(struct roster *r, struct lives **ret_lives);
 void lives_free(struct lives *l);
+bool lives_await_rebuild(const struct lives *l); /* this node has lost writes, and its replicas are silent */
 void lives_add_facts(const struct roster *r, struct facts *out);
 int lives_load(struct txn *t, struct lives *l); /* on the log's reader */
 void lives_started(struct lives *l);            /* the groups are loaded */

@@ -371,6 +371,10 @@ int roster_vouch(struct roster *r) {
     return 0;
 }
 
+bool lives_await_rebuild(const struct lives *l) {
+    return l->wanted;
+}
+
 void lives_add_facts(const struct roster *r, struct facts *out) {
     const struct lives *l = r->lives;
     uint32_t all, alone, silent = groups_silent(r->params.groups, &all, &alone), listed = 0;

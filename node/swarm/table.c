@@ -21,6 +21,12 @@ void table_leave(struct roster *r) {
         r->gone = true;
         r->leave.fire = leave_fire;
         timer_start(r->params.timers, &r->leave, clock_now_ms(r->params.clock) + TABLE_LEAVE_MS);
+        struct waiter *w;
+        LIST_FOREACH(w, &r->waiters, link) {
+            if (w->node_left) {
+                w->node_left(w);
+            }
+        }
     }
 }
 

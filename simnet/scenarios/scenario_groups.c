@@ -163,6 +163,39 @@ void scenario_leader_drains(struct script *s) {
     drill_end(d);
 }
 
+/* The root group commits the node's own drain, and the node then loses its link to that leader. It learns from the
+ * other members that it is gone, before it can read the result of its request. */
+static void drain_and_lose_leader(struct drill *d, uint32_t node) {
+    const struct user_request drain = {.kind = USER_MEMBER, .action = CLIENT_DRAIN};
+    struct drill_aside *call = drill_alloc(d, sizeof(*call));
+    struct script *s = d->script;
+    drill_pass(d, 5000);
+    const uint32_t leader = drill_leader(d, GROUPS_ROOT);
+    const uint64_t commit = drill_info(d, leader, GROUPS_ROOT).commit;
+    drill_far(d, node, true);
+    drill_aside(d, node, &drain, call);
+    for (uint32_t ms = 0; ms < 5000 && !s->failed && drill_info(d, leader, GROUPS_ROOT).commit == commit; ms++) {
+        drill_pass(d, 1);
+    }
+    drill_cut(d, node, leader, true);
+    script_arose(s, !call->heard, "the link is cut before the response");
+    drill_await(d, call);
+    script_expect(s, call->heard && call->result.status == 0, "a node leaves without a response to its drain");
+    drill_cut(d, node, leader, false);
+    drill_far(d, node, false);
+}
+
+void scenario_drains_itself(struct script *s) {
+    const uint32_t nodes = 9;
+    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = nodes, .bits = 0});
+    for (uint32_t node = 1; node <= nodes && !s->failed; node++) {
+        if (drill_info(d, node, GROUPS_ROOT).commit == 0 && drill_info(d, node, 1).commit == 0) {
+            drain_and_lose_leader(d, node);
+        }
+    }
+    drill_end(d);
+}
+
 /* Most of those whom a node knows from its groups are lost for good, one after another, while it is down: nobody is
  * left who could confirm its promises to those configurations, and it is to be of use again all the same. */
 void scenario_old_company(struct script *s) {

@@ -104,6 +104,7 @@
     X(learner_lapses, "learner-lapses", "a node that is not heard while it is given its first replicas")              \
     X(removed_replica, "removed-replica", "I4, removed replicas that do not know, restart, and come back")            \
     X(old_company, "old-company", "a node that comes back when most of those it shared groups with are gone")         \
+    X(drains_itself, "drains-itself", "a node responds to its own drain before it leaves")                            \
     X(leader_drains, "leader-drains", "leaders that are taken out of their groups")                                   \
     X(old_messages, "old-messages", "I4, messages to replicas that arrive after these were removed")                  \
     X(old_creation, "old-creation", "I4, a removed replica that is told to be created, with its old id")              \

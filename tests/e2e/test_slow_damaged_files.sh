@@ -16,12 +16,19 @@ harm() { # FILE HOW
     esac
 }
 
+# The arc counts of 'status' come from the other nodes' last pings, which may predate node 3's restart.
+is_rebuilt() {
+    shoal 3 ok-to-stop 2 >/dev/null 2>&1 || return 1
+    ! says 3 7 'lost writes' || fail "node 2 may stop before node 3 is rebuilt"
+    healthy 3 3
+}
+
 heals() { # WHAT
     : >"$work/3.log"
     start 3
     grep -q '^ready: node 3 ' "$work/3.out" || fail "$1: the node has another number"
     case $1 in
-    */data.mdb* | log/wal-* | *rebuilt) await_healthy 3 3 ;;
+    */data.mdb* | log/wal-* | *rebuilt) wait_for 60 "$1: the node is rebuilt" is_rebuilt ;;
     *) ! grep -q 'retired' "$work/3.log" || fail "$1: the node gives up its replicas" ;;
     esac
     must_be_same 3 small "$work/small"
@@ -63,14 +70,14 @@ for store in log meta; do
     refused 1 "shoal node -d $work/3 --rebuild" "without $store/ the node names the command" \
         "$SHOAL" node -d "$work/3" --listen 127.0.0.1:0
     start 3 --rebuild
-    await_healthy 3 3
+    wait_for 60 "the node is rebuilt without $store/" is_rebuilt
     stop_node 3
     heals "$store/ rebuilt"
 done
 
 # The rebuilt node has complete replicas: with node 1 alone beside it, it is needed for every quorum.
 start 3
-await_healthy 3 3
+wait_for 60 "node 2 may stop" is_rebuilt
 kill_nodes 2
 must_be_same 3 large "$work/large"
 put 3 "$work/large" last >/dev/null || fail "the rebuilt node does not vote"
