@@ -77,7 +77,8 @@ restart 2 "$old"
 must_be_same 2 during "$work/large"
 ok 'node 2 is rolled back, and serves a file that the new program stored'
 join 4 1
-expect 0 'an old program joins through a new node' "$old" drain -d "$work/4"
+# Node 1 takes the request, because an old node may leave before it responds to its own drain.
+expect 0 'an old program joins through a new node' "$old" drain -d "$work/1" 4
 wait_for 60 'node 4 leaves' gone "$(pid_of 4)"
 SHOAL=$new
 join 5 2
