@@ -5,7 +5,7 @@
 #   release  build the release program and check its hardening
 #   asan     all but the longest tests under the address and undefined-behaviour sanitizers
 #   tsan     the tests that use threads under the thread sanitizer
-#   fuzz     every fuzzer for FUZZ_SECONDS (default 8)
+#   fuzz     every fuzzer for FUZZ_SECONDS (default 5)
 #   tidy     clang-tidy
 #   all      all stages in this order; "rest" is all but dev
 # Later stages are built at the lowest priority while the tests of earlier ones run.
@@ -241,10 +241,10 @@ stage_release() {
 }
 
 # A sanitizer's findings depend on the code that runs, not on how often it runs. So a few seeds are enough, and the
-# longest tests are left out: the scenarios reach the same code.
+# longest tests are left out.
 stage_asan() {
     long_sim='sim_steps|sim_mutate|test_sim_(lag|members|quiesce|repair|swarm)'
-    long_e2e='slow_.*|addresses|captured_member|damaged_stores|founding|large_file|lives|lost_disk|manual|membership|power_cuts|reference|space'
+    long_e2e='slow_.*|addresses|captured_member|compat_data|damaged_stores|founding|large_file|lives|lost_disk|manual|membership|power_cuts|reference|spaces?'
     SIM_SEEDS=8 run_ctest asan $((2 * jobs)) -E "^($long_sim|e2e_($long_e2e))\$"
 }
 

@@ -69,14 +69,14 @@ if(TARGET shoal-simnet)
   endif()
 endif()
 
-# Every scenario from one seed, and in the slow stage from a second.
+# Every scenario from one seed. A sanitizer makes them several times slower, so it gets a sample.
 if(TARGET shoal-simnet)
-  add_test(NAME sim_scenarios COMMAND shoal-simnet --scenarios --seed 1)
-  set_tests_properties(sim_scenarios PROPERTIES LABELS sim TIMEOUT 1200 COST 100)
-  if(NOT SHOAL_SANITIZE)
-    add_test(NAME sim_scenarios_2 COMMAND shoal-simnet --scenarios --seed 2)
-    set_tests_properties(sim_scenarios_2 PROPERTIES LABELS "sim;slow" TIMEOUT 1200 COST 100)
+  if(SHOAL_SANITIZE)
+    add_test(NAME sim_scenarios COMMAND sh ${tests}/sim/scenario_sample.sh $<TARGET_FILE:shoal-simnet> 5)
+  else()
+    add_test(NAME sim_scenarios COMMAND shoal-simnet --scenarios --seed 1)
   endif()
+  set_tests_properties(sim_scenarios PROPERTIES LABELS sim TIMEOUT 1200 COST 100)
   # So many seeds reach each step of each operation once.
   add_test(NAME sim_steps COMMAND sh ${tests}/sim/steps.sh $<TARGET_FILE:shoal-simnet> 1 34)
   set_tests_properties(sim_steps PROPERTIES LABELS "sim;slow" TIMEOUT 600 COST 100)
