@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.22)
-project(shoal VERSION 0.3.0 LANGUAGES C)
+project(shoal VERSION 0.4.0 LANGUAGES C)
 
 # Shoal maps whole databases into memory, and uses Linux system calls for its journal, locks and limits.
 if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux" OR NOT CMAKE_SIZEOF_VOID_P EQUAL 8)
