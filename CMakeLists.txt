@@ -35,6 +35,9 @@ pkg_check_modules(BSD REQUIRED IMPORTED_TARGET libbsd)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(CURL REQUIRED libcurl) # headers only: cli/coord/http_check.c loads the library when it is needed
 pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
+pkg_check_modules(UTF8PROC REQUIRED IMPORTED_TARGET libutf8proc)
+# Its pkg-config file defines UTF8PROC_EXPORTS, which is meant for building the library itself.
+set_property(TARGET PkgConfig::UTF8PROC PROPERTY INTERFACE_COMPILE_OPTIONS "")
 # Headers only: these two are loaded when they are needed, so that short commands do not pay for them.
 pkg_check_modules(MICROHTTPD REQUIRED libmicrohttpd>=0.9.71)
 pkg_check_modules(OPENSSL REQUIRED libcrypto>=3)
@@ -127,7 +130,7 @@ file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c)
 list(FILTER cli_sources EXCLUDE REGEX "/cli/(main\\.c$|lib/|python/)")
 add_library(shoal_cli STATIC ${cli_sources})
 target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_node shoal_uv shoal_import PRIVATE shoal_options PkgConfig::JANSSON
-                      PkgConfig::EXPAT)
+                      PkgConfig::EXPAT PkgConfig::UTF8PROC)
 target_include_directories(shoal_cli SYSTEM PRIVATE ${CURL_INCLUDE_DIRS} ${MICROHTTPD_INCLUDE_DIRS} ${OPENSSL_INCLUDE_DIRS})
 target_link_libraries(shoal_cli PRIVATE ${CMAKE_DL_LIBS})
 include(cli/source_commit.cmake)

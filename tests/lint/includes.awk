@@ -90,6 +90,7 @@ BEGIN {
 
     foreign("^uv\\.h$", "node/uv cli/lib cli/http cli/s3 cli/web tests/unit tests/port tests/e2e tests/bench")
     foreign("^jansson\\.h$", commands)
+    foreign("^utf8proc\\.h$", "cli/tree")
     foreign("^lmdb\\.h$", "node/store tests/unit")
     foreign("^zstd", "node/store tests/unit")
     foreign("^sodium(\\.h|/)", "crypto node/uv cli/s3 tests/unit tests/fuzz")
