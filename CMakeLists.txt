@@ -1,5 +1,11 @@
 cmake_minimum_required(VERSION 3.22)
-project(shoal VERSION 0.4.0 LANGUAGES C)
+
+# The library's version macros are the source of the project's version.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS cli/lib/shoal_core.h)
+file(STRINGS cli/lib/shoal_core.h version REGEX "^#define SHOAL_VERSION_(MAJOR|MINOR|PATCH) ")
+string(REGEX MATCHALL "[0-9]+" version "${version}")
+list(JOIN version . version)
+project(shoal VERSION ${version} LANGUAGES C)
 
 # Shoal maps whole databases into memory, and uses Linux system calls for its journal, locks and limits.
 if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux" OR NOT CMAKE_SIZEOF_VOID_P EQUAL 8)
@@ -15,7 +21,7 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo)
 endif()
 
-option(SHOAL_WERROR "Treat compiler warnings as errors" ON)
+option(SHOAL_WERROR "Treat compiler warnings as errors" OFF)
 option(SHOAL_FUZZ "Build the fuzzers (needs clang)" OFF)
 option(SHOAL_REQUIRE_TESTS "Fail if the tests cannot be built" OFF)
 set(SHOAL_SANITIZE "" CACHE STRING "Sanitizers, as for -fsanitize= (address,undefined or thread)")

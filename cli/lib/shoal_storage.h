@@ -18,6 +18,7 @@ struct shoal_storage_policy {
     int storage_class;   /* a change also converts the bucket's existing files, in the background */
     uint64_t after_ms;   /* SHOAL_CLASS_CODED: the age at which a file is coded; 0: while it is written */
     int compression;     /* applies to the data that is written from now on */
+    uint8_t padding[4];
 };
 
 /* Reads the policy of a bucket. SHOAL_ERR_NOT_FOUND; SHOAL_ERR_VERSION from a node of an earlier release. */

@@ -27,7 +27,8 @@ def members(body):
 
 def facts(header, library):
     text = re.sub(r"/\*.*?\*/", "", open(header).read(), flags=re.S)
-    for name, value in re.findall(r"^#define (SHOAL_\w+) (.+)$", text, re.M):
+    text = text.replace("\\\n", "")
+    for name, value in re.findall(r"^#define (?!SHOAL_VERSION_(?:MAJOR|MINOR|PATCH))(SHOAL_\w+) (.+)$", text, re.M):
         yield f"constant {name} = {squeeze(value)}"
     text = re.sub(r"^#.*$", "", text, flags=re.M)
     for body in re.findall(r"enum \w+ \{(.*?)\};", text, re.S):

@@ -128,8 +128,8 @@ $1 == "file" {
     }
     below = folder_of(name)
     tests = folder ~ /^tests\//
-    if (path ~ /^cli\/lib\/shoal_[a-z0-9]+\.h$/ && name == "shoal.h")
-        ; # the two are installed side by side
+    if (path ~ /^cli\/lib\/shoal(_[a-z0-9]+)?\.h$/ && ("cli/lib/" name) in exists && name ~ /^shoal/)
+        ; # the public headers are installed side by side
     else if (!(name in exists))
         print path ":" line ": \"" name "\" is no file of this project, named from the top of the tree"
     else if (below == folder || (tests && below ~ ("^" folder "/")))

@@ -13,7 +13,7 @@ from common import Case, python
 from shoal import _abi, _library, errors
 
 TOP = Path(__file__).resolve().parents[2]
-HEADERS = [TOP / "cli/lib/shoal.h", TOP / "cli/lib/shoal_storage.h"]
+HEADERS = sorted(TOP.glob("cli/lib/shoal*.h"))
 HEADER = re.sub(r"/\*.*?\*/", "", "".join(path.read_text() for path in HEADERS), flags=re.S)
 SCALARS = {
     "void": None,
@@ -51,7 +51,7 @@ class Declarations(Case):
     def test_structs_and_constants(self):
         checks = [f'_Static_assert({check}, "{check}");\n' for check in assertions()]
         self.assertGreater(len(checks), 300)
-        arguments = ["cc", "-fsyntax-only", "-include", HEADERS[-1], "-xc", "-"]
+        arguments = ["cc", "-fsyntax-only", *(f"-include{path}" for path in HEADERS), "-xc", "-"]
         self.assert_prints(subprocess.run(arguments, input="".join(checks), capture_output=True, text=True), "")
 
     def test_functions(self):

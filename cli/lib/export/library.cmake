@@ -1,4 +1,4 @@
-# The installed library: libshoal.so, libshoal.a, the header, the pkg-config file and the man page.
+# The installed library: libshoal.so, libshoal.a, the headers, the pkg-config file and the man page.
 # The program links the same code through the internal archive shoal_lib.
 set(export ${CMAKE_CURRENT_LIST_DIR})
 set(library_parts shoal_jobs shoal_client shoal_wire shoal_raft shoal_dht shoal_base shoal_crypto)
@@ -53,6 +53,6 @@ install(TARGETS shoal_shared LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONE
         NAMELINK_COMPONENT development)
 install(FILES ${CMAKE_BINARY_DIR}/libshoal.a DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
 install(FILES ${CMAKE_BINARY_DIR}/shoal.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
-install(FILES cli/lib/shoal.h cli/lib/shoal_jobs.h cli/lib/shoal_gateway.h cli/lib/shoal_storage.h
-        DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT development)
+file(GLOB library_headers CONFIGURE_DEPENDS cli/lib/shoal*.h)
+install(FILES ${library_headers} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT development)
 install(FILES ${CMAKE_BINARY_DIR}/shoal.3 DESTINATION ${CMAKE_INSTALL_MANDIR}/man3 COMPONENT development)

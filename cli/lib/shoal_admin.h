@@ -1,0 +1,165 @@
+/* libshoal: backup support and administration. Include shoal.h, which has the conventions. */
+#ifndef LIBSHOAL_ADMIN_H
+#define LIBSHOAL_ADMIN_H
+
+#include "shoal_files.h"
+#include "shoal_spaces.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* ---- backup and restore ----------------------------------------------------------------------------------------- */
+
+/* As shoal_space_list, which may miss the newest spaces. This one misses none, but needs a quorum of every arc. */
+struct shoal_op *shoal_space_list_current(struct shoal *s);
+
+struct shoal_fence {   /* its layout never changes */
+    const uint8_t *id; /* opaque; it identifies the guarded name in any swarm */
+    size_t id_size;
+    struct shoal_digest lock;
+    uint64_t token;
+};
+/* Lists the fences of all names, with or without a file. These and the following requests need admin access. */
+struct shoal_op *shoal_fence_list(struct shoal *s);
+int shoal_fence_next(struct shoal_op *op, const struct shoal_fence **ret_fence);     /* or SHOAL_DONE */
+struct shoal_op *shoal_fence_load(struct shoal *s, const struct shoal_fence *fence); /* as shoal_guard */
+
+/* The era is the high part of revisions and tokens. Those of an era lie above SHOAL_ERA_START of it. */
+#define SHOAL_ERA_START(era) ((uint64_t)(era) << 40)
+/* Raises the swarm's era to `at_least`, which may be 0. shoal_era_result returns the era and the swarm's id. */
+struct shoal_op *shoal_era(struct shoal *s, uint32_t at_least);
+int shoal_era_result(struct shoal_op *op, uint32_t *ret_era, struct shoal_digest *ret_swarm);
+
+/* ---- administration --------------------------------------------------------------------------------------------- */
+
+enum shoal_health { SHOAL_HEALTHY, SHOAL_DEGRADED, SHOAL_UNAVAILABLE };
+const char *shoal_health_name(int health); /* "ok", "degraded" or "unavailable" */
+enum shoal_node_state { SHOAL_NODE_JOINING, SHOAL_NODE_UP, SHOAL_NODE_DRAINING, SHOAL_NODE_OUT, SHOAL_NODE_GONE };
+
+struct shoal_reason { /* its layout never changes */
+    const char *name; /* one word, as in 'shoal status --json' */
+    int health;       /* SHOAL_HEALTHY: only a note */
+    const char *text, *remedy;
+};
+struct shoal_corruption { /* its layout never changes */
+    const char *kind;
+    uint64_t found, repaired;
+};
+struct shoal_node {
+    uint32_t number;
+    uint8_t id[32];
+    const char *name, *address, *zone;
+    const char *host; /* NULL if unknown, and without `with_health` */
+    int state;
+    const char *state_name;
+    bool reachable;
+    uint64_t capacity;
+    uint32_t leaders, replicas;            /* the arcs that it leads, and the groups that it serves */
+    uint64_t maintenance_ms;               /* that remain; 0: it is not in maintenance */
+    uint64_t unreachable_ms, out_after_ms; /* so far; until others rebuild its replicas, or SHOAL_FOREVER */
+    /* While it is reachable: */
+    const char *disk; /* "works", "full", "hung" or "lost" */
+    uint64_t used;
+    int64_t clock_offset_ms; /* ahead of the majority */
+    bool clock_ignored;
+    uint64_t corruption_found, corruption_repaired; /* since it started */
+    bool scrubbing;
+    uint32_t scrub_permille;
+    uint64_t scrub_rows, scrub_chunks, scrub_corrupt; /* of the current pass, or else of the last one */
+    uint64_t scrubbed_ms;                             /* the end of the last pass, since 1970; 0: none */
+};
+struct shoal_swarm { /* as the responding node sees it */
+    int health;
+    const struct shoal_reason *reasons; /* the worst first */
+    size_t reason_count;
+    uint8_t id[32];
+    uint32_t self;  /* the responding node */
+    uint64_t epoch; /* of the member table */
+    uint32_t replicas, arcs, arcs_healthy, arcs_under_replicated, arcs_leaderless;
+    const uint32_t *copies; /* copies[k] arcs have k readable replicas */
+    size_t copies_count;
+    uint64_t clocks_differ_ms;                 /* 0 while a majority of the clocks agree */
+    const struct shoal_corruption *corruption; /* on the responding node, since it started */
+    size_t corruption_count;
+    const struct shoal_node *const *nodes; /* also those that are gone */
+    size_t node_count;
+    uint64_t coded_chunks, coded_bytes; /* erasure-coded chunks in arcs with a leader, and their content */
+};
+/* `with_health` takes a second request, and fills in the health, its reasons, the hosts and the coded chunks. */
+struct shoal_op *shoal_status_get(struct shoal *s, bool with_health);
+int shoal_status_result(struct shoal_op *op, const struct shoal_swarm **ret_swarm);
+
+#define SHOAL_MAINTENANCE_MAX_MS 86400000
+enum shoal_node_action {
+    SHOAL_NODE_DRAIN = 1, /* the node leaves once other nodes have its data; the status shows the progress */
+    SHOAL_NODE_CANCEL_DRAIN,
+    SHOAL_NODE_REMOVE,     /* at once, for a node that will not come back */
+    SHOAL_NODE_CHECK_STOP, /* these two change nothing, and fail if the step would be unsafe */
+    SHOAL_NODE_CHECK_DRAIN,
+    SHOAL_NODE_SET
+};
+struct shoal_node_options {
+    size_t size;
+    bool force;              /* remove: even if the node is running, or has the only copy of some data */
+    bool keep_tickets;       /* remove: do not revoke the tickets that it has created */
+    const char *name, *zone; /* set; NULL leaves them unchanged */
+    bool set_capacity, set_maintenance;
+    uint64_t capacity;       /* bytes; 0: the whole disk */
+    uint64_t maintenance_ms; /* from now; 0 ends the maintenance */
+};
+/* With a local handle, node 0 is the node that responds. */
+struct shoal_op *shoal_node_change(struct shoal *s, uint32_t node, int action,
+                                   const struct shoal_node_options *options);
+
+#define SHOAL_REPLICAS_MAX 7
+struct shoal_replica_forecast {
+    uint32_t count_before;
+    uint32_t host_limit;                /* the most replicas of an arc that one host will have */
+    uint64_t bytes_before, bytes_after; /* on all nodes together */
+};
+struct shoal_op *shoal_replicas_set(struct shoal *s, uint32_t count, bool dry_run);
+int shoal_replicas_set_result(struct shoal_op *op, const struct shoal_replica_forecast **ret_forecast);
+
+enum shoal_upgrade_action { SHOAL_UPGRADE_SHOW, SHOAL_UPGRADE_HOLD, SHOAL_UPGRADE_RESUME, SHOAL_UPGRADE_FINALIZE };
+struct shoal_node_release {
+    uint32_t number;
+    const char *name, *release;
+    bool reachable, can_roll_back;
+    uint32_t oldest, newest; /* the protocol versions that it supports; 0 if it is unreachable */
+};
+struct shoal_upgrade {
+    uint32_t active; /* the swarm's protocol version */
+    bool held;
+    const struct shoal_node_release *const *nodes;
+    size_t node_count;
+};
+struct shoal_op *shoal_upgrade(struct shoal *s, int action);
+int shoal_upgrade_result(struct shoal_op *op, const struct shoal_upgrade **ret_upgrade);
+
+/* The rest of this section concerns only the node that responds. */
+struct shoal_peer {
+    uint32_t number;
+    const char *name;
+    const char *state, *path; /* the `way` and the `path` of 'shoal peers --json'; `path` may be NULL */
+    uint32_t relay;           /* the node in between, or 0 */
+    bool reachable;
+    uint64_t silent_ms;                                           /* since its last message, or SHOAL_FOREVER */
+    const char *last_address, *listed_address, *reported_address; /* dialled last, in the member table, by itself */
+    const char *const *addresses;                                 /* all that are tried */
+    size_t address_count;
+};
+struct shoal_op *shoal_peer_list(struct shoal *s);
+int shoal_peer_next(struct shoal_op *op, const struct shoal_peer **ret_peer);
+struct shoal_op *shoal_metrics(struct shoal *s);
+int shoal_metrics_result(struct shoal_op *op, const char **ret_text); /* in the text format of Prometheus */
+#define SHOAL_SCRUB_SAME_RATE UINT64_MAX
+struct shoal_op *shoal_scrub(struct shoal *s, bool start, uint64_t bytes_per_second /* 0: automatic */);
+/* Confirms that the original of this copied data directory will never run again. */
+struct shoal_op *shoal_vouch(struct shoal *s);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

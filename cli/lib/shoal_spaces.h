@@ -1,0 +1,181 @@
+/* libshoal: keys, transactions, watches, leases and counters. Include shoal.h, which has the conventions. */
+#ifndef LIBSHOAL_SPACES_H
+#define LIBSHOAL_SPACES_H
+
+#include "shoal_core.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* A space is an ordered map of keys. It is named like a file, and its first write creates it. Each transaction that
+ * changes it gets a higher revision number. Keys are UTF-8, and values are bytes. A key may have a lease: it is then
+ * deleted when the lease expires or is revoked. An `id` is an idempotency key: for 24 hours, a retry of the same change
+ * with the same id, by any client, returns the first result. */
+#define SHOAL_SPACE_NAME_MAX 96 /* bytes, as are the next three */
+#define SHOAL_KEY_MAX 384
+#define SHOAL_VALUE_MAX 32768
+#define SHOAL_TXN_READ_MAX 65536 /* that a transaction returns from one space */
+#define SHOAL_TXN_STEPS_MAX 128  /* in one space; also the most files and spaces of a transaction */
+#define SHOAL_LEASES_MAX 10000   /* in one space */
+#define SHOAL_TTL_MIN_MS 2000
+#define SHOAL_TTL_MAX_MS 86400000
+#define SHOAL_AGE_UNKNOWN UINT64_MAX
+
+struct shoal_key {
+    const char *key, *value; /* both are also terminated */
+    size_t key_size, value_size;
+    uint64_t revision, created; /* the revisions of its last change and of its creation */
+    uint64_t version;           /* counts its changes, from 1; 0: this change has deleted it */
+    uint64_t lease;             /* 0: none */
+    uint32_t step;              /* in a transaction: the index of its step among those of its space */
+};
+struct shoal_read_options {
+    size_t size;
+    bool prefix;          /* watch: all keys that start with `key` */
+    const char *end;      /* list, watch: the keys from `key` up to, but not including, this one */
+    uint64_t revision;    /* read as of this revision, or watch the changes after it; the last 10 minutes are kept */
+    uint64_t incarnation; /* watch: that of the space at `revision`, if known */
+    bool stale;           /* get, list: read the node's own replica, without a quorum */
+    uint8_t padding[7];
+};
+/* shoal_key_next returns the key, or the keys that start with `key`, in order and as of one revision. The error is
+ * SHOAL_ERR_NOT_FOUND if the space does not exist, or if shoal_kv_get finds no key. */
+struct shoal_op *shoal_kv_get(struct shoal *s, const char *space, const char *key, const struct shoal_read_options *o);
+struct shoal_op *shoal_kv_list(struct shoal *s, const char *space, const char *key, const struct shoal_read_options *o);
+int shoal_key_next(struct shoal_op *op, const struct shoal_key **ret_key);
+/* The revision of such a read and, if it is stale, the time since the node's last contact with the leader. */
+int shoal_kv_revision(struct shoal_op *op, uint64_t *ret_revision, uint64_t *ret_age_ms);
+
+struct shoal_write_options {
+    size_t size;
+    const char *id;
+    bool if_absent;       /* put: only if the key does not exist */
+    uint64_t if_revision; /* only if the key was last changed at this revision */
+    uint64_t lease;       /* put: attach the key to this lease */
+    uint64_t ttl_ms;      /* put: attach it to a new lease, whose number is the revision of the result */
+    bool prefix;          /* remove: all keys that start with `key`; at most 4096 */
+    uint8_t padding[7];
+};
+/* These are transactions, so shoal_txn_result has the revision and the number of changed keys. */
+struct shoal_op *shoal_kv_put(struct shoal *s, const char *space, const char *key, const void *value, size_t value_size,
+                              const struct shoal_write_options *o);
+struct shoal_op *shoal_kv_remove(struct shoal *s, const char *space, const char *key,
+                                 const struct shoal_write_options *o);
+
+/* If all conditions of a transaction hold, its other steps run, except those marked `otherwise`, which run only if a
+ * condition fails. All steps see the state before the transaction, and no two may change the same key. */
+enum shoal_step_kind {
+    SHOAL_IF_VALUE = 1, /* compares `key` with `value`; a missing key equals no value */
+    SHOAL_IF_CREATED,   /* these four compare a member of struct shoal_key with `number`; all are 0 if it is missing */
+    SHOAL_IF_REVISION,
+    SHOAL_IF_VERSION,
+    SHOAL_IF_LEASE,
+    SHOAL_IF_FILE_VERSION, /* the file named `key` has the version whose 16 bytes are in `value` */
+    SHOAL_IF_FILE_ABSENT,
+    SHOAL_STEP_PUT = 32, /* `key`, `value`; `number` is its lease, 0 or SHOAL_LEASE_NEW */
+    SHOAL_STEP_ADD,      /* adds `add` to the decimal number in `key`, and returns the key */
+    SHOAL_STEP_REMOVE,   /* `key`, with `prefix` or `end` */
+    SHOAL_STEP_GET,      /* likewise; returns at most `number` keys, unless that is 0 */
+    SHOAL_STEP_APPEND,   /* as PUT, but appends the revision to the key, as 16 hexadecimal digits */
+    SHOAL_STEP_GRANT,    /* a lease of `number` milliseconds; the revision of the result is its number */
+    SHOAL_STEP_REVOKE,   /* ends the lease `number` */
+    SHOAL_STEP_PUT_FILE, /* stores `value`, at most 32 KiB, as the file named `key` */
+    SHOAL_STEP_REMOVE_FILE
+};
+enum shoal_relation { SHOAL_EQUAL, SHOAL_NOT_EQUAL, SHOAL_LESS, SHOAL_GREATER };
+#define SHOAL_LEASE_NEW UINT64_MAX /* the lease that the same transaction grants */
+struct shoal_step {                /* its layout never changes */
+    int kind, relation;
+    const char *space; /* NULL: that of the transaction */
+    const char *key, *end;
+    const void *value;
+    size_t value_size;
+    uint64_t number;
+    int64_t add, least, most; /* with `bounded`, a sum outside `least` to `most` fails the transaction */
+    bool prefix, bounded;
+    bool otherwise; /* only in a transaction on one space, without files */
+};
+struct shoal_txn_result {
+    const char *space;
+    bool succeeded; /* the conditions held */
+    bool truncated; /* keys beyond SHOAL_TXN_READ_MAX were omitted */
+    uint64_t revision;
+    uint32_t changes;
+    bool repeated;    /* an earlier attempt over several spaces has committed; there is only this result, with `note` */
+    const char *note; /* from shoal_txn_save_note, or empty */
+};
+/* Runs the steps atomically. `space` and `id` may be NULL. A failed condition is SHOAL_ERR_PRECONDITION. */
+struct shoal_op *shoal_txn(struct shoal *s, const char *space, const struct shoal_step *steps, size_t count,
+                           const char *id);
+/* Validates such arguments without a handle. shoal_error has the cause. */
+int shoal_txn_check(const char *space, const struct shoal_step *steps, size_t count, const char *id);
+/* Returns one result for each space, in the order of the steps, and then SHOAL_DONE. After each, shoal_key_next returns
+ * the keys that the steps have returned. A transaction on one space also has a result if a condition has failed. */
+int shoal_txn_result(struct shoal_op *op, const struct shoal_txn_result **ret_result);
+/* A transaction over several spaces or files does not keep its results for a retry. After it has succeeded, this saves
+ * a text for retries with its id. The text has at most SHOAL_VALUE_MAX bytes, and must not begin with '-'. */
+struct shoal_op *shoal_txn_save_note(struct shoal_op *txn, const char *note);
+
+enum shoal_watch_kind {
+    SHOAL_WATCH_KEY = 1,  /* `key` has changed, or is part of a listing */
+    SHOAL_WATCH_RESET,    /* a listing of all keys follows: discard any cached ones */
+    SHOAL_WATCH_PROGRESS, /* all changes up to `revision` were delivered; after each batch, and every 5 seconds */
+    SHOAL_WATCH_CUT_OFF   /* the node cannot reach the leader; the watch continues when a node can */
+};
+struct shoal_watch_event {
+    int kind;
+    const struct shoal_key *key;
+    uint64_t since, revision, incarnation; /* `since` is the previous `revision` */
+    uint64_t age_ms;                       /* since the leader last confirmed that nothing is missing */
+    bool listing, listed;                  /* the listing continues, so do not resume from here; or it has just ended */
+};
+/* Delivers each change once and in order. It begins with a listing if there is no `revision`, and lists again if the
+ * needed history or the space is gone. An empty `key` selects all keys. */
+struct shoal_op *shoal_watch(struct shoal *s, const char *space, const char *key, const struct shoal_read_options *o);
+int shoal_watch_next(struct shoal_op *op, const struct shoal_watch_event **ret_event);
+
+struct shoal_lease {
+    uint64_t id;                           /* for a lock, also its fencing token */
+    uint64_t renewed_at_ms, expires_at_ms; /* it cannot expire earlier; both are 0 before the first renewal */
+    bool overdue;                          /* the latest renewal has failed, or is slow */
+};
+/* Restarts the time of a lease, or fails with SHOAL_ERR_EXPIRED. */
+struct shoal_op *shoal_lease_renew(struct shoal *s, const char *space, uint64_t lease);
+/* Renews it until the operation is freed. It fails when the lease has ended, or no node was reachable for `ttl_ms`. */
+struct shoal_op *shoal_lease_keep_alive(struct shoal *s, const char *space, uint64_t lease, uint64_t ttl_ms);
+/* The current state of a keep-alive, a lock or a job. It waits until a lock or a job has been acquired, and returns
+ * SHOAL_ERR_EXPIRED after its loss and SHOAL_DONE after its release. Each change also runs the operation's callback. */
+int shoal_lease_state(struct shoal_op *op, const struct shoal_lease **ret_lease);
+
+struct shoal_counter_options {
+    size_t size;
+    const char *id;
+    bool bounded; /* fail with SHOAL_ERR_PRECONDITION if the result would lie outside `least` to `most` */
+    int64_t least, most;
+};
+/* A counter starts at 0. shoal_counter_value returns its value after the operation; `ret_revision` may be NULL. */
+struct shoal_op *shoal_counter_get(struct shoal *s, const char *name);
+struct shoal_op *shoal_counter_add(struct shoal *s, const char *name, int64_t n, const struct shoal_counter_options *o);
+struct shoal_op *shoal_counter_set(struct shoal *s, const char *name, int64_t n, const struct shoal_counter_options *o);
+int shoal_counter_value(struct shoal_op *op, int64_t *ret_value, uint64_t *ret_revision);
+
+struct shoal_space {
+    const char *name;
+    uint64_t keys, bytes, quota_bytes;
+    uint64_t revision, incarnation; /* the revisions of its last change and of its creation */
+    uint64_t oldest_revision, history_changes, history_bytes;
+    uint64_t leases, late_expiries; /* the latter counts leases that expired over a second late */
+    uint32_t watchers;              /* on the responding node */
+};
+struct shoal_op *shoal_space_list(struct shoal *s);
+int shoal_space_next(struct shoal_op *op, const struct shoal_space **ret_space);
+struct shoal_op *shoal_space_set_quota(struct shoal *s, const char *space, uint64_t bytes);
+/* SHOAL_ERR_PRECONDITION if the space has leases, or has keys and `with_keys` is false. */
+struct shoal_op *shoal_space_remove(struct shoal *s, const char *space, bool with_keys);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif
