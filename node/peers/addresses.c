@@ -1,22 +1,31 @@
-/* Where the others are. Each member tells it itself, signed, with a number that only rises, on every session that it
- * opens; whoever hears something new passes it on. So one session with anybody is enough to find all, and no quorum is
- * needed; the member table follows. An address is only somewhere to try: who is there shows by its key.
+/*
+ * Distributes the members' addresses and selects the one to dial.
  *
- *   signed by the member ──▶ first ──met there──▶ stays first
- *   in the member table ───▶ last ──met there──▶ first          the oldest of PEERS_ADDRS is forgotten
+ * Each member announces its address on every control session that it opens. The announcement is signed and carries a
+ * rising number, and receivers forward new ones. One session with any member is thus enough to find all the others,
+ * without a quorum; the member table follows later. An address is only a hint: the key identifies the node.
  *
- * Every other time the first is tried, and the others in turn. While no majority is heard, the addresses of all other
- * members are tried, too: a router that has forgotten its leases gives everybody somebody else's. */
+ * Each member has a list of PEERS_ADDRS addresses, and the last is dropped when it overflows:
+ *
+ *   announced by the member ──▶ first ──reached there──▶ stays first
+ *   from the member table ────▶ last  ──reached there──▶ first
+ *
+ * Every second attempt uses the first address, and the others take turns. While no majority is reachable, the other
+ * members' addresses are tried too, because a router that has lost its DHCP leases may have swapped them.
+ */
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/peers/internal.h"
 
 #define ADDRESS_CONTEXT "shoal address 1"
-#define ADDRESS_TOLD_MAX 10  /* by a member of itself, in a second */
-#define ADDRESS_PASS_MS 1000 /* between two of one member's that are passed on */
+#define ADDRESS_TOLD_MAX 10  /* announcements per second from a member about itself */
+#define ADDRESS_PASS_MS 1000 /* minimum interval between forwarded announcements of one member */
 
-/* What is signed: of which swarm, so that a node that moves to another one cannot be called back by it. */
+/*
+ * The signed bytes. They include the swarm id, so that an announcement cannot be replayed in a swarm that the node
+ * joins later.
+ */
 struct address_proof {
     uint8_t context[sizeof(ADDRESS_CONTEXT)];
     uint8_t swarm[SWARM_ID_SIZE];
@@ -32,7 +41,7 @@ static void prove(const struct peers *p, const struct peer_address *a, struct ad
     memcpy(out->addr, a->addr, sizeof(out->addr));
 }
 
-/* ---- the own ----------------------------------------------------------------------------------------------------- */
+/* ---- this node's address ----------------------------------------------------------------------------------------- */
 
 static void sign(struct peers *p) {
     struct address_proof proof;
@@ -60,7 +69,10 @@ void address_say(struct link *l) {
     }
 }
 
-/* What it dialled from where it was leads nowhere any more: the system would take seconds to find out. */
+/*
+ * Closes the connections dialled from this node's old address. They are dead, and the kernel would take seconds to
+ * notice.
+ */
 static void leave_behind(struct peer *peer) {
     for (int lane = 0; lane < LANES; lane++) {
         struct link *l = peer->out[lane];
@@ -143,14 +155,14 @@ bool peers_reached(const struct peers *p) {
            (address_none(p) && p->concealed[0] == '\0');
 }
 
-/* ---- what is known of the others --------------------------------------------------------------------------------- */
+/* ---- the other members' addresses -------------------------------------------------------------------------------- */
 
 struct located *located_of(struct peers *p, uint32_t node) {
     struct located *at;
     HASH_FIND(hh, p->located, &node, sizeof(node), at);
     if (!at) {
         at = calloc(1, sizeof(*at));
-        CHECK(at); /* bounded by MEMBERS_MAX: only of members */
+        CHECK(at); /* one per member, so bounded by MEMBERS_MAX */
         at->node = at->is.told.node = node;
         HASH_ADD(hh, p->located, node, sizeof(at->node), at);
     }
@@ -202,7 +214,10 @@ void peers_add_seed(struct peers *p, const char *addr) {
     put_first(p, located_of(p, p->self), addr);
 }
 
-/* The table says what was told some time before, unless it says something new. */
+/*
+ * The table lags behind the announcements, so its address goes last, unless the row has just changed to an unknown
+ * address.
+ */
 void address_listed(struct peer *peer, const char *addr) {
     struct whereabouts *w = &peer->at->is;
     unsigned count = count_of(w);
@@ -234,14 +249,16 @@ void address_met(struct peer *peer) {
     address_found(peer, peer->redial[LANE_CONTROL].addr);
 }
 
-/* ---- heard ------------------------------------------------------------------------------------------------------- */
+/* ---- receiving announcements ------------------------------------------------------------------------------------- */
 
 static bool is_newer(const struct peer_address *a, const struct peer_address *than) {
     return a->life != than->life ? a->life > than->life : a->count > than->count;
 }
 
-/* Whoever has moved left its connections behind. A session on another path does not depend on the peer's address, and
- * is replaced when a probe finds the peer at the new one (path.c). */
+/*
+ * Redials a peer that has moved, since its direct connections are dead. A session on another path does not depend on
+ * the peer's address, and is replaced when a probe finds the peer at the new one (path.c).
+ */
 static void follow(struct peer *peer) {
     struct peers *p = peer->peers;
     peer->tries = 0;
@@ -260,13 +277,15 @@ static void follow(struct peer *peer) {
     }
 }
 
-/* It says where it can be dialled, and is believed to be nowhere: an old copy of it may have said so. */
+/* The peer announces a real address while it is recorded as having none, perhaps on the report of an old copy of it. */
 static bool is_findable(const struct peer *peer, const struct peer_address *a) {
     return strcmp(peer->at->is.addrs[0], MEMBER_ADDR_NONE) == 0 && strcmp(a->addr, MEMBER_ADDR_NONE) != 0;
 }
 
-/* It has started again where it was expected. Its older addresses may have their turn just now, and to dial one where
- * nobody answers takes seconds. */
+/*
+ * The peer has restarted at its expected address. This node may be dialling one of its older addresses just now, which
+ * takes seconds to time out.
+ */
 static bool is_back(const struct peer *peer, const struct peer_address *a) {
     const struct link *l = peer->out[LANE_CONTROL];
     bool reached = l && (l->state == LINK_OPEN || l->path == PATH_CALLBACK);
@@ -288,7 +307,7 @@ static void take(struct peer *peer, const struct peer_address *a) {
     }
 }
 
-/* Each costs a signature's verification, and may cost sessions. */
+/* Limits the rate of announcements: each costs a signature verification and may close sessions. */
 static bool tells_too_much(struct peer *peer) {
     struct located *at = peer->at;
     uint64_t now = clock_now_ms(peer->peers->params.clock);
@@ -299,8 +318,11 @@ static bool tells_too_much(struct peer *peer) {
     return ++at->told > ADDRESS_TOLD_MAX;
 }
 
-/* From the member itself, whatever its number: it may be an old copy, which counts from before. From others, only what
- * is newer. Of two lives of one identity, the one that is heard is where its key is (lives.c). */
+/*
+ * Accepts an announcement from the member itself regardless of its number, because a restored copy counts from an older
+ * state. Accepts a forwarded one only if it is newer. If two incarnations of one identity run, the reachable one
+ * determines the address (lives.c), and the other's is kept in peer->other.
+ */
 int address_heard(struct peers *p, const struct link *l, const uint8_t *frame, size_t size) {
     struct peer_address a;
     struct address_proof proof;
@@ -310,14 +332,14 @@ int address_heard(struct peers *p, const struct link *l, const uint8_t *frame, s
     struct peer *peer = peer_find(p, a.node);
     const struct member *row = p->members ? members_find(p->members, a.node) : NULL;
     if (!peer || peer->gone || !row) {
-        return 0; /* it is ourselves, or who is not known here yet */
+        return 0; /* this node itself, a removed member, or one that is not known yet */
     }
     bool itself = l && a.node == l->node;
     bool beside = peer->alive && (itself ? l->role == LINK_REFUSED : a.life != lives_counted(peer));
     bool newer = is_newer(&a, &peer->at->is.told);
     bool same = strcmp(a.addr, peer->at->is.told.addr) == 0 && !is_findable(peer, &a);
     bool other = (beside || !newer) && !itself && !same && peer->alive && a.life >= lives_counted(peer) &&
-                 is_newer(&a, &peer->other); /* lives of two that run at once may have one number */
+                 is_newer(&a, &peer->other); /* a clone's incarnation may have the same number */
     if (!other && (beside || (!newer && (!itself || same)))) {
         return 0;
     }
@@ -336,9 +358,12 @@ int address_heard(struct peers *p, const struct link *l, const uint8_t *frame, s
     return 0;
 }
 
-/* ---- told to others ---------------------------------------------------------------------------------------------- */
+/* ---- sending announcements --------------------------------------------------------------------------------------- */
 
-/* Also to who has forgotten promises, and is not heard: its table may be as old, and it has to find the others. */
+/*
+ * A peer that is refused for lost writes gets all addresses: its table may be as old as its data, and it must find the
+ * other members.
+ */
 void addresses_say(struct peer *to) {
     struct peers *p = to->peers;
     struct link *l = to->out[LANE_CONTROL];
@@ -369,10 +394,12 @@ const struct peer_address *address_news(struct peers *p) {
     return NULL;
 }
 
-/* ---- where to try ------------------------------------------------------------------------------------------------ */
+/* ---- selecting an address ---------------------------------------------------------------------------------------- */
 
-/* A machine that lost its disk is back as another member at the address of the old one; the table holds both until the
- * old one is removed. The address belongs to whoever is there: to us, if it is ours, or to a member whom we reach. */
+/*
+ * Returns true if the address belongs to this node, or to another member with a direct session. A machine that lost its
+ * disk rejoins as a new member at the old address, and the table lists both until the old one is removed.
+ */
 static bool is_taken(const struct peer *peer, const char *addr) {
     const struct peers *p = peer->peers;
     if (strcmp(addr, p->own.addr) == 0) {
@@ -397,14 +424,14 @@ bool address_majority(const struct peers *p) {
     return 2 * heard > count;
 }
 
-/* "": it is none. */
+/* Returns member k / 2's address from the table (even k) or from its announcement (odd k), or "" if it has none. */
 static const char *somebodys(const struct peers *p, size_t k) {
     const struct member *row = members_at(p->members, k / 2);
     const struct peer *peer = k % 2 ? peer_find(p, row->node) : NULL;
     return row->state == MEMBER_GONE ? "" : peer ? peer->at->is.told.addr : row->addr;
 }
 
-/* Of the seeds: a domain has no port. */
+/* A seed without a port is a domain. */
 const char *address_domain(struct peers *p, size_t *at) {
     const struct whereabouts *seeds = &located_of(p, p->self)->is;
     while (*at < PEERS_ADDRS) {
@@ -427,8 +454,10 @@ void address_named(struct peers *p, const char *addr) {
     p->named_next = (p->named_next + 1) % PEERS_NAMED;
 }
 
-/* One of all that may be anybody's: the seeds, what the domains among them name, and everybody's addresses as the table
- * has them and as they were told. */
+/*
+ * While no majority is reachable, returns the next address at which any member might be: a seed, an address from a seed
+ * domain, or another member's listed or announced address. Otherwise returns NULL.
+ */
 static const char *stray(struct peer *peer) {
     const struct peers *p = peer->peers;
     size_t given = PEERS_ADDRS + PEERS_NAMED, count = given + 2 * members_count(p->members);
@@ -470,13 +499,16 @@ bool address_choose(struct peer *peer, enum lane lane) {
     unsigned count = count_of(w);
     char *out = peer->redial[lane].addr;
     if (strcmp(w->addrs[0], MEMBER_ADDR_NONE) == 0) {
-        return false; /* it will call */
+        return false; /* the peer will offer a connection */
     }
     if (lane != LANE_CONTROL && control && control->state == LINK_OPEN) {
         memcpy(out, peer->redial[LANE_CONTROL].addr, MEMBER_ADDR_SIZE);
         return true;
     }
-    /* Only the control lane searches. Both are dialled at once after a disconnection, and the second turn is stale. */
+    /*
+     * Only the control lane searches. Both lanes are dialled at once after a disconnection, and the second would
+     * otherwise get a stale address.
+     */
     if (lane != LANE_CONTROL && count > 0 && !is_taken(peer, w->addrs[0])) {
         memcpy(out, w->addrs[0], MEMBER_ADDR_SIZE);
         return true;

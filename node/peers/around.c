@@ -1,11 +1,15 @@
-/* Who has lost the others looks for them on the local network: after a power cut a router may have given new addresses
- * to all. While a node hears no majority, it says from time to time where it is, to everybody around. A member that
- * hears that says the same of itself, and dials it; the rest is told in the session. To whoever does not know the swarm
- * all of it is noise (crypto/whisper.h), and what somebody else repeats is not newer than what is known.
+/*
+ * Discovery on the local network. After a power cut, the router may have given new addresses to all nodes.
  *
- *   CALL or ANSWER (1), a PEER_ADDRESS frame
+ * While a node reaches no majority, it periodically announces its address to the local network in a CALL datagram. A
+ * member that receives one sends its own address in an ANSWER and dials the sender; the other addresses follow in the
+ * session. Only nodes that know the swarm id can decrypt a datagram (crypto/whisper.h). A replayed one is ignored,
+ * because it is not newer than the known announcement.
  *
- * It asks the domains that it was given as seeds, too. */
+ *   datagram: CALL or ANSWER (1 byte), then a PEER_ADDRESS frame
+ *
+ * In the same situation, the node also looks up the domains among its seeds.
+ */
 #include <string.h>
 
 #include "node/peers/internal.h"
@@ -14,9 +18,9 @@
 #define ANSWER 2
 #define SAID_EVERY_MS 2000
 #define ASKED_EVERY_MS 5000
-#define HEARD_MAX 50 /* in a second, of those that know the swarm: each may cost the check of a signature */
+#define HEARD_MAX 50 /* valid datagrams per second; each may cost a signature verification */
 
-/* Nobody else reaches that. */
+/* A loopback address is useless to other machines. */
 static bool is_loopback(const char *addr) {
     return strncmp(addr, "127.", 4) == 0 || strncmp(addr, "[::1]", 5) == 0;
 }

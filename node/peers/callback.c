@@ -1,17 +1,20 @@
-/* Members that nobody can dial: behind a router that lets nothing in, say. Each node sends on sessions that it dialled
- * (README.md), so whoever cannot be dialled would never hear anything. It dials the others, and offers them connections
- * more, one for each lane on which they do not speak to it: once both ends have shown their keys, they change places,
- * and the other one calls back on the same connection. What follows is a session like any other. */
+/*
+ * Callback connections for members that cannot be dialled, such as those behind NAT.
+ *
+ * A node sends only on sessions that it dialled (README.md), so such a member would never receive anything. It
+ * therefore dials its peers and offers an extra connection for each lane on which it has no incoming session. Once both
+ * ends have proven their keys, they swap roles, and the peer starts a handshake on the same connection. The result is
+ * an ordinary session.
+ */
 #include <string.h>
 
 #include "node/peers/internal.h"
 
-/* Offers to a second one with the key of somebody who is heard come in pairs, for the first word of it is not believed.
- */
+/* Dial a suspected clone twice in short succession, because it ignores a single report. */
 #define BESIDE_AGAIN_MS 4000
 #define BESIDE_PAUSE_MS 30000
 
-/* ---- here -------------------------------------------------------------------------------------------------------- */
+/* ---- making offers ----------------------------------------------------------------------------------------------- */
 
 static int offer_opened(struct link *l, const struct hello *hello, const uint8_t *key) {
     struct peer *peer = peer_find(l->peers, l->node);
@@ -45,14 +48,19 @@ static void offer(struct peer *peer, enum lane lane, const char *addr) {
     o->link = l;
 }
 
-/* A session on which nobody speaks any more, and which its other end may have forgotten in a power cut: it cannot dial
- * another. */
+/*
+ * An incoming session has carried no ping for a long time. The peer may have lost it in a power cut, and cannot dial a
+ * new one.
+ */
 static bool is_stale(const struct peer *peer, const struct link *in, uint64_t now) {
     return now >= peer->heard_ms + PEERS_STALE_MS && now >= in->opened_ms + PEERS_STALE_MS;
 }
 
-/* Where a second one runs with the key of the one that is heard, as a copy can only learn from those who hear the
- * other: it has signed so in a later life, or the member table has it there. NULL: no such place is known. */
+/*
+ * Returns the address of a suspected clone of a reachable peer, or NULL. A clone learns of the duplicate only from
+ * nodes that reach the original. The address is one that was signed by an incarnation at least as new as the accepted
+ * one, or the member table's if that differs from the announced one.
+ */
 static const char *place_of_other(const struct peer *peer, int lane) {
     const struct members *m = peer->peers->members;
     const struct member *row = m ? members_find(m, peer->node) : NULL;
@@ -114,8 +122,10 @@ static bool needs_offers(const struct peer *peer, uint64_t waited_ms) {
     return peers_has_feature(p, FEATURE_RELAYS) && (address_unlisted(p) || waited_ms >= p->params.detour_ms);
 }
 
-/* Where the other one was met last, or says that it is. Also to whoever refuses this node, because it has forgotten
- * promises: only what it hears can tell it what to do. */
+/*
+ * Offers go to the peer's most likely address. They also go to a peer that refuses this node for lost writes, because
+ * this node needs incoming messages to recover.
+ */
 void callback_offer(struct peer *peer) {
     uint64_t now = clock_now_ms(peer->peers->params.clock);
     uint64_t waited_ms = uncalled_ms(peer, now);
@@ -131,7 +141,7 @@ void callback_offer(struct peer *peer) {
             o->pause_ms = PEERS_REDIAL_MIN_MS;
             offer_beside(peer, (enum lane)lane, now);
         } else if (o->link && o->beside) {
-            link_close(o->link, NULL); /* to somebody else, and now there is nobody */
+            link_close(o->link, NULL); /* it goes to a suspected clone, but the peer itself needs one now */
         } else if (!peer->gone && !o->link && now >= o->next_ms) {
             o->beside = false;
             o->pause_ms = o->pause_ms * 2 < PEERS_REDIAL_MAX_MS ? o->pause_ms * 2 : PEERS_REDIAL_MAX_MS;
@@ -141,7 +151,7 @@ void callback_offer(struct peer *peer) {
     }
 }
 
-/* ---- there ------------------------------------------------------------------------------------------------------- */
+/* ---- accepting offers -------------------------------------------------------------------------------------------- */
 
 static bool is_dead_callback(const struct peer *peer, const struct link *out) {
     return out->path == PATH_CALLBACK && out->state == LINK_OPEN && !peers_alive(peer->peers, peer->node) &&

@@ -1,10 +1,12 @@
-/* The two ends of a circuit through a relay (relay.c).
+/*
+ * The two ends of a circuit through a relay (relay.c).
  *
- *   caller:  dials the relay ──its key──▶ waits for CIRCUIT_READY ──▶ knocks and dials the callee's session
- *   callee:  PEER_CIRCUIT ──▶ dials the relay ──its key──▶ accepts a session like any from a stranger
+ *   caller: dials the relay ──its key──▶ waits for CIRCUIT_READY ──▶ knocks and starts the handshake with the callee
+ *   callee: PEER_CIRCUIT ──▶ dials the relay ──its key──▶ accepts a session as on any new connection
  *
  * The session between the ends authenticates and encrypts as on a direct connection. A relay that connects the wrong
- * node, or changes a byte, only breaks it. */
+ * node, or changes a byte, only breaks it.
+ */
 #include <string.h>
 
 #include "node/peers/internal.h"

@@ -1,3 +1,4 @@
+/* Computes the agreed time from the members' clocks; see clocks.h. */
 #include "node/peers/clocks.h"
 
 #include <inttypes.h>

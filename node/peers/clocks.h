@@ -1,10 +1,13 @@
-/* What time it is, when every machine has a clock and any of them may be wrong: by seconds, or by years.
+/*
+ * The swarm's agreed time, given that any machine's clock may be wrong by seconds or by years. Pure.
  *
- * A clock is known by how far it is ahead of this node's monotonic clock, which nobody sets: so what others' clocks
- * show can be told at any moment, and a step of the own clock is seen as what it is. Of all that are known the median
- * counts, of an even number the lower one: time does not run ahead of what a majority's clocks allow. It is sure when
- * the clocks of more than half of all members stand near it. Otherwise (a node alone, two that differ) it goes on from
- * what was sure last. Pure. */
+ * Each wall clock is represented by its offset from this node's monotonic clock, which is never set. A peer's clock can
+ * thus be read at any moment, and a step of the local wall clock is recognized as such.
+ *
+ * The agreed time is the median of the known clocks. Of an even number it is the lower one, so that time does not run
+ * ahead of a majority's clocks. It is "sure" when the clocks of more than half of all members are near it. Otherwise
+ * (an isolated node, or two that differ) time advances from the last sure value.
+ */
 #ifndef SHOAL_CLOCKS_H
 #define SHOAL_CLOCKS_H
 
@@ -14,23 +17,23 @@
 
 #include "node/base/time_span.h"
 
-#define CLOCKS_NEAR_MS 30000 /* far above what pings are late by, far below what hurts */
+#define CLOCKS_NEAR_MS 30000 /* far above the delay of a ping, far below a harmful error */
 
-/* Clocks, each as its wall clock less the own monotonic clock. */
+/* All clock values are offsets: a wall clock minus the local monotonic clock. */
 struct clocks {
-    int64_t own_ms;    /* of this node */
-    int64_t agreed_ms; /* what counts */
-    int64_t spread_ms; /* between the first and the last of all that are known */
-    uint32_t count;    /* known, the own one included; 0: never looked at */
-    uint32_t near;     /* of these, so many stand near agreed_ms */
-    uint32_t members;  /* that have a clock */
+    int64_t own_ms;    /* this node's wall clock */
+    int64_t agreed_ms; /* the agreed time */
+    int64_t spread_ms; /* difference between the earliest and the latest known clock */
+    uint32_t count;    /* known clocks, including the local one; 0 before the first clocks_look */
+    uint32_t near;     /* known clocks within CLOCKS_NEAR_MS of the median */
+    uint32_t members;  /* members whose clocks are expected */
     bool sure;
-    bool was_sure; /* once, since the start: agreed_ms goes on from then */
+    bool was_sure; /* `sure` has been true since startup, so only a sure median replaces agreed_ms */
 };
 
-/* Looks at `count` clocks (the own one is among them; they are sorted in place), of `members` that there are. */
+/* Updates `c` from `count` known clocks, including the local one, of `members` in total. Sorts clocks_ms in place. */
 void clocks_look(struct clocks *c, int64_t own_ms, int64_t *clocks_ms, uint32_t count, uint32_t members);
-/* Whether a clock is so far from the sure time that nothing should go by it. */
+/* Returns true if the agreed time is sure and the clock is too far from it to be used. */
 bool clocks_off(const struct clocks *c, int64_t clock_ms);
 
 #endif

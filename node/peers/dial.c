@@ -1,4 +1,4 @@
-/* Keeping sessions to the members: the control lane always, the bulk lane once somebody needs it. */
+/* Keeps sessions to the members open: the control lane always, and the bulk lane on demand. */
 #include "node/base/container.h"
 #include "node/peers/internal.h"
 
@@ -34,7 +34,7 @@ void redial_fire(struct timer *t) {
     }
 }
 
-/* The control lane is never at rest. A connection that the other end made for us it would make again. */
+/* Only the bulk lane closes when idle. A callback connection stays open, because the peer would offer it again. */
 void dial_rest(struct peer *peer) {
     struct link *l = peer->out[LANE_BULK];
     bool waits = !TAILQ_EMPTY(&peer->requests) || peer->call_count > 0;

@@ -1,18 +1,24 @@
-/* Members that need not hear each other. Who serves no group together, and is not of the root group, which looks after
- * all, has nothing to say to the other but that it is there; in a large swarm those are most. So when two have said
- * nothing else for a minute, and their pings say that neither needs the other, both hang up. Each counts as heard:
- * those who need it hear it, and say so if they do not (struct peer_ping.unheard).
+/*
+ * Closes idle connections between members that do not need each other.
  *
- *   near ──both say `apart`──▶ distant ──something to say, or somebody misses it, or it calls──▶ near
+ * Two members that share no group exchange nothing but pings, unless one is in the root group, which monitors all
+ * members. In a large swarm, most pairs are like that. Both disconnect when they have had no other traffic for a minute
+ * and both set `apart` in their pings. Such a "distant" peer still counts as reachable: the nodes that need it stay
+ * connected, and report a failure in their pings (struct peer_ping.unheard).
  *
- * Whoever hears no majority of those that it needs relies on nobody's word, and calls all. What `status` shows of this
- * node elsewhere is something to say, too: told within seconds, to a few at a time. */
+ *   connected ──both send `apart`──▶ distant ──a message to send, a failure report, or the peer dials──▶ connected
+ *
+ * A node that reaches no majority of its needed peers cannot rely on their reports, and dials all members. A node also
+ * reconnects when the figures that `status` shows for it have changed. It updates a few peers with each round of pings,
+ * and so all of them within seconds.
+ */
 #include "node/peers/internal.h"
 
-#define NEWS_USED_BYTES (16ull * 1024 * 1024) /* more or less, and a part of what it was: */
+#define NEWS_USED_BYTES (16ull * 1024 * 1024) /* a change in used space is reported above this size */
+/* The threshold also grows by this fraction of the used space. */
 #define NEWS_USED_PART 64
-#define NEWS_CLOCK_MS 1000 /* by which the own clock was set */
-#define NEWS_TOLD 8        /* with one ping: in a large swarm each costs a handshake */
+#define NEWS_CLOCK_MS 1000 /* a step of the local clock is reported above this size */
+#define NEWS_TOLD 8        /* peers updated per round of pings; each costs a handshake */
 
 void peers_need_none(struct peers *p) {
     p->needs++;
@@ -53,13 +59,16 @@ static bool is_busy(const struct peer *peer) {
     return !TAILQ_EMPTY(&peer->requests) || peer->call_count > 0 || peer->out[LANE_BULK] || peer->in[LANE_BULK];
 }
 
-/* One of the two could not dial the other again. Either end can open a circuit. */
+/* After a callback session closes, one of the two could not dial the other again. Either end can open a circuit. */
 static bool needs_callback(const struct peer *peer) {
     const struct link *in = peer->in[LANE_CONTROL], *out = peer->out[LANE_CONTROL];
     return (in && in->path == PATH_CALLBACK) || (out && out->path == PATH_CALLBACK);
 }
 
-/* One of the two cannot be dialled, or it is not what it is to be, or does not know this node's life. */
+/*
+ * The session must stay if the peer is not UP or DRAINING, has not confirmed this node's incarnation, or needs a
+ * callback.
+ */
 static bool is_special(const struct peer *peer) {
     const struct peers *p = peer->peers;
     const struct member *row = members_find(p->members, peer->node);
@@ -75,7 +84,7 @@ void distance_end(struct peer *peer) {
     uint64_t now = clock_now_ms(p->params.clock);
     peer->distant = peer->apart = false;
     peer->met_ms = now;
-    peer->heard_ms = now; /* as far as anybody knows; it has a moment to say so itself */
+    peer->heard_ms = now; /* presumed alive; its first ping is due within PEERS_SETTLED_MS */
     timer_start(p->params.timers, &peer->silence, now + PEERS_SETTLED_MS);
     dial(peer, LANE_CONTROL);
 }
@@ -119,10 +128,10 @@ void distance_look(struct peer *peer, bool fair, const struct peer_ping *own) {
 
 void distance_hung_up(struct peer *peer) {
     if (!peer->ping.apart) {
-        peer_suspected(peer); /* with the session, messages may be lost */
+        peer_suspected(peer); /* messages may have been lost with the session */
     } else if (peer->apart && !peer->distant) {
         part(peer);
     } else if (!peer->distant) {
-        peers_stir(peer->peers); /* it did not know yet that there is something to say */
+        peers_stir(peer->peers); /* the peer disconnected before it learned of new traffic */
     }
 }

@@ -1,4 +1,4 @@
-/* Shared by the files of this folder only. */
+/* State and functions shared by the files of node/peers. A "life" is an incarnation: one run of a node's process. */
 #ifndef SHOAL_PEERS_INTERNAL_H
 #define SHOAL_PEERS_INTERNAL_H
 
@@ -17,14 +17,25 @@
 
 #define LINK_MAGIC 0x50454552u /* "PEER" */
 #define LINK_OUT_MAX (64 * 1024 * 1024)
-#define LINK_OUT_KEEP 4096        /* bytes of it that a quiet link holds on to */
-#define PEERS_UNLISTED_MS 10000   /* in which a newcomer is known to all */
-#define REPLY_ON_CONTROL_MAX 4096 /* bytes of a bulk answer that may take the control lane */
+#define LINK_OUT_KEEP 4096        /* output buffer capacity that a quiet link keeps */
+#define PEERS_UNLISTED_MS 10000   /* time within which every node should know a new member */
+#define REPLY_ON_CONTROL_MAX 4096 /* largest bulk response, in bytes, that may use the control lane */
 
-/* LINK_GONE: a member that is gone, LINK_REFUSED: one whose life is not the one that counts. They are told so.
- * LINK_OFFERED: dialled for the other end to call back on it (callback.c).
- * LINK_CIRCUIT: between a relay and one end of a circuit. LINK_TRIAL: dialled to find a direct path (path.c). */
-/* Accepted: a STRANGER has not knocked yet (crypto/knock.h); whoever has is KNOCKED until its key is known. */
+/*
+ * The purpose of a link and, on an accepted one, the state of its authentication.
+ *
+ *   STRANGER  accepted; has not sent a valid knock yet (crypto/knock.h)
+ *   KNOCKED   accepted; the knock was valid, and the handshake is in progress
+ *   MEMBER    a session between two members
+ *   GUEST     accepted from a node that requests a join or a proof of the member table
+ *   JOINING   dialled to the inviter (join.c)
+ *   GONE      accepted from a removed or outdated member, which only receives a notice
+ *   REFUSED   accepted from a member whose incarnation is refused; it receives the reason (lives.c)
+ *   PROBING   dialled to verify a node's address (probe.c)
+ *   OFFERED   dialled so that the other end can call back on it (callback.c)
+ *   CIRCUIT   between a relay and one end of a circuit
+ *   TRIAL     dialled to find a direct path (path.c)
+ */
 enum link_role {
     LINK_STRANGER,
     LINK_KNOCKED,
@@ -40,14 +51,18 @@ enum link_role {
     LINK_TRIAL
 };
 
-/* One connection.
+/*
+ * The states of one connection. Any failure leads to CLOSING.
  *
- *   dialled:  CONNECTING ──connected──▶ HANDSHAKE ──keys match──▶ OPEN ──▶ CLOSING
- *   accepted:                           HANDSHAKE ──known key───▶ OPEN ──▶ CLOSING        (any failure: CLOSING)
- *   offered:  as dialled, but instead of OPEN it is in HANDSHAKE again, with its ends exchanged: now as accepted here,
- *             and as dialled there
- *   circuit:  HANDSHAKE ──▶ RAW, where the link has no session. The relay's links stay there; the caller's goes on to
- *             the HANDSHAKE with the callee */
+ *   dialled:   CONNECTING ──connected──▶ HANDSHAKE ──keys match──▶ OPEN ──▶ CLOSING
+ *   accepted:                            HANDSHAKE ──known key───▶ OPEN ──▶ CLOSING
+ *
+ * An offered link starts like a dialled one, but its first handshake is followed by a second with the roles swapped. It
+ * then counts as accepted here, and as dialled at the other end.
+ *
+ * A circuit's link goes from HANDSHAKE to RAW, where it has no session. The relay's links stay in RAW. The caller's
+ * link continues to a HANDSHAKE with the callee.
+ */
 enum link_state { LINK_CONNECTING, LINK_HANDSHAKE, LINK_OPEN, LINK_RAW, LINK_CLOSING };
 
 struct link {
@@ -55,52 +70,57 @@ struct link {
     struct peers *peers;
     struct net_conn *conn;
     const struct link_events *events;
-    void *ctx;          /* of whoever hears them, if that is no member's */
-    uint8_t called[32]; /* dialled: whose key must answer */
-    uint64_t serial;    /* never reused: how a guest's call finds its way back */
+    void *ctx;          /* context for `events`, on links other than members' sessions */
+    uint8_t called[32]; /* dialled: the X25519 key that the other end must hold */
+    uint64_t serial;    /* never reused; finds the link for the response to a guest's request */
     bool dialled;
-    bool turns; /* its ends are about to be exchanged */
+    bool turns; /* the ends are about to swap roles (link_turn) */
     enum peers_path path;
-    uint32_t relay;     /* PATH_RELAYED: the member in between */
+    uint32_t relay;     /* PATH_RELAYED: the relay's node id */
     uint64_t circuit;   /* the callee's end of a circuit: the relay's id for it */
-    bool asked;         /* a guest: its one question came */
-    bool opened;        /* was OPEN once */
-    uint64_t opened_ms; /* when */
-    uint64_t sent_ms;   /* something, last */
+    bool asked;         /* the link's single permitted request has arrived */
+    bool opened;        /* the link has reached OPEN */
+    uint64_t opened_ms; /* when it reached OPEN */
+    uint64_t sent_ms;   /* time of the last send */
     enum link_state state;
     enum link_role role;
     enum lane lane;
-    uint32_t node; /* dialled: whom; accepted: who it turned out to be */
+    uint32_t node; /* the other end; 0 on an accepted link until it is authenticated */
     uint8_t guest_id[32];
-    uint64_t record_told;                           /* control, dialled */
-    uint8_t *knock;                                 /* dialled: where it goes, while the first message is written */
-    uint8_t first[KNOCK_SIZE + SESSION_FIRST_SIZE]; /* of a stranger, as far as it came */
+    uint64_t record_told; /* dialled control link: the journal counter last sent */
+    uint8_t *knock;       /* dialled: space reserved for the knock while the first message is written */
+    uint8_t first[KNOCK_SIZE + SESSION_FIRST_SIZE]; /* accepted: the knock and first message received so far */
     size_t first_size;
-    struct session *session; /* accepted: NULL before it has knocked */
+    struct session *session; /* NULL on an accepted link until a valid knock */
     struct frame_reader frames;
-    struct buf out; /* whole frames of this turn */
+    struct buf out; /* whole frames queued in this loop iteration */
     bool out_queued;
-    struct timer timer; /* the handshake must be over by then; of a guest: everything */
+    struct timer timer; /* handshake deadline; for a guest, the deadline of the whole exchange */
     TAILQ_ENTRY(link) link;
     TAILQ_ENTRY(link) out_link;
 };
 TAILQ_HEAD(link_list, link);
 
-/* What a link tells whoever it is for. An error of the first two closes it. */
+/* A link's callbacks to its owner. An error from `opened` or `frame` closes the link. */
 struct link_events {
-    /* The other end has proven that it holds the key (X25519), and said who it is. Calls link_open_as, or fails. */
+    /*
+     * The other end has proven that it holds `key` (X25519) and has sent its hello. To open the link, call
+     * link_open_as.
+     */
     int (*opened)(struct link *l, const struct hello *hello, const uint8_t *key);
-    int (*frame)(struct link *l, enum peer_kind kind, const uint8_t *frame, size_t size); /* NULL: it never opens */
-    void (*closed)(struct link *l, int status);                                           /* it is freed next */
+    int (*frame)(struct link *l, enum peer_kind kind, const uint8_t *frame, size_t size); /* NULL if it never opens */
+    void (*closed)(struct link *l, int status); /* the link is freed afterwards */
     /* In LINK_RAW: bytes have arrived (an error closes the link); all queued bytes have left (may be NULL). */
     int (*raw)(struct link *l, const uint8_t *bytes, size_t size);
     void (*drained)(struct link *l);
 };
 
-/* One of our requests.
+/*
+ * The states of an outgoing request.
  *
- *   LOOP ──▶ WAITING ──answer──▶ DONE        LOOP: to ourselves, delivered in the next turn
- *   QUEUED ──session open──▶ WAITING         QUEUED: the session is being dialled */
+ *   LOOP ──▶ WAITING ──response──▶ DONE     LOOP: to this node itself, delivered in the next loop iteration
+ *   QUEUED ──session open──▶ WAITING        QUEUED: the session is being dialled
+ */
 enum request_state { REQUEST_LOOP, REQUEST_QUEUED, REQUEST_WAITING, REQUEST_DONE };
 
 struct request {
@@ -108,116 +128,117 @@ struct request {
     struct peers *peers;
     enum request_state state;
     uint32_t node;
-    struct peer *peer; /* on whose list it is; NULL: on none (to ourselves, or to nobody known) */
+    struct peer *peer; /* owner of the list that holds the request; NULL for this node or an unknown one */
     enum lane lane;
     enum peer_op op;
     uint64_t began_ms, timeout_ms;
     struct timer timer;
-    struct buf body; /* LOOP, QUEUED: the question; DONE: the answer */
+    struct buf body; /* LOOP, QUEUED: the request's body; DONE: the response's */
     int status;
     peers_reply_cb *cb;
     void *ctx;
     UT_hash_handle hh;
-    TAILQ_ENTRY(request) link; /* of its peer, in order */
+    TAILQ_ENTRY(request) link; /* in the peer's list, oldest first */
 };
 TAILQ_HEAD(request_list, request);
 
 struct peer {
     struct peers *peers;
     uint32_t node;
-    char addr[MEMBER_ADDR_SIZE]; /* as the member table has it */
+    char addr[MEMBER_ADDR_SIZE]; /* as listed in the member table */
     struct located *at;
-    unsigned tries; /* dials since it was met or is believed to be elsewhere, */
-    size_t strays;  /* and how many others' addresses were looked at for it */
+    unsigned tries; /* addresses tried since the peer was last reached or announced a move */
+    size_t strays;  /* position in the search through addresses that are not the peer's own */
     uint8_t dh[32];
     bool gone;
-    bool mistaken;           /* somebody else answered at its address: rare, and only then others are searched for it */
-    struct link *out[LANES]; /* dialled by us */
-    struct link *in[LANES];  /* accepted from it */
+    bool mistaken;           /* a different node seems to be at its address; enables the slow search in is_taken */
+    struct link *out[LANES]; /* dialled by this node */
+    struct link *in[LANES];  /* accepted from the peer */
     struct redial {
         struct timer timer;
         uint32_t backoff_ms;
-        char addr[MEMBER_ADDR_SIZE]; /* dialled last */
+        char addr[MEMBER_ADDR_SIZE]; /* the address last dialled */
         struct peer *peer;
         enum lane lane;
     } redial[LANES];
     struct offer {
-        struct link *link; /* under way; NULL: none */
+        struct link *link; /* the offer in progress, or NULL */
         uint64_t next_ms;
         uint32_t pause_ms;
-        uint64_t beside_ms; /* when the next one is made beside a session that there is */
-        bool beside, again; /* the last one was so; and the first of a pair */
+        uint64_t beside_ms; /* earliest time of the next offer to a suspected clone */
+        bool beside, again; /* the last offer went to a suspected clone; it was the first of a pair */
     } offers[LANES];
-    uint64_t uncalled_since_ms; /* this node has reached it since then, and it has not reached this node; 0: not so */
+    uint64_t uncalled_since_ms; /* since when only this node has been able to dial the other directly, or 0 */
     struct peer_path {
         bool direct_works;         /* the last attempt to dial it succeeded */
-        uint64_t failing_since_ms; /* it has been running without a direct session since then; 0: not so */
-        uint32_t relay_failures;   /* circuits to it that have failed in a row */
-        uint32_t bulk_failures;    /* direct dials of the bulk lane that have found no route in a row */
+        uint64_t failing_since_ms; /* since when the peer has been running without a direct session, or 0 */
+        uint32_t relay_failures;   /* consecutive failed circuits to the peer */
+        uint32_t bulk_failures;    /* consecutive direct dials of the bulk lane that found no route */
         uint32_t logged_relay;
-        struct link *probe; /* in progress; NULL: none */
+        struct link *probe; /* the probe in progress, or NULL */
         char probe_addr[MEMBER_ADDR_SIZE];
         uint64_t probed_ms;
         uint32_t probe_pause_ms;
     } path;
-    uint32_t circuit_count;    /* that this node relays at its request */
-    uint32_t relay_loans;      /* buffers from the relay's pool that hold bytes for it */
-    struct peer_address other; /* place that it has signed, and not in the life that is heard; life 0: none is known */
-    uint64_t needs;            /* the last time that this node was told whom it needs, it was among them: p->needs */
-    uint64_t used_ms;          /* something else than pings was said, last */
-    bool apart;                /* it was told so in the last ping; */
-    bool distant;              /* and said so itself: there is no connection, and it counts as heard */
-    uint64_t met_ms;           /* when that ended, last */
-    struct peer_ping knows;    /* distant: what it was told last, */
-    int64_t knows_clock_ms;    /* and by which clock, as in struct clocks */
-    bool alive;                /* it was heard without a break since it last became so */
-    bool stayed;               /* it lapsed by being silent, and by nothing else */
-    uint64_t heard_ms;         /* last ping or batch of raft messages; 0: never */
-    uint64_t deaf_ms;          /* since then it has said that it does not hear this node; 0: it does */
-    uint32_t late_ms;          /* the latest of its last pings was so much too late, by its own clock */
+    uint32_t circuit_count;    /* circuits that this node relays at the peer's request */
+    uint32_t relay_loans;      /* buffers from the relay's pool that hold bytes for the peer */
+    struct peer_address other; /* address signed by a suspected clone of the peer; life is 0 if there is none */
+    uint64_t needs;            /* equals peers.needs if this node needs a session with the peer (peers_need) */
+    uint64_t used_ms;          /* time of the last traffic other than pings */
+    bool apart;                /* this node's last ping proposed to disconnect (distance.c) */
+    bool distant;              /* both agreed to disconnect; the peer counts as reachable without a session */
+    uint64_t met_ms;           /* when the peer last ceased to be distant */
+    struct peer_ping knows;    /* distant: the last ping that it was sent */
+    int64_t knows_clock_ms;    /* distant: the local clock offset at that time, as in struct clocks */
+    bool alive;                /* a ping has arrived, and the peer has not been suspected since */
+    bool stayed;               /* the last suspicion was only a timeout: no broken session and no restart */
+    uint64_t heard_ms;         /* time of the last ping or batch of Raft messages; 0: never */
+    uint64_t deaf_ms;          /* since when its pings have listed this node as unreachable, or 0 */
+    uint32_t late_ms;          /* largest recent delay of its pings, by its own clock */
     struct timer silence;
     struct peer_ping ping;
-    int64_t clock_ms;     /* as in struct clocks, when it was heard last */
-    bool noted;           /* it has confirmed this node's life */
+    int64_t clock_ms;     /* its clock offset at the last ping, as in struct clocks */
+    bool noted;           /* it has confirmed this node's incarnation */
     bool wants_versions;  /* it has refused a handshake without version fields */
     uint64_t outdated_ms; /* when a refusal for a version is next logged; 0: there has been none */
     struct request_list requests;
-    uint32_t call_count; /* its questions that wait for our answer, */
-    size_t relayed;      /* and bytes of those that were passed on */
+    uint32_t call_count; /* its requests that await this node's response */
+    size_t relayed;      /* bytes charged for those of them that were forwarded */
     UT_hash_handle hh;
 };
 
-/* The most that was heard of a node, whether it is a member any more or not. */
+/* The latest known incarnation and journal counter of a node. It is kept after the node's removal. */
 struct heard {
     uint32_t node;
     struct life_mark mark;
-    bool noted;  /* the life is durable here */
-    bool copy;   /* and it began on a copy, as was heard since this node's start */
-    bool behind; /* what it claimed last was less than that, or it says itself that it forgot some */
-    bool dirty;  /* what is durable here is less */
+    bool noted;  /* the incarnation is durable on the local disk */
+    bool copy;   /* the incarnation started on a copied directory; not stored across restarts */
+    bool behind; /* its last claim was behind `mark`, or it reports lost writes itself */
+    bool dirty;  /* `mark` has changed since it was last taken for storing */
     UT_hash_handle hh;
 };
 
-/* Where a node is, as far as that is known. */
+/* The known addresses of a node. */
 struct located {
-    uint64_t second_ms; /* began when it told of an address of its own, */
-    uint32_t told;      /* and so often since */
+    uint64_t second_ms; /* start of the current one-second window of the rate limit */
+    uint32_t told;      /* announcements from the node itself in that window */
     uint32_t node;
     struct whereabouts is;
-    bool dirty;         /* what is durable here is less */
-    bool news;          /* others are to hear it, */
-    uint64_t passed_ms; /* as they did then */
+    bool dirty;         /* `is` has changed since it was last taken for storing */
+    bool news;          /* an announcement is waiting to be forwarded */
+    uint64_t passed_ms; /* when one was last forwarded */
     UT_hash_handle hh;
 };
 
-/* Somebody's request, until it is answered. */
+/* An incoming request that awaits its response. */
 struct sent_call {
     struct peers_call pub;
-    struct peer *peer;           /* whose; NULL: ours, or a guest's */
-    uint64_t id;                 /* theirs */
-    uint64_t serial;             /* guests: of their link */
-    size_t relayed;              /* bytes of a question that was passed on */
-    struct frame_reader *frames; /* that delivered it; valid during the `request` event. NULL: ours */
+    struct peer *peer; /* the sender; NULL for this node or a guest */
+    uint64_t id;       /* the sender's request id */
+    uint64_t serial;   /* for a guest: the serial of its link */
+    size_t relayed;    /* bytes charged for a forwarded request */
+    /* the reader that delivered it, valid during the `request` event; NULL for a local request */
+    struct frame_reader *frames;
     TAILQ_ENTRY(sent_call) link;
 };
 
@@ -234,7 +255,7 @@ struct joining {
     void *ctx;
 };
 
-#define PEERS_NAMED 64 /* addresses that domains named last */
+#define PEERS_NAMED 64 /* addresses remembered from DNS lookups of the seeds */
 
 struct peers {
     bool stopped;
@@ -244,73 +265,73 @@ struct peers {
     uint32_t self;
     uint32_t protocol_active;
     struct life_claim claim;
-    uint64_t record;     /* newest durable one of this node */
+    uint64_t record;     /* counter of this node's newest durable journal record */
     struct heard *heard; /* by node */
     struct located *located;
     bool located_dirty;
     uint8_t around_key[WHISPER_KEY_SIZE];
-    uint64_t around_ms;                        /* when it looked for the others on the local network, last */
-    uint64_t asked_ms;                         /* and when it asked the domains among its seeds; */
-    char named[PEERS_NAMED][MEMBER_ADDR_SIZE]; /* what these said, */
-    uint32_t named_next;                       /* and where the next of it goes */
-    uint32_t around_heard;                     /* datagrams since that second began: */
+    uint64_t around_ms;                        /* time of the last announcement on the local network */
+    uint64_t asked_ms;                         /* time of the last DNS lookup of the seed domains */
+    char named[PEERS_NAMED][MEMBER_ADDR_SIZE]; /* ring of addresses from those lookups */
+    uint32_t named_next;                       /* next slot to overwrite in `named` */
+    uint32_t around_heard;                     /* discovery datagrams accepted since around_second_ms */
     uint64_t around_second_ms;
-    struct peer_address own;          /* addr "": not known; life: when it was signed last */
-    bool reached;                     /* a member that has an address has met this node at its own */
+    struct peer_address own;          /* this node's announcement; addr is "" if unknown, life is 0 until signed */
+    bool reached;                     /* a member outside NAT has reached this node at its announced address */
     char concealed[MEMBER_ADDR_SIZE]; /* the local address while this node announces none instead; else "" */
-    bool reached_from_nat;            /* a member behind NAT has, perhaps from the same local network */
+    bool reached_from_nat;            /* a member behind NAT has reached it, perhaps from the same local network */
     const struct members *members;
     struct peer *peers; /* by node */
     struct link_list links;
-    const struct link_events *session_events; /* of those to and from members, and of strangers */
-    struct link_list dirty;                   /* have something to send */
-    uint32_t strangers;                       /* accepted links that have not knocked, */
-    uint32_t knocked;                         /* and those that have, and are no member's */
-    uint8_t knock_key[KNOCK_KEY_SIZE];        /* whoever wants to talk to us must make use of it */
+    const struct link_events *session_events; /* for members' sessions and newly accepted links */
+    struct link_list dirty;                   /* links with queued output */
+    uint32_t strangers;                       /* accepted links that have not knocked */
+    uint32_t knocked;                  /* accepted links that have knocked but are neither members' nor circuits */
+    uint8_t knock_key[KNOCK_KEY_SIZE]; /* verifies the knocks of incoming connections */
     uint64_t next_serial;
     struct request *requests; /* by id */
     uint64_t next_request;
     TAILQ_HEAD(, sent_call) calls;
     uint32_t call_count;
-    size_t relayed;           /* bytes of questions that were passed on and not answered yet */
-    struct circuit *circuits; /* that this node relays, by id */
+    size_t relayed;           /* bytes charged for forwarded requests that await a response */
+    struct circuit *circuits; /* circuits that this node relays, by id */
     uint32_t relay_loans;     /* buffers taken from the relay's pool */
     struct timer flush, pinging;
-    uint64_t needs;        /* how often this node was told whom it needs */
-    uint64_t used_ms;      /* something else than pings was said to anybody, or has happened, last */
-    uint32_t pause_ms;     /* between pings, at present */
-    struct peer_ping said; /* to all, last */
-    uint32_t news_left;    /* distant members that may yet be called to be told something, with this ping */
-    uint64_t unfit_ms;     /* when this node did not send its ping, last */
-    uint64_t pinged_ms;    /* when pings were sent last */
-    uint32_t late_ms;      /* the latest of them was so much too late, */
-    uint32_t extra_ms;     /* and that follows: see peers_late_ms */
+    uint64_t needs;        /* generation of the set of needed peers; see peers_need_none */
+    uint64_t used_ms;      /* time of the last traffic other than pings, or other activity (peers_stir) */
+    uint32_t pause_ms;     /* the current ping interval */
+    struct peer_ping said; /* the last ping sent */
+    uint32_t news_left;    /* distant members that may still be dialled for an update in this round of pings */
+    uint64_t unfit_ms;     /* when this node last withheld its ping */
+    uint64_t pinged_ms;    /* time of the last round of pings */
+    uint32_t late_ms;      /* largest recent delay of this node's own pings */
+    uint32_t extra_ms;     /* the resulting extension of the timeout; see peers_late_ms */
     struct joining joining;
     struct {
         uint64_t epoch, since_ms, last_ms;
-    } unlisted; /* calls with a key that this member table does not hold */
+    } unlisted; /* connections with a key that the member table of `epoch` does not list */
     struct {
         uint64_t accept_ms; /* the earliest time of the next request to an unknown dialler */
-        size_t turn;        /* among the addresses to dial */
+        size_t turn;        /* position among the addresses to dial */
     } proofs;
     struct clocks clocks;
-    uint64_t clocks_ms;  /* when they were looked at */
-    int64_t *clock_list; /* space for that, of clock_room */
+    uint64_t clocks_ms;  /* when `clocks` was last updated */
+    int64_t *clock_list; /* scratch array of clock_room elements for that update */
     uint32_t clock_room;
-    enum clock_word { CLOCK_FINE, CLOCK_WRONG, CLOCKS_DIFFER } clock_word; /* what was logged last */
-    uint64_t clock_fine_ms;                                                /* when that was last so */
+    enum clock_word { CLOCK_FINE, CLOCK_WRONG, CLOCKS_DIFFER } clock_word; /* the state last logged */
+    uint64_t clock_fine_ms;                                                /* when the clocks last matched clock_word */
 };
 
-/* Each file calls only those above it here. */
+/* Each file calls only the files listed before it. */
 
 /* peer.c */
 struct peer *peer_find(const struct peers *p, uint32_t node);
-uint64_t peer_patience_ms(const struct peer *peer); /* how long it may be silent; */
-uint32_t peer_extra_ms(const struct peer *peer);    /* how much longer because it, or this node, was late */
-void peer_note_pause(uint32_t *late_ms, uint64_t pause_ms, uint32_t usual_ms); /* between two pings */
-void peers_stir(struct peers *p);                                              /* something goes on: no rest */
-void peer_used(struct peer *peer);                                             /* with this one */
-/* Whether a member that holds `own` of a shared limit, of which `all` is in use, may take `more`. */
+uint64_t peer_patience_ms(const struct peer *peer); /* the liveness timeout */
+uint32_t peer_extra_ms(const struct peer *peer);    /* the part of that timeout that is due to recent delays */
+void peer_note_pause(uint32_t *late_ms, uint64_t pause_ms, uint32_t usual_ms); /* updates the delay estimate */
+void peers_stir(struct peers *p);  /* notes activity, which restores the fast ping interval */
+void peer_used(struct peer *peer); /* notes traffic with this peer */
+/* Returns true if a member that holds `own` of the shared limit `most`, of which `all` is in use, may take `more`. */
 bool peer_has_share(size_t own, size_t all, size_t more, size_t most);
 void peer_heard(struct peer *peer);
 void peer_pinged(struct peer *peer, const struct peer_ping *ping);
@@ -318,16 +339,16 @@ void peer_suspected(struct peer *peer);
 void peer_silence_fire(struct timer *t);
 
 /* reach.c */
-void reach_note(const struct peers *p, struct peer_ping *out); /* whom this node does not hear */
-bool reach_deaf(const struct peer *peer);                      /* it is heard, and does not hear us */
-bool reach_missed(const struct peers *p, uint32_t node);       /* somebody who is heard does not hear it */
+void reach_note(const struct peers *p, struct peer_ping *out); /* lists the unreachable peers in the ping */
+bool reach_deaf(const struct peer *peer);                      /* its pings show that it does not receive this node's */
+bool reach_missed(const struct peers *p, uint32_t node);       /* a connected peer reports the node as unreachable */
 bool reach_misses(const struct peer *peer, uint32_t node);     /* its last ping lists the node as unreachable */
 bool reach_may_pass(enum peer_op op);
-uint32_t reach_through(const struct peers *p, uint32_t node); /* whom to ask instead; 0: nobody */
+uint32_t reach_through(const struct peers *p, uint32_t node); /* a member that can forward a request, or 0 */
 
-/* watch.c: what the clocks of the others mean for this one */
-bool watch_ping(struct peers *p, struct peer_ping *out); /* the ping to send now */
-int64_t watch_own_ms(const struct peers *p);             /* the own clock, as in struct clocks */
+/* watch.c */
+bool watch_ping(struct peers *p, struct peer_ping *out); /* builds a ping; false: send none */
+int64_t watch_own_ms(const struct peers *p);             /* the local clock offset, as in struct clocks */
 void watch_tick(struct peers *p);
 
 /* versions.c */
@@ -340,16 +361,20 @@ void versions_refused(struct peer *peer, uint32_t active); /* the peer has refus
 int link_dial(struct peers *p, const char *addr, const struct link_events *events, struct link **ret_link);
 void link_knock_key(const uint8_t swarm[SWARM_ID_SIZE], const uint8_t dh[32], uint8_t ret_key[KNOCK_KEY_SIZE]);
 void link_open_as(struct link *l, enum link_role role, size_t frame_limit);
-void link_close(struct link *l, const char *why); /* why: a line for the log, or NULL */
-void link_queue(struct link *l);                  /* l->out is not empty: it leaves once l is open */
-/* A large body is sealed from where it lies, without a copy into l->out. Its frame is written there with an empty body,
- * at `mark`, and link_send_body sends both at once. */
+void link_close(struct link *l, const char *why); /* why: a reason to log, or NULL */
+void link_queue(struct link *l);                  /* sends l->out at the end of the loop iteration, if l is open */
+/*
+ * A large body is encrypted from its own buffer, without a copy into l->out. The caller writes the frame to l->out at
+ * offset `mark` with an empty body, and link_send_body sends both at once.
+ */
 bool link_seals_apart(const struct link *l, size_t body_size);
 void link_send_body(struct link *l, size_t mark, const uint8_t *body, size_t size);
-/* From `opened`, instead of link_open_as: whoever dialled is called now, on the same connection. */
+/* Call from `opened` instead of link_open_as: the ends swap roles and run a new handshake on the same connection. */
 void link_turn(struct link *l, const struct link_events *events);
-/* From `opened`, instead of link_open_as: the session ends, and `events` get the connection's bytes as they are. The
- * link closes after PEERS_CIRCUIT_SETUP_MS unless its timer is stopped. */
+/*
+ * Call from `opened` instead of link_open_as: the session ends, and `events` receive the connection's raw bytes. The
+ * link closes after PEERS_CIRCUIT_SETUP_MS unless its timer is stopped.
+ */
 void link_go_raw(struct link *l, const struct link_events *events);
 /* Starts the handshake of a member's session with l->called on a dialled link in LINK_RAW. */
 int link_dial_again(struct link *l, const struct link_events *events);
@@ -357,49 +382,51 @@ void link_flush_fire(struct timer *t);
 void link_free(struct link *l);
 
 /* lives.c */
-/* A member is at the other end of an accepted session, and claims this life. True: it counts, and whatever was open of
- * an older one is closed. False: it is to be refused, and told why. */
+/*
+ * Checks the incarnation that a member claims on an accepted session. Returns true if it is accepted; the sessions of
+ * an older incarnation are then closed. Otherwise the caller must refuse the member and send it *ret_why.
+ */
 bool lives_accept(struct peer *peer, const struct life_claim *claim, struct peer_life *ret_why);
-/* If another life of it is heard, that one counts. */
+/* Returns true if the claim must be refused for as long as another incarnation of the peer is reachable. */
 bool lives_may_be_twin(struct peer *peer, const struct life_claim *claim);
-void lives_opened(struct peer *peer); /* a control session of it, which counts */
+void lives_opened(struct peer *peer); /* confirms its incarnation on the accepted control session, once durable */
 int life_frame(struct link *l, const uint8_t *frame, size_t size);
 int record_frame(struct link *l, const uint8_t *frame, size_t size);
-uint64_t lives_counted(const struct peer *peer); /* the number of the one that counts */
+uint64_t lives_counted(const struct peer *peer); /* the number of its accepted incarnation */
 void lives_release(struct peers *p);
 
-/* whereabouts.c. PEERS_ADDRS: it is not there. */
+/* whereabouts.c. Returns the index of addr, or PEERS_ADDRS if it is absent. */
 unsigned whereabouts_find(const struct whereabouts *w, const char *addr);
 
 /* addresses.c */
 struct located *located_of(struct peers *p, uint32_t node);
-void address_listed(struct peer *peer, const char *addr);          /* the member table has it there */
-bool address_choose(struct peer *peer, enum lane lane);            /* into redial[lane].addr; false: nowhere */
-void address_met(struct peer *peer);                               /* where the control lane was dialled last */
+void address_listed(struct peer *peer, const char *addr);          /* the member table lists the peer at addr */
+bool address_choose(struct peer *peer, enum lane lane);            /* sets redial[lane].addr; false: no address */
+void address_met(struct peer *peer);                               /* the control lane's last dial reached the peer */
 bool address_guess(struct peer *peer, char out[MEMBER_ADDR_SIZE]); /* the next one to probe; false: none now */
-void address_found(struct peer *peer, const char *addr);           /* a probe has met it there */
-void address_conceal(struct peers *p, bool conceal); /* announces none instead of the local address, or ends that */
+void address_found(struct peer *peer, const char *addr);           /* a probe has reached the peer at addr */
+void address_conceal(struct peers *p, bool conceal); /* starts or stops announcing none instead of the local address */
 bool address_behind_nat(const struct peer *peer);    /* by the member table, or by its own announcement */
 bool address_none(const struct peers *p);            /* this node announces that it cannot be dialled */
 bool address_unlisted(const struct peers *p);        /* the member table has no address for this node */
-void address_say(struct link *l);                    /* ours, on a control session that we dialled */
-void addresses_say(struct peer *to);                 /* the others', as far as it may not know them */
-/* What somebody says of a member; l: who, as far as that is known. */
+void address_say(struct link *l);                    /* announces this node's address on a dialled control session */
+void addresses_say(struct peer *to);                 /* sends the other members' addresses that the peer may not know */
+/* Handles an address announcement. `l` is the link that carried it, or NULL for a discovery datagram. */
 int address_heard(struct peers *p, const struct link *l, const uint8_t *frame, size_t size);
-const char *address_domain(struct peers *p, size_t *at); /* the next among the seeds, from *at on; NULL: no more */
-void address_named(struct peers *p, const char *addr);   /* by one of them */
-bool address_majority(const struct peers *p);            /* is heard */
-bool address_own(struct peers *p, struct buf *out); /* the frame that says where this node is; false: nobody knows */
+const char *address_domain(struct peers *p, size_t *at); /* the next seed domain from index *at on, or NULL */
+void address_named(struct peers *p, const char *addr);   /* remembers an address from a seed domain's lookup */
+bool address_majority(const struct peers *p);            /* a majority of the members is reachable */
+bool address_own(struct peers *p, struct buf *out);      /* appends this node's announcement; false: address unknown */
 int met_frame(struct link *l, const uint8_t *frame, size_t size);
-const struct peer_address *address_news(struct peers *p); /* the next to be passed on; NULL: none */
+const struct peer_address *address_news(struct peers *p); /* the next announcement to forward, or NULL */
 void addresses_release(struct peers *p);
 
 /* around.c */
 void around_begin(struct peers *p);
-void around_look(struct peers *p); /* with every ping */
+void around_look(struct peers *p); /* called with every round of pings */
 
 /* callback.c */
-void callback_offer(struct peer *peer); /* connections, for lanes on which it does not speak to us */
+void callback_offer(struct peer *peer); /* offers a connection for each lane that the peer cannot dial */
 int callback_take(struct link *l, struct peer *peer, enum lane lane);
 
 /* circuit.c */
@@ -409,7 +436,7 @@ int circuit_frame(struct link *l, const uint8_t *frame, size_t size); /* a relay
 
 /* relay.c */
 int relay_accept(struct link *l, struct peer *peer, const struct hello *hello); /* HELLO_CIRCUIT, from `opened` */
-void relay_tick(struct peers *p);                                               /* with every ping */
+void relay_tick(struct peers *p);                                               /* called with every round of pings */
 void relay_session_opened(const struct peer *peer);                             /* sends the waiting invitations */
 void relay_measure(const struct peers *p);
 void relay_release(struct peers *p);
@@ -420,20 +447,23 @@ int path_dial(struct peer *peer, enum lane lane, struct link **ret_link);
 void path_opened(struct peer *peer, const struct link *l); /* of the control session that this node dialled */
 void path_closed(struct peer *peer, const struct link *l);
 void path_bulk_closed(struct peer *peer, const struct link *l, int status);
-void path_tick(struct peer *peer); /* with every ping */
+void path_tick(struct peer *peer); /* called with every round of pings */
 
 /* dial.c */
 void dial(struct peer *peer, enum lane lane);
 void dial_later(struct peer *peer, enum lane lane);
 void redial_fire(struct timer *t);
-void dial_rest(struct peer *peer); /* a lane that nobody has used for a minute is closed until somebody does */
+void dial_rest(struct peer *peer); /* closes the bulk lane if it has been idle for params.unused_ms */
 
 /* distance.c */
-bool distance_fair(struct peers *p); /* this node hears enough to rely on what others say; before each round of pings */
-/* With every ping; own: the one to send now. Whoever is distant afterwards gets none. */
+bool distance_fair(struct peers *p); /* call before each round of pings; true if most needed peers are reachable */
+/*
+ * Called for each peer with every round of pings. `own` is the ping to send; a peer that is distant afterwards gets
+ * none.
+ */
 void distance_look(struct peer *peer, bool fair, const struct peer_ping *own);
-void distance_hung_up(struct peer *peer); /* its control session ended */
-void distance_end(struct peer *peer);     /* if there is one: something is to be said */
+void distance_hung_up(struct peer *peer); /* the peer's control session has ended */
+void distance_end(struct peer *peer);     /* reconnects if the peer is distant */
 
 /* request.c */
 int request_frame(struct link *l, const uint8_t *frame, size_t size); /* PEER_REQUEST on l */
@@ -446,7 +476,7 @@ void requests_release(struct peers *p);
 int proofs_accept_unlisted(struct link *l, const struct hello *hello);       /* its key is not in the member table */
 int proofs_request_frame(struct link *l, const uint8_t *frame, size_t size); /* from a guest, or on a dialled link */
 
-/* sessions.c: of all links but that of a guest who joins */
+/* sessions.c: the events of members' sessions and of newly accepted links */
 extern const struct link_events session_events;
 
 #endif

@@ -1,4 +1,4 @@
-/* The guest's side of joining: one session to the inviter, one request, one answer. */
+/* The joining node's side of a join: one session to the inviter, one request and one response. */
 #include <string.h>
 
 #include "node/base/container.h"
@@ -14,7 +14,7 @@ static void join_fire(struct timer *t) {
     struct joining *j = &p->joining;
     if (j->link) {
         link_close(j->link, NULL);
-        j->link = NULL; /* its end is no news for the next attempt */
+        j->link = NULL; /* so that its close callback does not affect the next attempt */
     }
     if (j->active) {
         join_report(j, j->status ? j->status : ERR_TIMEOUT, NULL, 0);
@@ -28,7 +28,7 @@ static int join_opened(struct link *l, const struct hello *hello, const uint8_t 
     struct buf body;
     (void)hello;
     if (l != j->link || memcmp(j->inviter_dh, key, sizeof(j->inviter_dh)) != 0) {
-        return ERR_AUTH; /* before it counts as opened: what the guest is told depends on that */
+        return ERR_AUTH; /* fail before the link opens, so that join_closed reports ERR_AUTH */
     }
     link_open_as(l, LINK_JOINING, FRAME_MAX);
     timer_stop(p->params.timers, &l->timer);
@@ -89,7 +89,7 @@ void peers_join(struct peers *p, const uint8_t swarm[32], const char *addr, cons
     j->ctx = ctx;
     j->timer.fire = join_fire;
     memcpy(j->swarm, swarm, sizeof(j->swarm));
-    memcpy(p->swarm, swarm, sizeof(p->swarm)); /* whoever lets us in looks first whether we are where we say */
+    memcpy(p->swarm, swarm, sizeof(p->swarm)); /* the inviter probes this node's address before admitting it */
     link_knock_key(swarm, p->params.identity->dh_public, p->knock_key);
     struct link *l = NULL;
     j->status = identity_dh_public(inviter, j->inviter_dh);

@@ -1,4 +1,6 @@
-/* One connection: knock, handshake, frames in, frames out. */
+/*
+ * One connection: the knock, the handshake, and the sending and receiving of frames. internal.h has the state diagram.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -34,7 +36,7 @@ static struct link *link_new(struct peers *p, struct net_conn *c, bool dialled, 
     return l;
 }
 
-/* What an accepted link is counted in, as long as it is no member's. NULL: nothing. */
+/* Returns the counter of unauthenticated connections that includes this link, or NULL if none does. */
 static uint32_t *place_of(struct link *l) {
     if (l->dialled || l->role == LINK_MEMBER || l->role == LINK_CIRCUIT) {
         return NULL;
@@ -110,7 +112,7 @@ static int link_room(void *ctx, size_t size, uint8_t **ret_room) {
 void link_queue(struct link *l) {
     struct peers *p = l->peers;
     if (l->state != LINK_OPEN) {
-        return; /* it waits for the session */
+        return; /* the output waits until the session opens */
     }
     if (!l->out_queued) {
         l->out_queued = true;
@@ -121,7 +123,6 @@ void link_queue(struct link *l) {
     }
 }
 
-/* A burst does not keep its memory: neither when little is said after it, nor where nothing may follow for hours. */
 struct buf *peers_control(struct peers *p, uint32_t node) {
     struct peer *peer = peer_find(p, node);
     struct link *l = peer ? peer->out[LANE_CONTROL] : NULL;
@@ -140,6 +141,10 @@ struct buf *peers_control(struct peers *p, uint32_t node) {
     return &l->out;
 }
 
+/*
+ * Releases a large buffer after a burst: when the traffic has shrunk, or on the bulk lane, which may then idle for
+ * hours.
+ */
 static void clear_out(struct link *l) {
     bool burst = l->out.size < l->out.capacity / 8 || l->lane == LANE_BULK || l->out.capacity > FRAME_MAX;
     if (l->out.capacity > LINK_OUT_KEEP && burst) {
@@ -180,7 +185,7 @@ void link_flush_fire(struct timer *t) {
     }
 }
 
-/* ---- who is there ----------------------------------------------------------------------------------------------- */
+/* ---- the handshake ----------------------------------------------------------------------------------------------- */
 
 struct prologue {
     uint8_t bytes[sizeof(WIRE_PROTOCOL) - 1 + SWARM_ID_SIZE];
@@ -247,7 +252,7 @@ static int new_session(struct link *l) {
     return rc;
 }
 
-/* The first message goes out behind its knock, for which room is left. */
+/* Allocates the first handshake message, with space for the knock in front of it. */
 static int knock_room(void *ctx, size_t size, uint8_t **ret_room) {
     struct link *l = ctx;
     uint8_t *room;
@@ -261,7 +266,9 @@ static int knock_room(void *ctx, size_t size, uint8_t **ret_room) {
     return rc;
 }
 
-/* Nobody answers who is not the one that is called: it could not even tell that it was called. */
+/*
+ * The knock depends on the expected key. Any other node cannot verify it, and closes the connection without a response.
+ */
 static int dial_session(struct link *l) {
     uint8_t key[KNOCK_KEY_SIZE];
     int rc = new_session(l);
@@ -298,7 +305,7 @@ void link_go_raw(struct link *l, const struct link_events *events) {
     timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_CIRCUIT_SETUP_MS);
 }
 
-/* A circuit is two connections long, and so is each round trip of this handshake. */
+/* The timeout is longer, because each round trip of this handshake crosses two connections. */
 int link_dial_again(struct link *l, const struct link_events *events) {
     struct peers *p = l->peers;
     CHECK(l->state == LINK_RAW && l->dialled && !l->session);
@@ -309,10 +316,10 @@ int link_dial_again(struct link *l, const struct link_events *events) {
     return dial_session(l);
 }
 
-/* Once nobody is inside its session any more. */
+/* Swaps the roles of the two ends. It frees the session, so it must not run inside a session callback. */
 static int turn(struct link *l) {
     struct peers *p = l->peers;
-    play(l, LINK_MEMBER); /* which counts for nobody, on either end */
+    play(l, LINK_MEMBER); /* leaves the counters of unauthenticated links before `dialled` changes */
     l->turns = false;
     l->dialled = !l->dialled;
     l->first_size = 0;
@@ -328,7 +335,7 @@ static int turn(struct link *l) {
     return 0;
 }
 
-/* The other end says who it is, and has proven the key that goes with it. */
+/* The handshake is complete. The identity in the hello must match the key that the other end has proven. */
 static int link_opened(void *ctx) {
     struct link *l = ctx;
     const uint8_t *key = session_remote_key(l->session);
@@ -373,9 +380,14 @@ static bool knocks_for_any(const struct link *l) {
            knock_fits(key, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, l->first);
 }
 
-/* A stranger's first bytes. Whoever does not know this swarm and this node's key is cut off at once, without a byte:
- * that costs one hash, nothing was computed or kept for it before, and it learns no more than that something listens
- * here. To leave it waiting instead would cost a place. *ret_taken: of the bytes, so many were of the first message. */
+/*
+ * Collects and verifies the knock and first message of an accepted connection. *ret_taken is the number of bytes
+ * consumed.
+ *
+ * A client that does not know the swarm id and this node's key is disconnected at once, without a response. That costs
+ * only a hash, no session has been set up yet, and the client learns only that the port is open. Leaving it waiting
+ * would occupy a slot.
+ */
 static int stranger_knocks(struct link *l, const uint8_t *bytes, size_t size, size_t *ret_taken) {
     struct peers *p = l->peers;
     const struct session_callbacks cb = {.room = link_room, .plain = link_plain, .opened = link_opened, .ctx = l};
@@ -398,7 +410,10 @@ static int stranger_knocks(struct link *l, const uint8_t *bytes, size_t size, si
     return rc ? rc : session_receive(l->session, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, &cb);
 }
 
-/* A member that comes back looks for each of the others at the addresses of all: that is nothing to warn of. */
+/*
+ * A returning member looks for each peer at all members' addresses, so a wrong knock from a member's host is not
+ * logged.
+ */
 static bool from_members_host(const struct link *l) {
     const char *from = net_peer_name(l->conn), *port = strrchr(from, ':');
     size_t host = port ? (size_t)(port - from) + 1 : strlen(from);
@@ -444,7 +459,7 @@ static void link_received(void *owner, struct net_conn *c, const uint8_t *bytes,
         session_free(l->session);
         l->session = NULL;
     }
-    if (l->turns) { /* whatever came behind it: its owner is another one already */
+    if (l->turns) { /* even after an error, because the link already has its new owner */
         int turned = turn(l);
         rc = rc ? rc : turned;
     }
@@ -470,7 +485,7 @@ static bool evict_oldest(struct peers *p, enum link_role role) {
     return false;
 }
 
-/* Whoever has not even finished a handshake goes before a member that is gone, and that one before a guest. */
+/* Evicts an unfinished handshake first, then a removed member, then a refused one, and a guest last. */
 static bool evict_knocked(struct peers *p) {
     static const enum link_role order[] = {LINK_KNOCKED, LINK_GONE, LINK_REFUSED, LINK_GUEST};
     bool evicted = false;
@@ -480,8 +495,10 @@ static bool evict_knocked(struct peers *p) {
     return evicted;
 }
 
-/* Strangers have places of their own, half as many as those who have knocked: however many come, a distant member that
- * is in the middle of its handshake keeps its place. */
+/*
+ * Connections that have not knocked have their own slots, half as many as those that have. A flood of them therefore
+ * cannot displace a member in the middle of a slow handshake.
+ */
 void peers_accepted(struct peers *p, struct net_conn *c) {
     uint32_t places = p->params.strangers_max, most = (places + 1) / 2;
     if (p->stopped) {

@@ -1,30 +1,35 @@
-/* Lives: what each node remembers of the others, so that none comes back with less than it promised (I9).
+/*
+ * Incarnations ("lives"): each node remembers its peers' progress, so that none can return with less than it has voted
+ * for or acknowledged (I9).
  *
- * Whoever dials says in its handshake which life it lives, and what its journal held when that began. Whoever accepts
- * compares this with the most that it ever heard of that node:
+ * The dialling node's handshake names its incarnation, the previous one, and the journal counter at its start. The
+ * accepting node compares this claim with the highest values that it knows for that node:
  *
- *   heard                       claims                              what happened                 verdict
- *   this very life              -                                   another session of it         noted
- *   an earlier one              to follow it, all records           a start                       noted, when durable
- *   an earlier one              to follow a later one, likewise     starts that were not seen     noted, when durable
- *   any                         a higher number, and to hold        it has buried what it had     noted, when durable
- *                               no promise
- *   more records, a later life, or the same number by another life  an old copy, lost writes,     behind
- *                                                                   or a twin
- *   a life that is heard now    anything but to be it               a twin that runs              elsewhere
+ *   known               claim                              meaning                     verdict
+ *   this incarnation    -                                  another session of it       confirmed
+ *   an earlier one      follows it, with all records       a restart                   confirmed once durable
+ *   an earlier one      follows a later one, likewise      restarts that were missed   confirmed once durable
+ *   any                 a higher number, and LIFE_CLEAN    it tombstoned its replicas  confirmed once durable
+ *   more records, a later incarnation, or another          an old copy, lost writes,   refused: behind
+ *     with the same number                                 or a clone
+ *   one that is         another, which is behind or        a clone is running          refused: elsewhere, or beside
+ *     reachable now     started on a copied directory                                  if the reachable one is a copy
  *
- * Records are counted on from one life to the next. So an old copy that was started, and ended before anybody heard of
- * it, does not pass for a node whose starts were not seen.
+ * The journal counter continues across incarnations. An old copy that was started and stopped without contacting any
+ * peer therefore cannot pass for a node whose restarts were missed.
  *
- * Two that run at once, one of them on a copy: each peer counts the one that it noted first. The copy needs more of
- * them than leave a quorum to the other, so while that one runs, the copy gets no further and gives way. What was
- * refused beside a copy that is gone has to begin anew: nobody can tell any more whether the copy acted.
+ * If an original and a copy run at once, each peer accepts the one that it confirmed first. The copy needs so many
+ * confirmations that the remaining peers cannot form a quorum with the original. While the original runs, the copy
+ * therefore makes no progress and gives way. A node that was refused while its copy ran must start a new incarnation
+ * once the copy is gone, because it is no longer possible to determine whether the copy acted.
  *
- * A start on the same directory ends what ran there before, so what seems to be heard of it is a connection that has
- * not broken yet. Only a copy of a directory must ask whether its twin runs.
+ * A start in the same directory implies that the previous process has ended. If that one still seems reachable, its
+ * connection has merely not broken yet. Only a start in a copied directory must check for a running clone.
  *
- * Whoever is refused hears why, and is heard only when it answers what was decided. A life that is taken for the newer
- * one closes all sessions of the older at once; from then on that is refused. */
+ * A refused node receives the reason. Its messages are ignored, except for responses about committed state, addresses
+ * and circuit invitations (sessions.c). Accepting a newer incarnation immediately closes all sessions of the older one,
+ * which is refused from then on.
+ */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -35,7 +40,7 @@ static struct heard *heard_of(struct peers *p, uint32_t node) {
     HASH_FIND(hh, p->heard, &node, sizeof(node), h);
     if (!h) {
         h = calloc(1, sizeof(*h));
-        CHECK(h); /* bounded by MEMBERS_MAX: only of members */
+        CHECK(h); /* one per member, so bounded by MEMBERS_MAX */
         h->node = node;
         HASH_ADD(hh, p->heard, node, sizeof(h->node), h);
     }
@@ -46,7 +51,7 @@ static bool same_life(const struct life *a, const struct life *b) {
     return a->number == b->number && a->nonce == b->nonce;
 }
 
-/* ---- the others' ------------------------------------------------------------------------------------------------ */
+/* ---- the peers' incarnations ------------------------------------------------------------------------------------- */
 
 static bool lacks_nothing(const struct life_mark *heard, const struct life_claim *claim) {
     if (claim->life.number <= heard->life.number) {
@@ -59,7 +64,7 @@ static bool lacks_nothing(const struct life_mark *heard, const struct life_claim
     return (later || same_life(&claim->from.life, &heard->life)) && claim->from.record >= heard->record;
 }
 
-/* A life of that node is heard on a session that was accepted in it. */
+/* An incarnation of the peer is alive, on a control session that this node accepted. */
 static bool heard_now(const struct peer *peer) {
     const struct link *l = peer->in[LANE_CONTROL];
     return peer->alive && l && l->state == LINK_OPEN;
@@ -165,7 +170,7 @@ bool peers_take_heard(struct peers *p, uint32_t *ret_node, struct life_mark *ret
     return false;
 }
 
-/* ---- the own ---------------------------------------------------------------------------------------------------- */
+/* ---- this node's incarnation ------------------------------------------------------------------------------------- */
 
 void peers_set_claim(struct peers *p, const struct life_claim *claim) {
     struct peer *peer, *next;
@@ -199,7 +204,7 @@ bool peers_behind(const struct peers *p, uint32_t node) {
     return h && h->behind;
 }
 
-/* On a control session that we dialled. */
+/* Handles a peer's verdict on this node's incarnation, which arrives on the dialled control session. */
 int life_frame(struct link *l, const uint8_t *frame, size_t size) {
     struct peers *p = l->peers;
     const struct peers_events *ev = &p->params.events;
@@ -209,7 +214,7 @@ int life_frame(struct link *l, const uint8_t *frame, size_t size) {
         return ERR_PROTOCOL;
     }
     if (!peer || !same_life(&life.life, &p->claim.life)) {
-        return 0; /* about a life that is over */
+        return 0; /* the verdict is about an earlier incarnation */
     }
     if (life.verdict == LIFE_NOTED) {
         peer->noted = true;

@@ -140,7 +140,7 @@ void path_closed(struct peer *peer, const struct link *l) {
     }
 }
 
-/* A lack of resources at either end says nothing about the route. */
+/* Running out of descriptors or memory is no evidence about the route. */
 void path_bulk_closed(struct peer *peer, const struct link *l, int status) {
     bool no_route = l->path == PATH_DIRECT && !l->session && status != ERR_NO_FILES && status != ERR_NOMEM;
     peer->path.bulk_failures = no_route ? peer->path.bulk_failures + 1 : 0;

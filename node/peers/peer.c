@@ -1,11 +1,13 @@
-/* One of the peers, and whether it is alive. Only what stops when its disk stops counts as heard: its pings and its
- * raft messages. */
+/*
+ * The failure detector for one peer. Only pings and Raft messages count as signs of life, because other traffic
+ * continues while the peer's disk hangs.
+ */
 #include "node/base/container.h"
 #include "node/peers/internal.h"
 
-#define LATE_MS 100      /* a timer that is so late was held up */
-#define LATE_LEAST_MS 50 /* a ping that is no later is on time */
-#define LATE_PINGS 32    /* so many later a late one is forgotten, but for a third */
+#define LATE_MS 100      /* a timer that fires this late shows that this node was stalled */
+#define LATE_LEAST_MS 50 /* a ping with at most this delay counts as on time */
+#define LATE_PINGS 32    /* a recorded delay decays to about a third after this many pings */
 #define LATE_FACTOR 3
 
 struct peer *peer_find(const struct peers *p, uint32_t node) {
@@ -14,15 +16,17 @@ struct peer *peer_find(const struct peers *p, uint32_t node) {
     return peer;
 }
 
-/* Fair use of a shared limit: a member holds at most as much as remains free, so the next one finds as much (the
- * dynamic threshold of Choudhury and Hahne, 1998). */
+/*
+ * A member may hold at most as much as remains free, which leaves a share for the next one (the dynamic threshold of
+ * Choudhury and Hahne, 1998).
+ */
 bool peer_has_share(size_t own, size_t all, size_t more, size_t most) {
     return own + more <= most - all;
 }
 
 static void lapse(struct peer *peer, bool stayed) {
     struct peers *p = peer->peers;
-    bool news = peer->alive || (peer->stayed && !stayed); /* who was silent and nothing else is waited for */
+    bool news = peer->alive || (peer->stayed && !stayed); /* after a mere timeout, listeners still wait for it */
     peer->stayed = stayed;
     peer->distant = false;
     timer_stop(p->params.timers, &peer->silence);
@@ -37,7 +41,10 @@ void peer_suspected(struct peer *peer) {
     lapse(peer, false);
 }
 
-/* Whoever was late will be so again, and when both are, their pauses add up, with what they have to do after them. */
+/*
+ * A node that was delayed is likely to be delayed again. LATE_FACTOR allows for a pause on both nodes, plus the backlog
+ * after it.
+ */
 uint32_t peer_extra_ms(const struct peer *peer) {
     uint32_t own_ms = peer->peers->late_ms, most_ms = PEERS_DEAD_MAX_MS - PEERS_DEAD_MS;
     uint64_t ms = LATE_FACTOR * (uint64_t)(peer->late_ms > own_ms ? peer->late_ms : own_ms);
@@ -50,10 +57,13 @@ uint64_t peer_patience_ms(const struct peer *peer) {
     return ms < PEERS_DEAD_MAX_MS ? ms : PEERS_DEAD_MAX_MS;
 }
 
-/* Longer pauses than any patience are no lateness: a machine slept, or its clock was set. */
+/*
+ * Decays *late_ms, and raises it if the pause between two pings exceeded usual_ms by more. A pause beyond the longest
+ * timeout is ignored: the machine was suspended, or its clock was set.
+ */
 void peer_note_pause(uint32_t *late_ms, uint64_t pause_ms, uint32_t usual_ms) {
     uint32_t pings =
-        usual_ms / PEERS_PING_MS < LATE_PINGS ? usual_ms / PEERS_PING_MS : LATE_PINGS; /* of the usual ones */
+        usual_ms / PEERS_PING_MS < LATE_PINGS ? usual_ms / PEERS_PING_MS : LATE_PINGS; /* elapsed ping intervals */
     usual_ms += LATE_LEAST_MS;
     *late_ms -= (*late_ms * pings + LATE_PINGS - 1) / LATE_PINGS;
     if (pause_ms > usual_ms + *late_ms && pause_ms <= PEERS_DEAD_MAX_MS) {
@@ -76,17 +86,17 @@ void peers_stir(struct peers *p) {
 void peer_used(struct peer *peer) {
     peers_stir(peer->peers);
     peer->used_ms = peer->peers->used_ms;
-    peer->apart = false; /* it has been told otherwise, and may hang up: then it is called again */
+    peer->apart = false; /* the peer may still disconnect on the last ping, and is then redialled */
 }
 
 void peer_pinged(struct peer *peer, const struct peer_ping *ping) {
     struct peers *p = peer->peers;
     if (peer->ping.incarnation != ping->incarnation) {
-        peer_suspected(peer); /* it has forgotten what it knew when it was heard last */
+        peer_suspected(peer); /* it has restarted and lost its volatile state */
     }
     peer_heard(peer);
     if (peer->ping.incarnation == ping->incarnation && ping->wall_ms >= peer->ping.wall_ms) {
-        /* by its own clock: not the network's */
+        /* The peer's own clock measures the pause, which excludes network delay. */
         peer_note_pause(&peer->late_ms, ping->wall_ms - peer->ping.wall_ms, peer->ping.pause_ms);
     }
     peer->ping = *ping;
@@ -99,8 +109,10 @@ void peer_pinged(struct peer *peer, const struct peer_ping *ping) {
     }
 }
 
-/* A timer that fires late says that this node was held up, not that the peer was silent: what it said may wait in the
- * socket and is read first. */
+/*
+ * A late timer means that this node was stalled. The peer's messages may be waiting in the socket, so read them before
+ * suspecting it.
+ */
 void peer_silence_fire(struct timer *t) {
     struct peer *peer = CONTAINER(t, struct peer, silence);
     struct peers *p = peer->peers;

@@ -1,14 +1,16 @@
-/* Who the peers are, pings to all of them, and what may be asked about them. */
+/* The set of peers, the periodic round of pings, and queries about the peers' state. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/base/container.h"
 #include "node/peers/internal.h"
 
-#define NEWS_TOLD 8 /* to so many others: each that hears it for the first time does the same */
+#define NEWS_TOLD 8 /* expected fan-out of an address announcement; each new receiver forwards it too */
 
-/* Where something on the way acknowledges for the other machine, as proxies do, the kernel cannot tell that a session
- * is dead: who has not been heard on it for long, or hears nothing after it, dials anew. */
+/*
+ * Closes the dialled control session if the peer has sent nothing, or has reported this node as unreachable, for
+ * PEERS_STALE_MS. The kernel cannot detect a dead connection when a proxy acknowledges in the peer's place.
+ */
 static void renew_dead(struct peer *peer) {
     struct link *l = peer->out[LANE_CONTROL];
     uint64_t now = clock_now_ms(peer->peers->params.clock);
@@ -19,7 +21,7 @@ static void renew_dead(struct peer *peer) {
     }
 }
 
-/* Who is where, to whoever may not have heard it. */
+/* Forwards new address announcements to a random subset of the peers. */
 static void pass_on(struct peers *p) {
     const struct peer_address *news;
     uint32_t count = HASH_COUNT(p->peers);
@@ -91,7 +93,8 @@ int peers_new(const struct peers_params *params, struct peers **ret_peers) {
     p->flush.fire = link_flush_fire;
     p->pinging.fire = ping_fire;
     p->next_serial = 1;
-    p->next_request = random_u64(params->random) >> 16; /* answers of an earlier life match nothing */
+    /* so that responses to an earlier incarnation match no request */
+    p->next_request = random_u64(params->random) >> 16;
     *ret_peers = p;
     return 0;
 }
@@ -162,7 +165,7 @@ static struct peer *peer_new(struct peers *p, const struct member *m) {
     peer->at = located_of(p, m->node);
     memcpy(peer->dh, m->dh, sizeof(peer->dh));
     peer->silence.fire = peer_silence_fire;
-    peer->needs = p->needs; /* until this node is told otherwise */
+    peer->needs = p->needs; /* needed until the next peers_need_none */
     peer->used_ms = clock_now_ms(p->params.clock);
     TAILQ_INIT(&peer->requests);
     for (int lane = 0; lane < LANES; lane++) {

@@ -1,10 +1,16 @@
-/* Everybody this node talks to: sealed sessions in two lanes, requests with answers, liveness.
+/*
+ * Connections to other nodes: encrypted sessions in two lanes (control and bulk), requests and responses, and liveness.
  *
- * A node sends to another on sessions it dialled itself and receives on sessions it accepted, so no two ends ever have
- * to agree which of two crossing connections survives, and a path that works in one direction only is seen as such.
- * After the handshake the other end is a member (its key is in the member table), a guest (may only send OP_JOIN, once:
- * what it asks becomes an entry of the root group's log), or it is cut off. A member that is gone is told so, which is
- * all it ever hears: otherwise one that was away when it was removed would knock for ever. */
+ * A node sends on sessions that it dialled and receives on sessions that it accepted. Two nodes therefore never have to
+ * agree on which of two crossing connections survives, and a one-way path is recognized as such.
+ *
+ * After the handshake, the other end is a member if its key is in the member table. A guest may send one request:
+ * OP_JOIN, which becomes an entry in the root group's log, or OP_TABLE_PROOF. Other nodes are disconnected, except as
+ * described in proofs.c. A removed member receives a removal notice and nothing else; without that, a node that was
+ * down during its removal would reconnect forever.
+ *
+ * A "life" is an incarnation: one run of a node's process, with a rising number.
+ */
 #ifndef SHOAL_PEERS_H
 #define SHOAL_PEERS_H
 
@@ -20,38 +26,40 @@
 #include "node/wire/peer.h"
 
 #define PEERS_PING_MS 250
-#define PEERS_REST_MS 10000     /* without anything else to say: from then on */
-#define PEERS_REST_PING_MS 1000 /* there are fewer pings, and more patience */
-#define PEERS_DEAD_MS 600       /* nothing heard for this long: not alive; */
-#define PEERS_DEAD_MAX_MS 4000  /* and where it, or this node, has been late before, at most for this long */
-#define PEERS_SETTLED_MS 2000   /* a session that stood for this long was no mistake */
-#define PEERS_STALE_MS 5000     /* no ping for this long: dial anew */
-#define PEERS_HANDSHAKE_MS 5000 /* to finish a handshake and say something */
-#define PEERS_GUEST_MS 30000    /* to hear whether it may join: as long as the inviter tries */
-#define PEERS_STRANGERS_MAX 64  /* connections of no member: half-open ones and guests */
-#define PEERS_ADDRS 4           /* that are remembered of each member */
+#define PEERS_REST_MS 10000     /* time without other traffic after which the node is idle */
+#define PEERS_REST_PING_MS 1000 /* ping interval of an idle node; its peers extend their timeout to match */
+#define PEERS_DEAD_MS 600       /* a peer is suspected after this long without a ping or Raft message */
+#define PEERS_DEAD_MAX_MS 4000  /* upper limit of that timeout, which grows after scheduling delays */
+#define PEERS_SETTLED_MS 2000   /* a session that lasted this long was accepted by the other end */
+#define PEERS_STALE_MS 5000     /* a session is redialled after this long without a ping */
+#define PEERS_HANDSHAKE_MS 5000 /* deadline for the handshake and a guest's request */
+#define PEERS_GUEST_MS 30000    /* deadline for the response to a join: as long as the inviter keeps trying */
+#define PEERS_STRANGERS_MAX 64  /* connections of non-members: unfinished handshakes and guests */
+#define PEERS_ADDRS 4           /* addresses remembered for each member */
 #define PEERS_UNUSED_MS 60000
 #define PEERS_REDIAL_MIN_MS 100
 #define PEERS_REDIAL_MAX_MS 2000
-#define PEERS_CONTROL_UNSENT_MAX (16 * 1024 * 1024) /* beyond: the control session to that peer is given up */
-#define PEERS_BULK_UNSENT_MAX (32 * 1024 * 1024)    /* beyond: bulk requests get ERR_BUSY */
-#define PEERS_REQUESTS_MAX 65536                    /* of ours, unanswered */
-/* Of others', unanswered by us; of one at most as many as there is room for beside them. Beyond: ERR_BUSY. */
+#define PEERS_CONTROL_UNSENT_MAX (16 * 1024 * 1024) /* more unsent bytes close the control session */
+#define PEERS_BULK_UNSENT_MAX (32 * 1024 * 1024)    /* with more unsent bytes, bulk requests fail with ERR_BUSY */
+#define PEERS_REQUESTS_MAX 65536                    /* outgoing requests that await a response */
+/* Incoming requests that await a response. One member may hold at most as many as remain free; more get ERR_BUSY. */
 #define PEERS_CALLS_MAX 16384
-#define PEERS_DETOUR_MS 3000 /* for which a running peer cannot be dialled before another path is taken */
-#define PEERS_CIRCUIT_SETUP_MS (2 * PEERS_HANDSHAKE_MS) /* for the callee to be invited and to dial the relay */
-#define PEERS_CIRCUITS_MAX 2048                         /* that one node relays */
-/* Bytes that a relay queues: what one direction of a circuit may always queue, its most, and the sum of all. */
+#define PEERS_DETOUR_MS 3000 /* how long dials of a running peer must fail before another path is taken */
+#define PEERS_CIRCUIT_SETUP_MS (2 * PEERS_HANDSHAKE_MS) /* time for the callee to be invited and to dial the relay */
+#define PEERS_CIRCUITS_MAX 2048                         /* circuits that one node relays */
+/* Bytes that a relay queues: the guaranteed minimum and the maximum for one direction of a circuit, and the total. */
 #define PEERS_RELAY_BUFFER_MIN (4 * 1024)
 #define PEERS_RELAY_BUFFER_MAX (256 * 1024)
 #define PEERS_RELAY_BYTES_MAX (32 * 1024 * 1024)
 
 struct peers;
 
-/* A request of somebody else waiting for our answer. Must be answered exactly once by peers_reply, at any time; the
- * answer is dropped when the peer is gone by then. */
+/*
+ * An incoming request. The handler must call peers_reply exactly once, at any time. The response is dropped if the peer
+ * has disconnected by then.
+ */
 struct peers_call {
-    uint32_t from; /* member; 0: a guest */
+    uint32_t from; /* the member's node id, or 0 for a guest */
     enum lane lane;
     uint8_t guest_id[32];  /* guests: their Ed25519 key, proven by the handshake */
     uint8_t handshake[32]; /* guests: the hash of their session's handshake */
@@ -67,22 +75,26 @@ struct peers_events {
     void (*lacks)(void *ctx, uint32_t from, const uint8_t *frame, size_t size);
     /* body is valid during the call only */
     void (*request)(void *ctx, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size);
-    void (*opened)(void *ctx, uint32_t node); /* our control session to it stands */
-    void (*lost)(void *ctx, uint32_t node);   /* our control session to it broke: messages may be lost */
-    /* It is heard, from this moment without a break; */
+    void (*opened)(void *ctx, uint32_t node); /* this node's control session to it has opened */
+    void (*lost)(void *ctx, uint32_t node);   /* that session has broken; messages may be lost */
+    /* The peer has become reachable, and stays so until `suspected`. */
     void (*alive)(void *ctx, uint32_t node);
-    /* and is not any more: silent since heard_ms (peers_stayed), its session broke, or it has started anew. Of one that
-     * was silent first, the others are told besides. */
+    /*
+     * The peer has timed out (see peers_stayed), its session has broken, or it has restarted. heard_ms is the time of
+     * its last ping or Raft message. A broken session or restart after a timeout is reported by a second call.
+     */
     void (*suspected)(void *ctx, uint32_t node, uint64_t heard_ms);
-    /* A member has noted our life, and misses nothing in it, */
+    /* A member has confirmed this node's incarnation, and knows of no write that it has lost. */
     void (*noted)(void *ctx, uint32_t node);
-    /* or it knows better: all that we promised is in doubt from here on. */
+    /* A member has refused this node's incarnation. All of this node's votes and acknowledgements are now in doubt. */
     void (*doubted)(void *ctx, uint32_t node, const struct peer_life *why);
-    /* A peer begins this life: make it durable, then say so by peers_note_durable. */
+    /* A peer has started this incarnation. Store it durably, then call peers_note_durable. */
     void (*reborn)(void *ctx, uint32_t node, const struct life *life);
-    /* Its whereabouts are changing: take them with peers_take_whereabouts, but not from within this call. */
+    /*
+     * The node's addresses have changed. Collect them with peers_take_whereabouts, but not from within this callback.
+     */
     void (*located)(void *ctx, uint32_t node);
-    /* A member says that we are gone: our row as the swarm has it. */
+    /* A member reports that this node was removed. `row` is this node's row in that member's table. */
     void (*farewell)(void *ctx, uint32_t from, uint64_t epoch, const struct member *row);
     /* A new connection has sent a knock and a first handshake message that are not a member's. Returns true after it
      * has given the connection another owner. May be NULL. */
@@ -91,7 +103,10 @@ struct peers_events {
     int (*prove_table)(void *ctx, const uint8_t *body, size_t size, struct buf *out);
     /* An unknown node has sent a newer member table. Nothing in the proof is verified yet. */
     void (*table_proof)(void *ctx, const struct table_proof *proof);
-    /* The ping to send now, but for the clock; false: none, this node is not fit to be taken for alive. */
+    /*
+     * Fills in the next ping, apart from the clock. Returns false to send none, if this node is not fit to count as
+     * alive.
+     */
     bool (*make_ping)(void *ctx, struct peer_ping *out);
     void *ctx;
 };
@@ -104,67 +119,81 @@ struct peers_params {
     struct metrics *metrics;
     struct log *log;
     const struct identity *identity;
-    bool aesgcm;              /* this node's processor has what it needs; each session uses it if the peer's has, too */
-    uint32_t strangers_max;   /* 0: PEERS_STRANGERS_MAX, and no more than that */
-    uint32_t unused_ms;       /* after which a connection that nobody needs is closed; 0: PEERS_UNUSED_MS */
+    bool aesgcm;              /* the processor supports AES-GCM; a session uses it if both ends do */
+    uint32_t strangers_max;   /* at most PEERS_STRANGERS_MAX; 0 selects that */
+    uint32_t unused_ms;       /* idle time after which an unneeded connection closes; 0: PEERS_UNUSED_MS */
     uint32_t detour_ms;       /* 0: PEERS_DETOUR_MS */
     uint32_t protocol_newest; /* 0: PROTOCOL_NEWEST */
     struct peers_events events;
 };
 
 int peers_new(const struct peers_params *params, struct peers **ret_peers);
-void peers_free(struct peers *p);    /* closes nothing: for the end of a node whose net is gone or going */
-void peers_stop(struct peers *p);    /* what still comes is not heard any more */
-void peers_measure(struct peers *p); /* the gauges of the metrics that are the peers' */
-/* A connection that the PEER listener accepted; one for which there is no room stays without an owner. */
+void peers_free(struct peers *p);    /* closes no connection: call it when the node's net port shuts down */
+void peers_stop(struct peers *p);    /* ignores all further input */
+void peers_measure(struct peers *p); /* updates this module's gauges */
+/* Takes a connection from the peer listener. If no slot is free, the connection is left without an owner. */
 void peers_accepted(struct peers *p, struct net_conn *c);
 
-/* Who we are: known once the swarm is created or joined. Strangers are refused before that. */
+/*
+ * Sets the swarm and this node's id, once it has created or joined a swarm. Until then, incoming connections are
+ * accepted only during a join.
+ */
 void peers_set_swarm(struct peers *p, const uint8_t swarm[32], uint32_t self);
 /* The swarm's active protocol version, as far as this node knows. It starts at PROTOCOL_BASE and only rises. */
 void peers_set_protocol(struct peers *p, uint32_t active);
 bool peers_has_feature(const struct peers *p, enum feature feature);
-/* The table changed: dials newcomers, cuts off whoever is GONE. m stays the caller's and must outlive p. */
+/*
+ * Applies a changed member table: dials new members and disconnects GONE ones. The caller owns m, which must outlive p.
+ */
 void peers_set_members(struct peers *p, const struct members *m);
 
 /* ---- addresses (see addresses.c) ---- */
 
-/* Where a member may be reached. */
+/* The addresses at which a member may be reachable. */
 struct whereabouts {
-    struct peer_address told;                  /* the newest that it signed; life 0: none */
-    char addrs[PEERS_ADDRS][MEMBER_ADDR_SIZE]; /* the likeliest first; "": no more */
+    struct peer_address told;                  /* its newest signed announcement; life is 0 if there is none */
+    char addrs[PEERS_ADDRS][MEMBER_ADDR_SIZE]; /* most likely first; "" ends the list */
 };
-/* The address becomes the likeliest, and the last one of too many is forgotten. False: it was the likeliest. */
+/*
+ * Moves or inserts addr at the front, dropping the last address of a full list. Returns false if it was first already.
+ */
 bool whereabouts_lead(struct whereabouts *w, const char *addr);
-/* Where this node is; after peers_set_swarm, and again whenever that changes. */
+/* Sets this node's address. Call it after peers_set_swarm, and again on every change. */
 void peers_set_addr(struct peers *p, const char *addr);
-/* As found on the disk, before peers_set_members; */
+/* Restores a node's addresses from disk. Call it before peers_set_members. */
 void peers_set_whereabouts(struct peers *p, uint32_t node, const struct whereabouts *w);
-/* and what is to go there: each that has changed since this was asked last. False: no more. */
+/* Returns the next node whose addresses have changed and need storing, or false if there is none. */
 bool peers_take_whereabouts(struct peers *p, uint32_t *ret_node, struct whereabouts *ret_whereabouts);
 
-/* Whoever it is may be there: tried for each member while no majority is heard. Or a domain that names such addresses,
- * which is asked then. The last PEERS_ADDRS are kept, on the disk as well: as the whereabouts of this node, which needs
- * none. */
+/*
+ * Adds a seed: an address that is tried for every member while no majority is reachable, or a domain that is then
+ * looked up for such addresses. The last PEERS_ADDRS seeds are kept. They are stored as this node's own whereabouts,
+ * which have no other use.
+ */
 void peers_add_seed(struct peers *p, const char *addr);
 /* How a session is connected; see path.c. */
 enum peers_path { PATH_DIRECT, PATH_CALLBACK, PATH_RELAYED };
-/* How this node does with another: what is known, what was tried, and what came of it. */
+/* The state of the connection to a peer, for diagnostics. */
 struct peers_way {
     const struct whereabouts *is;
-    const char *tried; /* dialled last; "": nowhere yet */
+    const char *tried; /* the address last dialled, or "" */
     bool dialling, open;
     enum peers_path path; /* of the control session that is dialling or open */
-    uint32_t relay;       /* PATH_RELAYED: the member in between */
-    bool apart;           /* neither needs the other */
+    uint32_t relay;       /* PATH_RELAYED: the relay's node id */
+    bool apart;           /* disconnected because neither node needs the other */
     bool heard;
-    uint64_t silent_ms; /* heard so long ago; UINT64_MAX: never */
+    uint64_t silent_ms; /* time since its last ping or Raft message; UINT64_MAX: never */
 };
-bool peers_way_to(const struct peers *p, uint32_t node, struct peers_way *out); /* false: not known */
-/* Whether somebody could reach this node there, and met its key. True where there is nobody to do so. */
+bool peers_way_to(const struct peers *p, uint32_t node, struct peers_way *out); /* false: unknown node */
+/*
+ * Returns true if a peer has reached this node at its announced address. Also true if there is no peer, or if the node
+ * has no address to verify.
+ */
 bool peers_reached(const struct peers *p);
-/* Whether whoever asks to be a member can be reached: his key answers at his address. `done` is called once, later,
- * with 0 or ERR_NOT_THERE, within seconds; until then *probe stays. */
+/*
+ * Verifies that a joining node's key responds at its address. `done` is called once, asynchronously and within seconds,
+ * with 0 or ERR_NOT_THERE. *probe must stay valid until then.
+ */
 struct peers_probe {
     struct peers *peers;
     struct timer timer;
@@ -183,83 +212,107 @@ void peers_probe(struct peers *p, struct peers_probe *probe, const struct member
 void peers_seek_proof(struct peers *p);
 /* Nodes that the table does not list have kept claiming to be members, for longer than a join takes. */
 bool peers_unlisted(const struct peers *p);
-bool peers_majority(const struct peers *p); /* of the members is reachable, including this node */
+bool peers_majority(const struct peers *p); /* a majority of the members is reachable, counting this node */
 
-/* ---- lives (see lives.c) ---- */
+/* ---- incarnations (see lives.c) ---- */
 
-/* What this node says of itself when sessions open. Before peers_set_swarm; later again when it begins another life:
- * nobody has noted that one, and all sessions begin anew. */
+/*
+ * Sets the incarnation that this node claims in handshakes. Call it before peers_set_swarm, and again when the node
+ * starts another incarnation: that resets all confirmations and redials all sessions.
+ */
 void peers_set_claim(struct peers *p, const struct life_claim *claim);
-/* The newest durable record of the journal that promises something. It is told to a peer before anything that is told
- * to it after this call. */
+/*
+ * Sets the counter of the newest durable journal record that holds a vote or acknowledgement. Each peer receives the
+ * counter before anything that is written through peers_control after this call.
+ */
 void peers_set_record(struct peers *p, uint64_t record);
-/* Has confirmed this node's life. The own node has. */
+/* Returns true if the node has confirmed this node's incarnation. True for this node itself. */
 bool peers_noted(const struct peers *p, uint32_t node);
-/* It claims less than was heard of it, or says itself that it has forgotten promises. */
+/* Returns true if the node has lost writes: it claims less than is known of it, or reports the loss itself. */
 bool peers_behind(const struct peers *p, uint32_t node);
-/* The most that was heard of a node: as it was found on the disk, */
+/* Restores a node's latest known incarnation and journal counter from disk. */
 void peers_set_heard(struct peers *p, uint32_t node, const struct life_mark *mark);
-/* and what is to go there: each that has changed since this was asked last. False: no more. */
+/* Returns the next node whose mark has changed and needs storing, or false if there is none. */
 bool peers_take_heard(struct peers *p, uint32_t *ret_node, struct life_mark *ret_mark);
 void peers_note_durable(struct peers *p, uint32_t node, const struct life *life);
 
-/* Appends to the control stream of a peer; everything leaves together at the end of the loop turn. NULL when there is
- * no open session: the message is lost. Nothing is lost in any other way, so when too much is unsent, the session
- * goes. Write whole frames only. */
+/*
+ * Returns the output buffer of the control session to a peer, which is sent at the end of the loop iteration. Write
+ * only whole frames. Returns NULL if no session is open, and the message is then lost. A message is never lost without
+ * its session, so a session with too much unsent data is closed.
+ */
 struct buf *peers_control(struct peers *p, uint32_t node);
-/* Whom this node has to hear at any time (distance.c): each of them after peers_need_none. Before that, everybody. */
+/*
+ * Sets the peers to which this node must stay connected (distance.c): call peers_need_none, then peers_need for each.
+ * Initially all peers are needed.
+ */
 void peers_need_none(struct peers *p);
 void peers_need(struct peers *p, uint32_t node);
-/* For whoever had to drop a message: the control session to the peer breaks, so that both sides know. */
+/* Closes the control session to a peer. Call it after dropping a message, so that both ends learn of the loss. */
 void peers_break(struct peers *p, uint32_t node);
 
-/* The answer: status of the peer, or ERR_UNREACHABLE, ERR_TIMEOUT, ERR_BUSY, ERR_CLOSED (never sent or lost on the
- * way). body is valid during the call only. Exactly once, never from inside peers_request. Not called after
- * peers_free. */
+/*
+ * Receives the response. status is the peer's, or ERR_UNREACHABLE, ERR_TIMEOUT, ERR_BUSY or ERR_CLOSED if the request
+ * was not sent or was lost. body is valid only during the call. It is called exactly once, never from inside
+ * peers_request, and not after peers_free.
+ */
 typedef void peers_reply_cb(void *ctx, int status, const uint8_t *body, size_t size);
-/* A request to ourselves is delivered as any other, without touching the net. body is copied. A request to a peer
- * whose session is being dialled waits for it within its timeout. On the bulk lane the timeout begins anew whenever
- * a request to the same peer succeeds that was made earlier, or within a second. */
+/*
+ * Sends a request and returns its id. body is copied. A request to this node itself is delivered like any other,
+ * without the network. If the session is still being dialled, the request waits for it within its timeout. On the bulk
+ * lane, the timeout restarts on each successful response from the same peer to a request that was made earlier or at
+ * most a second later.
+ */
 uint64_t peers_request(struct peers *p, uint32_t node, enum lane lane, enum peer_op op, const struct buf *body,
                        uint64_t timeout_ms, peers_reply_cb *cb, void *ctx);
-/* The request with this id, which was not answered yet, never will be: cb is not called. Whether the peer has acted on
- * it is not known. */
+/* Cancels a pending request; its callback is not called. The peer may or may not have executed it. */
 void peers_cancel(struct peers *p, uint64_t id);
 void peers_reply(struct peers_call *call, int status, const void *body, size_t size);
 /* From within the `request` event, at most once: keeps `size` > 0 bytes of the body, without a copy where that is
  * possible. The body is not valid after the blob is released. NULL if there is no memory. */
 struct blob *peers_keep(struct peers_call *call, const uint8_t *bytes, size_t size);
 
-/* Heard, and hears us. The own node always is. */
+/* Returns true if messages flow in both directions, or the peer is distant (distance.c). True for this node itself. */
 bool peers_alive(const struct peers *p, uint32_t node);
-/* It can be asked, if need be through another member: what a leader of a group is asked, and chunks. */
-bool peers_reaches(const struct peers *p, uint32_t node);
-/* What is committed stays true, whoever says it: a member that is refused because it has forgotten promises can be
- * asked for it, too. */
-bool peers_can_tell(const struct peers *p, uint32_t node);
-/* Not heard: from the event `suspected` to `alive`, and at first. Whether it can be told anything does not matter here.
+/*
+ * Like peers_alive, but also true if another member can forward requests to it. Only requests to a group's leader and
+ * chunk requests are forwarded.
  */
+bool peers_reaches(const struct peers *p, uint32_t node);
+/*
+ * Returns true if the node can be queried for committed state. That includes a member that is refused for lost writes,
+ * because committed state stays true.
+ */
+bool peers_can_tell(const struct peers *p, uint32_t node);
+/* Returns true initially, and from the event `suspected` until `alive`. Only the direction from the peer counts. */
 bool peers_suspected(const struct peers *p, uint32_t node);
-bool peers_heard(const struct peers *p, uint32_t node, uint64_t ms); /* a moment ago, if not now: so long at most */
-/* It was silent before it was last heard again, and nothing else: its sessions stood, and it had not started anew. */
+/* a ping or Raft message arrived within the last `ms` */
+bool peers_heard(const struct peers *p, uint32_t node, uint64_t ms);
+/* Returns true if the peer's last suspicion was only a timeout: its sessions stayed open and it did not restart. */
 bool peers_stayed(const struct peers *p, uint32_t node);
-/* How much longer than PEERS_DEAD_MS some peer may be silent at present, because it or this node has been late. */
+/* Returns the largest current extension of a peer's timeout beyond PEERS_DEAD_MS that is due to scheduling delays. */
 uint32_t peers_late_ms(const struct peers *p);
-/* How many members that are heard, and have forgotten nothing, have a newer member table than that. */
+/*
+ * Counts the members that were in contact within the last `ms`, have lost no writes, and have a table newer than
+ * `epoch`.
+ */
 uint32_t peers_ahead(const struct peers *p, uint64_t epoch, uint64_t ms);
-const struct peer_ping *peers_last_ping(const struct peers *p, uint32_t node); /* NULL: never heard or not alive */
+const struct peer_ping *peers_last_ping(const struct peers *p, uint32_t node); /* NULL unless peers_alive */
 
-/* What time it is, by the clocks of all that are heard. */
+/* Returns the agreed time, computed from the clocks of this node and all reachable peers. */
 const struct clocks *peers_clocks(struct peers *p);
-/* Since 1970; and whether a majority's clocks say so. */
+/* Returns the agreed time in milliseconds since 1970. *ret_sure is true if a majority's clocks support it. */
 uint64_t peers_wall_ms(struct peers *p, bool *ret_sure);
-/* Whether the clock of a node, which may be this one, is one that nothing should go by. */
+/* Returns true if the clock of a node, which may be this one, is too far from the agreed time to be used. */
 bool peers_clock_off(struct peers *p, uint32_t node);
-/* How far the clock of a node is ahead of the time; false when it is not known. */
+/* Gets the amount by which a node's clock is ahead of the agreed time. Returns false if the clock is unknown. */
 bool peers_clock_ahead(struct peers *p, uint32_t node, int64_t *ret_ms);
 
-/* Joining: dials `addr` as a guest, checks that the other end holds the key `inviter`, sends OP_JOIN; the answer as
- * for peers_request. One at a time. hash for the proof is given by `prove`. */
+/*
+ * peers_join dials `addr` as a guest, checks that the other end holds the key `inviter`, and sends OP_JOIN. `prove`
+ * builds the request from the session's handshake hash. `cb` is called as for peers_request. Only one join may be in
+ * progress.
+ */
 typedef void peers_prove_cb(void *ctx, const uint8_t handshake[32], struct join_request *out);
 void peers_join(struct peers *p, const uint8_t swarm[32], const char *addr, const uint8_t inviter[32],
                 peers_prove_cb *prove, uint64_t timeout_ms, peers_reply_cb *cb, void *ctx);

@@ -1,10 +1,12 @@
-/* Whether somebody is where he says he is: his key answers there. One handshake, and nothing is said after it. */
+/*
+ * Verifies that a node's key responds at its advertised address. A probe is one handshake, with no messages after it.
+ */
 #include <string.h>
 
 #include "node/base/container.h"
 #include "node/peers/internal.h"
 
-#define PROBE_MS 3000 /* a connection may break for reasons of its own: so long it is tried again, */
+#define PROBE_MS 3000 /* retry for this long, because a connection can fail for unrelated reasons */
 #define PROBE_PAUSE_MS 250
 
 static void probe_dial(struct peers_probe *probe);

@@ -1,12 +1,16 @@
-/* Who can be told something. Hearing somebody is one direction of a path, being heard the other: each node says in its
- * pings whom it does not hear. So a member that cannot be told, and is heard by another that can, is asked through that
- * one: a path that is broken between two of them is no reason to fail.
+/*
+ * Decides whether a peer can be reached, directly or through another member.
  *
- * One hop, and no more: whoever passes a question on has a path of its own, or says that there is none. What is passed
- * on are questions of which the answer does not depend on who asks. */
+ * Receiving a peer's pings proves only one direction of the path. For the other, each node lists its unreachable peers
+ * in its pings. If this node cannot reach a member that others can, it sends requests through one of those, so that one
+ * broken path does not fail them.
+ *
+ * A request is forwarded at most once: the forwarder uses its own session or returns an error. Only requests whose
+ * response does not depend on the sender are forwarded.
+ */
 #include "node/peers/internal.h"
 
-#define DEAF_MS 1000 /* from the first ping on a session until it has been heard, and that was said */
+#define DEAF_MS 1000 /* time for a peer to receive this node's first ping and to reflect that in its own */
 
 static bool is_out(const struct peers *p, uint32_t node) {
     const struct member *row = members_find(p->members, node);
@@ -21,7 +25,7 @@ static void note_unheard(const struct peers *p, bool out_too, struct peer_ping *
     }
 }
 
-/* Those first that somebody may want. */
+/* The list is limited, so UP and DRAINING members come first. */
 void reach_note(const struct peers *p, struct peer_ping *out) {
     out->unheard_count = 0;
     note_unheard(p, false, out);
@@ -41,13 +45,15 @@ bool reach_misses(const struct peer *peer, uint32_t node) {
     return names(&peer->ping, node);
 }
 
-/* Whoever has a full list may have left out others. */
+/* A full list may have omitted the node. */
 static bool hears(const struct peer *peer, uint32_t node) {
     return !names(&peer->ping, node) && peer->ping.unheard_count < PEER_UNHEARD_MAX;
 }
 
-/* It hears nothing of what it is told. Somebody who does not take this life for the one that counts does not listen for
- * that reason, and answers. */
+/*
+ * The peer's pings list this node as unreachable although the session has been open for a while. A peer that has not
+ * confirmed this node's incarnation is exempt: it ignores the pings for that reason, and still responds.
+ */
 bool reach_deaf(const struct peer *peer) {
     const struct peers *p = peer->peers;
     const struct link *l = peer->out[LANE_CONTROL];
@@ -56,7 +62,7 @@ bool reach_deaf(const struct peer *peer) {
            !hears(peer, p->self) && peer->ping.unheard_count < PEER_UNHEARD_MAX;
 }
 
-/* They were distant a moment ago: the session is being dialled. */
+/* The peer was distant a moment ago, and the session is being dialled. */
 static bool is_met(const struct peer *peer) {
     return peer->met_ms != 0 && clock_now_ms(peer->peers->params.clock) < peer->met_ms + PEERS_SETTLED_MS;
 }
@@ -68,7 +74,7 @@ bool peers_alive(const struct peers *p, uint32_t node) {
     return node == p->self || (peer && peer->alive && (told || peer->distant || is_met(peer)));
 }
 
-/* Whoever misses too many to name them all may miss anybody. */
+/* A list that is full of UP or DRAINING members may have omitted any node, and so counts as a report. */
 bool reach_missed(const struct peers *p, uint32_t node) {
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
         const struct peer_ping *ping = &peer->ping;
@@ -84,7 +90,9 @@ static bool passes_on(const struct peer *peer, uint32_t node) {
     return peer->node != node && hears(peer, node) && peers_alive(peer->peers, peer->node);
 }
 
-/* Most of those who can be asked hear it: a member that is down is not, and whoever says otherwise would answer for it.
+/*
+ * A majority of the reachable peers must reach the node. Otherwise one peer's false report would attract the requests
+ * for a member that is down.
  */
 static bool is_there(const struct peers *p, uint32_t node) {
     uint32_t asked = 0, hear = 0;
@@ -105,7 +113,7 @@ bool reach_may_pass(enum peer_op op) {
            op == OP_CHUNK_COPIES || op == OP_POLICY_CHANGED || op == OP_CODED_BUCKET;
 }
 
-/* Any of those who can, so that none has to do it for all. */
+/* Chooses at random among the possible forwarders, to spread the load. */
 uint32_t reach_through(const struct peers *p, uint32_t node) {
     uint32_t count = 0, chosen = 0;
     for (const struct peer *peer = is_there(p, node) ? p->peers : NULL; peer; peer = peer->hh.next) {

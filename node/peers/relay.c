@@ -23,7 +23,7 @@ struct circuit {
     uint64_t id;
     enum lane lane;
     bool spliced;
-    uint64_t invitation_serial; /* of the link that carried the invitation to the callee; 0: not sent yet */
+    uint64_t invitation_serial; /* serial of the link that carried the invitation to the callee; 0: not sent yet */
     struct circuit_end {
         struct peer *peer;
         struct link *link; /* NULL: not connected yet, or closed */

@@ -1,16 +1,16 @@
-/* Requests and their answers, ours and theirs. */
+/* Outgoing and incoming requests, their responses, and the forwarding of requests for other members. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/base/container.h"
 #include "node/peers/internal.h"
 
-#define TOGETHER_MS 1000   /* requests that are made within this time may be answered in any order */
-#define RELAY_MS_MAX 10000 /* for which a question of somebody else's is kept */
+#define TOGETHER_MS 1000   /* requests made within this time of each other may complete in any order */
+#define RELAY_MS_MAX 10000 /* longest timeout of a forwarded request */
 #define RELAY_BYTES_MAX (32 * 1024 * 1024)
-#define RELAY_COSTS (32 * 1024) /* each, besides its bytes */
+#define RELAY_COSTS (32 * 1024) /* overhead charged for each forwarded request, besides its body */
 
-/* ---- ours ------------------------------------------------------------------------------------------------------- */
+/* ---- outgoing requests ------------------------------------------------------------------------------------------- */
 
 static void request_detach(struct request *r) {
     struct peers *p = r->peers;
@@ -28,7 +28,7 @@ static void request_finish(struct request *r, int status, const uint8_t *body, s
     free(r);
 }
 
-/* Completes in a later turn: for answers that are known while a caller is still on the stack. */
+/* Completes the request from a timer, for results that are known while the caller is still on the stack. */
 static void request_later(struct request *r, int status) {
     r->state = REQUEST_DONE;
     r->status = status;
@@ -55,7 +55,7 @@ static int send_on(struct link *l, struct request *r, const struct buf *body) {
 }
 
 static struct sent_call *call_new(struct peers *p, uint32_t from, enum lane lane, uint64_t id) {
-    struct peer *peer = peer_find(p, from); /* NULL: ourselves, or a guest, and there are few of those */
+    struct peer *peer = peer_find(p, from); /* NULL for this node and for guests, which are few */
     bool room = peer_has_share(peer ? peer->call_count : 0, p->call_count, 1, PEERS_CALLS_MAX);
     struct sent_call *c = room ? calloc(1, sizeof(*c)) : NULL;
     if (c) {
@@ -74,7 +74,7 @@ static struct sent_call *call_new(struct peers *p, uint32_t from, enum lane lane
     return c;
 }
 
-/* To ourselves: as if it had come over the net. */
+/* Delivers a request to this node itself, as if it had arrived from the network. */
 static void deliver_loop(struct request *r) {
     struct peers *p = r->peers;
     const struct peers_events *ev = &p->params.events;
@@ -215,7 +215,8 @@ void requests_lost(struct peer *peer, enum lane lane, int status) {
     }
 }
 
-/* On a narrow link a bulk request waits long behind earlier ones. While these are answered, that is no sign of a fault.
+/*
+ * On a slow link, a bulk request waits a long time behind earlier ones. That is no failure while those keep completing.
  */
 static void restart_later_timeouts(const struct request *answered) {
     const struct peers_params *p = &answered->peers->params;
@@ -236,25 +237,27 @@ int reply_frame(struct link *l, const uint8_t *frame, size_t size) {
     HASH_FIND(hh, p->requests, &reply.id, sizeof(reply.id), r);
     bool heard = l->role != LINK_REFUSED || (r && (r->op == OP_MEMBERS || r->op == OP_REPLICA_ASK));
     if (r && heard && r->node == l->node && r->state == REQUEST_WAITING) {
-        bool hearsay = r->op == OP_RELAY && reply.status != 0; /* who serves a group, its members say themselves */
+        bool hearsay = r->op == OP_RELAY && reply.status != 0; /* trust redirects only from the group's own members */
         if (r->lane == LANE_BULK && r->peer && reply.status == 0) {
             restart_later_timeouts(r);
         }
         request_finish(r, reply.status, reply.body, hearsay ? 0 : reply.body_size);
     }
-    return 0; /* an answer that nobody waits for any more is no offence */
+    return 0; /* a response to a request that is no longer pending is not an error */
 }
 
-/* ---- theirs ----------------------------------------------------------------------------------------------------- */
+/* ---- incoming requests ------------------------------------------------------------------------------------------- */
 
 static struct link *open_link(struct peer *peer, enum lane lane) {
     struct link *l = peer->out[lane];
     return l && l->state == LINK_OPEN ? l : NULL;
 }
 
-/* Members are answered on our own session of the same lane. While the bulk lane is only being dialled, a short answer
- * may take the control lane: it is no burden there. Any other waits in the session that is being dialled: losing it
- * would cost the asker its whole timeout. */
+/*
+ * A response to a member goes out on this node's dialled session of the same lane. While the bulk lane is still being
+ * dialled, a short response may use the control lane. Any other waits in the link that is being dialled, because
+ * dropping it would cost the client its whole timeout.
+ */
 static struct link *reply_link(struct peers *p, const struct sent_call *c, size_t size) {
     struct link *l;
     if (c->pub.from) {
@@ -275,7 +278,7 @@ static struct link *reply_link(struct peers *p, const struct sent_call *c, size_
     return NULL;
 }
 
-/* An answer that would queue up behind too many others is no answer, but says so. */
+/* If too much is unsent, sends ERR_BUSY instead of the response. Beyond a further FRAME_MAX, sends nothing. */
 static void send_reply(struct link *l, uint64_t id, int status, const void *body, size_t size) {
     bool room = net_unsent(l->conn) + l->out.size <= PEERS_BULK_UNSENT_MAX;
     struct peer_reply reply = {.id = id, .status = status, .body = body, .body_size = size};
@@ -331,7 +334,7 @@ static void relayed(void *ctx, int status, const uint8_t *body, size_t size) {
     peers_reply(ctx, status, body, size);
 }
 
-/* Whoever is asked by us takes it for our question. */
+/* Forwards a request. The destination sees this node as its sender. */
 static void relay(struct peers *p, struct sent_call *c, const uint8_t *body, size_t size) {
     struct peers_call *call = &c->pub;
     struct relay_request relay;
@@ -367,7 +370,7 @@ int request_frame(struct link *l, const uint8_t *frame, size_t size) {
         return ERR_PROTOCOL;
     }
     if ((l->role == LINK_GUEST) != (req.op == OP_JOIN)) {
-        return ERR_PROTOCOL; /* guests may ask to join and nothing else; members have joined */
+        return ERR_PROTOCOL; /* a guest may send only OP_JOIN, and a member anything else */
     }
     if (l->role == LINK_GUEST) {
         if (l->asked) {

@@ -1,13 +1,18 @@
-/* What a session means: who is at the other end of an open link, what it may say, and what its end costs. */
+/*
+ * Sessions: authorizes the other end after the handshake, dispatches the frames that its role permits, and handles the
+ * close.
+ */
 #include <string.h>
 
 #include "node/peers/internal.h"
 
 /* ---- opened ----------------------------------------------------------------------------------------------------- */
 
-/* Told that another life of it counts, or that it has forgotten promises; nothing it says is heard but its answers
- * about what is committed: those are true even so, and it may be the only one who can tell. It may also be the only
- * relay, so its invitations to circuits are accepted. */
+/*
+ * Sends the reason for a refusal: another incarnation is accepted, or the node has lost writes. Its responses about
+ * committed state are still used, because they remain true and it may be the only source. It may also be the only
+ * relay, so its invitations to circuits are accepted, as are its address announcements. All else is ignored.
+ */
 static int accept_refused(struct link *l, uint32_t node, const struct peer_life *why) {
     l->node = node;
     link_open_as(l, LINK_REFUSED, FRAME_MAX);
@@ -25,17 +30,17 @@ static int accept_member(struct link *l, const struct member *m, const struct he
     }
     distance_end(peer);
     if (peer->alive && !peer->in[LANE_CONTROL] && lives_may_be_twin(peer, &hello->claim)) {
-        return ERR_BUSY; /* whoever this node is distant from may be another one: it has a moment to say so */
+        return ERR_BUSY; /* the distant peer may be another incarnation; give it time to reconnect */
     }
     if (peer->alive && clock_now_ms(l->peers->params.clock) > peer->heard_ms + peer_patience_ms(peer)) {
-        /* This node was held up: what the life before this one has said since waits in its socket, or it is over. */
+        /* This node was stalled. The previous incarnation has either ended or has messages waiting in its socket. */
         link_close(l, NULL);
         return ERR_BUSY;
     }
     bool behind = peers_behind(l->peers, m->node);
     if (!lives_accept(peer, &hello->claim, &why)) {
         if (why.verdict == LIFE_BEHIND && !behind) {
-            addresses_say(peer); /* our session to it may be older than that */
+            addresses_say(peer); /* the dialled session may predate the refusal */
         }
         return accept_refused(l, m->node, &why);
     }
@@ -46,22 +51,24 @@ static int accept_member(struct link *l, const struct member *m, const struct he
     if (peer->in[lane]) {
         struct link *old = peer->in[lane];
         peer->in[lane] = NULL;
-        link_close(old, NULL); /* it dialled anew: the older session is a leftover */
+        link_close(old, NULL); /* the peer has redialled, so the older session is stale */
         if (lane == LANE_CONTROL) {
             peer_suspected(peer);
         }
     }
     peer->in[lane] = l;
     if (lane == LANE_CONTROL) {
-        peer->ping.wall_ms = 0; /* from its last ping to the next it was not late, but away */
+        peer->ping.wall_ms = 0; /* the gap since its last ping is not a scheduling delay */
         peers_stir(l->peers);
         lives_opened(peer);
     }
-    dial(peer, lane); /* who speaks to us wants answers */
+    dial(peer, lane); /* responses need a session in the other direction */
     return 0;
 }
 
-/* Told that it is gone, by its row; nothing it says is heard. It hangs up, or the timer of the handshake does. */
+/*
+ * Sends a removed member its row and ignores its frames. The member closes the link, or else the handshake timer does.
+ */
 static int accept_gone(struct link *l, const struct member *m) {
     link_open_as(l, LINK_GONE, FRAME_MAX);
     peer_farewell_frame(&(const struct peer_farewell){members_epoch(l->peers->members), *m}, &l->out);
@@ -77,7 +84,7 @@ static int accept_outdated(struct link *l) {
     return l->out.error;
 }
 
-/* The key we expect, or nobody. */
+/* The other end of a dialled session must hold the peer's key. */
 static int dialled_opened(struct link *l, const uint8_t *key) {
     struct peers *p = l->peers;
     struct peer *peer = peer_find(p, l->node);
@@ -90,7 +97,7 @@ static int dialled_opened(struct link *l, const uint8_t *key) {
     link_open_as(l, LINK_MEMBER, FRAME_GUEST_MAX);
     peer->mistaken = false;
     if (l->lane == LANE_CONTROL) {
-        /* The other side learns at once that we are here, and where that is. */
+        /* Send this node's address and a ping at once, without waiting for the next round. */
         struct peer_ping ping = {0};
         struct peer_met met = {0};
         path_opened(peer, l);
@@ -110,12 +117,12 @@ static int dialled_opened(struct link *l, const uint8_t *key) {
     }
     requests_opened(peer, l->lane);
     if (l->out.size) {
-        link_queue(l); /* answers that waited for the session, too */
+        link_queue(l); /* includes responses that waited for the session */
     }
     return 0;
 }
 
-/* Accepted: a member by its key, or a guest that said so. */
+/* An accepted link is a guest's if its hello claims that role. Otherwise its key must identify a member. */
 static int session_opened(struct link *l, const struct hello *hello, const uint8_t *key) {
     const struct members *members = l->peers->members;
     if (l->dialled) {
@@ -199,7 +206,7 @@ static int address_frame(struct link *l, const uint8_t *frame, size_t size) {
     return address_heard(l->peers, l, frame, size);
 }
 
-/* On a session that we dialled nobody speaks but to say this. */
+/* Handles the notice that this node was removed, which arrives on a session that it dialled. */
 static int farewell_frame(struct link *l, const uint8_t *frame, size_t size) {
     const struct peers_events *ev = &l->peers->params.events;
     const struct identity *self = l->peers->params.identity;
@@ -224,12 +231,12 @@ static int outdated_frame(struct link *l, const uint8_t *frame, size_t size) {
     return ERR_CLOSED;
 }
 
-/* Who may say what; NULL: not he. */
+/* The handler for each frame kind and sender. NULL makes the frame a protocol error, except in `refused`. */
 typedef int frame_handler(struct link *l, const uint8_t *frame, size_t size);
 static const struct {
-    frame_handler *member;  /* on a session that it dialled, */
-    frame_handler *called;  /* and on one that we did */
-    frame_handler *refused; /* a member whose life does not count: the rest is not heard */
+    frame_handler *member;  /* on a session that the member dialled */
+    frame_handler *called;  /* on a session that this node dialled */
+    frame_handler *refused; /* from a member whose incarnation is refused; NULL ignores the frame */
     frame_handler *guest;
 } handlers[PEER_KINDS] = {
     [PEER_PING] = {.member = ping_frame},
@@ -278,11 +285,14 @@ static void session_closed(struct link *l, int status) {
     CHECK(peer->out[l->lane] == l);
     peer->out[l->lane] = NULL;
     if (l->session && !l->opened && l->path == PATH_DIRECT) {
-        peer->mistaken = true; /* somebody listens there who hangs up on whoever looks for another */
+        peer->mistaken = true; /* something accepted the connection but rejected the knock: probably another node */
     }
     requests_lost(peer, l->lane, l->opened ? ERR_CLOSED : ERR_UNREACHABLE);
     if (l->opened && clock_now_ms(l->peers->params.clock) >= l->opened_ms + PEERS_SETTLED_MS) {
-        /* Not sooner: who does not know us (any more) cuts us off only after the session opened on our side. */
+        /*
+         * Keep the backoff after a short session: a node that does not know this one closes only after the session has
+         * opened here.
+         */
         peer->redial[l->lane].backoff_ms = PEERS_REDIAL_MIN_MS;
     }
     if (l->lane == LANE_BULK) {
@@ -294,8 +304,10 @@ static void session_closed(struct link *l, int status) {
             l->peers->params.events.lost(l->peers->params.events.ctx, peer->node);
         }
         if (l->opened && peer->out[LANE_BULK]) {
-            /* Nothing is sent on an idle bulk lane, so after a power cut over there it looks alive until an answer is
-             * lost on it. The control lane, which pings, speaks for both. */
+            /*
+             * An idle bulk lane carries nothing, so after the peer loses power it looks alive until a response is lost
+             * on it. The control lane has pings, so its failure closes both.
+             */
             link_close(peer->out[LANE_BULK], NULL);
         }
         dial_later(peer, l->lane);

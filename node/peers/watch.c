@@ -1,18 +1,18 @@
-/* Which clocks are right: looked at with every ping, and whenever somebody asks for the time. */
+/* Monitors the clocks: recomputes the agreed time with every round of pings and on demand, and logs a wrong clock. */
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "node/peers/internal.h"
 
-#define CLOCK_STEP_MS 1000  /* by which the own clock has been set, since it was looked at */
-#define CLOCK_DOUBT_MS 5000 /* before a word is said: a node that was held up hears old pings first */
+#define CLOCK_STEP_MS 1000  /* a step of the local clock above this forces a recomputation */
+#define CLOCK_DOUBT_MS 5000 /* delay before logging a change; a stalled node first reads old pings */
 
 int64_t watch_own_ms(const struct peers *p) {
     uint64_t wall = clock_wall_ms(p->params.clock);
     return (int64_t)(wall < PEER_WALL_MAX ? wall : PEER_WALL_MAX) - (int64_t)clock_now_ms(p->params.clock);
 }
 
-/* Members that are expected to have a say. */
+/* Counts the members whose clocks are expected: this node, and all that are neither joining nor removed. */
 static uint32_t count_members(const struct peers *p) {
     uint32_t count = 0;
     for (size_t i = 0; p->members && i < members_count(p->members); i++) {
@@ -93,7 +93,7 @@ bool watch_ping(struct peers *p, struct peer_ping *out) {
     return fit;
 }
 
-/* ---- what is said of it ----------------------------------------------------------------------------------------- */
+/* ---- logging ----------------------------------------------------------------------------------------------------- */
 
 static enum clock_word word_for(const struct clocks *c) {
     if (clocks_off(c, c->own_ms)) {

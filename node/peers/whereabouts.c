@@ -1,4 +1,4 @@
-/* Where a member may be reached, as a value: the likeliest first. */
+/* The list of one member's addresses, most likely first. Pure. */
 #include <string.h>
 
 #include "node/peers/internal.h"
