@@ -309,9 +309,10 @@ static void load_source_bucket(struct s3_request *r) {
     s3_load_bucket(r, bucket, &c->from.bucket, source_bucket_loaded);
 }
 
+/* Unlike in a path, a plus sign stands for a space. */
 static bool parse_source(struct s3_request *r, struct s3_address *out) {
     const char *text = s3_header(r, "x-amz-copy-source"), *version = strstr(text, VERSION_PARAMETER);
-    const char *name = s3_url_decode(&r->arena, text, version ? (size_t)(version - text) : strlen(text), false);
+    const char *name = s3_url_decode(&r->arena, text, version ? (size_t)(version - text) : strlen(text), true);
     name = name && name[0] == '/' ? name + 1 : name;
     const char *slash = name ? strchr(name, '/') : NULL;
     if (!slash || slash == name || !slash[1] || !s3_is_utf8(name, strlen(name))) {
@@ -352,8 +353,6 @@ void s3_copy_object(struct s3_request *r) {
     if (changes_nothing(r, c)) {
         s3_failf(r, S3_InvalidRequest,
                  "A copy of an object onto itself must change something; set x-amz-metadata-directive to REPLACE.");
-    } else if (s3_header(r, "x-amz-copy-source-range") || s3_query(r, "partNumber")) {
-        s3_failf(r, S3_InvalidArgument, "x-amz-copy-source-range and partNumber need an uploadId.");
     } else {
         s3_target_check_conditions(r, load_source_bucket);
     }

@@ -11,6 +11,7 @@
 #include "cli/s3/form_policy.h"
 #include "cli/s3/head.h"
 #include "cli/s3/routes.h"
+#include "cli/s3/unsupported.h"
 
 #define DOCUMENT_SIZE_MAX ((uint64_t)2 << 20)
 #define FILENAME_VARIABLE "${filename}"
@@ -87,7 +88,9 @@ static void authenticated(struct s3_call *c) {
             return;
         }
     }
-    s3_authorize(r, authorized);
+    if (!s3_rejected(r, s3_refuse_unsupported(r))) {
+        s3_authorize(r, authorized);
+    }
 }
 
 static void key_loaded(struct s3_request *r) {
@@ -159,7 +162,9 @@ void s3_dispatch(struct s3_call *c) {
     } else if (!route(r)) {
         return;
     } else if (r->route->body == S3_BODY_FORM) {
-        s3_read_form_fields(c, form_fields_read);
+        if (!s3_rejected(r, s3_refuse_unsupported(r))) { /* with an unknown subresource, the body is no form */
+            s3_read_form_fields(c, form_fields_read);
+        }
     } else {
         /* A browser's preflight request repeats the URL, whose signature is for another method. */
         authenticate(c, strcmp(r->method, "OPTIONS") == 0 ? S3_ACCEPT : s3_parse_credentials(r, &c->credentials));

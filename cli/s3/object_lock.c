@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "cli/s3/authorize.h"
+#include "cli/s3/document.h"
 #include "cli/s3/routes.h"
 
 #define MODE_HEADER "x-amz-object-lock-mode"
@@ -127,8 +128,19 @@ static void lock_stored(struct s3_request *r, struct shoal_op *op, int status) {
     }
 }
 
+/* An unknown element may ask for a protection that the gateway does not give. */
+static const struct s3_element *read_lock(struct s3_request *r, const char *name, const char *children) {
+    const struct s3_element *root = require_lock_bucket(r) ? s3_read_xml(r, name) : NULL;
+    struct s3_refusal why;
+    if (!s3_expect_children(root, children, &why)) {
+        s3_fail_as(r, &why);
+        return NULL;
+    }
+    return root;
+}
+
 static void store_retention(struct s3_request *r, struct s3_object *o) {
-    const struct s3_element *root = require_lock_bucket(r) ? s3_read_xml(r, "Retention") : NULL;
+    const struct s3_element *root = read_lock(r, "Retention", "Mode? RetainUntilDate?");
     struct shoal_object_lock lock = {0};
     if (root && parse_retention(r, s3_xml_child_text(root, "Mode"), s3_xml_child_text(root, "RetainUntilDate"),
                                 S3_MalformedXML, &lock)) {
@@ -144,7 +156,7 @@ void s3_put_object_retention(struct s3_request *r) {
 }
 
 static void store_legal_hold(struct s3_request *r, struct s3_object *o) {
-    const struct s3_element *root = require_lock_bucket(r) ? s3_read_xml(r, "LegalHold") : NULL;
+    const struct s3_element *root = read_lock(r, "LegalHold", "Status");
     bool hold = false;
     if (root && parse_hold(r, s3_xml_child_text(root, "Status"), S3_MalformedXML, &hold)) {
         const struct shoal_update_options *options =

@@ -57,10 +57,6 @@ static bool check_policy(struct s3_request *r, const struct s3_object *o, const 
 bool s3_target_from_request(struct s3_request *r, struct s3_target *t) {
     struct s3_object *o = &t->object;
     char acl[S3_ACL_TEXT_MAX];
-    if (s3_header(r, "x-amz-write-offset-bytes")) {
-        s3_failf(r, S3_NotImplemented, "The gateway cannot append to an object; omit x-amz-write-offset-bytes.");
-        return false;
-    }
     if (!check_storage_class(r) || !s3_metadata_from_request(r, o) || !read_tags(r, o) ||
         !s3_acl_from_request(r, acl) || !check_policy(r, o, acl) || !s3_lock_from_request(r, &o->lock) ||
         !s3_cipher_create(r, o, &t->cipher)) {

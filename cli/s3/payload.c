@@ -96,6 +96,17 @@ static struct s3_verdict parse_trailer(struct s3_request *r, const char *trailer
     return set_algorithm(r, trailer + strlen(CHECKSUM_PREFIX), p);
 }
 
+/* The JavaScript SDK presigns an upload before it has the body, and puts the checksum of no bytes into the URL. */
+static bool is_placeholder(const struct s3_request *r, const struct s3_payload *p) {
+    const struct s3_algorithm_info *info = s3_algorithm_info(p->checksum.algorithm);
+    uint8_t of_nothing[S3_HASH_MAX];
+    if (p->checksum_place != S3_VALUE_IN_HEADER || p->size == 0 || !s3_query(r, info->header)) {
+        return false;
+    }
+    s3_hash_bytes(p->checksum.algorithm, "", 0, of_nothing);
+    return memcmp(p->checksum.bytes, of_nothing, info->size) == 0;
+}
+
 struct s3_verdict s3_parse_payload(struct s3_request *r, bool with_checksum, struct s3_payload *out) {
     const char *md5 = s3_header(r, "content-md5"), *trailer = s3_header(r, "x-amz-trailer");
     size_t size;
@@ -106,6 +117,10 @@ struct s3_verdict s3_parse_payload(struct s3_request *r, bool with_checksum, str
     struct s3_verdict verdict = parse_framing(r, out);
     for (size_t i = 0; i < r->header_count && with_checksum && !verdict.error; i++) {
         verdict = parse_checksum_header(r, &r->headers[i], out);
+    }
+    if (!verdict.error && is_placeholder(r, out)) {
+        out->checksum = (struct s3_checksum){0};
+        out->checksum_place = S3_VALUE_ABSENT;
     }
     return verdict.error || !trailer ? verdict : parse_trailer(r, trailer, out);
 }

@@ -254,7 +254,7 @@ static const struct condition_key {
 
 /* The source is compared in decoded form, so that another encoding of it cannot evade a denial. */
 static const char *decoded_source(struct s3_arena *a, const char *header) {
-    const char *source = header ? s3_url_decode(a, header, strlen(header), false) : NULL;
+    const char *source = header ? s3_url_decode(a, header, strlen(header), true) : NULL;
     return source ? source + (source[0] == '/') : NULL;
 }
 

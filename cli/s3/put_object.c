@@ -168,10 +168,8 @@ static void receive_body(struct s3_request *r) {
 
 void s3_put_object(struct s3_request *r) {
     struct s3_put *p = r->state = s3_alloc(r, sizeof(*p));
-    if (s3_query(r, "partNumber")) {
-        s3_failf(r, S3_InvalidArgument, "partNumber needs an uploadId.");
-    } else if (s3_target_from_request(r, &p->target) &&
-               s3_algorithm_of_request(r, &p->target.object.summary.checksum.algorithm)) {
+    if (s3_target_from_request(r, &p->target) &&
+        s3_algorithm_of_request(r, &p->target.object.summary.checksum.algorithm)) {
         s3_target_check_conditions(r, receive_body);
     }
 }

@@ -3,15 +3,15 @@
 
 #include "cli/s3/routes.h"
 
-/* The unsupported ones are here too. Otherwise PUT /bucket/key?restore would overwrite the object. */
+/* The unsupported ones are here too. Otherwise GET /bucket/key?annotation would return the object. */
 /* clang-format off */
 static const char *const subresources[] = {
-    "abac", "accelerate", "acl", "analytics", "append", "attributes", "cors", "delete", "encryption",
-    "intelligent-tiering", "inventory", "legal-hold", "lifecycle", "list-type", "location", "logging",
-    "metadataConfiguration", "metadataInventoryTable", "metadataJournalTable", "metadataTable", "metrics",
-    "notification", "object-lock", "ownershipControls", "policy", "policyStatus", "publicAccessBlock", "renameObject",
-    "replication", "requestPayment", "restore", "retention", "select", "session", "tagging", "torrent", "uploadId",
-    "uploads", "versioning", "versions", "website",
+    "abac", "accelerate", "acl", "analytics", "annotation", "append", "attributes", "cors", "default-storage-class",
+    "delete", "encryption", "intelligent-tiering", "inventory", "legal-hold", "lifecycle", "list-type", "location",
+    "logging", "metadataAnnotationTable", "metadataConfiguration", "metadataInventoryTable", "metadataJournalTable",
+    "metadataTable", "metrics", "notification", "object-lock", "ownershipControls", "part", "policy", "policyStatus",
+    "publicAccessBlock", "renameObject", "replication", "requestPayment", "restore", "retention", "select", "session",
+    "tagging", "torrent", "uploadId", "uploads", "versioning", "versions", "website",
 };
 /* clang-format on */
 

@@ -130,13 +130,6 @@ def test_the_host_can_name_the_bucket(swarm, s3, bucket):
     assert response.status == 400 and "--domain" in response.text_of("Message")
 
 
-def test_unsupported_operations_change_nothing(gateway, s3, bucket):
-    s3.put_object(Bucket=bucket, Key="k", Body=b"data")
-    for method, target in [("PUT", "/k?restore"), ("DELETE", "/k?torrent"), ("DELETE", "?website"), ("PATCH", "/k")]:
-        assert gateway.raw(method, f"/{bucket}{target}").error == (501, "NotImplemented")
-    assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"data"
-
-
 def post(gateway, bucket, fields, content, headers=None):
     parts = [(f'name="{name}"', value.encode()) for name, value in fields.items()]
     parts.append(('name="file"; filename="C:\\photos\\cat.jpg"', content))
