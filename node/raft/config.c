@@ -1,4 +1,4 @@
-/* Configurations as values: rules, quorums, encoding. */
+/* Configurations: validation, quorums and encoding. */
 #include <string.h>
 
 #include "node/base/codec.h"
@@ -58,7 +58,7 @@ bool raft_config_only_voter(const struct raft_config *c, uint64_t id) {
     return raft_config_voter(c, id);
 }
 
-/* A learner does not vote in the new half; it may be on its way out of the old one. */
+/* A learner does not vote in the new half, but may still be a voter in the old one. */
 static bool flags_sane(unsigned flags) {
     return flags == RAFT_VOTER || flags == RAFT_VOTER_OLD || flags == (RAFT_VOTER | RAFT_VOTER_OLD) ||
            flags == RAFT_LEARNER || flags == (RAFT_LEARNER | RAFT_VOTER_OLD);

@@ -1,7 +1,9 @@
-/* What the disk has confirmed. Batches are numbered and finish in order. Entries are remembered by the batch that
- * carries them, as runs: (seq, last) says that the entries now in the log up to `last` are durable once batch seq is.
- * Truncation cuts the runs with the log, so the confirmation of a batch never vouches for entries that have taken the
- * place of those it carried (the acknowledgement ABA). */
+/*
+ * Tracks the durable prefix of the log. Batches are numbered and complete in order. Each pending batch is recorded as a
+ * run (seq, last): the entries now in the log up to `last` are durable once batch seq is. Truncating the log also
+ * truncates the runs, so a completed batch never vouches for entries that have replaced the ones it carried (an ABA
+ * problem).
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,7 +32,7 @@ int raft_durable_note(struct raft_durable *d, uint64_t seq, uint64_t last) {
     CHECK(seq == d->seq);
     CHECK(d->count == 0 || d->runs[d->count - 1].seq < seq);
     CHECK(d->count == 0 || d->runs[d->count - 1].last <= last);
-    if (d->count == RAFT_RUNS_MAX) { /* merged with the newest: confirmed later than could be, never earlier */
+    if (d->count == RAFT_RUNS_MAX) { /* merging can delay a confirmation, but never advance it */
         d->runs[d->count - 1] = (struct raft_run){.seq = seq, .last = last};
         return 0;
     }
@@ -75,7 +77,7 @@ void raft_durable_confirm(struct raft_durable *d, uint64_t seq) {
     if (d->count > 0) {
         memmove(d->runs, d->runs + n, d->count * sizeof(*d->runs));
     } else {
-        raft_durable_release(d); /* a quiesced group keeps nothing */
+        raft_durable_release(d); /* an idle group keeps no memory */
     }
 }
 

@@ -1,27 +1,31 @@
-/* Elections (§5.2, §5.4.1), with pre-vote (thesis §9.6) and leader stickiness (thesis §4.2.3).
+/*
+ * Elections (§5.2, §5.4.1), with pre-vote (thesis §9.6) and leader stickiness (thesis §4.2.3).
  *
- * A vote is a promise that must survive a crash. The own vote counts, and the requests leave, only when the new term
- * is durable: a candidate that forgot its term could otherwise run twice in it, the second time with a log shorter
- * than the one the first votes were given for. */
+ * A vote must survive a crash. A candidate counts its own vote and sends its requests only when the new term is
+ * durable. Otherwise it could forget the term and campaign in it twice, the second time with a shorter log than the one
+ * for which the first votes were granted.
+ */
 #include "node/raft/raft_internal.h"
 
-#define RANKS_PER_TIMEOUT 8 /* voters that campaign one after the other within an election timeout */
-#define HURRY_PER_TIMEOUT 4 /* pre-votes that can be repeated within one */
+#define RANKS_PER_TIMEOUT 8 /* voters that can campaign in turn within an election timeout */
+#define HURRY_PER_TIMEOUT 4 /* the first pre-vote is repeated after this fraction of one */
 
 uint64_t raft_ms_since(const struct raft *r, uint64_t then_ms) {
     CHECK(then_ms <= r->now_ms);
     return r->now_ms - then_ms;
 }
 
-/* For an election timeout nobody helps to depose a leader that was heard (thesis §4.2.3). One whose node is lost gets
- * no more than it was promised, on which its lease rests (§6.4.1). */
+/*
+ * Returns the earliest time at which this replica may grant a vote: an election timeout after the leader's last message
+ * (thesis §4.2.3). If the leader's node is unreachable, only promise_ms applies, on which its lease depends (§6.4.1).
+ */
 static uint64_t when_free(const struct raft *r) {
     bool lost = r->nodes && !raft_nodes_alive(r->nodes, r->leader_node);
     uint64_t free_ms = r->heard_ms + (lost ? r->timing.promise_ms : r->timing.election_min_ms);
     return r->heard_ms > 0 && free_ms > r->now_ms ? free_ms : r->now_ms;
 }
 
-/* A lone voter has nobody to wait for, except its disk, and a leader whom it has promised not to vote. */
+/* A sole voter campaigns as soon as when_free permits. Any other replica draws a random timeout. */
 void raft_draw_timeout(struct raft *r) {
     if (r->role == RAFT_FOLLOWER && raft_config_only_voter(raft_chain_effective(&r->chain), r->self)) {
         r->election_ms = when_free(r);
@@ -29,7 +33,7 @@ void raft_draw_timeout(struct raft *r) {
     }
     uint64_t span = r->timing.election_max_ms - r->timing.election_min_ms;
     CHECK(span > 0);
-    uint64_t last = r->lack != RAFT_WHOLE ? span : 0; /* others can do more with the leadership */
+    uint64_t last = r->lack != RAFT_WHOLE ? span : 0; /* replicas with intact state campaign first */
     uint64_t late = r->nodes ? raft_nodes_late_ms(r->nodes) : 0;
     r->election_ms = r->now_ms + r->timing.election_min_ms + last + late + r->random % span;
 }
@@ -59,7 +63,7 @@ void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader, uint32
     raft_draw_timeout(r);
 }
 
-/* How many living voters campaign before this one. */
+/* Counts the reachable voters that campaign before this one. A replica with missing state ranks after all others. */
 static uint64_t rank_of(const struct raft *r) {
     const struct raft_config *config = raft_chain_effective(&r->chain);
     uint64_t rank = r->lack != RAFT_WHOLE ? config->count : 0;
@@ -70,9 +74,11 @@ static uint64_t rank_of(const struct raft *r) {
     return rank;
 }
 
-/* When the node of a leader is lost, all its groups wake at once: the first living voter of each campaigns first, and
- * the others only if it does not. A pre-vote that comes to nothing, because others still hear the leader, is repeated
- * sooner than an election would be: it costs nobody anything. */
+/*
+ * When a leader's node fails, all of its groups wake at once. In each, the first reachable voter campaigns first, and
+ * the others only if it does not. A pre-vote may fail because other replicas still reach the leader. It disturbs no
+ * replica, so it is repeated sooner than an election would be.
+ */
 void raft_wake_soon(struct raft *r) {
     CHECK(r->role != RAFT_LEADER && r->nodes);
     uint64_t step = r->timing.election_min_ms / RANKS_PER_TIMEOUT + 1;
@@ -86,8 +92,10 @@ bool raft_follower_trusts(const struct raft *r) {
            r->lack == RAFT_WHOLE;
 }
 
-/* Whoever votes in any configuration that may still be in force may be needed as leader, also when its newest one
- * leaves it out: a leader that removes itself must be able to finish that after a restart (thesis §4.2.2). */
+/*
+ * A voter in any configuration that may still be in force may be needed as leader, even if its newest one excludes it.
+ * A leader that removes itself must be able to finish that change after a restart (thesis §4.2.2).
+ */
 bool raft_may_campaign(const struct raft *r) {
     for (const struct raft_link *link = r->chain.committed; link; link = TAILQ_NEXT(link, links)) {
         if (raft_config_voter(&link->config, r->self)) {
@@ -154,7 +162,7 @@ int raft_campaign(struct raft *r, struct raft_update *out) {
         return 0;
     }
     if (r->role == RAFT_CANDIDATE && !r->votes_asked) {
-        raft_draw_timeout(r); /* the disk has not confirmed the last candidacy: another would not be faster */
+        raft_draw_timeout(r); /* the last candidacy is not durable yet, and another would be no faster */
         return 0;
     }
     raft_set_role(r, RAFT_PRECANDIDATE);
@@ -207,7 +215,7 @@ int raft_election_persisted(struct raft *r, struct raft_update *out) {
     return count_vote(r, r->self) ? become_leader(r) : 0;
 }
 
-/* Thesis §4.2.3: a replica that hears a live leader does not help to depose it, whatever the term. */
+/* Thesis §4.2.3: a replica with a live leader does not help to depose it, whatever the request's term. */
 static bool leader_alive(const struct raft *r) {
     return r->role == RAFT_LEADER || r->now_ms < when_free(r) ||
            (raft_follower_trusts(r) && raft_nodes_alive(r->nodes, r->leader_node));
@@ -218,7 +226,7 @@ static bool up_to_date(const struct raft *r, const struct raft_message *m) { /* 
     return m->log_term > last_term || (m->log_term == last_term && m->index >= raft_log_last(&r->log));
 }
 
-/* Whoever asks for a term beyond the one it leads has given that one up. */
+/* A leader that requests a pre-vote for a later term has stepped down. */
 static void leader_gave_up(struct raft *r) {
     r->leader = 0;
     r->leader_node = 0;
@@ -228,7 +236,9 @@ static void leader_gave_up(struct raft *r) {
     }
 }
 
-/* Two that campaign at the same time would both win their pre-votes, and then split the votes. */
+/*
+ * Two simultaneous pre-votes would both succeed and then split the vote, so the later row of the configuration yields.
+ */
 static void yield_to(struct raft *r, uint64_t id) {
     const struct raft_config *config = raft_chain_effective(&r->chain);
     int row = raft_config_row(config, id);
@@ -245,7 +255,7 @@ int raft_on_prevote(struct raft *r, const struct raft_message *m, struct raft_up
         leader_gave_up(r);
     }
     struct raft_peer *p = r->role == RAFT_LEADER && r->nodes ? raft_peer_find(r, m->from) : NULL;
-    if (p) { /* it has lost sight of its leader, and no heartbeat is due: here it is */
+    if (p) { /* the replica has lost its leader, and an idle group has no heartbeat due: send one */
         p->want_heartbeat = true;
         p->commit_known = 0;
     }
@@ -261,7 +271,7 @@ int raft_on_prevote(struct raft *r, const struct raft_message *m, struct raft_up
         yield_to(r, m->from);
     } else if (r->nodes && r->role == RAFT_FOLLOWER && !up_to_date(r, m)) {
         uint64_t planned_ms = r->election_ms;
-        raft_wake_soon(r); /* this one is fitter to lead, and need not wait for its turn */
+        raft_wake_soon(r); /* this replica has the better log, and need not wait for its timeout */
         r->election_ms = planned_ms < r->election_ms ? planned_ms : r->election_ms;
     }
     return 0;
@@ -283,7 +293,7 @@ int raft_on_prevote_reply(struct raft *r, const struct raft_message *m) {
     return 0;
 }
 
-/* Answers replicas that the own configuration does not know, too: it may be the older one (§6). */
+/* Also responds to replicas that are not in the local configuration, which may be outdated (§6). */
 int raft_on_vote(struct raft *r, const struct raft_message *m, struct raft_update *out) {
     if (leader_alive(r) && m->context != RAFT_VOTE_TRANSFER) {
         return 0;
@@ -321,7 +331,7 @@ int raft_on_vote_reply(struct raft *r, const struct raft_message *m) {
     return count_vote(r, m->from) ? become_leader(r) : 0;
 }
 
-/* Thesis §3.10: no pre-vote, as the leader itself wants the election. */
+/* Thesis §3.10: skips the pre-vote, because the leader itself requested the election. */
 int raft_on_timeout_now(struct raft *r, const struct raft_message *m) {
     bool from_leader = r->role == RAFT_FOLLOWER && m->from == r->leader && m->term == r->hard.term;
     if (!from_leader || !raft_config_voter(raft_chain_effective(&r->chain), r->self)) {

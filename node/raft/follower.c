@@ -1,9 +1,12 @@
-/* The receiving side: entries, heartbeats and snapshots from a leader (§5.3, §7), and the promises made to it.
+/*
+ * The follower: handles entries, heartbeats and snapshots from a leader (§5.3, §7), and sends votes and
+ * acknowledgements once they are durable.
  *
- * `verified` is how far the log is known to equal that of the current term's leader. It starts at the own commit
- * index (committed entries are in the log of every later leader, §5.4.3) and only an append that matched moves it.
- * Commit indexes are believed up to there and no further, so a heartbeat can never commit a leftover entry of an
- * older leader. */
+ * `verified` is the index up to which the log is known to match that of the current term's leader. It starts at the
+ * local commit index, because every later leader has the committed entries (§5.4.3), and advances when an append
+ * matches. The leader's commit index is accepted only up to `verified`, so a heartbeat can never commit a leftover
+ * entry of an older leader.
+ */
 #include "node/raft/raft_internal.h"
 
 static int check_entries(const struct raft_message *m) {
@@ -27,7 +30,7 @@ static int check_entries(const struct raft_message *m) {
     return bytes > RAFT_APPEND_BYTES_MAX && m->entry_count > 1 ? ERR_PROTOCOL : 0;
 }
 
-/* A correct leader never contradicts what is committed, nor what it has already sent in its term. */
+/* A correct leader never contradicts committed entries, or entries that it has already sent in its term. */
 static int check_against_log(const struct raft *r, const struct raft_message *m) {
     uint64_t base = r->log.base_index;
     uint64_t sure = m->term == r->hard.term && r->verified > r->commit ? r->verified : r->commit;
@@ -52,7 +55,7 @@ static int check_append(const struct raft *r, const struct raft_message *m) {
     return rc == 0 && m->term >= r->hard.term ? check_against_log(r, m) : rc;
 }
 
-/* Two leaders in one term cannot be (§5.2). */
+/* A term has at most one leader (§5.2). */
 static bool rival_leader(const struct raft *r, const struct raft_message *m) {
     return m->term == r->hard.term && r->leader != 0 && r->leader != m->from;
 }
@@ -68,8 +71,10 @@ static void heed_leader(struct raft *r, const struct raft_message *m) {
     }
 }
 
-/* Where the leader should try next: no later than the own last entry, skipping back over whole terms that the leader
- * cannot have (§5.3, the optimisation at its end). */
+/*
+ * The rejection carries the index to retry after. It is at most the last local entry, and skips whole terms that the
+ * leader cannot have (the optimisation at the end of §5.3).
+ */
 static void reject_append(struct raft *r, const struct raft_message *m, struct raft_update *out) {
     uint64_t last = raft_log_last(&r->log);
     CHECK(m->index > r->commit);
@@ -109,7 +114,7 @@ static int take_entries(struct raft *r, const struct raft_message *m) {
         bool is_config = e->kind == RAFT_ENTRY_CONFIG;
         if (is_config) {
             int rc = raft_config_from_entry(e, &config);
-            CHECK(rc == 0); /* checked before anything was changed */
+            CHECK(rc == 0); /* check_entries has validated it */
         }
         int rc = raft_append(r, raft_entry_ref(e), is_config ? &config : NULL);
         if (rc != 0) {
@@ -140,7 +145,7 @@ int raft_on_append(struct raft *r, const struct raft_message *m, struct raft_upd
     if (rc != 0 || rival_leader(r, m)) {
         return ERR_PROTOCOL;
     }
-    if (m->term < r->hard.term) { /* tells a deposed leader so */
+    if (m->term < r->hard.term) { /* the reply's term informs a deposed leader */
         raft_say(r, out, RAFT_APPEND_REPLY, m->from, raft_node_of(r, m->from, m->from_node))->reject = true;
         return 0;
     }
@@ -181,9 +186,9 @@ int raft_on_heartbeat(struct raft *r, const struct raft_message *m, struct raft_
     return 0;
 }
 
-/* ---- the state --------------------------------------------------------------------------------------------------- */
+/* ---- missing state ----------------------------------------------------------------------------------------------- */
 
-/* With a snapshot that is about to become the state nothing is lacking but time. */
+/* A replica whose snapshot is about to become its state needs no further one. */
 enum raft_lack raft_lack_told(const struct raft *r) {
     if (r->install_index != 0 || r->restore_index != 0) {
         return RAFT_WHOLE;
@@ -191,8 +196,10 @@ enum raft_lack raft_lack_told(const struct raft *r) {
     return raft_chain_base(&r->chain)->count == 0 ? RAFT_EMPTY : (enum raft_lack)r->lack;
 }
 
-/* The leader hears of it at once, if it hears anything; should that be lost, the next heartbeat is answered alike, and
- * who lacks the state does not sleep until then. */
+/*
+ * Reports missing state to the leader at once. If that message is lost, the next heartbeat reply repeats it. The
+ * replica keeps its election timer running, so the group does not stay idle.
+ */
 int raft_on_lack(struct raft *r, enum raft_lack lack, uint64_t index, struct raft_update *out) {
     CHECK(lack <= RAFT_EMPTY);
     CHECK(lack != RAFT_WHOLE || (index >= r->log.base_index && index <= r->commit));
@@ -240,15 +247,19 @@ static int install(struct raft *r, uint64_t index, uint64_t term, const struct r
     return 0;
 }
 
-/* A snapshot is committed state, whoever sent it and in whatever term: no later leader can contradict it (§5.4.3).
- * So the sender's term does not decide. What decides is whether the log could be worth more:
- *   - commit >= index: nothing to gain;
- *   - the log holds (index, term): it equals the snapshot up to there and may continue with entries that were
- *     acknowledged to a newer leader, which must not be thrown away: only the commit index moves;
- *   - otherwise the entry here at index, if there is one, contradicts a committed one, so neither it nor anything
- *     after it can ever be committed: discarding the whole log is safe.
- * A replica that lacks the state gains by any snapshot that its log continues. One from before the log's base is of no
- * use: what lies between is gone. */
+/*
+ * A snapshot is committed state, regardless of its sender and term: no later leader can contradict it (§5.4.3). The
+ * local log therefore decides on its use, not the sender's term:
+ *
+ * - If commit >= index, the snapshot adds nothing.
+ * - If the log holds (index, term), it matches the snapshot up to there. Its later entries may have been acknowledged
+ *   to a newer leader and must be kept, so only the commit index advances.
+ * - Otherwise the local entry at index, if there is one, contradicts a committed entry. Neither it nor any later entry
+ *   can ever be committed, so discarding the whole log is safe.
+ *
+ * A replica with missing state restores any snapshot from which its log continues. One from before the log's base is
+ * useless, because the entries in between are gone.
+ */
 int raft_on_snapshot(struct raft *r, const struct raft_event *event) {
     uint64_t index = event->snapshot.index;
     uint64_t term = event->snapshot.term;
@@ -269,7 +280,7 @@ int raft_on_snapshot(struct raft *r, const struct raft_event *event) {
         r->change.restore = true;
     }
     if (r->role == RAFT_LEADER) {
-        return held ? 0 : ERR_PROTOCOL; /* its log holds everything committed (§5.4.3) */
+        return held ? 0 : ERR_PROTOCOL; /* a leader's log holds all committed entries (§5.4.3) */
     }
     if (!held) {
         int rc = install(r, index, term, config);
@@ -286,7 +297,10 @@ int raft_on_snapshot(struct raft *r, const struct raft_event *event) {
     return 0;
 }
 
-/* Says what the disk has made true. Partial progress is worth saying; the debt stays until all of it is durable. */
+/*
+ * Sends the vote and the acknowledgement that have become durable. Partial progress is acknowledged too, and the
+ * acknowledgement stays pending until all of it is durable.
+ */
 void raft_keep_promises(struct raft *r, struct raft_update *out) {
     struct raft_promises *p = &r->promises;
     if (!raft_durable_hard(&r->durable)) {

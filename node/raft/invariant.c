@@ -1,7 +1,7 @@
-/* What must hold between any two steps. */
+/* The invariants that hold between any two steps. */
 #include "node/raft/raft_internal.h"
 
-#define TAIL_CHECKED 8 /* entries looked at from the end, so that the check stays cheap on long logs */
+#define TAIL_CHECKED 8 /* only the last entries are checked, which keeps long logs cheap */
 
 static void check_log(const struct raft *r) {
     const struct raft_log *log = &r->log;
@@ -34,7 +34,7 @@ static void check_durable(const struct raft *r) {
         CHECK(d->runs[i].last <= raft_log_last(&r->log));
         CHECK(i == 0 || (d->runs[i - 1].seq < d->runs[i].seq && d->runs[i - 1].last <= d->runs[i].last));
     }
-    /* Everything in the log is durable or on its way. */
+    /* Every entry is durable or in a pending batch. */
     uint64_t covered = d->count > 0 ? d->runs[d->count - 1].last : d->index;
     CHECK(covered == raft_log_last(&r->log) || d->index == raft_log_last(&r->log));
 }

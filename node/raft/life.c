@@ -1,4 +1,4 @@
-/* Birth from what the disk holds, and the views the host has of a group. */
+/* Creates a replica from its persisted state, and gives the host access to its status. */
 #include <stdlib.h>
 
 #include "node/raft/raft_internal.h"
@@ -80,7 +80,7 @@ int raft_new(const struct raft_start *start, struct raft **ret_raft) {
     raft_chain_commit(&r->chain, r->commit);
     r->durable.index = raft_log_last(&r->log);
     if (r->hard.term > 0 && !raft_config_only_voter(raft_chain_effective(&r->chain), r->self)) {
-        r->heard_ms = r->now_ms; /* it may have promised something to a leader just before */
+        r->heard_ms = r->now_ms; /* a leader may hold a lease from just before the restart */
     }
     raft_draw_timeout(r);
     *ret_raft = r;

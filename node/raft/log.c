@@ -46,7 +46,7 @@ uint64_t raft_log_find_term(const struct raft_log *log, uint64_t index, uint64_t
     }
     uint64_t low = log->base_index;
     uint64_t high = index < raft_log_last(log) ? index : raft_log_last(log);
-    while (low < high) { /* terms never fall along the log (§5.3), so bisection finds the border */
+    while (low < high) { /* terms never decrease along the log (§5.3), so a binary search works */
         uint64_t middle = low + (high - low + 1) / 2;
         if (raft_log_term(log, middle) <= term) {
             low = middle;
@@ -113,7 +113,7 @@ void raft_log_truncate(struct raft_log *log, uint64_t from) {
     }
 }
 
-/* A group that has quiesced gives its memory back; failing to is harmless. */
+/* Returns unused memory after a compaction. A failed resize is harmless. */
 static void log_shrink(struct raft_log *log) {
     if (log->count == 0) {
         free(log->slots);

@@ -1,4 +1,4 @@
-/* Which nodes the host hears: few rows, looked up often, so sorted by node number. */
+/* The liveness table of the nodes. It has few rows and frequent lookups, so it is an array sorted by node id. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -34,7 +34,7 @@ void raft_nodes_free(struct raft_nodes *nodes) {
     }
 }
 
-/* The place of the first row that is not before `node`. */
+/* Returns the position of the first row whose id is at least `node`. */
 static size_t nodes_place(const struct raft_nodes *nodes, uint32_t node) {
     size_t low = 0;
     size_t high = nodes->count;

@@ -1,4 +1,4 @@
-/* The leader's picture of each replica: what it holds, what is under way to it, and in which manner it is fed. */
+/* The leader's view of each replica: its match index, its unacknowledged appends, and its replication state. */
 #include <stdlib.h>
 
 #include "node/raft/raft_internal.h"
@@ -24,7 +24,7 @@ void raft_peer_probe(struct raft_peer *p, uint64_t next) {
     p->beats = 0;
     p->beat_ms = 0;
     p->mark_round = 0;
-    p->commit_known = 0; /* who has to be asked may have forgotten */
+    p->commit_known = 0; /* the replica may have restarted and lost its commit index */
     flights_clear(p);
 }
 
@@ -75,7 +75,7 @@ static void flights_land(struct raft_peer *p, uint64_t match) {
 
 void raft_peer_accepted(struct raft_peer *p, uint64_t match, uint64_t base) {
     if (match < p->match) {
-        return; /* overtaken by a later acknowledgement */
+        return; /* superseded by a later acknowledgement */
     }
     p->match = match;
     flights_land(p, match);
@@ -116,7 +116,7 @@ int raft_peers_rebuild(struct raft *r) {
         struct raft_peer *before = raft_peer_find(r, row->id);
         if (before) {
             peers[count++] = *before;
-            before->flights = NULL; /* moved */
+            before->flights = NULL; /* ownership has moved to the copy */
         } else {
             raft_peer_init(&peers[count++], row, raft_log_last(&r->log) + 1, r->now_ms);
         }

@@ -1,18 +1,19 @@
-/* Consensus of one group (Ongaro & Ousterhout 2014, "Raft", and Ongaro's thesis): a pure step function. No clock, no
- * IO, no randomness of its own: time and random bits come in with every event, and everything that must happen comes
- * out in an update.
+/*
+ * Consensus for one group (Ongaro and Ousterhout 2014, "Raft", and Ongaro's thesis), as a pure step function. The core
+ * has no clock, I/O or randomness of its own. Each event carries the time and random bits, and the resulting update
+ * lists the actions that the host (the caller) must perform.
  *
- *                       pre-vote won            vote won
+ *                                   pre-vote won       vote won
  *   FOLLOWER ──timeout──▶ PRECANDIDATE ──────▶ CANDIDATE ──────▶ LEADER
- *      ▲                     │                    │                │
- *      └────── higher term, leader heard ─────────┴─ quorum lost ──┘
+ *      ▲                       │                   │               │
+ *      └── higher term, or a leader's message ─────┴─ quorum lost ─┘
  *
- * The log kept by the core is the retained log: everything after the base (the last compacted or installed index). The
- * host stores the same entries on disk and hands them back to raft_new after a restart.
+ * The core keeps the retained log in memory: all entries after the base, which is the last compacted or installed
+ * index. The host stores the same entries on disk and passes them to raft_new after a restart.
  *
- * Ownership: entries are reference counted (struct raft_entry); an update lends pointers that are valid until the
- * next raft_step of the same group; whoever keeps an entry longer takes a reference. Counts are touched on the loop
- * thread only. */
+ * Ownership: entries are reference counted (struct raft_entry). The pointers in an update are valid until the group's
+ * next raft_step; take a reference to keep an entry longer. Only the loop thread may change the counts.
+ */
 #ifndef SHOAL_RAFT_H
 #define SHOAL_RAFT_H
 
@@ -22,14 +23,14 @@
 
 #include "node/base/buf.h"
 
-#define RAFT_REPLICAS_MAX 16               /* rows of one configuration */
+#define RAFT_REPLICAS_MAX 16               /* replicas in one configuration */
 #define RAFT_ENTRY_MAX (256 * 1024)        /* bytes of one entry's data */
 #define RAFT_APPEND_BYTES_MAX (512 * 1024) /* payload of one append message, unless a single entry is larger */
 #define RAFT_APPEND_ENTRIES_MAX 256
-#define RAFT_INFLIGHT_MAX 16                  /* append messages under way to one replica, */
-#define RAFT_INFLIGHT_BYTES_MAX (1024 * 1024) /* and their payload: beyond, the next waits for an acknowledgement */
+#define RAFT_INFLIGHT_MAX 16                  /* unacknowledged append messages to one replica */
+#define RAFT_INFLIGHT_BYTES_MAX (1024 * 1024) /* their payload; sending pauses at either limit */
 #define RAFT_READS_MAX 4096                   /* reads waiting for their quorum */
-#define RAFT_PENDING_MAX 4096                 /* entries appended by a leader and not committed: beyond, ERR_BUSY */
+#define RAFT_PENDING_MAX 4096                 /* uncommitted entries on a leader; further proposals get ERR_BUSY */
 #define RAFT_PENDING_BYTES_MAX (8 * 1024 * 1024)
 
 /* ---- configurations -------------------------------------------------------------------------------------------- */
@@ -37,7 +38,7 @@
 enum raft_membership {
     RAFT_VOTER = 1,     /* votes (in a joint configuration: in the new half) */
     RAFT_VOTER_OLD = 2, /* votes in the old half of a joint configuration */
-    RAFT_LEARNER = 4    /* receives everything, counts for nothing; still answers vote requests */
+    RAFT_LEARNER = 4    /* receives the log but counts in no quorum; still responds to vote requests */
 };
 
 struct raft_replica {
@@ -46,10 +47,10 @@ struct raft_replica {
     uint8_t flags; /* of enum raft_membership */
 };
 
-/* Effective from the moment its entry is appended (§6), rolled back when the entry is truncated. */
+/* A configuration takes effect when its entry is appended (§6), and is rolled back if the entry is truncated. */
 struct raft_config {
     uint64_t index;   /* of the entry that set it; 0 only before the first */
-    uint64_t next_id; /* the next replica id to give out */
+    uint64_t next_id; /* the next replica id to assign */
     uint32_t count;
     struct raft_replica replicas[RAFT_REPLICAS_MAX];
 };
@@ -57,19 +58,21 @@ struct raft_config {
 bool raft_config_joint(const struct raft_config *c);
 const struct raft_replica *raft_config_find(const struct raft_config *c, uint64_t id);        /* NULL: none */
 const struct raft_replica *raft_config_find_node(const struct raft_config *c, uint32_t node); /* NULL: none */
-/* Structural rules: distinct ids and nodes, ids < next_id, at least one VOTER, sane flags. 0 or ERR_INVALID. */
+/* Checks for distinct ids and nodes, ids < next_id, at least one VOTER and valid flags. Returns 0 or ERR_INVALID. */
 int raft_config_check(const struct raft_config *c);
-/* Whether the replicas for which `has(ctx, id)` holds are a quorum (of both halves when joint). */
+/* Returns true if the replicas that satisfy `has(ctx, id)` are a quorum; in a joint configuration, of both halves. */
 bool raft_config_quorum(const struct raft_config *c, bool (*has)(void *ctx, uint64_t id), void *ctx);
-/* The same for one that knows of a replica (0: none) that it is buried: see RAFT_EV_BURIED. */
+/* The same, given that the replica `buried` (0: none) is tombstoned; see RAFT_EV_BURIED. */
 bool raft_config_quorum_left(const struct raft_config *c, uint64_t buried, bool (*has)(void *ctx, uint64_t id),
                              void *ctx);
-/* What follows a joint configuration: the rows of its new half. */
+/* Builds the configuration that follows a joint one: its new half and its learners. */
 void raft_config_leave(const struct raft_config *joint, struct raft_config *out);
-/* CBOR, deterministic; index is not part of it (it is the index of the entry). */
+/* Encodes as deterministic CBOR. The index is omitted, because it is that of the entry. */
 void raft_config_encode(const struct raft_config *c, struct buf *out);
-/* ERR_PROTOCOL when malformed, ERR_INVALID when raft_config_check refuses it; the empty configuration (count 0, of a
- * replica that awaits its first snapshot) decodes. *out is untouched on failure. */
+/*
+ * Returns ERR_PROTOCOL for malformed input, and ERR_INVALID if raft_config_check fails. The empty configuration of a
+ * replica that awaits its first snapshot (count 0) is accepted. *out is untouched on failure.
+ */
 int raft_config_decode(const uint8_t *bytes, size_t size, uint64_t index, struct raft_config *out);
 
 /* ---- entries --------------------------------------------------------------------------------------------------- */
@@ -92,42 +95,50 @@ void raft_entry_unref(struct raft_entry *e);
 
 /* ---- the state -------------------------------------------------------------------------------------------------- */
 
-/* What a replica lacks of the state that its log leads to. Its log and its vote are as good as before: it goes on
- * voting and acknowledging, and is fed a snapshot beside its log, which continues it. Who lacks the state and leads
- * nevertheless, because nobody else's log was fit, should hand over as soon as it can. */
+/*
+ * How much of a replica's state machine is missing. Its log and its vote stay valid, so it continues to vote and
+ * acknowledge. The leader sends it a snapshot alongside the log, and the log continues from that snapshot. Such a
+ * replica can become leader if no other log is up to date, and should then transfer leadership as soon as it can.
+ */
 enum raft_lack {
-    RAFT_WHOLE,   /* nothing */
-    RAFT_DAMAGED, /* some of it is not what was written */
-    RAFT_EMPTY    /* all of it; so it is, too, with one that awaits its first snapshot */
+    RAFT_WHOLE,   /* nothing is missing */
+    RAFT_DAMAGED, /* part of the state is corrupt */
+    RAFT_EMPTY    /* all of it is missing; also true before the first snapshot */
 };
 
 /* ---- messages -------------------------------------------------------------------------------------------------- */
 
 enum raft_message_kind {
-    RAFT_PREVOTE,         /* term: the term it would start; index, log_term: last entry */
-    RAFT_PREVOTE_REPLY,   /* reject; term: the term asked for when granted, the own term when rejected */
-    RAFT_VOTE,            /* index, log_term: last entry; context: RAFT_VOTE_TRANSFER or 0 */
-    RAFT_VOTE_REPLY,      /* reject */
-    RAFT_APPEND,          /* index, log_term: the entry before; commit; entries; context: read round */
-    RAFT_APPEND_REPLY,    /* index: match, or when rejected: the index to retry after; log_term: term there; context;
-                             commit: as the follower knows it; lack */
-    RAFT_HEARTBEAT,       /* commit (never past what is known to match, §5.3); context: read round */
-    RAFT_HEARTBEAT_REPLY, /* context; index: up to where the follower has verified its log against this leader's;
-                             commit: as the follower knows it; lack; context 0: nobody asked */
-    RAFT_TIMEOUT_NOW,     /* the leader hands its leadership over (thesis §3.10) */
+    RAFT_PREVOTE,       /* term: the term it would start; index, log_term: last entry */
+    RAFT_PREVOTE_REPLY, /* reject; term: the requested term if granted, the sender's if rejected */
+    RAFT_VOTE,          /* index, log_term: last entry; context: RAFT_VOTE_TRANSFER or 0 */
+    RAFT_VOTE_REPLY,    /* reject */
+    RAFT_APPEND,        /* index, log_term: the entry before; commit; entries; context: read round */
+    /*
+     * index: the match index or, if rejected, the index to retry after; log_term: the term at that index; context;
+     * commit: the follower's commit index; lack
+     */
+    RAFT_APPEND_REPLY,
+    RAFT_HEARTBEAT, /* commit (never past what is known to match, §5.3); context: read round */
+    /*
+     * context, or 0 if unsolicited; index: how far the follower has verified its log against this leader's; commit: the
+     * follower's commit index; lack
+     */
+    RAFT_HEARTBEAT_REPLY,
+    RAFT_TIMEOUT_NOW, /* the leader transfers its leadership (thesis §3.10) */
     RAFT_MESSAGE_KINDS
 };
 
-#define RAFT_VOTE_TRANSFER 1 /* the leader itself asked for this election: nobody needs to stick to it */
+#define RAFT_VOTE_TRANSFER 1 /* the leader requested this election, so leader stickiness does not apply */
 
 struct raft_message {
     enum raft_message_kind kind;
     bool reject;
-    uint8_t lack;       /* of enum raft_lack: what the sender lacks of the state */
-    uint64_t from, to;  /* replica ids */
-    uint32_t to_node;   /* filled by the core for the sender's host; not part of the wire message */
-    uint32_t from_node; /* filled by the receiver's host: where it came from, so that replicas not (yet) in the own
-                           configuration can be answered; not part of the wire message */
+    uint8_t lack;      /* enum raft_lack: the sender's missing state */
+    uint64_t from, to; /* replica ids */
+    uint32_t to_node;  /* set by the core for the sender's host; not sent */
+    /* Set by the receiver's host, so that the core can reply to a replica outside its configuration; not sent. */
+    uint32_t from_node;
     uint64_t term;
     uint64_t index;
     uint64_t log_term;
@@ -140,44 +151,50 @@ struct raft_message {
 /* ---- events ---------------------------------------------------------------------------------------------------- */
 
 enum raft_event_kind {
-    RAFT_EV_TICK,          /* the time asked for by raft_wake_ms has come (earlier is harmless) */
-    RAFT_EV_MESSAGE,       /* from a peer. Entries of an APPEND are taken by reference. */
+    RAFT_EV_TICK,          /* the time from raft_wake_ms has come; an early tick is harmless */
+    RAFT_EV_MESSAGE,       /* from a peer; the core takes references to an APPEND's entries */
     RAFT_EV_PROPOSE,       /* command bytes; leader only. ret_index/ret_term in the update */
     RAFT_EV_CONFIG,        /* a new configuration; see below */
     RAFT_EV_LEAVE,         /* the joint configuration of this index may be left; see below */
-    RAFT_EV_READ,          /* asks for a read index (§6.4 of the thesis); answered in update.reads */
-    RAFT_EV_PERSISTED,     /* everything up to update.persist_seq == seq is durable; cumulative */
+    RAFT_EV_READ,          /* requests a read index (thesis §6.4), returned in update.reads */
+    RAFT_EV_PERSISTED,     /* all updates with persist_seq <= seq are durable */
     RAFT_EV_APPLIED,       /* the state machine has durably applied everything up to index */
     RAFT_EV_COMPACT,       /* entries up to index (<= applied) may be dropped; becomes the new base */
-    RAFT_EV_SNAPSHOT,      /* a snapshot has been received and staged completely: may it be installed? */
-    RAFT_EV_SNAPSHOT_SENT, /* the host finished (ok) or gave up (!ok) sending one to a replica */
-    RAFT_EV_UNREACHABLE,   /* messages to a node may have been lost: back to probing */
-    RAFT_EV_NODE,          /* what raft_start.nodes says of a node has changed, or may be doubted; see there */
-    RAFT_EV_BURIED,        /* the node of a replica says that it is buried there; see below */
-    RAFT_EV_LACK,          /* what this replica lacks of the state has changed; see below */
-    RAFT_EV_TRANSFER,      /* hand the leadership to a replica (thesis §3.10); see below */
-    RAFT_EV_CAMPAIGN       /* start an election at once (a group created with this single voter; tests) */
+    RAFT_EV_SNAPSHOT,      /* a received snapshot is staged completely; the core decides on its use */
+    RAFT_EV_SNAPSHOT_SENT, /* the host has finished (ok) or abandoned (!ok) sending one to a replica */
+    RAFT_EV_UNREACHABLE,   /* messages to a node may have been lost; the leader resumes probing */
+    RAFT_EV_NODE,          /* a node's liveness has changed or is in doubt; see struct raft_nodes */
+    RAFT_EV_BURIED,        /* a replica's node reports that the replica is tombstoned; see below */
+    RAFT_EV_LACK,          /* this replica's missing state has changed; see below */
+    RAFT_EV_TRANSFER,      /* transfers leadership to a replica (thesis §3.10); see below */
+    RAFT_EV_CAMPAIGN       /* starts an election at once; for a new single-voter group, and tests */
 };
 
-/* RAFT_EV_CONFIG: the host gives the wanted rows. The core refuses (ERR_BUSY) unless it is leader, has committed an
- * entry of its own term, and no other configuration is uncommitted or joint. A change of voters of more than adding
- * or removing learners must be given as a joint configuration (VOTER / VOTER_OLD); when that is committed the leader
- * itself appends the final one (rows that are only VOTER_OLD dropped); a host that `stays_joint` says when, by
- * RAFT_EV_LEAVE. A leader that is not a voter of a committed final configuration hands over and steps down.
+/*
+ * RAFT_EV_CONFIG: the host supplies the desired configuration. The replica must be the leader (else ERR_NOT_LEADER) and
+ * settled (else ERR_BUSY): it has committed an entry of its own term, its configuration is committed and not joint, and
+ * no transfer is in progress. Any change to the set of voters must be given as a joint configuration (VOTER,
+ * VOTER_OLD). Once that is committed, the leader appends the final one, without the replicas that are only VOTER_OLD.
+ * With `stays_joint`, it waits for RAFT_EV_LEAVE first. A leader that is not a voter in a committed final configuration
+ * transfers leadership and steps down.
  *
- * RAFT_EV_BURIED: that replica has a durable tombstone, and neither votes nor acknowledges ever again. Where two vote
- * (in a configuration, or a half of one), the other alone is their quorum from then on: everything that was committed
- * needed both, so it has all of it, and whoever was or will be elected needed it. Where more vote, it changes nothing:
- * without the dead one there is a majority, or somebody else is missing who may hold what this one lacks. What is told
- * here is forgotten with the process, and told again.
+ * RAFT_EV_BURIED: the replica has a durable tombstone, and will never vote or acknowledge again. If it is one of two
+ * voters in a configuration, or in one half of a joint one, the other voter alone is the quorum from then on. That is
+ * safe because every earlier quorum needed both: the survivor has all committed entries, and no leader was or will be
+ * elected without it. With more voters the event changes nothing: either a majority remains, or another missing voter
+ * may hold entries that this one lacks. The core does not persist this knowledge, so the host repeats the event after a
+ * restart.
  *
- * RAFT_EV_LACK: the host has found that its state is not what was written, and nothing is applied any more; or that
- * nobody has a better one, and it will do after all, as it is at lack.index. What ends it otherwise is a snapshot: one
- * that the log continues is put under it (update.restore), and RAFT_EV_APPLIED tells when it is the state.
+ * RAFT_EV_LACK: the host has found its state corrupt or missing, and has stopped applying entries. With RAFT_WHOLE, it
+ * reports instead that no replica has a better state, and resumes with its own as of lack.index. Otherwise the
+ * condition ends with a snapshot. If the log continues from that snapshot, the log is kept (update.restore), and
+ * RAFT_EV_APPLIED reports when the snapshot has become the state.
  *
- * RAFT_EV_TRANSFER: refused unless leader (ERR_NOT_LEADER), settled and not handing over already (ERR_BUSY), and given
- * another voter (ERR_INVALID). A leader that lacks the state need not be settled: an entry of its term will do. Until
- * the replica has caught up and campaigned, or an election timeout has passed, proposals get ERR_BUSY. */
+ * RAFT_EV_TRANSFER: fails with ERR_NOT_LEADER, with ERR_BUSY unless the leader is settled, and with ERR_INVALID unless
+ * the target is another voter. A leader with missing state need not be settled: a committed entry of its term and no
+ * other transfer suffice. Proposals get ERR_BUSY until the target has caught up and campaigned, or an election timeout
+ * has passed.
+ */
 struct raft_event {
     enum raft_event_kind kind;
     uint64_t now_ms;
@@ -190,8 +207,8 @@ struct raft_event {
         } propose;
         const struct raft_config *config;
         struct {
-            uint64_t read;       /* the host's handle, given back */
-            bool read_by_quorum; /* the leader's lease is not enough for this read */
+            uint64_t read;       /* the host's handle, returned in struct raft_read */
+            bool read_by_quorum; /* confirm with a quorum, even if the leader holds a lease */
         };
         uint64_t seq;
         uint64_t index;
@@ -199,12 +216,12 @@ struct raft_event {
             uint64_t index, term;             /* last index and term the snapshot covers */
             const struct raft_config *config; /* in force at that index */
             uint64_t from;                    /* replica that sent it */
-            uint32_t from_node;               /* the node that holds it */
+            uint32_t from_node;               /* that replica's node */
             uint64_t leader_term;             /* term in which it was sent */
         } snapshot;
         struct {
             uint64_t replica;
-            uint64_t index; /* covered by it */
+            uint64_t index; /* last index that the snapshot covers */
             bool ok;
         } sent;
         struct {
@@ -214,15 +231,15 @@ struct raft_event {
         uint32_t node;
         struct {
             uint32_t node;
-            bool alive;  /* false to doubt a single leader, too: this replica takes its node for lost */
-            bool stayed; /* it is or was silent, and nothing else: its sessions stand, and it has forgotten nothing */
+            bool alive;  /* false also makes just this replica suspect its leader's node */
+            bool stayed; /* it only timed out: its sessions stayed open, and it did not restart */
         } liveness;
         uint64_t transfer; /* replica id */
         uint64_t buried;   /* replica id */
     };
 };
 
-#define RAFT_MESSAGES_MAX 64 /* in one update; the core never needs more: it paces itself */
+#define RAFT_MESSAGES_MAX 64 /* per update; the core limits its sending to fit */
 
 struct raft_read {
     uint64_t handle;
@@ -231,10 +248,16 @@ struct raft_read {
     bool by_quorum;
 };
 
-/* Everything the host must do, in this order: make durable (one batch: install, hard state, truncation and entries)
- * and report RAFT_EV_PERSISTED with persist_seq when durable; send messages (they may go at once: the core itself
- * holds back what must wait for the disk); apply (applied, commit] in order and report RAFT_EV_APPLIED; answer reads;
- * send snapshots. */
+/*
+ * The actions that the host must perform, in this order:
+ *
+ * - Persist the install, the hard state, the truncation and the entries as one batch. When that is durable, report
+ *   RAFT_EV_PERSISTED with persist_seq.
+ * - Send the messages. They need not wait for the batch, because the core holds back those that depend on the disk.
+ * - Apply the entries in (applied, commit] in order, and report RAFT_EV_APPLIED.
+ * - Complete the reads.
+ * - Send the snapshots.
+ */
 struct raft_update {
     /* durable */
     uint64_t persist_seq; /* 0: nothing to make durable */
@@ -242,7 +265,7 @@ struct raft_update {
     uint64_t append_from; /* 0: none. Delete stored entries >= append_from, store [append_from, append_to] */
     uint64_t append_to;   /* may be append_from - 1: truncation only */
     bool install;         /* make the staged snapshot the state: base becomes raft_base(), the stored log is emptied */
-    bool restore;         /* make the staged snapshot the state, and nothing else: the log continues it */
+    bool restore;         /* make the staged snapshot the state, but keep the log, which continues from it */
     /* volatile */
     uint64_t commit; /* everything up to here may be applied */
     bool role_changed;
@@ -252,7 +275,7 @@ struct raft_update {
     uint32_t read_count;
     struct raft_read *reads; /* borrowed, valid until the next step */
     uint32_t snapshot_count;
-    uint64_t snapshot_to[RAFT_REPLICAS_MAX]; /* replicas that need a snapshot now (asked for once each) */
+    uint64_t snapshot_to[RAFT_REPLICAS_MAX]; /* replicas that need a snapshot now; each is requested once */
     /* RAFT_EV_PROPOSE and RAFT_EV_CONFIG */
     uint64_t ret_index, ret_term;
 };
@@ -265,38 +288,51 @@ enum raft_role { RAFT_FOLLOWER, RAFT_PRECANDIDATE, RAFT_CANDIDATE, RAFT_LEADER }
 
 /* ---- the nodes ------------------------------------------------------------------------------------------------- */
 
-/* Which nodes the host hears. One table for all groups of a host, so that a thousand groups need no heartbeats of
- * their own:
- *   - a follower that knows everything committed trusts its leader while the leader's node is heard without a break,
- *     and runs no timer;
- *   - a leader whose replicas on living nodes have all confirmed that they know everything committed runs none either.
- * It holds on these conditions, for which the host answers: a message between two living nodes is lost only when a
- * session breaks; a session that breaks is told (RAFT_EV_UNREACHABLE at the sender, RAFT_EV_NODE not alive at the
- * receiver); so is a node that came back with another memory (not alive, then alive).
- * The host changes the table first, then tells every replica that has to do with the node by RAFT_EV_NODE; `alive` is
- * also told when messages pass again after a session broke. That a node is not alive it may tell each group when it is
- * that one's turn, so that one lapse is not an election of a thousand groups at once: until then a follower asks for no
- * votes, and gives its own to whoever does. Trust is no promise: only elections depend on it. */
+/*
+ * The liveness of the nodes, in one table for all groups of a host. It lets a thousand idle groups do without
+ * heartbeats:
+ *
+ * - A follower whose whole log is committed trusts its leader while the leader's node stays reachable, and runs no
+ *   timer.
+ * - A leader runs no timer once all replicas on reachable nodes have confirmed that their whole log is committed.
+ *
+ * The host must guarantee that:
+ *
+ * - a message between two reachable nodes is lost only when a session breaks;
+ * - it reports a broken session, by RAFT_EV_UNREACHABLE at the sender and RAFT_EV_NODE (not alive) at the receiver;
+ * - it reports a restarted node as not alive, and then as alive.
+ *
+ * The host updates the table first, and then sends RAFT_EV_NODE to every replica that involves the node. It also
+ * reports `alive` when messages flow again after a broken session. It may stagger the reports of a failure, so that a
+ * thousand groups do not hold elections at once. Until its report arrives, a follower requests no votes, but does grant
+ * them. Only elections depend on this trust; safety does not.
+ */
 struct raft_nodes;
 
 int raft_nodes_new(struct raft_nodes **ret_nodes);
 void raft_nodes_free(struct raft_nodes *nodes);
-/* since_ms: alive since then; or last heard then. ERR_NOMEM: nothing changed. */
+/* since_ms is when the node became alive or, if it is not, was last in contact. On ERR_NOMEM nothing has changed. */
 int raft_nodes_set(struct raft_nodes *nodes, uint32_t node, bool alive, uint64_t since_ms);
-bool raft_nodes_alive(const struct raft_nodes *nodes, uint32_t node);        /* false: never heard of */
-uint64_t raft_nodes_since_ms(const struct raft_nodes *nodes, uint32_t node); /* 0: never heard of */
-/* Nodes that live are silent for so much longer than usual at present: election timeouts are longer by that. */
+bool raft_nodes_alive(const struct raft_nodes *nodes, uint32_t node);        /* false for an unknown node */
+uint64_t raft_nodes_since_ms(const struct raft_nodes *nodes, uint32_t node); /* 0 for an unknown node */
+/* Extends all election timeouts by `ms`, the extra delay that is currently observed on live nodes. */
 void raft_nodes_set_late(struct raft_nodes *nodes, uint32_t ms);
 uint32_t raft_nodes_late_ms(const struct raft_nodes *nodes);
 
 struct raft_timing {
-    uint32_t heartbeat_ms;    /* of a group with something to do */
+    uint32_t heartbeat_ms;    /* of a group that is not idle */
     uint32_t election_min_ms; /* timeouts are drawn from [min, max) */
     uint32_t election_max_ms;
-    uint32_t promise_ms; /* whoever heard a leader votes for nobody else for so long, whatever becomes of its node; the
-                            same for all replicas, and no more than election_min_ms */
-    uint32_t lease_ms;   /* a leader that a quorum heard within this time answers reads by itself; less than
-                            promise_ms by more than clocks may run apart within it. 0: every read asks a quorum */
+    /*
+     * After a leader's message, a follower grants no vote for this long, even if the leader's node fails. It must be
+     * the same on all replicas, and at most election_min_ms.
+     */
+    uint32_t promise_ms;
+    /*
+     * A leader serves reads locally for this long after a round that a quorum has confirmed. It must be below
+     * promise_ms by more than clocks can drift apart in that time. 0: every read needs a quorum.
+     */
+    uint32_t lease_ms;
 };
 
 struct raft_hard {
@@ -305,36 +341,46 @@ struct raft_hard {
 };
 
 struct raft_start {
-    uint64_t self; /* own replica id */
+    uint64_t self; /* this replica's id */
     struct raft_timing timing;
     const struct raft_nodes *nodes; /* outlives the core; NULL: heartbeats and timers as in the paper */
-    bool stays_joint; /* a joint configuration is left when the host says so: voters need more than the log */
+    bool stays_joint; /* leave a joint configuration only on RAFT_EV_LEAVE: voters need more than the log */
     struct raft_hard hard;
-    uint64_t base_index, base_term;        /* the log starts after this */
-    const struct raft_config *base_config; /* in force at the base; count 0 for a replica that awaits its first
-                                              snapshot: it knows nobody, campaigns never, but answers votes */
-    uint64_t applied;                      /* >= base_index */
-    enum raft_lack lack;                   /* of the state at `applied` */
-    struct raft_entry **entries;           /* base_index+1 ..., references are taken */
+    uint64_t base_index, base_term; /* the log starts after this */
+    /*
+     * In force at the base. Its count is 0 for a replica that awaits its first snapshot: that one knows no peers and
+     * never campaigns, but responds to vote requests.
+     */
+    const struct raft_config *base_config;
+    uint64_t applied;            /* >= base_index */
+    enum raft_lack lack;         /* of the state at `applied` */
+    struct raft_entry **entries; /* base_index+1 ..., references are taken */
     size_t entry_count;
     uint64_t now_ms;
     uint64_t random;
 };
 
-/* ERR_NOMEM, ERR_CORRUPT when the parts contradict each other. */
+/* Returns ERR_NOMEM, or ERR_CORRUPT if the persisted state is inconsistent. */
 int raft_new(const struct raft_start *start, struct raft **ret_raft);
 void raft_free(struct raft *r);
-/* Clears *out and fills it. Errors: ERR_NOT_LEADER, ERR_BUSY, ERR_INVALID, ERR_TOO_LARGE for PROPOSE, CONFIG and READ
- * (nothing changed, out is empty but valid); ERR_PROTOCOL for a message that no correct peer sends (dropped);
- * ERR_NOMEM (fatal to the group). Host-made events out of contract are caught by CHECK. */
+/*
+ * Processes one event and overwrites *out. Errors:
+ *
+ * - ERR_NOT_LEADER, ERR_BUSY, ERR_INVALID, ERR_TOO_LARGE: the host's request was refused. Nothing has changed, and *out
+ *   is empty but valid.
+ * - ERR_PROTOCOL: no correct peer sends this message, and it was dropped.
+ * - ERR_NOMEM: fatal to the group.
+ *
+ * An event from the host that violates this interface fails a CHECK.
+ */
 int raft_step(struct raft *r, const struct raft_event *event, struct raft_update *out);
-/* It tells what has become of something: a replica that must not speak has to know that, too. */
+/* Returns true for events that report an outcome. The host must deliver these even to a passive replica. */
 bool raft_event_tells(enum raft_event_kind kind);
-/* When the next RAFT_EV_TICK is wanted (monotonic ms); UINT64_MAX: not at all. */
+/* Returns the monotonic time at which the next RAFT_EV_TICK is due, or UINT64_MAX if none is. */
 uint64_t raft_wake_ms(const struct raft *r);
 
 struct raft_hard raft_hard(const struct raft *r);
-/* The entries up to here are durable in the own log. */
+/* Returns the last index that is durable in the local log. */
 uint64_t raft_durable(const struct raft *r);
 /* Memory of the retained entries. */
 uint64_t raft_log_bytes(const struct raft *r);
@@ -342,7 +388,7 @@ void raft_base(const struct raft *r, uint64_t *ret_index, uint64_t *ret_term, co
 struct raft_entry *raft_entry_at(const struct raft *r, uint64_t index); /* NULL outside the retained log; borrowed */
 const struct raft_config *raft_config(const struct raft *r);            /* effective */
 const struct raft_config *raft_config_committed(const struct raft *r);  /* newest committed */
-/* Of a follower that trusts its leader by its node, without a timer: that node. 0: it does not. */
+/* Returns the leader's node if this follower trusts it and runs no timer, or else 0. */
 uint32_t raft_trusted(const struct raft *r);
 
 struct raft_progress {
@@ -350,9 +396,9 @@ struct raft_progress {
     uint32_t node;
     uint8_t flags;
     uint64_t match;
-    enum raft_lack lack; /* as it said */
-    bool active;         /* heard from within an election timeout; or on a living node and up to date */
-    bool snapshot;       /* being fed one, for want of entries */
+    enum raft_lack lack; /* as the replica reported it */
+    bool active;         /* responded within an election timeout, or is up to date on a reachable node */
+    bool snapshot;       /* receiving one, because the entries that it needs are compacted */
 };
 
 struct raft_status {
@@ -368,7 +414,7 @@ struct raft_status {
     struct raft_progress progress[RAFT_REPLICAS_MAX];
 };
 void raft_status(const struct raft *r, struct raft_status *out);
-/* Internal consistency; simulated runs call it after every step. Aborts by CHECK when violated. */
+/* Checks internal consistency with CHECK. The simulator calls it after every step. */
 void raft_invariant(const struct raft *r);
 
 #endif

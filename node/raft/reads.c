@@ -1,6 +1,8 @@
-/* ReadIndex (thesis §6.4): a read may be served at the commit index of its arrival once the leader has committed an
- * entry of its own term and, after the read arrived, heard from a quorum that it is still the leader. Reads share
- * rounds: while one round is under way, later reads wait for the next. */
+/*
+ * ReadIndex (thesis §6.4) and leases. A leader that has committed an entry of its own term may serve a read at its
+ * current commit index, once a quorum has confirmed its leadership in a round that began after the read arrived. Reads
+ * share rounds: while one round is in progress, later reads wait for the next.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,7 +25,7 @@ void raft_reads_drop_answered(struct raft *r) {
     memmove(reads->slots, reads->slots + reads->answered, reads->count * sizeof(*reads->slots));
     reads->answered = 0;
     if (reads->count == 0) {
-        raft_reads_release(reads); /* a quiesced group keeps nothing */
+        raft_reads_release(reads); /* an idle group keeps no memory */
     }
 }
 
@@ -84,9 +86,11 @@ static bool answered_lease(void *ctx, uint64_t id) {
     return !p || p->round >= r->lease_round;
 }
 
-/* Everyone of the quorum that answered a round votes for nobody else within an election timeout of hearing it, also
- * after a restart, so until a little less than that after the round began nobody else leads (thesis §6.4.1). Clocks
- * are assumed to run apart within that time by less than the difference. */
+/*
+ * Each replica of the quorum that replied to a round grants no vote for promise_ms after receiving it, even across a
+ * restart. No other leader can therefore exist until timing.lease_ms, which is shorter, after the round began (thesis
+ * §6.4.1). This assumes that clocks drift apart by less than the difference in that time.
+ */
 static void renew_lease(struct raft *r) {
     if (r->lease_round != 0 && raft_config_quorum_left(raft_chain_effective(&r->chain), r->buried, answered_lease, r)) {
         r->lease_ms = r->lease_round_ms + r->timing.lease_ms;
@@ -98,7 +102,7 @@ static bool lease_holds(const struct raft *r) {
     return r->timing.lease_ms > 0 && r->now_ms < r->lease_ms && !r->lease_void && r->transfer_to == 0;
 }
 
-/* Reads are answered in order, so the others share the round of one that needs it. */
+/* Reads complete in order, so if one needs a quorum, the others share its round. */
 static bool needs_quorum(const struct raft_reads *reads) {
     for (size_t i = reads->answered; i < reads->count; i++) {
         if (reads->slots[i].by_quorum) {
@@ -146,7 +150,7 @@ void raft_reads_settle(struct raft *r) {
     }
     if (reads->answered < reads->count && raft_own_term_committed(r)) {
         start_round(r);
-        (void)finish_round(r); /* a lone voter is its own quorum */
+        (void)finish_round(r); /* a sole voter is its own quorum */
     }
 }
 

@@ -1,18 +1,24 @@
-/* The leader's side of replication (§5.3, thesis §10.2): what to send to whom, and when an entry is committed. */
+/*
+ * The leader: sends entries, heartbeats and snapshots, advances the commit index, and transfers leadership (§5.3,
+ * thesis §10.2).
+ */
 #include "node/raft/raft_internal.h"
 
-#define BEATS_DOUBLED_MAX 3 /* times that the pause between heartbeats nobody answers is doubled */
+#define BEATS_DOUBLED_MAX 3 /* times that the interval between unanswered heartbeats doubles */
 
 bool raft_own_term_committed(const struct raft *r) {
     return r->role == RAFT_LEADER && raft_log_term(&r->log, r->commit) == r->hard.term;
 }
 
-/* ---- answers ---------------------------------------------------------------------------------------------------- */
+/* ---- replies ----------------------------------------------------------------------------------------------------- */
 
-/* The peer behind an answer of this leadership; NULL when the answer is stale or from a stranger. */
+/*
+ * Returns the sender of a reply to this leader, or NULL if the reply is stale or the sender unknown. A higher term
+ * makes this replica a follower.
+ */
 static struct raft_peer *answering_peer(struct raft *r, const struct raft_message *m) {
     if (!raft_config_find(raft_chain_effective(&r->chain), m->from)) {
-        return NULL; /* removed: may not depose anybody by its term either */
+        return NULL; /* a removed replica's term must not depose the leader either */
     }
     if (m->term > r->hard.term) {
         raft_become_follower(r, m->term, 0, 0);
@@ -53,7 +59,7 @@ static void heard_from(struct raft *r, struct raft_peer *p, const struct raft_me
 
 static void peer_rejected(struct raft *r, struct raft_peer *p, const struct raft_message *m) {
     if (m->index < p->match || p->state == RAFT_PEER_SNAPSHOT) {
-        return; /* overtaken */
+        return; /* a stale rejection */
     }
     uint64_t at = raft_log_find_term(&r->log, m->index, m->log_term);
     uint64_t next = (at > p->match ? at : p->match) + 1;
@@ -77,9 +83,11 @@ int raft_on_append_reply(struct raft *r, const struct raft_message *m) {
     return 0;
 }
 
-/* The answer to round mark_round tells what had become of everything sent before it. An append that was lost is sent
- * again from where the follower stands; an acknowledgement that was lost (or still waits for the disk there), and a
- * follower that restarted and has to verify its log anew, are asked about with an empty append. */
+/*
+ * The reply to round mark_round shows the fate of all earlier messages. A lost append is resent from the follower's
+ * position. An empty append queries the follower if its acknowledgement was lost or still waits for its disk, or if it
+ * has restarted and must verify its log again.
+ */
 int raft_on_heartbeat_reply(struct raft *r, const struct raft_message *m) {
     struct raft_peer *p = answering_peer(r, m);
     if (!p) {
@@ -105,7 +113,10 @@ int raft_on_heartbeat_reply(struct raft *r, const struct raft_message *m) {
     return 0;
 }
 
-/* What is under way says what it lacked before. Until it has said more, this leader does not rest. */
+/*
+ * Replies in flight still report the missing state from before the snapshot, so a new round is started to exclude them.
+ * Resetting commit_known keeps the group active until the replica replies.
+ */
 static void ask_again_what_it_lacks(struct raft *r, struct raft_peer *p) {
     raft_round_begin(r);
     p->lack_round = r->round;
@@ -126,7 +137,7 @@ void raft_on_snapshot_sent(struct raft *r, uint64_t replica, uint64_t index, boo
     }
     bool gained = ok && index > p->match;
     raft_peer_probe(p, (gained ? index : p->match) + 1);
-    p->probe_sent = !ok; /* after a failure wait for the next heartbeat time before asking for another */
+    p->probe_sent = !ok; /* after a failure, wait for the next heartbeat before requesting another */
 }
 
 void raft_on_unreachable(struct raft *r, uint32_t node) {
@@ -134,7 +145,7 @@ void raft_on_unreachable(struct raft *r, uint32_t node) {
         struct raft_peer *p = &r->peers[i];
         if (p->node == node && p->state == RAFT_PEER_REPLICATE) {
             raft_peer_probe(p, p->match + 1);
-            p->probe_sent = true; /* until the next heartbeat time: a dead link must not be hammered */
+            p->probe_sent = true; /* wait for the next heartbeat, so that a dead link is not flooded */
         }
     }
 }
@@ -145,7 +156,7 @@ static bool living(const struct raft *r, const struct raft_peer *p) {
     return !r->nodes || raft_nodes_alive(r->nodes, p->node);
 }
 
-/* It holds everything, knows that all of it is committed, and has said so. */
+/* The replica has the whole log and intact state, and has confirmed that all entries are committed. */
 static bool at_rest(const struct raft *r, const struct raft_peer *p) {
     uint64_t last = raft_log_last(&r->log);
     return p->state == RAFT_PEER_REPLICATE && p->match == last && p->commit_known == last && p->lack == RAFT_WHOLE;
@@ -180,7 +191,7 @@ static bool heard_lately(void *ctx, uint64_t id) {
     return living(r, p) || r->now_ms < since_ms + r->timing.election_min_ms;
 }
 
-/* Check-quorum (thesis §6.2). Those who trust this node are told at once, by the pre-vote for another term. */
+/* Check-quorum (thesis §6.2). Followers that trust this node run no timer, so a pre-vote informs them at once. */
 static int check_quorum(struct raft *r, struct raft_update *out) {
     if (raft_config_quorum_left(raft_chain_effective(&r->chain), r->buried, heard_lately, r)) {
         return 0;
@@ -189,8 +200,10 @@ static int check_quorum(struct raft *r, struct raft_update *out) {
     return r->nodes ? raft_campaign(r, out) : 0;
 }
 
-/* With sessions that lose nothing, what was not answered waits there, and whoever is late has enough to do already. So
- * the pauses double. They have an end, in case that it was lost after all. */
+/*
+ * Sessions lose no messages, so an unanswered heartbeat is still queued at a peer that is already overloaded. The
+ * interval therefore doubles. It is capped in case the heartbeat was lost after all.
+ */
 static void pause_beats(const struct raft *r, struct raft_peer *p) {
     p->beat_ms = r->now_ms + ((uint64_t)r->timing.heartbeat_ms << p->beats);
     p->beats += r->nodes && p->beats < BEATS_DOUBLED_MAX;
@@ -219,7 +232,7 @@ int raft_leader_tick(struct raft *r, struct raft_update *out) {
         return rc;
     }
     if (r->now_ms >= r->transfer_ms) {
-        r->transfer_to = 0; /* it did not come to it: go on leading */
+        r->transfer_to = 0; /* the transfer has timed out; continue as leader */
     }
     uint64_t next_ms = UINT64_MAX;
     raft_round_begin(r);
@@ -244,7 +257,7 @@ int raft_on_node(struct raft *r, const struct raft_event *event, struct raft_upd
     if (r->role != RAFT_LEADER) {
         bool lapsed = r->nodes && !alive && r->leader != 0 && r->leader_node == node;
         if (lapsed && r->hurry_ms == 0) {
-            raft_wake_soon(r); /* once: whoever waits for the election would put it off by asking again */
+            raft_wake_soon(r); /* only once: each repeated event would postpone the election */
         }
         return 0;
     }
@@ -257,7 +270,7 @@ int raft_on_node(struct raft *r, const struct raft_event *event, struct raft_upd
     for (size_t i = 0; i < r->peer_count; i++) {
         struct raft_peer *p = &r->peers[i];
         if (event->liveness.stayed && at_rest(r, p)) {
-            continue; /* nothing that it still needs can have been lost */
+            continue; /* it cannot have lost a message that it still needs */
         }
         if (p->node == node && p->state == RAFT_PEER_REPLICATE) {
             raft_peer_probe(p, p->match + 1);
@@ -292,7 +305,7 @@ void raft_leader_rest(struct raft *r) {
     }
 }
 
-/* ---- handing over ----------------------------------------------------------------------------------------------- */
+/* ---- leadership transfer ----------------------------------------------------------------------------------------- */
 
 bool raft_leader_settled(const struct raft *r) {
     const struct raft_config *config = raft_chain_effective(&r->chain);
@@ -320,7 +333,7 @@ int raft_on_transfer(struct raft *r, uint64_t to) {
 static void send_timeout_now(struct raft *r, const struct raft_peer *p, struct raft_update *out) {
     (void)raft_say(r, out, RAFT_TIMEOUT_NOW, p->id, p->node);
     r->transfer_sent = true;
-    r->lease_void = true; /* however late that message comes, it lets others vote */
+    r->lease_void = true; /* this message overrides leader stickiness, however late it arrives */
 }
 
 bool raft_leader_must_resign(const struct raft *r) {
@@ -329,7 +342,7 @@ bool raft_leader_must_resign(const struct raft *r) {
            !raft_config_voter(config, r->self);
 }
 
-/* The others need not find out by themselves that nobody leads any more. */
+/* Steps down and makes the most up-to-date reachable voter campaign, so that the group need not wait for a timeout. */
 void raft_leader_resign(struct raft *r, struct raft_update *out) {
     const struct raft_peer *best = NULL;
     for (size_t i = 0; i < r->peer_count; i++) {
@@ -349,14 +362,14 @@ void raft_leader_resign(struct raft *r, struct raft_update *out) {
 
 static uint64_t match_of(const struct raft *r, uint64_t id) {
     if (id == r->self) {
-        return r->durable.index; /* the leader counts itself like anyone else: when durable (thesis §10.2.1) */
+        return r->durable.index; /* the leader counts only its durable entries, too (thesis §10.2.1) */
     }
     return peer_of(r, id)->match;
 }
 
 /* The largest index that a majority of the voters with this flag hold durably. */
 static uint64_t half_match(const struct raft *r, const struct raft_config *config, unsigned flag) {
-    uint64_t sorted[RAFT_REPLICAS_MAX]; /* falling */
+    uint64_t sorted[RAFT_REPLICAS_MAX]; /* descending */
     unsigned count = 0;
     bool alone = raft_config_left_alone(config, flag, r->buried);
     for (uint32_t i = 0; i < config->count; i++) {
@@ -382,7 +395,7 @@ static void advance_commit(struct raft *r) {
     uint64_t index = new_half < old_half ? new_half : old_half;
     CHECK(index <= raft_log_last(&r->log));
     if (index <= r->commit || raft_log_term(&r->log, index) != r->hard.term) {
-        return; /* §5.4.2: only entries of the own term are committed by counting */
+        return; /* §5.4.2: only entries of the current term are committed by counting */
     }
     for (uint64_t i = r->commit + 1; i <= index; i++) {
         uint32_t size = raft_log_at(&r->log, i)->size;
@@ -412,7 +425,10 @@ int raft_leader_settle(struct raft *r) {
 
 /* ---- sending ---------------------------------------------------------------------------------------------------- */
 
-/* One at a time, and only to replicas that show life; the host asks again by reporting the end of the transfer. */
+/*
+ * An active replica gets one snapshot at a time, from a leader with intact state. RAFT_EV_SNAPSHOT_SENT permits the
+ * next.
+ */
 static bool may_be_fed(const struct raft *r, const struct raft_peer *p) {
     return r->lack == RAFT_WHOLE && !p->fed && raft_peer_active(r, p);
 }
@@ -425,7 +441,7 @@ static void ask_for_snapshot(const struct raft *r, struct raft_peer *p, struct r
     }
 }
 
-/* It has the entries, and not the state: those go on, and a snapshot goes beside them. */
+/* The replica has the log but not the state. It gets a snapshot while its appends continue. */
 static void feed_beside_the_log(const struct raft *r, struct raft_peer *p, struct raft_update *out) {
     if (p->lack != RAFT_WHOLE && p->state == RAFT_PEER_REPLICATE && may_be_fed(r, p)) {
         p->fed = true;
@@ -519,7 +535,7 @@ void raft_leader_send(struct raft *r, struct raft_update *out) {
         unsigned sent = send_entries(r, p, out);
         feed_beside_the_log(r, p, out);
         uint64_t visible = p->match < r->commit ? p->match : r->commit;
-        bool news = sent == 0 && visible > p->commit_sent; /* followers apply within one hop */
+        bool news = sent == 0 && visible > p->commit_sent; /* send a new commit index without delay */
         if (p->want_heartbeat || news) {
             send_heartbeat(r, p, visible, out);
         }

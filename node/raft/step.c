@@ -1,5 +1,7 @@
-/* The step: one event in, one update out. What an event means is in the file of its subject; here is what all events
- * share: time, the table of roles, appending, and gathering the update. */
+/*
+ * The step function: one event in, one update out. Most events are handled in the file of their subject. This file has
+ * the shared parts: time, role transitions, appending, and assembling the update.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -80,7 +82,7 @@ int raft_append_config(struct raft *r, const struct raft_config *config) {
     if (rc == 0) {
         rc = raft_peers_rebuild(r);
     }
-    r->lease_ms = r->lease_round = 0; /* it was given by the voters of another configuration */
+    r->lease_ms = r->lease_round = 0; /* the lease was granted by another configuration's voters */
     buf_release(&bytes);
     return rc;
 }
@@ -150,8 +152,10 @@ static int on_propose(struct raft *r, const void *data, size_t size, struct raft
     return rc;
 }
 
-/* One change at a time, and none before the own term has a committed entry: otherwise two leaders could work with
- * configurations whose majorities do not meet (Ongaro's correction of single-step changes, 2015). */
+/*
+ * Allows one change at a time, and none before an entry of the current term is committed. Otherwise two leaders could
+ * use configurations whose majorities do not overlap (Ongaro's correction of single-server changes, 2015).
+ */
 static int on_config(struct raft *r, const struct raft_config *wanted, struct raft_update *out) {
     if (r->role != RAFT_LEADER) {
         return ERR_NOT_LEADER;
@@ -190,13 +194,13 @@ static void on_applied(struct raft *r, uint64_t index) {
 
 static void on_compact(struct raft *r, uint64_t index) {
     if (index <= r->log.base_index) {
-        return; /* overtaken by an installed snapshot */
+        return; /* superseded by an installed snapshot */
     }
     CHECK(index <= r->applied);
     raft_log_compact(&r->log, index);
     raft_chain_compact(&r->chain, index);
     if (r->durable.index < index) {
-        r->durable.index = index; /* applied durably, so nothing is lost that was acknowledged */
+        r->durable.index = index; /* these entries are durably applied, so no acknowledged one can be lost */
     }
 }
 
@@ -263,7 +267,7 @@ bool raft_event_tells(enum raft_event_kind kind) {
     case RAFT_EV_UNREACHABLE:
         return true;
     case RAFT_EV_LACK:
-        return true; /* found once, and not told again */
+        return true; /* the host reports it only once */
     default:
         return false;
     }
