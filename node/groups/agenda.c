@@ -1,5 +1,5 @@
-/* What is to be done soon, noted by whoever comes to know of it: a step of a replica above all, which does nothing of
- * it itself. Whoever does it stands above the steps, and is set as the timers' target in groups.c. */
+/* Schedules deferred work: flushes, applies, reconciliation and leadership reviews. A Raft step only records such work
+ * here, and never runs it. The handlers live in higher layers, and groups.c connects them to the timers. */
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
@@ -18,7 +18,7 @@ void agenda_balance(struct groups *g) {
 
 void agenda_balance_soon(struct groups *g) {
     if (!g->running || g->stopped) {
-        return; /* replicas that are freed come here, too, and the clock may be gone by then */
+        return; /* Freeing a replica also gets here, and the clock may be gone by then. */
     }
     uint64_t soon = clock_now_ms(g->params.clock) + GROUPS_BALANCE_MS;
     if (g->balancing.at_ms > soon) {
@@ -48,16 +48,16 @@ void agenda_reconcile_drop(struct replica *r) {
     }
 }
 
-/* ---- entries to be applied --------------------------------------------------------------------------------------- */
+/* ---- entries to apply -------------------------------------------------------------------------------------------- */
 
-/* As far as may be applied. */
+/* An entry may be applied once it is committed and durable in the local log. */
 uint64_t agenda_applicable(const struct replica *r) {
     uint64_t durable = raft_durable(r->raft);
     return r->commit < durable ? r->commit : durable;
 }
 
-/* Nobody waits for these but their caller, who is told when they are committed; all others have effects that are waited
- * for on every replica. */
+/* Only its proposer waits for a deferrable entry, and can be answered at commit. Other entries have effects that are
+ * awaited on every replica. */
 static bool deferrable(const struct raft_entry *e) {
     if (e->kind != RAFT_ENTRY_COMMAND || e->size < STAMP_SIZE) {
         return e->kind == RAFT_ENTRY_NOOP;
@@ -65,7 +65,7 @@ static bool deferrable(const struct raft_entry *e) {
     return command_traits(e->data + STAMP_SIZE, e->size - STAMP_SIZE) & COMMAND_DEFERRABLE;
 }
 
-/* Whether what has become applicable since it was looked at last may wait a moment for more. */
+/* Returns whether the entries that became applicable since the last check can wait to be batched with later ones. */
 static bool may_wait(struct replica *r) {
     uint64_t upto = agenda_applicable(r);
     const struct pending *p;
@@ -101,7 +101,7 @@ void agenda_apply(struct replica *r) {
         r->compare_holds || agenda_applicable(r) <= r->applied) {
         return;
     }
-    if (!r->apply_list || r->peeked < r->applied) { /* a snapshot came in between */
+    if (!r->apply_list || r->peeked < r->applied) { /* A snapshot may have advanced `applied`. */
         r->peeked = r->applied;
     }
     if (!may_wait(r)) {

@@ -1,6 +1,8 @@
-/* Committed entries are applied inside the state's transaction: state and applied index change together. Their results
- * count from then on, for the log is durable on a majority; that the state is durable comes later, and lets the log be
- * shortened. Only what is durable in the own log is applied, so the state is never ahead of it. */
+/* Applies committed entries. The state and the applied index change in one transaction (I1).
+ *
+ * Results are returned as soon as they are computed, because the entries are durable on a majority. The state becomes
+ * durable later, which then allows log compaction. Only entries that are durable in the local log are applied, so the
+ * state is never ahead of that log. */
 #include <stdlib.h>
 
 #include "node/groups/internal.h"
@@ -11,15 +13,15 @@ struct apply_op {
     struct replica *replica;
     uint32_t group;
     struct machine_arc arc;
-    struct applied_row row; /* before, then after */
-    struct buf results;     /* all answers, one behind the other */
+    struct applied_row row; /* Updated as each entry is applied. */
+    struct buf results;     /* The results of all entries, concatenated. */
     struct machine_effects effects;
-    uint32_t generation; /* of the state */
-    bool alone;          /* nobody else has it: what is damaged is mended by whatever takes its place */
-    bool compares;       /* the last entry asks for a comparison */
-    bool damaged;        /* a row was found to be: `count` entries were applied before */
-    bool holds;          /* machine_has_holds, afterwards */
-    uint64_t first;      /* index before the first entry */
+    uint32_t generation; /* The replica's generation when the operation began. */
+    bool alone;          /* No other intact replica exists, so commands may overwrite corrupt rows. */
+    bool compares;       /* The last entry is a comparison entry. */
+    bool damaged;        /* An entry found a corrupt row. The `count` entries before it were applied. */
+    bool holds;          /* The result of machine_has_holds after the last entry. */
+    uint64_t first;      /* The index before the first entry. */
     uint32_t count, taken;
     struct apply_slot {
         struct raft_entry *entry;
@@ -28,7 +30,7 @@ struct apply_op {
 };
 
 #define APPLY_RESULTS_MAX (64 * 1024 * 1024)
-#define APPLY_RESULTS_FULL (APPLY_RESULTS_MAX - PEER_BODY_MAX) /* from here on another answer may not fit */
+#define APPLY_RESULTS_FULL (APPLY_RESULTS_MAX - PEER_BODY_MAX) /* Beyond this size, another result may not fit. */
 
 static int apply_entry(struct txn *t, struct apply_op *a, const struct raft_entry *e) {
     a->row.index = e->index;
@@ -39,8 +41,8 @@ static int apply_entry(struct txn *t, struct apply_op *a, const struct raft_entr
     if (e->kind == RAFT_ENTRY_NOOP) {
         return 0;
     }
-    /* One that is too short for its stamp is no command, as the machine says of all that it cannot read. A leader that
-     * is not as it should be must not be able to end every replica. */
+    /* An entry that is too short for its stamp becomes an empty command, which the machine rejects as invalid. A faulty
+     * leader must not be able to crash every replica. */
     struct machine_time at;
     uint32_t head = stamp_read(e, &at);
     a->row.wall_ms = at.wall_ms;
@@ -71,8 +73,9 @@ int groups_replay(struct txn *t, const struct machine_arc *arc, const struct gro
     return rc;
 }
 
-/* The entries before stand. What this one has done is as if it had not been: who lacks the state applies nothing, and
- * whoever has to do with it as it is, for want of another, applies the entry again. */
+/* Ends the batch at an entry that found corruption. The earlier entries stay applied, and this entry's result and
+ * effects are discarded. The state is marked as corrupt, so nothing more is applied to it. If no other replica is
+ * intact and the state returns to service, the entry is applied again. */
 static int give_up(struct txn *t, struct apply_op *a, const struct applied_row *before, size_t effects, int rc) {
     a->damaged = true;
     a->count = (uint32_t)(before->index - a->first);
@@ -81,14 +84,14 @@ static int give_up(struct txn *t, struct apply_op *a, const struct applied_row *
     a->row = *before;
     a->row.lack = RAFT_DAMAGED;
     int put = applied_row_put(t, a->group, &a->row);
-    return put && rc == ERR_CORRUPT ? rc : put; /* of the structure, and not of a row */
+    return put && rc == ERR_CORRUPT ? rc : put; /* ERR_CORRUPT may concern the store's structure, not only one row. */
 }
 
 static int apply_run(struct txn *t, struct disk_op *op) {
     struct apply_op *a = (struct apply_op *)op;
     for (uint32_t i = 0; i < a->count; i++) {
         if (a->results.size > APPLY_RESULTS_FULL) {
-            a->count = i; /* the rest comes with the next operation */
+            a->count = i; /* The next operation applies the rest. */
             a->compares = false;
             break;
         }
@@ -112,14 +115,14 @@ static void answer(struct replica *r, struct apply_op *a, uint32_t i) {
     struct pending *p = TAILQ_FIRST(&r->pending);
     if (e->kind == RAFT_ENTRY_CONFIG) {
         int rc = raft_config_decode(e->data, e->size, e->index, &r->applied_config);
-        CHECK(rc == 0); /* the writer decoded the same bytes */
+        CHECK(rc == 0); /* apply_entry has decoded the same bytes. */
     }
     if (!p || p->index != e->index) {
         return;
     }
     size_t end = i + 1 < a->count ? a->slots[i + 1].result_at : a->results.size;
     if (p->term != e->term) {
-        CHECK(p->call); /* known beforehand only when committed */
+        CHECK(p->call); /* An early response is sent only for a committed entry. */
         groups_reply_route(r->groups, p->call, ERR_NOT_LEADER, r->group);
     } else if (p->call) {
         pending_reply(r->groups, p, &r->applied_config, a->results.bytes + a->slots[i].result_at,
@@ -137,9 +140,9 @@ static void release_results(struct apply_op *a) {
     machine_effects_release(&a->effects);
 }
 
-/* What was in the log at the start may have been applied before. Bytes that it drops may be there for the sake of a
- * later entry that was applied before, too, and is yet to be applied again: they stay, until somebody looks for what is
- * needed by nobody. */
+/* Removes the EFFECT_CHUNK_DROPPED effects of a replay. Entries that were in the log at startup may have been applied
+ * before, and a later one, still to be replayed, may need a chunk that they drop. Such chunks stay until the next scan
+ * for unreferenced chunks. */
 static void keep_chunks(struct machine_effects *e) {
     size_t kept = 0;
     for (size_t i = 0; i < e->count; i++) {
@@ -206,7 +209,7 @@ static void apply_done(struct disk_op *op, int status) {
     bool dead = r->dead, stopped = r->groups->stopped, ours = a->generation == r->generation;
     uint64_t index = a->row.index;
     CHECK(status == 0);
-    release_results(a); /* of an operation that was given back before it ran */
+    release_results(a); /* Needed if the operation was returned without running. */
     free(a);
     replica_op_done(r);
     if (!dead && !stopped && ours && index > r->saved) {
@@ -225,11 +228,12 @@ static void apply_start(struct replica *r) {
     }
     uint32_t count = 0;
     bool compares = false;
-    while (r->applied + count < last && !compares) { /* what is compared is the state right behind such an entry */
+    /* Stop at a comparison entry, so that the state at its index can be read. */
+    while (r->applied + count < last && !compares) {
         compares = compare_is_entry(raft_entry_at(r->raft, r->applied + ++count));
     }
     struct apply_op *a = calloc(1, sizeof(*a) + count * sizeof(a->slots[0]));
-    CHECK(a); /* a replica that cannot apply must not go on */
+    CHECK(a); /* A replica that cannot apply must not continue. */
     a->op.run = apply_run;
     a->op.ran = apply_ran;
     a->op.done = apply_done;

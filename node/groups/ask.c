@@ -1,4 +1,4 @@
-/* What replicas ask of other nodes about replicas there. */
+/* Sends requests about replicas to other nodes, and tracks the outstanding ones. */
 #include <stdlib.h>
 
 #include "node/groups/internal.h"

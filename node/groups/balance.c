@@ -1,17 +1,17 @@
-/* Who leads: the first node of the placement's list that can. Every node hands over the groups that another should
- * lead, a few at a time, so that leaders spread as evenly as the placement does. A group on the move is left alone.
+/* Moves each group's leadership to the first eligible node of its placement. Every node transfers a few groups at a
+ * time, so leaders become as evenly spread as the placement. A group that is being reconfigured is skipped.
  *
- * Two kinds of nodes lead only what nobody else can. One that is in maintenance may stop at any moment. Of one whose
- * clock is wrong nothing that it does depends on that clock, but whoever looks after the machine has not looked after
- * its clock, and what its leaders do is seen by everybody.
+ * Two kinds of node lead only if no other node can. A node in maintenance may stop at any moment. A node with a wrong
+ * clock works correctly, but the clock suggests a neglected machine, and a leader's faults affect all clients.
  *
- * A node whose disk is full would refuse what others have room for. So it gets nothing to lead from one that has room,
- * and what it leads it gives up when it has to refuse something. */
+ * A leader with a full disk would refuse writes for which other nodes have space. It therefore receives no leadership
+ * from a node with free space, and gives up a group when it has to refuse a write. */
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
-#define SCARCE_SAY 2 /* others that say their disks are full: it is not believed of one */
+#define SCARCE_SAY 2 /* Number of peers that must report a full disk; one report is not trusted. */
 
+/* Returns whether the node should avoid leading. */
 static bool steps_back(const struct groups *g, uint32_t node) {
     return groups_is_away(g, node) || peers_clock_off(g->params.peers, node);
 }
@@ -29,19 +29,19 @@ bool groups_room_scarce(const struct groups *g) {
     return disk_scarce(g->params.disk) || full >= SCARCE_SAY;
 }
 
-/* Whether a voter can take over at all, as far as is known here. */
+/* Returns whether the replica is a voter on another node that is reachable and eligible to lead. */
 static bool able(const struct groups *g, const struct raft_replica *row) {
     return row && (row->flags & RAFT_VOTER) && row->node != g->self && peers_alive(g->params.peers, row->node) &&
            !steps_back(g, row->node);
 }
 
-/* And whether it can at this moment. */
+/* Returns whether an eligible voter has been reachable for long enough, and has caught up. */
 static bool ready(const struct groups *g, const struct raft_status *st, const struct raft_replica *row) {
     bool steady = clock_now_ms(g->params.clock) >= raft_nodes_since_ms(g->nodes, row->node) + GROUPS_STEADY_MS;
     return steady && replica_caught_up(st, row->id);
 }
 
-/* Any that can lead, instead of a node that steps back. */
+/* Returns any voter that can take over now, or 0. */
 static uint64_t stand_in(const struct replica *r, const struct raft_status *st) {
     const struct raft_config *c = raft_config(r->raft);
     for (uint32_t i = 0; i < c->count; i++) {
@@ -52,7 +52,7 @@ static uint64_t stand_in(const struct replica *r, const struct raft_status *st) 
     return 0;
 }
 
-/* Whether another should lead instead of this one; *ret_heir: which one; 0: none that can yet. */
+/* Returns whether another replica should lead. *ret_heir is its id, or 0 if it is not ready yet. */
 static bool should_go(const struct replica *r, const struct raft_status *st, uint64_t *ret_heir) {
     const struct groups *g = r->groups;
     const struct raft_config *c = raft_config(r->raft);
@@ -62,7 +62,7 @@ static bool should_go(const struct replica *r, const struct raft_status *st, uin
     for (unsigned i = 0; i < count && nodes[i] != g->self; i++) {
         const struct raft_replica *row = raft_config_find_node(c, nodes[i]);
         if (able(g, row) && (full || !is_full(g, nodes[i]))) {
-            *ret_heir = ready(g, st, row) ? row->id : 0; /* soon it can: no need to hand over twice */
+            *ret_heir = ready(g, st, row) ? row->id : 0; /* Wait for this node rather than transfer twice. */
             return true;
         }
     }
@@ -71,7 +71,7 @@ static bool should_go(const struct replica *r, const struct raft_status *st, uin
     return back;
 }
 
-/* Whoever would lead if this node were not there. */
+/* Returns the replica that would lead without this node, or 0. */
 static uint64_t successor(const struct replica *r, const struct raft_status *st) {
     const struct raft_config *c = raft_config(r->raft);
     const uint32_t *nodes = NULL;
@@ -103,7 +103,7 @@ uint32_t groups_hand_over(struct groups *g) {
     return left;
 }
 
-/* Where most have no room either, nobody should take what they would have to keep. */
+/* If no majority has free space, the leader stays and refuses writes, because the group could not store them. */
 bool balance_give_up(struct replica *r) {
     const struct groups *g = r->groups;
     const struct raft_config *c = raft_config(r->raft);
@@ -144,7 +144,7 @@ static enum handover balance(struct replica *r, bool may_start) {
     return ev.transfer != 0 && replica_step(r, &ev) == 0 ? GOES : WAITS;
 }
 
-/* What changes who should lead, or who can, brings the next look forward (agenda_balance_soon); clocks do not. */
+/* Returns the delay until the next review. Most relevant changes call agenda_balance_soon, but clock changes do not. */
 static uint64_t pause_ms(const struct groups *g, uint32_t going, uint32_t waiting) {
     if (going > 0) {
         return GROUPS_HANDING_MS;
@@ -158,7 +158,9 @@ void balance_fire(struct timer *t) {
     for (uint32_t k = 0; k < g->count; k++) {
         struct replica *r = g->replicas[k];
         if (r && r->leading && r->log_bytes > g->compact_bytes) {
-            replica_compact(r); /* nothing may be applied here for long, and the others go by what all logs have */
+            /* This group may apply nothing for a long time, while its log counts against the limit that all groups
+             * share. */
+            replica_compact(r);
         }
         if (r && r->leading) {
             bool lacks = r->lack != RAFT_WHOLE;

@@ -1,11 +1,12 @@
-/* Proposals and queries of this node, carried to the leader of a group wherever it is.
+/* Sends this node's proposals and queries to the group's leader, and retries them until their deadline.
  *
- *   try the hinted leader ──answer──▶ done
- *      │ not leader / moved: learn the route, try again
- *      │ busy, unreachable, timed out: forget the hint, next candidate after a pause
- *      │   (timed out: here, or there, because it leads no more; the attempt may have succeeded)
- *      │ its node is lost, or a newer leader is heard of: ask elsewhere at once
- *      └ deadline: unavailable */
+ *   try the known leader ──response──▶ done
+ *      │ not leader, or moved: learn the route and retry
+ *      │ busy: retry after a pause
+ *      │ unreachable or timed out: forget the leader, and try the next candidate after a pause
+ *      │   (a leader that steps down also returns a timeout; the attempt may have succeeded)
+ *      │ its node is suspected, or a newer leader is known: retry elsewhere at once
+ *      └ deadline: ERR_UNAVAILABLE */
 #include <stdlib.h>
 
 #include "node/base/container.h"
@@ -13,8 +14,8 @@
 #include "node/groups/internal.h"
 
 #define WAIT_BACKOFF_MAX_MS 160
-#define SHORT_SESSION_KEYS 1024 /* a session may end within so many keys without having swept as much as it left */
-#define SEQ_PER_KEY 8           /* a command sweeps the client table if its seq is a multiple of this */
+#define SHORT_SESSION_KEYS 1024 /* A session that ends within this many keys may have left more rows than it swept. */
+#define SEQ_PER_KEY 8           /* A command sweeps the client table if its seq is a multiple of this. */
 
 struct group_call {
     TAILQ_ENTRY(group_call) link;
@@ -24,17 +25,17 @@ struct group_call {
     enum peer_op op;
     struct buf body;
     uint64_t deadline_ms;
-    uint64_t seq; /* from groups_sequence, to be released at the end; 0: none */
+    uint64_t seq; /* From groups_sequence, and released when the call ends; 0 if none. */
     uint32_t backoff_ms;
     uint32_t attempts;
-    uint32_t tried;      /* node asked last, */
-    uint64_t tried_term; /* in which it was believed to lead; 0: nobody was */
-    uint64_t request;    /* asking: as peers_cancel wants it */
+    uint32_t tried;      /* Node of the last attempt. */
+    uint64_t tried_term; /* Term in which that node was believed to lead, or 0. */
+    uint64_t request;    /* Handle for peers_cancel, while `asking` is set. */
     bool asking;
-    bool unsure; /* an earlier attempt may have been applied: no refusal of a later one is the whole truth */
-    int status;  /* refused before the first try */
+    bool unsure; /* An earlier attempt may have been applied, so a later refusal does not prove failure. */
+    int status;  /* A local error that ends the call instead of the next attempt. */
     groups_cb *cb;
-    groups_command_cb *command_cb; /* instead, for one that wants the answer decoded */
+    groups_command_cb *command_cb; /* If set, it is called instead of `cb`, with the decoded result. */
     void *ctx;
 };
 
@@ -63,8 +64,9 @@ static void call_finish(struct group_call *c, int status, const struct raft_conf
     free(c);
 }
 
-/* Who may be the leader: the hint, then everyone of the route and of the placement in turn. Everybody only where
- * neither is known: what a member says of a group that it does not serve is not worth asking for. */
+/* Chooses the node for the next attempt: the known leader, or else the nodes of the route and of the placement in turn.
+ * Other members are tried only if both are unknown, because reports from a node that does not serve the group are
+ * ignored. Returns 0 if no candidate is reachable. */
 static uint32_t candidate(struct group_call *c) {
     struct groups *g = c->groups;
     const struct route *route = routes_get(g->routes, c->group);
@@ -102,13 +104,14 @@ static void call_pause(struct group_call *c) {
     }
 }
 
-/* The leader is there, and what is in the way goes soon: a long pause would only add to the wait. */
+/* Pauses briefly. The leader is known and the conflict ends soon, so a long backoff would only add latency. */
 static void call_wait(struct group_call *c) {
     c->backoff_ms = c->backoff_ms < WAIT_BACKOFF_MAX_MS ? c->backoff_ms : WAIT_BACKOFF_MAX_MS;
     call_pause(c);
 }
 
-/* Nothing was done, for a transaction over several groups is about to. Who is part of one deals with that himself. */
+/* Returns whether a cross-group transaction blocked the command, which then changed nothing and can be retried.
+ * Commands that belong to such a transaction are excluded, because their coordinator resolves the conflict. */
 static bool is_to_wait(const struct group_call *c, const struct propose_reply *reply) {
     struct group_request req;
     struct command_result r;
@@ -129,7 +132,7 @@ static void finish_propose(struct group_call *c, const uint8_t *body, size_t siz
     }
 }
 
-/* It did not lead in the term in which it was believed to. A leadership heard of since is another matter. */
+/* Forgets the leader that was just tried, unless the route has moved on to another term. */
 static void forget_tried(struct group_call *c) {
     struct routes *routes = c->groups->routes;
     if (routes_get(routes, c->group)->term == c->tried_term) {
@@ -187,7 +190,7 @@ static void call_reply(void *ctx, int status, const uint8_t *body, size_t size) 
     }
 }
 
-/* Whoever answers a repeat must not take it for the first. */
+/* Marks the request as a retry, so that the leader does not answer it like a first attempt (machine_known_answer). */
 static void say_again(struct group_call *c) {
     struct group_request req;
     struct buf body;
@@ -291,9 +294,9 @@ void groups_query(struct groups *g, uint32_t group, const struct query *query, u
     buf_release(&b);
 }
 
-/* ---- leaders that change ---------------------------------------------------------------------------------------- */
+/* ---- leader changes ---------------------------------------------------------------------------------------------- */
 
-/* Whether what was asked is done we shall not hear. */
+/* Cancels the current attempt, whose outcome stays unknown, and retries at once. */
 static void call_again(struct group_call *c) {
     struct groups *g = c->groups;
     peers_cancel(g->params.peers, c->request);

@@ -1,4 +1,4 @@
-/* What the groups led here say about one member: does anything still depend on it? */
+/* Reports where replicas are: which locally led groups still depend on a member, and how many copies each arc has. */
 #include "node/groups/internal.h"
 #include "node/wire/telemetry.h"
 
@@ -6,12 +6,13 @@ static bool holds_node(const struct raft_config *c, uint32_t node) {
     return raft_config_find_node(c, node) != NULL;
 }
 
-/* Also a configuration that is not committed yet counts, and one that is being replaced. */
+/* Checks both the effective configuration, which may be uncommitted, and the committed one. */
 static bool names(const struct replica *r, uint32_t node) {
     return holds_node(raft_config(r->raft), node) || holds_node(raft_config_committed(r->raft), node);
 }
 
-/* Every node of the goal that lives has its vote already, but not every node of the goal lives. */
+/* Returns whether the move is blocked: every reachable node of the placement already votes, but another is
+ * unreachable. */
 static bool stuck(const struct replica *r) {
     const struct raft_config *c = raft_config(r->raft);
     const uint32_t *goal;
@@ -53,7 +54,7 @@ void groups_census(const struct groups *g, uint32_t node, struct buf *space, str
     size_t size = g->count / 8 + 1;
     uint8_t *led = buf_extend(space, size);
     if (!led) {
-        return; /* leads nothing that anybody hears of */
+        return; /* Out of memory: report no led groups. */
     }
     memset(led, 0, size);
     for (uint32_t i = 0; i < g->count; i++) {
@@ -63,7 +64,7 @@ void groups_census(const struct groups *g, uint32_t node, struct buf *space, str
             continue;
         }
         raft_status(r->raft, &st);
-        if (st.own_term_committed) { /* before that its configuration may be taken back */
+        if (st.own_term_committed) { /* Until then, the leader's configuration may be rolled back. */
             led[i / 8] |= (uint8_t)(1u << (i % 8));
             count_group(r, node, out);
         }

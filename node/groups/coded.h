@@ -10,29 +10,29 @@ bool groups_has_marks(const struct groups *g, uint32_t group);
 
 /* Sums over the arcs that this node leads. */
 struct coded_summary {
-    uint64_t chunks, bytes; /* marked chunks, and their content */
-    uint64_t outdated;      /* chunks whose code does not fit the placement, and which must be decoded */
-    uint32_t arcs_at_k;     /* arcs with coded data in which exactly k replicas are complete and readable */
-    uint32_t arcs_below_k;  /* and those with fewer */
+    uint64_t chunks, bytes; /* Marked chunks, and the size of their content. */
+    uint64_t outdated;      /* Chunks whose code does not fit the placement, and which must be decoded. */
+    uint32_t arcs_at_k;     /* Arcs with coded data in which exactly k replicas are complete and readable. */
+    uint32_t arcs_below_k;  /* Arcs with fewer than k such replicas. */
 };
 void groups_coded_summary(const struct groups *g, struct coded_summary *out);
 
-/* The mean size of a local replica's marked chunks, if each arc gets another number of replicas. Chunks whose code does
- * not fit that number are decoded first, and coded again if there are at least three. */
+/* The mean size of a local replica's marked chunks, if each arc gets a different number of replicas. Chunks whose code
+ * does not fit that number are decoded first, and coded again if there are at least three replicas. */
 struct coded_forecast {
     uint64_t bytes_now, bytes_peak, bytes_after;
 };
 void groups_coded_forecast(const struct groups *g, uint32_t replicas, struct coded_forecast *out);
 
 /* Whether every reachable voter of the arc has the space to decode all chunks whose code is too wide for the placement.
- * The arcs of this node stand for those of the others. */
+ * The growth of this node's arcs serves as the estimate for the other nodes. */
 bool groups_decoding_fits(const struct groups *g, uint32_t group);
 
-/* Estimates whether every reachable node has the space to decode a bucket with so many bytes of content. The bucket is
- * taken to be coded entirely, as far as the swarm has that much coded data. `out` is filled only if a node has not. */
+/* Estimates whether every reachable node has the space to decode a bucket of `bucket_bytes`. It assumes that the whole
+ * bucket is coded, up to the amount of coded data in the swarm. `out` is filled only if a node has too little space. */
 struct decoding_shortage {
     uint32_t node;
-    uint64_t growth_bytes, free_bytes; /* on that node */
+    uint64_t growth_bytes, free_bytes; /* On that node. */
 };
 bool groups_bucket_decoding_fits(const struct groups *g, uint64_t bucket_bytes, struct decoding_shortage *out);
 

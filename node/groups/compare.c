@@ -1,30 +1,29 @@
-/* Comparing replicas: what no checksum tells, a row that was written wrong, or an old one in its place, shows as a
- * state that differs from the others' at the same index.
+/* Compares the replicas of a group. Checksums cannot detect a row that was written wrong or replaced by an old version,
+ * but the state then differs from that of the other replicas at the same index.
  *
- * The leader puts an entry into the log that holds a stamp and nothing else. Whoever applies it makes the state durable
- * so far, opens a view of it, and goes on: the view is of exactly that index on every replica, however busy the group.
- * The digest of what it shows is made at leisure, some rows at a time, and kept for a while. The leader asks the others
- * for theirs:
+ * The leader appends a comparison entry, which holds only a stamp. Each replica applies it, makes its state durable,
+ * opens a view and resumes applying. All views thus show the same index, however busy the group is. The replica
+ * computes a digest of its view in small slices, and caches it. The leader collects the digests:
  *
- *   all alike           ─▶ nothing to be said
- *   a majority is       ─▶ the others rebuild theirs; a leader among them hands over first
- *   neither, all spoke  ─▶ nobody can know who is right. The leader's stays: it is what users have been given, and with
- *                          two that differ the next failover would change the answers without a word
- *   neither, some did not ─▶ another time
+ *   all are equal                   nothing to do
+ *   a majority is equal             the others are rebuilt; a leader among them transfers leadership first
+ *   no majority, all responded      the leader's state wins, because clients have seen it; keeping both would let the
+ *                                   next failover silently change the data
+ *   no majority, some are missing   nothing is decided in this round
  *
- * A row that fails its checksum decides before all that: its replica has no say (rebuild.c). Each leader compares its
- * groups in turn, one at a time, all of them within tuning.compare_ms. */
+ * A replica with a row that fails its checksum supplies no digest (rebuild.c). Each leader compares its groups one at a
+ * time, and all of them within tuning.compare_ms. */
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
-#define SLICE_BYTES (256 * 1024) /* of rows read in one go, */
-#define SLICE_PAUSE_MS 10        /* and between two */
-#define POLL_MS 200              /* between questions to those that are not done */
-#define POLL_LIMIT_MS 60000      /* for all of them together */
-#define EVERY_MS_MIN 20          /* between two groups, however many there are */
+#define SLICE_BYTES (256 * 1024) /* Bytes of rows that one disk operation reads. */
+#define SLICE_PAUSE_MS 10        /* Pause between slices. */
+#define POLL_MS 200              /* Interval between requests to replicas that have not finished. */
+#define POLL_LIMIT_MS 60000      /* Timeout for collecting all digests. */
+#define EVERY_MS_MIN 20          /* Minimum interval between two groups. */
 
 struct comparison {
     TAILQ_ENTRY(comparison) link;
@@ -33,7 +32,7 @@ struct comparison {
     uint32_t group, generation;
     uint64_t replica, index;
     struct machine_arc arc;
-    struct disk_view *view; /* NULL: the state is being made durable */
+    struct disk_view *view; /* NULL while the state is being made durable. */
     struct machine_cursor cursor;
     struct digest sum;
     struct timer pause;
@@ -43,7 +42,7 @@ static struct comparison *comparison_of(struct disk_op *op) {
     return CONTAINER(op, struct comparison, op);
 }
 
-/* ---- one replica ------------------------------------------------------------------------------------------------- */
+/* ---- computing a replica's digest -------------------------------------------------------------------------------- */
 
 static void keep(struct groups *g, uint32_t group, uint64_t replica, uint64_t index, int status,
                  const struct digest *sum) {
@@ -111,7 +110,7 @@ static void pause_fire(struct timer *t) {
     disk_view_read(c->view, &c->op);
 }
 
-/* Nothing of the group has been applied since: the view shows the state at the index. */
+/* Applying was paused during the sync, so a view opened now shows the state at c->index. */
 static void durable_done(struct disk_op *op, int status) {
     struct comparison *c = comparison_of(op);
     struct groups *g = c->groups;
@@ -193,7 +192,8 @@ void serve_replica_digest(struct groups *g, struct peers_call *call, const struc
     }
 }
 
-/* Only the leader may say so, which all others follow anyhow: what it costs is a snapshot of its state. */
+/* Rebuilds a replica that the leader found to differ. The leader's report needs no confirmation: followers trust it
+ * anyway, and the only cost is a snapshot of its state. */
 void serve_replica_differs(struct groups *g, struct peers_call *call, const struct replica_request *req) {
     struct replica *r = req->group < g->count ? g->replicas[req->group] : NULL;
     const struct compared *c = find(g, req->group, req->replica, req->index);
@@ -259,7 +259,7 @@ static uint32_t count_alike(const struct poll *p, const struct digest *d) {
     return count;
 }
 
-/* The digest that stands; NULL: not to be decided now. *ret_sure: by a majority. */
+/* Returns the digest to treat as correct, or NULL if that cannot be decided. *ret_sure is set if a majority has it. */
 static const struct digest *decide(const struct replica *r, const struct poll *p, bool *ret_sure) {
     const struct digest *own = NULL;
     uint32_t spoke = 0;
@@ -308,7 +308,7 @@ static void judge(struct replica *r, struct poll *p) {
     }
 }
 
-/* True: it goes on. */
+/* Advances the comparison. Returns true if it is still running. */
 static bool poll_step(struct groups *g) {
     struct poll *p = &g->poll;
     struct replica *r = g->replicas[p->group];
@@ -335,7 +335,7 @@ static bool poll_step(struct groups *g) {
     return false;
 }
 
-/* Who is not heard, or lacks its state, is left out of this one. */
+/* Starts collecting digests. A replica that is unreachable or corrupt supplies none, but counts in the group's size. */
 static void poll_begin(struct replica *r, uint64_t index, uint64_t term) {
     struct groups *g = r->groups;
     struct poll *p = &g->poll;
@@ -371,7 +371,7 @@ static bool begin(struct replica *r) {
     return true;
 }
 
-/* The next one in turn. */
+/* Starts comparing the next eligible group, in round-robin order. */
 static void begin_next(struct groups *g) {
     for (uint32_t i = 0; i < g->count; i++) {
         uint32_t group = g->compare_group++ % g->count;
@@ -382,8 +382,8 @@ static void begin_next(struct groups *g) {
     }
 }
 
-/* From one group to the next, so that all that are led here have their turn in time. Who leads none may soon lead all:
- * at a start nobody leads yet. */
+/* Returns the interval between groups that covers all locally led groups within compare_ms. A node that leads none, as
+ * at startup, may soon lead all of them. */
 static uint64_t pace_ms(const struct groups *g) {
     uint64_t led = 0;
     for (uint32_t i = 0; i < g->count; i++) {
@@ -405,8 +405,8 @@ void compare_fire(struct timer *t) {
     timer_start(g->params.timers, &g->compare, goes_on && now + POLL_MS < next ? now + POLL_MS : next);
 }
 
-/* Nodes that start together need not compare together; and one that starts often does not begin with the same groups
- * each time. */
+/* Starts at a random time and group. Nodes that start together then do not compare together, and a node that restarts
+ * often does not always check the same groups. */
 void compare_start(struct groups *g) {
     if (g->params.tuning.compare_ms == 0) {
         return;

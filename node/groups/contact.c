@@ -1,5 +1,5 @@
-/* How long ago a replica was last in contact with its group: the age of what is read from it without asking anybody.
- * It goes by nodes, because their pings stand for the heartbeats of a quiesced group. */
+/* Computes the time since a replica's last contact with its group, which is reported as the age of a stale read. It
+ * uses the contact between nodes, because their pings replace the heartbeats of an idle group. */
 #include "node/groups/internal.h"
 
 static uint64_t silent_ms(const struct groups *g, uint32_t node) {

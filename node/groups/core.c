@@ -1,4 +1,4 @@
-/* What every file of this folder may ask of the groups. */
+/* Accessors for group names, arcs, members and the placement, which all files of this folder use. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -48,7 +48,7 @@ uint32_t groups_other_members(const struct groups *g) {
 bool groups_places(const struct groups *g, uint32_t group, uint32_t node) {
     const uint32_t *nodes = NULL;
     unsigned count = groups_placed(g, group, &nodes);
-    bool places = g->placement == NULL; /* nothing is known yet */
+    bool places = g->placement == NULL; /* Without a placement, any node may serve the group. */
     for (unsigned i = 0; i < count; i++) {
         places = places || nodes[i] == node;
     }

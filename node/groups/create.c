@@ -1,5 +1,6 @@
-/* Replicas that are made where nothing is: all of a new swarm, and those of which a swarm lost every copy. Each group
- * begins as if a snapshot at index 1 held its first configuration: this node alone. */
+/* Creates replicas directly on disk: for all groups of a new swarm, and for groups that are rescued or have lost every
+ * replica. A new group starts as if a snapshot at index 1 held its first configuration, with this node as the only
+ * voter. */
 #include "node/groups/internal.h"
 #include "node/groups/stopped.h"
 
@@ -42,7 +43,7 @@ int groups_create_logs(struct txn *t, unsigned bits, uint32_t self) {
     return rc;
 }
 
-/* What an earlier replica left is not of the last that there was. */
+/* Rows that an earlier replica left are wiped, because they are not the group's latest state. */
 int groups_replace_state(struct txn *t, unsigned bits, uint32_t self, const struct groups_row *rows) {
     int rc = 0;
     for (uint32_t group = 0; group <= 1u << bits && !rc; group++) {

@@ -1,3 +1,4 @@
+/* Schedules the walks of a leader's background task; see duty.h. */
 #include "node/groups/duty.h"
 
 #include <stdlib.h>
@@ -5,29 +6,30 @@
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
-#define DUTY_TIMEOUT_MS 20000 /* of one command */
+#define DUTY_TIMEOUT_MS 20000 /* Timeout of one command. */
 
-/*   WAITING ──time──▶ QUEUED ──▶ READING ──▶ WORKING ──▶ WAITING, or gone: nothing is left, or another one leads */
+/* WAITING ──timer──▶ QUEUED ──▶ READING ──▶ WORKING ──▶ WAITING. A walk is freed when no work is left, or when another
+ * node leads the group. */
 enum walk_state { WALK_WAITING, WALK_QUEUED, WALK_READING, WALK_WORKING };
 
-/* One group. */
+/* The walk of one group. */
 struct duty_walk {
-    struct duty_page page; /* the first member */
+    struct duty_page page; /* Must be the first member. */
     struct duty *duty;
     UT_hash_handle hh;
-    TAILQ_ENTRY(duty_walk) link; /* unless WAITING */
-    struct timer timer;          /* while WAITING */
+    TAILQ_ENTRY(duty_walk) link; /* In duty.line, unless WAITING. */
+    struct timer timer;          /* Runs while WAITING. */
     enum walk_state state;
-    bool more;   /* pages follow the last one */
-    bool again;  /* it became due since the first one */
-    bool failed; /* something, since then */
+    bool more;   /* More pages follow. */
+    bool again;  /* The group became due again since the first page. */
+    bool failed; /* Something failed since the first page. */
 };
 
 struct duty {
     struct duty_params params;
-    struct duty_walk *walks;      /* by group */
-    TAILQ_HEAD(, duty_walk) line; /* those at work, then those QUEUED */
-    uint32_t page_count;          /* READING or WORKING */
+    struct duty_walk *walks;      /* Hashed by group. */
+    TAILQ_HEAD(, duty_walk) line; /* The running walks, followed by the QUEUED ones. */
+    uint32_t page_count;          /* Number of walks that are READING or WORKING. */
     uint32_t command_count;
 };
 
@@ -155,8 +157,8 @@ static void page_read(void *ctx, int status, const struct raft_config *config, c
     duty_work(w->duty);
 }
 
-/* From the own tables: what they do not show yet makes the group due when it is applied, and what they show although it
- * is done is done again. */
+/* Reads from the local tables, which may lag. A row that they do not show yet makes the group due when it is applied. A
+ * row that is already obsolete only causes an idempotent command to be repeated. */
 static void read_page(struct duty_walk *w) {
     struct duty *d = w->duty;
     struct query q = {.from_start = !w->more};
@@ -223,7 +225,7 @@ static void duty_work(struct duty *d) {
     }
 }
 
-/* ---- from outside ----------------------------------------------------------------------------------------------- */
+/* ---- public functions -------------------------------------------------------------------------------------------- */
 
 bool duty_busy(const struct duty *d) {
     return d->command_count > 0;
@@ -240,7 +242,7 @@ void duty_due(struct duty *d, uint32_t group) {
         return;
     }
     w = calloc(1, sizeof(*w));
-    CHECK(w); /* one for each group at most */
+    CHECK(w); /* There is at most one walk per group. */
     w->page.group = group;
     w->duty = d;
     w->timer.fire = walk_fire;

@@ -1,10 +1,11 @@
-/* A duty: what the leader of a group does for it of its own accord, in the background. What there is to do stands in
- * rows of the group's state, so a new leader finds it there. Every command is idempotent, so that leader may repeat
- * what another began. A duty gives the commands; here is when, how many at once, and what follows a failure.
+/* A duty is a background task that a group's leader runs. Its work is normally recorded in rows of the group's state,
+ * so a new leader finds it there. All its commands must be idempotent, because a new leader may repeat them. The duty's
+ * callbacks supply the commands; this module schedules them, limits their concurrency and retries.
  *
- *   due ──▶ page of rows ──▶ items ──their commands, one after the other──▶ next page ... ──▶ last page
+ *   due ──▶ read a page of rows ──▶ items ──▶ each item's commands ──▶ next page ... ──▶ last page
  *
- * What failed does not hold up the rest: the rows are walked through again after a pause. */
+ * One pass over a group's rows is a walk. A failed item does not delay the others; the walk is repeated after a
+ * pause. */
 #ifndef SHOAL_DUTY_H
 #define SHOAL_DUTY_H
 
@@ -15,21 +16,21 @@
 struct duty;
 struct duty_page;
 
-/* Something to be done: the first member of a struct on the heap, which is freed here. */
+/* One unit of work. It must be the first member of a heap-allocated struct, which this module frees. */
 struct duty_item {
     TAILQ_ENTRY(duty_item) link;
     const struct duty_page *page;
-    uint32_t waiting; /* answers to its commands */
+    uint32_t waiting; /* Number of outstanding responses. */
     bool failed;
 };
 TAILQ_HEAD(duty_items, duty_item);
 
-/* Where the walk through the rows of a group is. */
+/* The position of a walk in a group's rows. */
 struct duty_page {
     uint32_t group;
     struct page_reader rows;
     struct duty_items items;
-    /* Of the row read last, as far as is needed to go on from there. The position is 0 when a walk begins. */
+    /* The key of the last row read, in the fields that the duty needs to resume. `position` is 0 when a walk begins. */
     uint64_t position;
     struct digest digest;
     struct version version;
@@ -40,40 +41,41 @@ struct duty_page {
 
 struct duty_params {
     struct groups *groups;
-    uint32_t pages_max;    /* of different groups, at once */
-    uint32_t commands_max; /* unanswered, of all groups together */
-    uint64_t pause_ms;     /* between pages of a group */
-    uint64_t retry_ms;     /* from a walk in which something failed to the next */
-    uint64_t every_ms;     /* from when a group is due to its walk, and on to the next; 0: one walk, at once, */
-    uint64_t delay_ms;     /* or after this */
-    /* Called before each walk; false skips that walk. NULL: none is skipped. */
+    uint32_t pages_max;    /* Number of groups whose pages are processed at once. */
+    uint32_t commands_max; /* Limit on outstanding commands, over all groups. */
+    uint64_t pause_ms;     /* Pause between the pages of a group. */
+    uint64_t retry_ms;     /* Pause after a walk in which something failed. */
+    uint64_t every_ms;     /* Delay before the first walk, and between walks; 0 walks only when the group is due. */
+    uint64_t delay_ms;     /* Delay between a group becoming due and its walk, in addition to every_ms. */
+    /* Called before each walk; returning false skips that walk. May be NULL. */
     bool (*wanted)(void *ctx, uint32_t group);
-    /* The query for a page of rows; its from_start is set already. NULL: the rows are in memory, and a page ends with
-     * the first of them that something is to be done about. */
+    /* Builds the query for the next page; from_start is already set. NULL means that the rows are in memory, and a page
+     * then ends at the first row that yields an item. */
     void (*ask)(void *ctx, const struct duty_page *p, struct query *out);
-    /* Reads one row and notes where it was. If there is something to do, that is put at the end of the items, or goes
-     * with one of them. ERR_NOT_FOUND: there was none left. */
+    /* Reads one row and records its key in `p`. If the row needs work, appends an item to p->items or extends an
+     * existing item. Returns ERR_NOT_FOUND if no row is left. */
     int (*row)(void *ctx, struct duty_page *p);
-    /* The next command of an item. False: none, or none before it has been answered. *group: the item's own; another
-     * one's, if the command goes there. NULL if `row` adds no items. */
+    /* Builds an item's next command. Returns false if there is none, or none until a response arrives. *group is preset
+     * to the item's group, and may be changed to send the command elsewhere. May be NULL if `row` adds no items. */
     bool (*next)(void *ctx, struct duty_item *i, struct command *out, uint32_t *group);
-    /* A command was carried out. May be NULL. */
+    /* Called when a command succeeds. May be NULL. */
     void (*answered)(void *ctx, struct duty_item *i, const struct command_result *result);
-    /* The item is about to be freed: so is what hangs on it. May be NULL. */
+    /* Releases an item's resources before the item is freed. May be NULL. */
     void (*over)(struct duty_item *i);
     void *ctx;
 };
 
-int duty_new(const struct duty_params *params, struct duty **ret_duty); /* ERR_NOMEM */
-void duty_free(struct duty *d);                                         /* before the groups; NULL is fine */
-/* From inside `next`, which then gives no command: the item waits for an answer that is not a command's, and that
- * counts as one. */
+int duty_new(const struct duty_params *params, struct duty **ret_duty); /* Returns 0 or ERR_NOMEM. */
+void duty_free(struct duty *d);                                         /* Call before groups_free. Accepts NULL. */
+/* Makes the item wait for an event other than a command's response; the wait counts against commands_max. Call it from
+ * `next`, which then returns no command. */
 void duty_wait(struct duty_item *i);
-void duty_answer(struct duty_item *i); /* it has come */
-/* There may be something to do for the group. Nothing happens if it is not led here, nor from inside this call. */
+void duty_answer(struct duty_item *i); /* Ends that wait. */
+/* Schedules a walk, because the group may have work. Does nothing if another node leads the group. No callback runs
+ * from inside this call. */
 void duty_due(struct duty *d, uint32_t group);
-/* The next walk of the group, if it has one, begins without its pause. GROUPS_ROOT: of every group. */
+/* Starts the group's scheduled walk, if any, after only delay_ms. GROUPS_ROOT means all groups. */
 void duty_hurry(struct duty *d, uint32_t group);
-bool duty_busy(const struct duty *d); /* some command is not answered yet */
+bool duty_busy(const struct duty *d); /* Whether any response is outstanding. */
 
 #endif

@@ -1,3 +1,4 @@
+/* Finds the local stores that are full; see full_stores.h. */
 #include "node/groups/full_stores.h"
 
 #include <stdio.h>

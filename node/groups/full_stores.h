@@ -7,9 +7,9 @@
 #include "node/port/disk.h"
 
 struct full_stores {
-    char names[sizeof("log/, meta/ and chunks/")]; /* empty: no store is full */
-    bool waits;                                    /* a write that was accepted waits for free space */
-    bool blocks_removals;                          /* so only deleting other programs' files can help */
+    char names[sizeof("log/, meta/ and chunks/")]; /* Empty if no store is full. */
+    bool waits;                                    /* An accepted write is waiting for free space. */
+    bool blocks_removals; /* Removals fail too, so only deleting other programs' files can help. */
 };
 
 struct full_stores full_stores_of(const struct disk *d);

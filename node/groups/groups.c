@@ -1,4 +1,4 @@
-/* All the groups of a node: creation, loading, and the way of messages to their replicas. */
+/* Creates and frees struct groups, dispatches peers' messages to the replicas, and reports the groups' health. */
 #include <stdlib.h>
 
 #include "node/base/container.h"
@@ -138,7 +138,7 @@ void groups_begin_alone(struct groups *g, const struct command *rescue) {
     g->rescue = *rescue;
 }
 
-/* ---- the goal ---------------------------------------------------------------------------------------------------- */
+/* ---- placement --------------------------------------------------------------------------------------------------- */
 
 void groups_set_placement(struct groups *g, const struct members *m, const struct placement *p) {
     g->members = m;
@@ -157,9 +157,9 @@ void groups_set_placement(struct groups *g, const struct members *m, const struc
 
 /* ---- messages --------------------------------------------------------------------------------------------------- */
 
-/* How many of the entries this node takes: what it does not comes again, like what is lost. A new leader's first entry
- * is no more than what its election wrote already, and without it a swarm with full disks could not be read once it was
- * restarted. */
+/* Returns how many entries of an append to accept. The leader resends the rest, as it would after a loss. A full disk
+ * still accepts a new leader's no-op entry, which is no larger than the election's own write. Without it, a swarm with
+ * full disks could not serve reads after a restart. */
 static uint32_t entries_taken(struct replica *r, const struct raft_message *m) {
     uint32_t count = 0;
     if (replica_backpressured(r)) {
@@ -191,10 +191,10 @@ static void one_message(struct groups *g, uint32_t from, uint32_t group, struct 
     struct raft_message taken = *m;
     taken.from_node = from;
     if (m->kind == RAFT_APPEND) {
-        taken.entry_count = entries_taken(r, m); /* fewer are what the leader may say at any time */
+        taken.entry_count = entries_taken(r, m); /* This is safe: the leader could have sent fewer. */
     }
     struct raft_event ev = {.kind = RAFT_EV_MESSAGE, .message = &taken};
-    int rc = replica_step(r, &ev); /* ERR_PROTOCOL: dropped */
+    int rc = replica_step(r, &ev); /* ERR_PROTOCOL means that the message was dropped. */
     if (!rc && (m->kind == RAFT_APPEND || m->kind == RAFT_HEARTBEAT) && m->term >= raft_hard(r->raft).term) {
         r->led_ms = clock_now_ms(g->params.clock);
     }
@@ -248,8 +248,9 @@ static int serve(struct groups *g, struct peers_call *call, enum peer_op op, con
 }
 
 void groups_request(struct groups *g, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
-    /* Nothing is begun for whoever has not noted this life: it may know promises that are forgotten here. What is
-     * committed is true even so. */
+    /* Create no replica for a peer that has not confirmed this incarnation, because it may know of votes or
+     * acknowledgements that this node has lost. Even a passive node answers OP_REPLICA_ASK: a committed configuration
+     * stays valid. */
     bool ready = g->running && !g->stopped && (!g->silenced || op == OP_REPLICA_ASK) &&
                  (op != OP_REPLICA_CREATE || peers_noted(g->params.peers, call->from));
     int rc = ready ? serve(g, call, op, body, size) : ERR_BUSY;
@@ -258,7 +259,7 @@ void groups_request(struct groups *g, struct peers_call *call, enum peer_op op, 
     }
 }
 
-/* ---- what others may know --------------------------------------------------------------------------------------- */
+/* ---- accessors and health ---------------------------------------------------------------------------------------- */
 
 uint32_t groups_of(const struct groups *g, uint64_t position) {
     return ring_arc(position, g->bits) + 1;
@@ -312,7 +313,8 @@ uint64_t groups_steps(const struct groups *g) {
     return g->steps;
 }
 
-/* What makes an arc unhealthy without a step of its replica. */
+/* Returns whether none of the conditions holds that make an arc unhealthy without a Raft step: missing chunks, or a
+ * disk problem on any node. */
 static bool is_calm(const struct groups *g) {
     bool calm = !lacking_any(g) && groups_disk_state(g) == DISK_WORKS;
     for (size_t i = 0; calm && g->members && i < members_count(g->members); i++) {
@@ -322,7 +324,7 @@ static bool is_calm(const struct groups *g) {
     return calm;
 }
 
-/* All arcs led here were healthy, and nothing has changed since: they need not be looked at again. */
+/* Returns whether all locally led arcs were healthy at the last check, and nothing has changed since. */
 static bool still_healthy(const struct groups *g) {
     return g->health.calm && g->health.steps == g->steps && is_calm(g);
 }
@@ -394,7 +396,7 @@ void groups_invariant(const struct groups *g) {
         }
     }
     CHECK(led == g->led);
-    CHECK(log_bytes <= g->log_bytes); /* a dead one counts until it is gone */
+    CHECK(log_bytes <= g->log_bytes); /* A dead replica counts until it is freed. */
     CHECK(log_bytes <= g->log_excess + usual);
 }
 

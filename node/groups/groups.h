@@ -1,6 +1,6 @@
-/* All the groups of this node: the replicas it holds, their logs on disk, applying, reading, snapshots, and the
- * reconciliation that moves each group's configuration toward the placement. Group 0 is the root; the group of arc a
- * is a + 1. */
+/* Runs all Raft groups of this node. The module stores the local replicas' logs, applies their entries, serves reads,
+ * transfers snapshots, and moves each group's configuration toward the placement. Group 0 is the root group, and arc a
+ * is served by group a + 1. */
 #ifndef SHOAL_GROUPS_H
 #define SHOAL_GROUPS_H
 
@@ -15,46 +15,47 @@
 #include "node/port/disk.h"
 
 #define GROUPS_ROOT 0
-#define GROUPS_CALLS_MAX 65536 /* own proposals and queries under way */
+#define GROUPS_CALLS_MAX 65536 /* Limit on this node's outstanding proposals and queries. */
 
 struct groups;
 
 struct groups_tuning {
-    struct raft_timing timing; /* of a group that has something to do */
-    uint32_t compact_entries;  /* log length that starts compaction */
-    uint32_t compact_bytes;    /* less where many groups share a small logs_bytes_max */
-    uint32_t log_bytes_max;    /* a follower further behind than this gets a snapshot */
-    uint32_t logs_bytes_max; /* what the logs of all groups may have beyond compact_bytes each: above it followers that
-                              * are behind get snapshots, too */
-    uint32_t moves_max;      /* groups this node may be growing or moving at once */
-    uint32_t snapshots_max;  /* sent at once; fewer than DISK_VIEWS_MAX */
-    uint32_t piece_bytes;    /* of a snapshot, about; at most MACHINE_PIECE_MAX */
-    uint32_t apply_max;      /* entries applied by one operation of the disk */
-    uint64_t compare_ms;     /* within this time the replicas of every group that is led here are compared; 0: never */
+    struct raft_timing timing; /* Raft timeouts of a group that is not idle. */
+    uint32_t compact_entries;  /* Number of retained entries that starts compaction. */
+    uint32_t compact_bytes; /* Log size that starts compaction; lowered if many groups share a small logs_bytes_max. */
+    uint32_t log_bytes_max; /* A follower that is further behind than this gets a snapshot. */
+    /* Limit on the sum of all logs' excess over compact_bytes. Above it, lagging followers also get snapshots. */
+    uint32_t logs_bytes_max;
+    uint32_t moves_max;     /* Number of groups that this node may reconfigure at once. */
+    uint32_t snapshots_max; /* Number of snapshots sent at once; less than DISK_VIEWS_MAX. */
+    uint32_t piece_bytes;   /* Approximate size of a snapshot piece; at most MACHINE_PIECE_MAX. */
+    uint32_t apply_max;     /* Maximum number of entries that one disk operation applies. */
+    uint64_t compare_ms;    /* Period in which a leader compares the replicas of all its groups; 0 disables this. */
 };
 
 struct groups_hooks {
-    /* What a batch of applied entries means for the files. Of entries that may have been applied before a crash, that
-     * they drop a chunk is not told: later ones may need it. */
+    /* Reports the effects of a batch of applied entries. EFFECT_CHUNK_DROPPED is omitted for entries that may have been
+     * applied before a crash, because a later entry may need the chunk. */
     void (*applied)(void *ctx, uint32_t group, const struct machine_effect *effects, size_t count);
-    /* This node's replica of the group was created or its state replaced by a snapshot (audit its chunks), */
+    /* The local replica was loaded, or its state was replaced by a snapshot. Its chunks need an audit. */
     void (*installed)(void *ctx, uint32_t group, uint64_t index);
-    /* or removed with its state. */
+    /* The local replica was removed, with its state. */
     void (*removed)(void *ctx, uint32_t group);
-    /* From inside a step of the replica: nothing may be asked here that leads to another. */
+    /* The local replica gained or lost leadership. This may run inside a Raft step, and must not cause another step. */
     void (*leader)(void *ctx, uint32_t group, bool leading);
-    /* The group, which is led here, cannot shrink until its chunks are decoded. Called like `leader`; may be NULL. */
+    /* A locally led group cannot shrink until its chunks are decoded. Must not cause a Raft step. May be NULL. */
     void (*must_decode)(void *ctx, uint32_t group);
-    /* Does the replica lack no chunk that was referenced at `index`? */
+    /* Returns whether the local replica has every chunk that was referenced at `index`. */
     bool (*complete)(void *ctx, uint32_t group, uint64_t index);
-    /* Does the replica lack chunks that somebody has, or may have been promised? GROUPS_ROOT: does any? */
+    /* Returns whether the local replica is missing chunks, or has yet to verify that it is not. For GROUPS_ROOT,
+     * returns whether any local replica is missing chunks. */
     bool (*lacking)(void *ctx, uint32_t group);
-    /* Leases are renewed with whoever leads their group. ERR_BUSY: not yet, so it is asked again. */
+    /* Passes lease renewals to the group's leader. ERR_BUSY makes the sender retry. */
     int (*renewed)(void *ctx, uint32_t group, struct space_bytes leases);
-    /* Root state changed here: re-read by groups_query_local(QUERY_ROOT). */
+    /* The local root state changed; read it with groups_query_local(QUERY_ROOT). */
     void (*root_changed)(void *ctx);
     void (*failed)(void *ctx, int status, const char *what);
-    /* The others say that this replica votes, and this node knows nothing of it: it is buried. */
+    /* Other nodes list this replica as a voter, but this node has no record of it. The id has been tombstoned. */
     void (*retired)(void *ctx, uint32_t group, uint64_t replica);
     void *ctx;
 };
@@ -66,7 +67,7 @@ struct groups_params {
     struct disk *disk;
     struct peers *peers;
     struct log *log;
-    struct damage *damage; /* what is found and mended is counted there */
+    struct damage *damage; /* Counts detected and repaired corruption. */
     struct metrics *metrics;
     struct groups_tuning tuning;
     struct groups_hooks hooks;
@@ -75,51 +76,54 @@ struct groups_params {
 int groups_new(const struct groups_params *params, struct groups **ret_groups);
 void groups_free(struct groups *g);
 
-/* Write the first replica of every group of a new swarm, inside the transactions of the caller's operations: its state
- * into DISK_META; when that is durable, its terms and configurations into DISK_LOG. */
+/* Create the first replica of every group of a new swarm, in the caller's transactions. Write the state to DISK_META
+ * first. Once that is durable, write the terms and configurations to DISK_LOG. */
 int groups_create_state(struct txn *t, unsigned bits, uint32_t self);
 int groups_create_logs(struct txn *t, unsigned bits, uint32_t self);
-/* Loads every replica from disk and begins; `started` is called once. */
+/* Loads all replicas from disk and starts them. Calls `started` once. */
 void groups_start(struct groups *g, unsigned bits, uint32_t self, void (*started)(void *ctx, int status), void *ctx);
 void groups_stop(struct groups *g);
-/* Before groups_start: all others are lost for good, and this node goes on without them. Every replica here that had
- * others beside it is its group from then on; the root group carries out the command, a COMMAND_ROOT_RESCUE. All of
- * that is in the log writer's queue when `started` is called. */
+/* Makes this node continue alone, because all other nodes are permanently lost. Call it before groups_start. Each local
+ * replica becomes the only member of its group, and the root group applies `rescue`, a COMMAND_ROOT_RESCUE. These
+ * changes are in the log writer's queue when `started` is called. */
 void groups_begin_alone(struct groups *g, const struct command *rescue);
-/* How many of this node's transactions have promised something to others, in all its lives, as its journal says. */
+/* Reads the record number: the count of this node's log transactions over all its incarnations. Peers remember this
+ * number, and so detect that the node has lost votes or acknowledgements (I9). */
 int groups_promises(struct txn *t, uint64_t *ret_count);
-/* Once started: terms, votes or entries that the journal held are not what was written, so promises may be lost. */
+/* Returns whether loading found terms, votes or entries corrupt or missing. Valid once the groups have started. */
 bool groups_forgot(const struct groups *g);
-/* Others heard of more than there are here: the count goes on from there, in memory and, by put, in the journal. Else
- * they would miss the same promises at every later start. */
+/* Raise the record number to the higher `count` that peers remember: groups_promised in memory, and groups_promises_put
+ * on disk. Otherwise peers would detect the same loss at every later start. */
 void groups_promised(struct groups *g, uint64_t count);
 int groups_promises_put(struct txn *t, uint64_t count);
-/* Before groups_start: this directory is a copy, and what it was copied from may run, too (silence.c). */
+/* Declares that the data directory is a copy whose original may still run (silence.c). Call it before groups_start. */
 void groups_begin_copy(struct groups *g);
-/* An operator has vouched that the original will never run again. */
+/* Ends that state: an operator has confirmed that the original will never run again. */
 void groups_end_copy(struct groups *g);
-/* Some peer has noted this node's life (peers_noted), or none has any more. */
+/* Call when the set of peers that have confirmed this node's incarnation changes (peers_noted). */
 void groups_noted(struct groups *g);
-/* Nothing is served, said or heard by any replica until it is lifted: this node has forgotten promises, or another runs
- * with its identity. */
+/* While `silenced` is set, all replicas are passive: they serve no requests and exchange no Raft messages. It is set
+ * when this node has lost votes or acknowledgements, or a clone runs with its identity. */
 void groups_silence(struct groups *g, bool silenced);
-/* Every replica whose group has other voters is removed, its id buried and its state wiped: others have what was
- * committed, and make it anew here under another id. Returns how many; *ret_kept: how many were not, because nobody
- * else has what they hold. The tombstones are in the log writer's queue when it returns. */
+/* Removes every replica whose group has other voters: tombstones its id and wipes its state. The other voters hold the
+ * committed data, and recreate the replica under a new id. Returns the number removed; *ret_kept is the number kept
+ * because they are their group's only voter. The tombstones are in the log writer's queue on return. */
 uint32_t groups_retire(struct groups *g, uint32_t *ret_kept);
-/* Whether the others do without these replicas. `epoch`: of the newest member table that was known here; `waited`:
- * everybody who is there has been heard by now; `gone`: whoever is not need not be waited for. */
+/* Returns whether every group can continue without its local replica, so that groups_retire is safe. `epoch` is that of
+ * the newest member table that this node has known. `waited` means that every running peer has had time to connect, and
+ * `gone` that unreachable peers need no longer be awaited. */
 bool groups_dispensable(const struct groups *g, uint64_t epoch, bool waited, bool gone);
-/* Some peer has noted another life of this node: those replicas are silent again that need it. */
+/* Call when a peer has confirmed another incarnation of this node. Replicas that needed its confirmation become
+ * passive. */
 void groups_doubted(struct groups *g);
-/* How many replicas must not speak yet, how many there are, and how many vote alone. */
+/* Returns the number of passive replicas. *ret_all counts all replicas, and *ret_alone those that are sole voters. */
 uint32_t groups_silent(const struct groups *g, uint32_t *ret_all, uint32_t *ret_alone);
-/* How many arcs have no quorum without a replica here that must not speak yet. An idle leader does not notice that. */
+/* Counts the arcs that have no quorum because the local replica is passive. An idle leader does not notice this. */
 uint32_t groups_blocked(const struct groups *g);
-/* The goal changed. Both stay the caller's and are valid until the next call. */
+/* Sets the member table and the placement. The caller owns both, and keeps them valid until the next call. */
 void groups_set_placement(struct groups *g, const struct members *m, const struct placement *p);
 
-/* Peers' messages. */
+/* Handlers for messages and events from peers. */
 void groups_raft(struct groups *g, uint32_t from, const uint8_t *frame, size_t size);
 void groups_routes(struct groups *g, uint32_t from, const uint8_t *frame, size_t size);
 void groups_request(struct groups *g, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size);
@@ -129,115 +133,121 @@ void groups_peer_opened(struct groups *g, uint32_t node);
 void groups_peer_lost(struct groups *g, uint32_t node);
 void groups_peer_alive(struct groups *g, uint32_t node);
 void groups_peer_suspected(struct groups *g, uint32_t node, uint64_t heard_ms);
-/* Tells the peers whom this node has to hear, if that may have changed. */
+/* Updates the set of nodes with which node/peers must stay connected, if it may have changed. */
 void groups_tell_needs(struct groups *g);
-/* Something was given to the disk of the logs, or of the state, and nothing comes back: this node must not be taken for
- * alive. Raft messages are not sent meanwhile. */
+/* Returns whether the log or state store is lost, or has stopped completing operations. The node must then appear
+ * unreachable, and sends no Raft messages. */
 bool groups_disk_stuck(const struct groups *g);
 enum disk_state groups_disk_state(const struct groups *g);
-/* This node will not take many more chunks, or several others say that they take none. */
+/* Returns whether local free space is low, or several peers report a full disk. */
 bool groups_room_scarce(const struct groups *g);
 
-/* status: 0 (answered: the machine's own status is inside result), ERR_UNAVAILABLE at the deadline, ERR_BUSY,
- * ERR_NO_SPACE (a command that adds something, and the leader's disk is full). config:
- * in force where the command was applied; NULL for queries. Exactly once, never from inside the call, not after
- * groups_free. */
+/* Completes a proposal or query. It is called exactly once, never from inside the call, and never after groups_free.
+ *
+ * `status` is 0 if there is a response, in which case `result` holds the state machine's own status. Otherwise it is an
+ * error such as ERR_UNAVAILABLE (the deadline passed), ERR_BUSY or ERR_NO_SPACE (the leader's disk is too full for the
+ * command). `config` is the configuration in which the command was applied, and NULL for a query. */
 typedef void groups_cb(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size);
-/* What became of a command. status: 0, or why there is no answer, or why it was refused. Only a refusal is also in
- * result->status; without an answer, result is all zeros. config: as above. */
+/* Completes a command. `status` is 0, the reason why there is no response, or the state machine's refusal. Only a
+ * refusal is also in result->status; without a response, *result is all zeros. `config` is as for groups_cb. */
 typedef void groups_command_cb(void *ctx, int status, const struct raft_config *config,
                                const struct command_result *result);
-/* Replicates a command through the leader of the group, wherever it is, trying again until the deadline: it must be
- * idempotent or carry (client, seq). What it points to is copied. */
+/* Replicates a command through the group's leader, and retries until the timeout. The command must therefore be
+ * idempotent or carry (client, seq). Its data is copied. */
 void groups_command(struct groups *g, uint32_t group, const struct command *c, uint64_t timeout_ms,
                     groups_command_cb *cb, void *ctx);
-/* The same for whatever bytes, and the bytes of the answer. */
+/* Like groups_command, but takes an encoded command and returns the encoded result. */
 void groups_propose(struct groups *g, uint32_t group, const struct buf *command, uint64_t timeout_ms, groups_cb *cb,
                     void *ctx);
-/* Linearizable: answered by the leader after a read index round. */
+/* Runs a linearizable query on the group's leader, which first obtains a read index. */
 void groups_query(struct groups *g, uint32_t group, const struct query *query, uint64_t timeout_ms, groups_cb *cb,
                   void *ctx);
-/* From this node's own tables as they stand (everything already given to hooks.applied, durable or not); an arc that is
- * not served here is empty. */
+/* Runs a query on the local tables. It sees every entry already reported to hooks.applied, durable or not. An arc
+ * without a local replica appears empty. */
 void groups_query_local(struct groups *g, uint32_t group, const struct query *query, groups_cb *cb, void *ctx);
 
-/* For exactly-once commands: fills client, seq, ack_below of c. finish when its answer came or it was given up. */
+/* Sets client, seq and ack_below of `c` for exactly-once execution. Call groups_sequence_done when the command has
+ * completed or is abandoned. */
 void groups_sequence(struct groups *g, struct command *c);
 void groups_sequence_done(struct groups *g, uint64_t seq);
 
-/* What time it is in a group that is led here, as its next command will be stamped. */
+/* Returns the stamp that the next command of a locally led group would get (stamps.c). */
 uint64_t groups_stamp_ms(const struct groups *g, uint32_t group);
-/* Whether the group's last command came here since this node's start: else nobody here knows how long ago that was. */
+/* Returns whether the group's last command arrived since this node started. If not, its age is unknown here. */
 bool groups_is_timed(const struct groups *g, uint32_t group);
 
-/* How long ago the replica here last heard from its leader's node; if it leads or knows no leader, from a majority.
- * UINT64_MAX: not since this node's start. */
+/* Returns the time since the last contact with the leader's node, or with a majority if the local replica leads or
+ * knows no leader. Returns UINT64_MAX if there was no such contact since this node started. */
 uint64_t groups_contact_age_ms(const struct groups *g, uint32_t group);
 
 /* Whether the swarm's active protocol version includes the feature. Once true, it stays true. */
 bool groups_has_feature(const struct groups *g, enum feature feature);
 
-uint32_t groups_of(const struct groups *g, uint64_t position); /* the group that serves a position */
+uint32_t groups_of(const struct groups *g, uint64_t position); /* The group that serves a ring position. */
 uint32_t groups_count(const struct groups *g);
 unsigned groups_bits(const struct groups *g);
-uint32_t groups_self(const struct groups *g); /* this node's number */
+uint32_t groups_self(const struct groups *g); /* This node's number. */
 const struct route *groups_route(const struct groups *g, uint32_t group);
-uint32_t groups_known_leader(const struct groups *g, uint32_t group); /* its node; 0: none is known here */
-/* Where the placement wants the group: for who has not heard of its configuration. *ret_nodes lies in the placement. */
+uint32_t groups_known_leader(const struct groups *g, uint32_t group); /* The leader's node, or 0 if unknown. */
+/* Returns the nodes to which the placement assigns the group, for callers that do not know its configuration.
+ * *ret_nodes points into the placement. */
 unsigned groups_placed(const struct groups *g, uint32_t group, const uint32_t **ret_nodes);
 void groups_arc(const struct groups *g, uint32_t group, struct machine_arc *out);
 
 struct groups_info {
     bool here, leading;
     uint64_t replica, term, applied, commit;
-    uint64_t saved; /* applied, and durably so */
-    bool
-        recovered; /* has applied everything that was in its log at the start: what it applied before a crash, it has */
-    enum raft_lack lack;       /* of the state: it is to be rebuilt from another node's */
-    struct raft_config config; /* effective; count 0 when not here */
+    uint64_t saved; /* Highest index that is applied and durable. */
+    /* The state is intact and includes every entry that was in the log at startup, and so all that was applied before a
+     * crash. */
+    bool recovered;
+    enum raft_lack lack;       /* Unless RAFT_WHOLE, the state must be rebuilt from another node. */
+    struct raft_config config; /* The effective configuration; count is 0 without a local replica. */
     struct raft_config committed;
 };
-/* A row of the group's state was read, by somebody else than the groups, and is not what was written. */
+/* Reports that a caller outside this folder found a corrupt row in the group's state. */
 void groups_damaged(struct groups *g, uint32_t group, const char *when);
 void groups_info(const struct groups *g, uint32_t group, struct groups_info *out);
-/* A cheaper look, for who asks after every event. */
+/* A cheaper alternative to groups_info, for callers that poll after every event. */
 struct groups_glance {
-    const struct raft *raft; /* borrowed until the next event; NULL: no replica is here, and the rest is 0 */
+    /* Valid until the next event. NULL without a local replica; the other fields are then 0. */
+    const struct raft *raft;
     uint64_t replica;
-    uint64_t steps;    /* taken since the node's start */
-    uint64_t led_term; /* the highest term in which it led since then */
+    uint64_t steps;    /* Raft steps since the node started. */
+    uint64_t led_term; /* Highest term in which the replica has led since then. */
 };
 void groups_glance(const struct groups *g, uint32_t group, struct groups_glance *out);
-uint64_t groups_steps(const struct groups *g); /* of all replicas, also of those that are gone */
-/* Over the arcs led here. One is healthy when every node that should keep it does, lacks none of its chunks, and could
- * keep more. */
+uint64_t groups_steps(const struct groups *g); /* Steps of all replicas, including removed ones. */
+/* Counts the locally led arcs. An arc is healthy if every node of its placement holds a current replica, is missing no
+ * chunks, and can store more. */
 void groups_health(struct groups *g, uint32_t *ret_led, uint32_t *ret_healthy, uint32_t *ret_under);
-/* What is led here and names a member; out->led lies in space. */
+/* Reports the locally led groups whose configuration includes `node`. out->led points into `space`. */
 void groups_census(const struct groups *g, uint32_t node, struct buf *space, struct census *out);
 struct arc_view;
 struct groups_node {
-    bool readable;     /* given: it is heard, and what its disk holds can be read */
-    uint32_t replicas; /* groups that it serves */
+    bool readable;     /* Input: the node is reachable and its disk is readable. */
+    uint32_t replicas; /* Output: the number of groups that the node serves. */
 };
-/* As far as is known here: counts the replicas of nodes[n], which has `size` members, and in copies[k] the arcs that
- * are whole on k readable nodes, or on more if k is `most`. Arcs of which nothing is known are left out. */
+/* Counts each node's replicas in `nodes`, which has `size` elements and is indexed by node number. Counts in copies[k]
+ * the arcs that are complete on k readable nodes; copies[most] includes those with more. The counts come from the local
+ * routes, and omit arcs without a route. */
 void groups_count_copies(const struct groups *g, struct groups_node *nodes, uint32_t size, uint32_t *copies,
                          uint32_t most);
-/* The same for one arc, which is the group with the next higher number. */
+/* Gives the same information for one arc, which is group arc + 1. */
 void groups_view_arc(const struct groups *g, uint32_t arc, const struct groups_node *nodes, uint32_t size,
                      struct arc_view *out);
-/* How many arcs are led here. */
+/* Returns the number of locally led arcs. */
 uint32_t groups_leading(const struct groups *g);
-/* This node is about to end: what it leads goes to others. Returns how many groups somebody else could lead and does
- * not yet; to be called until that is 0. */
+/* Transfers all leaderships before a shutdown. Returns the number of groups that this node still leads although another
+ * node could. Call it until it returns 0. */
 uint32_t groups_hand_over(struct groups *g);
-/* The budget of this node's repairs; it is the groups'. */
+/* Returns the node's repair budget, which the groups own. */
 struct pace *groups_pace(struct groups *g);
-/* The gauges of the metrics that are the groups', and what is counted here anyway. */
+/* Copies this module's gauges and counters into the metrics. */
 void groups_measure(struct groups *g);
-/* Raft messages sent since the start: groups with nothing to do send none. */
+/* Returns the number of Raft messages sent since startup. Idle groups send none. */
 uint64_t groups_messages(const struct groups *g);
-/* Groups of which the replicas were compared, led here, since the start. */
+/* Returns the number of replica comparisons that this node has led since startup. */
 uint64_t groups_compared(const struct groups *g);
 void groups_invariant(const struct groups *g);
 

@@ -1,14 +1,14 @@
-/* Whom a replica hears, and how much of it: a member speaks for its own replicas, in groups that it serves, and of
- * terms that elections can have reached.
+/* Validates the sender and term of Raft messages and snapshots (I10). A member may send only as its own replica, in a
+ * group that it serves, and with a term that elections can have reached.
  *
- * A replica that no configuration here knows may be a newer one: this log may lag (§6). It is heard when the placement
- * wants its node in the group, which is a pure function of the member table, or when somebody else says that it votes.
- * So no member has a voice in a group that is not its own.
+ * A replica that is in no local configuration may be new, because the local log may lag (Raft §6). Its messages are
+ * accepted if the placement, a pure function of the member table, assigns the group to its node, or if another node
+ * confirms its membership. A member thus cannot take part in a group that it does not serve.
  *
- * A term comes from elections, each won by a pre-vote of a quorum that lost its leader. TERM_STEP of them are some
- * three hours without one of election after election; whoever was away for longer hears a term further off, and asks
- * the voters which one they are in. A term that one node made up is believed by nobody, however often it says it: at a
- * hundred thousand frames a second, each TERM_STEP higher, it would take two decades to come to the end of them. */
+ * Each new term needs a pre-vote from a quorum that has lost its leader, so TERM_STEP terms take about three hours of
+ * continuous elections. A replica that sees a larger jump first queries the other voters for their terms. A single node
+ * thus cannot make others adopt an arbitrary term. Even at 100,000 frames a second, each TERM_STEP higher, it would
+ * need two decades to exhaust the terms. */
 #include <inttypes.h>
 
 #include "node/groups/internal.h"
@@ -20,7 +20,7 @@ static bool stands_in(const struct raft_config *c, uint32_t node, uint64_t id) {
     return row && row->node == node;
 }
 
-/* Its id is below what was given out, and it is in no configuration: it may not know. */
+/* Returns whether the id was assigned, but is in neither the committed nor the effective configuration. */
 static bool was_removed(const struct replica *r, uint64_t id) {
     return inquiry_proves_removal(raft_config_committed(r->raft), id) && !raft_config_find(raft_config(r->raft), id);
 }
@@ -32,7 +32,7 @@ static bool is_heard(struct replica *r, uint32_t node, uint64_t id) {
         return true;
     }
     if (raft_config_find(now, id) || was_removed(r, id)) {
-        return false; /* another member's, or nobody's any more */
+        return false; /* The id belongs to another node, or was removed. */
     }
     const struct hearsay *h = inquiry_heard(r);
     if (id <= REPLICA_ID_MAX &&
@@ -68,8 +68,8 @@ static bool is_plausible(struct replica *r, uint32_t node, uint64_t term) {
     return false;
 }
 
-/* A leader that is no longer in the configuration hands over with its last message, and by then the others know it as
- * removed. Whoever follows it in that term hears this from it, and nothing else. */
+/* A leader that has left the configuration transfers leadership with its last message, when the followers already know
+ * it as removed. Its followers in that term accept this message from it, and no other. */
 bool hearing_hands_over(const struct replica *r, uint32_t node, const struct raft_message *m) {
     struct raft_status st;
     if (m->kind != RAFT_TIMEOUT_NOW) {

@@ -1,46 +1,51 @@
-/* Nothing irreversible is done on one node's word. What somebody says of a group that would be, if it were wrong, is
- * asked of those who must know: of the voters of the newest configuration in which this replica stands, of the nodes
- * that the placement wants there, and of the voters of whatever configuration these name.
+/* Confirms one node's report about a group before an irreversible action (I10). An inquiry requests the term and
+ * committed configuration from the voters of the last configuration that includes the local replica, from the nodes of
+ * the placement, and from the voters of each configuration in the responses.
  *
- *   asked ──answers──▶ enough of them say it ──▶ believed, and done
- *     ▲                   │ no
- *     └──a moment later───┤
- *                         └ the time is over ──▶ refused, and said in the log
+ *   query the nodes ──▶ enough of them agree? ──yes──▶ confirmed
+ *      ▲                   │ no
+ *      └──after a pause────┤
+ *                          └ deadline ──▶ refused and logged
  *
- * With one member that lies, two nodes that say the same are one honest node at least. So what must be heard is:
- *   that a replica was removed: a majority of the other voters of the last configuration in which it was; or, where
- *     those have left, a majority of a newer one, two at least, whose voters name the very same configuration;
- *   a term far above the own: two of them are in such a term;
- *   that a replica of which no own configuration knows votes here: somebody else's configuration holds it.
- * Where the swarm or the group has fewer others than two, one is all there can be. */
+ * If at most one member lies, two nodes that agree include an honest one. The required evidence is:
+ * - For a removal: a majority of the last configuration that included the replica, not counting the replica itself as a
+ *   confirmation. If those voters have left: a majority of a newer configuration, and at least two nodes, which all
+ *   report that same configuration.
+ * - For a term far above the local one: two nodes that have reached such a term.
+ * - For a replica that is in no local configuration: another node's configuration that includes it.
+ *
+ * One confirmation suffices if the swarm or the group has fewer than two other nodes. */
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
-#define INQUIRY_MS 2500     /* less than who asked for it waits */
-#define INQUIRY_ASK_MS 1000 /* for one answer */
-/* Others hear of a commit within a heartbeat. After that the pauses double: a thousand replicas may ask at once. */
+#define INQUIRY_MS 2500     /* Deadline; shorter than the requester's timeout. */
+#define INQUIRY_ASK_MS 1000 /* Timeout of one request. */
+/* The first pause is short, because followers learn of a commit within a heartbeat. The pauses then double, because a
+ * thousand replicas may be running inquiries at once. */
 #define INQUIRY_AGAIN_MS 100
 #define INQUIRY_NODES_MAX 32
-#define INQUIRY_WORDS 2             /* of different nodes */
-#define TERM_ALONE_MAX (1ull << 61) /* by one word, where there is no second: as much again is left for elections */
+#define INQUIRY_WORDS 2 /* Number of distinct nodes that must agree. */
+/* Highest term accepted from a single node; leaves as many terms again for elections. */
+#define TERM_ALONE_MAX (1ull << 61)
 
 struct inquiry;
 
+/* One queried node, and its response. */
 struct inquired {
     struct inquiry *inquiry;
     uint32_t node;
     bool asking, answered;
-    bool gone;    /* by what it knows the replica was removed */
-    bool holds;   /* by what it knows the replica is in the group */
-    bool votes;   /* in its own configuration */
-    bool vouches; /* for the stranger */
-    bool without; /* has no replica that could know */
+    bool gone;    /* Its configuration shows that the local replica was removed. */
+    bool holds;   /* Its configuration includes the local replica. */
+    bool votes;   /* The node is a voter in its own configuration. */
+    bool vouches; /* Its configuration includes the unknown replica. */
+    bool without; /* The node has no initialized replica of the group. */
     uint64_t request;
     uint64_t term, index;
-    uint32_t voters; /* of its configuration */
+    uint32_t voters; /* Number of voters in its configuration. */
     struct digest config;
 };
 
@@ -48,18 +53,18 @@ struct inquiry {
     LIST_ENTRY(inquiry) link;
     struct replica *replica;
     enum inquiry_about about;
-    struct raft_config known;     /* the newest in which the replica is; count 0: none */
-    uint32_t from;                /* who said it; 0: nobody */
-    uint64_t stranger;            /* replica id, on that node */
-    struct removal_claim removal; /* what INQUIRY_BELONGS is for */
+    struct raft_config known;     /* The newest configuration that includes the replica; count is 0 if none. */
+    uint32_t from;                /* Node that sent the report, or 0. */
+    uint64_t stranger;            /* For INQUIRY_STRANGER: the replica id that `from` claims. */
+    struct removal_claim removal; /* For INQUIRY_BELONGS. */
     uint64_t deadline_ms;
-    uint64_t pause_ms; /* before those who may not have heard yet are asked again */
+    uint64_t pause_ms; /* Pause before the nodes that have not confirmed are queried again. */
     struct timer timer;
     uint32_t count;
     struct inquired nodes[INQUIRY_NODES_MAX];
 };
 
-/* ---- whom to ask ------------------------------------------------------------------------------------------------- */
+/* ---- nodes to query ---------------------------------------------------------------------------------------------- */
 
 static bool votes(const struct raft_replica *row) {
     return (row->flags & RAFT_VOTER) != 0;
@@ -92,7 +97,7 @@ static void add_placed(struct inquiry *q) {
     }
 }
 
-/* Where nobody is known to serve the group. */
+/* Falls back to all members if no node is known to serve the group. */
 static void add_members(struct inquiry *q) {
     const struct members *m = q->replica->groups->members;
     bool nobody = q->count == 0;
@@ -101,7 +106,7 @@ static void add_members(struct inquiry *q) {
     }
 }
 
-/* ---- what is enough ---------------------------------------------------------------------------------------------- */
+/* ---- required evidence ------------------------------------------------------------------------------------------- */
 
 static const struct inquired *find_node(const struct inquiry *q, uint32_t node) {
     for (uint32_t i = 0; i < q->count; i++) {
@@ -120,7 +125,8 @@ static uint32_t other_voters(const struct inquiry *q) {
     return others;
 }
 
-/* A majority of the last configuration in which it was, its own vote not counted: who was removed does not know it. */
+/* Returns whether a majority of the replica's last configuration confirms the removal, or all its other voters if those
+ * are fewer. The replica itself is no witness, because a removed replica does not learn of its removal. */
 static bool said_by_known(const struct inquiry *q) {
     uint32_t others = other_voters(q), all = 0, say = 0;
     for (uint32_t i = 0; i < q->known.count; i++) {
@@ -139,8 +145,8 @@ static uint32_t words_needed(const struct inquiry *q) {
     return others < INQUIRY_WORDS ? others : INQUIRY_WORDS;
 }
 
-/* A majority of some newer configuration, which all of them name alike. Whoever votes alone would have to know of it:
- * then its own log has a committed one without it. */
+/* Returns whether a majority of a newer configuration reports that same configuration, without the replica. A sole
+ * voter must have committed any such change itself, so its own log must also prove the removal. */
 static bool said_by_newer(const struct inquiry *q) {
     uint32_t members = groups_other_members(q->replica->groups);
     const struct raft_config *own = raft_config_committed(q->replica->raft);
@@ -179,7 +185,8 @@ static bool said_anything(const struct inquiry *q) {
     return false;
 }
 
-/* A group of one voter, and nobody else has anything of it: its word is all there is. */
+/* Returns whether `n` is the group's only voter and no other queried node has a replica, so that no second source
+ * exists. */
 static bool alone_there(const struct inquiry *q, const struct inquired *n) {
     bool alone = n->votes && n->voters == 1;
     for (uint32_t i = 0; alone && i < q->count; i++) {
@@ -198,8 +205,8 @@ static bool vouched_for(const struct inquiry *q) {
     return false;
 }
 
-/* A replica that has nothing yet was let go by whoever had all there is; or the single copy has moved on, to where the
- * placement wants it. */
+/* Returns whether such a sole source reports the removal. That suffices if the local replica is blank, or if the
+ * group's single copy has moved to a node of the placement. */
 static bool said_by_all_there_is(const struct inquiry *q) {
     for (uint32_t i = 0; i < q->count; i++) {
         const struct inquired *n = &q->nodes[i];
@@ -211,7 +218,7 @@ static bool said_by_all_there_is(const struct inquiry *q) {
     return false;
 }
 
-/* The highest term that as many as needed have reached; 0: too few answered. */
+/* Returns the highest term that enough nodes have reached, or 0 if too few have responded. */
 static uint64_t term_reached(const struct inquiry *q) {
     uint32_t needed = words_needed(q);
     uint64_t best = 0;
@@ -227,13 +234,13 @@ static uint64_t term_reached(const struct inquiry *q) {
     return needed < INQUIRY_WORDS && best > TERM_ALONE_MAX ? TERM_ALONE_MAX : best;
 }
 
-/* ---- the end ----------------------------------------------------------------------------------------------------- */
+/* ---- conclusion -------------------------------------------------------------------------------------------------- */
 
 bool inquiry_proves_removal(const struct raft_config *c, uint64_t id) {
     return c->count > 0 && id < c->next_id && !raft_config_find(c, id);
 }
 
-/* Answers that are still to come find nobody. */
+/* Frees the inquiry, and cancels its outstanding requests. */
 static void drop(struct inquiry *q) {
     struct groups *g = q->replica->groups;
     LIST_REMOVE(q, link);
@@ -250,7 +257,7 @@ static void drop(struct inquiry *q) {
     free(q);
 }
 
-/* It is over before whoever began it hears of that: the replica may go, too. */
+/* Frees the inquiry before calling back, because the callback may remove the replica. */
 static void conclude(struct inquiry *q, enum inquiry_verdict verdict) {
     struct replica *r = q->replica;
     struct removal_claim removal = q->removal;
@@ -321,7 +328,7 @@ static bool decided(struct inquiry *q) {
     return false;
 }
 
-/* ---- asking ------------------------------------------------------------------------------------------------------ */
+/* ---- requests ---------------------------------------------------------------------------------------------------- */
 
 static void ask_all(struct inquiry *q);
 
@@ -349,7 +356,7 @@ static void inquiry_answer(void *ctx, int status, const uint8_t *body, size_t si
     struct inquired *n = ctx;
     struct inquiry *q = n->inquiry;
     struct replica_answer answer;
-    CHECK(n->asking); /* else it was cancelled */
+    CHECK(n->asking); /* Otherwise the request was cancelled. */
     n->asking = false;
     n->without = status == ERR_MOVED;
     bool told = status == 0 && replica_answer_decode(body, size, &answer) == 0;
@@ -371,7 +378,7 @@ static void ask_node(struct inquired *n) {
     n->request = ask_send(r->groups, n->node, OP_REPLICA_ASK, &req, INQUIRY_ASK_MS, inquiry_answer, n);
 }
 
-/* Those that have not answered, and can be reached. */
+/* Queries the reachable nodes that have not responded yet. */
 static void ask_all(struct inquiry *q) {
     for (uint32_t i = 0; i < q->count; i++) {
         struct inquired *n = &q->nodes[i];
@@ -381,7 +388,7 @@ static void ask_all(struct inquiry *q) {
     }
 }
 
-/* Most who are not known yet are newcomers, and somebody says so in time. */
+/* Logs an unknown replica only when the inquiry fails. Most are new members, and are confirmed in time. */
 static void say_unknown(const struct inquiry *q) {
     char name[GROUP_NAME_SIZE];
     if (q->about == INQUIRY_STRANGER) {
@@ -391,7 +398,8 @@ static void say_unknown(const struct inquiry *q) {
     }
 }
 
-/* Whoever has not heard of a removal yet may have by now. */
+/* Ends the inquiry at its deadline. Until then, repeats a removal query to the nodes that have not confirmed it, since
+ * they may have learned of the removal meanwhile. */
 static void inquiry_fire(struct timer *t) {
     struct inquiry *q = CONTAINER(t, struct inquiry, timer);
     struct groups *g = q->replica->groups;
@@ -413,8 +421,8 @@ static void inquiry_fire(struct timer *t) {
     }
 }
 
-/* The newest configuration in which the replica stands, of those that its log still knows; one that is not committed
- * only where there is no other: a leader that was removed may have appended it since. */
+/* Returns the newest configuration in the log that includes the replica, or NULL. An uncommitted one is the last
+ * resort, because a leader may have appended it after its own removal. */
 static const struct raft_config *last_known(const struct replica *r) {
     const struct raft_config *base;
     uint64_t index, term;
@@ -442,9 +450,9 @@ static struct inquiry *begin(struct replica *r, enum inquiry_about about, uint32
     q->deadline_ms = clock_now_ms(g->params.clock) + INQUIRY_MS;
     if (known) {
         q->known = *known;
-    } else if (raft_config(r->raft)->count > 0) { /* fed, and let go before it heard that it was taken in */
+    } else if (raft_config(r->raft)->count > 0) { /* The replica got a snapshot that does not include it yet. */
         q->known = *raft_config(r->raft);
-        q->known.index = 0; /* whatever gave out its id and does not hold it is newer */
+        q->known.index = 0; /* Any configuration that has assigned its id and excludes it is newer. */
     }
     r->asking = true;
     LIST_INSERT_HEAD(&g->inquiries, q, link);

@@ -1,4 +1,4 @@
-/* Shared by the files of this folder only. */
+/* Types, constants and functions that the files of node/groups share. README.md describes the design. */
 #ifndef SHOAL_GROUPS_INTERNAL_H
 #define SHOAL_GROUPS_INTERNAL_H
 
@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include <bsd/sys/queue.h>
-#define uthash_fatal(message) check_failed(message, __FILE__, __LINE__) /* out of memory */
+#define uthash_fatal(message) check_failed(message, __FILE__, __LINE__) /* Out of memory. */
 #include <uthash.h>
 
 #include "crypto/check.h"
@@ -16,117 +16,120 @@
 #include "node/groups/journal.h"
 #include "node/groups/rows.h"
 
-#define STAMP_SIZE 16          /* struct machine_time, before every command */
-#define GROUPS_ATTEMPT_MS 3000 /* one try of a call */
+#define STAMP_SIZE 16          /* Size of the struct machine_time that precedes each command in the log. */
+#define GROUPS_ATTEMPT_MS 3000 /* Timeout of one attempt of a request. */
 #define GROUPS_BACKOFF_MIN_MS 20
 #define GROUPS_BACKOFF_MAX_MS 400
-#define GROUPS_PATIENCE_MS 10 /* what nobody waits for is applied in batches */
-#define GROUPS_KNOWN_ANSWERS_MAX                                                                        \
-    (16 * 1024 * 1024)           /* bytes of entries answered and not yet applied: beyond, answers wait \
-                                  */
-#define GROUPS_RECONCILE_MS 250  /* between looks at groups that wait for somebody, */
-#define GROUPS_MOVING_MS 20      /* and while one is under way */
-#define GROUPS_RESUME_MS 300     /* before a piece whose session broke is sent again */
-#define GROUPS_SNAPSHOT_MS 15000 /* for one piece */
-#define GROUPS_BARREN_MS 5000    /* before a state that is damaged, and the only one, is read for a snapshot again */
-#define GROUPS_COMPARES_MAX 2    /* digests made at once: fewer than DISK_VIEWS_MAX, beside snapshots_max */
+#define GROUPS_PATIENCE_MS 10 /* Batching delay for applying entries that no caller waits for. */
+/* Limit on the bytes of entries that were answered before being applied. Further responses wait for the apply. */
+#define GROUPS_KNOWN_ANSWERS_MAX (16 * 1024 * 1024)
+#define GROUPS_RECONCILE_MS 250  /* Reconciliation interval while all unsettled groups are waiting. */
+#define GROUPS_MOVING_MS 20      /* Reconciliation interval while a group is moving. */
+#define GROUPS_RESUME_MS 300     /* Delay before resending a snapshot piece after a broken session. */
+#define GROUPS_SNAPSHOT_MS 15000 /* Timeout for one snapshot piece. */
+#define GROUPS_BARREN_MS 5000    /* Delay before retrying a snapshot of a corrupt state that has no other copy. */
+/* Digests computed at once. Together with snapshots_max, this must fit in DISK_VIEWS_MAX. */
+#define GROUPS_COMPARES_MAX 2
 #define GROUPS_REMOVED_MAX 4
 #define ROUTE_TERM_MAX (1ull << 62)
 #define ROUTE_CONFIG_MAX (1ull << 48)
-#define REPLICA_ID_MAX (1ull << 48) /* a group that added a learner every millisecond would take 8,900 years */
-#define GROUPS_RETRY_MS 1000        /* between repeats of a message of a move */
-#define GROUPS_ORPHAN_MS 10000      /* without a leader for this long: does it still belong? */
-#define GROUPS_COMPACT_LEAST 1024   /* bytes: a log is not compacted for less, however many share a small disk */
-#define GROUPS_LOG_STRETCH 4     /* a log may be so many times too long while a snapshot is sent, or the state lags */
-#define GROUPS_BALANCED_MS 10000 /* between looks at who should lead, */
-#define GROUPS_BALANCE_MS 1000   /* while somebody else should, or after something has changed, */
-#define GROUPS_HANDING_MS 100    /* and while leaderships are handed over: */
-#define GROUPS_TRANSFERS_MAX 16  /* so many at once */
-#define GROUPS_STEADY_MS 3000    /* a node must have been heard for so long before it is to lead */
-#define GROUPS_TAKEOVER_MS 1000  /* from a handover to the first responses to the new leader */
-#define GROUPS_TELL_MS 10000     /* between lists of what is led here */
-#define GROUPS_STUCK_MS 1000     /* a disk that finishes no batch of the logs for so long has stopped; */
-/* one that neither applies nor reads anything of the state, for so long. What is applied waits for the commit before
- * it: up to 16 MiB of pages all over the file, which take a slow disk some seconds. A node that falls silent at every
- * one of them would cost its groups more than it does by being slow. */
+#define REPLICA_ID_MAX (1ull << 48) /* Adding a learner every millisecond would reach this in 8,900 years. */
+#define GROUPS_RETRY_MS 1000        /* Minimum interval between repeated membership messages. */
+#define GROUPS_ORPHAN_MS 10000      /* A replica without a leader for this long checks whether it was removed. */
+/* Lower bound in bytes on the compaction threshold, even if many groups share a small disk. */
+#define GROUPS_COMPACT_LEAST 1024
+/* Factor by which a log may exceed its limit while a snapshot is sent or the state lags. */
+#define GROUPS_LOG_STRETCH 4
+#define GROUPS_BALANCED_MS 10000 /* Leadership review interval when all leaders are in place. */
+#define GROUPS_BALANCE_MS 1000   /* Review interval after a change, or while a transfer is pending. */
+#define GROUPS_HANDING_MS 100    /* Review interval while transfers are running. */
+#define GROUPS_TRANSFERS_MAX 16  /* Leadership transfers at once. */
+#define GROUPS_STEADY_MS 3000    /* A node must be reachable for this long before it is given leadership. */
+#define GROUPS_TAKEOVER_MS 1000  /* Time allowed from a transfer to the followers' first responses. */
+#define GROUPS_TELL_MS 10000     /* Interval between broadcasts of the list of locally led groups. */
+#define GROUPS_STUCK_MS 1000     /* The disk is stalled if it completes no log batch for this long. */
+/* The disk is also stalled if it completes no apply or read of the state for this long. An apply waits for the previous
+ * commit, which may write 16 MiB of scattered pages and take a slow disk several seconds. Appearing unreachable during
+ * each such commit would hurt the groups more than being slow. */
 #define GROUPS_STATE_STUCK_MS 10000
-#define GROUPS_CATCH_UP_MS 1000 /* a follower that holds up the log and gets nothing on for so long is given up, */
-#define GROUPS_KEEP_MS 10000    /* and after so long what it lacks is dropped */
-#define GROUPS_FORGOTTEN_MS \
-    10000 /* messages to a replica that is not here, and was not heard of before, wait so long */
-#define GROUPS_GRACE_MS \
-    200                 /* after a start, members that come up at the same time are heard, not only as many as needed */
-#define GROUPS_SLACK 64 /* entries a follower may be behind and still count as caught up */
+#define GROUPS_CATCH_UP_MS 1000 /* Proposals stop waiting for a follower that makes no progress for this long. */
+#define GROUPS_KEEP_MS 10000    /* After this long without progress, its missing entries get no extra retention. */
+/* Messages to an unknown replica count as repeats if they are at most this far apart (membership_missed). */
+#define GROUPS_FORGOTTEN_MS 10000
+/* After startup, wait this long for all voters to confirm the incarnation, although a quorum would suffice. */
+#define GROUPS_GRACE_MS 200
+#define GROUPS_SLACK 64 /* Number of entries that a follower may lag and still count as caught up. */
 
 struct replica;
 TAILQ_HEAD(replica_list, replica);
 
-/* Somebody's command in the log, waiting to be applied. */
+/* A proposal that is in the log and waits to be applied. */
 struct pending {
     TAILQ_ENTRY(pending) link;
     uint64_t index, term;
-    uint64_t since_us;       /* of the exact clock */
-    struct peers_call *call; /* NULL: answered */
-    size_t size;             /* of the entry */
-    struct buf known_answer; /* the answer, if it is known before the entry is applied */
-    bool told;               /* and it was given */
+    uint64_t since_us;       /* Time of the proposal, by clock_exact_us. */
+    struct peers_call *call; /* NULL once the response is sent. */
+    size_t size;             /* Size of the entry. */
+    struct buf known_answer; /* The result, if it is known before the entry is applied. */
+    bool told;               /* known_answer was sent. */
 };
 
-/* Of these, something is at the disk most of the time, and each has a queue of its own there. */
+/* Each kind of disk operation has its own queue, and is watched separately (watch.c). */
 enum watch_kind {
-    WATCH_LOG,   /* batches of the logs */
-    WATCH_STATE, /* what its writer is to run: entries to be applied, reads of what is not committed */
-    WATCH_READS, /* of the state as it is committed */
+    WATCH_LOG,   /* Log batches. */
+    WATCH_STATE, /* Work for the state's writer: applies, and reads of uncommitted state. */
+    WATCH_READS, /* Reads of committed state. */
     WATCHES
 };
 struct watch {
     uint32_t under_way;
-    uint64_t ms; /* when it came to be under way, or one was last finished */
+    uint64_t ms; /* Time of the last completion, or at which the queue became non-empty. */
 };
 
-/* Somebody's query: first for its read index, then for the state to reach it, then at the disk. */
+/* A query. It waits for its read index, then for the state to reach that index, and then for the disk. */
 struct read {
     struct disk_op op;
     TAILQ_ENTRY(read) link;
     struct groups *groups;
     uint32_t group;
     enum watch_kind watch;
-    uint64_t replica; /* that is to be read; 0: a local query, of whatever is here */
-    uint64_t index;   /* 0: not yet known */
+    uint64_t replica; /* Id of the replica to read; 0 for a local query, which reads any local state. */
+    uint64_t index;   /* The read index; 0 until it is known. */
     struct machine_arc arc;
-    struct machine_time applied; /* of the replica when the read began; zeros if there is none */
+    struct machine_time applied; /* The replica's applied time when the read began; zeros without a replica. */
     struct buf query, answer;
-    struct peers_call *call; /* of a peer, or */
-    groups_cb *cb;           /* a local query */
+    struct peers_call *call; /* Set for a peer's query. */
+    groups_cb *cb;           /* Set for a local query. */
     void *ctx;
 };
 
-/* What is to be durable: of the logs, and of what a replica promises. */
+/* One replica's pending write to the log store: entries, its HARD row, or both. */
 struct persist_item {
     STAILQ_ENTRY(persist_item) link;
-    struct replica *replica; /* NULL: a tombstone for a replica that never was here, or entries written again */
+    struct replica *replica; /* NULL for a tombstone without a local replica, and for rewritten entries. */
     uint32_t group;
-    uint64_t id;             /* replica */
-    struct peers_call *call; /* answered when durable */
-    uint64_t seq;            /* 0: raft need not hear */
+    uint64_t id;             /* Replica id. */
+    struct peers_call *call; /* Request to answer once the item is durable, or NULL. */
+    uint64_t seq;            /* Sequence number for RAFT_EV_PERSISTED; 0 sends no event. */
     bool write_hard;
-    bool install; /* a snapshot that has become the state */
+    bool install; /* The log restarts after an installed snapshot. */
     struct hard_row hard;
-    uint64_t cut; /* the stored log ends before it; 0: it stays */
+    uint64_t cut; /* Stored entries from this index on are dropped; 0 drops none. */
     uint64_t first;
     uint32_t count;
     struct raft_entry *entries[];
 };
 STAILQ_HEAD(persist_list, persist_item);
 
+/* A snapshot that a replica is receiving. */
 struct snapshot_in {
     uint64_t from, term, index, index_term;
     struct machine_time time;
     struct raft_config config;
-    uint32_t node;     /* that sends it */
-    uint32_t next;     /* piece wanted */
-    bool staging;      /* a piece is at the disk */
-    uint64_t heard_ms; /* last piece */
+    uint32_t node;     /* The sender. */
+    uint32_t next;     /* Number of the next expected piece. */
+    bool staging;      /* A piece is being written. */
+    uint64_t heard_ms; /* Arrival time of the last piece. */
 };
 
 struct removed_replica {
@@ -135,103 +138,105 @@ struct removed_replica {
     uint64_t index;
 };
 
-/* What the leader of a group is doing about its configuration. */
+/* A leader's progress in changing its group's configuration (reconcile.c, shard_guard.c). */
 struct move {
-    uint64_t created;     /* replica id whose node said it exists, */
-    uint64_t refused;     /* or that it is dead there for ever */
-    uint64_t deciding;    /* replica id that is to be promoted, once it lacks nothing referenced */
-    uint64_t decided_at;  /* up to this index */
-    uint64_t dead;        /* replica id that its node has buried */
-    uint64_t marks_for;   /* index of the configuration in which the arc's marks were read */
-    uint64_t whole_at;    /* the commit index after that read */
-    uint32_t whole;       /* bits of that configuration's rows: replicas that lack nothing referenced up to whole_at */
-    uint8_t marks_k;      /* the highest k of any mark; 0: the arc has none */
-    uint8_t marks_second; /* of the clock, modulo 256, in which they were last read */
+    uint64_t created;    /* Learner whose node has confirmed its creation. */
+    uint64_t refused;    /* Learner whose node refused it, because the id is tombstoned there. */
+    uint64_t deciding;   /* Learner to promote once it has all chunks referenced at decided_at. */
+    uint64_t decided_at; /* Commit index at which that learner had caught up. */
+    uint64_t dead;       /* Replica id that its node reported as tombstoned. */
+    uint64_t marks_for;  /* Index of the configuration in which the arc's marks were read. */
+    uint64_t whole_at;   /* The commit index after that read. */
+    uint32_t whole; /* One bit for each row of that configuration: the replica has all chunks referenced at whole_at. */
+    uint8_t marks_k;      /* The highest k of any mark; 0 if the arc has none. */
+    uint8_t marks_second; /* Clock second, modulo 256, in which the marks were last read. */
     bool marks_reading;
-    bool decoding_requested; /* the hook `must_decode` was called for the marks that were read last */
-    uint64_t asked_ms;       /* last message */
+    bool decoding_requested; /* The must_decode hook was called for the marks that were read last. */
+    uint64_t asked_ms;       /* Time of the last request. */
     bool asking;
-    bool complete; /* `deciding` lacks no chunk */
+    bool complete; /* `deciding` has all its chunks. */
     uint8_t asked_row;
-    uint8_t heard; /* voters, when the next step was ready to be taken; 0: it was not */
+    uint8_t heard; /* Reachable voters when the next step became ready; 0 if no step is ready. */
     uint32_t removed_count;
     struct removed_replica removed[GROUPS_REMOVED_MAX];
 };
 
-/* What others have said when they were asked. */
+/* Facts about a replica's group that other nodes have confirmed (inquiry.c). */
 struct hearsay {
     LIST_ENTRY(hearsay) link;
     const struct replica *replica;
-    uint64_t term_reached; /* by as many as must know */
-    uint64_t voter;        /* replica id that no configuration here knows, and that votes all the same, */
-    uint32_t voter_node;   /* on this node */
+    uint64_t term_reached; /* Highest term that enough nodes have confirmed. */
+    uint64_t voter;        /* Replica id that is in no local configuration, but was confirmed as a member. */
+    uint32_t voter_node;   /* The node that holds `voter`. */
 };
 
 struct replica {
     struct groups *groups;
     uint32_t group;
-    uint32_t generation; /* of the state: what was asked of an earlier one says nothing any more */
+    /* Rises when the state is replaced or found corrupt, which invalidates operations in flight. */
+    uint32_t generation;
     uint64_t id;
     struct raft *raft;
     struct timer timer;
-    unsigned ops; /* at the disk: freed only at 0 */
-    bool dead;    /* removed; waits for its operations */
+    unsigned ops; /* Outstanding disk operations. The replica is freed only at 0. */
+    bool dead;    /* Removed, and waiting for its disk operations. */
     bool leading;
-    bool silent;                     /* what it promised may be forgotten: it neither hears nor speaks; see silence.c */
-    bool by_table;                   /* it speaks because all members of the table said so, and no quorum could */
-    bool led_elsewhere;              /* another node has said since it is silent that it leads the group */
-    bool installing;                 /* a snapshot becomes the state, and the log begins after it */
-    bool holding;                    /* that state is not durable yet: what belongs into the log waits in held */
-    bool needs_reconcile, announced; /* on which lists of struct groups */
-    uint8_t lack;                    /* of enum raft_lack: nothing is applied to the state, or answered from it */
-    uint8_t damaged;                 /* it was said that it is: 1 + the kind of damage; 0: nothing was */
-    struct replica_list *apply_list; /* apply or apply_later; NULL: on neither */
+    bool silent;        /* Passive: it may have lost votes, so it exchanges no Raft messages (silence.c). */
+    bool by_table;      /* Activated by the member table's nodes, without a quorum of its own configuration. */
+    bool led_elsewhere; /* Since the replica became passive, another node has claimed to lead the group. */
+    bool installing;    /* The state is being replaced or put back into service. */
+    bool holding;       /* The installed state is not durable yet, so log writes wait in `held`. */
+    bool needs_reconcile, announced; /* Membership in the lists of struct groups. */
+    uint8_t lack;    /* An enum raft_lack. Unless RAFT_WHOLE, the state is neither updated nor served. */
+    uint8_t damaged; /* 1 + the enum damage_kind that was reported, or 0. */
+    struct replica_list *apply_list; /* `apply` or `apply_later` of struct groups, or NULL. */
     bool applying;
-    bool marks_fresh;         /* see coded.c */
-    bool decoding;            /* marks were removed so that the group can shrink; see shard_guard.c */
-    bool asking;              /* something about it is asked of others */
-    bool compare_holds;       /* a view of the state as it is will be opened: nothing is applied until then */
-    bool handed_over;         /* a leader has asked it to take over since it last led */
-    uint64_t steps, led_term; /* for groups_glance */
-    uint64_t log_bytes;       /* retained, as counted in struct groups */
+    bool marks_fresh;         /* The cached counts of marks are current (coded.c). */
+    bool decoding;            /* Marks were removed so that the group can shrink (shard_guard.c). */
+    bool asking;              /* An inquiry is running (inquiry.c). */
+    bool compare_holds;       /* Applying is paused until compare.c has opened a view of the state. */
+    bool handed_over;         /* Received a leadership transfer since it last led. */
+    uint64_t steps, led_term; /* For groups_glance. */
+    uint64_t log_bytes;       /* Size of the retained log, as included in the sum in struct groups. */
     struct {
-        uint64_t replica, match; /* of the follower that holds up the log, when looked at last, */
-        uint64_t ms;             /* and since when it has that much */
+        uint64_t replica, match; /* The slowest follower, and its match index at the last check. */
+        uint64_t ms;             /* Time at which that match index was first seen. */
     } slow;
     uint64_t commit;
-    uint64_t base;                  /* of the log on disk */
-    uint64_t stored_last;           /* highest index ever given to the disk and not truncated since */
-    uint64_t applied, applied_term; /* visible to who reads the latest */
-    uint64_t saved;                 /* durably applied */
-    uint64_t peeked;                /* on a list to be applied: looked through up to here */
-    uint64_t recovered;             /* the log's end at the start: state may be behind what was seen before */
+    uint64_t base;                  /* Base index of the log on disk. */
+    uint64_t stored_last;           /* Last index submitted to the disk and not truncated since. */
+    uint64_t applied, applied_term; /* Last applied entry; visible to disk_read_latest. */
+    uint64_t saved;                 /* Last applied index that is durable. */
+    uint64_t peeked;                /* While on an apply list: the last entry that may_wait has examined. */
+    /* Last log index at startup. Until it is applied, the state may be older than before the restart. */
+    uint64_t recovered;
     struct machine_time applied_time;
     struct replica_time {
-        struct machine_time last; /* in the log, or in the state it begins after */
-        uint64_t at_ms;           /* when that came here, */
-        bool timed;               /* if that is known: after a start it is not */
+        struct machine_time last; /* Time of the last command in the log, or in the state that the log follows. */
+        uint64_t at_ms;           /* Local monotonic time at which that command arrived, or of the startup. */
+        bool timed;               /* The arrival time is known; false after a startup. */
     } time;
-    uint64_t holds_index; /* until this is applied, machine_has_holds may say so */
+    uint64_t holds_index; /* Until this index is applied, machine_has_holds may be true. */
     struct raft_config applied_config;
     struct persist_list held;
     TAILQ_HEAD(pending_list, pending) pending;
-    TAILQ_HEAD(, read) reads; /* waiting for a read index or for the state */
+    TAILQ_HEAD(, read) reads; /* Queries that wait for a read index or for the state. */
     struct snapshot_in *in;
     struct move move;
-    uint64_t led_ms;      /* last sign of a leader that can commit; the core of a learner never gives a leader up */
-    uint64_t stranger_ms; /* when a removed replica was last told so */
+    uint64_t led_ms; /* Last sign of a leader that can commit. The Raft core of a learner never times out its leader. */
+    uint64_t stranger_ms; /* Time of the last removal notice to a replica that still requests votes. */
     TAILQ_ENTRY(replica) apply_link, reconcile_link, announce_link;
 };
 
-/* A group with nothing to do costs at most 2 KiB: this, its core (tests/unit/test_raft_memory.c), its route, and its
- * places in the tables of struct groups. */
+/* An idle group costs at most 2 KiB: its struct replica, its Raft core (tests/unit/test_raft_memory.c), its route, and
+ * its slots in the arrays of struct groups. */
 #define QUIESCED_GROUP_BYTES 2048
 #define QUIET_CORE_BYTES 1088
 _Static_assert(sizeof(struct replica) + QUIET_CORE_BYTES + sizeof(struct route) + 2 * sizeof(void *) + 16 <=
                    QUIESCED_GROUP_BYTES,
                "a thousand quiesced groups are cheap");
 
-/* Frames for one peer, gathered during a turn of the loop. */
+/* Frames for one peer, collected during one loop iteration. */
 struct outgoing {
     uint32_t node;
     struct buf frames;
@@ -240,32 +245,32 @@ struct outgoing {
     UT_hash_handle hh;
 };
 
-/* A question of a replica to another node, until it is answered. */
+/* An outstanding request to another node about one of its replicas. */
 struct ask {
     TAILQ_ENTRY(ask) link;
     struct groups *groups;
     uint32_t group;
-    uint64_t asker;  /* replica id that asked */
-    uint64_t target; /* replica id it is about */
-    uint32_t node;   /* that is asked, where that matters */
-    uint64_t index;  /* that it asks about, if any */
+    uint64_t asker;  /* Id of the local replica, or 0. */
+    uint64_t target; /* Id of the replica that the request concerns. */
+    uint32_t node;   /* The node that was queried, if the response handler needs it. */
+    uint64_t index;  /* The log index that the request concerns, if any. */
     enum peer_op op;
-    /* Of OP_REPLICA_DEAD: */
-    uint32_t first;   /* node that says the target votes; 0: none yet */
-    uint32_t witness; /* of the others, the next to be asked */
-    bool contested;   /* one of them may know otherwise */
+    /* The remaining fields are for OP_REPLICA_DEAD. */
+    uint32_t first;   /* First node that reported the target as a voter, or 0. */
+    uint32_t witness; /* Position of the next node to query for confirmation. */
+    bool contested;   /* A node that might disagree is unreachable, or did not confirm. */
 };
 
-/* What a replica here had applied at an index that all of its group are compared at. */
+/* Recent digests of local replicas' states, each at an index at which the group is compared. */
 #define COMPARED_MAX 64
 struct compared {
     uint32_t group;
-    uint64_t replica, index; /* index 0: none */
+    uint64_t replica, index; /* Index 0 marks an unused slot. */
     int status;
     struct digest digest;
 };
 
-/* The comparison that is led here. */
+/* The comparison that this node leads (compare.c). */
 enum poll_state { POLL_WAITING, POLL_ASKED, POLL_TOLD, POLL_SILENT };
 struct poll_row {
     uint64_t id;
@@ -275,7 +280,7 @@ struct poll_row {
 };
 struct poll {
     uint32_t group;
-    uint64_t replica, term, index; /* index 0: none is under way */
+    uint64_t replica, term, index; /* Index 0 means that no comparison is running. */
     uint64_t until_ms;
     uint32_t count;
     struct poll_row rows[RAFT_REPLICAS_MAX];
@@ -285,25 +290,26 @@ struct group_call;
 struct comparison;
 struct inquiry;
 struct lacking;
-/* A snapshot for a replica that is too far behind. */
+/* A snapshot being sent to a replica that is too far behind. */
 struct snapshot_out {
     TAILQ_ENTRY(snapshot_out) link;
     struct disk_op op;
     struct groups *groups;
     uint32_t group;
-    uint64_t from, to; /* replica ids */
+    uint64_t from, to; /* Replica ids. */
     uint32_t node;
     struct machine_arc arc;
-    struct disk_view *view; /* NULL: waits for its turn */
+    struct disk_view *view; /* NULL while the transfer is queued. */
     struct machine_cursor cursor;
     struct applied_row row;
     struct buf piece;
     uint32_t piece_bytes;
     uint32_t number;
     struct timer again;
-    uint64_t acked_ms; /* last acknowledgement */
-    uint64_t index;    /* it covers; 0: not yet known */
-    bool overtaken;    /* the core has asked for another one to the same replica since: it hears of that one only */
+    uint64_t acked_ms; /* Time of the last acknowledgement. */
+    uint64_t index;    /* Last index that the snapshot covers; 0 until it is known. */
+    /* The core has requested a newer snapshot for the same replica, and is notified only about that one. */
+    bool overtaken;
 };
 TAILQ_HEAD(snapshot_list, snapshot_out);
 
@@ -317,55 +323,55 @@ struct groups {
     struct groups_params params;
     unsigned bits;
     uint32_t self;
-    uint32_t count; /* arcs + 1 */
+    uint32_t count; /* Number of arcs + 1. */
     bool running, stopped;
-    struct replica **replicas; /* by group; NULL: none here */
-    uint64_t *tombstones;      /* by group */
-    uint64_t *missed_ms; /* by group: when somebody was told that a replica is not here, or was heard to expect it */
-    bool silenced;       /* all replicas are silent, whatever was confirmed */
-    bool forgot;         /* see groups_forgot */
-    bool copy;           /* see groups_start */
-    bool alone;          /* see groups_begin_alone; */
+    struct replica **replicas; /* Indexed by group; NULL without a local replica. */
+    uint64_t *tombstones;      /* Indexed by group: the highest tombstoned replica id. */
+    uint64_t *missed_ms; /* Indexed by group: when membership_missed last handled a message to an absent replica. */
+    bool silenced;       /* All replicas are passive, regardless of confirmations. */
+    bool forgot;         /* See groups_forgot. */
+    bool copy;           /* See groups_begin_copy. */
+    bool alone;          /* See groups_begin_alone. */
     struct command rescue;
     struct timer grace;
-    uint64_t record; /* of the last operation that was given to the log's writer */
+    uint64_t record; /* Record number of the last operation submitted to the log writer. */
     struct routes *routes;
-    uint32_t *route_from; /* by group: who said so */
+    uint32_t *route_from; /* Indexed by group: the node that reported the route. */
     const struct members *members;
     const struct placement *placement;
-    struct raft_nodes *nodes; /* who is heard */
+    struct raft_nodes *nodes; /* Reachability of nodes, shared by all Raft cores. */
     struct watch watches[WATCHES];
-    struct raft_update update; /* of the last step */
-    bool stepping;             /* what hooks.leader does must not lead to another step */
+    struct raft_update update; /* Output of the last Raft step. */
+    bool stepping;             /* A step is running. Callbacks such as hooks.leader must not start another. */
     struct timer flush;
     struct timer reconcile;
     struct pace pace;
-    uint64_t reconciled_ms;     /* when also those were looked at that wait for their turn */
-    uint64_t takeover_until_ms; /* GROUPS_TAKEOVER_MS after the latest handover to this node */
+    uint64_t reconciled_ms;     /* Time of the last reconciliation pass that also rechecked the ready groups. */
+    uint64_t takeover_until_ms; /* GROUPS_TAKEOVER_MS after the latest leadership transfer to this node. */
     struct timer orphans;
     size_t known_answer_bytes;
     struct timer telling;
-    struct timer lapsing; /* groups are told that nodes have lapsed: */
-    uint32_t lapse_group; /* this one next, */
-    uint32_t lapse_left;  /* and so many in all, */
-    bool lapse_again;     /* and some once more */
+    struct timer lapsing; /* Paces the scan that notifies groups of suspected failures (liveness.c). */
+    uint32_t lapse_group; /* Next group of that scan. */
+    uint32_t lapse_left;  /* Number of groups left in the scan. */
+    bool lapse_again;     /* Some follower still waits for its leader, so the scan must be repeated. */
     struct timer lacking_look;
-    struct lacking *lacking; /* by node; those that lack nothing are not in it */
-    uint8_t *lacking_told;   /* the same of this node, as it was told last; NULL: nothing */
+    struct lacking *lacking; /* By node. A node that is missing no chunks has no entry. */
+    uint8_t *lacking_told;   /* This node's bitmap of groups with missing chunks, as last sent; NULL if empty. */
     uint64_t lacking_told_ms;
-    struct mark_counts *marks; /* by group, for coded.c; NULL until an arc has a mark */
-    uint32_t marks_reading;    /* the arc whose counts of marks are being read; GROUPS_ROOT: none */
+    struct mark_counts *marks; /* Indexed by group, for coded.c; NULL until an arc has a mark. */
+    uint32_t marks_reading;    /* The arc whose counts of marks are being read, or GROUPS_ROOT. */
     struct timer balancing;
-    bool routes_changed;          /* a call may go elsewhere */
-    struct persist_list gathered; /* to be written at the end of this turn of the loop */
+    bool routes_changed;          /* Calls may need to be redirected. */
+    struct persist_list gathered; /* Writes to submit at the end of this loop iteration. */
     struct journal journal;
-    uint64_t log_bytes;     /* retained by all replicas, */
-    uint64_t log_excess;    /* and of that, what each has beyond compact_bytes */
-    uint32_t compact_bytes; /* of one log: as tuned, or its share of what all may have */
+    uint64_t log_bytes;     /* Sum of all retained logs. */
+    uint64_t log_excess;    /* Sum of each log's excess over compact_bytes. */
+    uint32_t compact_bytes; /* Compaction threshold of one log: the tuned value, or its share of logs_bytes_max. */
     struct replica_list apply, apply_later, needs_reconcile, announce;
-    struct timer patience; /* of those on apply_later */
+    struct timer patience; /* Fires when the replicas on apply_later are due. */
     struct outgoing *outgoing;
-    uint64_t messages; /* sent */
+    uint64_t messages; /* Raft messages sent. */
     TAILQ_HEAD(, ask) asks;
     TAILQ_HEAD(, group_call) calls;
     uint32_t call_count;
@@ -374,150 +380,155 @@ struct groups {
     struct compared compared[COMPARED_MAX];
     uint32_t compared_next, compare_group;
     uint64_t compare_next_ms;
-    uint64_t compared_groups; /* since the start */
+    uint64_t compared_groups; /* Comparisons led since startup. */
     TAILQ_HEAD(, comparison) comparisons;
     uint32_t comparing;
     struct snapshot_list snapshots, snapshots_waiting;
     uint32_t snapshots_sending;
     LIST_HEAD(, inquiry) inquiries;
     LIST_HEAD(, hearsay) hearsays;
-    uint64_t steps;       /* of all replicas */
-    uint64_t needs_steps; /* after so many steps the peers were told whom this node needs; UINT64_MAX: not yet */
-    uint32_t led;         /* arcs led here */
+    uint64_t steps;       /* Raft steps of all replicas. */
+    uint64_t needs_steps; /* Value of `steps` at the last groups_tell_needs; UINT64_MAX forces an update. */
+    uint32_t led;         /* Number of locally led arcs. */
     struct {
-        bool calm;      /* when they were looked at last, all of them were healthy, */
-        uint64_t steps; /* after so many steps */
+        bool calm;      /* All locally led arcs were healthy at the last check. */
+        uint64_t steps; /* Value of `steps` at that check. */
     } health;
-    uint32_t moving; /* groups led here whose configuration is under way */
+    uint32_t moving; /* Locally led groups whose configuration is changing. */
     uint64_t client;
     uint64_t next_seq;
-    struct open_seq *open_seqs; /* by seq */
+    struct open_seq *open_seqs; /* Outstanding sequence numbers, hashed by seq. */
     TAILQ_HEAD(, open_seq) open_seq_order;
 };
 
-/* The files from below to above: each calls only those before it. */
+/* The files follow in layer order: each calls only those listed before it. */
 
 /* core.c */
 #define GROUP_NAME_SIZE 32
 const char *groups_name(uint32_t group, char out[GROUP_NAME_SIZE]);
-bool groups_is_away(const struct groups *g, uint32_t node); /* in maintenance */
-bool groups_is_gone(const struct groups *g, uint32_t node); /* removed from the swarm for good */
-uint32_t groups_other_members(const struct groups *g);      /* that are not gone */
-/* The placement wants the group on that node, as far as is known. */
+bool groups_is_away(const struct groups *g, uint32_t node); /* Whether the node is in maintenance. */
+bool groups_is_gone(const struct groups *g, uint32_t node); /* Whether the node was permanently removed. */
+uint32_t groups_other_members(const struct groups *g);      /* Counts the other members that are not gone. */
+/* Returns whether the placement assigns the group to the node. Returns true while no placement is known. */
 bool groups_places(const struct groups *g, uint32_t group, uint32_t node);
-/* Of the voters with that flag more than half are heard, `without` (0: nobody) counted as away. */
+/* Returns whether a majority of the voters with `flag` is reachable. Node `without`, unless 0, counts as
+ * unreachable. */
 bool groups_majority_heard(const struct groups *g, const struct raft_config *c, uint8_t flag, uint32_t without);
 
-/* agenda.c: what is to be done soon */
-/* At the end of this turn of the loop everything that gathered goes out together. */
+/* agenda.c: deferred work */
+/* Schedules the flush of all collected work for the end of this loop iteration. */
 void agenda_flush(struct groups *g);
-void agenda_apply(struct replica *r); /* something has become applicable, or somebody waits for what is */
+void agenda_apply(struct replica *r); /* Call when entries become applicable, or a request starts to wait for them. */
 void agenda_apply_drop(struct replica *r);
-uint64_t agenda_applicable(const struct replica *r); /* the index up to which entries may be applied */
+uint64_t agenda_applicable(const struct replica *r); /* The last index that may be applied. */
 void agenda_patience_fire(struct timer *t);
-void agenda_reconcile(struct replica *r); /* whether its configuration is what the placement wants */
+void agenda_reconcile(struct replica *r); /* Schedules a comparison of its configuration with the placement. */
 void agenda_reconcile_drop(struct replica *r);
-void agenda_reconcile_soon(struct groups *g); /* those that were noted before */
-void agenda_balance(struct groups *g);        /* who should lead: now, */
-void agenda_balance_soon(struct groups *g);   /* or within a second */
+void agenda_reconcile_soon(struct groups *g); /* Rechecks the replicas that are already queued. */
+void agenda_balance(struct groups *g);        /* Reviews the leaderships now. */
+void agenda_balance_soon(struct groups *g);   /* Reviews them within a second. */
 
 /* watch.c */
 void watch_begin(struct groups *g, enum watch_kind kind);
 
-/* ask.c: NULL: out of memory. The asker is the replica that is here, if one is. */
+/* ask.c. ask_new returns NULL if it is out of memory. */
 struct ask *ask_new(struct groups *g, uint32_t group, uint64_t target, enum peer_op op);
 void ask_free(struct ask *a);
 uint64_t ask_send(struct groups *g, uint32_t node, enum peer_op op, const struct replica_request *req,
                   uint64_t timeout_ms, peers_reply_cb *cb, void *ctx);
-peers_reply_cb ask_told; /* for what need not be heard */
+peers_reply_cb ask_told; /* Ignores the response. */
 
 /* stamps.c */
-bool stamp_guessed(const struct raft_entry *e);                            /* how long it was since the one before */
-uint32_t stamp_read(const struct raft_entry *e, struct machine_time *out); /* how many bytes of the entry it takes */
-bool stamp_follows(uint64_t last_ms, uint64_t next_ms);                    /* else it is an old one, or made up */
+bool stamp_guessed(const struct raft_entry *e); /* Whether the time since the previous command is an estimate. */
+/* Returns the size of the stamp within the entry. */
+uint32_t stamp_read(const struct raft_entry *e, struct machine_time *out);
+bool stamp_follows(uint64_t last_ms, uint64_t next_ms); /* False for a stamp that is older, or implausibly far ahead. */
 void stamps_loaded(struct replica *r, struct machine_time applied);
-void stamps_appended(struct replica *r, uint64_t from, uint64_t to); /* entries came into the log */
-void stamps_installed(struct replica *r, struct machine_time at);    /* a snapshot did */
-struct machine_time stamps_now(const struct replica *r);             /* what stamps_next would give */
-/* Of the command that goes into the log, and begins with these bytes. */
+void stamps_appended(struct replica *r, uint64_t from, uint64_t to); /* Call when entries were appended. */
+void stamps_installed(struct replica *r, struct machine_time at);    /* Call when a snapshot was installed. */
+struct machine_time stamps_now(const struct replica *r);             /* The time that stamps_next would return. */
+/* Returns the time of the next command, and writes the bytes that precede that command in the log. */
 struct machine_time stamps_next(struct replica *r, uint8_t out[STAMP_SIZE]);
 
-/* silence.c: which replicas must not speak yet */
+/* silence.c: passive replicas */
 void silence_review(struct groups *g);
-bool silence_alone(const struct replica *r); /* nobody else votes in its group */
+bool silence_alone(const struct replica *r); /* Whether its group has no other voter. */
 void silence_grace_fire(struct timer *t);
 
-/* routing.c. from: who says so; the own node knows it from a replica of its own. */
+/* routing.c. `from` is the node that reported the route; it is this node if the source is a local replica. */
 void groups_learn_route(struct groups *g, uint32_t group, const struct route *heard, uint32_t from);
-/* `from`, who was asked because of a route, knows of nothing that new. */
+/* Forgets a route that `from` reported, if `from` now responds with an older one. */
 void groups_deny_route(struct groups *g, uint32_t group, const struct route *heard, uint32_t from);
 void groups_forget_gone(struct groups *g);
-void groups_led_elsewhere(struct groups *g, uint32_t group, uint32_t node); /* as that node says; 0: nobody */
+/* Records that `node`, unless 0, claims to lead. */
+void groups_led_elsewhere(struct groups *g, uint32_t group, uint32_t node);
 void groups_reply_route(struct groups *g, struct peers_call *call, int status, uint32_t group);
 
-/* persist.c: what is to be durable, gathered */
-struct persist_item *persist_item_new(uint32_t group, uint32_t count); /* count: of entries */
+/* persist.c: collects writes to the log store */
+struct persist_item *persist_item_new(uint32_t group, uint32_t count); /* Has space for `count` entries. */
 void persist_item_free(struct persist_item *it);
 void persist_update(struct replica *r, const struct raft_update *u);
 void persist_compact(struct replica *r);
-void persist_rebase(struct replica *r); /* the log on disk is to begin at the base */
+void persist_rebase(struct replica *r); /* Rewrites the stored log from the replica's base on. */
 void persist_create(struct replica *r, struct peers_call *call);
-void persist_remove(struct replica *r, struct peers_call *call); /* call may be NULL */
+void persist_remove(struct replica *r, struct peers_call *call); /* `call` may be NULL. */
 void persist_tombstone(struct groups *g, uint32_t group, struct peers_call *call);
-/* What was held goes on its way, or nowhere. */
+/* Submits the writes that waited for a snapshot to be durable, or discards them if `drop` is set. */
 void persist_held(struct replica *r, bool drop);
 void persist_release(struct groups *g);
 
 /* outgoing.c */
 void outgoing_message(struct groups *g, uint32_t group, const struct raft_message *m);
 void outgoing_announce(struct replica *r);
-void outgoing_announce_all(struct groups *g, uint32_t node); /* everything led here, to one node */
+/* Sends the routes of all locally led groups to one node. */
+void outgoing_announce_all(struct groups *g, uint32_t node);
 void outgoing_flush(struct groups *g);
-void outgoing_snapshot(struct replica *r, uint64_t to); /* waits for its turn: snapshot_send_flush */
+void outgoing_snapshot(struct replica *r, uint64_t to); /* Queues a snapshot for snapshot_send_flush. */
 void outgoing_release(struct groups *g);
 
 /* waiting.c: proposals */
-void pending_free(struct replica *r, struct pending *p); /* takes it off the list, if it is on it */
+void pending_free(struct replica *r, struct pending *p); /* Also unlinks the proposal, if it is listed. */
 void pending_reply(struct groups *g, struct pending *p, const struct raft_config *config, const uint8_t *result,
                    size_t size);
-/* Entries up to the commit index whose answers are known beforehand are answered. */
+/* Responds to committed proposals whose results are known without applying them. */
 void pending_answer_known(struct replica *r);
-void pending_fail(struct replica *r, int status); /* all of them */
-/* and queries */
+void pending_fail(struct replica *r, int status); /* Fails all of the replica's proposals. */
+/* waiting.c: queries */
 void read_free(struct read *rd);
-void read_submit(struct read *rd); /* to the disk */
+void read_submit(struct read *rd); /* Submits the query to the disk. */
 void read_indexed(struct replica *r, const struct raft_read *read);
 void read_fail(struct replica *r, struct read *rd, int status);
-void read_ready(struct replica *r); /* all that the state has reached, or that it never will */
+void read_ready(struct replica *r); /* Submits the queries that the state has reached; fails them if it is corrupt. */
 
 /* replica.c */
 struct replica *replica_new(struct groups *g, uint32_t group, const struct hard_row *hard,
                             const struct applied_row *applied, struct raft_entry **entries, size_t count, int *ret);
 void replica_free(struct replica *r);
-bool replica_is_blank(const struct replica *r);                /* it awaits its first snapshot */
-int replica_step(struct replica *r, struct raft_event *event); /* fills in time and randomness */
-void replica_op_done(struct replica *r);                       /* one disk operation less */
+bool replica_is_blank(const struct replica *r);                /* Whether it awaits its first snapshot. */
+int replica_step(struct replica *r, struct raft_event *event); /* Fills in the event's time and randomness. */
+void replica_op_done(struct replica *r);                       /* Ends one disk operation; may free a dead replica. */
 void replica_learn_route(struct replica *r);
 void replica_leads(struct replica *r, bool leading);
 
 /* state.c */
-bool state_is_damage(int status);            /* of what was read */
-void state_replace(struct replica *r);       /* by the snapshot that is staged, as the core has decided */
-void state_tell_replaced(struct replica *r); /* the files and the node */
-void state_mark(struct replica *r);          /* what it lacks, durably */
-void state_settle_for(struct replica *r);    /* it lacks something, and will do: the mark goes */
+bool state_is_damage(int status);            /* Whether a read's status means corruption. */
+void state_replace(struct replica *r);       /* Installs the staged snapshot that the core has accepted. */
+void state_tell_replaced(struct replica *r); /* Calls the `installed` and `root_changed` hooks. */
+void state_mark(struct replica *r);          /* Stores r->lack in the APPLIED row. */
+void state_settle_for(struct replica *r);    /* Puts a corrupt state back into service, and clears the stored mark. */
 void state_wipe(struct replica *r);
 void state_wipe_leftovers(struct groups *g, uint32_t group, uint64_t id);
 
 /* rebuild.c */
-/* The state was found not to be what was written: it is answered from no more, and rebuilt from another node's. False:
- * no other has it, so it stays in use. `when` it was found goes into the event. */
+/* Takes a corrupt state out of service until it is rebuilt from another node. Returns false if no other replica has the
+ * state, which then stays in use. `when` describes the failed operation, for the log event. */
 bool rebuild_begin(struct replica *r, enum raft_lack lack, enum damage_kind kind, const char *when);
-void rebuild_loaded(struct replica *r); /* the disk says that it lacks something */
-/* No other replica has the state, or ever will: a member that is gone brings none back. */
+void rebuild_loaded(struct replica *r); /* Reports a state that was corrupt or missing at startup. */
+/* Returns whether the replica leads, and every other replica lacks an intact state or is on a node that is gone. */
 bool rebuild_alone(const struct replica *r);
-bool rebuild_tend(struct replica *r); /* of one that leads and lacks the state: whether it is still to hand over */
-void rebuild_seen_whole(struct replica *r); /* every row of it was read */
+/* Tries to transfer the leadership of a replica with a corrupt state. Always returns true. */
+bool rebuild_tend(struct replica *r);
+void rebuild_seen_whole(struct replica *r); /* Call when every row was read without an error. */
 
 /* coded.c */
 void coded_note_effects(struct replica *r, const struct machine_effects *effects);
@@ -528,55 +539,59 @@ bool coded_readable_without(const struct replica *r, uint32_t node);
 /* lacking.c */
 void lacking_fire(struct timer *t);
 void lacking_tell(struct groups *g, uint32_t node);
-bool lacking_at(const struct groups *g, uint32_t node, uint32_t group); /* also of this node */
-bool lacking_any(const struct groups *g);                               /* of all that is known here */
+/* Whether the node's replica is missing chunks. `node` may be this node. */
+bool lacking_at(const struct groups *g, uint32_t node, uint32_t group);
+bool lacking_any(const struct groups *g); /* Whether any replica is known to be missing chunks. */
 void lacking_release(struct groups *g);
 
 /* calls.c */
 void calls_peer_suspected(struct groups *g, uint32_t node);
-void calls_reconsider(struct groups *g); /* routes have changed */
+void calls_reconsider(struct groups *g); /* Redirects calls after a route change. */
 void calls_release(struct groups *g);
 
 /* liveness.c */
 void liveness_watch_end(struct groups *g, enum watch_kind kind);
 void liveness_tell_fire(struct timer *t);
 void liveness_lapse_fire(struct timer *t);
-/* Somebody waits for the group, which this replica does not lead: if its leader's node has lapsed, it is told first. */
+/* Call when a request reaches a replica that does not lead. If the leader's node is suspected, the replica is notified
+ * at once instead of in its turn. */
 void liveness_wanted(struct replica *r);
 
 /* log_writer.c */
 void log_writer_flush(struct groups *g);
 
-/* inquiry.c: what one node says is asked of others. One inquiry of a replica at a time: what cannot begin is BUSY, or
- * comes again with the message that led to it. */
+/* inquiry.c: confirms one node's report with other nodes. A replica runs one inquiry at a time. A report that arrives
+ * meanwhile gets ERR_BUSY or is ignored, and its sender repeats it. */
 enum inquiry_about { INQUIRY_BELONGS, INQUIRY_STRANGER, INQUIRY_TERM };
 enum inquiry_verdict {
-    INQUIRY_REMOVED, /* as many say so as must */
-    INQUIRY_UNKNOWN, /* nobody says that the replica is in its group */
+    INQUIRY_REMOVED, /* Enough nodes confirm the removal. */
+    INQUIRY_UNKNOWN, /* No node lists the replica as a member. */
     INQUIRY_STAYS
 };
-/* That a replica was removed from its group, and what follows if it was. */
+/* A report that a replica was removed from its group, and the action to take if that is confirmed. */
 struct removal_claim {
-    uint32_t from;           /* the node that says so; 0: nobody */
-    uint64_t create;         /* replica id to take its place; 0: none */
-    struct peers_call *call; /* to be answered; NULL: nobody waits */
+    uint32_t from;           /* Node that sent the report, or 0. */
+    uint64_t create;         /* Id of the replica to create in its place, or 0. */
+    struct peers_call *call; /* Request to answer, or NULL. */
     void (*judged)(struct replica *r, const struct removal_claim *removal, enum inquiry_verdict verdict);
 };
-/* Was it? known: the last configuration in which it was, NULL: as its log knows. */
+/* Checks a removal. `known` is the last configuration that included the replica; NULL takes it from the log. */
 void inquiry_belongs(struct replica *r, const struct raft_config *known, const struct removal_claim *removal);
-/* A committed configuration that is newer than the id and does not hold it. */
+/* Returns whether `c`, which must be committed, is newer than the id and excludes it. */
 bool inquiry_proves_removal(const struct raft_config *c, uint64_t id);
-void inquiry_stranger(struct replica *r, uint32_t node, uint64_t id); /* for inquiry_heard */
-void inquiry_term(struct replica *r, uint32_t from);                  /* likewise */
-const struct hearsay *inquiry_heard(const struct replica *r);         /* NULL: nothing */
-void inquiry_forget(struct replica *r);                               /* of a replica that goes */
+/* Checks an unknown replica; see inquiry_heard. */
+void inquiry_stranger(struct replica *r, uint32_t node, uint64_t id);
+void inquiry_term(struct replica *r, uint32_t from);          /* Checks an implausibly high term; see inquiry_heard. */
+const struct hearsay *inquiry_heard(const struct replica *r); /* Returns the confirmed facts, or NULL. */
+void inquiry_forget(struct replica *r);                       /* Call before the replica is removed. */
 
-/* hearing.c: whether what a node says as that replica, in that term, is to be heard */
+/* hearing.c: returns whether to accept a message that `node` sends as replica `id` in `term`. */
 bool hearing_allows(struct replica *r, uint32_t node, uint64_t id, uint64_t term);
-bool hearing_hands_over(const struct replica *r, uint32_t node, const struct raft_message *m); /* likewise, of one */
+/* Whether `m` is a leadership transfer from the current leader. */
+bool hearing_hands_over(const struct replica *r, uint32_t node, const struct raft_message *m);
 
 /* snapshot_send.c, snapshot_receive.c */
-/* Entries after this index follow a snapshot that is under way; UINT64_MAX: none is. */
+/* Returns the lowest index of a snapshot in transfer, after which entries should be retained; UINT64_MAX if none. */
 uint64_t snapshot_send_keeps(const struct replica *r);
 void snapshot_send_flush(struct groups *g);
 void snapshot_send_release(struct groups *g);
@@ -584,28 +599,29 @@ void snapshot_clear(struct groups *g, uint32_t first, uint32_t count);
 void snapshot_receive_tick(struct replica *r);
 void snapshot_receive(struct groups *g, struct peers_call *call, const struct snapshot_piece *piece);
 
-/* membership.c: replicas come and go on this node */
+/* membership.c: creation and removal of local replicas */
 void serve_replica_create(struct groups *g, struct peers_call *call, const struct replica_request *req);
 void serve_replica_remove(struct groups *g, struct peers_call *call, const struct replica_request *req);
 void serve_replica_chunks(struct groups *g, struct peers_call *call, const struct replica_request *req);
 void serve_replica_ask(struct groups *g, struct peers_call *call, const struct replica_request *req);
 void membership_stranger(struct replica *r, uint32_t node, uint64_t id);
-void membership_missed(struct groups *g, uint32_t from, uint32_t group, uint64_t id); /* a message to it came */
+/* Call when a message arrives for an absent replica. */
+void membership_missed(struct groups *g, uint32_t from, uint32_t group, uint64_t id);
 void serve_replica_dead(struct groups *g, struct peers_call *call, const struct replica_request *req);
-/* `before` was in force before what was applied. */
+/* Call after applying entries. `before` is the configuration that preceded them. */
 void membership_applied(struct replica *r, const struct raft_config *before);
 void membership_fire(struct timer *t);
 
 /* log_length.c */
-/* Its log, or all of the node's together, is long, and cannot be shortened before what is committed is durable in the
- * state: nothing more should go into it meanwhile. */
+/* Returns whether the replica should accept no more entries: its log, or the sum of all logs, is too long, and cannot
+ * be compacted until the committed entries are durable in the state. */
 bool replica_backpressured(const struct replica *r);
-/* A live follower lacks most of a long log, and gets on: nothing more should be proposed meanwhile. */
+/* Returns whether proposals should wait for a reachable voter that lacks most of a long log but is making progress. */
 bool replica_held_up(struct replica *r);
-void replica_compact(struct replica *r); /* what its followers lacked they may have by now */
+void replica_compact(struct replica *r); /* Compacts the log, if it is long enough. */
 
 /* compare.c */
-void compare_applied(struct replica *r); /* an entry that asks for a comparison was the last that was applied */
+void compare_applied(struct replica *r); /* Call when the last applied entry is a comparison entry. */
 bool compare_is_entry(const struct raft_entry *e);
 void compare_fire(struct timer *t);
 void compare_start(struct groups *g);
@@ -614,36 +630,39 @@ void serve_replica_digest(struct groups *g, struct peers_call *call, const struc
 void serve_replica_differs(struct groups *g, struct peers_call *call, const struct replica_request *req);
 
 /* watch.c */
-bool groups_is_unfit(const struct groups *g, uint32_t node); /* its disk is full, hung or lost */
+bool groups_is_unfit(const struct groups *g, uint32_t node); /* Whether the node's disk is full, hung or lost. */
 
 /* substitute.c: replicas of draining nodes whose assigned successors are unreachable */
 const struct raft_replica *substitute_leaver(const struct groups *g,
-                                             const struct raft_config *c); /* NULL: no voter drains */
+                                             const struct raft_config *c); /* Returns a draining voter, or NULL. */
 bool substitute_fits(const struct groups *g, const struct raft_config *c, uint32_t node);
-uint32_t substitute_choose(const struct groups *g, const struct raft_config *c); /* 0: no node fits */
+uint32_t substitute_choose(const struct groups *g, const struct raft_config *c); /* Returns 0 if no node fits. */
 
-/* shard_guard.c; all but the first are for a leader */
+/* shard_guard.c. All functions except the first are for a leader. */
 void shard_guard_note_effects(struct replica *r, const struct machine_effects *effects);
-bool shard_guard_ready(struct replica *r); /* whether the marks were read in the present configuration */
-bool shard_guard_may_drop(struct replica *r, const struct raft_replica *leaving); /* without a replacement */
-/* The joint configuration, once it is ready. */
+bool shard_guard_ready(struct replica *r); /* Whether the marks were read in the current configuration. */
+/* Whether the voter may leave without a replacement. */
+bool shard_guard_may_drop(struct replica *r, const struct raft_replica *leaving);
+/* Returns whether the joint configuration may be left. Requires shard_guard_ready. */
 bool shard_guard_may_leave(const struct replica *r, bool (*is_complete)(void *ctx, uint64_t id), void *ctx);
 
 /* reconcile.c: the leader moves its group toward the placement */
 void reconcile_fire(struct timer *t);
 bool reconcile_healthy(const struct replica *r);
-/* It was just handed the leadership, and is healthy except that followers have yet to respond in its term. */
+/* Returns whether the replica just received the leadership, and is healthy except that followers have yet to respond in
+ * its term. */
 bool reconcile_taking_over(const struct replica *r);
-/* It bears the loss of no voter: no user is served by slowing it down. */
+/* Returns whether the group cannot tolerate the loss of a voter. Its repair is then not throttled. */
 bool reconcile_is_thin(const struct replica *r);
-/* The voters that are there and have caught up are a quorum without this node. */
+/* Returns whether the reachable, caught-up voters form a quorum without node `without`. */
 bool reconcile_goes_on(const struct replica *r, uint32_t without);
-/* Whether a replica has all its leader has, or nearly. */
+/* Returns whether a replica is active, intact and within GROUPS_SLACK entries of the commit index. */
 bool replica_caught_up(const struct raft_status *st, uint64_t id);
 
-/* balance.c: leadership goes where the placement wants it */
+/* balance.c: moves leadership toward the placement */
 void balance_fire(struct timer *t);
-/* By a leader whose disk is full, as soon as another can lead. False: most others have no room either. */
+/* Makes a leader with a full disk transfer its leadership as soon as another voter is ready. Returns false if the disk
+ * is not full, no voter has caught up, or no majority has free space. */
 bool balance_give_up(struct replica *r);
 
 /* serve.c */

@@ -1,3 +1,4 @@
+/* Writes, reads and indexes the journal's batches. journal.h describes the format. */
 #include "node/groups/journal.h"
 
 #include <stdlib.h>
@@ -11,8 +12,8 @@
 #define RUN_HEAD 32
 #define ENTRY_HEAD 13
 #define RUNS_MIN 4
-/* What a reader takes: a batch is closed when it has reached JOURNAL_BATCH_BYTES, so one step of one group may pass it.
- */
+/* Largest batch that can be read. A batch is closed only after it reaches JOURNAL_BATCH_BYTES, so one Raft step can
+ * take it beyond that size. */
 #define BATCH_READ_MAX (256u * 1024 * 1024)
 
 _Static_assert(BATCH_READ_MAX / JOURNAL_PART < UINT16_MAX, "a part has a number of two bytes");
@@ -51,7 +52,7 @@ void journal_add_run(struct journal *j, struct journal_batch *b, const struct jo
     if (b->count == b->capacity) {
         b->capacity = b->capacity ? b->capacity * 2 : RUNS_MIN;
         b->runs = realloc(b->runs, b->capacity * sizeof(b->runs[0]));
-        CHECK(b->runs); /* a batch of which nobody knows what it holds could never go */
+        CHECK(b->runs); /* A batch with unknown contents could never be deleted. */
     }
     b->runs[b->count++] = *run;
     b->bytes += bytes;
@@ -162,10 +163,10 @@ int journal_delete(struct txn *t, uint64_t first_batch, uint64_t last_batch) {
 struct reading {
     struct journal *journal;
     const struct journal_visitor *visitor;
-    struct buf bytes; /* of the batch so far */
+    struct buf bytes; /* The parts of the current batch that were read so far. */
     uint64_t batch;
     uint32_t parts;
-    bool batch_lost; /* a part of it is, so the rest is of no use */
+    bool batch_lost; /* A part of the current batch is lost, so its other parts are useless. */
 };
 
 static int read_entry(const struct reading *r, const struct journal_run *run, uint64_t index, size_t *at) {
@@ -221,7 +222,7 @@ static int read_batch(struct reading *r) {
     return rc;
 }
 
-/* It is only there to be deleted. */
+/* Indexes a corrupt batch without runs, so that it will be deleted. */
 static void lose_batch(struct reading *r) {
     if (!r->batch_lost) {
         (void)journal_add(r->journal, r->batch);
@@ -231,7 +232,7 @@ static void lose_batch(struct reading *r) {
     r->batch_lost = r->journal->lost = true;
 }
 
-/* part NULL: it is not what was written. */
+/* `part` is NULL if the row failed its checksum. */
 static int read_part(struct reading *r, struct slice key, const struct slice *part) {
     if (key.size != KEY_SIZE) {
         return ERR_CORRUPT;

@@ -1,36 +1,35 @@
-/* Which nodes are heard, and what follows for the groups: one liveness per pair of nodes stands for the heartbeats of
- * all groups they share.
+/* Passes the reachability of nodes on to the groups. The pings between two nodes replace the heartbeats of all groups
+ * that they share.
  *
- * A node that is silent and nothing else (peers_stayed) has lost no message and forgotten nothing, and where processors
- * are scarce it is back soon. A thousand elections at once would keep everybody from answering, and the next node would
- * lapse for them. So one lapse is one event: who leads looks whether a quorum is left, a few groups at a time; who
- * follows goes on for a while, unless somebody asks for the group (liveness_wanted) or for its vote. What is told when
- * the node is back is what has changed: of a group that nobody touched, nothing. A session that broke is another
- * matter: every group hears of that at once.
+ * A node that misses its pings while its sessions stay open (peers_stayed) has lost no messages and no state. It is
+ * often just short of CPU, and returns soon. A thousand simultaneous elections would overload the other nodes and cause
+ * further suspected failures. The groups are therefore notified a few at a time. Leaders check whether they still have
+ * a quorum. Followers keep waiting for a while, unless they receive a client's request (liveness_wanted) or a vote
+ * request. When the node returns, groups that did not change exchange nothing. If a session breaks, in contrast, all
+ * groups are notified at once.
  *
- * None of this is what safety hangs on. That a leader is taken for alive keeps others from asking for votes; that it
- * takes itself for one lets it serve nothing: what it commits, and each read, needs an answer from a quorum in its term
- * (thesis §6.4), or a lease, which is shorter than the time in which those who answered vote for nobody
- * (raft_timing.lease_ms), however long anybody's patience is.
+ * Safety does not depend on any of this. Trusting a leader only delays elections. A leader still needs responses from a
+ * quorum in its term for each commit and each read (Raft thesis §6.4), or else a read lease. The lease is shorter than
+ * the time for which those followers refuse to vote (raft_timing.lease_ms), regardless of any liveness timeout.
  *
- * A follower that trusts its leader's node could sleep on for ever if it were wrong about who leads. So every node
- * tells every other from time to time which groups it leads there; whoever expected more wakes up. */
+ * A follower that trusts a node that no longer leads could stay idle forever. Each node therefore periodically sends
+ * every peer the list of their shared groups that it leads, and a follower whose group is missing wakes up. */
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
-#define LAPSE_GROUPS 16      /* are told at once, */
-#define LAPSE_PACE_MS 10     /* and the next ones after that, */
-#define LAPSE_SILENT_MS 2500 /* a node that is only silent is waited for so long by groups that nobody uses, */
-#define LAPSE_AGAIN_MS 500   /* which are looked at again after this */
+#define LAPSE_GROUPS 16      /* Groups notified in one batch. */
+#define LAPSE_PACE_MS 10     /* Pause between batches. */
+#define LAPSE_SILENT_MS 2500 /* Time for which an unused group waits for a leader whose sessions are still open. */
+#define LAPSE_AGAIN_MS 500   /* Interval at which waiting groups are rechecked. */
 #define LAPSE_LATE_MAX_MS 100
-#define LAPSE_LATE_FACTOR 4 /* and so many times as long as this node was late for these */
+#define LAPSE_LATE_FACTOR 4 /* The pause also grows by this multiple of the timer's lateness. */
 
 static void tell_replica(struct replica *r, uint32_t node, bool alive, bool stayed) {
     struct raft_event ev = {.kind = RAFT_EV_NODE, .liveness = {.node = node, .alive = alive, .stayed = stayed}};
     (void)replica_step(r, &ev);
 }
 
-/* Who follows has nothing to do for a node that is heard. */
+/* Notifies the local leaders that a node is reachable. Followers need no such event. */
 static void tell_leaders(struct groups *g, uint32_t node, bool stayed) {
     for (uint32_t i = 0; g->running && i < g->count; i++) {
         if (g->replicas[i] && g->replicas[i]->leading) {
@@ -39,7 +38,7 @@ static void tell_leaders(struct groups *g, uint32_t node, bool stayed) {
     }
 }
 
-/* ---- lapses ----------------------------------------------------------------------------------------------------- */
+/* ---- suspected failures ------------------------------------------------------------------------------------------ */
 
 static bool leader_lapsed(const struct replica *r) {
     struct raft_status st;
@@ -48,7 +47,8 @@ static bool leader_lapsed(const struct replica *r) {
            !raft_nodes_alive(r->groups->nodes, st.leader_node);
 }
 
-/* A node that is silent and nothing else is heard again soon, as a rule: those that follow it wait for a while. */
+/* Returns whether followers should still wait for a suspected node. One whose sessions are open usually returns
+ * soon. */
 static bool may_return(const struct groups *g, uint32_t node) {
     return peers_stayed(g->params.peers, node) &&
            clock_now_ms(g->params.clock) < raft_nodes_since_ms(g->nodes, node) + LAPSE_SILENT_MS;
@@ -116,13 +116,14 @@ void liveness_lapse_fire(struct timer *t) {
 void groups_peer_alive(struct groups *g, uint32_t node) {
     g->health.calm = false;
     int rc = raft_nodes_set(g->nodes, node, true, clock_now_ms(g->params.clock));
-    CHECK(rc == 0); /* bounded by MEMBERS_MAX */
+    CHECK(rc == 0); /* The table is bounded by MEMBERS_MAX. */
     tell_leaders(g, node, peers_stayed(g->params.peers, node));
     agenda_reconcile_soon(g);
     agenda_balance_soon(g);
 }
 
-/* Messages may be lost, and whoever is back in a moment may have forgotten that it led: every group has to know. */
+/* Notifies every group of a broken session. Messages may be lost, and the node may return at once without its
+ * leaderships. */
 static void tell_broken(struct groups *g, uint32_t node) {
     for (uint32_t i = 0; g->running && i < g->count; i++) {
         if (g->replicas[i]) {
@@ -149,7 +150,7 @@ void groups_peer_opened(struct groups *g, uint32_t node) {
     }
     outgoing_announce_all(g, node);
     if (raft_nodes_alive(g->nodes, node)) {
-        tell_leaders(g, node, false); /* what was said while there was no session is said again */
+        tell_leaders(g, node, false); /* Makes leaders resend messages that were dropped without a session. */
     }
     lacking_tell(g, node);
     agenda_reconcile_soon(g);
@@ -166,7 +167,7 @@ void groups_peer_lost(struct groups *g, uint32_t node) {
     }
 }
 
-/* ---- who is needed ---------------------------------------------------------------------------------------------- */
+/* ---- required peers ---------------------------------------------------------------------------------------------- */
 
 static void need_group(const struct groups *g, uint32_t group) {
     const struct replica *r = g->replicas[group];
@@ -180,8 +181,8 @@ static void need_group(const struct groups *g, uint32_t group) {
     }
 }
 
-/* Whoever serves a group that this node serves, or should. The root group looks after all: its nodes need everybody,
- * and everybody them. */
+/* A node needs the nodes of every group that it serves or should serve. The root group monitors all members, so its
+ * nodes need every member, and every member needs them. */
 void groups_tell_needs(struct groups *g) {
     bool root = g->running && (g->replicas[GROUPS_ROOT] || groups_places(g, GROUPS_ROOT, g->self));
     if (!g->running || g->needs_steps == g->steps) {
@@ -200,9 +201,10 @@ void groups_tell_needs(struct groups *g) {
     }
 }
 
-/* ---- the own disk ----------------------------------------------------------------------------------------------- */
+/* ---- the local disk ---------------------------------------------------------------------------------------------- */
 
-/* While the disk was stuck nothing was said (see outgoing_message, lacking_tell): it is said again. */
+/* Records the completion of a disk operation. If that ends a stall, resends the messages that were suppressed during it
+ * (see outgoing_message and lacking_tell). */
 void liveness_watch_end(struct groups *g, enum watch_kind kind) {
     struct watch *w = &g->watches[kind];
     bool was_stuck = groups_disk_stuck(g);
@@ -219,7 +221,7 @@ void liveness_watch_end(struct groups *g, enum watch_kind kind) {
     }
 }
 
-/* ---- who leads what --------------------------------------------------------------------------------------------- */
+/* ---- lists of led groups ----------------------------------------------------------------------------------------- */
 
 static void tell_led(struct groups *g, uint32_t node, struct buf *out) {
     struct led_batch batch;
@@ -253,7 +255,8 @@ void liveness_tell_fire(struct timer *t) {
     timer_start(g->params.timers, &g->telling, clock_now_ms(g->params.clock) + GROUPS_TELL_MS);
 }
 
-/* Trusted without reason? The messages of a leadership come before the list that holds it, on the same session. */
+/* Wakes a follower that trusts `from` as its leader, if the list from that node lacks the group or has an older term. A
+ * leader's messages precede the list that includes its group, because both use the same session. */
 static void compare(struct replica *r, uint32_t from, uint64_t term_told) {
     if (raft_trusted(r->raft) == from && term_told < raft_hard(r->raft).term) {
         struct raft_event ev = {.kind = RAFT_EV_NODE, .liveness = {.node = from, .alive = false}};

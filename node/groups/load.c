@@ -1,39 +1,39 @@
-/* From the disk to running replicas. Log and state are durable at different times, so a crash can leave one ahead of
- * the other; every way in which that can be has its answer in `resolve`. */
+/* Loads the replicas from disk and starts them. Log and state become durable at different times, so a crash can leave
+ * either one ahead of the other. resolve() lists the possible cases. */
 #include <stdlib.h>
 
 #include "node/groups/internal.h"
 #include "node/groups/stopped.h"
 #include "node/store/store_report.h"
 
-#define LOAD_ENTRIES_MAX (1u << 24) /* of one replica */
+#define LOAD_ENTRIES_MAX (1u << 24) /* Limit on the entries of one replica. */
 
 struct load_row {
     struct hard_row hard;
     struct applied_row applied;
-    struct raft_entry **entries; /* after the base; NULL where none was found */
+    struct raft_entry **entries; /* The entries after the base; NULL where one is missing. */
     size_t count, capacity;
     bool has_state;
-    bool unreadable; /* what it says of its state */
-    bool guessed;    /* the row of HARD is damaged or lost: hard is what the state says */
-    bool salvaged;   /* not all of the log is there */
+    bool unreadable; /* The APPLIED row is corrupt. */
+    bool guessed;    /* The HARD row is corrupt or lost, so `hard` was derived from the APPLIED row. */
+    bool salvaged;   /* Part of the log is missing, or the log must be rewritten. */
 };
 
 struct groups_load {
     struct disk_op op;
-    struct groups *groups; /* NULL: they are only looked at, on this disk */
+    struct groups *groups; /* NULL for groups_survey, which only reads `disk`. */
     struct disk *disk;
     struct journal journal;
     void (*started)(void *ctx, int status);
     groups_survey_cb *surveyed;
     void *ctx;
     uint64_t record;
-    bool lossy; /* rows of the log's environment are lost: that one is missing proves no removal */
+    bool lossy; /* The log store has lost rows, so a missing row does not prove a removal. */
     uint32_t count;
     struct load_row rows[];
 };
 
-/* ---- what the disk holds ----------------------------------------------------------------------------------------- */
+/* ---- reading the disk -------------------------------------------------------------------------------------------- */
 
 static struct load_row *row_of(struct groups_load *l, const struct journal_run *run) {
     struct load_row *row = run->group < l->count ? &l->rows[run->group] : NULL;
@@ -97,8 +97,8 @@ static int on_entry(void *ctx, const struct journal_run *run, struct raft_entry 
     return 0;
 }
 
-/* Term, vote and what was promised in them are lost with the row. What the state says of its replica is enough to find
- * what else is there of it, and to bury it. */
+/* Replaces a lost HARD row, whose term and vote cannot be recovered. The APPLIED row has enough information to find the
+ * replica's entries and to tombstone its id. */
 static void guess_hard(struct load_row *row) {
     const struct applied_row *a = &row->applied;
     if (row->has_state && a->index > 0) {
@@ -143,10 +143,10 @@ static int state_run(struct txn *t, struct disk_op *op) {
     return 0;
 }
 
-/* ---- what the two say together ----------------------------------------------------------------------------------- */
+/* ---- reconciling log and state ----------------------------------------------------------------------------------- */
 
-/* How much of the log is as it can have been written: what follows a gap was acknowledged, so what is missing was, too,
- * and terms only rise. */
+/* Returns the end of the valid entries from position `from` on: the first gap, or the first decrease in term. Entries
+ * after a gap were acknowledged, so the missing ones were too. */
 static size_t sound(const struct load_row *row, size_t from, uint64_t term) {
     size_t i = from;
     while (i < row->count && row->entries[i] && row->entries[i]->term >= term) {
@@ -160,7 +160,7 @@ static bool whole(const struct load_row *row) {
     return sounds && (row->count == 0 || row->entries[row->count - 1]->term <= row->hard.hard.term);
 }
 
-/* Whether the log can have led to that state. */
+/* Returns whether the log contains the last applied entry, with the same term. */
 static bool log_reaches(const struct load_row *row) {
     const struct applied_row *a = &row->applied;
     uint64_t base = row->hard.base_index;
@@ -171,8 +171,8 @@ static bool log_reaches(const struct load_row *row) {
     return e && e->term == a->term;
 }
 
-/* Records of the journal are lost, and with them promises. The replica begins with its state, and what of the log
- * follows that without a gap: where nobody else has it, it is all that there is; elsewhere it will be retired. */
+/* Recovers from lost journal records, which may have held acknowledged entries. The log restarts at the applied index,
+ * and keeps the entries that follow without a gap. A sole voter continues with that; any other replica is retired. */
 static void salvage(struct load_row *row) {
     const struct applied_row *a = &row->applied;
     row->salvaged = true;
@@ -197,12 +197,12 @@ static void salvage(struct load_row *row) {
     }
 }
 
-/* A snapshot was made the state, and the log was to begin after it. Its term may have been heard of only then: a vote
- * in it cannot have been given away, for that would have been durable. */
+/* Finishes a snapshot installation that a crash interrupted: restarts the log after the state. The snapshot's term may
+ * be new to the HARD row. The replica cannot have voted in such a term, because the vote would be durable. */
 static void begin_after_state(struct load_row *row, bool lossy) {
     const struct applied_row *a = &row->applied;
     if (lossy) {
-        salvage(row); /* it may have begun there before, and what led to that is lost */
+        salvage(row); /* The log may have restarted here already, and only that record is lost. */
         return;
     }
     drop_entries_after(row, 0);
@@ -214,7 +214,7 @@ static void begin_after_state(struct load_row *row, bool lossy) {
     }
 }
 
-/* Log and vote are there, and a state that belongs to them is not. */
+/* Starts a replica that has its log and vote, but no matching state. */
 static void begin_without_state(struct load_row *row) {
     row->has_state = true;
     row->applied = (struct applied_row){.replica = row->hard.replica,
@@ -226,24 +226,26 @@ static void begin_without_state(struct load_row *row) {
 
 enum load_verdict { LOAD_NOTHING, LOAD_REPLICA, LOAD_REBASED, LOAD_DAMAGED, LOAD_LEFTOVERS, LOAD_REMOVED };
 
-/*   log says          state says          what happened                            what to do
- *   no replica        nothing             -                                        nothing
- *   no replica        some replica        removed; its state not yet wiped         wipe
- *   replica r         an older one        it was removed before, likewise          wipe; r awaits its snapshot
- *   replica r         a newer one         r was removed, its tombstone is lost     bury r; wipe: the newer one promised
- *                                                                                  nothing yet
- *   replica r         wiped, r            likewise                                 bury r
- *   r, log to n       r, applied a <= n   -                                        go on
- *   r, log to n       r, applied a > n,   a snapshot was installed; the log        the log begins at a
- *                     or another term     was to follow
- *   r, with gaps      r, applied a        records of the journal are lost          what follows a is kept as far as it
- *   unreadable        r, applied a        likewise                                 can be; r is retired (lives.c) */
+/* Decides how to start a replica from its stored log and state.
+ *
+ *   log             state                cause                               action
+ *   no replica      nothing              -                                   none
+ *   no replica      some replica         removed, but not yet wiped          wipe
+ *   replica r       an older replica     the older one was not yet wiped     wipe; r awaits its snapshot
+ *   replica r       a newer replica      r's tombstone was not durable       tombstone r and wipe; the newer one has
+ *                                                                            not voted or acknowledged yet
+ *   replica r       r, wiped             r's tombstone was not durable       tombstone r
+ *   r, up to n      r, applied a <= n    -                                   continue
+ *   r, up to n      r, applied a > n,    a snapshot was installed, but the   restart the log at a
+ *                   or another term      log was not yet restarted
+ *   r, with gaps    r, applied a         journal records are lost            keep the valid entries after a;
+ *   or unreadable                                                            r is retired (swarm/lives.c) */
 static enum load_verdict resolve(struct load_row *row, bool lossy) {
     const struct applied_row *a = &row->applied;
     bool wiped = !row->has_state || a->index == 0;
     if (row->unreadable && (row->hard.replica == 0 || row->hard.base_index == 0)) {
         drop_entries_after(row, 0);
-        return LOAD_LEFTOVERS; /* nothing was promised that hangs on it */
+        return LOAD_LEFTOVERS; /* No vote or acknowledgement depends on this state. */
     }
     if (row->hard.replica == 0) {
         return wiped ? LOAD_NOTHING : LOAD_LEFTOVERS;
@@ -256,13 +258,13 @@ static enum load_verdict resolve(struct load_row *row, bool lossy) {
             begin_after_state(row, lossy);
             return LOAD_REBASED;
         }
-        drop_entries_after(row, 0); /* they follow a state that is not here */
+        drop_entries_after(row, 0); /* They follow a state that is missing. */
         return wiped ? LOAD_REPLICA : LOAD_LEFTOVERS;
     }
     if (row->has_state && a->replica == row->hard.replica && wiped) {
         return LOAD_REMOVED;
     }
-    /* The log was shortened only when the state was durable. */
+    /* The log is compacted only up to the durable state, so a state older than its base has been lost. */
     if (!row->has_state || a->replica != row->hard.replica || a->index < row->hard.base_index) {
         begin_without_state(row);
         if (!whole(row)) {
@@ -288,7 +290,7 @@ static int begin_replica(struct groups *g, uint32_t group, struct load_row *row)
         return rc;
     }
     g->replicas[group] = r;
-    r->silent = true; /* until it is looked at by silence_review */
+    r->silent = true; /* Passive until silence_review activates it. */
     timer_stop(g->params.timers, &r->timer);
     if (r->lack != RAFT_WHOLE) {
         rebuild_loaded(r);
@@ -303,12 +305,12 @@ static void forget_state(struct groups *g, uint32_t group, struct load_row *row)
     row->applied = (struct applied_row){0};
 }
 
-/* A replica that has begun. One that awaits its first snapshot has nothing yet. */
+/* Returns whether the row holds an initialized replica, as opposed to none or one that awaits its first snapshot. */
 static bool holds_replica(const struct load_row *row, enum load_verdict verdict) {
     return row->hard.base_index > 0 && (verdict == LOAD_REPLICA || verdict == LOAD_REBASED || verdict == LOAD_DAMAGED);
 }
 
-/* As it is at the end of the log. */
+/* Describes the replica as of the end of its log. */
 static void describe(const struct load_row *row, struct groups_row *out) {
     struct raft_config later;
     struct machine_time at = {0};
@@ -335,7 +337,7 @@ static void describe(const struct load_row *row, struct groups_row *out) {
     }
 }
 
-/* ---- alone ------------------------------------------------------------------------------------------------------- */
+/* ---- rescue: continuing alone ------------------------------------------------------------------------------------ */
 
 static int append(struct load_row *row, enum raft_entry_kind kind, const struct buf *data) {
     uint64_t index = row->hard.base_index + row->count + 1;
@@ -350,7 +352,7 @@ static int append(struct load_row *row, enum raft_entry_kind kind, const struct 
     return rc;
 }
 
-/* The configuration is this replica, and nobody else. */
+/* Appends a configuration with this replica as its only member. */
 static int append_config(const struct groups *g, struct load_row *row, const struct raft_config *before) {
     struct raft_config own = {.count = 1, .next_id = before->next_id};
     struct buf b;
@@ -377,9 +379,9 @@ static int append_command(struct load_row *row, const struct command *c) {
     return rc;
 }
 
-/* The others that vote are lost for good. What they have sent here stands, committed or not: it may have been
- * acknowledged. Behind it this replica goes on in a term of its own. When a start is interrupted, the next does it
- * again. */
+/* Makes the replica continue alone, because the other voters are permanently lost. All its entries are kept, committed
+ * or not, since they may have been acknowledged. The new entries follow in a new term. If this startup is interrupted,
+ * the next one repeats the procedure. */
 static int go_on_alone(const struct groups *g, uint32_t group, struct load_row *row) {
     struct groups_row now;
     int rc = 0;
@@ -389,12 +391,12 @@ static int go_on_alone(const struct groups *g, uint32_t group, struct load_row *
     if (now.config.count > 1 || now.config.replicas[0].id != row->hard.replica) {
         rc = append_config(g, row, &now.config);
     }
-    /* Between two rescues somebody has joined, so the next number of a member rises with each. */
+    /* A node joins between any two rescues, so the next member number is a rising era. */
     const struct command era = {.kind = COMMAND_SPACE_ERA, .u.era = g->rescue.u.rescue.next_node};
     return rc ? rc : append_command(row, group == GROUPS_ROOT ? &g->rescue : &era);
 }
 
-/* ---- begun ------------------------------------------------------------------------------------------------------- */
+/* ---- starting the replicas --------------------------------------------------------------------------------------- */
 
 static int begin(struct groups *g, uint32_t group, struct load_row *row) {
     int rc = 0;
@@ -403,7 +405,7 @@ static int begin(struct groups *g, uint32_t group, struct load_row *row) {
     g->tombstones[group] = row->hard.tombstone;
     if (g->alone && holds_replica(row, verdict)) {
         rc = go_on_alone(g, group, row);
-        row->salvaged = true; /* its log is written anew */
+        row->salvaged = true; /* Forces a rewrite of the log. */
         verdict = verdict == LOAD_REPLICA ? LOAD_REBASED : verdict;
     }
     if (rc) {
@@ -513,7 +515,7 @@ static void state_done(struct disk_op *op, int status) {
     disk_read(g->params.disk, DISK_LOG, &l->op);
 }
 
-/* ---- looked at --------------------------------------------------------------------------------------------------- */
+/* ---- offline survey ---------------------------------------------------------------------------------------------- */
 
 static void survey_logs_done(struct disk_op *op, int status) {
     struct groups_load *l = (struct groups_load *)op;
@@ -562,9 +564,10 @@ int groups_survey(struct disk *d, unsigned bits, groups_survey_cb *done, void *c
     return 0;
 }
 
-/* ---- from the beginning ------------------------------------------------------------------------------------------ */
+/* ---- startup ----------------------------------------------------------------------------------------------------- */
 
-/* So that what the groups keep anyway is no more, together, than what they may have beyond it. */
+/* Lowers the compaction threshold so that the thresholds of all groups together stay within logs_bytes_max, but not
+ * below GROUPS_COMPACT_LEAST. */
 static uint32_t compact_bytes(const struct groups_tuning *tuning, uint32_t groups) {
     uint32_t share = tuning->logs_bytes_max / groups;
     share = share > GROUPS_COMPACT_LEAST ? share : GROUPS_COMPACT_LEAST;

@@ -1,8 +1,8 @@
-/* How long the log of a replica gets: what is in the state and with its followers is dropped, and what cannot be
- * dropped yet lets nothing more in. */
+/* Bounds the length of the logs. Compaction drops entries that are in the durable state and on the followers.
+ * Backpressure refuses new entries while the old ones cannot be dropped. */
 #include "node/groups/internal.h"
 
-/* A leader refuses first: what followers refuse has to be sent again. */
+/* A leader has the lower shared limit, because entries that a follower refuses must be sent again. */
 bool replica_backpressured(const struct replica *r) {
     const struct groups *g = r->groups;
     const struct groups_tuning *tuning = &g->params.tuning;
@@ -12,14 +12,15 @@ bool replica_backpressured(const struct replica *r) {
                                     (g->log_excess > all_max && bytes > g->compact_bytes));
 }
 
-/* The voter that is alive and has least of the log, unless it is being fed a snapshot. Learners take their time. */
+/* Returns the active voter with the lowest match index, or NULL. Learners and voters that are receiving a snapshot do
+ * not count. */
 static const struct raft_progress *slowest_voter(struct replica *r, const struct raft_status *st) {
     const struct raft_progress *slowest = NULL;
     for (uint32_t i = 0; i < st->progress_count; i++) {
         const struct raft_progress *p = &st->progress[i];
         bool counts = p->active && !p->snapshot && p->id != r->id && (p->flags & (RAFT_VOTER | RAFT_VOTER_OLD)) != 0;
         if (p->snapshot && p->id == r->slow.replica) {
-            r->slow.replica = 0; /* it has its time from the end of that on */
+            r->slow.replica = 0; /* Its progress timer restarts after the snapshot. */
         }
         if (counts && (!slowest || p->match < slowest->match)) {
             slowest = p;
@@ -34,7 +35,7 @@ static bool lacks_most(const struct raft_status *st, uint64_t match) {
     return has < (st->last - base) / 2;
 }
 
-/* It has got more of the log within this time, or has just begun to. */
+/* Returns whether the follower's match index has advanced within `within_ms`, or tracking began that recently. */
 static bool gets_on(struct replica *r, const struct raft_progress *p, uint64_t within_ms) {
     uint64_t now = clock_now_ms(r->groups->params.clock);
     if (p->id != r->slow.replica || p->match != r->slow.match) {
@@ -45,8 +46,8 @@ static bool gets_on(struct replica *r, const struct raft_progress *p, uint64_t w
     return now - r->slow.ms < within_ms;
 }
 
-/* A follower that is slower than the log grows would be left behind by what is retained, and need a snapshot; and the
- * work of that would put it further behind. So it is waited for, as long as it gets on. */
+/* A follower that is slower than the log grows would fall off the retained log and need a snapshot, which would put it
+ * further behind. The leader therefore waits for it while it makes progress. */
 bool replica_held_up(struct replica *r) {
     const struct groups *g = r->groups;
     const struct groups_tuning *tuning = &g->params.tuning;
@@ -61,10 +62,10 @@ bool replica_held_up(struct replica *r) {
     return p && lacks_most(&st, p->match) && gets_on(r, p, GROUPS_CATCH_UP_MS);
 }
 
-/* Entries every live follower has are dropped once there are enough of them; whoever is further behind than the hard
- * limit gets a snapshot instead of an endless log. What follows a snapshot under way stays for a while longer, and so
- * does what a follower is getting, who had to wait for one: dropped before he has it, it would cost another one, and
- * under a steady load another one without end. */
+/* Once the log is long enough, drops the applied entries that every active follower has. A follower that lags by more
+ * than log_bytes_max gets a snapshot instead. That limit is stretched for entries that follow a snapshot in transfer,
+ * and for a voter that is catching up. Dropping those entries would force another snapshot, and under steady load the
+ * cycle would never end. */
 void replica_compact(struct replica *r) {
     const struct groups_tuning *tuning = &r->groups->params.tuning;
     struct raft_status st;

@@ -1,5 +1,5 @@
-/* What gathered in a turn of the loop (persist.c) goes to the log's writer as one operation: the rows of the replicas
- * concerned, and one batch of the journal. When it is durable the replicas hear of it, and whoever waited. */
+/* Submits the writes that persist.c collected in one loop iteration as one disk operation: the replicas' HARD rows and
+ * one journal batch. Once it is durable, notifies the replicas and responds to the waiting requests. */
 #include <stdlib.h>
 
 #include "node/groups/internal.h"
@@ -7,10 +7,10 @@
 struct log_op {
     struct disk_op op;
     struct groups *groups;
-    uint64_t batch;                 /* 0: no entries */
-    uint64_t record;                /* how many of these there were, in all lives of this node */
-    uint64_t bytes;                 /* of entries, without those that are written again */
-    uint64_t drop_first, drop_last; /* batches; 0: none */
+    uint64_t batch;                 /* Batch number; 0 if there are no entries. */
+    uint64_t record;                /* Record number: the count of these operations over all incarnations. */
+    uint64_t bytes;                 /* Size of the new entries, excluding rewritten ones. */
+    uint64_t drop_first, drop_last; /* Range of batches to delete; 0 if none. */
     struct persist_list items;
 };
 
@@ -18,7 +18,7 @@ static bool in_journal(const struct persist_item *it) {
     return it->count > 0 || it->cut > 0;
 }
 
-/* ---- on the writer ----------------------------------------------------------------------------------------------- */
+/* ---- on the writer thread ---------------------------------------------------------------------------------------- */
 
 static int write_batch(struct txn *t, const struct log_op *p) {
     struct journal_writer w;
@@ -78,9 +78,10 @@ static void item_done(struct groups *g, struct persist_item *it) {
 
 static void log_op_done(struct disk_op *op, int status) {
     struct log_op *p = (struct log_op *)op;
-    CHECK(status == 0); /* a failed write is fatal and completes nothing */
+    CHECK(status == 0); /* A failed write stops the node without calling back. */
     liveness_watch_end(p->groups, WATCH_LOG);
-    peers_set_record(p->groups->params.peers, p->record); /* before what it promises is said */
+    /* Peers must get the record number before any vote or acknowledgement that it covers. */
+    peers_set_record(p->groups->params.peers, p->record);
     while (!STAILQ_EMPTY(&p->items)) {
         struct persist_item *it = STAILQ_FIRST(&p->items);
         STAILQ_REMOVE_HEAD(&p->items, link);
@@ -90,9 +91,9 @@ static void log_op_done(struct disk_op *op, int status) {
     free(p);
 }
 
-/* ---- the journal's old end --------------------------------------------------------------------------------------- */
+/* ---- trimming the journal ---------------------------------------------------------------------------------------- */
 
-/* Which entries of a run are still needed from it. */
+/* Returns whether the run still holds live entries, and their range. */
 static bool run_needed(const struct groups *g, const struct journal_run *run, uint64_t *ret_first, uint64_t *ret_last) {
     const struct replica *r = run->group < g->count ? g->replicas[run->group] : NULL;
     if (!r || r->id != run->replica) {
@@ -111,8 +112,8 @@ static bool batch_needed(const struct groups *g, struct journal_batch *b) {
     return b->dead < b->count;
 }
 
-/* The entries as an item of p; false when they are not to be had at the moment, or are more than may be written again
- * already. */
+/* Adds the run's live entries to `p` for rewriting. Returns false if they are currently unavailable, or exceed the
+ * rewrite credit. */
 static bool write_again(struct groups *g, struct log_op *p, const struct journal_run *run) {
     uint64_t first, last;
     bool needed = run_needed(g, run, &first, &last);
@@ -137,9 +138,9 @@ static bool write_again(struct groups *g, struct log_op *p, const struct journal
     return true;
 }
 
-/* Batches go in order, so a few entries of quiesced groups can hold up the rest: when that has become much, they are
- * written again, run by run: a batch may be larger than all that may be written again at once. Paced by what is written
- * for the first time, so that the cost is at most as much again. */
+/* Deletes obsolete batches. They are deleted in order, so a few entries of idle groups can pin all later batches. When
+ * the journal becomes sparse, those entries are rewritten run by run, because a whole batch may exceed the credit. The
+ * credit comes from new writes, so rewriting at most doubles the bytes written. */
 static void trim(struct groups *g, struct log_op *p) {
     struct journal *j = &g->journal;
     struct journal_batch *b;
@@ -169,11 +170,11 @@ static void note_batch(struct groups *g, struct log_op *p) {
     }
 }
 
-/* The next batch of what gathered. */
+/* Takes up to one batch of the collected writes. */
 static struct log_op *take_gathered(struct groups *g) {
     struct log_op *p = calloc(1, sizeof(*p));
     struct persist_item *it;
-    CHECK(p); /* who cannot promise durability must not go on */
+    CHECK(p); /* A node that cannot persist its log must not continue. */
     p->groups = g;
     p->op.run = log_op_run;
     p->op.done = log_op_done;
@@ -191,7 +192,8 @@ void log_writer_flush(struct groups *g) {
         struct log_op *p = take_gathered(g);
         p->record = ++g->record;
         p->batch = p->bytes > 0 ? g->journal.next : 0;
-        if (STAILQ_EMPTY(&g->gathered)) { /* what is needed shows in the replicas, which are ahead of earlier batches */
+        /* Trim only with the last batch: the replicas' state already reflects all collected writes. */
+        if (STAILQ_EMPTY(&g->gathered)) {
             trim(g, p);
         }
         if (p->batch) {

@@ -1,11 +1,12 @@
-/* Replicas come to this node and leave it. A replica is created only by an explicit message, never by a vote request;
- * a removed one leaves a tombstone, so that its id never votes again (I4). */
+/* Creates and removes local replicas. Only an explicit request creates a replica, never a vote request. A removed
+ * replica leaves a tombstone, so its id never votes again (I4). Reports of a removal are confirmed first
+ * (inquiry.c). */
 #include <inttypes.h>
 
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
-/* It says nothing any more, and nobody waits for it. */
+/* Stops the replica's activity, and fails all requests that wait for it. */
 static void take_leave(struct replica *r) {
     struct groups *g = r->groups;
     replica_leads(r, false);
@@ -23,7 +24,7 @@ static void take_leave(struct replica *r) {
     routes_forget_leader(g->routes, r->group, g->self);
 }
 
-/* Frees nothing yet: operations at the disk may still refer to it. */
+/* Unregisters the replica. It is freed later, because disk operations may still refer to it. */
 static void bow_out(struct replica *r, bool led) {
     struct groups *g = r->groups;
     const struct groups_hooks *hooks = &g->params.hooks;
@@ -52,9 +53,9 @@ static void destroy(struct replica *r, struct peers_call *call) {
     bow_out(r, led);
 }
 
-/* A learner becomes a voter only once it has caught up, so this one never was one, and if it gave votes they were
- * counted by nobody. Without a tombstone, because its id was only one node's word: a forged one would keep every later
- * replica of the group off this node. */
+/* Removes a blank replica. A learner is promoted only after catching up, so this replica was never a voter, and none of
+ * its votes was counted. It leaves no tombstone, because its id came from a single node: a forged id would keep every
+ * later replica of the group off this node. */
 static void discard(struct replica *r, struct peers_call *call) {
     CHECK(replica_is_blank(r) && !r->leading);
     take_leave(r);
@@ -78,7 +79,7 @@ static void create(struct groups *g, struct peers_call *call, uint32_t group, ui
     persist_create(r, call);
 }
 
-/* What others say of whether the replica was removed. */
+/* Acts on the result of a removal inquiry. */
 static void removal_judged(struct replica *r, const struct removal_claim *removal, enum inquiry_verdict verdict) {
     struct groups *g = r->groups;
     char name[GROUP_NAME_SIZE];
@@ -95,7 +96,7 @@ static void removal_judged(struct replica *r, const struct removal_claim *remova
         }
         return;
     }
-    bool pristine = replica_is_blank(r) && raft_hard(r->raft).term == 0; /* it has no vote to forget */
+    bool pristine = replica_is_blank(r) && raft_hard(r->raft).term == 0; /* It has never voted. */
     if (pristine && verdict == INQUIRY_UNKNOWN) {
         discard(r, removal->call);
         return;
@@ -111,22 +112,22 @@ static void removal_judged(struct replica *r, const struct removal_claim *remova
     }
 }
 
-/* known: the last configuration in which it was, NULL: as its log knows. */
+/* `known` is the last configuration that included the replica; NULL takes it from the log. */
 static void ask_if_removed(struct replica *r, const struct raft_config *known, uint32_t from, uint64_t create,
                            struct peers_call *call) {
     const struct removal_claim removal = {.from = from, .create = create, .call = call, .judged = removal_judged};
     inquiry_belongs(r, known, &removal);
 }
 
-/* A replica that is created is nothing but a place for a snapshot, so whoever asks for it gets it. But it takes the
- * place of another only when that one is known to be no member any more: a configuration holds a node once, and ids
- * only grow. */
+/* A new replica is only an empty target for a snapshot, so any member may request one. A configuration lists a node
+ * once and ids only grow, so a higher id implies that the existing replica was removed. Unless that replica is blank,
+ * it is replaced only after the removal is confirmed. */
 void serve_replica_create(struct groups *g, struct peers_call *call, const struct replica_request *req) {
     struct replica *r = req->group < g->count ? g->replicas[req->group] : NULL;
     if (req->group >= g->count || req->replica == 0 || req->replica > REPLICA_ID_MAX) {
         peers_reply(call, ERR_INVALID, NULL, 0);
     } else if (r && r->id == req->replica) {
-        persist_create(r, call); /* asked again: the first time may not be durable yet */
+        persist_create(r, call); /* A retry. The first write may not be durable yet. */
     } else if (req->replica <= g->tombstones[req->group] || (r && r->id > req->replica && !replica_is_blank(r))) {
         peers_reply(call, ERR_STALE, NULL, 0);
     } else if (r && !replica_is_blank(r)) {
@@ -139,7 +140,8 @@ void serve_replica_create(struct groups *g, struct peers_call *call, const struc
     }
 }
 
-/* What is not here needs no removal, nor a tombstone: that would be one node's word for good. */
+/* An unknown replica needs no removal. It gets no new tombstone either, because that would make one node's report
+ * permanent. */
 void serve_replica_remove(struct groups *g, struct peers_call *call, const struct replica_request *req) {
     if (req->group >= g->count) {
         peers_reply(call, ERR_INVALID, NULL, 0);
@@ -148,11 +150,12 @@ void serve_replica_remove(struct groups *g, struct peers_call *call, const struc
     struct replica *r = g->replicas[req->group];
     const struct raft_config *c = r && r->id == req->replica ? raft_config_committed(r->raft) : NULL;
     if (c && c->count > 0 && c->index >= req->index && raft_config_find(c, r->id)) {
-        peers_reply(call, ERR_STALE, NULL, 0); /* what is known here is newer, and this replica is in it */
+        /* The local configuration is at least as new, and includes the replica. */
+        peers_reply(call, ERR_STALE, NULL, 0);
     } else if (r && r->id > req->replica) {
-        persist_create(r, call); /* the tombstone came with this replica: the answer waits until both are durable */
+        persist_create(r, call); /* The newer replica's row holds the tombstone. Respond once it is durable. */
     } else if (!r) {
-        persist_tombstone(g, req->group, call); /* it may just be going: the answer waits until that is durable */
+        persist_tombstone(g, req->group, call); /* A removal may be in progress. Respond once it is durable. */
     } else if (r->id != req->replica) {
         peers_reply(call, 0, NULL, 0);
     } else {
@@ -172,7 +175,7 @@ void serve_replica_chunks(struct groups *g, struct peers_call *call, const struc
     }
 }
 
-/* A replica that applied its own removal has heard of it from whoever leads it: from one node, again. */
+/* A replica that applies its own removal has learned it only from its leader, so this also needs confirmation. */
 void membership_applied(struct replica *r, const struct raft_config *before) {
     if (!raft_config_joint(&r->applied_config) && inquiry_proves_removal(&r->applied_config, r->id)) {
         bool was = raft_config_find(before, r->id) != NULL;
@@ -180,10 +183,10 @@ void membership_applied(struct replica *r, const struct raft_config *before) {
     }
 }
 
-/* ---- orphans: whoever hears of no leader for long asks whether it still belongs ---------------------------------- */
+/* ---- orphans: a replica that has long had no leader checks whether it was removed -------------------------------- */
 
-/* A leader that was removed by a newer one is a stranger to the others, who answer it nothing: it notices only that
- * what it appends is never committed. */
+/* Returns whether the group is making progress. The other replicas ignore a leader that a newer leader has removed, so
+ * it notices only that its entries are never committed. */
 static bool gets_on(const struct replica *r) {
     struct raft_status st;
     if (!r->leading) {
@@ -193,7 +196,7 @@ static bool gets_on(const struct replica *r) {
     return r->commit == st.last;
 }
 
-/* Now and then: who has no leader, and whose snapshot broke off? */
+/* Periodically checks for replicas without a leader, and for abandoned snapshot transfers. */
 void membership_fire(struct timer *t) {
     struct groups *g = CONTAINER(t, struct groups, orphans);
     uint64_t now = clock_now_ms(g->params.clock);
@@ -215,7 +218,8 @@ void membership_fire(struct timer *t) {
     timer_start(g->params.timers, &g->orphans, now + GROUPS_ORPHAN_MS / 4);
 }
 
-/* What is committed stays true, whoever says it. */
+/* Returns the replica's term and committed configuration. Even a passive replica may respond, because a committed
+ * configuration stays valid. */
 void serve_replica_ask(struct groups *g, struct peers_call *call, const struct replica_request *req) {
     const struct replica *r = req->group < g->count ? g->replicas[req->group] : NULL;
     struct buf body;
@@ -235,7 +239,7 @@ void serve_replica_ask(struct groups *g, struct peers_call *call, const struct r
     buf_release(&body);
 }
 
-/* ---- replicas that are dead here, and others do not know it ------------------------------------------------------ */
+/* ---- replicas that are absent here, but still in other nodes' configurations ------------------------------------- */
 
 static void bury_forgotten(struct groups *g, uint32_t group, uint64_t id) {
     struct replica *r = g->replicas[group];
@@ -251,9 +255,9 @@ static void bury_forgotten(struct groups *g, uint32_t group, uint64_t id) {
     }
 }
 
-/* A tombstone is for good, so one node's word is not enough for it, where there is a second one: those are asked, one
- * after the other, who should serve the group, or are said to. When all of them say that they have nothing of it, the
- * group has two voters, and this node was the other. */
+/* Returns the next node to query about a lost replica, or 0: first those of the placement, then those of the route. A
+ * tombstone is permanent, so it needs a second node's confirmation if one exists. If none of these nodes has a replica,
+ * the group has two voters, and this node was the second. */
 static uint32_t next_witness(struct ask *a) {
     const struct route *route = routes_get(a->groups->routes, a->group);
     const uint32_t *placed = NULL;
@@ -264,7 +268,7 @@ static uint32_t next_witness(struct ask *a) {
 
 static void ask_missed(struct ask *a, uint32_t node);
 
-/* False: nobody is left to ask. */
+/* Queries the next reachable node. Returns false if none is left. */
 static bool ask_another(struct ask *a) {
     uint32_t node;
     while ((node = next_witness(a)) != 0) {
@@ -275,7 +279,7 @@ static bool ask_another(struct ask *a) {
             ask_missed(a, node);
             return true;
         }
-        a->contested = true; /* it may know otherwise */
+        a->contested = true; /* The unreachable node might disagree. */
     }
     return false;
 }
@@ -300,9 +304,9 @@ static void missed_answer(void *ctx, int status, const uint8_t *body, size_t siz
     ask_free(a);
 }
 
-/* Somebody's configuration holds a replica that is not here. When it is buried here, the others must hear it, or they
- * wait for it for ever. When it is not even that, it is about to be created, or all that this node knew of it is lost;
- * the one who wrote knows whether it votes. */
+/* Handles a message to a replica that is not here. If its id is tombstoned, the sender must learn that, or it would
+ * wait forever. Otherwise the replica is about to be created, or this node has lost all records of it. If such messages
+ * continue, the sender is queried, because it knows whether the replica is a voter. */
 void membership_missed(struct groups *g, uint32_t from, uint32_t group, uint64_t id) {
     const struct replica *r = g->replicas[group];
     uint64_t now = clock_now_ms(g->params.clock), since = now - g->missed_ms[group];
@@ -330,7 +334,8 @@ static void ask_missed(struct ask *a, uint32_t node) {
     ask_send(g, node, OP_REPLICA_DEAD, &req, GROUPS_ATTEMPT_MS, missed_answer, a);
 }
 
-/* The other side of it. */
+/* Handles the request that membership_missed sends; req->index is the sender's tombstone. Returns ERR_STALE if the
+ * replica is a committed voter that the sender has not tombstoned, and ERR_MOVED without a local configuration. */
 void serve_replica_dead(struct groups *g, struct peers_call *call, const struct replica_request *req) {
     struct replica *r = req->group < g->count ? g->replicas[req->group] : NULL;
     const struct raft_config *c = r ? raft_config(r->raft) : NULL;
@@ -344,13 +349,15 @@ void serve_replica_dead(struct groups *g, struct peers_call *call, const struct 
             r->move.dead = req->replica;
             agenda_reconcile(r);
         } else if (votes) {
-            rc = ERR_STALE; /* it was created before it voted */
+            rc = ERR_STALE; /* A voter was created earlier, so the sender has lost it. */
         }
     }
     peers_reply(call, rc, NULL, 0);
 }
 
-/* The configuration of an old copy may date from the middle of a move, and have more voters than the group has now. */
+/* Returns whether the placement assigns the group to this node and one other, which is reachable and has lost no
+ * writes. The configuration in an old copy may date from the middle of a move, and list more voters than the group has
+ * now. */
 static bool is_placed_with_one(const struct replica *r) {
     const struct groups *g = r->groups;
     const uint32_t *nodes = NULL;
@@ -361,13 +368,14 @@ static bool is_placed_with_one(const struct replica *r) {
     return peers_heard(g->params.peers, other, GROUPS_TELL_MS) && !peers_behind(g->params.peers, other);
 }
 
-/* Who says that this node has forgotten something may have forgotten something itself: when all lost power, or all have
- * old copies. Were each to retire what it has, nothing would be left. So a group must have a leader without this
- * replica, or want for one because somebody is away for good; and while another of its voters has forgotten promises,
- * too, only the leader counts. Of two that vote, the other one leads only when this one is buried.
+/* Returns whether the group can continue without this replica. A node that reports lost writes here may have lost
+ * writes itself, for example if all nodes lost power or were restored from old copies. If each retired its replicas, no
+ * data would remain. The group must therefore have a leader elsewhere, or lack one only because a voter is permanently
+ * unreachable. While another voter has lost writes too, only a leader counts. With two voters, the other one can lead
+ * only after this one is tombstoned, so no leader is required.
  *
- * `ahead`: the members have changed since. A node that is refused hears neither of leaders among the new ones, nor that
- * whoever is away has left for good. */
+ * `ahead` means that the membership has changed since this node's table. A node that its peers refuse learns neither of
+ * leaders among the new members, nor that an unreachable node was removed. */
 static bool is_dispensable(const struct replica *r, bool waited, bool gone, bool ahead) {
     const struct groups *g = r->groups;
     const struct raft_config *c = raft_config(r->raft);
@@ -381,13 +389,14 @@ static bool is_dispensable(const struct replica *r, bool waited, bool gone, bool
             return r->led_elsewhere;
         }
         others++;
-        away += !peers_heard(g->params.peers, row->node, GROUPS_TELL_MS); /* whose sessions break again and again */
+        /* Tolerates sessions that break repeatedly. */
+        away += !peers_heard(g->params.peers, row->node, GROUPS_TELL_MS);
     }
     bool pair = others == 1 || is_placed_with_one(r);
     return others == 0 || r->led_elsewhere || ahead || (away > 0 ? gone : waited && pair);
 }
 
-/* One member's word is not enough, where there is a second one. */
+/* Returns whether peers have a newer member table than `epoch`. Two must report it, if there are two. */
 static bool others_ahead(const struct groups *g, uint64_t epoch) {
     uint32_t others = groups_other_members(g), ahead = peers_ahead(g->params.peers, epoch, GROUPS_TELL_MS);
     return ahead > 0 && ahead >= (others < 2 ? others : 2);
@@ -403,8 +412,8 @@ bool groups_dispensable(const struct groups *g, uint64_t epoch, bool waited, boo
     return true;
 }
 
-/* Of a blank one the id is only one node's word, as in discard(). Had it been more than blank, and that was lost,
- * others say so as of any replica that is missing here: membership_missed. */
+/* A blank replica gets no tombstone, as explained at discard(). If it held data that was lost, membership_missed
+ * detects that from the other nodes' messages. */
 static void retire(struct replica *r) {
     if (replica_is_blank(r)) {
         discard(r, NULL);
@@ -429,7 +438,7 @@ uint32_t groups_retire(struct groups *g, uint32_t *ret_kept) {
     return retired;
 }
 
-/* A replica that asks for votes and is in no configuration of ours any more has missed its removal. */
+/* Sends a removal notice to a replica that requests votes although it was removed from the configuration. */
 void membership_stranger(struct replica *r, uint32_t node, uint64_t id) {
     struct groups *g = r->groups;
     const struct raft_config *c = raft_config_committed(r->raft);

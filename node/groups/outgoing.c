@@ -1,9 +1,9 @@
-/* What the groups say to other nodes leaves together, once per turn of the loop. */
+/* Collects Raft messages and route announcements, and sends them once per loop iteration. Also queues snapshots. */
 #include <stdlib.h>
 
 #include "node/groups/internal.h"
 
-#define OUTGOING_MAX (8 * 1024 * 1024) /* of one turn to one peer; what does not fit costs the session */
+#define OUTGOING_MAX (8 * 1024 * 1024) /* Limit per peer and loop iteration. An overflow breaks the session. */
 
 static struct outgoing *outgoing_to(struct groups *g, uint32_t node) {
     struct outgoing *o;
@@ -53,7 +53,7 @@ void outgoing_announce(struct replica *r) {
     }
 }
 
-/* Leaders tell everybody where their groups live. */
+/* An open frame of routes. Leaders announce their groups' routes to all members. */
 struct announcement {
     struct raft_batch batch;
     bool open;
@@ -159,8 +159,9 @@ static struct snapshot_out *find_snapshot(const struct snapshot_list *list, cons
     return NULL;
 }
 
-/* The core asks once, but not knowing of a transfer from an earlier leadership, or from before the follower caught up
- * from the log after all. Two transfers to one replica would cut each other off again and again. */
+/* The core requests each snapshot once, but does not know of a transfer from an earlier leadership, or from before the
+ * follower caught up through the log. The older transfer is abandoned, because two transfers to one replica would keep
+ * interrupting each other. */
 void outgoing_snapshot(struct replica *r, uint64_t to) {
     struct groups *g = r->groups;
     struct snapshot_out *under_way = find_snapshot(&g->snapshots, r, to);

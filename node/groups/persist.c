@@ -1,4 +1,4 @@
-/* What the groups must make durable gathers for a turn of the loop, and is written together (log_writer.c). */
+/* Collects the replicas' writes to the log store during one loop iteration. log_writer.c writes them together. */
 #include <stdlib.h>
 
 #include "node/groups/internal.h"
@@ -31,7 +31,7 @@ static void submit(struct groups *g, struct persist_item *it) {
     agenda_flush(g);
 }
 
-/* What follows a snapshot in the log must not be on disk before it. */
+/* Holds the item back while a snapshot is being installed: entries that follow it must not be durable before it. */
 static void submit_in_turn(struct replica *r, struct persist_item *it) {
     if (r->holding) {
         STAILQ_INSERT_TAIL(&r->held, it, link);
@@ -97,7 +97,7 @@ void persist_update(struct replica *r, const struct raft_update *u) {
     submit_in_turn(r, it);
 }
 
-/* Not urgent: it goes with whatever goes next. */
+/* Compaction is not urgent, so this schedules no flush and goes out with the next write. */
 void persist_compact(struct replica *r) {
     struct persist_item *it = item_new(r, 0);
     CHECK(!r->installing);
@@ -133,8 +133,8 @@ static void bury(struct groups *g, struct persist_item *it) {
     it->hard = (struct hard_row){.tombstone = g->tombstones[it->group]};
 }
 
-/* The tombstone outlives everything: no later message can bring the same replica id back. The entries in the journal
- * belong to nobody any more. */
+/* Replaces the HARD row with a permanent tombstone, so that no later message can recreate the replica id. Its entries
+ * in the journal become garbage. */
 void persist_remove(struct replica *r, struct peers_call *call) {
     persist_held(r, true);
     struct persist_item *it = item_new(r, 0);

@@ -1,15 +1,14 @@
-/* A replica whose state is not what was written: rows that fail their checksums, or a state that differs from the
- * others'. Its log and its vote are sound, so it goes on voting and acknowledging; from its state nothing is answered
- * any more, nothing is applied to it, and it is replaced by a snapshot of another's.
+/* Takes a corrupt state out of service until a snapshot replaces it. A state is corrupt if a row fails its checksum, or
+ * if it differs from the other replicas. The log and the vote are intact, so the replica continues to vote and
+ * acknowledge, but it serves and applies nothing.
  *
- *   whole ──damage is found──▶ lacking ──a snapshot──▶ whole
- *     ▲ │                       │ ▲ leads: hands over as soon as another has caught up
- *     │ └── and no other has the state: it stays in use, row by row
- *     └──── all others lack theirs, too, and it leads: it will do as it is
+ *   RAFT_WHOLE ──corruption found──▶ RAFT_DAMAGED ──snapshot──▶ RAFT_WHOLE
  *
- * What it lacks is in its row of TABLE_APPLIED, so that a crash does not make it trust its state again. The snapshot is
- * verified by its sender as it is read: who feeds others finds its own damage first, steps aside in its turn, and the
- * next one feeds both. */
+ * A leader with a corrupt state transfers leadership as soon as a better voter has caught up. If no other replica has
+ * an intact state, the leader keeps or resumes using its own, and only the corrupt rows are unavailable.
+ *
+ * The mark is stored in the APPLIED row, so the state stays out of service after a crash. A snapshot's sender verifies
+ * each row. If it finds corruption, it transfers leadership too, and the next leader rebuilds both replicas. */
 
 #include "node/groups/internal.h"
 
@@ -47,7 +46,7 @@ static void say_found(struct replica *r, enum damage_kind kind, const char *when
     }
 }
 
-/* Nobody waits for answers that will not come from here. */
+/* Fails the requests that wait for this replica, so that they are retried elsewhere. */
 static void turn_away(struct replica *r) {
     agenda_apply_drop(r);
     pending_fail(r, ERR_NOT_LEADER);
@@ -56,7 +55,7 @@ static void turn_away(struct replica *r) {
 
 bool rebuild_begin(struct replica *r, enum raft_lack lack, enum damage_kind kind, const char *when) {
     if (r->dead || r->groups->stopped || r->lack >= lack || r->installing) {
-        return true; /* also when another state is about to take its place */
+        return true; /* Nothing to do, also if the state is about to be replaced. */
     }
     bool alone = lack == RAFT_DAMAGED && r->lack == RAFT_WHOLE && rebuild_alone(r);
     if (r->damaged == 0) {
@@ -76,7 +75,7 @@ bool rebuild_begin(struct replica *r, enum raft_lack lack, enum damage_kind kind
     return true;
 }
 
-/* When the state has been replaced since the row was read, it is once more. */
+/* If the state was replaced after the caller read the row, it is needlessly but harmlessly rebuilt again. */
 void groups_damaged(struct groups *g, uint32_t group, const char *when) {
     CHECK(group < g->count);
     if (g->replicas[group]) {
@@ -90,7 +89,7 @@ void rebuild_loaded(struct replica *r) {
     say_found(r, DAMAGE_STATE, "at startup", false);
 }
 
-/* What was damaged has been put again, or removed. */
+/* The corrupt rows have been overwritten or removed. */
 void rebuild_seen_whole(struct replica *r) {
     struct groups *g = r->groups;
     char name[GROUP_NAME_SIZE];
@@ -101,9 +100,10 @@ void rebuild_seen_whole(struct replica *r) {
     }
 }
 
-/* ---- handing over ------------------------------------------------------------------------------------------------ */
+/* ---- transferring leadership ------------------------------------------------------------------------------------- */
 
-/* The voter that has caught up best of those that lack less than this one. */
+/* Returns the best active voter whose state is less corrupt than this one: the most intact, and then the most up to
+ * date. Returns 0 if there is none. */
 static uint64_t heir(const struct replica *r, const struct raft_status *st) {
     const struct raft_progress *best = NULL;
     for (uint32_t i = 0; i < st->progress_count; i++) {

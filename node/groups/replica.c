@@ -1,4 +1,4 @@
-/* One replica of one group: feeds the consensus core and does what it asks for. */
+/* One replica of one group: passes events to its Raft core, and carries out the resulting update. */
 #include <stdlib.h>
 
 #include "node/base/container.h"
@@ -115,7 +115,7 @@ void replica_op_done(struct replica *r) {
     }
 }
 
-/* What this replica knows about its group is also this node's route. */
+/* Updates this node's route for the group from the local replica. */
 void replica_learn_route(struct replica *r) {
     struct raft_status st;
     const struct raft_config *c = raft_config(r->raft);
@@ -208,8 +208,8 @@ int replica_step(struct replica *r, struct raft_event *event) {
     if (r->silent && !raft_event_tells(event->kind)) {
         return ERR_BUSY;
     }
-    /* Neither a lease nor what it rests on is judged by a clock that was read before the process was stopped for a
-     * while. */
+    /* Read the clock afresh. The process may have been paused, and leases and vote timeouts must not use a stale
+     * time. */
     event->now_ms = clock_exact_us(g->params.clock) / 1000;
     event->random = random_u64(g->params.random);
     if (event->kind == RAFT_EV_MESSAGE && event->message->kind == RAFT_TIMEOUT_NOW) {

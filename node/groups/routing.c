@@ -1,6 +1,9 @@
-/* A route decides whom this node asks, and believes. So whoever speaks of a group must serve it, by the placement or by
- * what is known of it already, and nobody leads by another's announcement. A number that no group ever reaches would
- * keep the truth out for good; what is within bounds and wrong goes when the node it names denies it. */
+/* Maintains this node's route to each group: its leader and voters. Routes decide where requests go and whose reports
+ * are trusted, so updates are validated.
+ *
+ * The reporter must serve the group, according to the placement or the current route. A node may announce only itself
+ * as leader. An implausibly high term or configuration index is refused, because it would block all correct updates. A
+ * plausible but wrong route is dropped when its reporter contradicts it, or a local replica knows better. */
 #include "node/groups/internal.h"
 
 static bool speaks_of(const struct groups *g, uint32_t group, uint32_t node) {
@@ -23,7 +26,7 @@ void groups_learn_route(struct groups *g, uint32_t group, const struct route *he
     }
     if (from == g->self && g->route_from[group] != g->self && leads_here(g, heard) &&
         (heard->term < own->term || heard->config < own->config)) {
-        routes_forget(g->routes, group); /* what a replica here knows first hand needs no newer number */
+        routes_forget(g->routes, group); /* The local replica's view wins, even with lower numbers. */
     }
     if (routes_learn(g->routes, group, heard)) {
         g->route_from[group] = from;
@@ -36,12 +39,12 @@ void groups_deny_route(struct groups *g, uint32_t group, const struct route *hea
     const struct route *own = routes_get(g->routes, group);
     bool older = heard->term < own->term || heard->config < own->config;
     if (older && g->route_from[group] == from && speaks_of(g, group, from)) {
-        routes_forget(g->routes, group); /* it said so itself */
+        routes_forget(g->routes, group); /* The route's own source contradicts it. */
         g->route_from[group] = 0;
     }
 }
 
-/* Of somebody who is gone nothing is left. */
+/* Forgets the routes reported by members that are gone. */
 void groups_forget_gone(struct groups *g) {
     for (uint32_t i = 0; g->running && i < g->count; i++) {
         if (g->route_from[i] != 0 && groups_is_gone(g, g->route_from[i])) {
@@ -87,7 +90,8 @@ const struct route *groups_route(const struct groups *g, uint32_t group) {
     return routes_get(g->routes, group);
 }
 
-/* A route forgets its leader when a request fails, and no redirect brings it back while the first guess is right. */
+/* Falls back on the local replica. A route forgets its leader when a request fails, and no redirect restores it as long
+ * as the first candidate happens to be the leader. */
 uint32_t groups_known_leader(const struct groups *g, uint32_t group) {
     struct raft_status st = {.leader_node = groups_route(g, group)->leader};
     if (st.leader_node == 0 && g->replicas[group]) {

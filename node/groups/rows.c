@@ -1,3 +1,4 @@
+/* Encodes and decodes the HARD and APPLIED rows and the record number; see rows.h. */
 #include "node/groups/rows.h"
 
 #include <string.h>
@@ -107,7 +108,7 @@ int promises_get(struct txn *t, uint64_t *ret_count) {
     struct slice value;
     int rc = txn_get(t, TABLE_LOCAL, PROMISES_KEY, &value);
     bool known = rc == 0 && value.size == 8;
-    *ret_count = known ? get_u64(value.bytes) : 0; /* when it is damaged, others know of more */
+    *ret_count = known ? get_u64(value.bytes) : 0; /* If the row is corrupt, peers will report a higher number. */
     return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc;
 }
 
@@ -121,7 +122,7 @@ int applied_row_put(struct txn *t, uint32_t group, const struct applied_row *row
     cbor_put_uint(&b, row->stamp_ms);
     cbor_put_uint(&b, row->wall_ms);
     put_config(&b, &row->config);
-    cbor_put_uint(&b, row->lack); /* behind it, so that no row of HARD could be read as one of these */
+    cbor_put_uint(&b, row->lack); /* Last, so that a HARD row cannot be decoded as an APPLIED row. */
     return put_row(t, TABLE_APPLIED, group, &b);
 }
 

@@ -1,12 +1,13 @@
-/* How a replica lies on disk, besides its entries in the journal.
- *   HARD     group (4)  ->  replica id, tombstone, term, vote, log base and the configuration at it
- *   LOCAL    "promises" -> how many transactions promised something to others, in all lives of this node (8)
- *   APPLIED  group (4)  ->  replica id, applied index, its term, last stamp and wall clock, configuration in force
- *                           there, what the state lacks
- * HARD and the journal are in the log's environment, which is durable before anything is promised. APPLIED and the
- * state that it speaks about change together, in an environment that may be behind and is brought forward from the
- * log.
- */
+/* The rows that store a replica, apart from its entries in the journal.
+ *
+ *   HARD     group (4)   ->  replica id, tombstone, term, vote, log base, configuration at the base
+ *   LOCAL    "promises"  ->  record number (8): the count of log transactions over all incarnations of this node
+ *   APPLIED  group (4)   ->  replica id, applied index, its term, last stamp and wall time, configuration at that
+ *                            index, enum raft_lack
+ *
+ * HARD and the journal are in the log's environment, which is synced before any vote or acknowledgement is sent.
+ * APPLIED changes in the same transaction as the state. Their environment may lag, and catches up by replaying the
+ * log. */
 #ifndef SHOAL_ROWS_H
 #define SHOAL_ROWS_H
 
@@ -14,24 +15,24 @@
 #include "node/store/txn.h"
 
 struct hard_row {
-    uint64_t replica;   /* 0: none here */
-    uint64_t tombstone; /* replica ids up to this one are dead for ever on this node */
+    uint64_t replica;   /* 0 if there is no local replica. */
+    uint64_t tombstone; /* Replica ids up to this one may never be used again on this node. */
     struct raft_hard hard;
     uint64_t base_index, base_term;
-    struct raft_config config; /* at the base; count 0: awaiting the first snapshot */
+    struct raft_config config; /* At the base; count is 0 before the first snapshot. */
 };
 struct applied_row {
     uint64_t replica;
-    uint64_t index; /* 0: nothing; the state was wiped, because that replica is gone */
+    uint64_t index; /* 0 if the replica was removed and its state wiped. */
     uint64_t term, stamp_ms, wall_ms;
     struct raft_config config;
-    enum raft_lack lack; /* the state that lies there is not to be believed, and is to be rebuilt */
+    enum raft_lack lack; /* Unless RAFT_WHOLE, the stored state is unusable and must be rebuilt. */
 };
 
 int hard_row_put(struct txn *t, uint32_t group, const struct hard_row *row);
 int hard_row_get(struct txn *t, uint32_t group, struct hard_row *out); /* ERR_NOT_FOUND, ERR_CORRUPT */
 int promises_put(struct txn *t, uint64_t count);
-int promises_get(struct txn *t, uint64_t *ret_count); /* 0 when there is no row; ERR_CORRUPT */
+int promises_get(struct txn *t, uint64_t *ret_count); /* The count is 0 if the row is missing or corrupt. */
 int applied_row_put(struct txn *t, uint32_t group, const struct applied_row *row);
 int applied_row_get(struct txn *t, uint32_t group, struct applied_row *out);
 

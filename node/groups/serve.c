@@ -1,21 +1,23 @@
-/* What other nodes (and this one) ask of a replica: proposals and linearizable queries. */
+/* Serves proposals and linearizable queries on a group's leader, for any node including this one, and local queries. */
 #include <stdlib.h>
 
 #include "node/groups/internal.h"
 
 #define QUERY_ANSWER_MAX PEER_BODY_MAX
 #define SPACE_OF_STATE 2
-#define SPACE_OF_ENTRY 3 /* times its size: in the log, in the state, and in what the state's tables need */
+/* Multiple of its size that an entry needs: in the log, in the state, and as table overhead. */
+#define SPACE_OF_ENTRY 3
 
-/* It leads and lacks the state: whoever asks will find another leader soon. Unless there is no other to be found: then
- * it says what is wrong, or has to do with the state as it is, and is about to see that. */
+/* Refuses a request to a leader whose state is corrupt. Normally another replica will lead soon. If none is intact, the
+ * response is ERR_DAMAGED for a state that is entirely lost, and ERR_BUSY for one that is about to return to
+ * service. */
 static void lacking(struct replica *r, struct peers_call *call) {
     int rc = !rebuild_alone(r) ? ERR_NOT_LEADER : r->lack == RAFT_EMPTY ? ERR_DAMAGED : ERR_BUSY;
     groups_reply_route(r->groups, call, rc, r->group);
     agenda_balance(r->groups);
 }
 
-/* The replica that may serve a request, or NULL after an answer that says where to look. */
+/* Returns the replica that may serve the request. Otherwise responds with an error or a redirect, and returns NULL. */
 static struct replica *serving(struct groups *g, struct peers_call *call, uint32_t group) {
     if (group >= g->count) {
         peers_reply(call, ERR_INVALID, NULL, 0);
@@ -36,8 +38,8 @@ static struct replica *serving(struct groups *g, struct peers_call *call, uint32
     return r;
 }
 
-/* The environment that has no room for the command; DISK_ENVS: all have. What is in the logs and not in the state yet
- * takes its room there, too. */
+/* Returns the environment that has no space for the command, or DISK_ENVS if all have. Entries that are in the logs but
+ * not yet applied will also need space in the state. */
 static enum disk_env full_env(const struct groups *g, const struct group_request *req) {
     struct disk *d = g->params.disk;
     uint64_t space = SPACE_OF_ENTRY * (uint64_t)req->size;
@@ -53,12 +55,13 @@ static void refuse(struct groups *g, struct peers_call *call, int status, uint32
     groups_reply_route(g, call, status, group);
 }
 
-/* Most writes need no look at the state to know that they succeed: they are answered when they are committed, however
- * far behind the state is. */
+/* Returns whether the command's result is independent of the state, as it is for most writes. Such a command is
+ * answered at commit, however far the state lags. A retry, or a command that a hold might block, still waits to be
+ * applied. */
 static bool find_known_answer(struct replica *r, struct pending *p, const struct group_request *req,
                               struct machine_time at) {
     struct machine_arc arc;
-    bool waits = r->applied < r->holds_index; /* nothing else refuses some commands */
+    bool waits = r->applied < r->holds_index; /* A transaction or fence may block the command (machine_has_holds). */
     buf_init(&p->known_answer, PEER_BODY_MAX);
     groups_arc(r->groups, r->group, &arc);
     bool known = machine_known_answer(&arc, at, req->bytes, req->size, &p->known_answer);
@@ -74,13 +77,13 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
         return;
     }
     if (req->size == 0 || (command_traits(req->bytes, req->size) & COMMAND_OFFLINE)) {
-        refuse(g, call, ERR_INVALID, r->group); /* in the log an empty one would ask for a comparison */
+        refuse(g, call, ERR_INVALID, r->group); /* In the log, an empty command would be a comparison entry. */
         return;
     }
     enum disk_env full = full_env(g, req);
     if (full != DISK_ENVS) {
         g->params.metrics->disk_refusals[full]++;
-        /* A commit that fails for want of room is the end of the node. */
+        /* Refuse now, because a disk commit that runs out of space stops the node. */
         refuse(g, call, balance_give_up(r) ? ERR_BUSY : ERR_NO_SPACE, r->group);
         return;
     }
@@ -117,7 +120,7 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
     }
     TAILQ_INSERT_TAIL(&r->pending, p, link);
     p = NULL;
-    pending_answer_known(r); /* a lone voter may have committed it in the same step */
+    pending_answer_known(r); /* A sole voter may have committed it in the same step. */
 done:
     if (p) {
         pending_free(r, p);
@@ -134,19 +137,19 @@ static int query_run(struct txn *t, struct disk_op *op) {
     return rc ? rc : rd->answer.error;
 }
 
-/* A replica that was removed meanwhile may have been read when its rows were gone already: what it did not find proves
- * nothing. While it stands, its removal has not even been handed to the disk. */
+/* Returns whether the queried replica still exists. If it was removed, the query may have run after its rows were
+ * wiped, and the result is meaningless. While it exists, no wipe has been submitted. */
 static bool still_here(const struct read *rd) {
     const struct replica *r = rd->groups->replicas[rd->group];
     return r && r->id == rd->replica;
 }
 
-/* A damaged row is found by whoever reads it, and from then on the whole state answers nothing, whatever it has given
- * to those that asked before. */
+/* Returns the status for a finished query. Once any reader has found corruption, the replica serves nothing, including
+ * queries that were already running and succeeded. */
 static int judge(const struct read *rd, int status) {
     struct replica *r = rd->groups->replicas[rd->group];
     if (r && state_is_damage(status) && !rebuild_begin(r, RAFT_DAMAGED, DAMAGE_STATE, "while serving a query")) {
-        return ERR_DAMAGED; /* nobody can say more */
+        return ERR_DAMAGED; /* No other replica is intact. */
     }
     if (r && r->lack != RAFT_WHOLE) {
         return rd->call ? ERR_NOT_LEADER : ERR_DAMAGED;
@@ -186,7 +189,7 @@ static struct read *read_new(struct groups *g, uint32_t group) {
     return rd;
 }
 
-/* What a question says to whoever leads: that leases are renewed. */
+/* Passes the lease renewals that a query carries, if any, to the `renewed` hook. */
 static int hear_query(struct groups *g, const struct group_request *req) {
     struct space_bytes leases;
     return query_renews(req->bytes, req->size, &leases)

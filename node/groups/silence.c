@@ -1,15 +1,16 @@
-/* Which replicas must not speak yet: neither hear, nor vote, nor acknowledge, nor serve.
+/* Keeps replicas passive until peers confirm that this node has lost no votes or acknowledgements (I9). A passive
+ * ("silent") replica accepts no Raft messages, and does not vote, acknowledge or serve.
  *
- * What a replica promised is on this node's disk and nowhere else, and the disk may be an old copy of itself, or have
- * lost what it had confirmed. So after a start a replica is silent until others have said that they never heard more of
- * this node than its journal holds (node/peers): as many as make a quorum of its configuration with it, so as many as
- * it needs for anything anyway. A lone voter needs nobody: nobody else knows its promises. Where the configuration that
- * it knows is so old that most of it is gone, a majority of the nodes in its placement has to say so; the table may be
- * old, too, so that is looked at again when another one comes.
+ * The only record of a replica's votes and acknowledgements is the local disk, which may be an old copy or may have
+ * lost synced writes. After startup, a replica therefore waits for peers to confirm this incarnation, that is, that
+ * they have seen no higher record number than the journal holds (node/peers). Together with this node they must form a
+ * quorum, which the replica needs for any progress anyway. A sole voter needs no confirmation, because no other node
+ * relies on its votes. If the configuration is so old that its other voters are gone, a majority of the placement's
+ * nodes must confirm instead. The member table may be old too, so this is rechecked whenever the table changes.
  *
- * On a directory that is a copy, the node that it was copied from may be running, too. Those who noted this life refuse
- * the other, so the replica waits until the others do not make a quorum with its twin any more; where it votes alone,
- * until every member has noted it. */
+ * If the data directory is a copy, the original may still be running. A peer that has confirmed this incarnation
+ * refuses the other one. The replica therefore waits until the remaining voters cannot form a quorum with the clone. A
+ * sole voter waits until every member has confirmed. */
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
@@ -33,8 +34,8 @@ static bool may_serve_twin(void *ctx, uint64_t id) {
     return node == v->groups->self || !confirmed(v->groups, node);
 }
 
-/* How many members have noted this life, the own node among them, and how many there are: asked only where the
- * configuration does not tell, as it is asked for every group whenever one has noted it. */
+/* Counts the members, and those that have confirmed this incarnation, including this node. It is used only when the
+ * configuration cannot decide, because every confirmation triggers a review of all groups. */
 static void count_members(const struct groups *g, uint32_t *ret_noted, uint32_t *ret_all) {
     *ret_noted = *ret_all = 0;
     for (size_t i = 0; g->members && i < members_count(g->members); i++) {
@@ -70,8 +71,7 @@ static bool quorum_noted(const struct groups *g, const struct raft_config *c) {
     return raft_config_quorum(c, has_noted, &v);
 }
 
-/* The nodes that the placement wants stand in for the voters of a newer configuration, which this replica cannot know.
- */
+/* Uses the placement's nodes in place of the voters of a newer configuration, which this replica cannot know. */
 static bool placed_quorum_noted(const struct groups *g, uint32_t group) {
     const uint32_t *nodes = NULL;
     unsigned count = groups_placed(g, group, &nodes), noted = 0, others = 0;
@@ -102,8 +102,8 @@ bool silence_alone(const struct replica *r) {
     return c->count > 0 && voters == 0;
 }
 
-/* Within the grace those are waited for, too, who are not needed: whoever forgot a promise is told so by those who got
- * it, and they may be any. */
+/* Returns whether every replica's node has confirmed. During the grace period a quorum is not enough, because any one
+ * peer may be the only one that received a lost vote or acknowledgement. */
 static bool all_noted(const struct groups *g, const struct raft_config *c) {
     for (uint32_t i = 0; i < c->count; i++) {
         if (!confirmed(g, c->replicas[i].node)) {
@@ -132,13 +132,14 @@ static bool may_speak(const struct replica *r) {
     }
     if (c->count == 0) {
         count_members(g, &noted, &all);
-        return noted > all / 2; /* it awaits its first snapshot: who else is in the group is not known */
+        return noted > all / 2; /* It awaits its first snapshot, so the group's members are unknown. */
     }
     bool graceful = g->grace.slot == 0 || all_noted(g, c);
     return graceful && (quorum_noted(g, c) || rest_noted(g, r->group, c));
 }
 
-/* Whoever trusts this node to lead hears at once that it does not: pings go on. */
+/* Makes the replica passive. This node's pings continue, so if the replica leads, the list of led groups is sent at
+ * once to wake the followers. */
 static void fall_silent(struct replica *r) {
     struct groups *g = r->groups;
     r->silent = true;
@@ -149,7 +150,7 @@ static void fall_silent(struct replica *r) {
     }
 }
 
-/* Something has changed that decides who may speak. */
+/* Re-evaluates which replicas are passive, after a change in confirmations or membership. */
 void silence_review(struct groups *g) {
     for (uint32_t i = 0; g->running && !g->stopped && i < g->count; i++) {
         struct replica *r = g->replicas[i];

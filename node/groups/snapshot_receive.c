@@ -1,6 +1,6 @@
-/* Taking a snapshot: pieces are staged on disk; the last one lets the core decide, and the staged state replaces the
- * old one in a single transaction. A crash in between leaves the old state and a stage that the next first piece
- * clears. */
+/* Receives a snapshot. Its pieces are staged on disk. After the last piece the Raft core decides whether to accept it,
+ * and one transaction replaces the old state. A crash before that leaves the old state, and staged rows that are
+ * cleared later. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,7 +13,7 @@ struct stage_op {
     uint32_t group;
     struct machine_arc arc;
     bool first, last;
-    int status; /* what is wrong with the piece */
+    int status; /* The error if the piece is malformed. */
     size_t size;
     uint8_t bytes[];
 };
@@ -26,7 +26,7 @@ static int stage_run(struct txn *t, struct disk_op *op) {
     }
     rc = machine_stage(t, s->group, &s->arc, s->bytes, s->size);
     if (rc == ERR_PROTOCOL) {
-        s->status = rc; /* the peer's fault, not the disk's */
+        s->status = rc; /* The peer's fault, so the disk operation must not fail. */
         rc = machine_stage_clear(t, s->group);
     }
     return rc;
@@ -36,7 +36,7 @@ static int stage_run(struct txn *t, struct disk_op *op) {
 
 struct clear_op {
     struct disk_op op;
-    uint32_t first, count; /* groups */
+    uint32_t first, count; /* A range of groups. */
 };
 
 static int clear_run(struct txn *t, struct disk_op *op) {
@@ -53,7 +53,7 @@ static void clear_done(struct disk_op *op, int status) {
     free(op);
 }
 
-/* What is staged and will not be installed goes: a transfer that broke off, or one from before a restart. */
+/* Deletes staged rows that will not be installed: those of an interrupted transfer, or from before a restart. */
 void snapshot_clear(struct groups *g, uint32_t first, uint32_t count) {
     struct clear_op *c = calloc(1, sizeof(*c));
     CHECK(c);
@@ -75,10 +75,10 @@ void snapshot_receive_tick(struct replica *r) {
 
 /* ---- installing -------------------------------------------------------------------------------------------------- */
 
-/* Whether the core takes it over: r->installing says so. */
+/* Offers the staged snapshot to the core, and returns whether the core accepted it. */
 static bool offer(struct replica *r) {
     if (r->installing) {
-        return false; /* while it was staged, the replica came to lead, and settles for the state that it has */
+        return false; /* During the transfer, the replica became leader and resumed using its own state. */
     }
     const struct snapshot_in *in = r->in;
     struct raft_event ev = {.kind = RAFT_EV_SNAPSHOT,
@@ -96,13 +96,13 @@ static void install(struct replica *r) {
     if (offer(r)) {
         state_replace(r);
     } else {
-        snapshot_clear(r->groups, r->group, 1); /* the core had no use for it */
+        snapshot_clear(r->groups, r->group, 1); /* The core declined it. */
     }
     free(r->in);
     r->in = NULL;
 }
 
-/* It need not be durable before more of it comes: after a crash all of it does. */
+/* Acknowledges a piece before it is durable, because a crash restarts the whole transfer anyway. */
 static void stage_ran(struct disk_op *op) {
     struct stage_op *s = (struct stage_op *)op;
     struct replica *r = s->replica;
@@ -130,8 +130,8 @@ static void stage_done(struct disk_op *op, int status) {
     free(s);
 }
 
-/* 0: to be staged. ERR_EXISTS: it is staged already, and the answer that said so was lost. ERR_BUSY: not at the moment.
- * ERR_STALE: something else is wanted, so all of it has to come again. */
+/* Returns 0 if the piece should be staged, and ERR_EXISTS if it is already staged and the acknowledgement was lost.
+ * ERR_BUSY means to retry later. ERR_STALE means that the piece is out of sequence and the transfer must restart. */
 static int accept_piece(struct replica *r, uint32_t node, const struct snapshot_piece *p) {
     if (r->installing || (r->in && r->in->staging)) {
         return ERR_BUSY;
@@ -165,11 +165,12 @@ void snapshot_receive(struct groups *g, struct peers_call *call, const struct sn
         return;
     }
     if (piece->from == 0 || piece->from == r->id) {
-        peers_reply(call, ERR_INVALID, NULL, 0); /* nobody feeds itself, and the core would answer to it */
+        /* A replica never sends to itself, and the core would reply to itself. */
+        peers_reply(call, ERR_INVALID, NULL, 0);
         return;
     }
     if (!hearing_allows(r, call->from, piece->from, piece->term)) {
-        peers_reply(call, ERR_BUSY, NULL, 0); /* it may be known soon */
+        peers_reply(call, ERR_BUSY, NULL, 0); /* An inquiry may confirm the sender soon. */
         return;
     }
     int rc = accept_piece(r, call->from, piece);

@@ -1,6 +1,6 @@
-/* Feeding a follower that is too far behind: a consistent view of the arc, streamed in pieces on the bulk lane, each
- * acknowledged before the next. When the session breaks, the piece that was under way is sent again on the next one:
- * the receiver keeps what it has for a while. */
+/* Sends a snapshot to a follower that is too far behind. A consistent view of the arc is streamed in pieces on the bulk
+ * lane, and each piece is acknowledged before the next is sent. If the session breaks, the current piece is resent on
+ * the next session; the receiver keeps its staged pieces for a while. */
 #include <stdlib.h>
 
 #include "node/base/container.h"
@@ -40,7 +40,8 @@ static void out_again_fire(struct timer *t) {
     out_send(CONTAINER(t, struct snapshot_out, again));
 }
 
-/* All that are under way have paid for their pieces, so none waits for longer than another. */
+/* Continues after a pacing delay without checking the budget again. Every transfer has paid for its pieces, so none
+ * waits longer than another. */
 static void out_next_fire(struct timer *t) {
     struct snapshot_out *s = CONTAINER(t, struct snapshot_out, again);
     s->again.fire = out_again_fire;
@@ -66,7 +67,7 @@ static void out_acknowledged(void *ctx, int status, const uint8_t *body, size_t 
     }
     s->number++;
     const struct replica *r = s->groups->replicas[s->group];
-    /* Users of this group wait for it, or would if one more node were lost. */
+    /* Do not throttle if the group's clients wait for this snapshot, or would after one more failure. */
     bool needed = r && r->leading && (reconcile_is_thin(r) || !reconcile_goes_on(r, s->node));
     uint64_t wait_ms = needed ? 0 : pace_wait_ms(&s->groups->pace, now, PACE_SNAPSHOTS);
     if (wait_ms == 0) {
@@ -111,8 +112,8 @@ static void out_give_up_fire(struct timer *t) {
     out_finish(CONTAINER(t, struct snapshot_out, again), false);
 }
 
-/* What was read is verified row by row: a snapshot never passes damage on. Where no other replica has the state, who
- * lacks it waits until what is damaged was replaced, and need not ask all the time. */
+/* Handles corruption found while reading: every row is verified, so a snapshot never spreads it. If no other replica is
+ * intact, the follower must wait until the corrupt rows are replaced, and the next attempt is delayed. */
 static void out_damaged(struct snapshot_out *s) {
     struct groups *g = s->groups;
     struct replica *r = g->replicas[s->group];
@@ -149,7 +150,7 @@ uint64_t snapshot_send_keeps(const struct replica *r) {
     return index;
 }
 
-/* Starts what waits, as far as views are to be had. */
+/* Starts queued transfers, up to snapshots_max and as far as disk views are available. */
 void snapshot_send_flush(struct groups *g) {
     struct snapshot_out *s;
     while (!g->stopped && g->snapshots_sending < g->params.tuning.snapshots_max &&

@@ -1,19 +1,20 @@
-/* The time of a group. Every command carries two numbers of its leader (struct machine_time):
+/* Keeps each group's time. The leader puts two times before every command (struct machine_time).
  *
- *   stamp   of what lasts: tickets, the answers kept for clients, references that wait to be settled. It goes on from
- *           the last stamp in the log by what has passed on the leader's monotonic clock since that came here. So it
- *           neither stands still nor jumps, whatever anybody's wall clock does, also when an earlier stamp lies in the
- *           future of all of them. After a start no monotonic clock knows how long the node was away: then the wall
- *           clock tells, as far as a majority of the members' clocks agrees, and at the least what has passed since.
- *   wall    of what people read: the time that a majority's clocks agree on (node/peers/clocks.h), and as long as
- *           none does, the last one in the log and what has passed since. */
+ * The stamp measures lifetimes: of tickets, stored results and pending references. It is the last stamp in the log plus
+ * the time on the leader's monotonic clock since that stamp arrived. It therefore neither stalls nor jumps when a wall
+ * clock changes, even if an earlier stamp is ahead of all clocks. After a restart, no monotonic clock covers the
+ * downtime. The wall clock then fills the gap if a majority of the members' clocks agree; the time since startup is the
+ * minimum.
+ *
+ * The wall time is for display. It is the time on which a majority of clocks agree (node/peers/clocks.h). Until there
+ * is such a majority, it is the last wall time in the log plus the elapsed time. */
 #include "node/groups/internal.h"
 
-/* Two commands of a group lie no further apart. One stamp that a leader made up would otherwise be the last there is,
- * for good: no ticket is valid at the end of time. */
+/* Largest accepted step between two stamps. Without it, one forged stamp could move a group permanently to the end of
+ * time, where no ticket is valid. */
 #define STAMP_STEP_MAX (200ull * 366 * 24 * 3600 * 1000)
 
-/* The highest bit of the second number says that it is a guess how long it was since the last one. */
+/* This bit of the wall time marks the interval since the previous command as an estimate. */
 #define STAMP_GUESSED (UINT64_C(1) << 63)
 
 bool stamp_guessed(const struct raft_entry *e) {
@@ -25,7 +26,8 @@ static struct machine_time entry_time(const struct raft_entry *e) {
     if (e->kind == RAFT_ENTRY_COMMAND && e->size >= STAMP_SIZE) {
         at.stamp_ms = get_u64(e->data);
         at.wall_ms = get_u64(e->data + sizeof(at.stamp_ms)) & ~STAMP_GUESSED;
-        at.wall_ms = at.wall_ms < PEER_WALL_MAX ? at.wall_ms : PEER_WALL_MAX; /* no snapshot could tell of more */
+        /* A snapshot cannot carry a higher value. */
+        at.wall_ms = at.wall_ms < PEER_WALL_MAX ? at.wall_ms : PEER_WALL_MAX;
     }
     return at;
 }
@@ -39,7 +41,7 @@ uint32_t stamp_read(const struct raft_entry *e, struct machine_time *out) {
     return e->size < STAMP_SIZE ? e->size : STAMP_SIZE;
 }
 
-/* A stamp that is in the log, or in the state, came here just now; or, at a start, nobody knows when. */
+/* Records a stamp from the log or the state. `timed` means that it arrived just now; at startup its age is unknown. */
 static void learn(struct replica *r, struct machine_time at, bool timed) {
     struct replica_time *t = &r->time;
     if (at.stamp_ms == 0 && at.wall_ms == 0) {
@@ -67,7 +69,7 @@ void stamps_loaded(struct replica *r, struct machine_time applied) {
     }
 }
 
-/* The last command of what came into the log is enough: stamps only rise. */
+/* Stamps only rise, so the last appended command suffices. */
 void stamps_appended(struct replica *r, uint64_t from, uint64_t to) {
     for (uint64_t i = to; i >= from; i--) {
         const struct raft_entry *e = raft_entry_at(r->raft, i);
@@ -90,7 +92,8 @@ struct machine_time stamps_now(const struct replica *r) {
     const struct replica_time *t = &r->time;
     bool sure = false;
     uint64_t wall_ms = peers_wall_ms(r->groups->params.peers, &sure);
-    uint64_t passed_ms = clock_now_ms(r->groups->params.clock) - t->at_ms; /* of a start: at least that */
+    /* After a restart, this is only a lower bound. */
+    uint64_t passed_ms = clock_now_ms(r->groups->params.clock) - t->at_ms;
     if (!t->timed && sure && wall_ms > add(t->last.wall_ms, passed_ms)) {
         passed_ms = wall_ms - t->last.wall_ms;
     }

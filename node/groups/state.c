@@ -1,4 +1,4 @@
-/* The state of a replica as a whole: replaced by a snapshot, or wiped when the replica goes. */
+/* Operations on a replica's whole state: replacing it with a snapshot, marking it as corrupt, and wiping it. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -7,13 +7,13 @@
 struct state_op {
     struct disk_op op;
     struct groups *groups;
-    struct replica *replica; /* NULL: leftovers of one that is gone */
+    struct replica *replica; /* NULL when wiping the leftovers of a removed replica. */
     uint32_t group;
     struct machine_arc arc;
     struct applied_row row;
-    uint32_t node;  /* the snapshot came from */
-    bool restoring; /* the log stays */
-    bool failed;    /* what was staged is damaged itself */
+    uint32_t node;  /* The snapshot's sender. */
+    bool restoring; /* The log is kept. */
+    bool failed;    /* The operation found corruption, and no usable state is left. */
 };
 
 bool state_is_damage(int status) {
@@ -33,13 +33,14 @@ static struct state_op *state_op_new(struct groups *g, uint32_t group, struct re
     return s;
 }
 
-/* Whoever waits for it waits until it is durable. */
+/* Does nothing: these operations complete only once they are durable. */
 static void ran(struct disk_op *op) {
     (void)op;
 }
 
-/* What replaces or wipes a state need not be durable at once: a crash leaves what was there, and the log or another
- * node brings it forward. So groups that move share the commits of what is applied, and cost users none. */
+/* Replacing or wiping a state need not be durable at once. A crash leaves the old state, which the log or another node
+ * brings up to date. Moves therefore share the commits of applied entries, and add no syncs that would delay
+ * clients. */
 static void write_patiently(struct state_op *s) {
     s->op.ran = ran;
     disk_write_lazy(s->groups->params.disk, DISK_META, &s->op);
@@ -47,7 +48,7 @@ static void write_patiently(struct state_op *s) {
 
 /* ---- replacing --------------------------------------------------------------------------------------------------- */
 
-/* What was staged is read again, and may be damaged by now. Then there is no state at all. */
+/* The staged rows are read again, and may have become corrupt. The replica is then left without any state. */
 static int install_run(struct txn *t, struct disk_op *op) {
     struct state_op *s = (struct state_op *)op;
     int rc = machine_install(t, s->group, &s->arc);
@@ -76,7 +77,7 @@ static void tell_lack(struct replica *r, enum raft_lack lack) {
     (void)replica_step(r, &ev);
 }
 
-/* The state is another's. */
+/* Records that the state now comes from a snapshot of `node`. */
 static void rebuilt(struct replica *r, uint32_t node) {
     struct groups *g = r->groups;
     char name[GROUP_NAME_SIZE];
@@ -89,7 +90,7 @@ static void rebuilt(struct replica *r, uint32_t node) {
     g->params.metrics->snapshots_installed++;
 }
 
-/* The log that begins after the state may follow it to the disk. */
+/* The snapshot is durable, so the held log writes that follow it may be submitted. */
 static void install_done(struct disk_op *op, int status) {
     struct state_op *s = (struct state_op *)op;
     struct replica *r = s->replica;
@@ -128,7 +129,7 @@ static void restored(struct replica *r) {
     agenda_apply(r);
 }
 
-/* The log continues the state, and stays. */
+/* Completes a snapshot that replaces only the state. The existing log continues it. */
 static void restore_done(struct disk_op *op, int status) {
     struct state_op *s = (struct state_op *)op;
     struct replica *r = s->replica;
@@ -138,7 +139,8 @@ static void restore_done(struct disk_op *op, int status) {
     if (!dead && !s->groups->stopped) {
         CHECK(r->installing && !r->holding);
         r->installing = false;
-        r->recovered = r->recovered > r->applied ? r->recovered : r->applied; /* what is applied again */
+        /* Entries up to here may be applied a second time. */
+        r->recovered = r->recovered > r->applied ? r->recovered : r->applied;
         take_row(r, &s->row);
         if (s->failed) {
             tell_lack(r, RAFT_EMPTY);
@@ -166,9 +168,10 @@ void state_replace(struct replica *r) {
     write_patiently(s);
 }
 
-/* ---- marks: what the state lacks must survive a crash ------------------------------------------------------------ */
+/* ---- marking a state as corrupt, so that the mark survives a crash ----------------------------------------------- */
 
-/* What is applied behind it was queued before. A row that cannot be read takes the rest with it. */
+/* Updates the stored row, which already reflects all applies queued before this operation. If the row is unreadable,
+ * the whole state counts as lost. */
 static int mark_run(struct txn *t, struct disk_op *op) {
     struct state_op *s = (struct state_op *)op;
     struct applied_row row;
@@ -252,8 +255,8 @@ void state_settle_for(struct replica *r) {
 
 /* ---- wiping ------------------------------------------------------------------------------------------------------ */
 
-/* The row that stays says whose state it was: should the crash come before its tombstone is durable, the replica is
- * known to be gone. */
+/* Leaves an APPLIED row with the replica's id. If a crash comes before the tombstone is durable, that row shows that
+ * the replica was removed. */
 static int wipe_run(struct txn *t, struct disk_op *op) {
     const struct state_op *s = (const struct state_op *)op;
     int rc = machine_wipe(t, &s->arc);

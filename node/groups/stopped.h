@@ -1,4 +1,5 @@
-/* The groups of a node that does not run: what its disk holds of them, and what may be put there. */
+/* Offline access to the groups of a stopped node: inspects the replicas on its disk, and creates new ones for a
+ * rescue. */
 #ifndef SHOAL_GROUPS_STOPPED_H
 #define SHOAL_GROUPS_STOPPED_H
 
@@ -6,22 +7,22 @@
 #include "node/groups/rows.h"
 
 struct groups_row {
-    uint64_t replica;          /* 0: none, or none that has begun; and the rest is 0 */
-    bool stateless;            /* its log is there, and what it would have to be applied to is lost */
-    uint64_t last;             /* the index of its last entry */
-    uint64_t wall_ms;          /* when the newest of it was written, since 1970; 0: nothing was */
-    struct raft_config config; /* as its log leaves it */
-    uint64_t next_id;          /* no replica of this group had it here */
+    uint64_t replica; /* 0 if there is no replica, or it awaits its first snapshot. Only next_id is then set. */
+    bool stateless;   /* The log exists, but the state that it continues is lost. */
+    uint64_t last;    /* Index of the last entry. */
+    uint64_t wall_ms; /* Wall time of the newest command, since 1970; 0 if there is none. */
+    struct raft_config config; /* The configuration at the end of the log. */
+    uint64_t next_id;          /* Higher than every replica id that this node has held in the group. */
     uint64_t last_term;
-    uint64_t stamp_ms; /* the group's time at its last entry */
+    uint64_t stamp_ms; /* The group's time at its last entry. */
     struct applied_row applied;
-    struct raft_entry **unapplied; /* the entries after applied.index, up to `last` */
+    struct raft_entry **unapplied; /* The entries after applied.index, up to `last`. */
 };
-/* One row for each group, in memory until `done` returns. ERR_NOMEM: it is not called. */
+/* Reads one row for each group. The rows are valid until `done` returns. On ERR_NOMEM, `done` is not called. */
 typedef void groups_survey_cb(void *ctx, int status, const struct groups_row *rows, uint32_t count);
 int groups_survey(struct disk *d, unsigned bits, groups_survey_cb *done, void *ctx);
-/* An empty replica, which votes alone, for each group of which none is here by `rows`: its state into DISK_META; when
- * that is durable, its term and configuration into DISK_LOG. */
+/* Create an empty, single-voter replica for each group that has none in `rows`. Write the state to DISK_META first.
+ * Once that is durable, write the term and configuration to DISK_LOG. */
 int groups_replace_state(struct txn *t, unsigned bits, uint32_t self, const struct groups_row *rows);
 int groups_replace_logs(struct txn *t, unsigned bits, uint32_t self, const struct groups_row *rows);
 

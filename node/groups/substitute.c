@@ -16,7 +16,7 @@ const struct raft_replica *substitute_leaver(const struct groups *g, const struc
     return NULL;
 }
 
-/* The voters that stay, and are in a candidate's failure domains. */
+/* Counts the remaining voters that share a candidate's host or zone. */
 struct neighbours {
     uint32_t on_host, in_zone;
 };

@@ -1,5 +1,5 @@
-/* Those who wait for a replica: with proposals for their entries to be applied, with queries for a read index and for
- * the state to reach it. */
+/* Requests that wait for a replica. A proposal waits for its entry to be committed or applied. A query waits for a read
+ * index, and then for the state to reach it. */
 #include <stdlib.h>
 
 #include "node/groups/internal.h"
@@ -30,7 +30,8 @@ void pending_reply(struct groups *g, struct pending *p, const struct raft_config
     pace_proposed(&g->pace, clock_now_ms(g->params.clock), clock_exact_us(g->params.clock) - p->since_us);
 }
 
-/* The word that ends a leadership may be the one that replaces its last entries, and commits what replaces them. */
+/* Returns whether the proposal is still in the log. The message that ends a leadership may also replace its last
+ * entries and commit the replacements. */
 static bool is_logged(const struct replica *r, const struct pending *p) {
     const struct raft_entry *e = raft_entry_at(r->raft, p->index);
     return e && e->term == p->term;
@@ -52,13 +53,15 @@ void pending_answer_known(struct replica *r) {
     }
 }
 
-/* Another entry is committed in its place. Until then whoever leads next may have it in the log and commit it. */
+/* Returns whether another entry was committed at the proposal's index. Until then, a later leader may still commit the
+ * proposal. */
 static bool is_replaced(const struct replica *r, const struct pending *p) {
     const struct raft_entry *e = p->index <= r->commit ? raft_entry_at(r->raft, p->index) : NULL;
     return e && e->term != p->term;
 }
 
-/* Everybody who waits for this replica is told to look elsewhere, and whether what they wait for may come to pass. */
+/* Fails all proposals. One that can no longer be committed gets `status`. The others get ERR_TIMEOUT, because their
+ * outcome is unknown. */
 void pending_fail(struct replica *r, int status) {
     while (!TAILQ_EMPTY(&r->pending)) {
         struct pending *p = TAILQ_FIRST(&r->pending);
@@ -77,7 +80,8 @@ void read_free(struct read *rd) {
     free(rd);
 }
 
-/* What is applied but not committed only the writer sees; everything else many may read at once. */
+/* Only the writer thread sees applied changes that the store has not committed. Without such changes, reads run in
+ * parallel. */
 void read_submit(struct read *rd) {
     struct groups *g = rd->groups;
     const struct replica *r = g->replicas[rd->group];
@@ -104,7 +108,7 @@ void read_indexed(struct replica *r, const struct raft_read *read) {
     if (rc) {
         read_fail(r, rd, rc);
     } else if (read->index > r->applied) {
-        agenda_apply(r); /* read_ready comes back to it */
+        agenda_apply(r); /* read_ready resumes the query. */
     } else {
         TAILQ_REMOVE(&r->reads, rd, link);
         read_submit(rd);

@@ -1,4 +1,4 @@
-/* The own disk, watched: a node whose disk does not answer must not be taken for alive. */
+/* Watches the local disk. A node whose disk has stalled must not appear reachable to its peers. */
 #include "node/groups/internal.h"
 
 void watch_begin(struct groups *g, enum watch_kind kind) {
@@ -12,7 +12,7 @@ bool groups_disk_stuck(const struct groups *g) {
     static const uint64_t limit_ms[WATCHES] = {
         [WATCH_LOG] = GROUPS_STUCK_MS, [WATCH_STATE] = GROUPS_STATE_STUCK_MS, [WATCH_READS] = GROUPS_STATE_STUCK_MS};
     uint64_t now = clock_now_ms(g->params.clock);
-    /* What is written there nobody will ever read. */
+    /* Writes to a lost store can never be read back. */
     bool stuck = disk_lost(g->params.disk, DISK_LOG) || disk_lost(g->params.disk, DISK_META);
     for (int kind = 0; kind < WATCHES; kind++) {
         const struct watch *w = &g->watches[kind];
