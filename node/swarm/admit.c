@@ -1,20 +1,23 @@
-/* Guests that want to become members.
+/*
+ * The inviter's side of a join: admits a guest as a member.
  *
- *   read their ticket ──is there, and they hold its secret──▶ dial them ──they are where they say──▶ propose
- *     ──admitted──▶ read the table ──▶ answer it
+ *   read the ticket ──it exists, and the guest has its secret──▶ dial the guest ──its key responds──▶ propose
+ *     ──committed──▶ read the table ──▶ respond with the table
  *
- * The ticket is read first (linearizably, so that one that was just made is found): what a guest has made up costs a
- * round trip, and no entry of the root's log. The command checks it again, with everything else. Whoever cannot be
- * reached would be a member that nobody hears, and his ticket be used up. A guest behind NAT gives no address, and is
- * admitted without being dialled; before FEATURE_RELAYS, only one such guest is (nat.c). */
+ * The ticket is read first, so that a forged request costs a round trip but no entry in the root group's log. The read
+ * is linearizable, so that it finds a ticket that was just created. The command checks the ticket again, along with
+ * everything else.
+ *
+ * The guest is dialled because an unreachable one would use up its ticket and become a member that no peer can contact.
+ * A guest behind NAT gives no address, and is admitted without being dialled. Before FEATURE_RELAYS, only one such
+ * member is allowed (nat.c).
+ */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/base/container.h"
 #include "node/swarm/nat_internal.h"
-
-/* ---- a guest wants in ------------------------------------------------------------------------------------------- */
 
 struct admission {
     struct waiter waiter;
@@ -26,7 +29,7 @@ struct admission {
     uint32_t guest_newest; /* protocol version */
 };
 
-/* Strangers do not decide how much is logged: one line within a window, and how many they were. */
+/* The log limits the rate of these events and counts the rest, so that unauthenticated nodes cannot flood it. */
 static void refused(const struct roster *r, int status) {
     if (status == ERR_VERSION) {
         log_event(r->params.log, LOG_GUEST, NULL,
@@ -49,7 +52,7 @@ static void admission_finish(struct admission *a, int status, const struct buf *
     admission_free(&a->waiter);
 }
 
-/* The newcomer gets the table with itself in it, so that it knows whom to call. */
+/* Responds with a table that includes the new member, so that it can dial its peers. */
 static void admission_table(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
                             size_t size) {
     struct admission *a = ctx;

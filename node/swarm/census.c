@@ -1,5 +1,7 @@
-/* Asking all members about one of them: who hears from it, and what still depends on it. Each answers for the groups it
- * leads, so that all answers together speak for every group that has a leader. */
+/*
+ * A census queries all members about one of them: whether they reach it, and which groups still depend on it. Each
+ * member reports on the groups that it leads, so the responses together cover every group that has a leader.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,7 +11,7 @@
 #include "node/swarm/internal.h"
 
 #define CENSUS_ANSWER_MS 3000
-#define TOLERANT_REPLICAS 3 /* the fewest of which a quorum survives the loss of one */
+#define TOLERANT_REPLICAS 3 /* the smallest replica count whose quorum survives the loss of one */
 
 struct census_ask {
     struct census_round *round;
@@ -22,12 +24,12 @@ struct census_round {
     uint32_t about;
     uint32_t waiting;
     struct census_sum sum;
-    struct timer timer; /* reports from a turn of its own: see census_take */
-    uint8_t *led;       /* a bit for each group that somebody leads */
+    struct timer timer; /* calls `done` from a later loop iteration */
+    uint8_t *led;       /* a bit for each group that has a leader */
     census_cb *done;
     void *ctx;
     uint32_t asked;
-    struct census_ask asks[]; /* one for each member; an answer comes while the round lives, or never */
+    struct census_ask asks[]; /* one for each member; no response arrives after the round is freed */
 };
 
 static bool may_hold(struct roster *r, uint32_t group, uint32_t node) {
@@ -46,7 +48,7 @@ static void list(struct census_sum *sum, uint32_t group) {
     }
 }
 
-/* A group without a leader has no living majority as it is. */
+/* A group without a leader has no working majority, so it counts as stranded if it may include the member. */
 static void count_unled(struct census_round *c) {
     for (uint32_t group = 0; group < groups_count(c->roster->params.groups); group++) {
         if (c->led[group / 8] & (1u << (group % 8))) {
@@ -79,7 +81,7 @@ static void take_answer(struct census_round *c, uint32_t from, const struct cens
     uint32_t groups = groups_count(c->roster->params.groups);
     struct census_sum *sum = &c->sum;
     if (answer->led_size != (size_t)groups / 8 + 1) {
-        return; /* as if it had not answered */
+        return; /* treated as no response */
     }
     for (size_t i = 0; i < answer->led_size; i++) {
         c->led[i] |= answer->led[i];
@@ -118,7 +120,7 @@ static void round_ask(struct census_round *c, uint32_t node, const struct buf *b
     peers_request(c->roster->params.peers, node, LANE_CONTROL, OP_CENSUS, body, CENSUS_ANSWER_MS, round_answer, ask);
 }
 
-/* Whoever is not alive leads nothing that counts, so nobody waits for it. */
+/* Unreachable members are skipped; any group that they lead counts as leaderless. */
 void census_take(struct roster *r, uint32_t about, census_cb *done, void *ctx) {
     size_t members = members_count(r->members);
     struct census_round *c = calloc(1, sizeof(*c) + members * sizeof(c->asks[0]));
@@ -174,7 +176,7 @@ void census_stop_remedy(const struct roster *r, uint32_t node, char *out, size_t
     }
 }
 
-/* The leaders of idle groups still count this node's silent replicas, so it reports those groups itself. */
+/* The leaders of idle groups still count this node's passive replicas, so it reports those groups itself. */
 static uint32_t count_silent_shared(struct roster *r, uint32_t about) {
     const bool is_silent = about != r->swarm.self && lives_await_rebuild(r->lives);
     uint32_t count = 0;

@@ -1,10 +1,12 @@
-/* Members are sent away, or called back, on somebody's word:
+/*
+ * Changes that an operator requests: drain, remove, ok-to-stop, a member's settings, and the replica count.
  *
- *   read the table of the root group ──▶ may it be? ──▶ (dismissal: who depends on it?) ──▶ propose ──▶ read the table
- *      ▲                                                                                      │
- *      └──────────────────────── the row has changed since: decide again ─────────────────────┘
+ *   read the root's table ──▶ check ──▶ (remove, ok-to-stop: census) ──▶ propose ──▶ read the table
+ *      ▲                                                                   │
+ *      └────────────────── the row has changed since: decide again ────────┘
  *
- * The table is read again at the end, so that who asked sees the new state in this node's status. */
+ * The table is read again at the end, so that the client sees the new state in this node's status.
+ */
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -15,10 +17,10 @@
 #include "node/swarm/nat_internal.h"
 
 #define CHANGE_ATTEMPTS_MAX 4
-#define CHANGE_CENSUSES_MAX 10 /* a group that is just electing has a leader soon */
+#define CHANGE_CENSUSES_MAX 10 /* a group in the middle of an election will soon have a leader */
 #define CHANGE_CENSUS_PAUSE_MS 1000
-#define CHANGE_WAITS_MAX 30 /* until this node has the table that it was told of from others, too, */
-#define CHANGE_WAIT_MS 100  /* each */
+#define CHANGE_WAITS_MAX 30 /* waits for a second member to confirm the root leader's table */
+#define CHANGE_WAIT_MS 100  /* the length of each wait */
 #define MIB (UINT64_C(1) << 20)
 
 struct change {
@@ -27,15 +29,15 @@ struct change {
     enum client_action action;
     uint32_t target;
     bool force;
-    bool dry_run; /* of a dismissal */
-    bool revokes; /* a dismissal: with the tickets that the member made */
+    bool dry_run; /* for a removal */
+    bool revokes; /* for a removal: also revoke the tickets that the member created */
     bool decided; /* the root group has applied it */
     bool replied; /* the client has its response, and the change only waits for its last callback */
     bool current; /* this node has the table that the root group returned, or a newer one */
     uint32_t attempts, censuses, waits;
-    struct timer timer;              /* to the next census, or to another look at the table */
-    struct member row;               /* of the target, that the decision is made on */
-    struct member_settings settings; /* of a SET */
+    struct timer timer;              /* for the next census, or the next read of the table */
+    struct member row;               /* the target's row, on which the decision is based */
+    struct member_settings settings; /* for CLIENT_SET */
     struct {
         uint32_t count; /* 0: the change is about a member */
         bool dry_run;
@@ -52,7 +54,7 @@ static const char *const verbs[CLIENT_ACTIONS] = {
 static const enum member_state goals[CLIENT_ACTIONS] = {
     [CLIENT_DRAIN] = MEMBER_DRAINING,     [CLIENT_DRAIN_STOP] = MEMBER_UP,
     [CLIENT_DISMISS] = MEMBER_GONE,       [CLIENT_MAY_STOP] = MEMBER_UP, /* it stays a member */
-    [CLIENT_MAY_DRAIN] = MEMBER_DRAINING, [CLIENT_SET] = MEMBER_UP /* it stays one */};
+    [CLIENT_MAY_DRAIN] = MEMBER_DRAINING, [CLIENT_SET] = MEMBER_UP /* it stays a member */};
 
 static const char *verb_of(const struct change *c) {
     return c->action == CLIENT_SET && c->settings.which == SETTING_AWAY ? "maintain" : verbs[c->action];
@@ -98,7 +100,7 @@ static void finish_plain(struct change *c, int status) {
                   : err_text(status));
 }
 
-/* ---- may it be? ------------------------------------------------------------------------------------------------- */
+/* ---- preconditions ----------------------------------------------------------------------------------------------- */
 
 static bool others_up(const struct change *c) {
     const struct members *m = c->roster->members;
@@ -166,7 +168,7 @@ static bool data_fits(struct change *c, uint32_t leaving, uint32_t replicas, str
     return false;
 }
 
-/* Finishes the change when not. */
+/* Checks that the member may change to the requested state. If not, finishes the change and returns false. */
 static bool may_step(struct change *c) {
     enum member_state to = goals[c->action];
     uint32_t node = c->row.node;
@@ -191,7 +193,7 @@ static bool may_step(struct change *c) {
     return true;
 }
 
-/* ---- the way ---------------------------------------------------------------------------------------------------- */
+/* ---- the steps of a change --------------------------------------------------------------------------------------- */
 
 static void read_table(struct change *c);
 
@@ -274,7 +276,7 @@ static void counted(void *ctx, const struct census_sum *sum) {
     char names[256];
     bool asks = c->action == CLIENT_MAY_STOP;
     if (sum->heard && !asks) {
-        refuse_alive(c); /* others hear from it */
+        refuse_alive(c); /* another member reaches it */
         return;
     }
     if (sum->stranded == 0 && sum->unreadable > 0) {
@@ -419,7 +421,9 @@ static void read_fire(struct timer *t) {
     }
 }
 
-/* What the leader of the root group answers is one node's word: it may take a moment until another says the same. */
+/*
+ * The root leader's response is only one report, so this node may have to wait for a second before it adopts the table.
+ */
 static void table_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct change *c = ctx;
     struct roster *r = c->roster;
@@ -438,7 +442,7 @@ static void table_read(void *ctx, int status, const struct raft_config *config, 
         c->timer.fire = read_fire;
         timer_start(r->params.timers, &c->timer, clock_now_ms(r->params.clock) + CHANGE_WAIT_MS);
     } else if (c->decided) {
-        finish_plain(c, 0); /* whether or not this node has seen it by now */
+        finish_plain(c, 0); /* even if this node has not adopted the new table yet */
     } else {
         c->current = members_epoch(r->members) >= epoch;
         decide(c);

@@ -6,7 +6,7 @@
 #include "node/groups/coded.h"
 #include "node/swarm/internal.h"
 
-#define FORECAST_SPARE_PARTS 10 /* one of so many parts of a disk is left for metadata and uneven arcs */
+#define FORECAST_SPARE_PARTS 10 /* a tenth of each disk is reserved for metadata and uneven arcs */
 
 struct node_load {
     uint32_t before, after; /* arcs */

@@ -10,7 +10,7 @@
 #define CHECK_PAUSE_MS 5000
 #define CHECK_PAUSE_PER_MEMBER_MS 500 /* bounds the requests that a node receives each second */
 
-/* A member of a large swarm that shares no arc with this node is not asked, and counts as a host of its own. */
+/* A member of a large swarm that shares no arc with this node is not queried, and counts as a host of its own. */
 static bool all_responded(const struct roster *r, const struct facts *facts) {
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *m = members_at(r->members, i);

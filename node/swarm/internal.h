@@ -1,4 +1,4 @@
-/* Shared by the files of this folder only. A file calls those that stand above it here. */
+/* State and functions shared by the files of node/swarm. A file calls only the files listed before it. */
 #ifndef SHOAL_SWARM_INTERNAL_H
 #define SHOAL_SWARM_INTERNAL_H
 
@@ -9,24 +9,24 @@
 #include "node/base/codec.h"
 #include "node/swarm/roster.h"
 
-#define ROSTER_ROOT_MS 10000 /* for one command to the root group */
+#define ROSTER_ROOT_MS 10000 /* timeout of one command or query to the root group */
 
-/* What all members that could be asked say of one of them. */
+/* The combined reports of all reachable members about one member; see struct census for the counters. */
 struct census_sum {
-    uint64_t epoch; /* the oldest table that somebody answered by */
-    bool heard;     /* somebody hears from it, itself not counted */
+    uint64_t epoch; /* the oldest table epoch among the responses */
+    bool heard;     /* a member other than the subject reaches the subject */
     uint32_t named, stuck, stranded, halting, unreadable;
-    uint32_t unled; /* groups that nobody said to lead */
+    uint32_t unled; /* groups for which no member claimed leadership */
     uint32_t listed;
-    uint32_t groups[CENSUS_LISTED_MAX]; /* of the stranded; also unled ones that may hold the member */
+    uint32_t groups[CENSUS_LISTED_MAX]; /* stranded groups, including leaderless ones that may hold the member */
 };
 typedef void census_cb(void *ctx, const struct census_sum *sum);
 
-/* Something that waits for an answer. The first in its struct; it is freed with the roster, if not before. */
+/* A pending operation, embedded as the first member of its struct. roster_free frees those that remain. */
 struct waiter {
     LIST_ENTRY(waiter) link;
-    void (*free)(struct waiter *w);      /* takes it from the list, too */
-    void (*node_left)(struct waiter *w); /* optional: this node has learned that it is gone. It frees nothing. */
+    void (*free)(struct waiter *w);      /* also removes it from the list */
+    void (*node_left)(struct waiter *w); /* optional: this node has been removed; must not free the waiter */
 };
 
 struct endorsements;
@@ -34,29 +34,29 @@ struct lives;
 struct unreadable;
 struct upkeep;
 
-#define TABLE_PULLS 3 /* at once: one that does not answer must not keep the others' news away */
+#define TABLE_PULLS 3 /* concurrent fetches, so that one unresponsive peer does not block the others */
 #define TABLE_WORDS 8
-#define TABLE_SOLE_ASKED 15 /* a swarm of more has its root group on more than one node */
+#define TABLE_SOLE_ASKED 15 /* a larger swarm has its root group on more than one node */
 
-/* Who has said what of the member table lately: words.c. */
+/* The peers' recent reports about the member table (words.c). */
 struct table_words {
     struct table_pull {
         struct roster *roster;
-        uint32_t from; /* of whom a delta is being fetched; 0: nobody */
+        uint32_t from; /* the node from which a delta is being fetched, or 0 */
     } pulls[TABLE_PULLS];
     struct words_said {
         struct table_word {
-            uint32_t node; /* 0: nobody */
+            uint32_t node; /* the reporter; 0: an empty slot */
             uint64_t since, epoch;
-            struct digest news; /* of the rows that changed after `since` */
+            struct digest news; /* digest of the rows that changed after `since` */
         } words[TABLE_WORDS];
         uint32_t next;
-    } table, farewells; /* of a farewell: the epoch by which this node is gone */
+    } table, farewells; /* in a removal notice, `epoch` is that of the removal */
     struct sole_root {
-        uint32_t node;    /* holds the root group alone, or so it is to be found out; 0: nobody is asked about */
-        uint64_t epoch;   /* of the own table, whose members were asked */
-        uint32_t waiting; /* answers */
-        bool alone;       /* nothing that was answered says otherwise */
+        uint32_t node;    /* the node that is presumed to be the root group's only voter, or 0 */
+        uint64_t epoch;   /* of the local table whose members were queried */
+        uint32_t waiting; /* pending responses */
+        bool alone;       /* no response so far contradicts it */
         struct sole_asked {
             struct roster *owner;
             uint32_t node;
@@ -67,7 +67,7 @@ struct table_words {
 /* rejoin.c */
 struct rejoin {
     struct timer timer;
-    uint32_t checks;    /* in a row that found the table outdated or no majority reachable */
+    uint32_t checks;    /* consecutive checks that found the table outdated or no majority reachable */
     uint64_t advise_ms; /* the earliest time of the next advice in the log */
     size_t turn;        /* the position in the table of the next member to request a proof from */
     bool requesting;
@@ -104,38 +104,38 @@ struct upgrade {
 
 struct roster {
     struct roster_params params;
-    /* LOADING: also while the node joins */
+    /* LOADING includes the time while the node joins. */
     enum { ROSTER_LOADING, ROSTER_STARTING, ROSTER_RUNNING, ROSTER_STOPPED } state;
     struct swarm_row swarm;
-    struct member own; /* what this node says of itself */
+    struct member own; /* this node's row according to its own settings */
     struct members *members;
     struct placement *placement;
-    uint64_t placed_epoch;  /* since this one it is as it is: what others counted before says nothing about it */
-    bool table_trusted;     /* whatever was lost of the log; see roster_trust_table */
-    uint32_t table_damaged; /* rows of the copy: it is to be fetched again; */
-    uint64_t table_epoch;   /* what it was of on the disk */
+    uint64_t placed_epoch;  /* epoch of the last change of the placement; older counts do not apply */
+    bool table_trusted;     /* see roster_trust_table */
+    uint32_t table_damaged; /* missing or corrupt rows of the local copy, which must be fetched again */
+    uint64_t table_epoch;   /* the epoch of the copy on disk */
     void (*adopted)(struct roster *r);
     struct table_words words;
     struct endorsements *endorsements;
     struct rejoin rejoin;
-    bool root_reading; /* the root's tables are being read */
-    bool root_stale;   /* and have changed since */
-    bool gone;         /* this member is: nothing is served any more */
+    bool root_reading; /* a read of the local root replica is in progress */
+    bool root_stale;   /* the root replica has changed since that read began */
+    bool gone;         /* this node was removed, and serves nothing any more */
     bool announcing;
-    bool introduced; /* the table has been told what this node was started with */
+    bool introduced; /* the root group has accepted this node's startup settings */
     struct timer leave, announce;
     LIST_HEAD(, waiter) waiters;
     struct {
         const struct ticket *ticket;
-        size_t host; /* which of the ticket's is being tried */
-        size_t said; /* which of them said why not, and what; as long as none did, the first that is away */
+        size_t host; /* index of the ticket's host that is being tried */
+        size_t said; /* the host that gave `status`; one that responded takes precedence over an unreachable one */
         int status;
         uint32_t active;  /* the protocol version in the response; 0: this start was no join */
         bool base_format; /* that host runs 361ed56, which rejects a request with a version */
         bool detect_nat;  /* the operator has chosen no address, so an unreachable one is no error */
         bool behind_nat;  /* no host could dial this node, which now joins without an address */
     } joining;
-    struct place_row *places; /* where the others are, as loaded, until it is handed over */
+    struct place_row *places; /* the peers' addresses from disk, until they are handed to node/peers */
     size_t place_count, place_capacity;
     struct timer save_places;
     bool saving_places;
@@ -196,32 +196,32 @@ bool upgrade_serve(struct roster *r, struct peers_call *call, const uint8_t *bod
 void upgrade_requests_advance(struct roster *r); /* after each poll */
 void upgrade_requests_free(struct roster *r);
 
-/* table_disk.c: the copy on the disk */
+/* table_disk.c: the table on disk */
 int table_load(struct txn *t, struct roster *r);
 int table_put_rows(struct txn *t, uint64_t epoch, const struct member *rows, size_t count);
-void table_save_spare(struct roster *r); /* all of the second copy, in the state's store */
+void table_save_spare(struct roster *r); /* rewrites the spare copy in the state's store */
 void table_save(struct roster *r, const struct members *table, uint64_t since);
-/* In place of this table stands another, with one row. */
+/* Replaces `table` on disk by a table with the single row `only`. */
 int table_replace(struct txn *t, const struct members *table, const struct member *only, uint64_t epoch);
 
-/* whereabouts.c: where the others are, on the disk */
-int whereabouts_load(struct txn *t, struct roster *r); /* on the log's reader */
-void whereabouts_hand_over(struct roster *r);          /* to the peers, which know the swarm but no member yet */
-/* As loaded, before it is handed over; NULL: nothing is known but what the table says. */
+/* whereabouts.c: the peers' addresses on disk */
+int whereabouts_load(struct txn *t, struct roster *r); /* runs on the journal's reader thread */
+void whereabouts_hand_over(struct roster *r); /* to node/peers, between peers_set_swarm and peers_set_members */
+/* Returns a node's loaded addresses, until they are handed over. NULL if only the table's address is known. */
 const struct whereabouts *whereabouts_loaded(const struct roster *r, uint32_t node);
-void whereabouts_set(struct roster *r, uint32_t node, const char *addr); /* of what is loaded, and is the likeliest */
-int whereabouts_put(struct txn *t, const struct roster *r);              /* all that is loaded */
+void whereabouts_set(struct roster *r, uint32_t node, const char *addr); /* makes addr the first loaded address */
+int whereabouts_put(struct txn *t, const struct roster *r);              /* writes all loaded addresses */
 
-/* table.c: the copy in memory */
-int table_adopt(struct roster *r, struct members *table); /* takes it over when newer, frees it otherwise */
-/* Every row of the old one that the newer rows do not replace. */
+/* table.c: the table in memory */
+int table_adopt(struct roster *r, struct members *table); /* takes ownership; frees the table unless it is newer */
+/* Adds each row of `old` that `table` does not have. */
 int table_add_missing(struct members *table, const struct members *old, uint64_t epoch);
 void table_leave(struct roster *r);
 void table_query_root(struct roster *r, groups_cb *cb, void *ctx);
 int table_take_root(const uint8_t *answer, size_t size, struct members **ret_members);
 void table_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size);
 
-/* settings.c: what the table should say of this node; and what it says is followed */
+/* settings.c: the row that this node wants in the table, and applying the row that the table has */
 struct member settings_wanted(const struct roster *r);
 void settings_take(struct roster *r);
 bool settings_change_due(const struct roster *r, struct command *out); /* the command for params.change, if it is due */
@@ -251,12 +251,12 @@ const char *join_remedy(int status);
 /* rejoin.c */
 void rejoin_table(struct roster *r); /* at the start, and for a new table */
 
-/* words.c: what others say of the table. Taken over when enough say the same. */
+/* words.c: the peers' reports about the table, which is adopted when enough of them agree */
 uint32_t words_needed(const struct roster *r); /* UINT32_MAX: only the local root replica counts */
 /* Applies a members_delta to a copy of the local table. *ret_table is NULL if the delta is not newer. */
 int words_decode_table(const struct roster *r, const uint8_t *bytes, size_t size, struct members **ret_table);
-int words_take_delta(struct roster *r, uint32_t from, const uint8_t *bytes, size_t size); /* from 0: as one joins */
-int words_of_root(struct roster *r, struct members *table); /* as its leader answered; it is freed otherwise */
+int words_take_delta(struct roster *r, uint32_t from, const uint8_t *bytes, size_t size); /* from is 0 during a join */
+int words_of_root(struct roster *r, struct members *table); /* a report from the root group's leader; takes ownership */
 
 /* forecast.c: the disk space that another placement would need */
 struct forecast {
@@ -282,7 +282,7 @@ void host_check_run(struct roster *r); /* periodically */
 void replica_count_add_facts(const struct roster *r, struct facts *out);
 void replica_count_follow(struct roster *r); /* periodically */
 
-/* census.c: asking all members about one of them. done exactly once, later; not after roster_free. */
+/* census.c: queries all members about one of them. `done` is called once, later, but not after roster_free. */
 void census_take(struct roster *r, uint32_t about, census_cb *done, void *ctx);
 /* Writes the remedy for a node that cannot be stopped without the loss of a quorum. */
 void census_stop_remedy(const struct roster *r, uint32_t node, char *out, size_t size);
@@ -296,26 +296,28 @@ void unreadable_add_facts(const struct roster *r, struct facts *out);
 /* status_facts.c: the facts that explain the status */
 void status_facts_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size);
 
-/* upkeep.c: what the leader of the root group does for the member table of its own accord */
+/* upkeep.c: the automatic changes that the root group's leader makes to the member table */
 int upkeep_new(struct roster *r, struct upkeep **ret_upkeep);
 void upkeep_start(struct upkeep *u);
 void upkeep_table(struct upkeep *u); /* the member table changed */
 void upkeep_free(struct upkeep *u);
-/* Of a member that is not heard, by its place in the table: for how long, and in how long it is out at the earliest
- * (CLIENT_NEVER: not by its silence). */
+/*
+ * For an unreachable member at index `place` of the table, returns how long it has been unreachable, and the least time
+ * until it is marked out. The latter is CLIENT_NEVER if being unreachable will not cause that.
+ */
 void upkeep_silence(const struct upkeep *u, size_t place, uint64_t *ret_silent_ms, uint64_t *ret_out_ms);
-/* For how long it is in maintenance yet; 0: it is not. */
+/* Returns the remaining time of a member's maintenance, or 0 if it is not in maintenance. */
 uint64_t upkeep_away_ms(const struct upkeep *u, size_t place);
 /* How long ago every arc had a leader. It is 0 during a handover between reachable nodes, when the old leader has
  * stopped counting an arc and the ping of the new one has not arrived. */
 uint64_t upkeep_leaderless_ms(const struct upkeep *u);
-/* One step of a member through its states, decided on its row as given. */
+/* Builds the command that changes a member's state, on condition that its row is still the given one. */
 struct command upkeep_step(const struct member *row, enum member_state to);
 
-/* admit.c: guests that become members */
+/* admit.c: serves join requests */
 void admit_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size);
 
-/* lives.c: what this node and the others remember of its promises */
+/* lives.c: this node's incarnations, and the stored incarnations of its peers */
 struct heard_row {
     uint32_t node;
     struct life_mark mark;
@@ -328,10 +330,10 @@ int heard_put(struct txn *t, const struct heard_row *row);
 int heard_decode(struct slice key, struct slice value, struct heard_row *out);
 int lives_new(struct roster *r, struct lives **ret_lives);
 void lives_free(struct lives *l);
-bool lives_await_rebuild(const struct lives *l); /* this node has lost writes, and its replicas are silent */
+bool lives_await_rebuild(const struct lives *l); /* this node has lost writes, and its replicas are passive */
 void lives_add_facts(const struct roster *r, struct facts *out);
-int lives_load(struct txn *t, struct lives *l); /* on the log's reader */
+int lives_load(struct txn *t, struct lives *l); /* runs on the journal's reader thread */
 void lives_started(struct lives *l);            /* the groups are loaded */
-void lives_table(struct lives *l);              /* the member table has been taken over */
+void lives_table(struct lives *l);              /* a newer member table was adopted */
 
 #endif

@@ -1,4 +1,4 @@
-/* Tickets: made, listed and revoked, for whoever asks this node. */
+/* Creates, lists and revokes tickets for this node's clients. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,7 +10,7 @@
 struct ticket_call {
     struct waiter waiter;
     struct roster *roster;
-    struct ticket ticket; /* that is being made */
+    struct ticket ticket; /* the ticket being created or revoked */
     roster_invited_cb *made;
     roster_tickets_cb *listed;
     roster_changed_cb *revoked;
@@ -40,14 +40,17 @@ static void tell(const struct ticket_call *c, const char *what) {
     log_event(c->roster->params.log, LOG_TICKET, NULL, "ticket %s was %s at this node", id, what);
 }
 
-/* ---- made ------------------------------------------------------------------------------------------------------- */
+/* ---- creating ---------------------------------------------------------------------------------------------------- */
 
 static void ticket_made(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
     struct ticket_call *c = ctx;
     char text[TICKET_TEXT_MAX];
     (void)config;
     (void)result;
-    /* Nobody else knows the id: it is there by an attempt whose answer was lost. */
+    /*
+     * The id is random and still private, so ERR_EXISTS means that an earlier attempt succeeded and its response was
+     * lost.
+     */
     int rc = status && status != ERR_EXISTS ? status : ticket_encode(&c->ticket, text, sizeof(text));
     if (!rc) {
         tell(c, "created");
@@ -65,7 +68,7 @@ static void add_host(struct ticket *t, const uint8_t id[32], const char *addr) {
     }
 }
 
-/* This node, and others that are alive: from a random one on, so that not all tickets name the same ones. */
+/* Lists this node and other reachable members. The random start spreads different tickets over different members. */
 static void add_hosts(struct roster *r, struct ticket *t) {
     size_t count = members_count(r->members);
     size_t first = count > 0 ? random_u64(r->params.random) % count : 0;
@@ -106,13 +109,14 @@ void roster_invite(struct roster *r, const struct invitation *i, roster_invited_
         t->for_client = command.u.ticket.for_client = true;
         command.u.ticket.grant = *i->grant;
     }
-    t->expires_ms = peers_wall_ms(r->params.peers, &sure) + command.u.ticket.lasts_ms; /* for people */
+    /* by the agreed time; the root group decides on expiry */
+    t->expires_ms = peers_wall_ms(r->params.peers, &sure) + command.u.ticket.lasts_ms;
     groups_command(r->params.groups, GROUPS_ROOT, &command, ROSTER_ROOT_MS, ticket_made, c);
 }
 
-/* ---- listed, revoked -------------------------------------------------------------------------------------------- */
+/* ---- listing and revoking ---------------------------------------------------------------------------------------- */
 
-/* Those that are over are left out: they stay in the table until somebody makes another one. */
+/* Expired and used-up tickets stay in the table until the next one is created. They are returned with `over` set. */
 static int read_tickets(struct roster *r, struct page_reader *page, struct client_ticket *rows, uint32_t *ret_count) {
     struct ticket_row row;
     bool sure = false;

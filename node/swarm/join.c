@@ -1,4 +1,4 @@
-/* The other side of admit.c: this node shows its ticket to those that it names, one after the other. */
+/* The joining node's side of a join (see admit.c): presents the ticket to each of its hosts in turn. */
 #include <string.h>
 
 #include "node/swarm/internal.h"
@@ -42,8 +42,10 @@ const char *join_remedy(int status) {
     }
 }
 
-/* The swarm has decided, by its own time. When this machine's clock says otherwise, that is worth a word: a clock that
- * is wrong will show in other ways, too. */
+/*
+ * The swarm has found the ticket expired by its own time. If the local clock disagrees, the error mentions that,
+ * because a wrong clock will cause other problems too.
+ */
 static void join_expired(struct roster *r) {
     uint64_t now = clock_wall_ms(r->params.clock);
     char span[CLOCKS_SPAN_MAX];
@@ -61,7 +63,9 @@ static bool is_away(int status) {
     return status == ERR_UNREACHABLE || status == ERR_TIMEOUT || status == ERR_CLOSED;
 }
 
-/* What another member may answer otherwise: one that runs, hears a quorum, still has its old address, or reaches us. */
+/*
+ * Returns true if another host might succeed: one that runs, has a quorum, still has its address, or reaches this node.
+ */
 static bool may_differ(int status) {
     return is_away(status) || status == ERR_AUTH || status == ERR_UNAVAILABLE || status == ERR_BUSY ||
            status == ERR_NOT_THERE;
@@ -120,12 +124,12 @@ static void joined(void *ctx, int status, const uint8_t *body, size_t size) {
     }
     r->joining.base_format = status == ERR_PROTOCOL && !r->joining.base_format;
     if (r->joining.base_format) {
-        join_next(r); /* the same host again */
+        join_next(r); /* retry the same host without the version */
         return;
     }
     int rc = status ? status : join_reply_decode(body, size, &reply);
     if (may_differ(rc)) {
-        /* What one of them said is worth more than that others cannot be reached. */
+        /* Prefer a host's refusal to the failure to reach another host. */
         if (r->joining.status == 0 || !is_away(rc)) {
             r->joining.status = rc;
             r->joining.said = r->joining.host;

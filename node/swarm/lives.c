@@ -1,16 +1,25 @@
-/* This node's lives: each start is one, drawn and durable before anything is said to others; what they remember of the
- * ones before decides whether its promises still hold (node/peers/lives.c, node/groups/silence.c). And their lives, as
- * far as they were heard here, on this node's disk.
+/*
+ * This node's incarnations ("lives"), and its recovery from lost writes.
  *
- *   LOCAL  "life"               -> the life that began last: number (8), nonce (8)
- *          "home"              -> the birthmark of the directory in which this node is at home
- *          'l' node (4)         -> the most that was heard of a node: number, nonce, record (8 each)
+ * Each start is a new incarnation, which is durable before the node sends anything. The peers compare it with their
+ * record of the earlier ones, and so decide whether this node's votes and acknowledgements still hold
+ * (node/peers/lives.c, node/groups/silence.c). This file also stores the local record of the peers' incarnations.
  *
- *   start ──▶ life is durable ──▶ silent ──others have noted it──▶ serves
- *                                   │  ▲                             │
- *                     "behind": all │  │ a clean life                │ "elsewhere", and still after LIVES_PATIENCE_MS:
- *                  replicas retired ▼  │ begins                      ▼ the node ends
- *                                 retiring ◀──── "behind" ────────── (silent) */
+ *   LOCAL "life"        -> this node's latest incarnation: number (8), nonce (8)
+ *         "home"        -> the fingerprint ("birthmark") of this node's home directory, to recognize a copy
+ *         'l' node (4)  -> the latest known state of a peer: number, nonce, journal counter (8 each)
+ *
+ * The replicas are passive until enough peers have confirmed the incarnation:
+ *
+ *   start ──incarnation is durable──▶ passive ──confirmed──▶ serving
+ *
+ * A peer may refuse it instead, which makes the replicas passive again:
+ *
+ * - "Behind": this node has lost writes. Once the other nodes can do without its replicas, it retires (tombstones) them
+ *   and starts a clean incarnation.
+ * - "Elsewhere" or "beside": another process runs with this identity. If that persists for LIVES_PATIENCE_MS, this node
+ *   exits, unless the other is the one that must (gives_way).
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,17 +29,22 @@
 #include "node/swarm/internal.h"
 #include "node/store/store_report.h"
 
-#define LIVES_SAVE_MS 1000     /* between writes of what was heard of others */
-#define LIVES_PATIENCE_MS 3000 /* a connection of our own past that has not broken yet is not taken for a twin */
-#define LIVES_CALM_MS 10000    /* who still hears a twin says so at every dial, which is within PEERS_REDIAL_MAX_MS */
-#define LIVES_COMPLAIN_MS 5000 /* silent for so long: say whom we wait for, */
-#define LIVES_REPEAT_MS 60000  /* and again */
-/* What others may have heard of this node beyond what it knows. More would leave it nothing to count on with, and one
- * member's word is enough here. */
-#define LIVES_STARTS_MAX (1u << 24)     /* one a minute for 30 years, */
-#define LIVES_PROMISES_MAX (1ull << 48) /* a thousand a second for as long, and thousands of clean lives */
-/* A clean life begins so far above what was heard of the ones before it that whoever is away now, and heard more of
- * them, does not take it for an older one. */
+#define LIVES_SAVE_MS 1000 /* interval between writes of the peers' journal counters */
+/* time for a connection of the previous incarnation to break, lest it pass for a clone */
+#define LIVES_PATIENCE_MS 3000
+#define LIVES_CALM_MS 10000    /* a peer that reaches a clone reports it at every dial, within PEERS_REDIAL_MAX_MS */
+#define LIVES_COMPLAIN_MS 5000 /* after being passive for this long, log the awaited peers */
+#define LIVES_REPEAT_MS 60000  /* interval between repetitions of that message */
+/*
+ * The most by which a peer's record of this node may exceed the local one. A single member's report is enough here, so
+ * without a limit it could exhaust the counters.
+ */
+#define LIVES_STARTS_MAX (1u << 24)     /* one start a minute for 30 years */
+#define LIVES_PROMISES_MAX (1ull << 48) /* 1,000 records a second for as long, plus thousands of clean incarnations */
+/*
+ * A clean incarnation starts this far above the highest reported values. A peer that is down now may know higher ones,
+ * and must not take it for an older incarnation.
+ */
 #define LIVES_STARTS_STEP (1u << 10)
 #define LIVES_PROMISES_STEP (1ull << 32)
 #define LIFE_ROW_SIZE 16
@@ -44,15 +58,15 @@ struct lives {
     struct life_claim claim;
     uint8_t home[DISK_BIRTHMARK_SIZE];
     bool has_home, homing;
-    uint64_t highest, most; /* number of any life that was heard of this node, and records */
-    struct heard_row *rows; /* as loaded, until they are handed over */
+    uint64_t highest, most; /* the highest incarnation number and journal counter reported for this node */
+    struct heard_row *rows; /* as loaded, until they are handed to node/peers */
     size_t row_count, row_capacity;
-    bool started, retiring, wanted; /* wanted: to be retired as soon as the groups are loaded, and do without */
-    uint64_t wanted_ms;             /* how long this node has run since; what it was paused does not count */
-    bool incredible;                /* it was said that something is not believed */
-    uint32_t doubter;               /* who says that another runs with this identity; 0: nobody */
-    uint64_t doubted_ms;            /* likewise */
-    uint64_t doubt_ms;              /* when that was said last, by anybody */
+    bool started, retiring, wanted; /* wanted: the replicas must be retired once the other nodes can do without them */
+    uint64_t wanted_ms;             /* time spent with `wanted` set, excluding pauses of this process */
+    bool incredible;                /* an implausible report has been logged */
+    uint32_t doubter;               /* the node that reports a clone of this node, or 0 */
+    uint64_t doubted_ms;            /* time since its first report, excluding pauses of this process */
+    uint64_t doubt_ms;              /* time of the latest such report from any node */
     struct peer_life why;
     struct timer save, complain;
 };
@@ -69,12 +83,12 @@ int life_put(struct txn *t, const struct life *life) {
     return txn_put(t, TABLE_LOCAL, LIFE_KEY, (struct slice){value, sizeof(value)});
 }
 
-/* A row that is damaged counts as one that is not there: the disk has reported it, so all promises are made anew. */
+/* A corrupt row counts as missing. The disk has reported the corruption, so the node retires its replicas anyway. */
 static bool is_absent(int status) {
     return status == ERR_NOT_FOUND || status == ERR_DAMAGED;
 }
 
-/* out: as it was, when there is no such row. */
+/* Leaves `out` unchanged if the row is missing. */
 static int get_fixed(struct txn *t, struct slice key, uint8_t *out, size_t size, bool *ret_found) {
     struct slice value;
     int rc = txn_get(t, TABLE_LOCAL, key, &value);
@@ -163,18 +177,18 @@ int lives_load(struct txn *t, struct lives *l) {
         }
         rc = txn_next(t, TABLE_LOCAL, (struct slice){at, size}, &k, &v);
     }
-    return is_absent(rc) ? 0 : rc; /* a damaged one of another kind is for whoever needs it */
+    return is_absent(rc) ? 0 : rc; /* a corrupt row of another kind is left to its own reader */
 }
 
-/* ---- a life begins ---------------------------------------------------------------------------------------------- */
+/* ---- starting an incarnation ------------------------------------------------------------------------------------- */
 
 struct begin_op {
     struct disk_op op;
     struct lives *lives;
     struct life life;
-    uint64_t record; /* of the earlier one, as others heard of it */
+    uint64_t record; /* the journal counter from which the incarnation continues */
     uint8_t home[DISK_BIRTHMARK_SIZE];
-    bool homes; /* here it is at home */
+    bool homes; /* also record this directory as the home directory */
     void (*begun)(struct lives *l);
 };
 
@@ -239,7 +253,7 @@ void roster_begin(struct roster *r) {
     begin_life(l, l->claim.from.life.number + 1, first_begun);
 }
 
-/* ---- the others' lives ------------------------------------------------------------------------------------------ */
+/* ---- the peers' incarnations ------------------------------------------------------------------------------------- */
 
 struct lives_save {
     struct disk_op op;
@@ -293,7 +307,7 @@ static void doubt_no_more(struct lives *l) {
     groups_silence(l->roster->params.groups, l->wanted);
 }
 
-/* Whoever heard a twin may be lost itself, and never take it back. */
+/* The periodic tick. It also expires a report of a clone, because the reporter may have failed and never retract it. */
 static void save_fire(struct timer *t) {
     struct lives *l = CONTAINER(t, struct lives, save);
     uint64_t now = clock_now_ms(l->roster->params.clock);
@@ -313,7 +327,7 @@ void roster_reborn(struct roster *r) {
     save(r->lives);
 }
 
-/* ---- the own place ---------------------------------------------------------------------------------------------- */
+/* ---- the home directory ------------------------------------------------------------------------------------------ */
 
 static int home_run(struct txn *t, struct disk_op *op) {
     const struct begin_op *b = (struct begin_op *)op;
@@ -335,8 +349,10 @@ static void make_home(struct lives *l) {
     disk_write(r->params.disk, DISK_LOG, &b->op);
 }
 
-/* Every member refuses what this directory was copied from, so it may be started here like any other. Not sooner: the
- * next start must ask again. */
+/*
+ * Makes a copy the home directory once every member has confirmed it, and therefore refuses the original. Until then,
+ * each start must check for a clone again.
+ */
 static void settle_home(struct lives *l) {
     struct roster *r = l->roster;
     if (!(l->claim.flags & LIFE_COPY) || l->homing || !l->started) {
@@ -397,12 +413,12 @@ void lives_add_facts(const struct roster *r, struct facts *out) {
     }
 }
 
-/* ---- the own promises ------------------------------------------------------------------------------------------- */
+/* ---- confirmation and refusal of this node ----------------------------------------------------------------------- */
 
 void roster_noted(struct roster *r, uint32_t node) {
     struct lives *l = r->lives;
     if (l->doubter == node && !l->retiring) {
-        doubt_no_more(l); /* what seemed to be our twin was a connection of our own past */
+        doubt_no_more(l); /* the supposed clone was a connection of the previous incarnation */
     }
     groups_noted(l->roster->params.groups);
     settle_home(l);
@@ -416,8 +432,10 @@ static void retired(struct lives *l) {
     groups_silence(l->roster->params.groups, false);
 }
 
-/* Told by the disk, before anybody else can tell: promises in the journal, or state that was made of them, of which
- * nobody here knows what it was. */
+/*
+ * Losses that the local disk reports, before any peer can: votes and acknowledgements in the journal, or an unknown
+ * part of the state that was built from them.
+ */
 static bool journal_lost(const struct roster *r) {
     return disk_report(r->params.disk, DISK_LOG)->last_record > 0 || groups_forgot(r->params.groups);
 }
@@ -435,8 +453,10 @@ static void log_forgotten(const struct lives *l) {
               l->why.heard.record, l->why.heard.life.number, l->claim.from.record, l->claim.from.life.number);
 }
 
-/* The others hear that they cannot count on what this node has. Were two to retire the same at once, each on the
- * other's account, nobody would have it. */
+/*
+ * Announces to the peers that they cannot rely on this node's replicas. Otherwise two nodes could retire their replicas
+ * of a group at once, each relying on the other, and the data would be lost.
+ */
 static void admit_forgotten(struct lives *l) {
     if (!(l->claim.flags & LIFE_FORGOT)) {
         l->claim.flags |= LIFE_FORGOT;
@@ -444,7 +464,9 @@ static void admit_forgotten(struct lives *l) {
     }
 }
 
-/* Until then this node is silent, and keeps everything. */
+/*
+ * Returns true while other nodes may still need this node's replicas. Until then it stays passive and keeps its data.
+ */
 static bool must_wait(struct lives *l) {
     const struct roster *r = l->roster;
     uint64_t out_after_ms = r->params.tuning.out_after_ms;
@@ -453,7 +475,10 @@ static bool must_wait(struct lives *l) {
                                out_after_ms > 0 && l->wanted_ms > out_after_ms);
 }
 
-/* The tombstones are in the queue of the log's writer before the new life is, so with it they are durable. */
+/*
+ * Retires the replicas and starts a clean incarnation, unless must_wait. The tombstones are queued on the journal's
+ * writer before the new incarnation, so they are durable when it is.
+ */
 static void retire(struct lives *l) {
     struct roster *r = l->roster;
     uint32_t kept;
@@ -498,17 +523,23 @@ static bool hears_nobody(const struct roster *r) {
     return !hears;
 }
 
-/* Beside a copy, the one that can act goes on: the copy cannot. Nor can this node while it waits to be made anew, but
- * what it has may be the only one: it stays as long as anybody hears it. Some replicas may count on members that are
- * gone, of which it would hear from others only: where all that answer hear the copy, and nobody this node, it cannot
- * act either. */
+/*
+ * Returns true if this node must exit in favour of another process with its identity.
+ *
+ * If the other runs on a copy (LIFE_BESIDE), it cannot act, so this node continues as long as it can act itself. It
+ * cannot if all its replicas are passive. It stays even then if it awaits a rebuild, because it may hold the only copy
+ * of some data.
+ *
+ * In either case it exits if it reaches no peer and is the sole voter of no group. Some replicas may seem confirmed
+ * only because they count removed members, and a node that every peer refuses never learns of those removals.
+ */
 static bool gives_way(const struct lives *l) {
     uint32_t all, alone, silent = groups_silent(l->roster->params.groups, &all, &alone);
     bool unheard = alone == 0 && hears_nobody(l->roster);
     return l->why.verdict != LIFE_BESIDE || unheard || (silent == all && !l->wanted);
 }
 
-/* No node has lived or promised as much as that. */
+/* Returns true if the reported incarnation or counter is beyond what any node can reach. */
 static bool is_made_up(struct lives *l, uint32_t node, const struct life_mark *heard) {
     const struct life_claim *own = &l->claim;
     if (heard->life.number < own->life.number + LIVES_STARTS_MAX &&
@@ -539,7 +570,7 @@ void roster_doubted(struct roster *r, uint32_t node, const struct peer_life *why
     }
     l->why = *why;
     if (why->verdict == LIFE_BEHIND) {
-        l->doubter = l->doubter == node ? 0 : l->doubter; /* it hears no twin any more */
+        l->doubter = l->doubter == node ? 0 : l->doubter; /* it no longer reports a clone */
         groups_silence(r->params.groups, true);
         admit_forgotten(l);
         retire(l);
@@ -568,7 +599,7 @@ void roster_doubted(struct roster *r, uint32_t node, const struct peer_life *why
     }
 }
 
-/* ---- waiting ---------------------------------------------------------------------------------------------------- */
+/* ---- logging the wait -------------------------------------------------------------------------------------------- */
 
 static void complain_fire(struct timer *t) {
     struct lives *l = CONTAINER(t, struct lives, complain);
@@ -598,10 +629,12 @@ static void complain_fire(struct timer *t) {
     timer_start(r->params.timers, &l->complain, clock_now_ms(r->params.clock) + pause);
 }
 
-/* ---- life ------------------------------------------------------------------------------------------------------- */
+/* ---- lifecycle --------------------------------------------------------------------------------------------------- */
 
-/* Who the others are may stand nowhere any more but in the state of the root group, which must be read before it is
- * retired. */
+/*
+ * If the stored table is lost, the local root replica may be the only source of the members, and must be read before it
+ * is retired. Without that replica or a ticket, the node fails.
+ */
 static bool knows_others(const struct lives *l) {
     struct roster *r = l->roster;
     struct groups_info root;

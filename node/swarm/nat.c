@@ -1,3 +1,4 @@
+/* Rules of the member table for nodes behind NAT; see nat_internal.h. */
 #include "node/swarm/nat_internal.h"
 
 #include <inttypes.h>

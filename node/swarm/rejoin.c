@@ -13,7 +13,7 @@
 #include "node/swarm/internal.h"
 
 #define REJOIN_CHECK_MS 1000
-#define REJOIN_CHECKS_BEFORE_ACTION 2 /* in a row; an ordinary start or table change takes less time */
+#define REJOIN_CHECKS_BEFORE_ACTION 2 /* consecutive; an ordinary start or table change takes less time */
 #define REJOIN_CHECKS_BEFORE_ADVICE 10
 #define REJOIN_REQUEST_MS 20000
 #define REJOIN_LOG_AGAIN_MS 60000

@@ -1,3 +1,4 @@
+/* Formats and delivers the node's final report; see report.h. */
 #include "node/swarm/report.h"
 
 #include <stdarg.h>

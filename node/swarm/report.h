@@ -1,4 +1,4 @@
-/* How a node ended: said once, to whoever runs it. */
+/* Reports to the node's host, at most once, why the node has ended. */
 #ifndef SHOAL_REPORT_H
 #define SHOAL_REPORT_H
 
@@ -8,7 +8,7 @@ struct report {
     void (*failed)(void *ctx, int status, const char *message);
     void (*left)(void *ctx, const char *message);
     void *ctx;
-    bool ended; /* it was said how, or nobody asks any more: what breaks from here on is no news */
+    bool ended; /* already reported, or the host has stopped the node; later failures are ignored */
 };
 
 void report_failed(struct report *r, int status, const char *format, ...) __attribute__((format(printf, 3, 4)));

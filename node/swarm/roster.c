@@ -1,4 +1,4 @@
-/* The parts of the member table's life, and the way of events to them. */
+/* Owns the modules of this folder, dispatches events to them, and announces this node's row to the root group. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,9 +7,9 @@
 #include "node/store/store_report.h"
 #include "node/swarm/nat_internal.h"
 
-#define ROSTER_ANNOUNCE_MS 500 /* between attempts to announce ourselves */
+#define ROSTER_ANNOUNCE_MS 500 /* interval between attempts to announce this node */
 
-/* ---- telling the swarm about ourselves -------------------------------------------------------------------------- */
+/* ---- announcing this node ---------------------------------------------------------------------------------------- */
 
 static bool announced(const struct roster *r, const struct member *want) {
     const struct member *row = members_find(r->members, r->swarm.self);
@@ -42,7 +42,7 @@ static void change_answer(void *ctx, int status, const struct raft_config *confi
     announce_answer(r, status, config, result);
 }
 
-/* Until the table says of us what we say of ourselves. The founder of a swarm writes the table in the first place. */
+/* Proposes this node's row until the table matches it. The founder of a swarm proposes the initial table instead. */
 static void announce_fire(struct timer *t) {
     struct roster *r = CONTAINER(t, struct roster, announce);
     struct command c = {.kind = COMMAND_MEMBER_SET, .u.member = settings_wanted(r)};
@@ -56,7 +56,7 @@ static void announce_fire(struct timer *t) {
     }
     if (announced(r, &c.u.member)) {
         if (strcmp(c.u.member.addr, r->own.addr) != 0) {
-            announce_again(r); /* somebody may meet us there yet */
+            announce_again(r); /* a peer may still verify the new address */
         }
         return;
     }
@@ -86,7 +86,7 @@ static void adopted(struct roster *r) {
         endorsements_table(r->endorsements);
         rejoin_table(r);
         upkeep_table(r->upkeep);
-        announce_fire(&r->announce); /* it may have been decided that we are out */
+        announce_fire(&r->announce); /* the new table may have marked this node out */
     }
     r->params.changed(r->params.ctx);
 }
@@ -107,7 +107,7 @@ bool roster_request(struct roster *r, struct peers_call *call, enum peer_op op, 
     return served[op] != NULL;
 }
 
-/* ---- life ------------------------------------------------------------------------------------------------------- */
+/* ---- lifecycle --------------------------------------------------------------------------------------------------- */
 
 void roster_trust_table(struct roster *r) {
     r->table_trusted = true;
@@ -135,10 +135,10 @@ int roster_start(struct roster *r, const struct swarm_row *swarm, const struct m
     r->swarm = *swarm;
     r->own = *own;
     r->own.node = swarm->self;
-    placement_free(r->placement); /* of the table that came with the admission */
+    placement_free(r->placement); /* built from the table in the join response */
     r->placement = NULL;
     if (r->table_damaged > 0 && !members_find(r->members, swarm->self)) {
-        /* Nobody can be placed anywhere without a member. */
+        /* A placement needs at least one member. */
         rc = members_apply(r->members, &r->own, members_epoch(r->members));
     }
     rc = rc ? rc : placement_new(r->members, swarm->settings.bits, table_replicas(r).count, &r->placement);
@@ -172,7 +172,7 @@ void roster_run(struct roster *r) {
     groups_set_placement(r->params.groups, r->members, r->placement);
     settings_take(r);
     lives_started(r->lives);
-    roster_root_changed(r); /* the copy on disk may be older than the root's own state */
+    roster_root_changed(r); /* the table on disk may be older than the root replica's */
     timer_start(r->params.timers, &r->announce, clock_now_ms(r->params.clock));
     upkeep_start(r->upkeep);
     unreadable_start(r);

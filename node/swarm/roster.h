@@ -1,6 +1,8 @@
-/* This node as a member of its swarm: its copy of the member table, kept up to date and on disk, and everything by
- * which the table changes: admissions, tickets, drains and removals, and what the leader of the root group does for it
- * of its own accord. Also the lives of this node, by which others know what it promised (lives.c). */
+/*
+ * This node's membership in its swarm. The roster keeps the local copy of the member table current and on disk. It also
+ * carries out all changes to the table: joins, tickets, drains, removals, and the automatic changes by the root group's
+ * leader. Finally it manages this node's incarnations ("lives"), by which peers detect lost writes (lives.c).
+ */
 #ifndef SHOAL_ROSTER_H
 #define SHOAL_ROSTER_H
 
@@ -10,7 +12,7 @@
 
 struct roster;
 
-/* Which swarm this is, and which of its nodes. */
+/* Identifies the swarm, and this node within it. */
 struct swarm_row {
     struct swarm_settings settings; /* protocol: the version that this directory requires */
     uint32_t self;
@@ -28,8 +30,8 @@ struct upgrade_row {
 int upgrade_row_put(struct txn *t, const struct upgrade_row *row);
 
 struct members_tuning {
-    uint64_t join_after_ms; /* a member that was admitted so long ago and never came up is gone. 0: never */
-    uint64_t out_after_ms;  /* a member this long unheard of is out: others take over its data. 0: never */
+    uint64_t join_after_ms; /* a member that has not come up this long after its admission is removed; 0: never */
+    uint64_t out_after_ms;  /* a member unreachable for this long is marked out, and its data moves; 0: never */
     uint64_t look_every_ms;
     uint32_t protocol_newest;   /* the newest version that this node supports; PROTOCOL_BASE acts like 361ed56 */
     uint64_t finalize_after_ms; /* from when all members support a version to its automatic finalization */
@@ -51,13 +53,13 @@ struct roster_params {
     struct members_tuning tuning;
     const char
         *host; /* of this node, published once the swarm supports it; lasts as long as the roster. May be NULL. */
-    /* A swarm has let this node in, and has told it of its members; the table is being written. */
+    /* A swarm has admitted this node and sent its member table, which is being written to disk. */
     void (*admitted)(void *ctx, const struct swarm_row *swarm);
     /* The directory requires this protocol version now: swarm rows that are written later must have it. */
     void (*requires)(void *ctx, uint32_t protocol);
     void (*begun)(void *ctx);   /* see roster_begin */
-    void (*changed)(void *ctx); /* there is a newer table */
-    /* The table has this node's settings; again with every newer table. */
+    void (*changed)(void *ctx); /* a newer table was adopted */
+    /* The table holds this node's settings. Called again for every newer table. */
     void (*settled)(void *ctx, const struct member *own);
     struct member_settings change; /* of this node's row, proposed until it is committed; `which` 0: none */
     void (*change_committed)(void *ctx);
@@ -65,28 +67,30 @@ struct roster_params {
 };
 
 int roster_new(const struct roster_params *params, struct roster **ret_roster); /* ERR_NOMEM */
-void roster_stop(struct roster *r);                                             /* what comes back is dropped */
-void roster_free(struct roster *r);                                             /* NULL is fine */
+void roster_stop(struct roster *r);                                             /* later responses are dropped */
+void roster_free(struct roster *r);                                             /* accepts NULL */
 
-/* What the log's environment holds of it, in a transaction of the caller's; nobody uses `r` meanwhile. */
+/* Loads the roster from the journal's store, in the caller's transaction. Nothing else may use `r` meanwhile. */
 int roster_load(struct txn *t, struct roster *r);
-/* Before that: the copy of the member table was written after whatever the log's environment has lost. */
+/* Call before roster_load if the stored member table was written after any records that the journal has lost. */
 void roster_trust_table(struct roster *r);
 /* If that table is incomplete, adds the rows of its second copy, in a transaction of the state's environment. */
 int roster_load_spare(struct txn *t, struct roster *r);
-void roster_loaded(struct roster *r); /* afterwards, on the loop */
-/* Asks those whom the ticket names to let this node in; it stays the caller's until `admitted`. What of `own` is not
- * known yet, the swarm gives. */
-/* detect_nat: if no host can dial own->addr, join as a node behind NAT instead of failing. */
+void roster_loaded(struct roster *r); /* call afterwards, on the loop thread */
+/*
+ * Requests admission from the ticket's hosts. The ticket must stay valid until `admitted`. The swarm fills in the
+ * fields of `own` that are not known yet. With detect_nat, if no host can dial own->addr, the node joins as one behind
+ * NAT instead of failing.
+ */
 void roster_join(struct roster *r, const struct ticket *ticket, const struct member *own, bool detect_nat);
 /* A member was started with a ticket. If it cannot confirm a newer table, it takes one from the ticket's hosts. */
 void roster_offer_ticket(struct roster *r, const struct ticket *ticket);
-/* A life of this node begins; `begun` follows when that is durable. */
+/* Starts a new incarnation of this node. `begun` is called when that is durable. */
 void roster_begin(struct roster *r);
-/* Who we are, and what we say of ourselves: from here on the peers know the members. Before groups_start. */
+/* Sets the swarm and this node's own row, and passes the members to node/peers. Call it before groups_start. */
 int roster_start(struct roster *r, const struct swarm_row *swarm, const struct member *own);
-void roster_run(struct roster *r); /* the groups are loaded */
-/* This node is reached there from here on. */
+void roster_run(struct roster *r); /* call when the groups are loaded */
+/* Changes this node's advertised address. */
 void roster_readdress(struct roster *r, const char *addr);
 
 uint32_t roster_self(const struct roster *r);
@@ -94,10 +98,10 @@ const struct members *roster_members(const struct roster *r);
 const struct node_versions *roster_versions(const struct roster *r); /* of this node */
 /* Explains in one line why a feature is off, and names the nodes to upgrade. */
 void roster_explain_feature(const struct roster *r, enum feature feature, char *out, size_t size);
-bool roster_has_us(const struct roster *r); /* we have joined, and are not gone */
+bool roster_has_us(const struct roster *r); /* this node has joined and is not removed */
 
-/* Events of the peers, and of the root group. */
-/* False: it is no question for the roster. */
+/* Events from the peers and the root group. */
+/* Returns false if the request is not for the roster. */
 bool roster_request(struct roster *r, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size);
 int roster_prove_table(struct roster *r, const uint8_t *body, size_t size, struct buf *out);
 void roster_table_proof(struct roster *r, const struct table_proof *proof);
@@ -105,22 +109,22 @@ void roster_ping(struct roster *r, uint32_t from, uint64_t epoch);
 void roster_farewell(struct roster *r, uint32_t from, uint64_t epoch, const struct member *row);
 void roster_noted(struct roster *r, uint32_t node);
 void roster_doubted(struct roster *r, uint32_t node, const struct peer_life *why);
-void roster_reborn(struct roster *r);  /* a peer is: it waits until that is durable here */
-void roster_located(struct roster *r); /* the whereabouts of a peer have changed */
+void roster_reborn(struct roster *r);  /* a peer has a new incarnation, which must be stored before it is confirmed */
+void roster_located(struct roster *r); /* a peer's addresses have changed */
 void roster_root_changed(struct roster *r);
 
-/* What this node says of itself in pings, but for the arcs that it leads. */
+/* Fills in this node's part of a ping, except for the number of arcs that it leads. */
 void roster_describe(const struct roster *r, struct peer_ping *out);
 
-/* ---- what users ask, once it runs. Each `done` is called exactly once, later. ----------------------------------- */
+/* ---- client requests to a running roster; each `done` is called exactly once, later ------------------------------ */
 
 typedef void roster_invited_cb(void *ctx, int status, const char *ticket);
-/* message: one line for a person, "" when status is 0. */
+/* message is one line for the user, or "" if status is 0. */
 typedef void roster_changed_cb(void *ctx, int status, const char *message);
-/* A page, or why there is none. */
+/* Receives one page of tickets, or an error. */
 typedef void roster_tickets_cb(void *ctx, int status, const struct client_ticket *tickets, uint32_t count, bool more);
 
-/* Fills a STATUS_REPLY and up to `max` member rows. ERR_UNAVAILABLE: not yet, or no more. */
+/* Fills a STATUS_REPLY and up to `max` member rows. ERR_UNAVAILABLE: the node has not started, or has stopped. */
 int roster_status(struct roster *r, struct client_message *out, struct client_member *rows, uint32_t max,
                   uint32_t *ret_count);
 /* Fills the rows of an ARCS_REPLY. ERR_UNAVAILABLE, ERR_NOMEM. */
@@ -132,7 +136,7 @@ void roster_facts(struct roster *r, roster_facts_cb *done, void *ctx);
 /* Carries out a CLIENT_VOUCH: replicas no longer wait for members to rule out a second process with this identity.
  * ERR_STALE: the directory lacks acknowledged writes. ERR_IN_USE: a member reaches such a process. */
 int roster_vouch(struct roster *r);
-/* Answers a CLIENT_PEERS: at most `max` of those behind node `after`; and whether there are more. */
+/* Serves a CLIENT_PEERS: returns at most `max` peers with ids above `after`, and whether there are more. */
 void roster_peers(const struct roster *r, uint32_t after, struct client_peer *rows, uint32_t max, uint32_t *ret_count,
                   bool *ret_more);
 struct invitation {
@@ -142,7 +146,7 @@ struct invitation {
     const struct access_grant *grant; /* NULL: a ticket for nodes */
 };
 void roster_invite(struct roster *r, const struct invitation *invitation, roster_invited_cb *done, void *ctx);
-/* Answers a CLIENT_TICKETS; revokes one. */
+/* roster_tickets serves a CLIENT_TICKETS, and roster_revoke revokes one ticket. */
 void roster_tickets(struct roster *r, const struct client_message *m, roster_tickets_cb *done, void *ctx);
 void roster_revoke(struct roster *r, const uint8_t id[TICKET_ID_SIZE], roster_changed_cb *done, void *ctx);
 /* Carries out a CLIENT_UPGRADE. The rows are valid during the callback; message is as for roster_changed_cb. */

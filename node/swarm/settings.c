@@ -1,5 +1,6 @@
-/* This node's own settings. What it was started with holds until the member table has them; from then on the table says
- * what this node is called, where it stands and what it is allowed, also when it was changed while the node was away.
+/*
+ * This node's settings: name, zone and capacity. The startup values apply until the member table has them. From then on
+ * the table is authoritative, including changes that were made while the node was down.
  */
 #include <string.h>
 
@@ -17,7 +18,7 @@ struct member settings_wanted(const struct roster *r) {
         return want;
     }
     if (!peers_reached(r->params.peers)) {
-        memcpy(want.addr, row->addr, sizeof(want.addr)); /* an address only when somebody has met us there (I12) */
+        memcpy(want.addr, row->addr, sizeof(want.addr)); /* publish only an address that a peer has verified (I12) */
     }
     if (row->name[0] != '\0' || r->introduced) {
         memcpy(want.name, row->name, sizeof(want.name));
@@ -37,7 +38,7 @@ struct member settings_wanted(const struct roster *r) {
 void settings_take(struct roster *r) {
     const struct member *row = members_find(r->members, r->swarm.self);
     if (!row || row->name[0] == '\0') {
-        return; /* they are not there yet */
+        return; /* the table does not have the settings yet */
     }
     if (row->allowed != r->own.allowed) {
         r->own.allowed = row->allowed;

@@ -1,14 +1,17 @@
-/* The rows are the roster's, and so is what reads them: here without anything that runs. */
+/*
+ * Offline access to a stopped node's table and addresses. It reuses the roster's row code, with a roster that never
+ * runs.
+ */
 #include "node/swarm/stored.h"
 
 #include <stdlib.h>
 
 #include "node/swarm/internal.h"
 
-#define STORED_EPOCH_STEP (1u << 20) /* changes of the table that others may have agreed on without this node */
+#define STORED_EPOCH_STEP (1u << 20) /* above the changes that the swarm may have committed without this node */
 
 struct stored {
-    struct roster roster; /* its copy of the table and the places, and nothing else */
+    struct roster roster; /* only its table and addresses are used */
 };
 
 int stored_new(struct disk *d, struct stored **ret_stored) {
@@ -59,9 +62,9 @@ int stored_put_only(struct txn *t, const struct stored *s, uint32_t node) {
     }
     struct member row = *self;
     uint64_t epoch = members_epoch(table);
-    epoch = epoch > s->roster.table_epoch ? epoch : s->roster.table_epoch; /* of a damaged one */
+    epoch = epoch > s->roster.table_epoch ? epoch : s->roster.table_epoch; /* a corrupt table loads with epoch 0 */
     row.state = MEMBER_UP;
-    row.replicas = members_replicas(table, 0); /* the row that stores it may be among those that go */
+    row.replicas = members_replicas(table, 0); /* the count may be stored in a row that is dropped */
     row.changed = epoch + STORED_EPOCH_STEP;
     return table_replace(t, table, &row, row.changed);
 }

@@ -1,5 +1,4 @@
-/* What a node's disk holds of its swarm, for whoever looks at it while the node does not run: the copy of the member
- * table, and where the members are. */
+/* Offline access to the member table and the members' addresses on the disk of a stopped node. */
 #ifndef SHOAL_STORED_H
 #define SHOAL_STORED_H
 
@@ -11,21 +10,25 @@
 struct stored;
 
 int stored_new(struct disk *d, struct stored **ret_stored); /* ERR_NOMEM */
-void stored_free(struct stored *s);                         /* NULL is fine */
+void stored_free(struct stored *s);                         /* accepts NULL */
 
-/* In a transaction of DISK_LOG; nobody uses `s` meanwhile. */
+/* Loads both in a transaction of DISK_LOG. Nothing else may use `s` meanwhile. */
 int stored_load(struct txn *t, struct stored *s);
 const struct members *stored_members(const struct stored *s);
-/* NULL: no more is known than what the table says. */
+/* Returns a member's stored addresses, or NULL if only the table's address is known. */
 const struct whereabouts *stored_place(const struct stored *s, uint32_t node);
-/* From the next start on the member is looked for there first, once it is written. */
+/*
+ * Makes addr the first address at which the member is tried after the next start. stored_put_places writes the change.
+ */
 void stored_set_place(struct stored *s, uint32_t node, const char *addr);
 int stored_put_places(struct txn *t, const struct stored *s);
 
-/* This member is up, and nobody else is known any more, by a table that is newer than any that this node can have
- * missed. ERR_NOT_FOUND: it is no member, or gone itself. */
+/*
+ * Writes a table whose only member is `node`, in state UP. Its epoch is above any that this node can have missed.
+ * Returns ERR_NOT_FOUND if the node is not a member or was removed.
+ */
 int stored_put_only(struct txn *t, const struct stored *s, uint32_t node);
-/* On an empty disk: a table with this row alone, far newer than the table of epoch self->changed. */
+/* Writes the first table to an empty disk: this row alone, with an epoch far above self->changed. */
 int stored_put_first(struct txn *t, const struct member *self);
 
 #endif

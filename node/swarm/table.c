@@ -1,5 +1,7 @@
-/* This node's copy of the member table: read from the root group where it is here, pulled from whoever has a newer
- * epoch where it is not, and kept on disk so that a restart knows whom to call. */
+/*
+ * The local copy of the member table. It is read from the local root replica if there is one, and otherwise fetched
+ * from peers with a newer epoch (words.c). It is kept on disk so that a restarted node knows its peers.
+ */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,7 +9,8 @@
 #include "node/base/container.h"
 #include "node/swarm/internal.h"
 
-#define TABLE_LEAVE_MS 1000 /* from hearing that we are gone to the end: for programs that wait to see it */
+/* delay between learning of its removal and the node's exit, so that waiting clients see it */
+#define TABLE_LEAVE_MS 1000
 
 /* ---- leaving ---------------------------------------------------------------------------------------------------- */
 
@@ -15,7 +18,9 @@ static void leave_fire(struct timer *t) {
     report_left(CONTAINER(t, struct roster, leave)->params.report);
 }
 
-/* The swarm goes on without us. The table is written before the process ends, or we hear it again at the next start. */
+/*
+ * This node was removed. If the process ends before the table is written, it gets the notice again at its next start.
+ */
 void table_leave(struct roster *r) {
     if (!r->gone) {
         r->gone = true;
@@ -30,7 +35,7 @@ void table_leave(struct roster *r) {
     }
 }
 
-/* ---- what has changed ------------------------------------------------------------------------------------------- */
+/* ---- logging changes --------------------------------------------------------------------------------------------- */
 
 static const char *what_became(enum member_state from, enum member_state to) {
     switch (to) {
@@ -84,7 +89,7 @@ static void tell_change(const struct roster *r, const struct member *was, const 
     }
 }
 
-/* Of the first table all is new. */
+/* Nothing is logged for the first table, in which every row is new. */
 static void tell_changes(const struct roster *r, const struct members *old) {
     uint64_t since = members_epoch(old);
     uint32_t replicas = table_replicas(r).count, before = members_replicas(old, r->swarm.settings.replicas).count;
@@ -101,7 +106,7 @@ static void tell_changes(const struct roster *r, const struct members *old) {
     }
 }
 
-/* ---- taking over a newer table ---------------------------------------------------------------------------------- */
+/* ---- adopting a newer table -------------------------------------------------------------------------------------- */
 
 int table_adopt(struct roster *r, struct members *table) {
     struct members *old = r->members;
@@ -143,7 +148,6 @@ int table_adopt(struct roster *r, struct members *table) {
     return 0;
 }
 
-/* A table with every row of the old one that the newer rows do not replace. */
 int table_add_missing(struct members *table, const struct members *old, uint64_t epoch) {
     for (size_t i = 0; i < members_count(old); i++) {
         const struct member *row = members_at(old, i);
@@ -157,9 +161,9 @@ int table_add_missing(struct members *table, const struct members *old, uint64_t
     return 0;
 }
 
-/* ---- the root group's ------------------------------------------------------------------------------------------- */
+/* ---- the root group's table -------------------------------------------------------------------------------------- */
 
-/* The table as the root group's own state has it; ERR_NOT_FOUND while it has none. */
+/* Decodes the response to a QUERY_ROOT. Returns ERR_NOT_FOUND if the root group has no table yet. */
 int table_take_root(const uint8_t *answer, size_t size, struct members **ret_members) {
     struct page_reader page;
     struct swarm_settings settings;
@@ -170,7 +174,7 @@ int table_take_root(const uint8_t *answer, size_t size, struct members **ret_mem
     rc = rc ? rc : page_root_settings(&page, &settings, &epoch);
     rc = rc ? rc : members_new(&table);
     if (rc) {
-        return rc; /* ERR_NOT_FOUND: the root group has no swarm yet */
+        return rc;
     }
     while (!rc) {
         rc = page_member_next(&page, &row);
@@ -194,8 +198,10 @@ static void root_read(void *ctx, int status, const struct raft_config *config, c
     }
     if (!status && table_take_root(result, size, &table) == 0) {
         upgrade_read_root(r, result, size);
-        /* The state may be older than a damaged copy of it, which counts for nothing but knows members that joined
-         * since. */
+        /*
+         * The root replica may be older than a corrupt local table. That table has no valid epoch, but may list members
+         * that joined later, so keep those.
+         */
         if (r->table_damaged && table_add_missing(table, r->members, members_epoch(table))) {
             members_free(table);
         } else {
@@ -222,7 +228,7 @@ void table_query_root(struct roster *r, groups_cb *cb, void *ctx) {
     groups_query(r->params.groups, GROUPS_ROOT, &query, ROSTER_ROOT_MS, cb, ctx);
 }
 
-/* ---- told to others ---------------------------------------------------------------------------------------------- */
+/* ---- serving peers ----------------------------------------------------------------------------------------------- */
 
 void table_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size) {
     struct members_request request;

@@ -1,5 +1,7 @@
-/* The copy of the member table on this node's disk, so that a restart knows whom to call. It is in the journal's store.
- * The state's store has a spare copy, which is read only if the journal has lost records. */
+/*
+ * The member table on disk, so that a restarted node knows its peers. It is in the journal's store. The state's store
+ * has a spare copy, which is read only if the first is corrupt or the journal has lost records.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,7 +18,10 @@ static void table_key(uint8_t key[TABLE_KEY_SIZE], uint32_t node) {
 
 static const struct slice EPOCH_KEY = {.bytes = (const uint8_t *)"epoch", .size = 5};
 
-/* The rows that can be read; *ret_damaged counts the others. *ret_newest: the epoch when one of them last changed. */
+/*
+ * Loads the intact rows and counts the corrupt ones in *ret_damaged. Raises *ret_newest to the latest epoch of a
+ * change.
+ */
 static int load_rows(struct txn *t, struct members *into, uint64_t epoch, uint32_t *ret_damaged, uint64_t *ret_newest) {
     uint8_t key[TABLE_KEY_SIZE];
     struct slice k, v;
@@ -39,12 +44,15 @@ static int load_rows(struct txn *t, struct members *into, uint64_t epoch, uint32
         }
         rc = txn_next(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
     }
-    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc; /* one of another kind of row, to whoever needs it */
+    /* a corrupt row of another kind is left to its own reader */
+    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc;
 }
 
-/* The copy is there so that a restart knows whom to call. Of a damaged one the rows that can be read do for that; it
- * counts as older than any other, so that all of it is fetched again. So does one whose log has lost records: only what
- * changed is written, and a row of before may stand beside the newest epoch. */
+/*
+ * The intact rows of a corrupt table are enough to dial peers. Such a table is loaded with epoch 0, so that all of it
+ * is fetched again. The same applies if the journal has lost records: only changed rows are written, so an outdated row
+ * may remain beside the newest epoch.
+ */
 int table_load(struct txn *t, struct roster *r) {
     struct members *again;
     struct slice v;
@@ -127,7 +135,7 @@ int table_replace(struct txn *t, const struct members *table, const struct membe
 struct table_save {
     struct disk_op op;
     uint64_t epoch;
-    bool replaces; /* all rows that were there */
+    bool replaces; /* delete all existing rows first */
     size_t count;
     struct member rows[];
 };

@@ -10,9 +10,9 @@
 #include "node/swarm/internal.h"
 
 #define POLL_SOON_MS 100
-#define POLL_PERIOD_MS 2000        /* while an upgrade is pending, */
-#define POLL_PER_MEMBER_MS 100     /* plus this, which bounds the polls that a node receives each second */
-#define POLL_BLOCKED_MAX_MS 300000 /* while it is held or blocked, so that idle connections can close */
+#define POLL_PERIOD_MS 2000        /* while an upgrade is pending */
+#define POLL_PER_MEMBER_MS 100     /* added to the period, to bound the polls that a node receives each second */
+#define POLL_BLOCKED_MAX_MS 300000 /* longest backoff while held or blocked, so that idle connections can close */
 
 static void check_invariant(const struct upgrade *u) {
     CHECK(PROTOCOL_BASE <= u->own.active && u->own.active <= u->requiring);

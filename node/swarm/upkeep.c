@@ -1,16 +1,18 @@
-/* What the leader of the root group does for the member table of its own accord:
+/*
+ * The automatic changes that the root group's leader makes to the member table:
  *
- *   a member that drains and that no configuration names any more      -> gone
- *   a member that nobody has heard of for the grace period             -> out, one failure domain at a time
- *   a member that is out and is heard of                               -> up
- *   a member whose maintenance has lasted as long as it was to         -> as any other: its silence counts from here on
- *   a member that was admitted and has not come up for an hour         -> gone
+ *   draining, and no configuration includes it any more   -> gone
+ *   unreachable for the grace period                      -> out, one failure domain at a time
+ *   out, and reachable again                              -> up
+ *   in maintenance, and the period has expired            -> maintenance ends, and the grace period starts
+ *   admitted, but not up within an hour                   -> gone
  *
- * This is a duty of that leader, done for one member after the other. What a member's state asks for is found by its
- * row; some of it needs a census first.
+ * This is a leader task (groups/duty.h) that handles one member at a time. The member's state selects the check, and
+ * some checks need a census first.
  *
- * Every node keeps its own account of whom it heard when, so that a new leader does not begin from nothing. Liveness
- * alone moves no data: it only leads to a committed entry, and the placement follows the table. */
+ * Every node records when it last reached each member, so that a new leader does not start from scratch. Reachability
+ * alone moves no data: it only leads to a committed entry, and the placement follows the table.
+ */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,45 +21,45 @@
 #include "node/groups/duty.h"
 #include "node/swarm/internal.h"
 
-#define UPKEEP_PAUSE_PARTS 4 /* from one member's being out to the next: at least the grace period by this */
-#define UPKEEP_LED_LOOKS 3   /* an arc that changes hands is missing for less long from what its two leaders say */
+#define UPKEEP_PAUSE_PARTS 4 /* two members are marked out at least a quarter of the grace period apart */
+#define UPKEEP_LED_LOOKS 3   /* ticks that outlast the gap in the leaders' counts when an arc changes leader */
 
 struct address_heard {
     uint32_t node;
-    uint32_t led[UPKEEP_LED_LOOKS]; /* how many arcs it led, at the last looks */
-    uint64_t ms;                    /* when it was last alive, or when we began to listen for it */
-    uint64_t excused_ms;            /* when it was last in maintenance; 0: not since we listen */
-    uint64_t away_until_ms;         /* as its row says; and by our clock at the latest, */
-    uint64_t away_end_ms;           /* for nodes that cannot read the root group's */
-    uint64_t moved_away;            /* epoch in which all that could was moved away from it; 0: none */
+    uint32_t led[UPKEEP_LED_LOOKS]; /* arcs that it led at the most recent ticks */
+    uint64_t ms;                    /* when it was last reachable, or when tracking began */
+    uint64_t excused_ms;            /* when it was last in maintenance; 0: not since tracking began */
+    uint64_t away_until_ms;         /* the end of its maintenance as in its row, by the root group's time */
+    uint64_t away_end_ms;           /* the latest end by the local clock, for nodes without a root replica */
+    uint64_t moved_away;            /* epoch at which all movable data had left it, or 0 */
 };
 
 struct upkeep {
     struct roster *roster;
     struct timer timer;
-    struct address_heard *heard; /* in the order of the table, which only grows */
+    struct address_heard *heard; /* parallel to the table's rows, which only grow */
     size_t count;
     uint64_t looked_ms;
-    uint64_t led_ms;    /* when every arc had a leader, or when we began to look */
-    uint64_t out_ms;    /* when a member last became out, or when we began to look */
+    uint64_t led_ms;    /* when every arc last had a leader, or when tracking began */
+    uint64_t out_ms;    /* when a member was last marked out, or when tracking began */
     uint32_t out_count; /* members that are out */
-    bool all_led;       /* the last look found a leader for every arc */
+    bool all_led;       /* the last tick found a leader for every arc */
     struct duty *duty;
 };
 
-/* What is to be done about a member: a command, which may depend on a census first. */
+/* The action for one member: a command, which `judge` may first have to approve from a census. */
 struct care {
-    struct duty_item item; /* the first member */
+    struct duty_item item; /* must be the first field */
     struct upkeep *upkeep;
     enum { CARE_ASKS, CARE_DECIDED, CARE_OVER } state;
-    uint32_t about; /* whom the census is taken of */
+    uint32_t about; /* the subject of the census */
     bool (*judge)(struct care *c, const struct census_sum *sum);
     struct command command;
 };
 
-/* ---- whom we heard when ----------------------------------------------------------------------------------------- */
+/* ---- tracking reachability --------------------------------------------------------------------------------------- */
 
-/* Returns the most that it led of late. */
+/* Records the number of arcs that the member leads, and returns its recent maximum. */
 static uint32_t note_led(const struct roster *r, struct address_heard *h) {
     const struct peer_ping *ping = peers_last_ping(r->params.peers, h->node);
     memmove(&h->led[1], &h->led[0], sizeof(h->led) - sizeof(h->led[0]));
@@ -69,7 +71,7 @@ static uint32_t note_led(const struct roster *r, struct address_heard *h) {
     return most;
 }
 
-/* A process that was stopped for a while has heard nobody meanwhile, which says nothing about the others. */
+/* If this process was paused, the gap is no evidence about the others, so all members count as just reached. */
 static void note_alive(struct upkeep *u) {
     struct roster *r = u->roster;
     uint64_t now = clock_now_ms(r->params.clock), led = 0;
@@ -90,8 +92,10 @@ static void note_alive(struct upkeep *u) {
     }
 }
 
-/* Rows are never taken out of the table and are ordered by number, so newcomers are at the end, mostly: for those
- * behind one who is not, the grace period begins anew. */
+/*
+ * Rows are sorted by id and never deleted, so new members are usually at the end. A row that is inserted earlier
+ * restarts the grace period of all rows after it.
+ */
 void upkeep_table(struct upkeep *u) {
     struct roster *r = u->roster;
     uint64_t now = clock_now_ms(r->params.clock);
@@ -130,7 +134,7 @@ static struct address_heard *heard_of(struct upkeep *u, uint32_t node) {
     return NULL;
 }
 
-/* Since when its silence counts. */
+/* Returns the start of the member's grace period. */
 static uint64_t missed_ms(const struct address_heard *h) {
     return h->ms > h->excused_ms ? h->ms : h->excused_ms;
 }
@@ -142,8 +146,11 @@ struct command upkeep_step(const struct member *row, enum member_state to) {
 
 /* ---- draining --------------------------------------------------------------------------------------------------- */
 
-/* Every group has a leader that answered, by a table in which the member drains, and none of them names it: its data
- * are complete elsewhere, because a configuration is left only then. */
+/*
+ * The drain is complete when every group's leader has responded, under a table that shows the drain, and no
+ * configuration includes the member. Its data is then complete elsewhere, because a joint configuration is left only at
+ * that point.
+ */
 static bool drained(struct care *c, const struct census_sum *sum) {
     return sum->named == 0 && sum->unled == 0 && sum->epoch >= c->command.u.state.seen;
 }
@@ -162,7 +169,7 @@ static bool look_at_out(struct upkeep *u, size_t place, struct care *out) {
     return peers_alive(u->roster->params.peers, row->node);
 }
 
-/* Hearsay counts as hearing: what nobody here can reach may still serve others. */
+/* A member that any other node reaches counts as reachable, because it may still serve that node. */
 static bool unheard(struct care *c, const struct census_sum *sum) {
     struct address_heard *h = heard_of(c->upkeep, c->about);
     if (sum->heard && h) {
@@ -171,7 +178,10 @@ static bool unheard(struct care *c, const struct census_sum *sum) {
     return !sum->heard;
 }
 
-/* Groups that wait for another dead member cannot be healed by waiting: that one has to be out, too. */
+/*
+ * Notes when all movable data has left a member that is out, and proposes nothing. Groups that wait for another dead
+ * member are excluded: they cannot recover until that one is marked out too.
+ */
 static bool moved_away(struct care *c, const struct census_sum *sum) {
     struct address_heard *h = heard_of(c->upkeep, c->about);
     if (h && sum->named == sum->stuck && sum->epoch >= c->command.u.state.seen) {
@@ -180,8 +190,11 @@ static bool moved_away(struct care *c, const struct census_sum *sum) {
     return false;
 }
 
-/* No arc has two copies in one failure domain while there are enough of them. So its members, a rack that lost power
- * say, are out without waiting for each other. */
+/*
+ * Returns true if the members are in different failure domains. With enough domains, no arc has two replicas in one.
+ * The members of one domain, such as a rack that lost power, can therefore be marked out without waiting for each
+ * other.
+ */
 static bool is_apart(const struct upkeep *u, const struct member *x, const struct member *y) {
     if (members_share_host(x, y) && placement_host_limit(u->roster->placement) == 1) {
         return false;
@@ -189,7 +202,7 @@ static bool is_apart(const struct upkeep *u, const struct member *x, const struc
     return x->zone[0] == '\0' || strcmp(x->zone, y->zone) != 0;
 }
 
-/* A member elsewhere that is out, and whose data may not be everywhere they should be yet. */
+/* Returns a member of another failure domain that is out, and whose data may not have been fully re-replicated yet. */
 static const struct member *unhealed(const struct upkeep *u, const struct member *next) {
     for (size_t i = 0; i < u->count; i++) {
         const struct member *row = members_at(u->roster->members, i);
@@ -201,7 +214,7 @@ static const struct member *unhealed(const struct upkeep *u, const struct member
     return NULL;
 }
 
-/* The same as the root machine will ask: no majority is given up. */
+/* Mirrors the root state machine's check: a majority of the members must remain after one more is marked out. */
 static bool majority_stays(const struct roster *r) {
     uint32_t in = 0, out = 0;
     for (size_t i = 0; i < members_count(r->members); i++) {
@@ -212,7 +225,7 @@ static bool majority_stays(const struct roster *r) {
     return in > 0 && in - 1 > out + 1;
 }
 
-/* It is not out before: some time lies between two failure domains. */
+/* Returns the earliest time at which `next` may be marked out, given the pause between two failure domains. */
 static uint64_t next_out_ms(const struct upkeep *u, const struct member *next) {
     for (size_t i = 0; i < u->count && u->out_count > 0; i++) {
         const struct member *row = members_at(u->roster->members, i);
@@ -223,7 +236,7 @@ static uint64_t next_out_ms(const struct upkeep *u, const struct member *next) {
     return 0;
 }
 
-/* It ends by the root group's own time, which every later leader goes on with. */
+/* Maintenance ends by the root group's logical time, which later leaders continue. */
 static bool look_at_away(const struct upkeep *u, const struct member *row, struct care *out) {
     *out = (struct care){
         .state = CARE_DECIDED,
@@ -256,11 +269,11 @@ uint64_t upkeep_away_ms(const struct upkeep *u, size_t place) {
     const struct address_heard *h = &u->heard[place];
     uint64_t now = clock_now_ms(r->params.clock), end = h->away_end_ms;
     uint64_t stamp = groups_stamp_ms(r->params.groups, GROUPS_ROOT);
-    if (stamp > 0) { /* the root group is here, too */
+    if (stamp > 0) { /* this node has a root replica */
         now = stamp;
         end = h->away_until_ms;
     }
-    return end > now ? end - now : 1; /* it is about to be over */
+    return end > now ? end - now : 1; /* about to end */
 }
 
 void upkeep_silence(const struct upkeep *u, size_t place, uint64_t *ret_silent_ms, uint64_t *ret_out_ms) {
@@ -269,7 +282,7 @@ void upkeep_silence(const struct upkeep *u, size_t place, uint64_t *ret_silent_m
     *ret_silent_ms = 0;
     *ret_out_ms = CLIENT_NEVER;
     if (place >= u->count) {
-        return; /* a newcomer of the table by which this node is gone */
+        return; /* a new member in the table that removed this node, which is not tracked */
     }
     uint64_t out_ms = missed_ms(&u->heard[place]) + grace + upkeep_away_ms(u, place),
              next_ms = next_out_ms(u, members_at(r->members, place));
@@ -298,9 +311,11 @@ uint64_t upkeep_leaderless_ms(const struct upkeep *u) {
     return clock_now_ms(u->roster->params.clock) - u->led_ms;
 }
 
-/* ---- never there ------------------------------------------------------------------------------------------------ */
+/* ---- unfinished joins -------------------------------------------------------------------------------------------- */
 
-/* The state machine knows by its stamps when it was admitted, whoever led since; this only keeps from asking in vain.
+/*
+ * The state machine decides by the time of admission, regardless of leader changes. This check only avoids futile
+ * proposals.
  */
 static bool look_at_joining(struct upkeep *u, size_t place, struct care *out) {
     uint64_t grace = u->roster->params.tuning.join_after_ms, now = clock_now_ms(u->roster->params.clock);
@@ -308,13 +323,13 @@ static bool look_at_joining(struct upkeep *u, size_t place, struct care *out) {
     if (grace == 0 || now < h->ms + grace) {
         return false;
     }
-    h->ms = now; /* asked again after as long, should it be refused */
+    h->ms = now; /* if refused, retry after another period */
     *out = (struct care){.state = CARE_DECIDED,
                          .command = {.kind = COMMAND_JOIN_EXPIRE, .u.expire = {.node = h->node, .lasts_ms = grace}}};
     return true;
 }
 
-/* ---- one member after the other --------------------------------------------------------------------------------- */
+/* ---- the leader task --------------------------------------------------------------------------------------------- */
 
 static int read_row(void *ctx, struct duty_page *p) {
     static bool (*const looks[])(struct upkeep *, size_t, struct care *) = {[MEMBER_JOINING] = look_at_joining,
@@ -345,7 +360,10 @@ static void census_taken(void *ctx, const struct census_sum *sum) {
     duty_answer(&c->item);
 }
 
-/* A refusal is no news: the table has changed meanwhile, or the rest could not bear it, and we look again. */
+/*
+ * A refused command needs no handling: the table has changed, or too few members would remain, and the next pass
+ * retries.
+ */
 static bool next_command(void *ctx, struct duty_item *i, struct command *out, uint32_t *group) {
     const struct upkeep *u = ctx;
     struct care *c = (struct care *)i;
@@ -360,7 +378,7 @@ static bool next_command(void *ctx, struct duty_item *i, struct command *out, ui
     return decided;
 }
 
-/* ---- life ------------------------------------------------------------------------------------------------------- */
+/* ---- lifecycle --------------------------------------------------------------------------------------------------- */
 
 static void upkeep_fire(struct timer *t) {
     struct upkeep *u = CONTAINER(t, struct upkeep, timer);

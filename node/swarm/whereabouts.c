@@ -1,6 +1,8 @@
-/* Where the others are, on this node's disk: a swarm that was moved while it was stopped finds itself by that.
+/*
+ * The peers' addresses on disk. They let a swarm reconnect that was moved while it was stopped.
  *
- *   LOCAL  'a' node (4)  -> the newest address that a member signed, and where it was met or is likely to be */
+ *   LOCAL 'a' node (4)  -> the member's newest signed announcement, and the addresses to try
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,7 +11,7 @@
 
 #define PLACE_KEY_SIZE 5
 #define PLACE_ROW_MAX 1024
-#define PLACES_SAVED_MAX 64 /* at once; the others come next */
+#define PLACES_SAVED_MAX 64 /* rows in one write; the rest follow in the next */
 
 struct place_row {
     uint32_t format, node;
@@ -31,7 +33,7 @@ static void place_key(uint8_t key[PLACE_KEY_SIZE], uint32_t node) {
     put_u32(key + 1, node);
 }
 
-/* ---- read -------------------------------------------------------------------------------------------------------- */
+/* ---- loading ----------------------------------------------------------------------------------------------------- */
 
 static void add_place(struct roster *r, const struct place_row *row) {
     if (r->place_count == r->place_capacity) {
@@ -42,7 +44,7 @@ static void add_place(struct roster *r, const struct place_row *row) {
     r->places[r->place_count++] = *row;
 }
 
-/* None of it is needed as long as the member table is right, so what cannot be read is left out. */
+/* Unreadable rows are skipped, because the addresses are not needed while the member table is correct. */
 int whereabouts_load(struct txn *t, struct roster *r) {
     uint8_t key[PLACE_KEY_SIZE];
     struct slice k = {0}, v;
@@ -89,7 +91,7 @@ void whereabouts_set(struct roster *r, uint32_t node, const char *addr) {
     (void)whereabouts_lead(&loaded(r, node)->is, addr);
 }
 
-/* ---- written ----------------------------------------------------------------------------------------------------- */
+/* ---- storing ----------------------------------------------------------------------------------------------------- */
 
 static int put_row(struct txn *t, const struct place_row *row) {
     uint8_t key[PLACE_KEY_SIZE];
@@ -154,8 +156,10 @@ static void save_fire(struct timer *t) {
     disk_write(r->params.disk, DISK_LOG, &s->op);
 }
 
-/* The write begins at once: a node that ends now, and comes back where nobody can find it, has only its disk to go by.
- * One write is under way at a time, however often peers say that they move. */
+/*
+ * The write starts at once, because a node that stops now and returns at an unknown address has only its disk to find
+ * its peers. At most one write is in progress, however often peers announce moves.
+ */
 void roster_located(struct roster *r) {
     if (!r->saving_places && r->state != ROSTER_STOPPED) {
         r->save_places.fire = save_fire;

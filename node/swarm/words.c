@@ -1,30 +1,32 @@
-/* What others say of the member table. The table decides whom this node talks to, where everything belongs, and whether
- * this node is a member at all; so what is not read from the own replica of the root group is believed only when two
- * members say the very same of it, or when there is but one who can know. With one member that lies, one of two does
- * not.
+/*
+ * The peers' reports ("words") about the member table.
  *
- *   a ping tells of a newer epoch ──pull──▶ the first word ──pull from one who should hold the root group──▶ the second
- *     ──▶ taken over and written
+ * The table determines this node's peers, the placement of all data, and whether this node is a member at all. A table
+ * that does not come from the local root replica is therefore adopted only when two members report identical changes,
+ * or when only one member can know it. That tolerates one member that reports a false table.
  *
- * A young swarm has its root group on its first node, and the others do not know each other: the second word could only
- * come from a node that is let in by the very table in question. So they ask all the members that they know: when all
- * of them say that they do not hold the root group, and the one that told says that it votes there alone, there is
- * nobody else to ask.
+ *   a ping shows a newer epoch ──fetch──▶ first report ──fetch from a node placed in the root group──▶ second report
+ *     ──▶ adopted and written to disk
  *
- * A node that was away while all but one of those it knew left the swarm gets no second report; see rejoin.c.
+ * A young swarm has its root group on its first node only. The second report could then come only from a node that the
+ * new table itself admits. So this node queries all members that it knows. If the reporter states that it is the root
+ * group's only voter, and all others that they hold no root replica, one report suffices.
  *
- * A farewell is a word, too: a member that is gone hears it from everybody it knocks at. */
+ * A node that was down while all but one of its known members left the swarm gets no second report; see rejoin.c.
+ *
+ * A removal notice ("farewell") is a report too. A removed member receives one from every node that it dials.
+ */
 #include <inttypes.h>
 #include <string.h>
 
 #include "node/swarm/internal.h"
 
 #define WORDS_NEEDED 2
-#define WORDS_PULL_MS 2000           /* for a delta of the member table, or an answer about the root group */
-#define WORDS_EPOCH_STEP 1000        /* further off is worth a line in the log */
+#define WORDS_PULL_MS 2000           /* timeout for a delta of the table, or a query about the root group */
+#define WORDS_EPOCH_STEP 1000        /* an unconfirmed report that is further ahead is logged */
 #define WORDS_EPOCH_MAX (1ull << 48) /* a change every millisecond for 8,900 years */
 
-/* ---- asking for news -------------------------------------------------------------------------------------------- */
+/* ---- fetching ---------------------------------------------------------------------------------------------------- */
 
 static void pulled(void *ctx, int status, const uint8_t *body, size_t size);
 
@@ -47,7 +49,7 @@ static void pull_from(struct roster *r, uint32_t from) {
     buf_release(&body);
 }
 
-/* ---- who can know ----------------------------------------------------------------------------------------------- */
+/* ---- the number of reports needed -------------------------------------------------------------------------------- */
 
 static uint32_t other_members(const struct roster *r) {
     uint32_t others = 0;
@@ -65,8 +67,10 @@ static bool votes_in_root(const struct roster *r) {
     return row && (row->flags & (RAFT_VOTER | RAFT_VOTER_OLD)) != 0;
 }
 
-/* Of two that vote, neither decides anything without the other: what the other one says and this one's own replica does
- * not know is not so. UINT32_MAX: nobody's word is enough. */
+/*
+ * With a single other member, one report suffices, unless this node votes in the root group. Nothing is committed
+ * without it then, so a table that its replica does not have is false, and the result is UINT32_MAX.
+ */
 uint32_t words_needed(const struct roster *r) {
     uint32_t others = other_members(r);
     if (others >= WORDS_NEEDED) {
@@ -75,13 +79,13 @@ uint32_t words_needed(const struct roster *r) {
     return r->state == ROSTER_RUNNING && votes_in_root(r) ? UINT32_MAX : 1;
 }
 
-/* Where one node should hold the root group, nobody else knows better. */
+/* If the placement puts the root group on this one node, no other node can confirm its report. */
 static bool alone_with_root(const struct roster *r, uint32_t node) {
     const uint32_t *nodes = NULL;
     return groups_placed(r->params.groups, GROUPS_ROOT, &nodes) == 1 && nodes[0] == node;
 }
 
-/* ---- a root group that one node holds alone ---------------------------------------------------------------------- */
+/* ---- a root group with a single voter ---------------------------------------------------------------------------- */
 
 static bool is_alone_in(const struct raft_config *c, uint32_t node) {
     uint32_t voters = 0;
@@ -110,11 +114,11 @@ static void sole_answer(void *ctx, int status, const uint8_t *body, size_t size)
     s->alone = s->alone && fits;
     CHECK(s->waiting > 0);
     if (--s->waiting == 0 && sole_known(r, s->node) && r->state != ROSTER_STOPPED) {
-        pull_from(r, s->node); /* its word is enough by now */
+        pull_from(r, s->node); /* its report alone suffices now */
     }
 }
 
-/* One question at a time to everybody; whoever cannot be reached might know otherwise. */
+/* Runs one such query at a time. All members must be reachable, because any of them might know otherwise. */
 static void ask_whether_alone(struct roster *r, uint32_t node) {
     struct sole_root *s = &r->words.sole;
     const struct replica_request req = {.group = GROUPS_ROOT, .replica = 1};
@@ -168,7 +172,7 @@ static int digest_of_news(const struct roster *r, const struct members *table, s
     return rc;
 }
 
-/* How many different nodes have said the same, with this one. */
+/* Records a report, and returns the number of distinct nodes that have made the same one, including its sender. */
 static uint32_t count_words(struct words_said *w, const struct table_word *said) {
     uint32_t count = 1, slot = w->next % TABLE_WORDS;
     for (uint32_t i = 0; i < TABLE_WORDS; i++) {
@@ -192,7 +196,9 @@ static bool has_said(const struct words_said *w, uint32_t node, uint64_t since, 
     return false;
 }
 
-/* Those who should hold the root group know first; of them one that is refused only when there is no other. */
+/*
+ * The nodes placed in the root group learn of a change first. One that is refused for lost writes is the last resort.
+ */
 static void ask_for_second(struct roster *r, uint64_t epoch) {
     const uint32_t *nodes = NULL;
     uint32_t refused = 0;
@@ -241,7 +247,7 @@ static int believe(struct roster *r, uint32_t from, struct members *table) {
 
 int words_of_root(struct roster *r, struct members *table) {
     uint32_t leader = groups_route(r->params.groups, GROUPS_ROOT)->leader;
-    return believe(r, leader ? leader : UINT32_MAX, table); /* somebody: one word, and nobody else's */
+    return believe(r, leader ? leader : UINT32_MAX, table); /* an unknown leader counts as one separate reporter */
 }
 
 int words_decode_table(const struct roster *r, const uint8_t *bytes, size_t size, struct members **ret_table) {
@@ -280,7 +286,7 @@ static void pulled(void *ctx, int status, const uint8_t *body, size_t size) {
     uint32_t from = pull->from;
     pull->from = 0;
     if (!status && r->state != ROSTER_STOPPED) {
-        (void)words_take_delta(r, from, body, size); /* a bad delta is dropped: the next ping asks again */
+        (void)words_take_delta(r, from, body, size); /* a bad delta is dropped; the next ping triggers a retry */
     }
 }
 
@@ -290,7 +296,7 @@ void roster_ping(struct roster *r, uint32_t from, uint64_t epoch) {
     }
 }
 
-/* ---- farewells --------------------------------------------------------------------------------------------------- */
+/* ---- removal notices --------------------------------------------------------------------------------------------- */
 
 static bool farewell_believed(struct roster *r, uint32_t from, uint64_t changed) {
     if (changed > WORDS_EPOCH_MAX) {
@@ -313,8 +319,10 @@ static bool farewell_believed(struct roster *r, uint32_t from, uint64_t changed)
     return false;
 }
 
-/* Our own row is all that we hear of this epoch. It is written for the next start; the copy that others may ask for as
- * long as we run stays at the epoch that it is whole in. */
+/*
+ * The notice contains only this node's row of the new epoch. That is written for the next start. The table in memory,
+ * which peers may still fetch, stays at the epoch for which it is complete.
+ */
 void roster_farewell(struct roster *r, uint32_t from, uint64_t epoch, const struct member *row) {
     struct members *table = NULL;
     uint64_t since = members_epoch(r->members);
