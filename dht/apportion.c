@@ -1,3 +1,7 @@
+/*
+ * Assigns replicas by auction: nodes bid for arcs, each arc takes its lowest offers, and exchanges then bound the
+ * loads.
+ */
 #include "dht/apportion_internal.h"
 
 #include <stdbool.h>
@@ -10,8 +14,10 @@
 #include "dht/mix_internal.h"
 #include "dht/ring.h"
 
-/* A node offers itself to this many times the arcs it will get, and to a few more. Arcs where that is not enough
- * offers make everyone offer more. */
+/*
+ * A node bids for OFFERS_FACTOR times as many arcs as its share, plus OFFERS_MIN. If some arc gets too few offers, the
+ * factor grows by OFFERS_WIDEN for all nodes.
+ */
 #define OFFERS_FACTOR 8
 #define OFFERS_WIDEN 4
 #define OFFERS_MIN 24
@@ -40,11 +46,11 @@ struct auction {
     uint32_t *node_first; /* count + 1: where each node's part of `mine` begins */
     uint32_t *mine;       /* indexes into offers, by node */
     uint32_t *load;       /* arcs taken by each node */
-    uint8_t *in_zone;     /* scratch: replicas of one arc in each zone; all 0 in between */
+    uint8_t *in_zone;     /* scratch: replicas of one arc in each zone; all 0 between uses */
     uint8_t *on_host;     /* the same for each host */
 };
 
-/* A bijection of the arcs, another one for each seed: steps that each can be undone modulo 2^bits. */
+/* A permutation of the arcs, selected by the seed. Each step is invertible modulo 2^bits. */
 static uint32_t shuffled_arc(uint32_t rank, unsigned bits, uint64_t seed) {
     CHECK(rank < UINT32_C(1) << bits);
     uint32_t mask = (UINT32_C(1) << bits) - 1;
@@ -58,10 +64,12 @@ static uint32_t shuffled_arc(uint32_t rank, unsigned bits, uint64_t seed) {
     return x;
 }
 
-/* Pareto sampling (Rosén 1997): the odds of a uniform number over the odds of the share. The `n` lowest of an arc are
- * then a sample in which every node is included with very nearly its share, saturated nodes always. The uniform number
- * is not drawn freely: a node's numbers over all arcs are one in each 1/arcs, as dealt by its shuffle, which keeps its
- * load far steadier than independent draws would. */
+/*
+ * Pareto sampling (Rosén 1997): the key is the odds of a uniform number divided by the odds of the share. The n lowest
+ * keys of an arc are then a sample that includes each node with very nearly the probability of its share, and saturated
+ * nodes always. The uniform numbers are stratified: a node has exactly one in each interval of 1/arcs, assigned by its
+ * shuffle. That makes its load vary far less than independent draws would.
+ */
 static uint32_t offer_key(const struct auction *a, uint32_t node, uint32_t arc, uint32_t rank) {
     uint64_t share = a->shares->nodes[node].share;
     CHECK(share > 0 && share <= SHARE_ONE);
@@ -89,7 +97,7 @@ static uint32_t offers_of(const struct auction *a, uint32_t node, uint64_t facto
     return offers < a->arcs ? (uint32_t)offers : a->arcs;
 }
 
-/* Counts the offers of each arc into arc_first[arc + 1]; returns how many there are in all. */
+/* Counts each arc's offers into arc_first[arc + 1], and returns the total. */
 static uint64_t count_offers(struct auction *a, uint64_t factor) {
     uint64_t total = 0;
     memset(a->arc_first, 0, ((size_t)a->arcs + 1) * sizeof(a->arc_first[0]));
@@ -112,7 +120,7 @@ static int offer_order(const void *x, const void *y) {
     return (a->node > b->node) - (a->node < b->node);
 }
 
-/* arc_first holds counts and becomes starts; every offer goes to its arc, every arc is sorted. */
+/* Turns the counts in arc_first into start offsets, fills in each arc's offers, and sorts them by key. */
 static void fill_offers(struct auction *a, uint64_t factor) {
     for (uint32_t arc = 0; arc < a->arcs; arc++) {
         a->arc_first[arc + 1] += a->arc_first[arc];
@@ -125,7 +133,7 @@ static void fill_offers(struct auction *a, uint64_t factor) {
             a->offers[a->arc_first[arc]++] = (struct offer){.key = offer_key(a, i, arc, rank), .node = i, .arc = arc};
         }
     }
-    /* Each start has run on to the next arc's: shift them back. */
+    /* Filling has advanced each offset to the next arc's start, so shift them back. */
     for (uint32_t arc = a->arcs; arc > 0; arc--) {
         a->arc_first[arc] = a->arc_first[arc - 1];
     }
@@ -210,8 +218,9 @@ static bool take_lowest(struct auction *a, uint32_t arc) {
     return all;
 }
 
-/* A zone whose least was not on offer shows as a list that is too short only if nothing else filled it, so it is
- * looked at by itself. */
+/*
+ * Checks that every zone got its minimum. take_lowest misses a zone with too few offers if others have filled the list.
+ */
 static bool leasts_kept(struct auction *a, uint32_t arc, unsigned leasts) {
     unsigned kept = 0;
     for (uint32_t k = a->arc_first[arc]; k < a->arc_first[arc + 1]; k++) {
@@ -242,7 +251,7 @@ static bool take_all(struct auction *a) {
     return true;
 }
 
-/* Both are offers to one arc: the first gives it up to the second. */
+/* Moves one arc's replica from the node of one offer to that of another. */
 static void exchange(struct auction *a, struct offer *from, struct offer *to) {
     CHECK(from->arc == to->arc && from->taken && !to->taken);
     CHECK(a->load[from->node] > 0);
@@ -280,13 +289,15 @@ static bool may_exchange(const struct auction *a, const struct offer *from, cons
     return zones_allow(a, from, to) && hosts_allow(a, from, to);
 }
 
-/* The best partner in this arc for an exchange that relieves (or feeds) the owner of `own`; NULL when there is none.
- * At first the partner may only go to its fair load; when that finds nobody, to its bound. */
+/*
+ * Returns the best offer of this arc to exchange with `own`, or NULL. The partner's load may move up to its fair value
+ * or, with to_bound, up to its bound.
+ */
 static struct offer *partner(const struct auction *a, const struct offer *own, bool to_bound) {
     uint32_t first = a->arc_first[own->arc], end = a->arc_first[own->arc + 1];
     CHECK(first < end);
     for (uint32_t k = 0; k < end - first; k++) {
-        /* Who enters an arc is its first loser, who leaves it is its last winner: offers are in key order. */
+        /* Offers are in key order: the best loser enters the arc, or the worst winner leaves it. */
         struct offer *other = &a->offers[own->taken ? first + k : end - 1 - k];
         const struct bounds *b = &a->bounds[other->node];
         uint32_t load = a->load[other->node];
@@ -303,8 +314,10 @@ static struct offer *partner(const struct auction *a, const struct offer *own, b
     return NULL;
 }
 
-/* One exchange that brings a node toward its share: the one that bends the order of keys least, so that a small change
- * of the member table finds the same one again. False when there is none. */
+/*
+ * Makes one exchange that moves a node's load toward its share, or returns false if there is none. It picks the one
+ * that departs least from the order of keys, so that the same exchange recurs after a small change of the member table.
+ */
 static bool adjust(struct auction *a, uint32_t node, bool relieve, bool to_bound) {
     struct offer *best_own = NULL, *best_other = NULL;
     int64_t best = INT64_MAX;
@@ -337,7 +350,7 @@ static void keep_bounds(struct auction *a, bool relieve) {
         for (uint32_t i = 0; i < a->count; i++) {
             const struct bounds *b = &a->bounds[i];
             CHECK(b->low <= b->fair && b->fair <= b->high);
-            /* Each exchange brings the load one nearer, so no node takes more than `arcs` of them. */
+            /* Each exchange moves the load by one, so a node needs at most `arcs` of them. */
             while (relieve ? a->load[i] > b->high : a->load[i] < b->low) {
                 if (!adjust(a, i, relieve, to_bound)) {
                     break;
@@ -404,7 +417,7 @@ int apportion(const struct shares *s, const uint64_t *seeds, unsigned bits, unsi
     uint64_t factor = OFFERS_FACTOR;
     rc = gather(&a, factor);
     while (rc == 0 && !take_all(&a)) {
-        /* At this factor every node has offered itself to every arc, and shares_init promises that this suffices. */
+        /* At a factor of SHARE_ONE every node bids for every arc, and shares_init guarantees that this suffices. */
         CHECK(factor < SHARE_ONE);
         factor *= OFFERS_WIDEN;
         rc = gather(&a, factor);

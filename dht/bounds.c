@@ -1,3 +1,4 @@
+/* Computes the bounds on a node's load. */
 #include "dht/bounds_internal.h"
 
 #include "crypto/check.h"
@@ -5,15 +6,17 @@
 #include "dht/ring.h"
 #include "dht/shares_internal.h"
 
-/* How far a node may be from its share before arcs are taken from or given to it: this part of its share, or SLACK_ARCS
- * if that is more, but of a small share no more than SLACK_ROOT times its root. What lets a node rest costs balance,
- * what moves it costs traffic; README.md has the measurements behind these numbers. */
+/*
+ * A node's load may differ from its share by the larger of a fraction of the share and a slack. The slack is
+ * SLACK_ARCS, but at most SLACK_ROOT of the share's square root. Wider bounds cost balance, and narrower ones cost
+ * traffic; README.md has the measurements behind these numbers.
+ */
 #define OVER_PART(x) ((x) / 20)    /* bounded load: 1.05 */
 #define UNDER_PART(x) ((x)*2 / 25) /* 0.92 */
 #define SLACK_ARCS (UINT64_C(9) << 32)
 #define SLACK_ROOT(x) ((x)*5 / 4)
 
-/* Square root of a 32.32 number, as one: exact to 16 binary places, which is plenty for a slack. */
+/* Square root in 32.32 fixed point. It is exact to 16 binary places, which is enough for a slack. */
 static uint64_t root(uint64_t x) {
     uint64_t r = 0;
     for (uint64_t bit = UINT64_C(1) << 31; bit > 0; bit >>= 1) {
@@ -44,8 +47,10 @@ static uint64_t lower(uint64_t fair) {
 struct bounds bounds_of(uint64_t share, unsigned bits, uint64_t seed) {
     CHECK(bits <= RING_BITS_MAX);
     CHECK(share <= SHARE_ONE);
-    /* Rounding at a point of the node's own, the same for all its bounds, keeps one more member from lowering the
-     * bounds of all others at once. */
+    /*
+     * Each node rounds all its bounds at its own pseudo-random threshold, so that one more member does not lower the
+     * bounds of all nodes at once.
+     */
     uint64_t own = mix64(seed + 1) >> 32;
     uint64_t fair = share << bits;
     struct bounds b = {

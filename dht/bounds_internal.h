@@ -1,4 +1,4 @@
-/* Bounds: how far the load of a node may be from its share. Internal to dht/. */
+/* The limits within which a node's load may differ from its share. */
 #ifndef SHOAL_BOUNDS_H
 #define SHOAL_BOUNDS_H
 
@@ -6,12 +6,12 @@
 
 /* In arcs; low <= fair <= high. */
 struct bounds {
-    uint32_t low;  /* below it the node is given more, */
-    uint32_t fair; /* others are not moved past this one while they can be kept from it, */
-    uint32_t high; /* and above it the node gives some away */
+    uint32_t low;  /* below this, the node receives more arcs */
+    uint32_t fair; /* exchanges for other nodes move its load past this only as a last resort */
+    uint32_t high; /* above this, the node gives up arcs */
 };
 
-/* For a node that should hold `share` (as in shares_internal.h) of 2^bits arcs. */
+/* Returns the bounds of a node that should hold `share` (see shares_internal.h) of 2^bits arcs. */
 struct bounds bounds_of(uint64_t share, unsigned bits, uint64_t seed);
 
 #endif

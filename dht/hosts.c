@@ -1,3 +1,4 @@
+/* Groups the serving nodes by host, and computes the limit of replicas per host. */
 #include "dht/hosts_internal.h"
 
 #include <stdlib.h>

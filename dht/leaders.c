@@ -1,3 +1,6 @@
+/*
+ * Spreads the preferred leaders: orders each list by a hash, then swaps first positions until the nodes are balanced.
+ */
 #include "dht/leaders_internal.h"
 
 #include <stdbool.h>
@@ -7,18 +10,18 @@
 #include "crypto/errors.h"
 #include "dht/mix_internal.h"
 
-/* Leadership moves without data, so it is kept nearer to its share than replicas are: to this part, or to one arc. */
+/* Moving leadership moves no data, so its slack is small: a tenth of a node's part, or one arc if that is more. */
 #define SLACK_DIVISOR 10
 #define PASSES_MAX 16
 
-/* Per node, in units of 1/length arcs: led minus what it should lead, and how far from 0 that may be. */
+/* In units of 1/length arcs: the arcs that a node leads minus those that it should, and the allowed deviation. */
 struct balance {
     int64_t ahead;
     int64_t slack;
 };
 
 static uint64_t liking(uint64_t seed, uint32_t arc) {
-    /* Another mix than the one that chose the replicas, or their order would follow from it. */
+    /* This hash differs from the one that chose the replicas, so that their order is independent of that choice. */
     return mix64(mix64(seed) ^ ~(uint64_t)arc);
 }
 
@@ -55,8 +58,10 @@ static void count_leaders(struct balance *of, uint32_t count, uint32_t arcs, uns
     }
 }
 
-/* Hands one arc to the node of its list that is furthest behind, if the leader or that node is out of bounds and both
- * end nearer to each other. The sum of the squares of `ahead` falls each time, so passes cannot go round in circles. */
+/*
+ * Moves one arc's leadership to the node of its list that is furthest behind, if either node is out of bounds and the
+ * move narrows their gap. Each move reduces the sum of the squares of `ahead`, so the passes cannot cycle.
+ */
 static bool hand_over(struct balance *of, unsigned length, uint32_t *list) {
     unsigned best = 0;
     for (unsigned k = 1; k < length; k++) {

@@ -1,3 +1,4 @@
+/* The member table in memory: lookup by number or key, validation of rows, and state transitions. */
 #include "dht/members.h"
 
 #include <stdlib.h>
@@ -8,9 +9,9 @@
 
 #define STATES (MEMBER_GONE + 1)
 #define BIT(state) (1U << (state))
-#define ROWS_FIRST 16 /* room of a new table; doubled up to MEMBERS_MAX */
+#define ROWS_FIRST 16 /* initial capacity; doubled up to MEMBERS_MAX */
 
-/* One row per state: the states one committed change leads to. Staying is a change of some other field. */
+/* For each state, the states to which one committed change can lead. A change of another field keeps the state. */
 static const unsigned step_allowed[STATES] = {
     [MEMBER_JOINING] = BIT(MEMBER_JOINING) | BIT(MEMBER_UP) | BIT(MEMBER_GONE),
     [MEMBER_UP] = BIT(MEMBER_UP) | BIT(MEMBER_DRAINING) | BIT(MEMBER_OUT) | BIT(MEMBER_GONE),
@@ -19,8 +20,11 @@ static const unsigned step_allowed[STATES] = {
     [MEMBER_GONE] = 0,
 };
 
-/* The rows are looked up far more often than they change, so sorted arrays and binary search serve better than hash
- * maps: 24 bytes a member, no worst case to defend. Rows are separate blocks: their addresses stay valid. */
+/*
+ * Lookups are far more frequent than changes, so the table is three sorted arrays with binary search. They cost 24
+ * bytes a member and, unlike hash maps, have no worst case to defend against. Each row is a separate allocation, so its
+ * address stays valid.
+ */
 struct members {
     uint64_t epoch;
     size_t count;
@@ -30,7 +34,7 @@ struct members {
     struct member **by_dh;
 };
 
-/* A search key points into a row, so that the three orders share one signature. */
+/* A search key is a struct member too, so that the three orders share one signature. */
 typedef int (*member_order)(const struct member *a, const struct member *b);
 
 static int order_node(const struct member *a, const struct member *b) {
@@ -45,7 +49,7 @@ static int order_dh(const struct member *a, const struct member *b) {
     return memcmp(a->dh, b->dh, sizeof(a->dh));
 }
 
-/* Index of the first row not before `key`; rows->count when all are before. */
+/* Returns the index of the first row that is not before `key`, or `count` if there is none. */
 static size_t lower_bound(struct member *const *rows, size_t count, const struct member *key, member_order order) {
     size_t low = 0, high = count;
     while (low < high) {
@@ -155,7 +159,7 @@ bool member_transition_allowed(enum member_state from, enum member_state to) {
     return (step_allowed[from] & BIT(to)) != 0;
 }
 
-/* A node that was away learns only the last state, so its copy may see several steps as one. */
+/* A node that was down receives only the latest state, so its copy may skip several transitions. */
 static bool state_reachable(enum member_state from, enum member_state to) {
     unsigned reached = step_allowed[from];
     for (unsigned round = 0; round < STATES; round++) {
@@ -189,7 +193,7 @@ const char *member_state_name(enum member_state s) {
     return names[s];
 }
 
-/* Terminated, and only printable ASCII from `first` on: addresses and zones end up in logs and terminals. */
+/* Text must be terminated and hold only ASCII from `first` to '~', because it appears in logs and terminals. */
 static bool text_ok(const char *text, size_t size, char first) {
     size_t length = strnlen(text, size);
     if (length == size) {
@@ -241,7 +245,7 @@ int member_check(const struct member *row) {
     return away == (row->away_until_ms > 0) && row->away_for_ms <= MEMBER_AWAY_MAX_MS ? 0 : ERR_INVALID;
 }
 
-/* What follows a text's terminator does not count. */
+/* Bytes after a text's terminator are ignored. */
 bool member_says_same(const struct member *a, const struct member *b) {
     return a->state == b->state && a->capacity == b->capacity && a->allowed == b->allowed &&
            a->away_for_ms == b->away_for_ms && a->away_until_ms == b->away_until_ms && strcmp(a->addr, b->addr) == 0 &&
@@ -254,7 +258,7 @@ static bool row_equal(const struct member *a, const struct member *b) {
            member_says_same(a, b);
 }
 
-/* Field by field, so that equal rows are equal bytes whatever followed the texts. */
+/* Copies field by field, so that equal rows have equal bytes regardless of padding and bytes after a terminator. */
 static void row_copy(struct member *to, const struct member *from) {
     memset(to, 0, sizeof(*to));
     to->node = from->node;
@@ -291,7 +295,7 @@ static int replace(struct member *old, const struct member *row) {
     return 0;
 }
 
-/* Failing half-way leaves arrays of different size, never of less than m->room. */
+/* A partial failure leaves arrays of different sizes, but none smaller than m->room. */
 static int grow(struct members *m) {
     CHECK(m->count == m->room);
     size_t room = m->room == 0 ? ROWS_FIRST : 2 * m->room;

@@ -1,11 +1,15 @@
-/* The member table: who belongs to the swarm. It is changed only by committed entries of the root group; every node
- * keeps a copy, brought up to date by deltas. Its number is the epoch.
+/*
+ * The member table: the nodes that belong to the swarm. Only committed entries of the root group change it. Every node
+ * keeps a copy, which it updates with deltas. The table's version number is its epoch.
  *
- *   joining ──▶ up ◀──▶ draining ──▶ gone   draining: its data go to others; this may be called off
- *      │        ▲ ▼ ╲                 ▲ ▲ ▲   gone is final: the id is never admitted again
- *      │        out  ╲────────────────┘ │ │   up to gone: removed by its owner's word
- *      │         └──────────────────────┘ │   out: dead for longer than the grace period; may come back, or is removed
- *      └──────────────────────────────────┘   an admission that was given up
+ *   joining ──▶ up ◀──▶ draining        any other state ──▶ gone
+ *               ▲
+ *               └─────▶ out
+ *
+ *   joining   admitted, but has not come up yet; gone if it never does
+ *   draining  its data moves to other nodes, and then it is gone; the drain can be cancelled
+ *   out       unreachable for longer than the grace period; it may return, or be removed
+ *   gone      drained, or removed by an operator; this is final, and the id is never admitted again
  */
 #ifndef SHOAL_MEMBERS_H
 #define SHOAL_MEMBERS_H
@@ -15,16 +19,16 @@
 #include <stdint.h>
 
 #define MEMBERS_MAX 16384
-#define MEMBER_ADDR_SIZE 128    /* "host:port" with its terminator, */
-#define MEMBER_ADDR_NONE "none" /* or this: nobody can dial it, so it dials all others */
+#define MEMBER_ADDR_SIZE 128    /* "host:port" with its terminator */
+#define MEMBER_ADDR_NONE "none" /* the address of a node behind NAT, which dials all others itself */
 #define MEMBER_ZONE_SIZE 64     /* text with its terminator; "" is a zone like any other */
 #define MEMBER_HOST_SIZE 64     /* text with its terminator */
 #define MEMBER_REPLICAS_MAX 7
 
 enum member_state { MEMBER_JOINING, MEMBER_UP, MEMBER_DRAINING, MEMBER_OUT, MEMBER_GONE };
 
-#define MEMBER_NAME_SIZE 64 /* text with its terminator; of members that are not gone no two have the same */
-#define MEMBER_ALLOWED_MIN ((uint64_t)16 << 20) /* with less no node can work */
+#define MEMBER_NAME_SIZE 64                     /* text with its terminator; unique among members that are not gone */
+#define MEMBER_ALLOWED_MIN ((uint64_t)16 << 20) /* the least space with which a node can work */
 #define MEMBER_AWAY_MAX_MS ((uint64_t)24 * 3600 * 1000)
 
 /* A change of the swarm's replica count. It is stored in the row of the member that proposed it, and the change with
@@ -34,34 +38,35 @@ struct replica_setting {
     uint64_t epoch;
 };
 
-/* Where it is, what it offers and that it came up a member says itself. Its name, its zone and what it is allowed are
- * settings: they are its own to say only at its first start, and the swarm's to change from then on. */
+/*
+ * One row of the table. A member reports its own address and capacity, and that it is up. Its name, zone and `allowed`
+ * are settings: the member supplies them only at its first start, and from then on they are changed through the swarm.
+ */
 struct member {
     uint32_t node;  /* number in this swarm, from 1, never reused */
     uint8_t id[32]; /* Ed25519 public key */
-    uint8_t dh[32]; /* X25519 of it; two members never share one */
+    uint8_t dh[32]; /* the X25519 key derived from `id`; unique among members */
     enum member_state state;
-    uint64_t capacity; /* bytes it offers */
+    uint64_t capacity; /* bytes that it offers */
     uint64_t changed;  /* epoch of the last change of this row */
     char addr[MEMBER_ADDR_SIZE];
     char zone[MEMBER_ZONE_SIZE];
-    char name[MEMBER_NAME_SIZE]; /* "": it has not said its settings yet */
-    uint64_t allowed;            /* bytes that it may offer; 0: all that it has */
-    /* It is in maintenance, and not missed: for so long, and until then by the stamps of the root group. 0: it is not.
-     */
+    char name[MEMBER_NAME_SIZE]; /* "": it has not reported its settings yet */
+    uint64_t allowed;            /* limit on its capacity in bytes; 0: none */
+    /* Maintenance, during which it is not marked out: the duration, and the end by the root group's time. 0: none. */
     uint64_t away_for_ms, away_until_ms;
     char host[MEMBER_HOST_SIZE]; /* the machine, as the member reports it; "": unknown, and shared with no other row */
     struct replica_setting replicas;
 };
 
-/* What is to be changed of a member's settings. */
+/* A change of a member's settings. */
 enum { SETTING_NAME = 1, SETTING_ZONE = 2, SETTING_ALLOWED = 4, SETTING_AWAY = 8, SETTINGS_ALL = 15 };
 struct member_settings {
-    uint8_t which; /* a bit each; the others are ignored */
+    uint8_t which; /* SETTING_ bits; the other fields are ignored */
     char name[MEMBER_NAME_SIZE];
     char zone[MEMBER_ZONE_SIZE];
     uint64_t allowed;
-    uint64_t away_for_ms; /* from when it is decided on; 0: the maintenance is over */
+    uint64_t away_for_ms; /* counted from the commit; 0 ends the maintenance */
 };
 
 struct members; /* opaque; rows ordered by node number */
@@ -74,27 +79,42 @@ const struct member *members_at(const struct members *m, size_t i);
 const struct member *members_find(const struct members *m, uint32_t node);           /* NULL when unknown */
 const struct member *members_find_id(const struct members *m, const uint8_t id[32]); /* any state */
 const struct member *members_find_dh(const struct members *m, const uint8_t dh[32]); /* any state */
-/* Adds or replaces one row and sets the epoch. A delta since epoch E is every row with changed > E; its rows are
- * applied in any order, all with the sender's epoch, so an epoch equal to the current one is accepted. A delta skips
- * states in between: a row may go to any state that allowed steps lead to. Pointers to rows stay valid until
- * members_free; what they show changes.
- * ERR_INVALID: absurd fields, changed > epoch, another id or dh for a known node, an id or dh that another row holds
- * (also a gone one), an unreachable state. ERR_STALE: an older epoch, or a row changed earlier than the one held.
- * ERR_TOO_LARGE: past MEMBERS_MAX. Nothing is changed on failure. A row equal to the one held is always accepted. */
+/*
+ * Adds or replaces one row and sets the epoch. Pointers to rows stay valid until members_free, but their contents
+ * change.
+ *
+ * A delta since epoch E consists of all rows with changed > E. Its rows are applied in any order, all with the sender's
+ * epoch, so an epoch equal to the current one is accepted. A delta skips intermediate states, so a row may enter any
+ * state that a sequence of allowed transitions reaches. A row equal to the stored one is always accepted.
+ *
+ * On failure nothing changes:
+ *
+ * - ERR_INVALID: an invalid field, changed > epoch, a different id or dh for a known node, an id or dh that another row
+ *   has (even a gone one), or an unreachable state.
+ * - ERR_STALE: an older epoch, or a row older than the stored one.
+ * - ERR_TOO_LARGE: more than MEMBERS_MAX rows.
+ */
 int members_apply(struct members *m, const struct member *row, uint64_t epoch);
 /* The latest change of the replica count. If there is none, the count is `founded` and the epoch is 0. */
 struct replica_setting members_replicas(const struct members *m, uint32_t founded);
-/* One step of the diagram above, or staying (another field changes). Whoever proposes a change asks this. */
+/*
+ * Returns true for one transition of the diagram above, or for keeping any state but GONE. Check it before proposing.
+ */
 bool member_transition_allowed(enum member_state from, enum member_state to);
-bool member_serves(const struct member *row); /* placed on: UP only */
+bool member_serves(const struct member *row); /* placement uses only members that are UP */
 bool members_share_host(const struct member *a, const struct member *b);
 const char *member_state_name(enum member_state s);
-/* A word of plain characters without '=', not "", and no number: it stands where a member's number can. */
+/*
+ * A name is printable ASCII without spaces or '='. It is neither empty nor a number, so it can stand for a node's
+ * number.
+ */
 bool member_name_valid(const char name[MEMBER_NAME_SIZE]);
-/* All that is not the row's place in the table: number, keys and epoch. */
+/* Compares two rows, ignoring the node number, the keys and the epoch of the change. */
 bool member_says_same(const struct member *a, const struct member *b);
-/* Field checks of a row that comes from outside: terminated printable texts (no space in the address), state in
- * range, node != 0, keys not all zero. 0 or ERR_INVALID. */
+/*
+ * Validates a row from a peer or the disk: terminated printable texts (no space in the address), a known state, node !=
+ * 0, and keys that are not all zero. Returns 0 or ERR_INVALID.
+ */
 int member_check(const struct member *row);
 bool member_behind_nat(const struct member *row); /* its address is MEMBER_ADDR_NONE */
 

@@ -1,4 +1,4 @@
-/* A well-mixed 64-bit value of a 64-bit value. Internal to dht/. */
+/* A fast 64-bit mixing function, for the hashes of placement. */
 #ifndef SHOAL_MIX_H
 #define SHOAL_MIX_H
 

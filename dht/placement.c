@@ -1,3 +1,4 @@
+/* Runs the steps of placement (shares, apportionment, leaders) and holds the resulting lists. */
 #include "dht/placement.h"
 
 #include <stdlib.h>
@@ -26,7 +27,7 @@ static uint32_t serving_count(const struct members *members) {
     return n;
 }
 
-/* A node likes the arcs that its id says, so its likings outlast its address, zone and number. */
+/* A node's preferred arcs depend only on its id, so they survive a change of its address, zone or number. */
 static uint64_t *seeds_of(const struct shares *s) {
     uint64_t *seeds = calloc(s->node_count, sizeof(*seeds));
     for (uint32_t i = 0; seeds && i < s->node_count; i++) {

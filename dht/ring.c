@@ -1,3 +1,4 @@
+/* Maps digests to positions on the ring, and positions to arcs. */
 #include "dht/ring.h"
 
 #include "crypto/check.h"

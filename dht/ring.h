@@ -9,9 +9,9 @@
 #define RING_BITS_MAX 20 /* at most 1,048,576 arcs */
 #define RING_BITS_DEFAULT 10
 
-/* First 8 bytes, big-endian. */
+/* Returns the digest's first 8 bytes as a big-endian number. */
 uint64_t ring_position(const struct digest *d);
-/* Which arc serves a position. bits may be 0: one arc. */
+/* Returns the arc that contains a position. With bits = 0, there is one arc. */
 uint32_t ring_arc(uint64_t position, unsigned bits);
 /* First and last position of an arc, both inclusive. */
 void ring_arc_range(uint32_t arc, unsigned bits, uint64_t *ret_first, uint64_t *ret_last);

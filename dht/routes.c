@@ -1,3 +1,4 @@
+/* The cache of routes, with one entry for each group; see routes.h. */
 #include "dht/routes.h"
 
 #include <stdlib.h>
@@ -42,7 +43,7 @@ static bool route_names(const struct route *route, uint32_t node) {
     return false;
 }
 
-/* What is heard comes from peers: it is refused, not asserted. */
+/* Routes come from peers, so an invalid one is ignored instead of failing a CHECK. */
 static bool route_plausible(const struct route *heard) {
     return heard->count <= ROUTE_NODES_MAX && !route_names(heard, 0);
 }
@@ -56,8 +57,10 @@ static bool learn_voters(struct route *own, const struct route *heard) {
     for (unsigned i = 0; i < ROUTE_NODES_MAX; i++) {
         own->nodes[i] = i < heard->count ? heard->nodes[i] : 0;
     }
-    /* A leader outside the configuration steps down once the configuration commits (Raft §6): asking it costs a
-     * round trip that a voter could have answered. The term stays, so that an older leader cannot come back. */
+    /*
+     * A leader outside the configuration steps down once the configuration commits (Raft §6), so a request to it would
+     * waste a round trip. The term is kept, so that the hint cannot return to an older leader.
+     */
     if (own->leader != 0 && !route_names(own, own->leader)) {
         own->leader = 0;
     }
@@ -82,8 +85,7 @@ bool routes_learn(struct routes *r, uint32_t group, const struct route *heard) {
     if (!route_plausible(heard)) {
         return false;
     }
-    /* The leader is of its term, the voters of their configuration: each is compared with its own kind before
-     * either is replaced. */
+    /* Voters are ordered by configuration and leaders by term, so a report may update either without the other. */
     bool changed = learn_voters(own, heard);
     changed |= learn_leader(own, heard);
     return changed;

@@ -1,5 +1,7 @@
-/* Routes: what this node believes about who serves each group, newest configuration wins. Hints, never authority:
- * a replica that knows better answers `moved`. */
+/*
+ * Routes: this node's cached view of each group's voters and leader. The newest configuration wins. A route is only a
+ * hint: a node that does not serve the group responds with ERR_MOVED.
+ */
 #ifndef SHOAL_ROUTES_H
 #define SHOAL_ROUTES_H
 
@@ -21,13 +23,15 @@ struct routes;
 int routes_new(uint32_t groups, struct routes **ret_routes); /* group numbers 0 .. groups-1 */
 void routes_free(struct routes *r);
 const struct route *routes_get(const struct routes *r, uint32_t group); /* never NULL; group < groups is checked */
-/* Takes what is newer: a larger config replaces the voters; a larger term (or an equal term with a leader where none
- * was known) replaces the leader. Returns whether anything changed. */
+/*
+ * Merges a reported route. A higher config replaces the voters. A higher term replaces the leader, as does an equal
+ * term if no leader was known. Returns true if anything changed.
+ */
 bool routes_learn(struct routes *r, uint32_t group, const struct route *heard);
-/* A leader hint that turned out wrong (did not answer, or is not the leader any more). */
+/* Clears the leader hint if it is `node`, which did not respond or is no longer the leader. */
 void routes_forget_leader(struct routes *r, uint32_t group, uint32_t node);
 
-/* Nothing is known of it. */
+/* Clears the group's route. */
 void routes_forget(struct routes *r, uint32_t group);
 
 #endif

@@ -1,3 +1,4 @@
+/* Computes the shares: by capacity, capped for each node and host, and then rebalanced between zones. */
 #include "dht/shares_internal.h"
 
 #include <stdlib.h>
@@ -10,9 +11,11 @@
 
 /* A weight of 28 bits times 7 replicas times SHARE_ONE stays below 2^63, and so does the sum of all weights. */
 #define WEIGHT_BITS 28
-/* Where zones are of unequal size, a smaller one may be given this part more than its capacity earns it, so that
- * replicas of more arcs are in separate zones. Surviving the loss of a zone is worth a disk that fills a third sooner;
- * a zone still smaller is left with arcs that it does not serve. */
+/*
+ * A small zone's share may exceed its capacity's by up to a third, so that more arcs have their replicas in separate
+ * zones. Surviving the loss of a zone is worth a disk that fills a third sooner. A zone that is smaller still is absent
+ * from some arcs.
+ */
 #define ZONE_LIFT_DIVISOR 3
 #define POOL_COMMON 0 /* a host at its limit has the pool 1 + its index */
 
@@ -47,7 +50,10 @@ static void collect(struct shares *s, const struct members *members) {
     }
 }
 
-/* Whoever earns every arc gets every arc; what is left is earned by the others. True when there was one more. */
+/*
+ * Divides the *left replicas by weight among the pool's uncapped nodes. A node that would exceed one replica per arc is
+ * capped at SHARE_ONE. Returns true if that happened, and the remainder must be divided again.
+ */
 static bool earn_round(struct shares *s, uint32_t pool, unsigned *left) {
     uint64_t total = 0;
     for (uint32_t i = 0; i < s->node_count; i++) {
@@ -60,7 +66,7 @@ static bool earn_round(struct shares *s, uint32_t pool, unsigned *left) {
         if (node->pool != pool || node->earned == SHARE_ONE) {
             continue;
         }
-        /* Each of them weighs at least 1/still of the total, so there are never more of them than replicas left. */
+        /* A capped node weighs at least 1/still of the total, so there are never more of them than replicas left. */
         if (node->weight >= (total + still - 1) / still) {
             CHECK(*left > 0);
             node->earned = SHARE_ONE;
@@ -74,7 +80,7 @@ static bool earn_round(struct shares *s, uint32_t pool, unsigned *left) {
     return found;
 }
 
-/* Replicas go by weight, but no node can hold an arc twice. At most `replicas` rounds find a node to fix. */
+/* Replicas go by weight, but no node can hold an arc twice. At most `replicas` rounds cap a node. */
 static void earn_in_pool(struct shares *s, uint32_t pool, unsigned replicas) {
     unsigned left = replicas;
     uint32_t count = 0;
@@ -147,7 +153,7 @@ static uint64_t room(const struct share_zone *zone) {
     return to_one < lift ? to_one : lift;
 }
 
-/* part * numerator / denominator without leaving 64 bits: parts and sums stay below 2^35 here. */
+/* Computes part * numerator / denominator within 64 bits. Parts and sums stay below 2^35 here. */
 static uint64_t portion(uint64_t part, uint64_t numerator, uint64_t denominator) {
     CHECK(part <= denominator && numerator <= denominator);
     if (denominator == 0) {
@@ -158,8 +164,10 @@ static uint64_t portion(uint64_t part, uint64_t numerator, uint64_t denominator)
     return part * ratio >> 29;
 }
 
-/* Distinct zones per arc mean: with as many zones as replicas or more, none above one replica per arc; with fewer,
- * none below. Either way the zones above one give to those below, as far as these may take. */
+/*
+ * Zones above one replica per arc give to those below, as far as ZONE_LIFT_DIVISOR allows. That separates each arc's
+ * replicas: with at least as many zones as replicas, no zone should be above one; with fewer, none should be below.
+ */
 static void spread(struct shares *s) {
     uint64_t offered = 0, taken = 0;
     for (uint32_t z = 0; z < s->zone_count; z++) {

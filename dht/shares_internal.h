@@ -1,8 +1,10 @@
-/* Shares: what part of all replicas each zone and each node should hold. Internal to dht/.
+/*
+ * Shares: the part of all replicas that each zone and each node should hold.
  *
- * A share is the chance that an arc has a replica there, in units of 2^-32: SHARE_ONE is "every arc". A zone's share
- * may pass SHARE_ONE: then some arcs have several replicas in it. All shares add up to replicas * SHARE_ONE, less
- * what rounding down loses. */
+ * A share is the probability that an arc has a replica there, in units of 2^-32, so SHARE_ONE means every arc. A zone's
+ * share may exceed SHARE_ONE, and some arcs then have several replicas in it. All shares add up to replicas *
+ * SHARE_ONE, apart from rounding down.
+ */
 #ifndef SHOAL_SHARES_H
 #define SHOAL_SHARES_H
 
@@ -30,7 +32,7 @@ struct share_zone {
     uint64_t share;
     uint32_t first; /* its nodes: nodes[first .. first + count - 1] */
     uint32_t count;
-    unsigned least; /* replicas of every arc: the whole part of share */
+    unsigned least; /* replicas that every arc has here: the integer part of share */
     unsigned most;  /* one more where share has a fraction */
 };
 
@@ -43,9 +45,11 @@ struct shares {
     unsigned host_limit; /* the most replicas of one arc on a host: 1, or the least that gives complete lists */
 };
 
-/* The shares of all serving members for `replicas` copies of each arc; replicas <= number of serving members.
- * Each zone can hold `most` replicas on nodes that have a share, within the limit of each host. The sums of all `least`
- * and of all `most` enclose `replicas`. ERR_NOMEM leaves nothing behind. */
+/*
+ * Computes the shares of all serving members for `replicas` copies of each arc; replicas <= serving. Each zone can hold
+ * `most` replicas on nodes that have a share, within the limit of each host. `replicas` lies between the sum of all
+ * `least` and the sum of all `most`. After ERR_NOMEM there is nothing to release.
+ */
 int shares_init(struct shares *s, const struct members *members, uint32_t serving, unsigned replicas);
 void shares_release(struct shares *s);
 
