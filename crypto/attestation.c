@@ -1,3 +1,4 @@
+/* Signs, verifies, encodes and decodes attestations; see attestation.h. */
 #include "crypto/attestation.h"
 
 #include <sodium.h>

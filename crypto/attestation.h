@@ -1,8 +1,10 @@
-/* An attestation is a node's signed statement that one client has requested it, for one purpose. The client passes its
- * text to a gateway, which learns from any node who the client is. See TRUST.md.
+/*
+ * An attestation is a node's signed statement that one client has requested it, for one purpose. The client passes its
+ * text to a gateway, which learns the client's identity from any node. See TRUST.md.
  *
  * The text is URL-safe base64 of: format (1 byte), node (4), serial (4), client (32), issued (8), expires (8) and the
- * signature (64). The signature also covers the swarm's id and the purpose, which the text does not contain. */
+ * signature (64). The signature also covers the swarm's id and the purpose, which the text does not contain.
+ */
 #ifndef SHOAL_ATTESTATION_H
 #define SHOAL_ATTESTATION_H
 

@@ -1,5 +1,7 @@
-/* Assertions that stay on in every build. Only for what the program itself guarantees: never for input from a
- * peer, a user or the disk. */
+/*
+ * Assertions that stay on in every build. Use them only for the program's own invariants, never for input from a peer,
+ * a user or the disk.
+ */
 #ifndef SHOAL_CHECK_H
 #define SHOAL_CHECK_H
 

@@ -1,5 +1,7 @@
-/* Whether the x86-64 processor and the kernel support an instruction set. The answer comes from glibc where it can, so
- * that GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX512F,-AVX2 switches the vector code off for a process. */
+/*
+ * Tests whether the x86-64 processor and the kernel support an instruction set. It uses glibc where possible, so that
+ * GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX512F,-AVX2 switches the vector code off for a process.
+ */
 #ifndef SHOAL_CPU_H
 #define SHOAL_CPU_H
 

@@ -1,3 +1,4 @@
+/* BLAKE2b-256 of single inputs, and hex encoding, through libsodium. */
 #include "crypto/digest.h"
 
 #include <sodium.h>

@@ -22,8 +22,10 @@ static void digest_alone(const struct digest_input *in, struct digest *out) {
     digest_end(&s, out);
 }
 
-/* Points a lane at the input's blocks from byte `done` on, and returns how many lie there in a row. The block with the
- * head and the last block are assembled in `spare`. */
+/*
+ * Points a lane at the input's blocks from byte `done` on, and returns how many are contiguous there. The block with
+ * the head and the last block are assembled in `spare`.
+ */
 static size_t lane_feed(struct digest_lanes *l, size_t lane, const struct digest_input *in, size_t done,
                         uint8_t spare[DIGEST_BLOCK_SIZE]) {
     size_t left = input_size(in) - done;
@@ -105,7 +107,7 @@ static size_t digest_group(const struct digest_kernel *k, const struct digest_in
         group[i] = inputs[order[i]];
         others += i > 0 ? input_size(&group[i]) : 0;
     }
-    /* A kernel runs as long as its largest input needs, in which time libsodium hashes up to twice that much. */
+    /* A kernel runs until its largest input is done. In that time, libsodium hashes up to twice as many bytes. */
     if (!k->compress || others < DIGEST_BLOCK_SIZE || others < largest - largest / 4) {
         digest_alone(&inputs[order[0]], &out[order[0]]);
         return 1;

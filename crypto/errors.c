@@ -1,3 +1,4 @@
+/* Looks up the names and messages of error codes. */
 #include "crypto/errors.h"
 
 #include <stddef.h>

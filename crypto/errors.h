@@ -1,6 +1,8 @@
-/* One table of errors for the whole program. It lives in the lowest folder so that everything above may
- * include it. Functions return 0 or one of these; context ("put docs/a.txt: chunk 17: ...") is added outward,
- * into a buffer the caller owns. */
+/*
+ * The error codes of the whole program. They are in the lowest folder so that every other folder may include them.
+ * Functions return 0 or one of these. Callers add context ("put docs/a.txt: chunk 17: ...") on the way out, in a buffer
+ * that they own.
+ */
 #ifndef SHOAL_ERRORS_H
 #define SHOAL_ERRORS_H
 
@@ -51,7 +53,7 @@ enum shoal_error {
 const char *err_text(int code);
 /* The short name ("NOT_FOUND"), for traces and JSON. Never NULL. */
 const char *err_name(int code);
-/* 1 when `code` is 0 or in the table: what a peer sends as a status must pass this before it is used. */
+/* Returns 1 if `code` is 0 or in the table. A status from a peer must pass this check before it is used. */
 int err_known(int code);
 
 #endif

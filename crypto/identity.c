@@ -1,3 +1,4 @@
+/* Derives a node's keys, signs with them, and encodes the key file; see identity.h. */
 #include "crypto/identity.h"
 
 #include <sodium.h>
@@ -45,7 +46,7 @@ void identity_release(struct identity *id) {
 }
 
 int identity_dh_public(const uint8_t ed25519_public[32], uint8_t ret_x25519[32]) {
-    /* The validity check also refuses second encodings of one point, so that a key has one id. */
+    /* The validity check also rejects non-canonical encodings of a point, so that a key has only one id. */
     uint8_t x25519[32];
     if (crypto_core_ed25519_is_valid_point(ed25519_public) != 1 ||
         crypto_sign_ed25519_pk_to_curve25519(x25519, ed25519_public) != 0) {

@@ -1,5 +1,7 @@
-/* Who a node is: an Ed25519 key pair, and the X25519 pair made from it that Noise uses.
- * Secrets are wiped by identity_release. Nothing here does IO: the key file is read and written by the caller. */
+/*
+ * A node's identity: an Ed25519 key pair, and the X25519 pair derived from it for Noise. identity_release wipes the
+ * secrets. This module does no I/O; the caller reads and writes the key file.
+ */
 #ifndef SHOAL_IDENTITY_H
 #define SHOAL_IDENTITY_H
 
@@ -20,25 +22,29 @@ struct identity {
     uint8_t dh_secret[32];  /* X25519, secret */
 };
 
-/* Once per process before anything else of this folder (sodium_init). 0 or ERR_IO. */
+/* Call once per process, before any other function of this folder (sodium_init). Returns 0 or ERR_IO. */
 int crypto_init(void);
-/* From 32 random bytes. ERR_INVALID when the seed gives no usable key (never in practice). */
+/*
+ * Derives an identity from 32 random bytes. ERR_INVALID: the seed gives no usable key, which is never seen in practice.
+ */
 int identity_from_seed(const uint8_t seed[IDENTITY_SEED_SIZE], struct identity *out);
 void identity_release(struct identity *id); /* wipes */
 /* X25519 key of an Ed25519 public key; ERR_INVALID for a point that is not on the curve or of small order. */
 int identity_dh_public(const uint8_t ed25519_public[32], uint8_t ret_x25519[32]);
-/* Ed25519 (RFC 8032). What is signed begins with what it is for: nothing signed for one purpose serves another. */
+/* Ed25519 (RFC 8032). Begin the signed bytes with a label, so that a signature for one purpose cannot serve another. */
 void identity_sign(const struct identity *id, const void *bytes, size_t size,
                    uint8_t ret_signature[IDENTITY_SIGNATURE_SIZE]);
 bool identity_signed(const uint8_t ed25519_public[32], const void *bytes, size_t size,
                      const uint8_t signature[IDENTITY_SIGNATURE_SIZE]);
-/* The key file: one text line "shoal-identity-2 <hex seed> <hex id>\n". The id follows from the seed, so that a key
- * that is not what was written is told from another node's. Returns the length, not counting the terminator that
- * follows. */
+/*
+ * Writes the key file, which is one line: "shoal-identity-2 <hex seed> <hex id>". The id is derived from the seed, and
+ * is stored to distinguish a corrupt key from another node's. Returns the length, including the newline but not the
+ * terminator.
+ */
 size_t identity_encode(const struct identity *id, char out[IDENTITY_FILE_MAX]);
 /* The format number at the start of a key file of any release; 0 if the text is not a key file. */
 unsigned identity_format(const char *text, size_t size);
-/* ERR_INVALID, ERR_VERSION; ERR_CORRUPT: the key is not the one that gives this id. */
+/* Errors: ERR_INVALID, ERR_VERSION, or ERR_CORRUPT if the seed does not match the id. */
 int identity_decode(const char *text, size_t size, struct identity *out);
 
 #endif

@@ -1,3 +1,4 @@
+/* Computes and verifies knocks with keyed BLAKE2b; see knock.h. */
 #include "crypto/knock.h"
 
 #include <sodium.h>

@@ -1,3 +1,4 @@
+/* Loads libcrypto on demand, and uses it for large AES-GCM records; see libcrypto_gcm_internal.h. */
 #include "crypto/libcrypto_gcm_internal.h"
 
 #include <dlfcn.h>

@@ -1,3 +1,4 @@
+/* The Noise handshake: SymmetricState and HandshakeState. Section numbers refer to the specification, revision 34. */
 #include "crypto/noise.h"
 
 #include <sodium.h>
@@ -87,8 +88,9 @@ static void mix_hash(struct noise *n, const uint8_t *bytes, size_t size) {
     crypto_hash_sha256_final(&state, n->hash);
 }
 
-/* MixKey(DH(secret, public)), §5.2. ERR_AUTH for a public key of small order, whose result nobody had to know a
- * secret for. */
+/*
+ * MixKey(DH(secret, public)), §5.2. Returns ERR_AUTH for a public key of small order, which gives a predictable result.
+ */
 static int mix_dh(struct noise *n, const uint8_t secret[KEY_SIZE], const uint8_t public_key[KEY_SIZE]) {
     uint8_t shared[KEY_SIZE], key[KEY_SIZE];
     if (crypto_scalarmult(shared, secret, public_key) != 0) {
@@ -168,7 +170,7 @@ int noise_new(const struct noise_params *params, struct noise **ret_noise) {
         (params->cipher == NOISE_AESGCM && !noise_aesgcm_available())) {
         return ERR_INVALID;
     }
-    /* The schedule of AES keys is aligned to more than malloc promises on some processors. */
+    /* The AES key schedule needs a stricter alignment than malloc guarantees on some processors. */
     struct noise *n = aligned_alloc(alignof(struct noise), sizeof(*n));
     if (!n) {
         return ERR_NOMEM;
@@ -208,7 +210,7 @@ bool noise_my_turn(const struct noise *n) {
     return !n->failed && n->next < n->pattern->messages && initiators == n->initiator;
 }
 
-/* Bytes the next message takes around its payload. A DH token turns the sealing of what follows on. */
+/* Returns the size of the next message without its payload. Everything after a DH token is encrypted and has a tag. */
 static size_t message_overhead(const struct noise *n) {
     const uint8_t *tokens = n->pattern->tokens[n->next];
     bool sealed = n->has_key;
@@ -313,7 +315,7 @@ const uint8_t *noise_remote_static(const struct noise *n) {
 void noise_split(struct noise *n, struct noise_key *ret_send, struct noise_key *ret_receive,
                  uint8_t ret_hash[NOISE_HASH_SIZE]) {
     CHECK(noise_done(n));
-    CHECK(n->has_key); /* gone after a split: the same keys must not count nonces twice */
+    CHECK(n->has_key); /* a second split would reuse the keys' nonces */
     struct noise_key *first = n->initiator ? ret_send : ret_receive;
     struct noise_key *second = n->initiator ? ret_receive : ret_send;
     uint8_t first_key[KEY_SIZE], second_key[KEY_SIZE];

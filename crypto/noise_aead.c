@@ -1,3 +1,4 @@
+/* The AEAD calls for Noise's two ciphers, through libsodium or libcrypto; see noise_aead_internal.h. */
 #include "crypto/noise_aead_internal.h"
 
 #include <sodium.h>

@@ -8,13 +8,13 @@
 /* The nonce that only REKEY may use (§4.2). */
 #define NOISE_NONCE_REKEY UINT64_MAX
 
-/* Associated data: authenticated, not sealed. */
+/* Associated data: authenticated, but not encrypted. */
 struct noise_ad {
     const uint8_t *bytes;
     size_t size;
 };
 
-/* k->schedule from k->key, whenever that has changed. */
+/* Computes k->schedule from k->key. Call it whenever the key has changed. */
 void noise_aead_schedule(struct noise_key *k);
 /* Writes size + NOISE_TAG_SIZE bytes; out may be plain itself. */
 void noise_aead_seal(const struct noise_key *k, struct noise_ad ad, const uint8_t *plain, size_t size, uint8_t *out);

@@ -1,3 +1,4 @@
+/* Noise's transport keys: encryption with a nonce counter (§5.1), and rekeying (§11.3). */
 #include <sodium.h>
 #include <string.h>
 
@@ -16,7 +17,7 @@ void noise_key_init(struct noise_key *k, enum noise_cipher cipher, const uint8_t
 }
 
 void noise_seal(struct noise_key *k, const uint8_t *plain, size_t size, uint8_t *out) {
-    CHECK(k->nonce < NOISE_NONCE_REKEY); /* a nonce used twice would give the plaintext away */
+    CHECK(k->nonce < NOISE_NONCE_REKEY); /* a reused nonce would reveal the plaintext */
     noise_aead_seal(k, no_ad, plain, size, out);
     k->nonce++;
 }

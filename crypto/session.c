@@ -1,3 +1,4 @@
+/* Cipher negotiation, the handshake and the record layer of a session; session.h describes the protocol. */
 #include "crypto/session.h"
 
 #include <sodium.h>
@@ -15,7 +16,7 @@
 /* The longest message of XX (the second: e, s sealed, payload sealed) with the longest hello. */
 #define HANDSHAKE_RECORD_MAX (CHOICE_SIZE + 32 + 32 + NOISE_TAG_SIZE + SESSION_HELLO_MAX + NOISE_TAG_SIZE)
 #define STATES 3
-#define IN_SMALL 1024 /* pings, and most of what groups say to each other */
+#define IN_SMALL 1024 /* enough for pings and most Raft messages */
 #define IN_LARGE (LENGTH_SIZE + SESSION_RECORD_MAX)
 
 _Static_assert(SESSION_FIRST_SIZE == LENGTH_SIZE + 32 + OFFER_SIZE, "message 1 is a key and an offer");
@@ -41,19 +42,19 @@ struct session {
     bool receiving; /* guards against calls from inside a callback */
     bool sending;
     bool initiator;
-    struct noise *candidates[NOISE_CIPHERS]; /* one handshake per cipher we can use, until one of them is taken */
-    struct noise *noise;                     /* the one that was; NULL once open or dead */
+    struct noise *candidates[NOISE_CIPHERS]; /* one handshake per supported cipher, until one is chosen */
+    struct noise *noise;                     /* the chosen handshake; NULL once open or dead */
     struct noise_key send_key;
     struct noise_key receive_key;
-    enum noise_cipher cipher; /* taken */
+    enum noise_cipher cipher; /* the chosen cipher */
     uint8_t remote_key[32];
     uint8_t hash[NOISE_HASH_SIZE];
-    uint8_t hello[SESSION_HELLO_MAX]; /* ours until sent */
+    uint8_t hello[SESSION_HELLO_MAX]; /* this side's hello */
     size_t hello_size;
     uint8_t remote_hello[SESSION_HELLO_MAX];
     size_t remote_hello_size;
     size_t in_used; /* bytes of the one partial record, its length prefix included */
-    uint8_t *in;    /* the partial record, or the plaintext of the last one; NULL between calls that leave none */
+    uint8_t *in;    /* the partial record or the last plaintext; between calls, NULL without a partial record */
     size_t in_capacity;
 };
 
@@ -71,7 +72,7 @@ static int make_in(struct session *s, size_t size) {
     if (size <= s->in_capacity) {
         return 0;
     }
-    size_t capacity = IN_SMALL; /* all of it is wiped after each read, so it should not be much larger than needed */
+    size_t capacity = IN_SMALL; /* keep it small: the whole buffer is wiped after each read */
     while (capacity < size) {
         capacity = 2 * capacity < SESSION_RECORD_MAX ? 2 * capacity : IN_LARGE;
     }
@@ -107,7 +108,7 @@ static void enter(struct session *s, enum session_state next) {
     }
 }
 
-/* The session dies of any error; inside nested calls the innermost one has already done it. */
+/* Any error kills the session. With nested calls, the innermost one has done that already. */
 static int die_of(struct session *s, int rc) {
     if (rc != 0 && s->state != SESSION_DEAD) {
         enter(s, SESSION_DEAD);
@@ -143,7 +144,7 @@ int session_new(const struct session_params *params, struct session **ret_sessio
     if (params->hello_size > SESSION_HELLO_MAX) {
         return ERR_TOO_LARGE;
     }
-    struct session *s = aligned_alloc(alignof(struct session), sizeof(*s)); /* of its keys: see noise_new */
+    struct session *s = aligned_alloc(alignof(struct session), sizeof(*s)); /* aligned for its keys; see noise_new */
     if (!s) {
         return ERR_NOMEM;
     }
@@ -180,7 +181,7 @@ enum session_state session_state(const struct session *s) {
     return s->state;
 }
 
-/* Room for a record of this size, and its length before it. */
+/* Allocates output for a record of this size, and writes its length prefix. */
 static int record_room(struct session *s, size_t size, session_room *room, void *ctx, uint8_t **ret_record) {
     uint8_t *at = NULL;
     CHECK(size > 0 && size <= SESSION_RECORD_MAX);
@@ -207,8 +208,10 @@ static int emit(struct session *s, const uint8_t *record, size_t size, session_r
     return rc;
 }
 
-/* Message 1. No candidate differs from the others in it: there is no key yet, and the ephemeral key is the same. That
- * key is used with the cipher taken only, because only that candidate goes on. */
+/*
+ * Writes message 1. It is the same for all candidates, because they share the ephemeral key and nothing is encrypted
+ * yet. Only the chosen candidate continues, so that key is used with one cipher only.
+ */
 static int write_offer(struct session *s, session_room *room, void *ctx) {
     uint8_t offer = 0;
     uint8_t message[HANDSHAKE_RECORD_MAX];
@@ -224,7 +227,7 @@ static int write_offer(struct session *s, session_room *room, void *ctx) {
     return emit(s, message, size, room, ctx);
 }
 
-/* Message 2, behind our choice, or message 3: with our hello. */
+/* Writes message 2, preceded by the chosen cipher, or message 3. Both carry this side's hello. */
 static int write_handshake(struct session *s, session_room *room, void *ctx) {
     uint8_t message[HANDSHAKE_RECORD_MAX];
     size_t prefix = s->initiator ? 0 : CHOICE_SIZE, size;
@@ -239,7 +242,7 @@ int session_start(struct session *s, session_room *room, void *ctx) {
     return s->initiator ? die_of(s, write_offer(s, room, ctx)) : 0;
 }
 
-/* Goes on with this candidate alone. ERR_PROTOCOL when it is none. */
+/* Continues with this cipher's candidate alone. Returns ERR_PROTOCOL if there is none. */
 static int take_cipher(struct session *s, unsigned cipher) {
     CHECK(!s->noise);
     if (cipher >= NOISE_CIPHERS || !s->candidates[cipher]) {
@@ -252,7 +255,7 @@ static int take_cipher(struct session *s, unsigned cipher) {
     return 0;
 }
 
-/* Message 1, to the responder: takes the last cipher that both have. Bits of ciphers unknown here mean nothing. */
+/* The responder reads message 1 and chooses the highest-numbered common cipher. It ignores unknown bits. */
 static int read_offer(struct session *s, struct input message) {
     uint8_t payload[NOISE_PAYLOAD_MAX];
     unsigned taken = NOISE_CIPHERS;
@@ -278,7 +281,7 @@ static int answer_offer(struct session *s, struct input message, const struct se
     return rc != 0 ? rc : write_handshake(s, cb->room, cb->ctx);
 }
 
-/* Messages 2 and 3: sealed, with the peer's hello. */
+/* Reads message 2 or 3, which carries the peer's encrypted hello. */
 static int read_handshake(struct session *s, struct input message) {
     uint8_t payload[NOISE_PAYLOAD_MAX];
     size_t size;
@@ -303,7 +306,7 @@ static void finish_handshake(struct session *s) {
     enter(s, SESSION_OPEN);
 }
 
-/* Message 2 to the initiator, who answers it; or message 3. */
+/* The initiator reads message 2 and writes message 3; the responder reads message 3. The session is then open. */
 static int receive_last(struct session *s, struct input message, const struct session_callbacks *cb) {
     int rc = 0;
     if (s->initiator) {
@@ -328,7 +331,7 @@ static int receive_handshake(struct session *s, struct input message, const stru
     return first ? answer_offer(s, message, cb) : receive_last(s, message, cb);
 }
 
-/* Both sides count the same records: the nonce is the count. */
+/* The nonce counts the records, so both sides rekey at the same one. */
 static void rekey_when_due(struct noise_key *key) {
     CHECK(key->nonce > 0);
     if (key->nonce % SESSION_REKEY_RECORDS == 0) {
@@ -343,7 +346,7 @@ static int receive_sealed(struct session *s, struct input record, const struct s
         return rc;
     }
     CHECK(s->in_used == 0);
-    plain = plain ? plain : s->in + LENGTH_SIZE; /* where the record lies, if it came in pieces: then opened in place */
+    plain = plain ? plain : s->in + LENGTH_SIZE; /* a record that arrived in pieces is decrypted in place */
     rc = noise_open(&s->receive_key, record.bytes, record.size, plain);
     if (rc != 0) {
         return rc;
@@ -352,8 +355,9 @@ static int receive_sealed(struct session *s, struct input record, const struct s
     return cb->plain(cb->ctx, plain, record.size - NOISE_TAG_SIZE);
 }
 
-/* A peer that claims too much is cut off by the claim alone. The sender never seals nothing, so an empty record is
- * no record. */
+/*
+ * An oversized record is rejected by its length alone. A sender never encrypts empty plaintext, so that is invalid too.
+ */
 static bool size_acceptable(const struct session *s, size_t size) {
     return s->state == SESSION_HANDSHAKE ? size > 0 && size <= HANDSHAKE_RECORD_MAX : size > NOISE_TAG_SIZE;
 }
@@ -378,8 +382,10 @@ static int take(struct session *s, struct input *input, size_t until) {
     return 0;
 }
 
-/* Finds the next whole record: in the input itself when it lies there whole, else gathered in s->in.
- * ret_record->bytes is NULL when more input is needed. */
+/*
+ * Finds the next complete record: in the input if all of it is there, and otherwise assembled in s->in.
+ * ret_record->bytes is NULL if more input is needed.
+ */
 static int next_record(struct session *s, struct input *input, struct input *ret_record) {
     *ret_record = (struct input){NULL, 0};
     if (s->in_used == 0 && input->size >= LENGTH_SIZE) {
@@ -426,7 +432,7 @@ static int receive_records(struct session *s, struct input input, const struct s
             return rc;
         }
         if (s->state == SESSION_DEAD) {
-            return ERR_CLOSED; /* a callback sent, and that failed */
+            return ERR_CLOSED; /* a send from a callback has failed */
         }
     }
     return 0;
@@ -442,7 +448,7 @@ int session_receive(struct session *s, const uint8_t *bytes, size_t size, const 
     s->receiving = true;
     int rc = die_of(s, receive_records(s, (struct input){bytes, size}, cb));
     if (s->in_used == 0) {
-        free_in(s); /* a node has some sessions to each other one, and most are quiet */
+        free_in(s); /* a node has several sessions per peer, and most are idle */
     }
     s->receiving = false;
     return rc;

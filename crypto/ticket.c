@@ -1,3 +1,4 @@
+/* Encodes and decodes tickets, and proves possession of their secrets; see ticket.h. */
 #include "crypto/ticket.h"
 
 #include <sodium.h>
@@ -27,7 +28,7 @@ struct text_writer {
     size_t size;
 };
 
-/* A body being read. Reading past its end sets `failed`, which sticks. */
+/* A body being read. Reading past its end sets `failed`, which stays set. */
 struct reader {
     const uint8_t *bytes;
     size_t left;
@@ -130,7 +131,7 @@ done:
     return rc;
 }
 
-/* Of a body whose checksum holds, without the checksum. */
+/* Decodes a body whose checksum was verified and removed. */
 static int body_decode(const uint8_t *body, size_t size, struct ticket *t) {
     struct reader r = {.bytes = body, .left = size};
     memset(t, 0, sizeof(*t));
@@ -164,7 +165,7 @@ static bool is_space(char c) {
     return c == ' ' || c == '\t' || c == '\r' || c == '\n';
 }
 
-/* Name and version, as far as they can be told from any other text. */
+/* Checks the prefix. ERR_VERSION: a ticket of another version. ERR_INVALID: not a ticket. */
 static int head_decode(const char *text, size_t size) {
     if (size < HEAD_SIZE || memcmp(text, NAME, NAME_SIZE) != 0) {
         return ERR_INVALID;

@@ -1,9 +1,14 @@
-/* Tickets: the text that lets one more node join. Contents: swarm id, token id, secret, expiry, and up to five members
- * with their keys and addresses: the first is who made it, and any of them lets the guest in. The secret is the seed of
- * a key that signs; the swarm keeps the public half, with which nobody can join. Text form: "shoal2" + unpadded
- * URL-safe base64 of a binary body that ends in a 4-byte checksum (first bytes of its BLAKE2b-256), so that a mistyped
- * ticket is refused before anything is dialled. A client ticket has the same body and starts with "shoal3". The digit
- * only improves errors: the root group knows the purpose of each ticket. */
+/*
+ * Tickets: the text with which a node joins a swarm, or a remote client logs in.
+ *
+ * A ticket contains the swarm id, its own id, a secret, the expiry, and the keys and addresses of up to five members,
+ * any of which can admit its holder. Its creator comes first, unless it is behind NAT. The secret is the seed of a
+ * signing key. The swarm stores only the public key, which is not enough to join.
+ *
+ * The text is "shoal2" and the unpadded URL-safe base64 of a binary body. The body ends in a 4-byte checksum (the start
+ * of its BLAKE2b-256), so that a mistyped ticket is rejected before anything is dialled. A client ticket has the same
+ * body and starts with "shoal3". The digit only improves errors: the root group knows the purpose of each ticket.
+ */
 #ifndef SHOAL_TICKET_H
 #define SHOAL_TICKET_H
 
@@ -26,17 +31,19 @@ struct ticket_host {
 };
 
 struct ticket {
-    bool for_client; /* it lets a remote client log in, and no node join */
+    bool for_client; /* for the login of a remote client; no node can join with it */
     uint8_t swarm[SWARM_ID_SIZE];
     uint8_t id[TICKET_ID_SIZE];
     uint8_t secret[TICKET_SECRET_SIZE];
-    uint64_t expires_ms; /* since 1970: for people; what counts is how long the swarm says that it lasts */
+    uint64_t expires_ms; /* since 1970; advisory, because the root group decides on expiry */
     uint32_t host_count;
     struct ticket_host hosts[TICKET_HOSTS_MAX];
 };
 
-/* Text with its terminator. ERR_TOO_LARGE when `capacity` is short; ERR_INVALID when there is no address, too many,
- * or one is empty, unterminated or not of printable ASCII without spaces. */
+/*
+ * Writes the terminated text. ERR_TOO_LARGE: `capacity` is too small. ERR_INVALID: there are no addresses or too many,
+ * or one is empty, unterminated or not printable ASCII without spaces.
+ */
 int ticket_encode(const struct ticket *t, char *out, size_t capacity);
 /* ERR_INVALID (not a ticket, or corrupt), ERR_VERSION. White space around the text is ignored. */
 int ticket_decode(const char *text, size_t size, struct ticket *out);
@@ -45,7 +52,7 @@ int ticket_decode(const char *text, size_t size, struct ticket *out);
  * start with `text`. The checksum is not verified. `text` holds only characters of the ticket's alphabet. */
 size_t ticket_measure(const char *text, size_t size);
 void ticket_release(struct ticket *t); /* wipes */
-/* What the root group keeps instead of the secret: an Ed25519 key. */
+/* Derives the Ed25519 public key that the root group stores instead of the secret. */
 void ticket_key(const uint8_t secret[TICKET_SECRET_SIZE], uint8_t ret_key[TICKET_KEY_SIZE]);
 /* Proof of the secret, bound to one session by its handshake hash: an Ed25519 signature. */
 void ticket_prove(const uint8_t secret[TICKET_SECRET_SIZE], const uint8_t handshake_hash[32],

@@ -1,3 +1,4 @@
+/* Encrypts and decrypts fixed-size datagrams; see whisper.h. */
 #include "crypto/whisper.h"
 
 #include <sodium.h>
@@ -7,7 +8,7 @@
 #include "crypto/digest.h"
 #include "crypto/errors.h"
 
-#define PLAIN_SIZE (2 + WHISPER_MAX) /* its size, big-endian; the message; zeros */
+#define PLAIN_SIZE (2 + WHISPER_MAX) /* the message's size (big-endian), the message, and zero padding */
 
 _Static_assert(WHISPER_KEY_SIZE == crypto_aead_xchacha20poly1305_ietf_KEYBYTES, "the cipher's key");
 _Static_assert(WHISPER_NONCE_SIZE == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES, "the cipher's nonce");

@@ -1,5 +1,7 @@
-/* A message to everybody who knows a secret, spoken where strangers hear it, too: to them it is noise, always of the
- * same length (XChaCha20-Poly1305 of libsodium). It does not say who spoke, and whoever heard it may repeat it. */
+/*
+ * Encrypted datagrams for a broadcast medium (libsodium's XChaCha20-Poly1305). Every holder of a shared secret can read
+ * them. To others they are random bytes of a constant length. They neither identify the sender nor prevent replays.
+ */
 #ifndef SHOAL_WHISPER_H
 #define SHOAL_WHISPER_H
 
@@ -14,7 +16,7 @@
 void whisper_key(const void *secret, size_t size, uint8_t ret_key[WHISPER_KEY_SIZE]);
 void whisper_seal(const uint8_t key[WHISPER_KEY_SIZE], const uint8_t nonce[WHISPER_NONCE_SIZE], const void *message,
                   size_t size, uint8_t ret_whisper[WHISPER_SIZE]);
-/* ERR_AUTH: it is noise here, too. */
+/* Returns ERR_AUTH if the datagram is malformed or was not encrypted with this key. */
 int whisper_open(const uint8_t key[WHISPER_KEY_SIZE], const void *whisper, size_t size,
                  uint8_t ret_message[WHISPER_MAX], size_t *ret_size);
 
