@@ -2,7 +2,7 @@
  * The member table: the nodes that belong to the swarm. Only committed entries of the root group change it. Every node
  * keeps a copy, which it updates with deltas. The table's version number is its epoch.
  *
- *   joining ──▶ up ◀──▶ draining        any other state ──▶ gone
+ *   joining ──▶ up ◀──▶ draining        every state ──▶ gone
  *               ▲
  *               └─────▶ out
  *

@@ -355,7 +355,7 @@ void watch_tick(struct peers *p);
 void versions_fill_hello(const struct link *l, struct hello *hello);
 /* Checks the handshake of a member that dialled. False: one of the two programs does not support the active version. */
 bool versions_accept(struct peer *peer, const struct hello *hello);
-void versions_refused(struct peer *peer, uint32_t active); /* the peer has refused our handshake */
+void versions_refused(struct peer *peer, uint32_t active); /* the peer has refused this node's hello */
 
 /* link.c */
 int link_dial(struct peers *p, const char *addr, const struct link_events *events, struct link **ret_link);

@@ -119,7 +119,7 @@ enum raft_message_kind {
      * commit: the follower's commit index; lack
      */
     RAFT_APPEND_REPLY,
-    RAFT_HEARTBEAT, /* commit (never past what is known to match, §5.3); context: read round */
+    RAFT_HEARTBEAT, /* commit (at most the follower's match index, §5.3); context: read round */
     /*
      * context, or 0 if unsolicited; index: how far the follower has verified its log against this leader's; commit: the
      * follower's commit index; lack

@@ -45,7 +45,7 @@ void raft_log_truncate(struct raft_log *log, uint64_t from);
 void raft_log_compact(struct raft_log *log, uint64_t index);
 void raft_log_reset(struct raft_log *log, uint64_t index, uint64_t term);
 
-/* ---- durable.c: what the disk has confirmed --------------------------------------------------------------------- */
+/* ---- durable.c: the durable prefix of the log ------------------------------------------------------------------- */
 
 /* Entries up to `last` that are still in the log are durable once batch `seq` is. */
 struct raft_run {

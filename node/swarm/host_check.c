@@ -1,7 +1,7 @@
 /* Decides when a swarm whose table has no hosts, as after an upgrade, begins to place by host.
  *
  * Separate hosts take precedence over capacity, so the change could fill a small host and stop the writes of a swarm
- * that had enough space. A node therefore asks the members for their hosts, and publishes its own only if the data
+ * that had enough space. A node therefore polls the members for their hosts, and publishes its own only if the data
  * would fit. All others follow the first that does: a table with only some of the hosts could need more space still. */
 #include <inttypes.h>
 

@@ -1,4 +1,4 @@
-/* What operators request and read about upgrades. Every request takes the same steps:
+/* Serves operators' upgrade requests. Every request takes the same steps:
  *
  *   poll ──▶ act ──▶ poll until the action has taken effect ──▶ respond */
 #include <inttypes.h>
