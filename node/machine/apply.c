@@ -1,8 +1,9 @@
+/* Applies one command: decodes it, detects repeats and conflicts with prepared transactions, and runs its handler. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/command_row_internal.h"
 
-/* A pure function of the command and the arc: a repeat of what does not belong needs no memory of the first time. */
+/* This depends only on the command and the arc, so a repeat of a rejected command needs no stored result. */
 static bool belongs(const struct machine_arc *arc, const struct command *c) {
     const struct command_row *row = command_row(c->kind);
     if (c->client != 0 && c->ack_below > c->seq) {
@@ -11,7 +12,7 @@ static bool belongs(const struct machine_arc *arc, const struct command *c) {
     return row->belongs ? row->belongs(arc, c) : arc->root;
 }
 
-/* Most of the time nobody else needs anything. */
+/* Checks for a conflict with a prepared transaction. Most arcs have none, so that is tested first. */
 static int claim(struct applying *a, const struct command_row *row, const struct command *c, struct command_result *r) {
     struct claims mine;
     bool has = false;
@@ -23,7 +24,7 @@ static int claim(struct applying *a, const struct command_row *row, const struct
     return rc;
 }
 
-/* *ret_waits: nothing was done, and the command is to come again. */
+/* Sets *ret_waits if a transaction blocked the command. Its result is then not stored, because it will be retried. */
 static int apply_command(struct applying *a, const struct command *c, struct buf *result, bool *ret_waits) {
     const struct command_row *row = command_row(c->kind);
     struct command_result r = {0};
@@ -34,7 +35,7 @@ static int apply_command(struct applying *a, const struct command *c, struct buf
     *ret_waits = r.status == ERR_BUSY;
     if (rc == 0) {
         command_result_encode(&r, result);
-        buf_clear(&a->row); /* an answer may have lain there */
+        buf_clear(&a->row); /* r.answer may have pointed into it. */
         rc = result->error;
     }
     return rc;

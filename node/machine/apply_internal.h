@@ -1,7 +1,7 @@
-/* Applying one command: what the files of this folder share while it runs. Private to this folder.
+/* The context in which one command is applied, and the helpers that the command handlers share.
  *
- * Every handler decides first and writes afterwards, so that a refused command leaves nothing behind. Their returned
- * errors are of the storage only; what the command deserves is r->status. */
+ * Every handler validates first and writes afterwards, so a refused command changes nothing. A handler returns only
+ * storage errors; the command's own outcome goes into r->status. */
 #ifndef SHOAL_MACHINE_APPLY_H
 #define SHOAL_MACHINE_APPLY_H
 
@@ -10,25 +10,26 @@
 struct applying {
     struct txn *t;
     const struct machine_arc *arc;
-    uint64_t stamp_ms, wall_ms; /* struct machine_time */
-    uint64_t index, term;       /* of the entry */
-    uint64_t config_index;      /* struct machine_place */
-    uint64_t revision;          /* that it gives to spaces; see space_revision_load */
-    uint32_t changes;           /* of keys, in all spaces */
-    /* Of a command that is part of a transaction over several groups: */
-    bool joint;    /* what does not hold refuses it; */
-    bool prepares; /* nothing is to be written yet; */
-    bool decided;  /* it was prepared, and nothing can refuse it any more */
+    uint64_t stamp_ms, wall_ms; /* See struct machine_time. */
+    uint64_t index, term;       /* Of the log entry. */
+    uint64_t config_index;      /* See struct machine_place. */
+    uint64_t revision;          /* The revision that the command gives to spaces; see space_revision_load. */
+    uint32_t changes;           /* Number of keys changed so far, in all spaces. */
+    /* These flags are for a command that is embedded in a cross-group transaction. */
+    bool joint;    /* It is embedded, so a failed comparison refuses it. */
+    bool prepares; /* Prepare phase: validate, but write nothing. */
+    bool decided;  /* Commit phase: it was prepared, and must not be refused now. */
     struct machine_effects *effects;
-    struct buf row;             /* a value on its way to the table */
-    struct client_value client; /* of a command that is to be answered once: as it was before it */
+    struct buf row;             /* Scratch buffer for the next row value. */
+    struct client_value client; /* For an exactly-once command: its client's row before the command. */
 };
 
-/* Reads a row; ERR_NOT_FOUND is an answer here, not an error of the storage. */
+/* Reads a row. ERR_NOT_FOUND is a normal result here, not a storage error. */
 int applying_get(struct applying *a, enum txn_table table, const struct row_key *key, struct slice *ret_value);
-/* A row that was read is damaged, and nobody else has it: so the command goes on without what it held. */
+/* Returns whether `status` means a corrupt row of which no other replica has a copy. The command then continues without
+ * that row's content. */
 bool applying_alone(const struct applying *a, int status);
-/* Writes what lies in a->row, then clears it. */
+/* Writes a->row as the row's value, and clears the buffer. */
 int applying_put_row(struct applying *a, enum txn_table table, const struct row_key *key);
 /* Deletes a row that may be absent. */
 int applying_del(struct applying *a, enum txn_table table, const struct row_key *key);
@@ -36,86 +37,90 @@ int applying_effect(struct applying *a, enum machine_effect_kind kind, const str
 
 typedef int machine_handler(struct applying *a, const struct command *c, struct command_result *r);
 
-/* root.c: when a member was admitted that has not come up yet; written then, and gone with that state. */
+/* root.c: the admission stamp of a joining member. The row is deleted when the member leaves that state. */
 int machine_joined_put(struct applying *a, uint32_t node);
 int machine_joined_get(struct applying *a, uint32_t node, uint64_t *ret_stamp_ms);
 
-/* root_settings.c: of members that are not gone, another one has the name. */
+/* root_settings.c: checks whether a member other than `except`, and not gone, has the name. */
 int machine_name_taken(struct applying *a, const char *name, uint32_t except, bool *ret_taken);
-/* What a member says of itself, `row`, gets the settings that the table has. Those that it has not are taken from the
- * row: it is the member's first. */
+/* Copies the settings of the stored row `now` into `row`, which the member itself sent. On the member's first report,
+ * the name and the space allowance come from `row` if they are not set yet. */
 int machine_settings_keep(struct applying *a, const struct member *now, struct member *row);
 
-/* tickets.c: all that the member made. */
+/* tickets.c: these delete the tickets that a member or a remote client created. */
 int machine_tickets_revoke(struct applying *a, uint32_t by);
 int machine_tickets_revoke_of_client(struct applying *a, const uint8_t creator[ACCESS_KEY_SIZE]);
-int machine_tickets_clear(struct applying *a); /* whoever made them */
+int machine_tickets_clear(struct applying *a); /* Deletes all tickets. */
 
-/* fence.c: whether a writer with this token may write under the name: ERR_STALE, a later one was here; ERR_IN_USE: it
- * is guarded by another lock. And that he did. */
+/* fence.c: machine_fence_check sets *ret_status to 0 if a writer with this token may change the name. Otherwise it is
+ * ERR_STALE (the name has seen a higher token), ERR_IN_USE (another lock guards it) or ERR_REFUSED (the name is fenced
+ * and the writer has no token). machine_fence_see records the token after the write. */
 int machine_fence_check(struct applying *a, const struct name *n, const struct fence *f, int *ret_status);
 int machine_fence_see(struct applying *a, const struct name *n, const struct fence *f);
 int fence_row_check(struct slice value);
 
-/* joint.c: the commands TXN_PREPARE, TXN_DECIDE and TXN_RESOLVE, which have others in them. */
+/* joint.c: applies TXN_PREPARE, TXN_DECIDE and TXN_RESOLVE, which run an embedded command. */
 int machine_joint(struct applying *a, const struct command *c, struct command_result *r);
 
-/* claims.c: r->status is ERR_BUSY when a transaction over several groups holds what is claimed; its answer says which.
- */
+/* claims.c: machine_claim sets r->status to ERR_BUSY if a prepared cross-group transaction conflicts with the claims.
+ * r->answer then holds that transaction's intent. */
 struct claims;
-int machine_has_txns(struct txn *t, const struct machine_arc *arc, bool *ret_has); /* any in the arc */
+/* Whether the arc has any row in TXNS. */
+int machine_has_txns(struct txn *t, const struct machine_arc *arc, bool *ret_has);
 int machine_claim(struct applying *a, const struct claims *mine, struct command_result *r);
-/* The same of a lease and all keys that go with it, without the answer. */
+/* Checks whether a prepared transaction conflicts with ending a lease and deleting its keys. */
 int machine_claim_lease(struct applying *a, const struct digest *space, uint64_t lease, bool *ret_held);
 
-/* outbox.c: the chunks of a version that is no longer under its name. */
+/* outbox.c: queues the release of the chunks of a version that is no longer stored. */
 int machine_outbox_add(struct applying *a, const struct name *n, const struct version *v, struct slice chunks);
 
 /* pins.c */
 int machine_pins_clear(struct applying *a, uint64_t position, const struct version *v);
 
-/* bucket.c: what there is in the shard that a name is in, or a shard by its number. It is counted as it changes; when
- * nothing was counted yet, from all that is there. */
+/* bucket.c: the settings and counts of one bucket partition, selected by number or by a name in it. Commands update the
+ * counts incrementally. A partition without a row is counted from its files. */
 struct shard_bucket {
     struct row_key key;
     struct bucket_value value;
-    bool unsure; /* something went of which nobody knows how much it was */
+    bool unsure; /* A row of unknown size was removed, so machine_shard_put must recount. */
 };
 int machine_shard_get(struct applying *a, const char *bucket, size_t size, unsigned shard, struct shard_bucket *out);
 int machine_shard_of(struct applying *a, const struct name *n, struct shard_bucket *out);
 int machine_shard_put(struct applying *a, struct shard_bucket *s);
-/* To and from a count that a damaged row may have left too low. */
+/* Subtracts without going below 0, because corruption may have left the count too low. */
 void machine_count_less(uint64_t *count, uint64_t by);
 
-/* past.c: versions that are kept for undo. `row` is what lies under the name, and `head` points into it. */
+/* past.c: keeps a version for undo. `row` is its value in NAMES, and `head` points into it. */
 int machine_past_add(struct applying *a, const struct name *n, struct slice row, const struct name_head *head,
                      struct shard_bucket *s);
-/* Whether one is kept whose time is not over. */
+/* Checks whether the name has an undo version that has not expired. */
 int machine_past_holds(struct applying *a, const struct name *n, const struct shard_bucket *s, bool *ret_holds);
-/* It is kept no more, and its chunks are to be released; or somebody takes them with the row. */
+/* These delete an undo version. The first releases its chunks; the second passes the row and its chunks to the
+ * caller. */
 int machine_past_forget(struct applying *a, const struct name *n, const struct row_key *key, struct shard_bucket *s);
 int machine_past_take(struct applying *a, const struct name *n, const struct row_key *key, struct shard_bucket *s,
                       struct buf *ret_row);
-/* All of the name; to be looked at before anything is changed, for one of them may be damaged. */
+/* machine_past_clear deletes all undo versions of a name. Call machine_past_look before the command's first write, to
+ * find corrupt rows in time. */
 int machine_past_look(struct applying *a, const struct name *n, struct shard_bucket *s);
 int machine_past_clear(struct applying *a, const struct name *n, struct shard_bucket *s);
 
 /* version_remove.c: NAME_RM with a version. */
 int machine_remove_version(struct applying *a, const struct command *c, struct command_result *r);
 
-/* clients.c: exactly once, after Lee et al., "Implementing Linearizability at Large Scale and Low Latency" (RIFL),
- * SOSP 2015, §3. *ret_known: the command was seen before and its answer is in `result`. */
+/* clients.c: exactly-once execution, after Lee et al., "Implementing Linearizability at Large Scale and Low Latency"
+ * (RIFL), SOSP 2015, §3. If *ret_known is set, the command is a repeat, and its result was appended to `result`. */
 int machine_client_recall(struct applying *a, const struct command *c, struct buf *result, bool *ret_known);
 int machine_client_record(struct applying *a, const struct command *c, struct slice answer);
 
-/* root.c: ERR_NOT_FOUND before ROOT_INIT. */
+/* root.c: machine_root_get returns ERR_NOT_FOUND before ROOT_INIT. */
 int machine_root_get(struct applying *a, struct root_value *out);
 int machine_root_put(struct applying *a, const struct root_value *v);
 int machine_member_get(struct applying *a, uint32_t node, struct member *out);
-/* Writes the row in a new epoch, and the settings with it. */
+/* Raises the epoch, and writes both the member's row and `root`. */
 int machine_member_put(struct applying *a, struct root_value *root, struct member *row);
-/* All rows of members, until `goes_on` says no. The table is bounded, and what needs this is rare: a walk costs less
- * than indexes that could disagree. */
+/* Visits the members until `goes_on` returns false. The table is bounded and searches are rare, so a scan is preferable
+ * to indexes that could become inconsistent. */
 int machine_members_walk(struct applying *a, bool (*goes_on)(void *ctx, const struct member *row), void *ctx);
 /* tickets.c */
 int machine_ticket_get(struct applying *a, const uint8_t id[TICKET_ID_SIZE], struct ticket_value *out);

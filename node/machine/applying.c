@@ -1,3 +1,4 @@
+/* Row access and effects for command handlers; see apply_internal.h. */
 #include <stdlib.h>
 
 #include "crypto/check.h"

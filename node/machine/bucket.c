@@ -1,3 +1,5 @@
+/* The BUCKETS row of each bucket partition: its usage counts, settings, storage policy and record, with their commands
+ * and queries. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -140,7 +142,7 @@ static int apply_modes(const struct bucket_record *to, struct bucket_record *rec
     return 0;
 }
 
-/* Returns the command's status. A shard may have lost its copy of the record to corruption or in a rescue, so a
+/* Returns the command's status. A partition may have lost its copy of the record to corruption or in a rescue, so a
  * deletion accepts a missing one. */
 static int change_record(const struct bucket_change *change, struct bucket_value *v) {
     struct bucket_record *record = &v->record;
@@ -163,7 +165,7 @@ static int change_record(const struct bucket_change *change, struct bucket_value
     return apply_modes(&change->record, record);
 }
 
-/* The claim keeps the shard unchanged between the two phases, so a prepared change cannot be refused later. */
+/* The claim keeps the partition unchanged between the two phases, so a prepared change cannot be refused later. */
 static int bucket_change(struct applying *a, const struct command *c, struct command_result *r) {
     const struct name *n = &c->u.bucket.bucket;
     struct shard_bucket s;
@@ -183,7 +185,7 @@ bool bucket_has_room(const struct bucket_settings *s, const struct bucket_count 
            (bytes == 0 || s->bytes_max == 0 || (held->bytes < s->bytes_max && bytes <= s->bytes_max - held->bytes));
 }
 
-/* ---- what is asked ---- */
+/* ---- queries ---- */
 
 static int add_bucket(struct page *page, struct slice key, struct slice value) {
     size_t size = key.size > sizeof(uint64_t) ? key.bytes[sizeof(uint64_t)] : 0;
@@ -219,7 +221,7 @@ int machine_buckets(struct txn *t, const struct machine_arc *arc, const struct q
     return others ? ERR_NOT_FOUND : rc;
 }
 
-/* ---- as they travel, and where they belong ---- */
+/* ---- encodings and command rows ---- */
 
 static void put_shard(const struct command *c, struct buf *out) {
     const struct name *n = &c->u.bucket.bucket;

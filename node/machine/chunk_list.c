@@ -1,3 +1,4 @@
+/* Encodes and decodes list chunks; see chunk_list.h. */
 #include "node/machine/chunk_list.h"
 
 #include <stdlib.h>

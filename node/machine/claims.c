@@ -1,5 +1,5 @@
-/* What commands need for themselves, while a transaction over several groups has it. Two may read the same; whoever
- * changes something is alone with it. */
+/* Detects conflicts with prepared cross-group transactions. A command's claims are the keys that it reads and writes.
+ * Readers may share a key, but a writer needs it exclusively. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "dht/ring.h"
@@ -30,7 +30,7 @@ static bool conflict(const struct claims *a, const struct claims *b) {
     return false;
 }
 
-/* Names may be longer than keys of a space. */
+/* A claim may hold a file's key, which can be longer than a key of a space. */
 static const struct field claim_fields[] = {
     F_RANGE(struct claim, keys.span, 0, SPACE_SPANS - 1), F_TEXT(struct claim, keys.key, NAME_KEY_MAX),
     F_TEXT(struct claim, keys.last, NAME_KEY_MAX), F_BOOL(struct claim, changes)};
@@ -47,7 +47,6 @@ static int claims_of_row(const struct txn_row *row, struct claims *out) {
                : ERR_CORRUPT;
 }
 
-/* The first intent that has some of what is claimed. */
 int machine_find_holder(struct txn *t, const struct claims *mine, struct txn_intent *out, bool *ret_held) {
     struct claims theirs;
     struct txn_row row;
@@ -108,7 +107,8 @@ int machine_claim_lease(struct applying *a, const struct digest *space, uint64_t
     struct txn_intent holder;
     struct row_key all;
     struct slice row;
-    /* No key is empty: it stands for the lease, since whoever uses one has claimed the whole space. */
+    /* The empty key stands for the lease itself. No real key is empty, and a command that uses a lease claims the whole
+     * space. */
     struct claims mine = {.position = ring_position(space), .count = 1, .of = {{.changes = true}}};
     int rc = machine_has_txns(a->t, a->arc, ret_held), more = 0;
     if (rc != 0 || !*ret_held) {

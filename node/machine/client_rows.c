@@ -15,7 +15,7 @@ int access_row_decode(struct slice key, struct slice value, struct access_record
     return valid ? 0 : ERR_PROTOCOL;
 }
 
-/* The log index never repeats, so nodes can tell from it whether any record was deleted since they last looked. */
+/* The log index never repeats, so a node can detect from it whether any record was deleted since its last check. */
 int machine_note_revocation(struct applying *a) {
     struct row_key key;
     row_key_root(ROOT_REVOCATION, NULL, 0, &key);
@@ -59,7 +59,7 @@ int machine_client_search(struct applying *a, struct record_search *s) {
         }
         rc = rc ? rc : txn_next(a->t, TABLE_ROOT, row_key_slice(&at), &key, &value);
     }
-    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc; /* the corrupt row is not a record */
+    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc; /* Here, a corrupt row is beyond the records. */
 }
 
 int machine_clients_clear(struct applying *a) {

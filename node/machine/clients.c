@@ -1,14 +1,16 @@
+/* Exactly-once execution (I5). Stores each command's result under (client, seq), returns it to a retry, and deletes it
+ * once the client has acknowledged it or has been idle for a day. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/apply_internal.h"
 
-#define CLIENT_IDLE_MS (24ull * 60 * 60 * 1000) /* silent for longer: its answers may go */
-#define ANSWERS_DROP_MAX 1024                   /* deleted by one command; what is left over goes with the next */
-#define ANSWERS_DROP_EVERY 16                   /* acknowledged ones are deleted so many at once */
-#define SWEEP_EVERY 8                           /* which commands of a client look for idle ones */
-#define SWEEP_ONCE 4                            /* at so many, where clients with one command come and go */
+#define CLIENT_IDLE_MS (24ull * 60 * 60 * 1000) /* The rows of a client that is idle for longer may be deleted. */
+#define ANSWERS_DROP_MAX 1024 /* Limit on the results that one command deletes; later commands delete the rest. */
+#define ANSWERS_DROP_EVERY 16 /* Acknowledged results are deleted in batches of this size. */
+#define SWEEP_EVERY 8         /* A command sweeps for idle clients if its seq is a multiple of this. */
+#define SWEEP_ONCE 4          /* Number of clients that each command of a short-lived client checks. */
 
-/* A client that is not known has acknowledged nothing. */
+/* An unknown client has acknowledged nothing. */
 static int client_get(struct applying *a, uint64_t client, struct client_value *out) {
     struct row_key key;
     struct slice value;
@@ -54,7 +56,7 @@ int machine_client_recall(struct applying *a, const struct command *c, struct bu
     return rc;
 }
 
-/* Deletes some answers of a client with a seq in [0, last]. *ret_left: some may remain. */
+/* Deletes a batch of the client's results with a seq in [0, last]. Sets *ret_left if some may remain. */
 static int answers_drop(struct applying *a, uint64_t client, uint64_t last, bool *ret_left) {
     struct row_key from, to;
     size_t deleted = 0;
@@ -67,7 +69,7 @@ static int answers_drop(struct applying *a, uint64_t client, uint64_t last, bool
     return rc;
 }
 
-/* The client whose rows follow those of `client`, around the end of the range. It may be the same one. */
+/* Finds the client after `client`, wrapping around at the end of the table. It may be the same one. */
 static int client_after(struct applying *a, uint64_t client, uint64_t *ret_client) {
     struct row_key all, last;
     struct slice key;
@@ -88,8 +90,8 @@ static int client_after(struct applying *a, uint64_t client, uint64_t *ret_clien
     return 0;
 }
 
-/* Every command looks at one neighbour, so idle clients go without any walk over all of them, and at the same entry on
- * every replica: a neighbour that is idle is dropped, and the next command sees the one behind it. */
+/* Deletes the next client in the table if it is idle; the next sweep then sees the one after it. Idle clients thus
+ * disappear without a full scan, and at the same entry on every replica. */
 static int client_sweep(struct applying *a, uint64_t client, uint64_t *ret_neighbour) {
     uint64_t neighbour = 0;
     struct client_value value;
@@ -112,8 +114,8 @@ static int client_sweep(struct applying *a, uint64_t client, uint64_t *ret_neigh
     return rc;
 }
 
-/* Those with one command never come again, so whoever is new looks at more than one: then no more of them are idle than
- * are not. Their numbers are digests, so all places have their turn. */
+/* Short-lived clients never return to sweep, so each of their commands checks several neighbours. That keeps the idle
+ * clients from outnumbering the others. Their ids are digests, so the sweeps cover the whole table. */
 static int client_sweep_some(struct applying *a, uint64_t client, int count) {
     uint64_t at = client;
     int rc = 0;

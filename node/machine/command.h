@@ -1,5 +1,8 @@
-/* What a group replicates: commands, the queries that read its state, and their results; with their CBOR codecs.
- * Decoders never allocate by what the bytes claim; decoded pointers (bytes, chunks lists excepted) lie in the input. */
+/* The commands that a group replicates, the queries that read its state, their results, and their CBOR codecs.
+ *
+ * Decoders never allocate memory. Decoded pointers point into the input, except for chunk lists, which go into an array
+ * that the caller supplies. In the identifiers of this folder, the "shard" of a bucket or name is one of the bucket's
+ * partitions. */
 #ifndef SHOAL_COMMAND_H
 #define SHOAL_COMMAND_H
 
@@ -18,21 +21,24 @@
 #include "node/wire/protocol.h"
 #include "node/wire/space.h"
 
-#define VERSION_SIZE 16         /* random; all zero: no version */
-#define COMMAND_CHUNKS_MAX 1024 /* in one list of them */
+#define VERSION_SIZE 16         /* A version id is random; all zeros means none. */
+#define COMMAND_CHUNKS_MAX 1024 /* Entries in one chunk list. */
 #define LIST_ENTRIES_MAX 1000
 #define REFS_PAGE_MAX 1024
-#define REFS_SCAN_MAX 16384 /* rows looked at for one page of pending ones */
+#define REFS_SCAN_MAX 16384 /* Rows scanned for one page of pending references. */
 #define OUTBOX_PAGE_MAX 16
 #define TICKETS_PAGE_MAX 500
 #define JOIN_HASH_SIZE 32
 #define VERSION_KEEP_MAX_MS ((uint64_t)24 * 3600 * 1000)
-#define VERSION_LATE_MS ((uint64_t)24 * 3600 * 1000)    /* a version that was under way for longer may not come, so */
-#define VERSION_ABORTED_MS ((uint64_t)72 * 3600 * 1000) /* that it was aborted is remembered no longer than this */
-#define PAST_SCAN_MAX 4096 /* rows looked at by one command or one query that looks for what is over */
-#define PAST_BRIEF_MS 5000 /* what was replaced sooner need not be kept, if one before it is */
-#define UPLOAD_IDLE_MS ((uint64_t)7 * 24 * 3600 * 1000) /* without a new part, a multipart upload is aborted */
-#define UPLOAD_RESULT_MS ((uint64_t)24 * 3600 * 1000)   /* its completion can be repeated */
+/* A put that has not confirmed its version for this long is refused. */
+#define VERSION_LATE_MS ((uint64_t)24 * 3600 * 1000)
+/* An abort is remembered for this long, which must exceed VERSION_LATE_MS. */
+#define VERSION_ABORTED_MS ((uint64_t)72 * 3600 * 1000)
+#define PAST_SCAN_MAX 4096 /* Rows that one command or query scans for expired versions. */
+#define PAST_BRIEF_MS 5000 /* A version replaced within this time is not kept for undo if an older one is. */
+/* A multipart upload without a new part for this long is aborted. */
+#define UPLOAD_IDLE_MS ((uint64_t)7 * 24 * 3600 * 1000)
+#define UPLOAD_RESULT_MS ((uint64_t)24 * 3600 * 1000) /* A completion can be retried for this long. */
 #define PIN_LASTS_MAX_MS ((uint64_t)3600 * 1000)
 #define BUCKETS_PAGE_MAX 500
 #define SPACES_PAGE_MAX 500
@@ -46,70 +52,70 @@ struct version {
 /* In a command or a query of the object view, an id of all ones selects S3's `null` version. */
 #define VERSION_NULL \
     ((const struct version){{255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255}})
-#define PURGE_VERSIONS_MAX 256 /* retained versions that one REMOVAL_NOW removes; with more it is refused */
+#define PURGE_VERSIONS_MAX 256 /* REMOVAL_NOW is refused if the name has more retained versions. */
 
 struct upload_completion {
-    struct version upload; /* its id; zeros: none */
-    struct digest pieces;  /* of the request's body, by which a repetition is recognized */
+    struct version upload; /* The upload's id; zeros if none. */
+    struct digest pieces;  /* Digest of the request's body, which identifies a retry. */
 };
 
 enum name_condition { CONDITION_ANY, CONDITION_ABSENT, CONDITION_MATCH };
 
 enum name_removal {
-    REMOVAL_KEEPS,   /* what there was, for as long as the bucket says */
-    REMOVAL_NOW,     /* nothing of it, nor what was kept of it before */
-    REMOVAL_NO_ROOM, /* nothing that nobody asked to keep */
-    REMOVAL_MOVED    /* only the older versions; sent for a move by release 0.1.0 */
+    REMOVAL_KEEPS,   /* Keep the version for undo, as the bucket's settings allow. */
+    REMOVAL_NOW,     /* Purge the version, and all old versions of the name. */
+    REMOVAL_NO_ROOM, /* Space is low: keep undo versions only if the bucket's settings request them. */
+    REMOVAL_MOVED    /* Keep only the older versions; release 0.1.0 sends this for a move. */
 };
 
-/* By their numbers, which travel and lie in logs: new ones come at the end, and none is used again. The row of each
- * (command_row_internal.h) is in the file of its family. */
-#define COMMANDS(X)                                                                                                    \
-    X(NAME_PUT, name_put)                                                                                              \
-    X(NAME_RM, name_rm)                                                                                                \
-    X(REF_ADD, ref_add)               /* version needs chunks; idempotent */                                           \
-    X(REF_DEL, ref_del)               /* version needs them no more; idempotent */                                     \
-    X(REF_CONFIRM, ref_confirm)       /* version is live: its references need no more settling; idempotent */          \
-    X(OUTBOX_DONE, outbox_done)       /* every ref_del of version was acknowledged; idempotent */                      \
-    X(VERSION_SETTLE, version_settle) /* is version live under name? if not, it never will be */                       \
-    X(ROOT_INIT, root_init)           /* first entry of a swarm: settings and the founder */                           \
-    X(TICKET_ADD, ticket_add)                                                                                          \
-    X(MEMBER_JOIN, member_join)   /* admission by ticket */                                                            \
-    X(MEMBER_SET, member_set)     /* a member of itself: address, capacity, that it came up; once its settings, too */ \
-    X(MEMBER_STATE, member_state) /* a member drains, is out, is back, is gone */                                      \
-    X(TICKET_DEL, ticket_del)     /* a ticket is revoked */                                                            \
-    X(JOIN_EXPIRE, join_expire)   /* a member that was admitted and never came up is gone */                           \
-    X(MEMBER_SETTINGS, member_settings) /* anybody of a member: its name, zone, what it is allowed, maintenance */     \
-    X(ROOT_RESCUE, root_rescue)         /* one member goes on without all others, as another swarm */                  \
-    X(VERSION_KEEP, version_keep)       /* version is still being written: not to be settled for so long */            \
-    X(NAME_RESTORE, name_restore)       /* a version that was replaced or removed is under the name again */           \
-    X(PAST_DROP, past_drop)             /* such a version is kept no more */                                           \
-    X(PAST_EXPIRE, past_expire)         /* those of a range of names that were kept long enough are not any more */    \
-    X(BUCKET_SET, bucket_set)           /* settings of a bucket, in one of its shards */                               \
-    X(SPACE_TXN, space_txn)             /* keys of a space are compared, read and changed */                           \
-    X(LEASES, leases)                   /* what the leader knows of leases */                                          \
-    X(NAME_FENCE, name_fence)           /* a name has seen a token: writers with a lower one are refused */            \
-    X(SPACE_SET, space_set)             /* how much a space may hold, or that it is removed */                         \
-    X(NAME_CHECK, name_check)           /* what lies under a name: for transactions over several groups */             \
-    X(TXN_PREPARE, txn_prepare)         /* a command of one could be carried out, and waits for the decision */        \
-    X(TXN_DECIDE, txn_decide)           /* the last command of one is carried out: with it, all are decided */         \
-    X(TXN_RESOLVE, txn_resolve)         /* one that waited is carried out, or given up */                              \
-    X(TXN_PUSH, txn_push)               /* whether it was decided: if not, it never will be */                         \
-    X(TXN_FORGET, txn_forget)           /* nobody waits for the decision any more */                                   \
-    X(SPACE_ERA, space_era)             /* after a rescue, revisions go on above all that were given out */            \
-    X(ROOT_UPGRADE, root_upgrade)       /* raises the active protocol version */                                       \
-    X(ROOT_REPLICAS, root_replicas)     /* changes the replica count */                                                \
-    X(CLIENT_LOGIN, client_login)       /* registers a remote client with a ticket */                                  \
-    X(CLIENT_REVOKE, client_revoke)     /* deletes the record of a remote client */                                    \
-    X(ERA_RAISE, era_raise)             /* after a restore, revisions continue above those of the old swarm */         \
-    X(FENCE_LOAD, fence_load)           /* as NAME_FENCE, for a fence from a backup */                                 \
-    X(NAME_UPDATE, name_update)         /* changes the attributes or the lock of a version in place */                 \
-    X(BUCKET_CHANGE, bucket_change)     /* changes one shard's copy of a bucket record, within a transaction */        \
-    X(UPLOAD_END, upload_end)           /* aborts a multipart upload, or releases one that has ended */                \
-    X(VERSION_PIN, version_pin)         /* a node reads the version, so its chunks must stay */                        \
-    X(REF_CLASS, ref_class)             /* sets whether references need whole copies; idempotent */                    \
-    X(CHUNK_MARK, chunk_mark)           /* lets replicas replace their copies of a chunk with shards; idempotent */    \
-    X(BUCKET_STORAGE, bucket_storage)   /* sets one shard's copy of a bucket's storage policy */
+/* The commands, in the order of their numbers. Numbers are sent to peers and stored in logs, so add new commands at the
+ * end and never reuse one. Each command's row (command_row_internal.h) is in the file of its family. */
+#define COMMANDS(X)                                                                                                 \
+    X(NAME_PUT, name_put)                                                                                           \
+    X(NAME_RM, name_rm)                                                                                             \
+    X(REF_ADD, ref_add)               /* references chunks for a version; idempotent */                             \
+    X(REF_DEL, ref_del)               /* drops those references; idempotent */                                      \
+    X(REF_CONFIRM, ref_confirm)       /* marks the references of a live version as settled; idempotent */           \
+    X(OUTBOX_DONE, outbox_done)       /* all REF_DELs of a version have succeeded; idempotent */                    \
+    X(VERSION_SETTLE, version_settle) /* reports whether a version is live, and aborts it if not */                 \
+    X(ROOT_INIT, root_init)           /* a swarm's first command: its settings and founder */                       \
+    X(TICKET_ADD, ticket_add)                                                                                       \
+    X(MEMBER_JOIN, member_join)         /* admits a node with a ticket */                                           \
+    X(MEMBER_SET, member_set)           /* a member's own address, capacity, startup and first settings */          \
+    X(MEMBER_STATE, member_state)       /* changes a member's state to up, draining, out or gone */                 \
+    X(TICKET_DEL, ticket_del)           /* revokes a ticket */                                                      \
+    X(JOIN_EXPIRE, join_expire)         /* removes a member that was admitted but never came up */                  \
+    X(MEMBER_SETTINGS, member_settings) /* sets a member's name, zone, allowance or maintenance */                  \
+    X(ROOT_RESCUE, root_rescue)         /* one member continues alone, as a new swarm */                            \
+    X(VERSION_KEEP, version_keep)       /* postpones the settling of a version that is being written */             \
+    X(NAME_RESTORE, name_restore)       /* makes an old version current again */                                    \
+    X(PAST_DROP, past_drop)             /* deletes an old version */                                                \
+    X(PAST_EXPIRE, past_expire)         /* deletes the expired undo versions in a range of names */                 \
+    X(BUCKET_SET, bucket_set)           /* sets one partition's copy of a bucket's settings */                      \
+    X(SPACE_TXN, space_txn)             /* compares, reads and changes keys of a space */                           \
+    X(LEASES, leases)                   /* records the leader's verdict on leases */                                \
+    X(NAME_FENCE, name_fence)           /* records a fencing token for a name */                                    \
+    X(SPACE_SET, space_set)             /* sets a space's size limit, or removes the space */                       \
+    X(NAME_CHECK, name_check)           /* tests a name's version, for a cross-group transaction */                 \
+    X(TXN_PREPARE, txn_prepare)         /* validates an embedded command, and stores it as an intent */             \
+    X(TXN_DECIDE, txn_decide)           /* applies the deciding command, which commits the transaction */           \
+    X(TXN_RESOLVE, txn_resolve)         /* applies or discards an intent */                                         \
+    X(TXN_PUSH, txn_push)               /* reports whether it committed, and aborts it if not */                    \
+    X(TXN_FORGET, txn_forget)           /* deletes a decision that no participant needs any more */                 \
+    X(SPACE_ERA, space_era)             /* after a rescue, raises revisions above all earlier ones */               \
+    X(ROOT_UPGRADE, root_upgrade)       /* raises the active protocol version */                                    \
+    X(ROOT_REPLICAS, root_replicas)     /* changes the replica count */                                             \
+    X(CLIENT_LOGIN, client_login)       /* registers a remote client with a ticket */                               \
+    X(CLIENT_REVOKE, client_revoke)     /* deletes the record of a remote client */                                 \
+    X(ERA_RAISE, era_raise)             /* after a restore, revisions continue above those of the old swarm */      \
+    X(FENCE_LOAD, fence_load)           /* like NAME_FENCE, for a fence from a backup */                            \
+    X(NAME_UPDATE, name_update)         /* changes the attributes or the lock of a version in place */              \
+    X(BUCKET_CHANGE, bucket_change)     /* changes a partition's copy of a bucket record, in a transaction */       \
+    X(UPLOAD_END, upload_end)           /* aborts a multipart upload, or releases one that has ended */             \
+    X(VERSION_PIN, version_pin)         /* keeps the chunks of a version that a node is reading */                  \
+    X(REF_CLASS, ref_class)             /* sets whether references need whole copies; idempotent */                 \
+    X(CHUNK_MARK, chunk_mark)           /* lets replicas replace their copies of a chunk with shards; idempotent */ \
+    X(BUCKET_STORAGE, bucket_storage)   /* sets one partition's copy of a bucket's storage policy */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -122,16 +128,16 @@ enum leases_verdict { LEASES_ENDED, LEASES_DOUBTED, LEASES_TRUSTED, LEASES_ENDED
 
 struct swarm_settings {
     uint8_t swarm[32];
-    uint32_t bits;     /* arcs = 2^bits */
-    uint32_t replicas; /* wanted for every group */
-    uint32_t protocol; /* version; 0: PROTOCOL_BASE. fields_put_settings omits it */
+    uint32_t bits;     /* The ring has 2^bits arcs. */
+    uint32_t replicas; /* Desired number of replicas of every group. */
+    uint32_t protocol; /* Active protocol version; 0 means PROTOCOL_BASE. fields_put_settings omits it. */
 };
 
-/* A transaction over several groups (txns.c) is known by the client and the number of the command that decides it. */
+/* A cross-group transaction (txns.c) is identified by the client and sequence number of its deciding command. */
 struct txn_id {
     uint64_t client, seq;
 };
-/* One of its commands that wait for the decision: where it lies on the ring, and which of them it is. */
+/* One prepared command of a transaction: its ring position, and its number within the transaction. */
 struct txn_part {
     uint64_t position;
     uint32_t number;
@@ -139,61 +145,65 @@ struct txn_part {
 struct txn_intent {
     struct txn_id id;
     struct txn_part part;
-    uint64_t home;   /* position of the decision */
-    uint64_t age_ms; /* when it was tried first, since 1970: who came first goes first */
+    uint64_t home;   /* Ring position of the deciding command. */
+    uint64_t age_ms; /* Wall time of the first attempt. The older transaction wins a conflict. */
 };
 #define TXN_PARTS_MAX 128
 void txn_parts_encode(const struct txn_part *parts, uint32_t count, struct buf *out);
 int txn_parts_decode(struct space_bytes encoded, struct txn_part out[TXN_PARTS_MAX], uint32_t *ret_count);
 int txn_intent_decode(struct space_bytes encoded, struct txn_intent *out);
 
-/* client != 0 asks for exactly-once: a repeat of (client, seq) gets the first answer. The client promises never to
- * ask again about any seq < ack_below. A seq below the recorded ack_below is refused with ERR_STALE. Nodes are odd
- * clients. An even one has a single command, which anybody may repeat (command_is_once). */
+/* A nonzero `client` requests exactly-once execution: a repeat of (client, seq) gets the first result. The client
+ * guarantees never to retry a seq below ack_below, and such a command is refused with ERR_STALE.
+ *
+ * Nodes use odd client ids. An even id (command_is_once) is for a short-lived client, whose commands any node may
+ * repeat and which sweeps more idle clients (clients.c). */
 struct command {
     uint64_t client, seq, ack_below;
     enum command_kind kind;
     union {
         struct {
             struct name name;
-            struct version version; /* of the new content, chosen by the coordinator */
+            struct version version; /* Id of the new version, chosen by the coordinating node. */
             uint64_t size;
-            struct digest digest; /* of the content, file_digest.h */
+            struct digest digest; /* Digest of the content (file_digest.h). */
             enum name_condition condition;
             struct version match;
             bool is_inline;
-            const uint8_t *bytes; /* inline: size bytes */
-            uint32_t chunk_count; /* else */
+            const uint8_t *bytes; /* If inline: `size` bytes. */
+            uint32_t chunk_count; /* If not inline. */
             struct chunk_ref *chunks;
             struct attributes attributes;
-            uint64_t since_ms; /* of chunks: when it was sure to be no aborted one, as the results say; 0: not known */
+            /* Wall time, from an earlier result, at which a version with chunks was known not to be aborted; 0 if
+             * unknown. */
+            uint64_t since_ms;
             struct fence fence;
-            bool as_object; /* OBJECTS.md */
+            bool as_object; /* See OBJECTS.md. */
             struct upload_completion completes;
-        } put; /* with the name of an upload's record or part, it stores that row */
+        } put; /* With the name of an upload's record or part, it stores that row. */
         struct {
-            struct name name; /* of its record */
-            bool aborts;      /* otherwise an open upload ends only if it is idle */
+            struct name name; /* The name of the upload's record. */
+            bool aborts;      /* If false, an open upload ends only if it is idle. */
         } upload;
         struct {
             struct name name;
             struct version version;
             uint64_t reader;
-            uint64_t lasts_ms; /* from the stamp of this command on; 0 releases the pin */
+            uint64_t lasts_ms; /* Counted from this command's stamp; 0 releases the pin. */
         } pin;
         struct {
             struct name name;
-            enum name_condition condition; /* ANY or MATCH */
+            enum name_condition condition; /* ANY or MATCH; NAME_CHECK also accepts ABSENT. */
             struct version match;
             enum name_removal removal;
             struct fence fence;
             bool as_object;
-            struct version version; /* removes only this version or marker; zeros: none */
+            struct version version; /* If nonzero, removes only this version or marker. */
             bool bypass_governance;
         } rm;
         struct {
             struct name name;
-            struct version version; /* zeros: the current one */
+            struct version version; /* Zeros select the current version. */
             bool as_object;
             struct attributes_update change;
         } update;
@@ -203,55 +213,59 @@ struct command {
         } fence; /* NAME_FENCE */
         struct {
             struct version version;
-            struct name name; /* REF_ADD only: whom to ask whether version lives */
+            struct name name; /* REF_ADD only: the name whose group knows whether the version is live. */
             uint32_t chunk_count;
-            struct chunk_ref *chunks; /* sizes are 0 but for REF_ADD */
-            bool coded;               /* REF_ADD, REF_CLASS: they need no whole copies (FEATURE_CODED_CHUNKS) */
-        } refs;                       /* REF_ADD, REF_DEL, REF_CONFIRM, REF_CLASS */
+            struct chunk_ref *chunks; /* Sizes are 0 except in REF_ADD. */
+            bool coded; /* REF_ADD, REF_CLASS: the references need no whole copies (FEATURE_CODED_CHUNKS). */
+        } refs;         /* REF_ADD, REF_DEL, REF_CONFIRM, REF_CLASS */
         struct {
             struct digest digest;
             uint8_t k;
-            uint64_t config_index; /* of the configuration whose voters all hold the chunk */
-            uint64_t since;        /* the highest `coded_index` of its references before they confirmed that */
+            uint64_t config_index; /* Index of the configuration whose voters all hold the chunk. */
+            uint64_t since;        /* The highest `coded_index` of its references before the voters confirmed that. */
         } mark;
         struct {
-            struct name name; /* for its position */
+            struct name name; /* Determines the ring position. */
             struct version version;
-            uint64_t lasts_ms; /* KEEP: from the stamp of this command on; 0: nobody writes it any more */
-            bool if_gone;      /* RESTORE: only when nothing lies under the name */
-        } version;             /* OUTBOX_DONE, VERSION_SETTLE, VERSION_KEEP, PAST_DROP; NAME_RESTORE: zero: the last */
+            /* VERSION_KEEP: counted from this command's stamp; 0 means that the writer has stopped. */
+            uint64_t lasts_ms;
+            bool if_gone; /* NAME_RESTORE: only if the name has no current version. */
+            /* OUTBOX_DONE, VERSION_SETTLE, VERSION_KEEP, PAST_DROP, and NAME_RESTORE, where zeros select the newest
+             * version. */
+        } version;
         struct {
-            struct name first, last; /* in the order of the table */
-            bool no_room;            /* what nobody asked to keep is over at once */
+            struct name first, last; /* In table order. */
+            bool no_room;            /* Space is low: expire all undo versions of buckets with default settings. */
         } past;
         struct {
-            struct name bucket; /* its key is not used */
+            struct name bucket; /* Its key is unused. */
             unsigned shard;
-            struct bucket_settings settings; /* never changed: the bucket has none any more */
-            struct bucket_change change;     /* BUCKET_CHANGE, which has no settings */
-            struct storage_policy storage;   /* BUCKET_STORAGE, which has neither */
+            struct bucket_settings settings; /* A changed_ms of 0 restores the defaults. */
+            struct bucket_change change;     /* For BUCKET_CHANGE only. */
+            struct storage_policy storage;   /* For BUCKET_STORAGE only. */
         } bucket;
         struct {
             struct space_text name;
-            struct space_bytes steps; /* encoded */
+            struct space_bytes steps; /* Encoded. */
         } space;
         struct {
             struct space_text name;
             uint64_t bytes_max;
-            bool removes; /* it is to go, when there is nothing in it */
+            bool removes; /* Remove the space, which must be empty. */
         } space_set;
-        uint32_t era;              /* SPACE_ERA: higher than any earlier one; ERA_RAISE */
+        uint32_t era;              /* SPACE_ERA and ERA_RAISE. For SPACE_ERA it must exceed all earlier eras. */
         struct fence_entry loaded; /* FENCE_LOAD */
         struct {
             enum leases_verdict verdict;
-            uint64_t term;             /* in which the proposer leads, and knows this */
-            struct space_bytes leases; /* encoded */
+            uint64_t term;             /* The term in which the proposer led and reached the verdict. */
+            struct space_bytes leases; /* Encoded. */
         } leases;
         struct command_txn {
-            struct txn_intent intent;   /* RESOLVE: id and part; PUSH, FORGET: id and home */
-            bool commits;               /* RESOLVE: it was decided */
-            struct space_bytes command; /* PREPARE, DECIDE: encoded */
-            struct space_bytes waiting; /* DECIDE: all parts that change something, encoded; none: no bytes */
+            struct txn_intent intent;   /* RESOLVE uses id and part; PUSH and FORGET use id and home. */
+            bool commits;               /* RESOLVE: the transaction committed. */
+            struct space_bytes command; /* PREPARE, DECIDE: the embedded command, encoded. */
+            /* DECIDE: the encoded list of the other parts that write; empty if none does. */
+            struct space_bytes waiting;
         } txn;
         struct {
             struct swarm_settings settings;
@@ -260,54 +274,54 @@ struct command {
         struct {
             uint8_t id[TICKET_ID_SIZE];
             uint8_t key[TICKET_KEY_SIZE];
-            uint32_t by;       /* the member that made it */
-            uint64_t lasts_ms; /* from the stamp of this command on */
+            uint32_t by;       /* The member that created it. */
+            uint64_t lasts_ms; /* Counted from this command's stamp. */
             uint32_t uses;
-            uint8_t creator[ACCESS_KEY_SIZE]; /* as in struct ticket_value */
+            uint8_t creator[ACCESS_KEY_SIZE]; /* As in struct ticket_value. */
             bool for_client;
             struct access_grant grant;
-        } ticket; /* TICKET_ADD; of TICKET_DEL the id only */
+        } ticket; /* TICKET_ADD; TICKET_DEL uses only the id. */
         struct access_hello login;
         struct {
-            char name[ACCESS_NAME_SIZE]; /* "": the client with this key logs out */
+            char name[ACCESS_NAME_SIZE]; /* If empty, the client with `key` logs out. */
             uint8_t key[ACCESS_KEY_SIZE];
         } revoke; /* CLIENT_REVOKE */
         struct {
             uint8_t ticket[TICKET_ID_SIZE];
             uint8_t handshake[JOIN_HASH_SIZE];
             uint8_t proof[TICKET_PROOF_SIZE];
-            struct member row;        /* node, state, changed are ignored */
-            uint32_t protocol_newest; /* that the guest supports; 0: PROTOCOL_BASE */
+            struct member row;        /* Its node, state and changed are ignored. */
+            uint32_t protocol_newest; /* Newest version that the joining node supports; 0 means PROTOCOL_BASE. */
         } join;
         struct {
             uint32_t protocol;
-            uint64_t epoch; /* of the member table whose members all require that version */
+            uint64_t epoch; /* Epoch of the member table whose members all require that version. */
         } upgrade;
         struct {
-            uint32_t node; /* the member whose row stores the change */
+            uint32_t node; /* The member whose row stores the change. */
             uint32_t count;
         } replicas;
         struct member member;
         struct {
             uint32_t node;
-            uint64_t seen; /* `changed` of the row that the decision was made on */
+            uint64_t seen; /* `changed` of the row on which the request is based. */
             enum member_state to;
-            bool revokes; /* to GONE: with the tickets that it made */
+            bool revokes; /* With MEMBER_GONE: also revoke the member's tickets. */
         } state;
         struct {
             uint32_t node;
-            uint64_t lasts_ms; /* since it was admitted, by the stamps */
+            uint64_t lasts_ms; /* Minimum time since its admission, by stamps. */
         } expire;
         struct {
             uint32_t node;
-            uint64_t seen; /* as for a state; 0: whatever the row says by now */
+            uint64_t seen; /* As in `state`; 0 skips the check. */
             struct member_settings change;
         } settings;
         struct {
-            struct swarm_settings settings; /* with the id that the swarm has from here on */
-            uint64_t epoch;                 /* the table's is higher afterwards */
-            uint32_t next_node;             /* lower numbers may have been given out */
-            struct member self;             /* who goes on */
+            struct swarm_settings settings; /* Includes the new swarm id. */
+            uint64_t epoch;                 /* The member table's epoch is raised above this. */
+            uint32_t next_node;             /* Lower member numbers may have been assigned. */
+            struct member self;             /* The member that continues. */
         } rescue;
     } u;
 };
@@ -315,75 +329,86 @@ static inline bool command_is_once(const struct command *c) {
     return c->client != 0 && c->client % 2 == 0;
 }
 
-/* chunks lists are read into `space`, which holds COMMAND_CHUNKS_MAX entries and belongs to the caller. */
+/* command_decode reads chunk lists into the caller's `space`, which holds COMMAND_CHUNKS_MAX entries. */
 void command_encode(const struct command *c, struct buf *out);
 int command_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, struct command *out);
 
-/* Where a command lies that may be part of a transaction, and whether it changes something. False: it may not. */
+/* Returns false if the command cannot be part of a cross-group transaction. Otherwise reports its ring position, and
+ * whether it writes. */
 bool txn_part_of(const struct command *c, uint64_t *ret_position, bool *ret_changes);
 
-/* What those need to know who carry commands, and do not look into them. */
-#define COMMAND_ADDS_BYTES 1u /* it brings something to keep: what is left of a full disk is not for it */
-#define COMMAND_DEFERRABLE 2u /* nobody but its caller waits for its effects, who is told when it is committed */
-#define COMMAND_OFFLINE 4u    /* nobody proposes it: a node that was rescued has it in its log from its start on */
-#define COMMAND_OF_TXN 8u     /* who proposes it hears whose transaction it would have to wait for */
-#define COMMAND_MAY_HOLD 16u  /* it may refuse others, or make them wait, that nothing else would */
-unsigned command_traits(const uint8_t *bytes, size_t size); /* 0 of what is no command */
+/* Traits: the properties of a command that matter to code that routes it without interpreting it. */
+#define COMMAND_ADDS_BYTES 1u /* It stores data, so it is refused when the disk is nearly full. */
+#define COMMAND_DEFERRABLE 2u /* Only its proposer waits for it, and can be answered at commit. */
+#define COMMAND_OFFLINE 4u    /* It cannot be proposed; a rescue writes it directly into the log. */
+#define COMMAND_OF_TXN 8u     /* An ERR_BUSY result goes to its proposer, and is not retried automatically. */
+#define COMMAND_MAY_HOLD 16u  /* It may create a fence or an intent, which can block other commands. */
+unsigned command_traits(const uint8_t *bytes, size_t size); /* Returns 0 for bytes that are no command. */
 
-/* The answer to a command. */
+/* The result of a command. */
 struct command_result {
-    int status;             /* 0, ERR_PRECONDITION, ERR_NOT_FOUND, ERR_ABORTED, ERR_EXPIRED, ERR_USED_UP, ERR_AUTH,
-                               ERR_REFUSED, ERR_EXISTS, ERR_STALE, ERR_INVALID, ERR_IN_USE; ERR_BUSY: nothing was
-                               done, for a transaction over several groups is about to: its txn_intent is the answer */
-    struct version version; /* NAME_PUT: of the content now under the name (also when refused); NAME_RM: removed one */
-    uint64_t modified_ms;   /* of that content; REF_ADD, VERSION_KEEP: when that was applied */
-    uint32_t node;          /* MEMBER_JOIN: the number given; coded REF_ADD: the k of its last chunk's mark, or 0 */
-    uint64_t epoch;         /* root commands: epoch after it; coded REF_ADD: the `coded_index` of its last reference */
-    bool live;              /* VERSION_SETTLE; SPACE_SET: it is not gone yet, and is to be removed again; TXN_PUSH: it
-                               was decided; TXN_DECIDE, with ERR_ABORTED: by somebody who waited for it; TXN_RESOLVE:
-                               it waited still, and was carried out; UPLOAD_END: parts remain to be released */
-    struct space_bytes answer; /* SPACE_TXN: space_answer_decode; in the input */
-    uint8_t flags;             /* with as_object: those of the version's system part */
+    /* 0, or the reason for the refusal (see README.md). ERR_BUSY means that a prepared cross-group transaction
+     * conflicts: nothing was changed, and `answer` holds its txn_intent. */
+    int status;
+    /* NAME_PUT: the version now under the name, also after a refusal. NAME_RM: the removed version. */
+    struct version version;
+    uint64_t modified_ms; /* The date of that version. REF_ADD, VERSION_KEEP: the wall time of the command. */
+    uint32_t node;        /* MEMBER_JOIN: the assigned number. Coded REF_ADD: the k of its last chunk's mark, or 0. */
+    uint64_t epoch; /* Root commands: the epoch afterwards. Coded REF_ADD: the `coded_index` of its last reference. */
+    /* The meaning depends on the command:
+     *   VERSION_SETTLE  the version is stored
+     *   SPACE_SET       the removal is incomplete, and must be repeated
+     *   TXN_PUSH        the transaction committed
+     *   TXN_DECIDE      with ERR_ABORTED: a waiting party aborted the transaction
+     *   TXN_RESOLVE     the intent still existed, and was applied
+     *   UPLOAD_END      parts remain to be released */
+    bool live;
+    struct space_bytes answer; /* SPACE_TXN: for space_answer_decode. Points into the input. */
+    uint8_t flags;             /* With as_object: the flags of the version's system part. */
 };
 void command_result_encode(const struct command_result *r, struct buf *out);
 int command_result_decode(const uint8_t *bytes, size_t size, struct command_result *out);
 
 /* ---- queries ---------------------------------------------------------------------------------------------------- */
 
-/* Their numbers travel: new ones come at the end. The row of each is in query.c. */
+/* The numbers are sent to peers, so add new queries at the end. Each has a row in query.c. An arrow names the decoder
+ * of the response. */
 enum query_kind {
-    QUERY_NAME,    /* -> struct name_row */
-    QUERY_LIST,    /* -> page_list_next: names of one shard of a bucket */
-    QUERY_PENDING, /* -> page_ref_next: unconfirmed references older than before_ms. A page that found few ends with a
-                      row of any kind, the place to go on from: look at its `pending` and stamp */
-    QUERY_REFS,    /* -> page_ref_next: references from `after` on, every version */
-    QUERY_REF,     /* -> status 0 when (version, digest) is referenced, ERR_NOT_FOUND otherwise */
-    QUERY_USED,    /* -> status 0 when digest is referenced by any version, ERR_NOT_FOUND otherwise */
+    QUERY_NAME, /* -> struct name_row */
+    QUERY_LIST, /* -> page_list_next: the names in one bucket partition */
+    /* -> page_ref_next: unconfirmed references older than before_ms. A page that hits the scan limit ends with an
+     * arbitrary row as the place to resume, so check each row's `pending` and stamp. */
+    QUERY_PENDING,
+    QUERY_REFS,    /* -> page_ref_next: all references */
+    QUERY_REF,     /* Status 0 if the version references the digest, else ERR_NOT_FOUND. */
+    QUERY_USED,    /* Status 0 if any version references the digest, else ERR_NOT_FOUND. */
     QUERY_OUTBOX,  /* -> page_outbox_next */
     QUERY_ROOT,    /* -> struct swarm_settings and every member row (root group only) */
-    QUERY_TICKET,  /* -> page_ticket_next: the one with this id, or none */
-    QUERY_TICKETS, /* -> page_ticket_next: all of them, in the order of their ids */
-    QUERY_VERSION, /* as NAME, of one version: under the name, or kept */
-    QUERY_PAST,    /* -> page_list_next: kept versions of the names of one shard of a bucket, the last one first */
-    QUERY_OVER,    /* -> page_past_next: names with kept versions, and whether some of them are over. A page that found
-                      few ends with a name of any kind, the place to go on from */
-    QUERY_BUCKET,  /* -> page_bucket_next: one shard of one, or nothing */
-    QUERY_BUCKETS, /* -> page_bucket_next: all shards of all buckets in the arc */
-    QUERY_SPACE,   /* -> space_answer_decode: keys of a space */
-    QUERY_CHANGES, /* -> space_answer_decode: what was changed in it since a revision; none of them is split */
-    QUERY_SPACES,  /* -> page_space_next: the spaces of the arc, in the order of their digests */
-    QUERY_LEASES,  /* -> page_lease_next: all leases of the arc */
-    QUERY_RENEW,   /* -> leases_decode: which of these leases are there. Whoever leads takes it for their renewal */
-    QUERY_TXNS,    /* -> page_txn_next: what waits for decisions, and decisions that are waited for */
-    QUERY_PAST_TIMES, /* as PAST, and each row has its ended_ms (FEATURE_PAST_TIMES) */
+    QUERY_TICKET,  /* -> page_ticket_next: the ticket with this id, or none */
+    QUERY_TICKETS, /* -> page_ticket_next: all tickets, in the order of their ids */
+    QUERY_VERSION, /* Like QUERY_NAME, for a given current or old version. */
+    QUERY_PAST,    /* -> page_list_next: the old versions in one bucket partition, each name's newest first */
+    /* -> page_past_next: names with expired versions. A page that hits the scan limit ends with an arbitrary name as
+     * the place to resume, so check each row's `over`. */
+    QUERY_OVER,
+    QUERY_BUCKET,     /* -> page_bucket_next: one bucket partition, or nothing */
+    QUERY_BUCKETS,    /* -> page_bucket_next: all bucket partitions in the arc */
+    QUERY_SPACE,      /* -> space_answer_decode: keys of a space */
+    QUERY_CHANGES,    /* -> space_answer_decode: a space's changes since a revision, in whole revisions */
+    QUERY_SPACES,     /* -> page_space_next: the spaces of the arc, in the order of their digests */
+    QUERY_LEASES,     /* -> page_lease_next: all leases of the arc */
+    QUERY_RENEW,      /* -> leases_decode: those of the given leases that exist. The leader also renews them. */
+    QUERY_TXNS,       /* -> page_txn_next: intents and decisions */
+    QUERY_PAST_TIMES, /* Like QUERY_PAST, with each row's ended_ms (FEATURE_PAST_TIMES). */
     QUERY_CLIENT,  /* -> page_number_next: the revision of the last revocation; page_access_next: one record or none */
-    QUERY_CLIENTS, /* as CLIENT, with a page of records in the order of their keys */
+    QUERY_CLIENTS, /* Like QUERY_CLIENT, with a page of records in the order of their keys. */
     QUERY_FENCES,  /* -> page_fence_next: the fences of the arc, in the order of their ids (FEATURE_BACKUP) */
     QUERY_ERA,     /* -> page_number_next: the era of the arc (FEATURE_BACKUP) */
-    QUERY_OBJECT,  /* as NAME or VERSION, in the object view: a marker, or ERR_NO_BUCKET (FEATURE_OBJECTS) */
-    QUERY_ENTRIES, /* -> page_entry_next: a listing of one shard of a bucket (FEATURE_DELIMITERS) */
-    QUERY_PARTS,   /* -> page_entry_next: the parts of an open upload after name.part (FEATURE_UPLOADS) */
-    QUERY_UPLOADS_OVER, /* as OVER: the uploads that need an UPLOAD_END; only for a node's own replica */
+    /* Like QUERY_NAME or QUERY_VERSION in the object view, which adds markers and ERR_NO_BUCKET (FEATURE_OBJECTS). */
+    QUERY_OBJECT,
+    QUERY_ENTRIES,      /* -> page_entry_next: a listing of one bucket partition (FEATURE_DELIMITERS) */
+    QUERY_PARTS,        /* -> page_entry_next: the parts of an open upload after name.part (FEATURE_UPLOADS) */
+    QUERY_UPLOADS_OVER, /* Like QUERY_OVER, for uploads that need an UPLOAD_END. Only for a local replica. */
     QUERY_MARK,         /* -> machine_mark_answer: the mark of one chunk (FEATURE_CODED_CHUNKS) */
     QUERY_MARKS,        /* -> machine_marks_answer: the counts of the arc's marks (FEATURE_CODED_CHUNKS) */
     QUERY_KINDS
@@ -391,39 +416,41 @@ enum query_kind {
 
 struct query {
     enum query_kind kind;
-    struct name name;             /* NAME; LIST: bucket, and key = prefix */
-    unsigned shard;               /* LIST, PAST, BUCKET */
-    char after[NAME_KEY_MAX + 1]; /* LIST: keys strictly greater; PAST: behind `version` of this key */
+    struct name name;             /* NAME. For LIST: the bucket, with the prefix as the key. */
+    unsigned shard;               /* LIST, PAST, BUCKET: the partition. */
+    char after[NAME_KEY_MAX + 1]; /* LIST: start after this key. PAST: start after `version` of this key. */
     size_t after_size;
-    uint32_t limit;                 /* of pages: rows; 0: as many as one holds */
-    uint64_t before_ms;             /* PENDING; OVER: the group's time */
-    struct digest digest;           /* REF, USED, MARK */
-    struct version version;         /* REF, VERSION; OUTBOX: strictly after (position, version) */
-    uint64_t position;              /* OUTBOX */
-    bool no_room;                   /* OVER, as in the command */
-    bool from_start;                /* PENDING, REFS, OUTBOX, TICKETS, OVER, BUCKETS: ignore the after fields. Else OVER
-                                       goes on behind `name`, and BUCKETS behind the shard of its bucket */
-    uint8_t ticket[TICKET_ID_SIZE]; /* TICKET; TICKETS: strictly after it */
-    uint8_t client[ACCESS_KEY_SIZE]; /* CLIENT; CLIENTS: strictly after it */
-    struct digest after_digest;      /* PENDING, REFS: strictly after (digest, version); SPACES: after it */
+    uint32_t limit;         /* Maximum rows in a page; 0 means as many as fit. */
+    uint64_t before_ms;     /* PENDING: the stamp limit. OVER: the group's current time. */
+    struct digest digest;   /* REF, USED, MARK */
+    struct version version; /* REF, VERSION. OUTBOX: start after (position, version). */
+    uint64_t position;      /* OUTBOX */
+    bool no_room;           /* OVER: as in PAST_EXPIRE. */
+    /* For paged queries: ignore the fields that give a starting point. Otherwise OVER starts after `name`, and BUCKETS
+     * after partition `shard` of its bucket. */
+    bool from_start;
+    uint8_t ticket[TICKET_ID_SIZE];  /* TICKET. TICKETS: start after it. */
+    uint8_t client[ACCESS_KEY_SIZE]; /* CLIENT. CLIENTS: start after it. */
+    struct digest after_digest;      /* PENDING, REFS: start after (digest, version). SPACES: start after it. */
     struct version after_version;
-    struct space_text space;        /* SPACE, CHANGES: its name; in the input, as are */
-    struct space_keys keys;         /* those that are asked for, */
-    struct space_text after_key;    /* SPACE: strictly after this one, */
-    uint64_t revision;              /* and as of then, 0: now; CHANGES: strictly after it */
-    struct lease_name after_lease;  /* LEASES: strictly after it */
+    struct space_text space;     /* SPACE, CHANGES: the name. Like `keys` and `after_key`, it points into the input. */
+    struct space_keys keys;      /* The keys to read. */
+    struct space_text after_key; /* SPACE: start after this key. */
+    uint64_t revision;           /* SPACE: read as of this revision; 0 means now. CHANGES: start after it. */
+    struct lease_name after_lease;  /* LEASES: start after it. */
     struct space_bytes leases;      /* RENEW: encoded */
-    struct space_bytes after_fence; /* FENCES: strictly after this id; empty: from the start */
-    struct txn_intent after_txn;    /* TXNS: strictly after this intent, */
-    bool after_decision;            /* or this decision */
+    struct space_bytes after_fence; /* FENCES: start after this id; empty for the first page. */
+    struct txn_intent after_txn;    /* TXNS: start after this row. */
+    bool after_decision;            /* TXNS: after_txn is a decision, not an intent. */
     enum listing_scope scope;       /* ENTRIES, with the bucket of `name` */
     struct key_filter filter;
-    struct key_bytes from; /* the least key; of this one, only the rows after `version` unless that is zero */
+    struct key_bytes from; /* The first key. Unless `version` is zero, only its rows after that version are listed. */
 };
 void query_encode(const struct query *q, struct buf *out);
 int query_decode(const uint8_t *bytes, size_t size, struct query *out);
-bool query_renews(const uint8_t *bytes, size_t size, struct space_bytes *ret_leases); /* a QUERY_RENEW */
-/* A lock or a deletion may depend on its answer, so the leader's read lease, which trusts clocks, must not serve it. */
+bool query_renews(const uint8_t *bytes, size_t size, struct space_bytes *ret_leases); /* Whether it is a QUERY_RENEW. */
+/* Returns whether a lock or a deletion may depend on the result. The leader's read lease, which trusts clocks, must not
+ * serve such a query. */
 bool query_needs_quorum(const uint8_t *bytes, size_t size);
 
 /* A live version. */
@@ -433,11 +460,11 @@ struct name_row {
     struct version version;
     uint64_t size;
     uint64_t modified_ms;
-    struct digest digest; /* of the content, file_digest.h */
+    struct digest digest; /* Digest of the content (file_digest.h). */
     bool is_inline;
-    const uint8_t *bytes; /* inline: in the input */
+    const uint8_t *bytes; /* If inline; points into the input. */
     uint32_t chunk_count;
-    struct chunk_ref *chunks; /* in the caller's space */
+    struct chunk_ref *chunks; /* Points into the caller's array. */
     struct attributes attributes;
 };
 void name_row_encode(const struct name_row *row, struct buf *out);
@@ -447,8 +474,8 @@ int name_row_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, 
 enum upload_phase { UPLOAD_OPEN, UPLOAD_ABORTED, UPLOAD_COMPLETED };
 struct upload_state {
     enum upload_phase phase;
-    uint64_t deadline_ms; /* a stamp */
-    /* The request that completed it, and the result: */
+    uint64_t deadline_ms; /* A stamp. */
+    /* The request that completed the upload, and its result. */
     struct digest pieces;
     struct version version;
     uint64_t size, modified_ms;
@@ -463,22 +490,23 @@ struct list_entry {
     struct version version;
     uint64_t size, modified_ms;
     struct digest digest;
-    struct attributes attributes; /* but for the users' */
-    uint64_t ended_ms;            /* QUERY_PAST_TIMES: when it was replaced or removed, since 1970; otherwise 0 */
-    enum entry_kind kind;         /* a folder has only a key; ENTRY_RESUME has a key, a version and a part */
+    struct attributes attributes; /* Without the user's attributes. */
+    uint64_t ended_ms;            /* QUERY_PAST_TIMES: the wall time of its replacement or removal. Otherwise 0. */
+    enum entry_kind kind;         /* A folder has only a key; ENTRY_RESUME has a key, a version and a part. */
     uint32_t part;
 };
-/* Pages are written row by row: a page is CBOR [status, more, count, rows...]; readers walk it with a cursor so that
- * nobody needs the whole page as structs. */
+/* A page is the CBOR array [status, more, count, rows...]. It is written and read row by row, so it never has to be
+ * held as an array of structs. */
 struct page_reader {
     const uint8_t *bytes;
     size_t size, offset;
-    uint64_t left; /* rows not yet read */
-    bool more;     /* further rows exist after this page */
+    uint64_t left; /* Rows not yet read. */
+    bool more;     /* More rows follow this page. */
     int status;
 };
-int page_open(const uint8_t *bytes, size_t size, struct page_reader *out); /* ERR_PROTOCOL, or the status carried */
-int page_list_next(struct page_reader *p, struct list_entry *out);         /* ERR_NOT_FOUND at the end */
+/* Returns ERR_PROTOCOL, or the page's status. */
+int page_open(const uint8_t *bytes, size_t size, struct page_reader *out);
+int page_list_next(struct page_reader *p, struct list_entry *out); /* ERR_NOT_FOUND at the end */
 int page_entry_next(struct page_reader *p, struct list_entry *out);
 
 struct ref_row {
@@ -486,10 +514,10 @@ struct ref_row {
     struct version version;
     uint32_t size;
     bool pending;
-    uint64_t stamp_ms; /* when it was added */
+    uint64_t stamp_ms; /* Stamp at which it was added. */
     struct name name;
-    bool coded; /* it needs no whole copies */
-    uint8_t k;  /* of the chunk's mark; 0: none */
+    bool coded; /* It needs no whole copies. */
+    uint8_t k;  /* The k of the chunk's mark; 0 if it has none. */
 };
 int page_ref_next(struct page_reader *p, struct ref_row *out);
 
@@ -498,8 +526,8 @@ struct outbox_row {
     struct name name;
     struct version version;
     uint32_t chunk_count;
-    struct chunk_ref *chunks; /* in the caller's space (COMMAND_CHUNKS_MAX) */
-    uint64_t pinned_until_ms; /* a stamp; 0: it has no pin */
+    struct chunk_ref *chunks; /* Points into the caller's array of COMMAND_CHUNKS_MAX entries. */
+    uint64_t pinned_until_ms; /* A stamp; 0 if it has no pin. */
 };
 int page_outbox_next(struct page_reader *p, struct chunk_ref *space, struct outbox_row *out);
 
@@ -509,13 +537,13 @@ struct past_row {
 };
 int page_past_next(struct page_reader *p, struct past_row *out);
 
-/* What there is in one shard. */
+/* The usage of one bucket partition. */
 struct bucket_count {
     uint64_t names, bytes;
-    uint64_t past, past_bytes;         /* versions that are kept */
-    uint64_t retained, retained_bytes; /* the part of those that versioning keeps, with its markers */
+    uint64_t past, past_bytes;         /* All old versions. */
+    uint64_t retained, retained_bytes; /* The subset that versioning retains, including markers. */
 };
-/* What a file adds: whether it is one more, and how many bytes. */
+/* Returns whether the quota allows `bytes` more, and another name if `one_more` is set. */
 bool bucket_has_room(const struct bucket_settings *s, const struct bucket_count *held, bool one_more, uint64_t bytes);
 struct bucket_row {
     char bucket[NAME_BUCKET_MAX + 1];
@@ -538,36 +566,36 @@ int page_space_next(struct page_reader *p, struct space_entry *out);
 struct lease_entry {
     struct lease_name name;
     uint64_t lasts_ms;
-    uint64_t doubted_ms; /* stamp since when nobody knows of a renewal; 0: a leader does */
+    uint64_t doubted_ms; /* Stamp since which no renewal is known; 0 if the leader tracks the renewals. */
 };
 int page_lease_next(struct page_reader *p, struct lease_entry *out);
 
-/* As it lies in the table, without the command. */
+/* A row of TXNS. A page omits the command and the claims. */
 struct txn_row {
-    struct txn_intent intent; /* of a decision, its part is 0 at home */
+    struct txn_intent intent; /* A decision has no part. */
     uint64_t stamp_ms;
     bool decided;
-    struct space_bytes waiting; /* of a decision; in the input */
-    struct space_bytes command; /* of an intent, */
-    struct space_bytes claims;  /* and what it needs for itself */
+    struct space_bytes waiting; /* For a decision: the parts that need it. Points into the input. */
+    struct space_bytes command; /* For an intent: the prepared command. */
+    struct space_bytes claims;  /* For an intent: the encoded claims. */
 };
 int page_txn_next(struct page_reader *p, struct txn_row *out);
 
-/* QUERY_ROOT: [status, more, count, rows...] too: the settings first, then member rows. */
+/* The page of QUERY_ROOT has the settings as its first row, followed by the members. */
 int page_root_settings(struct page_reader *p, struct swarm_settings *out, uint64_t *ret_epoch);
 int page_member_next(struct page_reader *p, struct member *out);
 
-/* As it lies in the table. */
+/* A ticket's row. */
 struct ticket_value {
     uint8_t key[TICKET_KEY_SIZE];
-    uint32_t by;         /* the member that made it */
-    uint64_t made_ms;    /* since 1970, */
-    uint64_t lasts_ms;   /* and for how long; what counts is */
-    uint64_t expires_ms; /* by the stamps of the group */
-    uint32_t uses;       /* left */
-    /* These need FEATURE_REMOTE_CLIENTS, and are left out while they are zero. */
-    uint8_t creator[ACCESS_KEY_SIZE]; /* the remote client that requested it */
-    bool for_client;                  /* it admits remote clients with `grant`, and no node */
+    uint32_t by;         /* The member that created it. */
+    uint64_t made_ms;    /* Wall time of its creation, for display. */
+    uint64_t lasts_ms;   /* Its lifetime, for display. */
+    uint64_t expires_ms; /* The stamp at which it expires. */
+    uint32_t uses;       /* Remaining uses. */
+    /* The remaining fields need FEATURE_REMOTE_CLIENTS, and are omitted while they are zero. */
+    uint8_t creator[ACCESS_KEY_SIZE]; /* The remote client that requested it. */
+    bool for_client;                  /* It admits remote clients with `grant`, instead of nodes. */
     struct access_grant grant;
 };
 /* Whether it is a client ticket and the hello proves its secret. */
@@ -578,7 +606,7 @@ struct ticket_row {
 };
 int page_ticket_next(struct page_reader *p, struct ticket_row *out);
 
-int page_fence_next(struct page_reader *p, struct fence_entry *out); /* the id lies in the input */
+int page_fence_next(struct page_reader *p, struct fence_entry *out); /* The id points into the input. */
 int page_number_next(struct page_reader *p, uint64_t *ret_number);
 int page_access_next(struct page_reader *p, struct access_record *out);
 

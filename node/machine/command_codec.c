@@ -1,3 +1,4 @@
+/* Encodes and decodes any command through its row (command_row_internal.h), and computes its traits. */
 #include "crypto/check.h"
 #include "node/machine/command_row_internal.h"
 
@@ -73,7 +74,7 @@ static const struct command_row *row_of(const uint8_t *bytes, size_t size) {
 }
 
 unsigned command_traits(const uint8_t *bytes, size_t size) {
-    struct chunk_ref none[1]; /* what is decoded here has no chunks */
+    struct chunk_ref none[1]; /* The commands that are decoded here have no chunks. */
     struct command c;
     const struct command_row *row = row_of(bytes, size);
     unsigned traits = row ? row->traits : 0;

@@ -1,3 +1,4 @@
+/* Codecs that several command families share: a name with a version, and the result of a command. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/command_row_internal.h"

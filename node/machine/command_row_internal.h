@@ -1,19 +1,20 @@
-/* A command of the state machine: all there is to say of one stands in its row, in the file of its family. Private to
- * this folder. */
+/* Each command is described by one struct command_row: its codec, handler and traits. The row is defined in the file of
+ * the command's family. */
 #ifndef SHOAL_COMMAND_ROW_H
 #define SHOAL_COMMAND_ROW_H
 
 #include "node/machine/apply_internal.h"
 
-/* An item that came later than the others. It stands behind them, and is left out when there is nothing to say in it or
- * in those behind it: so what was written before is read, and written again as it was. */
+/* An optional item that a later release added. Such items follow the fixed ones, and trailing items for which is_said
+ * is false are omitted. An older command therefore still decodes, and encodes to the same bytes. */
 struct command_later {
     bool (*is_said)(const struct command *c);
     void (*put)(const struct command *c, struct buf *out);
     void (*get)(struct cbor_reader *r, struct command *out);
 };
 
-/* What a command reads and changes, all of it in one place of the ring: names of a shard, or keys of a space. */
+/* The keys that a command reads and writes, all at one ring position: names of a bucket partition, or keys of a
+ * space. */
 struct claims {
     uint64_t position;
     uint32_t count;
@@ -22,24 +23,25 @@ struct claims {
         bool changes;
     } of[SPACE_STEPS_MAX];
 };
-void claims_name(const struct name *n, bool changes, struct claims *out); /* points into the name */
-/* A change of the bucket's record conflicts with every name of the shard, and a read of it with none. */
+void claims_name(const struct name *n, bool changes, struct claims *out); /* `out` points into the name. */
+/* A change of the bucket's record conflicts with every name in the partition, and a read of it with none. */
 void claims_bucket(const struct name *bucket, unsigned shard, bool changes, struct claims *out);
 
 struct command_row {
-    uint8_t fields;                    /* CBOR items behind the head; the array is exactly as long */
-    const struct command_later *later; /* up to one that is all zeros; NULL: none */
+    uint8_t fields;                    /* Number of fixed CBOR items after the head. */
+    const struct command_later *later; /* Optional items, ended by an all-zero element; may be NULL. */
     void (*put)(const struct command *c, struct buf *out);
     void (*get)(struct cbor_reader *r, struct chunk_ref *space, struct command *out);
-    /* A pure function of the command and the arc. NULL: it belongs to the root. */
+    /* Whether the command is for this arc; a pure function of the two. NULL for a command of the root group. */
     bool (*belongs)(const struct machine_arc *arc, const struct command *c);
     machine_handler *apply;
-    unsigned traits;                             /* command.h */
-    bool (*adds_bytes)(const struct command *c); /* of one of which some do. NULL: as the traits say */
-    bool carries;                                /* a command of a transaction: it adds bytes if that does */
-    /* Whether it succeeds whatever the state is, with which version under the name. NULL: that depends on the state. */
+    unsigned traits;                             /* See command.h. */
+    bool (*adds_bytes)(const struct command *c); /* Decides COMMAND_ADDS_BYTES for each command; may be NULL. */
+    bool carries;                                /* It embeds a command, and adds bytes if that one does. */
+    /* Whether the command succeeds regardless of the state, and the version in its result. NULL means never. */
     bool (*is_blind)(const struct command *c, struct version *ret_version);
-    /* Who has them may be part of a transaction over several groups, and waits for those that are. */
+    /* A command with claims may be part of a cross-group transaction, and is blocked by conflicting ones. May be
+     * NULL. */
     void (*claims)(const struct command *c, struct claims *out);
 };
 
@@ -49,7 +51,7 @@ COMMANDS(COMMAND_ROW_DECLARE)
 
 const struct command_row *command_row(enum command_kind kind);
 
-/* command_parts.c: a name and a version, which more than one family has. */
+/* command_parts.c: the codec of a name and a version, which several families share. */
 void command_put_version(const struct command *c, struct buf *out);
 void command_get_version(struct cbor_reader *r, struct chunk_ref *space, struct command *out);
 

@@ -1,3 +1,4 @@
+/* Reads, ends and sets the current version of a name; see current_internal.h. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/current_internal.h"
@@ -41,14 +42,14 @@ int current_refusal(const struct current *now, enum name_condition condition, co
     return holds ? 0 : ERR_PRECONDITION;
 }
 
-/* The row decides too, so a locked version stays protected in a shard that has lost its bucket record. */
+/* The row's own flags count too, so a locked version stays protected in a partition that has lost its bucket record. */
 bool current_is_retained(const struct current *now, const struct shard_bucket *s) {
     const struct system_part *system = &now->head.attributes.system;
     return s->value.record.versioning == VERSIONING_ENABLED || (system->flags & SYSTEM_VERSIONED) ||
            object_lock_is_set(&system->lock);
 }
 
-/* ---- its end ---- */
+/* ---- ending a version ---- */
 
 /* Returns whether there is a row to keep. The chunks of a corrupt row are unknown, so they stay. */
 static bool uncount(const struct current *now, struct shard_bucket *s) {
@@ -84,7 +85,8 @@ int current_drop(struct applying *a, const struct name *n, const struct current 
     return rc == 0 && all ? machine_past_clear(a, n, s) : rc;
 }
 
-/* For a file that is rewritten rapidly, the version from before is of more use than those that nobody has seen. */
+/* With default settings, a short-lived version is not kept if an older undo version exists. For a file that is
+ * rewritten rapidly, the version from before the burst is the more useful one. */
 int current_replace(struct applying *a, const struct name *n, const struct current *now, struct shard_bucket *s) {
     bool brief = now->exists && !past_is_asked_for(&s->value.settings) && a->wall_ms >= now->head.modified_ms &&
                  a->wall_ms - now->head.modified_ms < PAST_BRIEF_MS;

@@ -6,13 +6,13 @@
 
 struct current {
     bool exists;
-    bool damaged;     /* the row is corrupt, and no other replica has it */
-    struct slice row; /* valid until the next write, as are the slices of `head` */
+    bool damaged;     /* The row is corrupt, and no other replica has it. */
+    struct slice row; /* Valid until the next write, as are the slices of `head`. */
     struct name_head head;
 };
 
 int current_get(struct applying *a, const struct name *n, struct row_key *ret_key, struct current *out);
-/* Puts its version into the result, so that a refused client knows which one to match. */
+/* Puts the current version into the result, so that a refused client knows which one to match. */
 void current_report(const struct current *now, struct command_result *r);
 bool current_is(const struct current *now, const struct version *v);
 /* 0 if the condition holds, or else the command's status. */
@@ -23,9 +23,9 @@ bool current_is_retained(const struct current *now, const struct shard_bucket *s
 /* Each of these ends the version, if there is one, and updates the counts in `s`. The caller then replaces or deletes
  * the row. The first three never discard a version that versioning retains. */
 int current_retire(struct applying *a, const struct name *n, const struct current *now, struct shard_bucket *s);
-/* As current_retire, but a version that lasted only a moment does not displace an older undo version. */
+/* Like current_retire, but a short-lived version does not displace an older undo version. */
 int current_replace(struct applying *a, const struct name *n, const struct current *now, struct shard_bucket *s);
-/* Keeps it not even for undo. `all`: nor the name's other undo versions. */
+/* Does not keep the version for undo. With `all`, also deletes the name's other undo versions. */
 int current_drop(struct applying *a, const struct name *n, const struct current *now, bool all, struct shard_bucket *s);
 int current_retain(struct applying *a, const struct name *n, const struct current *now, struct shard_bucket *s);
 int current_discard(struct applying *a, const struct name *n, const struct current *now, struct shard_bucket *s);

@@ -1,7 +1,7 @@
-/* Fences: what a name remembers of the locks that its writers had. The token of a lock only rises, so whoever comes
- * with a lower one has lost the lock, however he came to believe that he still has it; and whoever comes without any is
- * refused, too, unless he says that no lock is needed any more. A fence never expires, because a writer
- * may be paused for any time. */
+/* Fences (I15). A name records the lock and the highest fencing token with which it was written. A lock's token only
+ * rises, so a writer with a lower token has lost the lock and is refused. A writer without a token is refused too,
+ * unless it removes the fence with FENCE_NONE. A fence never expires, because a writer may be paused for any length of
+ * time. */
 #include <string.h>
 
 #include "crypto/check.h"

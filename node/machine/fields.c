@@ -1,3 +1,4 @@
+/* Codecs of the shared fields; see fields_internal.h. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -179,7 +180,7 @@ void fields_get_bucket_settings(struct cbor_reader *r, struct bucket_settings *o
     schema_get(&bucket_settings_schema, r, out);
 }
 
-/* ---- of the root ---- */
+/* ---- fields of the root group ---- */
 
 void fields_put_settings(struct buf *b, const struct swarm_settings *s) {
     CHECK(s->bits <= RING_BITS_MAX);

@@ -1,4 +1,5 @@
-/* Fields that commands, queries, rows and pages share, beside those of messages. Private to this folder. */
+/* CBOR codecs for the fields that commands, queries, rows and pages share, in addition to those of the wire
+ * messages. */
 #ifndef SHOAL_MACHINE_FIELDS_H
 #define SHOAL_MACHINE_FIELDS_H
 
@@ -9,11 +10,11 @@
 #define FIELDS_NAME 2
 void fields_put_name(struct buf *b, const struct name *n);
 void fields_get_name(struct cbor_reader *r, struct name *out);
-void fields_get_any_name(struct cbor_reader *r, struct name *out); /* also that of a row of an upload */
-void fields_get_bucket(struct cbor_reader *r, struct name *out);   /* one item; the key stays as it is */
-/* The bucket and any text of at most NAME_KEY_MAX bytes, also an empty one, for its key. */
+void fields_get_any_name(struct cbor_reader *r, struct name *out); /* Also accepts the name of an upload's row. */
+void fields_get_bucket(struct cbor_reader *r, struct name *out);   /* One item; leaves the key unchanged. */
+/* Reads a bucket and a key prefix, which is any text of at most NAME_KEY_MAX bytes and may be empty. */
 void fields_get_prefix(struct cbor_reader *r, struct name *out);
-/* A terminated key in a caller's array. */
+/* Reads a key into the caller's array, and terminates it. */
 void fields_get_key(struct cbor_reader *r, char out[NAME_KEY_MAX + 1], size_t *ret_size);
 
 void fields_put_version(struct buf *b, const struct version *v);
@@ -24,16 +25,16 @@ bool version_equal(const struct version *a, const struct version *b);
 void fields_put_digest(struct buf *b, const struct digest *d);
 void fields_get_digest(struct cbor_reader *r, struct digest *out);
 
-/* One array item of [digest, size]; at most COMMAND_CHUNKS_MAX of them, into space. The sizes must add up to `size`,
- * unless that is FIELDS_ANY_SIZE. */
+/* One item: an array of at most COMMAND_CHUNKS_MAX pairs [digest, size], decoded into `space`. The sizes must add up to
+ * `size`, unless that is FIELDS_ANY_SIZE. */
 #define FIELDS_ANY_SIZE UINT64_MAX
 void fields_put_chunks(struct buf *b, const struct chunk_ref *chunks, uint32_t count);
 uint32_t fields_get_chunks(struct cbor_reader *r, uint64_t size, struct chunk_ref *space);
 
-/* What lies under a name, as two items: inline or not, and the bytes or the chunks, of `size` bytes together. */
+/* A file's content of `size` bytes, as two items: whether it is inline, and then its bytes or its chunks. */
 struct content {
     bool is_inline;
-    const uint8_t *bytes; /* inline: `size` of them */
+    const uint8_t *bytes; /* If inline. */
     uint32_t chunk_count;
     struct chunk_ref *chunks;
 };
@@ -43,10 +44,13 @@ void fields_get_content(struct cbor_reader *r, uint64_t size, struct chunk_ref *
 
 /* One item. */
 void fields_put_attributes(struct buf *b, const struct attributes *a);
-void fields_get_attributes(struct cbor_reader *r, struct attributes *out); /* the users' lie in the input */
-void fields_get_system(struct cbor_reader *r, struct system_part *out);    /* one item, of system_schema; never blank */
+/* The user's attributes point into the input. */
+void fields_get_attributes(struct cbor_reader *r, struct attributes *out);
+/* One item, of system_schema; must not be blank. */
+void fields_get_system(struct cbor_reader *r, struct system_part *out);
 
-void fields_get_fence(struct cbor_reader *r, struct fence *out); /* one item, of fence_schema; never token 0 */
+/* One item, of fence_schema; the token must not be 0. */
+void fields_get_fence(struct cbor_reader *r, struct fence *out);
 
 void fields_put_bucket_settings(struct buf *b, const struct bucket_settings *s);
 void fields_get_bucket_settings(struct cbor_reader *r, struct bucket_settings *out);

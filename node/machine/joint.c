@@ -1,9 +1,10 @@
-/* Commands that are part of a transaction over several groups (txns.c): made ready, carried out, or given up. */
+/* The participant's side of two-phase commit (txns.c): prepares, applies or discards a transaction's embedded
+ * command. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/txns_internal.h"
 
-/* Its kind is looked at first: none of them has another one in it. */
+/* Decodes an embedded command. Its kind is checked first, which rules out nested transactions. */
 static int part_decode(struct space_bytes encoded, struct chunk_ref space[COMMAND_CHUNKS_MAX], struct command *out) {
     struct cbor_reader r;
     cbor_reader_init(&r, encoded.bytes, encoded.size);
@@ -60,7 +61,7 @@ struct joint_command {
     struct claims claims;
 };
 
-/* Not by way of a->row: an answer may lie there. */
+/* Uses its own buffer, because a->row may hold the command's response. */
 static int write_row(struct applying *a, const struct row_key *key, const struct txn_row *row) {
     struct buf b;
     buf_init(&b, MACHINE_ROW_MAX);
@@ -70,7 +71,8 @@ static int write_row(struct applying *a, const struct row_key *key, const struct
     return rc ? rc : applying_effect(a, EFFECT_TXN, NULL, NULL);
 }
 
-/* False: it is no part, or lies elsewhere. Nobody else has what it claims: or the answer says who. */
+/* Decodes the embedded command and checks its claims. Returns false with ERR_INVALID in `r` if it cannot be a part or
+ * is not at `position`, with ERR_BUSY if another transaction conflicts, or with a storage error in *ret_rc. */
 static bool begin_part(struct applying *a, const struct command *c, uint64_t position, struct joint_command *out,
                        struct command_result *r, int *ret_rc) {
     *ret_rc = 0;
@@ -129,7 +131,7 @@ static int txn_decide(struct applying *a, const struct command *c, struct comman
     return rc || r->status || x->waiting.size == 0 ? rc : write_row(a, &key, &row);
 }
 
-/* The row moves as soon as something is written. */
+/* Applies a prepared command. `encoded` is a copy, because any write may move the stored row. */
 static int carry_out(struct applying *a, const struct buf *encoded, struct command_result *r) {
     struct chunk_ref space[COMMAND_CHUNKS_MAX];
     struct command part;
@@ -152,7 +154,7 @@ static int txn_resolve(struct applying *a, const struct command *c, struct comma
     txn_key_intent(&c->u.txn.intent, &key);
     int rc = applying_get(a, TABLE_TXNS, &key, &value);
     if (rc == ERR_NOT_FOUND) {
-        return 0; /* it has heard the decision */
+        return 0; /* The intent is already resolved. */
     }
     rc = rc ? rc : txn_row_get(value, &row);
     if (rc != 0) {

@@ -1,3 +1,4 @@
+/* Iterates over the keys and folders of a bucket partition; see key_cursor_internal.h. */
 #include "node/machine/key_cursor_internal.h"
 
 #include <stdlib.h>
@@ -6,11 +7,11 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
-#define SKIPPED_MAX 4096 /* keys that one query passes over before it pauses */
+#define SKIPPED_MAX 4096 /* Number of keys that one query skips before it pauses. */
 
 struct key_run {
     struct row_key shared;
-    struct cursor_key **order; /* ascending */
+    struct cursor_key **order; /* Ascending. */
     size_t count, next;
     struct cursor_key keys[];
 };
@@ -43,7 +44,7 @@ struct cursor_row {
 };
 
 /* Reads the first row from `at` on. Returns ERR_NOT_FOUND beyond the rows that begin with `within`. The row after those
- * is verified too, since its key may be what is corrupt; but not if it belongs to another shard. */
+ * is verified too, since the corruption may be in its key, unless it belongs to another partition. */
 static int read_row(const struct key_cursor *c, const struct row_key *at, const struct row_key *within,
                     struct cursor_row *out) {
     struct slice value;
@@ -130,7 +131,7 @@ static int run_new(struct key_cursor *c) {
     return c->run && c->run->order ? 0 : ERR_NOMEM;
 }
 
-/* Reads the run that begins with `row`, and leaves `at` behind it. */
+/* Reads the run that begins with `row`, and leaves `at` after it. */
 static int run_read(struct key_cursor *c, struct slice from, struct cursor_row *row, struct row_key *at) {
     int rc = c->run ? 0 : run_new(c);
     if (rc != 0) {
@@ -149,7 +150,7 @@ static int run_read(struct key_cursor *c, struct slice from, struct cursor_row *
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-/* False: the run that was read last has no more keys, or they did not fit. */
+/* Takes the next key from the last run that was read. Returns false if no key is left of those that were kept. */
 static bool run_take(struct key_cursor *c, struct slice from) {
     struct key_run *run = c->run;
     while (run && run->next < run->count && slice_compare(cursor_key_slice(run->order[run->next]), from) < 0) {
@@ -163,8 +164,8 @@ static bool run_take(struct key_cursor *c, struct slice from) {
 
 /* ---- the cursor ---- */
 
-/* A checksum covers a row's key together with its value, which may be large. Two row keys that agree on a folder vouch
- * for it without that read. */
+/* Finds a folder without reading any value. Verifying a key's checksum would need its value, which may be large; two
+ * row keys that agree on the folder are sufficient evidence instead. */
 static bool find_full_folder(struct key_cursor *c, const struct row_key *at, const struct row_key *within) {
     struct slice first = {0}, second = {0};
     if (txn_seek(c->t, c->table, row_key_slice(at), &first, NULL) != 0 || !slice_starts(first, row_key_slice(within))) {

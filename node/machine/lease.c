@@ -1,4 +1,4 @@
-/* Leases, and the keys that go with them. */
+/* The rows of leases and of their attached keys. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -50,7 +50,7 @@ int lease_hold(struct applying *a, const struct digest *space, uint64_t lease, s
     struct row_key at;
     int rc = lease_get(a, space, lease, &v);
     if (rc != 0) {
-        return rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc; /* keys go before their lease does */
+        return rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc; /* A lease is deleted only after its keys. */
     }
     lease_key_item(space, lease, key, &at);
     uint32_t size = (uint32_t)key.size;

@@ -1,10 +1,11 @@
-/* Leases. What the leader of a group knows of them it says by one command, in the term in which it knew it: a command
- * that comes late, to another leader, does nothing.
+/* The LEASES command, with which a group's leader records its verdict on leases, and the queries about leases. The
+ * command carries the leader's term, so a delayed one has no effect under another leader.
  *
- *   granted ──a new leader does not know when it was renewed──▶ doubted ──renewed──▶ trusted
- *      └────────────────────not renewed, or released──────────────▶ ended, with all keys that go with it
+ *   granted ──a new leader does not know the last renewal──▶ doubted ──renewed──▶ trusted
+ *      └────────────────────not renewed, or released──────────────▶ ended, and its keys are deleted
  *
- * A lease that is doubted lasts for its own time since then, whoever leads (node/spaces/leases.c). */
+ * A doubted lease expires one duration after it was doubted, regardless of later changes of leader
+ * (node/spaces/leases.c). */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -13,13 +14,13 @@
 #include "node/machine/command_row_internal.h"
 #include "node/machine/space_internal.h"
 
-/* No key begins with such a byte, for all are UTF-8. */
+/* Builds a row key after all of the lease's keys. They are UTF-8, so none begins with 0xff. */
 static void behind_keys(const struct lease_name *l, struct row_key *out) {
     lease_key_of(&l->space, l->lease, out);
     out->bytes[out->size++] = UINT8_MAX;
 }
 
-/* ---- what is asked ---- */
+/* ---- queries ---- */
 
 int machine_leases(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page) {
     struct row_key at, last;
@@ -60,7 +61,7 @@ int machine_leases_left(struct txn *t, const struct query *q, struct buf *out) {
     return rc == 0 || rc == ERR_NOT_FOUND ? out->error : rc;
 }
 
-/* Behind all that goes with the lease in this row. */
+/* Builds a row key after all rows of the lease to which `row` belongs. */
 static void behind_lease(struct slice row, struct row_key *out) {
     const size_t whole = sizeof(struct digest) + sizeof(uint64_t);
     row_key_set(out, (struct slice){row.bytes, row.size < whole ? row.size : whole});
@@ -100,14 +101,14 @@ int machine_restamp(struct txn *t, const struct machine_arc *arc, uint64_t stamp
         }
         rc = txn_seek(t, TABLE_LEASES, row_key_slice(&at), &row, &value);
     }
-    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc; /* one behind the arc is nothing to it */
+    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc; /* Here, a corrupt row is beyond the arc. */
 }
 
-/* ---- what the leader says ---- */
+/* ---- the command ---- */
 
 static int doubt(struct applying *a, const struct lease_name *l, struct lease_value *v, bool doubted) {
     if ((v->doubted_ms != 0) == doubted) {
-        return 0; /* the first doubt counts */
+        return 0; /* Keep the stamp of the first doubt. */
     }
     v->doubted_ms = doubted ? a->stamp_ms : 0;
     int rc = lease_put(a, &l->space, l->lease, v);
@@ -119,12 +120,12 @@ static int leases(struct applying *a, const struct command *c, struct command_re
     uint32_t count = 0;
     uint64_t removed_bytes = 0;
     int rc = leases_decode(c->u.leases.leases, all, &count);
-    CHECK(rc == 0); /* or it would not have been decoded */
+    CHECK(rc == 0); /* get_leases has validated it. */
     if (c->u.leases.term != a->term) {
         r->status = ERR_STALE;
         return 0;
     }
-    /* Those that would remove too much at once are ended by the next command. */
+    /* Stop before deleting too many keys at once. The next command ends the remaining leases. */
     for (uint32_t i = 0; i < count && rc == 0; i++) {
         struct lease_value v = {0};
         rc = lease_get(a, &all[i].space, all[i].lease, &v);
@@ -138,7 +139,7 @@ static int leases(struct applying *a, const struct command *c, struct command_re
             rc = machine_claim_lease(a, &all[i].space, all[i].lease, &held);
         }
         if (rc == 0 && held) {
-            r->status = ERR_BUSY; /* it is to be said again: the others have ended */
+            r->status = ERR_BUSY; /* The leader retries this lease; the others still end now. */
             continue;
         }
         if (rc == ERR_NOT_FOUND) {

@@ -1,5 +1,5 @@
-/* One page of the listing of a bucket shard. Cursors supply the keys and folders in order; the scope decides which rows
- * each key has. */
+/* Builds one page of the listing of a bucket partition. Cursors supply the keys and folders in order; the scope decides
+ * which rows each key has. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -7,7 +7,7 @@
 #include "node/machine/key_cursor_internal.h"
 #include "node/machine/past_internal.h"
 
-#define RUN_KEYS_MAX (PAGE_BYTES_MAX / NAME_PAST_KEY + 2) /* a page holds fewer keys of a run */
+#define RUN_KEYS_MAX (PAGE_BYTES_MAX / NAME_PAST_KEY + 2) /* More than the keys of one run that fit in a page. */
 #define CURSORS_MAX 2
 
 struct listing {
@@ -18,8 +18,8 @@ struct listing {
     struct row_key base;
     struct key_cursor cursors[CURSORS_MAX];
     size_t cursor_count;
-    struct cursor_key key; /* that is being listed */
-    struct version last;   /* its last row in the page, or the one to begin after; zeros: none */
+    struct cursor_key key; /* The key that is being listed. */
+    struct version last;   /* Its last version in the page, or the version to start after; zeros if none. */
     int (*list_key)(struct listing *l);
 };
 
@@ -92,7 +92,7 @@ static int list_file(struct listing *l) {
     if (rc == 0) {
         put_row(l, ENTRY_CURRENT, &head);
     }
-    return rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc; /* the cursor has found its key under another row key */
+    return rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc; /* The cursor found this key under a wrong row key. */
 }
 
 /* Lists the rows after `at` that belong to the key and pass the cursor's test. */

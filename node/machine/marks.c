@@ -5,7 +5,7 @@
 #include "node/machine/command_row_internal.h"
 #include "node/machine/marks_internal.h"
 
-#define MARK_TAG 'm' /* after the digest, so that the key's length differs from that of a pin */
+#define MARK_TAG 'm' /* Follows the digest, so that the key's length differs from that of a pin. */
 #define MARK_KEY_SIZE (DIGEST_SIZE + 1)
 #define COUNTS_KEY_SIZE sizeof(uint64_t)
 #define K_MIN 2
@@ -128,7 +128,7 @@ uint8_t mark_counts_k_max(const struct mark_counts *counts) {
     return k;
 }
 
-/* *ret_since: as in struct chunk_mark. A chunk with more than REFS_SCAN_MAX references stays whole, which bounds the
+/* *ret_since is as in struct chunk_mark. A chunk with more than REFS_SCAN_MAX references stays whole, which bounds the
  * work of one command and costs little for each reference. */
 static int scan_references(struct txn *t, const struct digest *digest, uint64_t *ret_since, uint32_t *ret_size) {
     struct row_key prefix;

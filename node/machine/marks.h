@@ -6,8 +6,8 @@
 #include "node/machine/machine.h"
 
 struct chunk_mark {
-    uint8_t k; /* shards that rebuild the chunk; 0: it has no mark */
-    /* Only without a mark: the highest `coded_index` of its references. 0: it has none, or one needs whole copies. */
+    uint8_t k; /* Number of shards that rebuild the chunk; 0 if it has no mark. */
+    /* Without a mark: the highest `coded_index` of its references, or 0 if it has none or one needs whole copies. */
     uint64_t since;
 };
 
@@ -25,7 +25,7 @@ int machine_marks(struct txn *t, const struct machine_arc *arc, struct mark_coun
 int machine_mark_answer(const uint8_t *bytes, size_t size, struct chunk_mark *out);
 int machine_marks_answer(const uint8_t *bytes, size_t size, struct mark_counts *out);
 
-/* The highest k of any mark; 0: the arc has none. */
+/* Returns the highest k of any mark, or 0 if the arc has none. */
 uint8_t mark_counts_k_max(const struct mark_counts *counts);
 
 #endif

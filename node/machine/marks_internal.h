@@ -1,4 +1,4 @@
-/* The rows of marks, which lie in ABORTED. Private to this folder. */
+/* The rows of marks, which are stored in ABORTED. */
 #ifndef SHOAL_MACHINE_MARKS_INTERNAL_H
 #define SHOAL_MACHINE_MARKS_INTERNAL_H
 
@@ -10,7 +10,7 @@
 bool mark_is_key(struct slice key);
 int mark_row_check(const struct machine_arc *arc, struct slice key, struct slice value); /* 0 or ERR_PROTOCOL */
 
-/* Deletes the chunk's mark, if it has one. `still_used`: replicas must rebuild whole copies. */
+/* Deletes the chunk's mark, if it has one. With `still_used`, replicas must rebuild whole copies. */
 int mark_remove(struct applying *a, const struct digest *digest, bool still_used);
 
 /* QUERY_MARK and QUERY_MARKS. */

@@ -113,7 +113,7 @@ static bool update_belongs(const struct machine_arc *arc, const struct command *
     return machine_arc_holds(arc, name_position(&c->u.update.name));
 }
 
-/* A lock can be changed on a full disk, because lifting one may be the way to free space. */
+/* A lock can be changed on a full disk, because lifting one may be the only way to free space. */
 static bool update_adds_bytes(const struct command *c) {
     return (c->u.update.change.parts & (UPDATE_ATTRIBUTES | UPDATE_SYSTEM)) != 0;
 }

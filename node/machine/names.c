@@ -1,3 +1,5 @@
+/* The commands on file names: put, remove, check and restore, and the settling of versions whose put may have
+ * failed. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -8,7 +10,7 @@
 
 #define ABORTED_LOOKS 2
 
-/* What is known of a version that is not under the name. */
+/* Reads the ABORTED row of a version that is not under its name. */
 static int version_get(struct applying *a, const struct name *n, const struct version *v, struct row_key *ret_key,
                        struct version_value *out) {
     struct slice value;
@@ -30,8 +32,9 @@ static int is_past(struct applying *a, const struct name *n, const struct versio
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-/* A version that was recorded as aborted, or that lay under the name before, may not come (back): its references are
- * gone or on their way, or it is kept for whoever asks for it. One that was still being written is not any more. */
+/* Sets *ret_closed if the version may no longer be put (I7): it was aborted, or was stored earlier. Its references may
+ * then be released already, or belong to an old version. If the version is marked as being written, clears that
+ * mark. */
 static int version_close(struct applying *a, const struct name *n, const struct version *v, bool *ret_closed) {
     struct row_key key;
     struct slice value;
@@ -91,13 +94,13 @@ static int write_name(struct applying *a, const struct command *c, const struct 
     return applying_put_row(a, TABLE_NAMES, key);
 }
 
-/* Whoever was away for so long may not know that it was aborted, and nobody else would know any more. */
+/* After such a long pause the version may have been aborted, and the record of that may have expired. */
 static bool is_late(const struct applying *a, const struct command *c) {
     return c->u.put.since_ms > 0 && a->wall_ms > c->u.put.since_ms && a->wall_ms - c->u.put.since_ms > VERSION_LATE_MS;
 }
 
-/* Each command that closes a version, or could, looks at the ones behind it. So those that are old go without any walk
- * over all of them, and at the same entry on every replica. */
+/* Deletes expired rows among the next few in ABORTED. Commands that settle or store a version call this, so old rows
+ * disappear without a full scan, and at the same entry on every replica. */
 static int forget_aborted(struct applying *a, const struct row_key *from) {
     struct row_key at = *from;
     for (int i = 0; i < ABORTED_LOOKS; i++) {
@@ -108,7 +111,7 @@ static int forget_aborted(struct applying *a, const struct row_key *from) {
         if (rc == 0 && key.size == RETAINED_KEY_SIZE) {
             row_key_set(&at, key);
             memset(at.bytes + sizeof(uint64_t), UINT8_MAX, at.size - sizeof(uint64_t));
-            continue; /* after the index of this position */
+            continue; /* Skip this position's index of retained versions. */
         }
         if (rc == 0 && mark_is_key(key)) {
             row_key_set(&at, key);
@@ -129,12 +132,12 @@ static int forget_aborted(struct applying *a, const struct row_key *from) {
     return 0;
 }
 
-/* Whether the version may not come under the name, now or ever. */
+/* Sets *ret_status to the reason for refusing the put, or leaves it 0. */
 static int refuse_put(struct applying *a, const struct command *c, const struct current *now,
                       const struct bucket_record *record, int *ret_status) {
     bool closed = false;
     int rc = 0;
-    if (!c->u.put.is_inline) { /* one that brings its bytes has no references that somebody could have given up */
+    if (!c->u.put.is_inline) { /* An inline version has no references, so it cannot have been aborted. */
         rc = version_close(a, &c->u.put.name, &c->u.put.version, &closed);
     }
     if (rc != 0 || closed || is_late(a, c)) {
@@ -316,8 +319,8 @@ static int name_check(struct applying *a, const struct command *c, struct comman
     return rc;
 }
 
-/* The old version is taken out before the current one takes its place, because only so many are kept. It counts as a
- * new version for versioning, so a name never has two `null` versions. */
+/* The old version is taken out before the current one replaces it, because the number of undo versions is limited. It
+ * counts as a new version for versioning, so a name never has two `null` versions. */
 static int restore_undo(struct applying *a, const struct name *n, const struct row_key *past,
                         struct command_result *r) {
     struct row_key key;
@@ -401,8 +404,8 @@ static int name_restore(struct applying *a, const struct command *c, struct comm
     return rc ? rc : undoes ? restore_undo(a, n, &past, r) : restore_retained(a, n, &retained, r);
 }
 
-/* Whether its references are still somebody's: of a put that is under way, or of the outbox, which finds the lists of
- * chunks by their references. Else *ret_key is where it is recorded as aborted, and *ret_known whether it is. */
+/* Sets *ret_used if the version's references are still needed: by a running put, or by the outbox, which finds list
+ * chunks through them. *ret_key is the version's key in ABORTED, and *ret_known is set if it is already aborted. */
 static int version_in_use(struct applying *a, const struct command *c, struct row_key *ret_key, bool *ret_known,
                           bool *ret_used) {
     struct version_value known = {0};
@@ -428,7 +431,7 @@ static int version_settle(struct applying *a, const struct command *c, struct co
     }
     current_report(&now, r);
     r->live = current_is(&now, &c->u.version.version);
-    r->status = now.damaged ? ERR_DAMAGED : 0; /* it may be this one */
+    r->status = now.damaged ? ERR_DAMAGED : 0; /* The corrupt row may be this version. */
     if (r->live || now.damaged) {
         return 0;
     }
@@ -467,7 +470,7 @@ static int version_keep(struct applying *a, const struct command *c, struct comm
     return rc;
 }
 
-/* ---- as they travel, and where they belong ---- */
+/* ---- encodings and command rows ---- */
 
 static void put_name_put(const struct command *c, struct buf *out) {
     const struct content content = {
@@ -634,7 +637,7 @@ static void put_restore(const struct command *c, struct buf *out) {
     cbor_put_bool(out, c->u.version.if_gone);
 }
 
-/* Without a version: the last one. */
+/* Accepts a version of zeros, which selects the newest. */
 static void get_restore(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
     (void)space;
     fields_get_name(r, &out->u.version.name);
@@ -684,8 +687,8 @@ static void claim_version(const struct command *c, struct claims *out) {
     claims_name(&c->u.version.name, true, out);
 }
 
-/* A version that carries its bytes has no references, so nobody settles it; and its number is fresh, so it lies under
- * no name yet. Without a condition nothing can refuse it. */
+/* An inline version has no references, so it is never aborted, and its fresh id cannot be stored yet. A plain put of
+ * one therefore succeeds in any state without holds (machine_has_holds). */
 static bool put_is_blind(const struct command *c, struct version *ret_version) {
     *ret_version = c->u.put.version;
     return c->u.put.is_inline && c->u.put.condition == CONDITION_ANY && c->u.put.fence.token == 0 &&

@@ -1,3 +1,5 @@
+/* The outbox lists deleted versions whose chunk references must still be dropped. The leader drops them in the chunks'
+ * groups, and then deletes the row with OUTBOX_DONE. */
 #include "crypto/check.h"
 #include "node/machine/command_row_internal.h"
 
@@ -19,7 +21,7 @@ static int outbox_done(struct applying *a, const struct command *c, struct comma
     return rc ? rc : applying_del(a, TABLE_OUTBOX, &key);
 }
 
-/* ---- as they travel, and where they belong ---- */
+/* ---- the command's row ---- */
 
 static bool belongs(const struct machine_arc *arc, const struct command *c) {
     return machine_arc_holds(arc, name_position(&c->u.version.name));

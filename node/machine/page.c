@@ -1,3 +1,4 @@
+/* Writes and reads the pages that queries return; see page_internal.h and command.h. */
 #include "node/machine/space_internal.h"
 #include "node/machine/txns_internal.h"
 
@@ -11,7 +12,7 @@
 #define PAGE_HEAD_FIELDS 3 /* status, more, count */
 #define PAGE_ROWS_MAX (1 + MEMBERS_MAX)
 #define LIST_FIELDS 6
-#define REF_FIELDS (5 + FIELDS_NAME) /* and k, if the reference is coded */
+#define REF_FIELDS (5 + FIELDS_NAME) /* Plus k, if the reference is coded. */
 #define OUTBOX_FIELDS 3
 #define SETTINGS_FIELDS (FIELDS_SETTINGS + 1)
 #define MEMBER_ROW_MAX 512

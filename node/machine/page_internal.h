@@ -1,12 +1,12 @@
-/* Writing a page: CBOR [status, more, count, rows...]. The head depends on the rows, so they are gathered first.
- * Private to this folder; readers are in command.h. */
+/* Writes a page: the CBOR array [status, more, count, rows...]. The head depends on the rows, so they are collected
+ * first. The readers are declared in command.h. */
 #ifndef SHOAL_MACHINE_PAGE_H
 #define SHOAL_MACHINE_PAGE_H
 
 #include "node/machine/rows_internal.h"
 
-#define PAGE_BYTES_MAX (256 * 1024)         /* no row is begun past this */
-#define PAGE_OUTBOX_BYTES_MAX (1024 * 1024) /* its rows are whole chunk lists */
+#define PAGE_BYTES_MAX (256 * 1024)         /* No new row starts beyond this size. */
+#define PAGE_OUTBOX_BYTES_MAX (1024 * 1024) /* Larger, because its rows hold whole chunk lists. */
 
 struct page {
     struct buf rows;
@@ -17,26 +17,26 @@ struct page {
 
 void page_init(struct page *p, uint64_t count_max, size_t bytes_max);
 void page_release(struct page *p);
-/* Room for one more row? If not, the page says that more follow. */
+/* Returns whether another row fits. If not, sets the page's `more` flag. */
 bool page_room(struct page *p);
-/* Whether only one more row fits, and the page has another one already. */
+/* Returns whether the page has space only for a final row. */
 bool page_is_nearly_full(const struct page *p);
-/* Appends the whole page. An error of the rows is an error of out. */
+/* Appends the whole page to `out`. Returns any error from encoding the rows. */
 int page_finish(struct page *p, int status, struct buf *out);
 
-/* Rows; only after page_room. */
+/* Each of these adds a row. Call page_room first. */
 void page_put_list(struct page *p, const struct list_entry *e);
 void page_put_entry(struct page *p, const struct list_entry *e);
 void page_put_upload(struct page *p, const struct past_row *row);
 void page_put_ref(struct page *p, const struct digest *d, const struct version *v, const struct ref_value *value,
                   uint8_t k);
-/* The value is what lies in the table: name and chunks are copied as they are encoded. */
+/* `value` is the stored row; its name and chunks are copied in encoded form. */
 void page_put_outbox(struct page *p, uint64_t position, const struct version *v, struct slice value,
                      uint64_t pinned_until_ms);
 void page_put_settings(struct page *p, const struct root_value *root);
 void page_put_member(struct page *p, struct slice value);
 void page_put_number(struct page *p, uint64_t number);
-void page_put_encoded(struct page *p, struct slice value); /* one CBOR item */
+void page_put_encoded(struct page *p, struct slice value); /* One CBOR item. */
 void page_put_ticket(struct page *p, const uint8_t id[TICKET_ID_SIZE], struct slice value);
 void page_put_past(struct page *p, struct slice bucket, const struct name_head *head, bool over);
 void page_put_bucket(struct page *p, struct slice bucket, struct slice value);

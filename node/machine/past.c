@@ -1,9 +1,11 @@
+/* Undo versions: keeps replaced and removed versions in PAST, and deletes them when they expire. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/command_row_internal.h"
 #include "node/machine/past_internal.h"
 
-#define PAST_BYTES_MAX (1u << 20) /* of rows that one command moves to the outbox, and then no more */
+#define PAST_BYTES_MAX (1u << 20) /* A command stops expiring versions once it has processed this many bytes of rows. \
+                                   */
 
 static int first_of(struct applying *a, const struct name *n, struct row_key *ret_name, struct slice *ret_key) {
     struct row_key from;
@@ -27,7 +29,7 @@ int machine_past_holds(struct applying *a, const struct name *n, const struct sh
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-/* Reads a row that is about to go. */
+/* Reads a row that is about to be deleted, and subtracts it from the counts. */
 static int read_last(struct applying *a, const struct row_key *key, struct shard_bucket *s, struct slice *ret_value,
                      struct name_head *ret_head) {
     int rc = applying_get(a, TABLE_PAST, key, ret_value);
@@ -52,15 +54,15 @@ int machine_past_forget(struct applying *a, const struct name *n, const struct r
     return rc == 0 ? applying_del(a, TABLE_PAST, key) : rc;
 }
 
-/* What a command does with those of a name that are over, first and last. */
+/* Options for deleting the expired undo versions of a name. */
 struct pruning {
-    bool all;      /* over or not */
-    bool looks;    /* reads them only: a command that finds one damaged has to find it before it has changed anything */
-    bool one_more; /* is about to be kept, */
-    const struct row_key *instead; /* in the place of this one, if of any */
+    bool all;                      /* Also delete those that have not expired. */
+    bool looks;                    /* Only read them. A command must find corrupt rows before its first write. */
+    bool one_more;                 /* Count one more version, which is about to be added. */
+    const struct row_key *instead; /* Do not count this row, which is about to be taken out; may be NULL. */
 };
 
-/* There are never many more than BUCKET_VERSIONS_MAX. */
+/* The loop is short, because a name never has many more than BUCKET_VERSIONS_MAX undo versions. */
 static int prune(struct applying *a, const struct name *n, const struct pruning *p, struct shard_bucket *s) {
     const struct past_judgement j = {.settings = s->value.settings, .now_ms = a->stamp_ms};
     struct row_key name, at;
@@ -101,7 +103,7 @@ int machine_past_take(struct applying *a, const struct name *n, const struct row
     return ret_row->error ? ret_row->error : applying_del(a, TABLE_PAST, key);
 }
 
-/* The stamp says when a version ended. Of two that ended at once, the later one has the higher. */
+/* The end time is the stamp, raised if necessary to sort after the name's newest undo version. */
 static int ends_at(struct applying *a, const struct name *n, uint64_t *ret_ended) {
     struct row_key name;
     struct slice key = {0};
@@ -133,7 +135,7 @@ int machine_past_add(struct applying *a, const struct name *n, struct slice row,
 
 /* ---- commands ---- */
 
-/* What is damaged stays until somebody changes the name: where it is from is not known. */
+/* A corrupt row stays until a command changes its name, because the full name cannot be recovered from it. */
 static int expire(struct applying *a, const struct past_walk *w, size_t *bytes) {
     struct shard_bucket s;
     struct name n;
@@ -169,7 +171,7 @@ static int past_expire(struct applying *a, const struct command *c, struct comma
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-/* ---- as they travel, and where they belong ---- */
+/* ---- encoding and command row ---- */
 
 static void put_expire(const struct command *c, struct buf *out) {
     fields_put_name(out, &c->u.past.first);

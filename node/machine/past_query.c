@@ -1,18 +1,19 @@
+/* Queries about old versions: the listing for users, and the search for expired ones. */
 #include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/past_internal.h"
 
-/* ---- what is kept, for users ---- */
+/* ---- listing ---- */
 
 struct past_listing {
     struct txn *t;
     struct machine_time applied;
     bool with_times;
     struct page *page;
-    struct row_key shard; /* what every row begins with, */
-    struct row_key range; /* and those that are asked for: as much of the prefix as keys have */
+    struct row_key shard; /* The common prefix of the partition's rows. */
+    struct row_key range; /* That prefix, and as much of the requested prefix as row keys hold. */
     struct slice prefix;
 };
 
@@ -85,9 +86,9 @@ int machine_past_list(struct txn *t, struct machine_time applied, const struct q
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-/* ---- what is over, for whoever clears it away ---- */
+/* ---- expired versions, for the leader's cleanup ---- */
 
-/* False: the row is damaged. To find that out is not what is asked here; it is passed over. */
+/* Returns false for a corrupt row, which is skipped: detecting corruption is not this query's job. */
 static bool put_name(const struct past_walk *w, const struct row_key *key, bool over, struct page *page) {
     struct slice value;
     struct name_head head;

@@ -1,3 +1,4 @@
+/* Decides when an undo version expires, and iterates over an arc's old versions; see past_internal.h. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -51,7 +52,7 @@ static int read_settings(struct past_walk *w, struct slice shard) {
     return rc == ERR_NOT_FOUND || doubt ? 0 : rc;
 }
 
-/* Retained rows never expire. The walk skips to the name's undo versions, or stands at one retained row if there are
+/* Retained rows never expire. The walk skips to the name's undo versions, or stops at one retained row if there are
  * none, so that it can count every name. */
 static int skip_retained(struct past_walk *w, struct slice *key) {
     struct row_key undo;
@@ -66,7 +67,7 @@ static int skip_retained(struct past_walk *w, struct slice *key) {
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-/* The walk stands at this row, if it is one of the arc. */
+/* Moves the walk to `key`, which a search with result `rc` found. Returns ERR_NOT_FOUND beyond the arc. */
 static int stand_at(struct past_walk *w, int rc, struct slice key) {
     rc = rc == 0 && past_key_is_retained(key) ? skip_retained(w, &key) : rc;
     if (rc != 0) {

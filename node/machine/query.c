@@ -1,3 +1,4 @@
+/* The queries: each one's codec and handler, and the table that lists them. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -23,10 +24,10 @@ struct asking {
 };
 
 struct query_row {
-    uint8_t fields;                                      /* CBOR items behind the kind; the array is exactly as long */
-    void (*put)(const struct query *q, struct buf *out); /* NULL: there are none */
+    uint8_t fields;                                      /* Number of CBOR items after the kind. */
+    void (*put)(const struct query *q, struct buf *out); /* NULL if there are none. */
     void (*get)(struct cbor_reader *r, struct query *q);
-    bool (*belongs)(const struct machine_arc *arc, const struct query *q); /* NULL: to the root */
+    bool (*belongs)(const struct machine_arc *arc, const struct query *q); /* NULL for a query of the root group. */
     int (*answer)(const struct asking *a);
 };
 
@@ -117,7 +118,7 @@ static int query_used(const struct asking *a) {
 
 /* ---- pages ---- */
 
-/* What lies behind the arc's last row is another's affair, damaged or not. */
+/* Maps a row beyond the arc to ERR_NOT_FOUND, even if it is corrupt. */
 static int of_arc(const struct machine_arc *arc, int rc, const struct slice *key) {
     bool row = rc == 0 || rc == ERR_DAMAGED;
     bool ours = row && key->size >= sizeof(uint64_t) && machine_arc_holds(arc, get_u64(key->bytes));
@@ -156,8 +157,8 @@ static int add_ref(const struct asking *a, struct page *page, struct slice key, 
     return rc;
 }
 
-/* PENDING looks at REFS_SCAN_MAX rows at most: the last of them is then given whatever it is, as the place from which
- * the reader goes on. */
+/* A page scans at most REFS_SCAN_MAX rows. The last of them is returned even if it does not match, as the place to
+ * resume. */
 static int fill_refs(const struct asking *a, struct page *page) {
     struct row_key after;
     struct slice key = {0}, value;
@@ -233,7 +234,7 @@ static int fill_root(const struct asking *a, struct page *page) {
     return rc;
 }
 
-/* Of one ticket, or of all behind the one that was named. */
+/* Returns the given ticket, or a page of the tickets after it. */
 static int fill_tickets(const struct asking *a, struct page *page) {
     struct row_key at, tag;
     struct slice key, value;
@@ -276,7 +277,7 @@ static int answer_page(const struct asking *a, fill_page *fill, uint64_t count_m
     page_init(&page, count_max, bytes_max);
     int rc = fill(a, &page);
     if (rc == 0 || rc == ERR_NOT_FOUND) {
-        /* The root may lack the settings with which its page begins, and an upload may have ended. */
+        /* The root group may have no settings yet, and an upload may have ended. */
         bool absent = a->q->kind == QUERY_ROOT ? page.count == 0 : a->q->kind == QUERY_PARTS && rc == ERR_NOT_FOUND;
         rc = page_finish(&page, absent ? ERR_NOT_FOUND : 0, a->out);
     }
@@ -284,7 +285,7 @@ static int answer_page(const struct asking *a, fill_page *fill, uint64_t count_m
     return rc;
 }
 
-/* ---- each of them ---- */
+/* ---- handlers, arc checks and codecs ---- */
 
 static int page_of_names(const struct asking *a) {
     return answer_page(a, fill_list, page_limit(a->q, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
@@ -457,7 +458,7 @@ static void get_past(struct cbor_reader *r, struct query *q) {
     fields_get_version(r, &q->version);
 }
 
-/* From the start there is no name to go on from. */
+/* With from_start, an empty name is sent. */
 static const struct name no_name;
 
 static void get_nothing(struct cbor_reader *r) {
@@ -793,7 +794,7 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_PAST_TIMES] = {FIELDS_NAME + 4, put_past, get_past, shard_belongs, page_of_past},
 };
 
-/* ---- all of them ---- */
+/* ---- public functions ---- */
 
 void query_encode(const struct query *q, struct buf *out) {
     CHECK(q->kind < QUERY_KINDS);
@@ -863,7 +864,7 @@ int machine_query(struct txn *t, const struct machine_arc *arc, const uint8_t *q
     return machine_query_at(t, arc, (struct machine_time){0}, query, size, out);
 }
 
-/* ---- what has to be waited for ---- */
+/* ---- conflicts with prepared transactions ---- */
 
 static bool claims_of_query(const struct query *q, struct claims *out) {
     struct digest id;
@@ -876,7 +877,7 @@ static bool claims_of_query(const struct query *q, struct claims *out) {
         return true;
     }
     if (q->kind != QUERY_SPACE || q->revision != 0) {
-        return false; /* what was does not change any more */
+        return false; /* Other queries, and reads of an old revision, never wait. */
     }
     space_id_of(q->space, &id);
     out->position = ring_position(&id);

@@ -1,3 +1,5 @@
+/* The commands on chunk references. A reference records that a version needs a chunk. It is pending until the version
+ * is confirmed as live, and the chunk is dropped with its last reference. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "dht/ring.h"
@@ -96,7 +98,7 @@ static int ref_confirm(struct applying *a, const struct command *c, const struct
     row_key_ref(d, &c->u.refs.version, &key);
     int rc = ref_get(a, &key, &v);
     if (rc == ERR_NOT_FOUND) {
-        return 0; /* already removed: a version may be replaced before its confirmation arrives */
+        return 0; /* Already deleted: a version may be replaced before its confirmation arrives. */
     }
     if (rc != 0 || !v.pending) {
         return rc;
@@ -138,7 +140,7 @@ static int refs_class(struct applying *a, const struct command *c, struct comman
     return rc;
 }
 
-/* ---- as they travel, and where they belong ---- */
+/* ---- encodings and command rows ---- */
 
 static void put_refs(const struct command *c, struct buf *out) {
     fields_put_version(out, &c->u.refs.version);

@@ -1,3 +1,4 @@
+/* Reads, adds and removes retained versions and delete markers, and maintains their index; see retained_internal.h. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -114,7 +115,7 @@ static void marker_id(const struct applying *a, const struct name *n, struct ver
 }
 
 int retained_add_marker(struct applying *a, const struct name *n, struct shard_bucket *s, struct version *ret_version) {
-    static const uint8_t empty[] = {0xf5, 0x40}; /* inline, and no bytes */
+    static const uint8_t empty[] = {0xf5, 0x40}; /* Encoded content: inline, with no bytes. */
     bool enabled = s->value.record.versioning == VERSIONING_ENABLED;
     struct name_head head = {.key = n->key,
                              .key_size = n->key_size,

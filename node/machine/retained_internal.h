@@ -9,7 +9,7 @@
 /* A description of a retained row that stays valid across writes. */
 struct retained {
     bool exists;
-    bool corrupt; /* and no other replica has it, so only its key and version are known */
+    bool corrupt; /* It is corrupt and no other replica has it, so only its key and version are known. */
     struct row_key key;
     struct version version;
     uint64_t size, modified_ms;

@@ -1,9 +1,10 @@
+/* The root group's settings and member rows, and the command that founds a swarm. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/command_row_internal.h"
 #include "node/wire/peer.h"
 
-#define FOUNDER 1 /* numbers of members begin here */
+#define FOUNDER 1 /* The first member number. */
 
 int machine_root_get(struct applying *a, struct root_value *out) {
     struct row_key key;
@@ -121,7 +122,7 @@ static int root_init(struct applying *a, const struct command *c, struct command
     return rc;
 }
 
-/* ---- as they travel, and where they belong ---- */
+/* ---- encoding and command row ---- */
 
 static void put_init(const struct command *c, struct buf *out) {
     fields_put_settings(out, &c->u.init.settings);

@@ -8,13 +8,13 @@
 #include "node/machine/root_clients_internal.h"
 
 #define RECORDS_MAX 10000
-#define SUFFIX_SIZE 7 /* bytes of the key that make a name unique */
+#define SUFFIX_SIZE 7 /* Bytes of the key that make a name unique. */
 
 _Static_assert(ACCESS_NAME_MAX + 1 + HEX_SIZE(SUFFIX_SIZE) <= ACCESS_NAME_SIZE, "a name has space for its suffix");
 
 /* ---- login ------------------------------------------------------------------------------------------------------ */
 
-/* A ticket with several uses, or two machines with one host name, ask for the same name twice. */
+/* Appends a suffix if the name is taken, as happens with a multi-use ticket or two machines with one host name. */
 static int choose_name(struct applying *a, const char *requested, struct access_record *record, int *ret_status) {
     char wanted[ACCESS_NAME_SIZE], suffix[HEX_SIZE(SUFFIX_SIZE)];
     bool taken = true;

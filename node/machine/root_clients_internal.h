@@ -7,19 +7,19 @@
 
 /* One pass over all records. There are few and they rarely change, so they have no index. */
 struct record_search {
-    const char *name;   /* NULL: search by key */
-    const uint8_t *key; /* NULL: search by name */
-    bool clears;        /* delete every record */
+    const char *name;   /* NULL searches by key. */
+    const uint8_t *key; /* NULL searches by name. */
+    bool clears;        /* Delete every record. */
     bool found;
     struct access_record record;
-    size_t count; /* of the records that remain */
+    size_t count; /* Number of records that remain. */
 };
 
 /* Also deletes expired records, and corrupt ones of which no other replica has a copy. */
 int machine_client_search(struct applying *a, struct record_search *s);
 void machine_client_key(const uint8_t key[ACCESS_KEY_SIZE], struct row_key *out);
 int machine_note_revocation(struct applying *a);
-/* Decodes a ROOT_ACCESS row. Returns ERR_PROTOCOL if it is malformed or lies under another client's key. */
+/* Decodes a ROOT_ACCESS row. Returns ERR_PROTOCOL if it is malformed or stored under another client's key. */
 int access_row_decode(struct slice key, struct slice value, struct access_record *out);
 int machine_client_name_taken(struct applying *a, const char *name, bool *ret_taken);
 int machine_clients_clear(struct applying *a);

@@ -1,3 +1,4 @@
+/* The commands with which a node joins the swarm and updates its own member row. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -5,11 +6,11 @@
 #include "node/machine/command_row_internal.h"
 #include "node/wire/peer.h"
 
-/* What the table knows of a joiner. */
+/* The result of searching the member table for a joining node. */
 struct known {
     const struct member *joiner;
-    bool found; /* a member with the same id or the same key */
-    bool same;  /* it has both */
+    bool found; /* A member has the same id or the same key. */
+    bool same;  /* It has both. */
     struct member row;
 };
 
@@ -63,8 +64,8 @@ static int admit(struct applying *a, const struct command *c, struct root_value 
     return rc;
 }
 
-/* The proof comes first, so that a stranger learns nothing about tickets or members. A joiner that is known and proves
- * its ticket has lost the answer of its first try, which used the ticket: it gets that answer again. */
+/* The proof is checked first, so an unauthenticated node learns nothing about tickets or members. A known node with a
+ * valid proof is retrying after a lost response. It gets the same result, without another use of the ticket. */
 static int join_decide(struct applying *a, const struct command *c, struct root_value *root, struct command_result *r) {
     struct ticket_value ticket;
     struct known known = {.joiner = &c->u.join.row};
@@ -103,7 +104,7 @@ static int member_join(struct applying *a, const struct command *c, struct comma
     CHECK(c->kind == COMMAND_MEMBER_JOIN);
     int rc = machine_root_get(a, &root);
     if (rc == ERR_NOT_FOUND) {
-        r->status = ERR_AUTH; /* no swarm, no tickets */
+        r->status = ERR_AUTH; /* Without a swarm there are no tickets. */
         return 0;
     }
     if (rc != 0) {
@@ -113,8 +114,8 @@ static int member_join(struct applying *a, const struct command *c, struct comma
     return join_decide(a, c, &root, r);
 }
 
-/* Of its state a member only says that it came up. It may not have heard yet that it drains, so anything else it says
- * of its state is no wish to change it. */
+/* A member can change its own state only by coming up. Any other state that it reports is ignored, because it may not
+ * know yet that it is draining. */
 static enum member_state set_state(enum member_state now, enum member_state said) {
     bool away = now == MEMBER_JOINING || now == MEMBER_OUT;
     return away && said == MEMBER_UP ? MEMBER_UP : now;
@@ -169,11 +170,11 @@ static int member_set(struct applying *a, const struct command *c, struct comman
     return set_known(a, c, &root, r);
 }
 
-/* ---- as they travel, and where they belong ---- */
+/* ---- encodings and command rows ---- */
 
 static void put_join(const struct command *c, struct buf *out) {
     struct member row = c->u.join.row;
-    row.node = 0; /* what the machine decides is not carried */
+    row.node = 0; /* Clear the fields that the state machine assigns. */
     row.state = MEMBER_JOINING;
     row.changed = 0;
     row.away_for_ms = row.away_until_ms = 0;

@@ -20,7 +20,7 @@ static int root_replicas(struct applying *a, const struct command *c, struct com
     }
     r->node = row.node;
     if (row.state == MEMBER_GONE) {
-        r->status = ERR_REFUSED; /* the row of a gone member is final */
+        r->status = ERR_REFUSED; /* The row of a gone member is final. */
     } else {
         row.replicas = (struct replica_setting){.count = c->u.replicas.count, .epoch = root.epoch + 1};
         rc = machine_member_put(a, &root, &row);

@@ -1,5 +1,5 @@
-/* A swarm that has lost a majority goes on from one member's disk. It is another swarm from then on, so that nobody who
- * comes back can speak in it, vote in it, or tell of another member table. */
+/* The command with which one member continues after its swarm has lost a majority. The swarm gets a new id, so old
+ * members that return cannot connect, vote, or spread another member table. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -8,8 +8,8 @@
 #include "node/machine/root_clients_internal.h"
 #include "node/wire/peer.h"
 
-/* The row at the key, which a walk has come to. It counts as changed also when the member was gone before: the copy of
- * the table that this node has on its disk begins anew. One that is damaged goes: nobody else has it. */
+/* Marks the member at `at` as gone. The row gets a new epoch even if it was gone before, because this node's stored
+ * copy of the table starts afresh. A corrupt row, passed without a value, is deleted, since no other copy exists. */
 static int dismiss(struct applying *a, struct root_value *root, const struct row_key *at, struct slice value,
                    uint32_t except) {
     struct member row;
@@ -40,10 +40,11 @@ static int dismiss_others(struct applying *a, struct root_value *root, uint32_t 
         rc = dismiss(a, root, &at, rc == 0 ? value : (struct slice){0}, except);
         rc = rc == 0 ? txn_next(a->t, TABLE_ROOT, row_key_slice(&at), &key, &value) : rc;
     }
-    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc; /* of what lies behind the members */
+    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc; /* Here, a corrupt row is beyond the members. */
 }
 
-/* Where nothing is left of the table, it begins anew. A repeat, after a start that was interrupted, finds it done. */
+/* Starts a new table if the old one is lost. A repeat after an interrupted startup finds the new swarm id, and does
+ * nothing. */
 static int root_rescue(struct applying *a, const struct command *c, struct command_result *r) {
     struct root_value root = {.next_node = 1};
     struct member self = c->u.rescue.self;
@@ -67,13 +68,13 @@ static int root_rescue(struct applying *a, const struct command *c, struct comma
     self.state = MEMBER_UP;
     rc = dismiss_others(a, &root, self.node);
     rc = rc == 0 ? machine_tickets_clear(a) : rc;
-    rc = rc == 0 ? machine_clients_clear(a) : rc; /* this copy may have missed a revocation */
+    rc = rc == 0 ? machine_clients_clear(a) : rc; /* This replica may have missed a revocation. */
     rc = rc == 0 ? machine_member_put(a, &root, &self) : rc;
     r->epoch = root.epoch;
     return rc;
 }
 
-/* ---- as it lies in the log ---- */
+/* ---- encoding and command row ---- */
 
 static void put_rescue(const struct command *c, struct buf *out) {
     fields_put_settings(out, &c->u.rescue.settings);
@@ -90,7 +91,7 @@ static void get_rescue(struct cbor_reader *r, struct chunk_ref *space, struct co
     fields_get_member(r, &out->u.rescue.self);
 }
 
-/* The version that the rescued directory requires. It is the only member, so that version is the swarm's. */
+/* The protocol version that the rescued directory requires. As the only member, it determines the swarm's version. */
 static bool has_protocol(const struct command *c) {
     return c->u.rescue.settings.protocol != 0;
 }

@@ -1,5 +1,4 @@
-/* What the table says of a member, beside what that says itself: its name, its zone, what it is allowed, and that it is
- * in maintenance. */
+/* The settings that operators control for each member: its name, zone, space allowance and maintenance period. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -29,8 +28,8 @@ int machine_name_taken(struct applying *a, const char *name, uint32_t except, bo
     return rc;
 }
 
-/* Several nodes may run on one host, and hosts be called alike: then the number tells them apart. Should somebody have
- * taken that for a name, too, the number alone must do. */
+/* Makes a member's first name unique. Nodes may share a host name, so the member's number is appended if needed. If
+ * that is too long or also taken, the member has no name, only its number. */
 static int name_first(struct applying *a, struct member *row) {
     char numbered[2 * MEMBER_NAME_SIZE];
     bool taken = false;
@@ -50,7 +49,7 @@ static int name_first(struct applying *a, struct member *row) {
     return rc;
 }
 
-/* Never so little that the node could not work, and not start to hear of more. */
+/* Sets the allowance, but never so low that the node could not start and learn of a higher one. */
 static void allow(uint64_t allowed, struct member *row) {
     row->allowed = allowed > 0 && allowed < MEMBER_ALLOWED_MIN ? MEMBER_ALLOWED_MIN : allowed;
     row->capacity = row->allowed > 0 && row->capacity > row->allowed ? row->allowed : row->capacity;
@@ -72,7 +71,8 @@ int machine_settings_keep(struct applying *a, const struct member *now, struct m
 
 static void change(const struct member_settings *s, uint64_t stamp_ms, struct member *row) {
     if ((s->which & SETTING_NAME) && row->name[0] == '\0' && row->allowed == 0) {
-        allow(row->capacity, row); /* it cannot say any more what it was started with: it offers no more than so far */
+        /* Once named, the member can no longer report its startup allowance, so keep its current capacity. */
+        allow(row->capacity, row);
     }
     if (s->which & SETTING_NAME) {
         memcpy(row->name, s->name, sizeof(row->name));
@@ -89,7 +89,7 @@ static void change(const struct member_settings *s, uint64_t stamp_ms, struct me
     }
 }
 
-/* Only who is up is missed. */
+/* Returns the command's status. Only a member that is up can enter maintenance. */
 static int judge(const struct member *now, const struct command *c, bool taken) {
     const struct member_settings *s = &c->u.settings.change;
     bool leaves = (s->which & SETTING_AWAY) && s->away_for_ms > 0;
@@ -141,7 +141,7 @@ static int member_settings(struct applying *a, const struct command *c, struct c
     return rc;
 }
 
-/* ---- as they travel, and where they belong ---- */
+/* ---- encoding and command row ---- */
 
 static void put_settings(const struct command *c, struct buf *out) {
     cbor_put_uint(out, c->u.settings.node);

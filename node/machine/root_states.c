@@ -1,16 +1,16 @@
-/* The steps of members through their states, decided where they are serialised: two drains that would be refused
- * together are not both accepted because each was fine alone. */
+/* The commands that change a member's state. They are validated here, in log order, so two drains that are each safe
+ * alone cannot both succeed if they are unsafe together. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/command_row_internal.h"
 #include "node/wire/peer.h"
 
-/* The swarm without one of its members. */
+/* Counts of the members other than `except`. */
 struct others {
     uint32_t except;
     uint32_t up;
-    uint32_t in;  /* up or draining */
-    uint32_t out; /* for a while */
+    uint32_t in;  /* Up or draining. */
+    uint32_t out; /* Marked out. */
 };
 
 static bool count_other(void *ctx, const struct member *row) {
@@ -23,8 +23,8 @@ static bool count_other(void *ctx, const struct member *row) {
     return true;
 }
 
-/* Whoever leaves, for good or for a while, leaves somebody who is up; and no majority is ever given up on its silence
- * alone: it may be us who are cut off from the users. */
+/* A member may leave only if another one stays up. A majority must also remain after marking a member out: if most
+ * members seem unreachable, the fault may be on this side of a network partition. */
 static int step_decide(const struct member *now, const struct command *c, const struct others *others) {
     enum member_state to = c->u.state.to;
     if (now->changed != c->u.state.seen) {
@@ -56,12 +56,12 @@ static int step(struct applying *a, const struct command *c, struct root_value *
     }
     r->node = row.node;
     if (row.state == c->u.state.to) {
-        return 0; /* a repeat, or somebody else was faster */
+        return 0; /* A retry, or another node made the same change first. */
     }
     r->status = step_decide(&row, c, &others);
     if (r->status == 0) {
         row.state = c->u.state.to;
-        row.away_for_ms = row.away_until_ms = 0; /* only who is up is in maintenance */
+        row.away_for_ms = row.away_until_ms = 0; /* Only a member that is up can be in maintenance. */
         rc = machine_member_put(a, root, &row);
         r->epoch = root->epoch;
         if (rc == 0 && row.state == MEMBER_GONE && c->u.state.revokes) {
@@ -71,8 +71,8 @@ static int step(struct applying *a, const struct command *c, struct root_value *
     return rc;
 }
 
-/* Whoever was admitted and has not come up in time never will, or can ask for another ticket. It has never served
- * anything, so nobody depends on it. */
+/* Removes a member that did not come up in time; it can join again with a new ticket. It has never served data, so
+ * nothing depends on it. */
 static int join_expire(struct applying *a, const struct command *c, struct command_result *r) {
     struct root_value root;
     struct member row;
@@ -82,7 +82,7 @@ static int join_expire(struct applying *a, const struct command *c, struct comma
     rc = rc == 0 ? machine_member_get(a, c->u.expire.node, &row) : rc;
     rc = rc == 0 ? machine_joined_get(a, c->u.expire.node, &joined_ms) : rc;
     if (rc == ERR_NOT_FOUND) {
-        r->status = ERR_NOT_FOUND; /* no such member, or it does not join any more */
+        r->status = ERR_NOT_FOUND; /* The member is unknown, or no longer joining. */
         return 0;
     }
     if (rc != 0) {
@@ -115,7 +115,7 @@ static int member_state(struct applying *a, const struct command *c, struct comm
     return step(a, c, &root, r);
 }
 
-/* ---- as they travel, and where they belong ---- */
+/* ---- encodings and command rows ---- */
 
 static void put_state(const struct command *c, struct buf *out) {
     CHECK(c->u.state.to <= MEMBER_GONE);

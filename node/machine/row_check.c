@@ -1,3 +1,5 @@
+/* Validates the rows of a snapshot from a peer. Each must decode, and be stored under the key that its content
+ * implies. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -16,7 +18,7 @@
 #define SEQ_SIZE 8
 #define NODE_SIZE 4
 
-/* The bucket that a key names behind its position. */
+/* Reads the bucket that follows the position in a row key. */
 static int bucket_of(struct slice key, struct name *out) {
     size_t size = key.size > POSITION_SIZE ? key.bytes[POSITION_SIZE] : 0;
     if (size > NAME_BUCKET_MAX || key.size < POSITION_SIZE + 1 + size) {
@@ -25,7 +27,7 @@ static int bucket_of(struct slice key, struct name *out) {
     return name_set_bucket(out, (const char *)key.bytes + POSITION_SIZE + 1, size) != 0 ? ERR_PROTOCOL : 0;
 }
 
-/* Of NAMES, or of PAST. */
+/* Checks a row of NAMES or PAST. */
 static int check_name(enum txn_table table, struct slice key, struct slice value, struct chunk_ref *space) {
     struct name_row row;
     struct name name = {0};
@@ -87,7 +89,7 @@ static int check_version(struct slice key, struct slice value) {
     return is_pin || key.size == POSITION_SIZE + VERSION_SIZE ? version_value_decode(value, &version) : ERR_PROTOCOL;
 }
 
-/* A client's row, or one of its answers: told apart by the length of the key behind `head`. */
+/* Checks a client's row or one of its results. The key's length after `head` distinguishes them. */
 static int check_client(struct slice key, size_t head, struct slice value) {
     struct client_value client;
     struct command_result answer;

@@ -1,8 +1,9 @@
+/* Checks the digest in a file's row; see row_digest.h. */
 #include "node/machine/row_digest.h"
 
 #include "node/machine/chunk_list.h"
 
-/* A file that has lists below its row has nothing else there but what was left over. */
+/* If a row has list chunks, they come first; only leftover data chunks follow them. */
 static bool has_lists(const struct name_row *row) {
     return chunk_ref_is_list(&row->chunks[0]);
 }

@@ -4,10 +4,11 @@
 
 #include "node/machine/command.h"
 
-/* Is the row's digest that of a composed file? */
+/* Returns whether the row's digest is that of a composed file. */
 bool name_row_composed(const struct name_row *row);
-/* Is the row's digest that of its bytes, or of its list of chunks? Of lists of lists only who reads them can tell: what
- * is no longer the row of a composed file passes for that of another, whose content differs from its digest. */
+/* Returns whether the row's digest matches its inline bytes or its chunk list. A row with list chunks always passes,
+ * because only a reader of those lists can check it. If such a row of a composed file is corrupt, it appears as an
+ * ordinary file whose content does not match its digest. */
 bool name_row_intact(const struct name_row *row);
 
 #endif

@@ -1,3 +1,4 @@
+/* Builds the keys of the state machine's rows; see rows_internal.h. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -122,7 +123,7 @@ void row_key_part(const struct name *upload, uint32_t part, struct row_key *out)
     add_bytes(out, number, sizeof(number));
 }
 
-/* No name has a zero byte, so no key of a name is the beginning of another one's. */
+/* No name contains a zero byte, so the terminator keeps one name's prefix from matching another name's rows. */
 void row_key_past_in(struct slice key, struct row_key *out) {
     CHECK(key.size > 0 && key.size <= NAME_KEY_MAX);
     bool whole = key.size < NAME_PAST_KEY;

@@ -1,3 +1,4 @@
+/* Encodes and decodes the values of the state machine's rows; see rows_internal.h. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -5,12 +6,12 @@
 #include "node/machine/rows_internal.h"
 #include "node/wire/peer.h"
 
-#define NAME_ROW_FIELDS (5 + FIELDS_CONTENT) /* and optionally the attributes, or those and the system part */
+#define NAME_ROW_FIELDS (5 + FIELDS_CONTENT) /* Optionally followed by the attributes, and then the system part. */
 #define REF_FIELDS (3 + FIELDS_NAME)
 #define OUTBOX_FIELDS (FIELDS_NAME + 1)
 #define CLIENT_FIELDS 2
 #define BUCKET_FIELDS 6
-#define BUCKET_RECORD_FIELDS 9 /* later fields are omitted while they are blank */
+#define BUCKET_RECORD_FIELDS 9 /* Later fields are omitted while they are blank. */
 #define BUCKET_STORAGE_FIELDS 10
 #define ROOT_FIELDS (FIELDS_SETTINGS + 2)
 #define TICKET_FIELDS 6
@@ -200,7 +201,7 @@ int stamp_value_decode(struct slice value, uint64_t *ret_stamp_ms) {
     return rc;
 }
 
-/* The stamp alone, or in an array. */
+/* An aborted version is a bare stamp, and a kept one is a stamp in an array. */
 void version_value_encode(const struct version_value *v, struct buf *out) {
     if (v->kept) {
         cbor_put_array(out, 1);

@@ -1,12 +1,11 @@
-/* How the machine's rows look on disk: their keys and their values. Everything is written by the deterministic encoders
- * only, so equal states are equal bytes. Private to this folder. */
+/* The keys and values of the state machine's rows. All encoders are deterministic, so equal states have equal bytes. */
 #ifndef SHOAL_MACHINE_ROWS_H
 #define SHOAL_MACHINE_ROWS_H
 
 #include "node/machine/fields_internal.h"
 #include "node/machine/machine.h"
 
-/* The largest value: the answer to a transaction, which is kept for a client that may ask again. */
+/* The largest value is a transaction's result, which is stored for retries. */
 #define MACHINE_ROW_MAX (320 * 1024)
 
 struct row_key {
@@ -20,53 +19,56 @@ void row_key_set(struct row_key *k, struct slice bytes);
 bool slice_equal(struct slice a, struct slice b);
 bool slice_starts(struct slice s, struct slice prefix);
 bool slice_ends(struct slice s, struct slice end);
-int slice_compare(struct slice a, struct slice b); /* the order of keys */
+int slice_compare(struct slice a, struct slice b); /* Compares in key order. */
 
 bool machine_arc_holds(const struct machine_arc *arc, uint64_t position);
 
-/* NAMES. bucket: what every key of one shard begins with. */
+/* NAMES. row_key_bucket gives the common prefix of all keys of a bucket partition. */
 void row_key_bucket(const char *bucket, size_t bucket_size, unsigned shard, struct row_key *out);
 void row_key_name(const struct name *n, struct row_key *out);
-void row_key_name_in(struct slice key, struct row_key *out); /* behind the key of a shard */
-/* The rows of uploads follow the files of their position: the region is added to the length of the bucket.
- *   record       as in PAST up to the zero, then the id
- *   part, state  after the bucket: the digest of the key, the id, the part number */
+void row_key_name_in(struct slice key, struct row_key *out); /* Appends `key` to a partition's prefix. */
+/* The rows of uploads follow the files at their position, because the region is added to the bucket's length byte.
+ *   record       as in PAST up to the zero, then the upload id
+ *   part, state  after the bucket: the digest of the key, the upload id, the part number */
 enum { REGION_FILES = 0, REGION_UPLOADS = 0x40, REGION_PARTS = 0x80 };
 #define PART_NUMBER_SIZE 4
 uint8_t row_key_region(struct slice key);
 void row_key_uploads(const char *bucket, size_t bucket_size, unsigned shard, struct row_key *out);
 void row_key_upload_in(struct slice key, const uint8_t id[UPLOAD_ID_SIZE], struct row_key *out);
 void row_key_part(const struct name *upload, uint32_t part, struct row_key *out);
-/* PAST: of one version, or where all of a name begin. The last that ended comes first: `ended` is counted down. Of
- * keys from NAME_PAST_KEY bytes on, so many of them and their digest. */
+/* PAST. A key ends with a tail: the end time and the version. The time is inverted, so the newest version sorts first.
+ * A file's key of NAME_PAST_KEY bytes or more is cut there, and followed by its digest. */
 #define PAST_TAIL (8 + VERSION_SIZE)
-#define PAST_ENDED_MAX (UINT64_MAX / 2) /* no clock comes that far */
+#define PAST_ENDED_MAX (UINT64_MAX / 2) /* Beyond the reach of any clock. */
 void row_key_past_name(const struct name *n, struct row_key *out);
-void row_key_behind_past(const struct name *n, struct row_key *out); /* and before the next name's */
-void row_key_past_in(struct slice key, struct row_key *out); /* behind the key of a shard, which may be another one's */
+/* Sorts between this name's rows and the next name's. */
+void row_key_behind_past(const struct name *n, struct row_key *out);
+/* Appends `key` and a zero to a partition's prefix; the key need not belong to that partition. */
+void row_key_past_in(struct slice key, struct row_key *out);
 void row_key_past(const struct name *n, uint64_t ended, const struct version *v, struct row_key *out);
-uint64_t past_key_ended(struct slice key); /* of more than PAST_TAIL bytes; without PAST_RETAINED */
-/* Versioning adds this to `ended`, so a name's retained versions come before those that it keeps for undo. */
+uint64_t past_key_ended(struct slice key); /* The key must exceed PAST_TAIL bytes. Strips PAST_RETAINED. */
+/* Versioning adds this to `ended`, so a name's retained versions sort before its undo versions. */
 #define PAST_RETAINED (UINT64_C(1) << 63)
 bool past_key_is_retained(struct slice key);
-void row_key_undo(const struct name *n, struct row_key *out); /* where the undo versions of a name begin */
-/* The index of retained versions. It lies in ABORTED, after the other rows of its position. */
+void row_key_undo(const struct name *n, struct row_key *out); /* The start of a name's undo versions. */
+/* The index of retained versions. It is stored in ABORTED, after the other rows of its position. */
 #define RETAINED_KEY_SIZE (8 + VERSION_SIZE + DIGEST_SIZE)
 void row_key_retained(const struct name *n, const struct version *v, struct row_key *out);
-/* REFS: of one version, or where every version of the digest begins. */
+/* REFS: the common prefix of a chunk's references, and the key of one reference. */
 void row_key_digest(const struct digest *d, struct row_key *out);
 void row_key_ref(const struct digest *d, const struct version *v, struct row_key *out);
-/* OUTBOX and ABORTED. A pin in ABORTED has its reader after this. */
+/* OUTBOX and ABORTED. A pin in ABORTED appends its reader to this key. */
 #define PIN_READER_SIZE 8
 void row_key_version(uint64_t position, const struct version *v, struct row_key *out);
 
-/* Exactly-once rows. The root group keeps its own in ROOT: in CLIENTS they would lie among those of the first arc. */
+/* Exactly-once rows. The root group keeps its own in ROOT, because in CLIENTS they would collide with the first
+ * arc's. */
 enum txn_table row_client_table(const struct machine_arc *arc);
-void row_key_clients(const struct machine_arc *arc, struct row_key *out); /* where all of them begin */
+void row_key_clients(const struct machine_arc *arc, struct row_key *out); /* The common prefix of all clients. */
 void row_key_client(const struct machine_arc *arc, uint64_t client, struct row_key *out);
 void row_key_answer(const struct machine_arc *arc, uint64_t client, uint64_t seq, struct row_key *out);
 
-/* ROOT: the first byte says what a row is. */
+/* ROOT: the first byte of a key gives the row's kind. */
 enum root_tag {
     ROOT_CLIENT = 'c',
     ROOT_MEMBER = 'm',
@@ -78,19 +80,19 @@ enum root_tag {
 };
 void row_key_root(enum root_tag tag, const void *id, size_t id_size, struct row_key *out);
 
-/* ---- values. Decoders take what is on disk or came from a peer: 0 or ERR_PROTOCOL ---- */
+/* ---- values: decoders accept untrusted bytes from the disk or a peer, and return 0 or ERR_PROTOCOL ---- */
 
-/* A name_row without its content, which is the encoded tail: two items. */
+/* A name_row whose content, the last two items, is left encoded. */
 struct name_head {
-    const char *key; /* in the input */
+    const char *key; /* Points into the input. */
     size_t key_size;
     struct version version;
     uint64_t size, modified_ms;
     struct digest digest;
     struct attributes attributes;
     bool is_inline;
-    struct slice chunks;  /* not inline: the encoded list */
-    struct slice content; /* both items */
+    struct slice chunks;  /* If not inline: the encoded chunk list. */
+    struct slice content; /* Both content items. */
 };
 int name_head_decode(struct slice value, struct name_head *out);
 /* Encodes the whole row again, after a change of the head. */
@@ -101,24 +103,25 @@ struct ref_value {
     bool pending;
     uint64_t stamp_ms;
     struct name name;
-    uint64_t coded_index; /* of the entry since which it needs no whole copies; 0: it needs them */
+    uint64_t coded_index; /* Index of the entry since which it needs no whole copies; 0 if it needs them. */
 };
 void ref_value_encode(const struct ref_value *v, struct buf *out);
 int ref_value_decode(struct slice value, struct ref_value *out);
 
-/* [bucket, key, chunks]; the list as it lay in the name's row. */
+/* Encodes [bucket, key, chunks]. `chunks` is the encoded list from the file's row. */
 void outbox_value_encode(const struct name *n, struct slice chunks, struct buf *out);
-/* Over a cursor, whose error says whether the outputs are of use; and over a whole value. */
+/* The first reads from a cursor, and its outputs are valid only if the cursor has no error. The second decodes a whole
+ * value. */
 void outbox_value_read(struct cbor_reader *r, struct chunk_ref *space, struct name *ret_name, uint32_t *ret_count);
 int outbox_value_decode(struct slice value, struct chunk_ref *space, struct name *ret_name, uint32_t *ret_count);
 
 void stamp_value_encode(uint64_t stamp_ms, struct buf *out);
 int stamp_value_decode(struct slice value, uint64_t *ret_stamp_ms);
 
-/* ABORTED: a version that is under no name. */
+/* ABORTED: a version that is not stored under its name. */
 struct version_value {
-    bool kept;         /* it may yet be, */
-    uint64_t stamp_ms; /* until then; else: since then it never can */
+    bool kept;         /* It is still being written. Otherwise it is aborted, and can never be stored. */
+    uint64_t stamp_ms; /* If kept, the writer's deadline; otherwise the time of the abort. */
 };
 void version_value_encode(const struct version_value *v, struct buf *out);
 int version_value_decode(struct slice value, struct version_value *out);
@@ -160,7 +163,8 @@ void ticket_value_encode(const struct ticket_value *v, struct buf *out);
 void ticket_value_read(struct cbor_reader *r, struct ticket_value *out);
 int ticket_value_decode(struct slice value, struct ticket_value *out);
 
-/* Is this a row that a machine of this arc could have written? 0 or ERR_PROTOCOL. space: COMMAND_CHUNKS_MAX. */
+/* Checks that the state machine of this arc could have written the row. Returns 0 or ERR_PROTOCOL. `space` holds
+ * COMMAND_CHUNKS_MAX entries. */
 int machine_row_check(const struct machine_arc *arc, enum txn_table table, struct slice key, struct slice value,
                       struct chunk_ref *space);
 /* The tables of an arc (or of the root) in the order of snapshots and digests. */

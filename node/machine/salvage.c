@@ -1,3 +1,4 @@
+/* Reads and repairs the state of a stopped node; see salvage.h. */
 #include "node/machine/salvage.h"
 
 #include <string.h>
@@ -29,7 +30,7 @@ static int next_row(struct txn *t, enum txn_table table, struct salvage_cursor *
 }
 
 static bool decode_file(const struct salvage_cursor *c, struct slice value, struct salvage_file *out) {
-    const size_t bucket_at = sizeof(uint64_t) + 1; /* after the position and the bucket's length */
+    const size_t bucket_at = sizeof(uint64_t) + 1; /* After the position and the bucket's length. */
     struct name_row row;
     out->name = (struct name){0};
     if (c->key_size <= bucket_at || c->key_size <= bucket_at + c->key[bucket_at - 1] ||

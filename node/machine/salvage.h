@@ -1,4 +1,4 @@
-/* Direct access to the state of a node that does not run, for `shoal rescue`. None of this goes through a log. */
+/* Direct access to the state of a stopped node, for `shoal rescue`. None of these changes goes through a log. */
 #ifndef SHOAL_MACHINE_SALVAGE_H
 #define SHOAL_MACHINE_SALVAGE_H
 
@@ -6,7 +6,7 @@
 
 /* A position among the rows of all arcs. All zeros is the beginning. */
 struct salvage_cursor {
-    bool in_past; /* of files: in the old versions, which follow the current ones */
+    bool in_past; /* For files: the cursor is in the old versions, which follow the current ones. */
     uint8_t key[TXN_KEY_MAX];
     size_t key_size;
 };
@@ -15,7 +15,7 @@ struct salvage_file {
     struct name name;
     struct version version;
     bool is_current;
-    uint32_t chunk_count; /* 0: its content is in the row */
+    uint32_t chunk_count; /* 0 if the content is inline. */
     struct chunk_ref chunks[COMMAND_CHUNKS_MAX];
 };
 

@@ -1,3 +1,4 @@
+/* Operations on all rows of an arc: export, digest, wipe, and the staging and installation of a snapshot. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -6,8 +7,8 @@
 #include "node/machine/rows_internal.h"
 
 #define PIECE_ROW_FIELDS 3 /* table, key, value */
-#define PIECE_ROW_HEADS 16 /* bytes of the heads of one row, at most */
-#define DELETE_BATCH 4096  /* rows deleted by one call */
+#define PIECE_ROW_HEADS 16 /* Upper bound on the CBOR overhead of one row. */
+#define DELETE_BATCH 4096  /* Rows deleted by one call. */
 #define STAGE_HEAD_SIZE 5  /* group, table */
 #define STAGE_GROUP_SIZE 4
 
@@ -38,7 +39,7 @@ static bool in_range(const struct machine_arc *arc, struct slice key) {
     return arc->root || (key.size >= sizeof(uint64_t) && machine_arc_holds(arc, get_u64(key.bytes)));
 }
 
-/* The row after the cursor in its table; ERR_NOT_FOUND behind the last one of the arc. */
+/* Reads the row after the cursor in its table. Returns ERR_NOT_FOUND after the arc's last row. */
 static int cursor_peek(struct txn *t, const struct machine_arc *arc, const struct machine_cursor *c, struct slice *key,
                        struct slice *value) {
     struct row_key first, last;
@@ -49,12 +50,12 @@ static int cursor_peek(struct txn *t, const struct machine_arc *arc, const struc
         machine_range(arc, &first, &last);
         rc = txn_seek(t, c->table, row_key_slice(&first), key, value);
     }
-    bool row = rc == 0 || rc == ERR_DAMAGED; /* a damaged one of the next arc is the next arc's affair */
+    bool row = rc == 0 || rc == ERR_DAMAGED; /* A corrupt row of the next arc is ignored too. */
     return row && !in_range(arc, *key) ? ERR_NOT_FOUND : rc;
 }
 
-/* The next row of the arc over all its tables; c->done and ERR_NOT_FOUND behind the last. The cursor is moved past the
- * row by cursor_take. */
+/* Reads the arc's next row in any table; cursor_take then moves past it. After the last row, sets c->done and returns
+ * ERR_NOT_FOUND. */
 static int cursor_next(struct txn *t, const struct machine_arc *arc, struct machine_cursor *c, struct slice *key,
                        struct slice *value) {
     if (!c->started) {
@@ -79,7 +80,7 @@ static void cursor_take(struct machine_cursor *c, struct slice key) {
     c->key_size = key.size;
 }
 
-/* ---- out ---- */
+/* ---- export and digest ---- */
 
 int machine_export(struct txn *t, const struct machine_arc *arc, struct machine_cursor *c, size_t max_bytes,
                    struct buf *out) {
@@ -156,7 +157,7 @@ int machine_digest(struct txn *t, const struct machine_arc *arc, struct digest *
     return rc;
 }
 
-/* ---- away ---- */
+/* ---- wiping ---- */
 
 static int delete_range(struct txn *t, enum txn_table table, const struct row_key *first, const struct row_key *last) {
     size_t deleted = DELETE_BATCH;
@@ -180,7 +181,7 @@ int machine_wipe(struct txn *t, const struct machine_arc *arc) {
     return rc;
 }
 
-/* ---- in ---- */
+/* ---- staging and installing ---- */
 
 static void stage_group(uint32_t group, struct row_key *out) {
     put_u32(out->bytes, group);
@@ -233,7 +234,7 @@ int machine_stage(struct txn *t, uint32_t group, const struct machine_arc *arc, 
     return rc;
 }
 
-/* Rows lie in pages that the next write may move: each is copied before it is put where it belongs. */
+/* Copies the value first, because a write may move the page that holds it. */
 static int install_row(struct txn *t, const struct row_key *staged, struct slice value, struct buf *copy) {
     const struct slice key = {staged->bytes + STAGE_HEAD_SIZE, staged->size - STAGE_HEAD_SIZE};
     enum txn_table table = (enum txn_table)staged->bytes[STAGE_GROUP_SIZE];
@@ -245,7 +246,7 @@ static int install_row(struct txn *t, const struct row_key *staged, struct slice
     return txn_put(t, table, key, (struct slice){copy->bytes, copy->size});
 }
 
-/* Was the row staged for this arc? The stage is on disk: what it says is looked at again. */
+/* Returns whether a staged row belongs to this arc. It was checked on arrival, but has been on disk since. */
 static bool staged_for(const struct machine_arc *arc, struct slice key) {
     size_t count = 0;
     const enum txn_table *tables = machine_tables(arc, &count);

@@ -1,6 +1,7 @@
-/* A rescue goes on from one node's log, which may lack entries whose revisions somebody has heard. So each rescue
- * begins an era, which is the high part of all later revisions: tokens still rise, and every space is another
- * incarnation. A restore from a backup begins an era above that of the old swarm. */
+/* Keeps revisions rising across a rescue or a restore (I15). A rescue continues from one node's log, which may lack
+ * entries whose revisions clients have seen. Each rescue therefore starts a new era, which forms the high bits of all
+ * later revisions. Fencing tokens then still rise, and every space gets a new incarnation. A restore from a backup
+ * starts an era above that of the old swarm. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -8,7 +9,7 @@
 #include "node/machine/command_row_internal.h"
 #include "node/machine/space_internal.h"
 
-#define ERA_SHIFT 40 /* a group needs decades for so many entries */
+#define ERA_SHIFT 40 /* A group needs decades to reach 2^40 entries. */
 #define ERA_MAX (MEMBERS_MAX + 1)
 
 int space_era_decode(struct slice value, uint64_t *ret_era) {
@@ -43,7 +44,7 @@ int space_era_get(struct txn *t, const struct machine_arc *arc, uint64_t *ret_er
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-/* A head that is damaged stays as it is: nobody else has it, and its space answers nothing. */
+/* A corrupt head is left unchanged: no other copy exists, and its space stays unreadable. */
 static int reincarnate(struct applying *a, const struct digest *id) {
     struct space_head head;
     struct row_key key;
@@ -57,7 +58,7 @@ static int reincarnate(struct applying *a, const struct digest *id) {
     return applying_put_row(a, TABLE_SPACES, &key);
 }
 
-/* A repeat, after a start that was interrupted, gives new incarnations once more. */
+/* A repeat after an interrupted startup assigns new incarnations again. */
 static int space_era(struct applying *a, const struct command *c, struct command_result *r) {
     struct row_key at, last;
     struct slice row;

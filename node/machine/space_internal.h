@@ -1,12 +1,12 @@
-/* The rows of a space, in SPACES. All of them begin with its digest, and a byte that says what they are:
+/* The rows of a space, in SPACES. Each key begins with the space's digest and a tag:
  *
- *   0                                 its name and state; the first row, so that all spaces are found by their first
- *   'k', key                          what is there now
- *   'p', key, 0, revision             what was, from that revision on until it was changed again
- *   'h', revision, number             one change of a revision: which key, and where what was before it lies
+ *   0                       the head: name and state. It sorts first, which lets a listing skip from space to space.
+ *   'k', key                the key's current item
+ *   'p', key, 0, revision   an old item, valid from that revision until the key's next change
+ *   'h', revision, number   one change of that revision: the key, and the revision of the item that it replaced
  *
- * A change is forgotten together with what was there before it. So the map as of any revision from `trimmed` on can be
- * told: of each key, that row of the two kinds which began by then and had not ended. Private to this folder. */
+ * Trimming deletes a change together with the item that it replaced. The space can therefore be read as of any revision
+ * from `trimmed` on: for each key, take the current or old item that was valid at that revision. */
 #ifndef SHOAL_MACHINE_SPACE_H
 #define SHOAL_MACHINE_SPACE_H
 
@@ -19,7 +19,7 @@ enum space_tag {
     SPACE_TAG_HISTORY = 'h',
     SPACE_TAG_KEY = 'k',
     SPACE_TAG_PAST = 'p',
-    SPACE_TAG_END = UINT8_MAX /* behind all rows of a space */
+    SPACE_TAG_END = UINT8_MAX /* Sorts after all rows of a space. */
 };
 
 struct space_head {
@@ -28,24 +28,24 @@ struct space_head {
 };
 extern const struct schema space_head_schema;
 
-/* space_era.c. A rescued or restored arc has one more row in SPACES, under its first position: its era. */
-int space_era_get(struct txn *t, const struct machine_arc *arc, uint64_t *ret_era); /* 0 without that row */
+/* space_era.c. A rescued or restored arc has one more row in SPACES, under its first position, which holds its era. */
+int space_era_get(struct txn *t, const struct machine_arc *arc, uint64_t *ret_era); /* The era is 0 without that row. */
 int space_era_decode(struct slice value, uint64_t *ret_era);                        /* ERR_PROTOCOL */
-int space_revision_load(struct applying *a); /* sets a->revision, from the era and the index of the entry */
+int space_revision_load(struct applying *a); /* Sets a->revision from the era and the entry's index. */
 
 struct space_item {
     struct space_bytes value;
     uint64_t created, changed, version;
     uint64_t lease;
-    uint64_t until; /* of PAST: the revision that changed it again; else 0 */
+    uint64_t until; /* For an old item, the revision that replaced it; otherwise 0. */
 };
 extern const struct schema space_item_schema;
 
 struct space_change {
     struct space_text key;
-    uint64_t before;   /* revision of what was there; 0: nothing was */
-    uint64_t bytes;    /* that it takes to remember this */
-    uint64_t stamp_ms; /* when it was */
+    uint64_t before;   /* Revision of the replaced item; 0 if the key was absent. */
+    uint64_t bytes;    /* Bytes charged to the history for this change. */
+    uint64_t stamp_ms; /* Time of the change. */
     bool removed;
 };
 extern const struct schema space_change_schema;
@@ -54,34 +54,34 @@ void space_key_of(const struct digest *id, enum space_tag tag, struct row_key *o
 void space_key_item(const struct digest *id, struct space_text key, struct row_key *out);
 void space_key_past(const struct digest *id, struct space_text key, uint64_t revision, struct row_key *out);
 void space_key_change(const struct digest *id, uint64_t revision, uint32_t number, struct row_key *out);
-/* The key of the space that such a row is of, which lies in it. */
+/* Returns the user's key within the row key of an item. */
 struct space_text space_key_text(enum space_tag tag, struct slice row);
 
 uint64_t space_cost(struct space_text key, size_t value);
 
-/* ERR_NOT_FOUND, ERR_CORRUPT, errors of the storage; what they point to lies in the transaction. */
+/* These return ERR_NOT_FOUND, ERR_CORRUPT or a storage error. The outputs point into the transaction. */
 int space_head_get(struct txn *t, const struct digest *id, struct space_head *out);
 int space_item_get(struct txn *t, const struct row_key *key, struct space_item *out);
 
-/* A walk through the keys of a space that are there now, in their order. */
+/* Iterates over the current keys of a space that match `keys`, in order. */
 struct space_walk {
     struct txn *t;
     const struct digest *id;
     const struct space_keys *keys;
-    struct row_key at; /* the row of the last one */
+    struct row_key at; /* Row key of the last item returned. */
     bool begun;
 };
-/* ERR_NOT_FOUND behind the last. The key lies in the walk; the item may be NULL. */
+/* Returns ERR_NOT_FOUND after the last key. *ret_key points into the walk. `out` may be NULL. */
 int space_walk_next(struct space_walk *w, struct space_text *ret_key, struct space_item *out);
 
 int space_row_check(struct slice key, struct slice value);
 
-/* LEASES: digest of the space, lease ─▶ lease_value; and behind each, the keys that go with it. */
+/* LEASES maps (digest of the space, lease) to this value. The rows of the lease's attached keys follow it. */
 struct lease_value {
     uint64_t lasts_ms;
-    uint64_t doubted_ms; /* stamp since when it is; 0: it is not */
+    uint64_t doubted_ms; /* Stamp since which the lease is doubted (leases.c), or 0. */
     uint32_t keys;
-    uint32_t bytes; /* of the keys themselves */
+    uint32_t bytes; /* Total length of the attached keys. */
 };
 extern const struct schema lease_value_schema;
 
@@ -90,15 +90,16 @@ void lease_key_of(const struct digest *space, uint64_t lease, struct row_key *ou
 int lease_get(struct applying *a, const struct digest *space, uint64_t lease, struct lease_value *out);
 int lease_put(struct applying *a, const struct digest *space, uint64_t lease, const struct lease_value *v);
 int lease_grant(struct applying *a, const struct digest *space, uint64_t lasts_ms);
-/* Its leader hears how it is: v NULL, it has ended. */
+/* Emits EFFECT_LEASE, so that the leader tracks the lease. `v` is NULL if it has ended. */
 int lease_tell(struct applying *a, const struct digest *space, uint64_t lease, const struct lease_value *v);
-/* A key goes with it from here on, or does not any more. */
+/* Attaches a key to the lease, or detaches it. */
 int lease_hold(struct applying *a, const struct digest *space, uint64_t lease, struct space_text key, bool held);
-/* ERR_NOT_FOUND: none is left. The key lies in `at`. */
+/* Finds the first attached key, or returns ERR_NOT_FOUND. *ret_key points into `at`. */
 int lease_first_key(struct applying *a, const struct digest *space, uint64_t lease, struct row_key *at,
                     struct space_text *ret_key);
-int lease_end(struct applying *a, const struct digest *space, uint64_t lease); /* that no key goes with any more */
-/* space_txn.c: it ends with its keys. */
+/* Deletes a lease that has no keys left. */
+int lease_end(struct applying *a, const struct digest *space, uint64_t lease);
+/* space_txn.c: ends a lease, and deletes its keys. */
 int machine_lease_over(struct applying *a, const struct digest *space, uint64_t lease, bool late);
 
 /* space_query.c */

@@ -1,11 +1,11 @@
-/* What is asked of a space: its keys, now or as of a revision that is remembered, and its changes. */
+/* Queries about spaces: keys at the current or an old revision, changes since a revision, and the list of spaces. */
 #include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/space_internal.h"
 
-#define ANSWER_BYTES_MAX (1024 * 1024) /* more than any revision changes, and less than a message holds */
+#define ANSWER_BYTES_MAX (1024 * 1024) /* More than one revision can change, and less than a message holds. */
 
 struct space_reading {
     struct txn *t;
@@ -14,7 +14,7 @@ struct space_reading {
     struct space_answer answer;
     struct buf rows;
     uint32_t count, count_max;
-    bool past; /* it is not as of now */
+    bool past; /* The read is as of an old revision. */
 };
 
 static bool is_full(const struct space_reading *x) {
@@ -34,7 +34,7 @@ static void add_row(struct space_reading *x, struct space_text key, const struct
 
 /* ---- as of a revision ---- */
 
-/* The next key that was replaced or removed since, and was there then. */
+/* Finds the next old item that was valid at the requested revision. */
 static int past_next(struct space_reading *x, struct row_key *at, struct space_item *out) {
     struct row_key all;
     struct slice row, value;
@@ -69,7 +69,7 @@ static int order(struct space_text a, struct space_text b) {
                          (struct slice){(const uint8_t *)b.bytes, b.size});
 }
 
-/* Each key is in one of the two at most; both are walked in the order of the keys. */
+/* Merges the current and the old items in key order. At one revision, a key has at most one of the two. */
 static int read_keys(struct space_reading *x) {
     const struct query *q = x->q;
     struct space_walk w = {.t = x->t, .id = &x->id, .keys = &q->keys};
@@ -103,9 +103,9 @@ static int read_keys(struct space_reading *x) {
     return rc != ERR_NOT_FOUND && rc != 0 ? rc : old_rc == ERR_NOT_FOUND ? 0 : old_rc;
 }
 
-/* ---- what was changed ---- */
+/* ---- changes ---- */
 
-/* What a change left under its key: still there, or replaced since. */
+/* Reads the item that a change wrote, whether it is still current or was replaced since. */
 static int changed_item(const struct space_reading *x, const struct space_change *c, uint64_t revision,
                         struct space_item *out) {
     struct row_key at;
@@ -122,15 +122,15 @@ static int changed_item(const struct space_reading *x, const struct space_change
     return rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc;
 }
 
-/* Where a revision begins in the answer. */
+/* The place in the response at which a revision begins. */
 struct begun {
-    uint64_t before; /* the revision in front of it */
+    uint64_t before; /* The preceding revision. */
     uint32_t count;
     size_t size;
 };
 
-/* A page ends between two revisions; the answer says up to which it tells all. One that does not fit begins the next.
- */
+/* Ends the page before the revision that begins at `b`, so that no revision is split. The response names the last
+ * revision that it covers completely. */
 static void end_page(struct space_reading *x, const struct begun *b) {
     x->answer.more = true;
     x->answer.revision = b->before;
@@ -187,9 +187,10 @@ static int read_changes(struct space_reading *x) {
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-/* ---- the answer ---- */
+/* ---- the response ---- */
 
-/* A read of keys needs a revision of this incarnation. One that is still to come would not give the same twice. */
+/* A read of keys needs a revision of this incarnation. A future revision is refused, because the result would not be
+ * repeatable. Any query fails if its revision was trimmed. */
 static int check_revision(const struct query *q, const struct space_state *s) {
     if (q->kind == QUERY_SPACE && q->revision == 0) {
         return 0;
@@ -246,7 +247,7 @@ int machine_spaces(struct txn *t, const struct machine_arc *arc, const struct qu
     if (!q->from_start) {
         space_key_of(&q->after_digest, SPACE_TAG_END, &at);
     }
-    int rc = txn_next(t, TABLE_SPACES, row_key_slice(&at), &row, &value); /* not the era */
+    int rc = txn_next(t, TABLE_SPACES, row_key_slice(&at), &row, &value); /* Starts after the era's row. */
     while (rc == 0 && machine_arc_holds(arc, get_u64(row.bytes)) && page_room(page)) {
         struct digest id;
         CHECK(row.size > sizeof(id.bytes));

@@ -1,3 +1,4 @@
+/* The keys, values and validation of the rows of spaces and leases; see space_internal.h. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -69,7 +70,7 @@ void space_key_item(const struct digest *id, struct space_text key, struct row_k
     add(out, key.bytes, key.size);
 }
 
-/* No key has a zero byte, so none is the beginning of another's. */
+/* No key contains a zero byte, so the terminator keeps one key's prefix from matching another key's rows. */
 void space_key_past(const struct digest *id, struct space_text key, uint64_t revision, struct row_key *out) {
     space_key_of(id, SPACE_TAG_PAST, out);
     add(out, key.bytes, key.size);

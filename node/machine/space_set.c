@@ -1,4 +1,4 @@
-/* What is said of a space as a whole: how much it may hold, and that it is removed. */
+/* The command that sets a space's size limit or removes the space. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "dht/ring.h"
@@ -15,7 +15,7 @@ static int write_head(struct applying *a, const struct digest *id, const struct 
     return rc ? rc : applying_effect(a, EFFECT_SPACE, id, NULL);
 }
 
-/* What is remembered goes first, so many rows at a time; then the space is gone. */
+/* Deletes the history in batches, and then the head. Sets r->live if the command must be repeated to finish. */
 static int remove_space(struct applying *a, const struct digest *id, struct space_text name,
                         const struct space_head *head, struct command_result *r) {
     struct row_key all;
@@ -25,7 +25,8 @@ static int remove_space(struct applying *a, const struct digest *id, struct spac
         r->status = ERR_PRECONDITION;
         return 0;
     }
-    for (int i = 0; i < 2 && rc == 0 && !r->live; i++) { /* what was there before a change goes before the change */
+    /* Delete the old items before the changes that refer to them. */
+    for (int i = 0; i < 2 && rc == 0 && !r->live; i++) {
         space_key_of(id, i == 0 ? SPACE_TAG_PAST : SPACE_TAG_HISTORY, &all);
         rc = txn_del_range(a->t, TABLE_SPACES, row_key_slice(&all), row_key_slice(&all), ROWS_AT_ONCE, &deleted);
         r->live = deleted == ROWS_AT_ONCE;
@@ -35,7 +36,7 @@ static int remove_space(struct applying *a, const struct digest *id, struct spac
         rc = rc ? rc : applying_del(a, TABLE_SPACES, &all);
         return rc ? rc : applying_effect(a, EFFECT_SPACE, id, NULL);
     }
-    struct space_head left = *head; /* somebody may use it again before all of it is gone */
+    struct space_head left = *head; /* The space must stay usable until the removal finishes. */
     left.name = name;
     left.state.trimmed = left.state.revision;
     left.state.changes = left.state.past_bytes = 0;

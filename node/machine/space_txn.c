@@ -1,5 +1,5 @@
-/* Transactions within a space. All steps see what was there before; so what may refuse the transaction is found out
- * first, and then it is written. */
+/* Transactions within one space. All steps see the state from before the transaction. A first pass evaluates them and
+ * finds any reason for a refusal, and a second pass writes. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,8 +12,8 @@
 #include "node/machine/space_internal.h"
 
 #define NUMBER_TEXT 21 /* of an int64_t, with its sign and terminator */
-#define TRIM_LEAST 8   /* changes forgotten by a command, beside */
-#define TRIM_TIMES 2   /* so many for each that it makes */
+#define TRIM_LEAST 8   /* Number of old changes that any writing command may trim. */
+#define TRIM_TIMES 2   /* Additional changes that it may trim for each change that it makes. */
 #define ROWS_BYTES_MAX (2 * SPACE_TXN_MAX)
 
 struct transacting {
@@ -22,21 +22,21 @@ struct transacting {
     struct space_text name;
     struct space_state state;
     struct space_answer answer;
-    struct buf rows; /* of the answer */
+    struct buf rows; /* The rows of the response. */
     uint32_t row_count;
-    uint64_t removals, removed_bytes; /* keys, and theirs */
-    int64_t growth;                   /* bytes */
-    uint64_t granted;                 /* lease; 0: none */
-    bool leases;                      /* some were granted or released */
-    struct space_excess excess;       /* for which it is refused */
+    uint64_t removals, removed_bytes; /* Number and total length of the keys to remove. */
+    int64_t growth;                   /* Change in the space's size, in bytes. */
+    uint64_t granted;                 /* The lease that it grants, or 0. */
+    bool leases;                      /* A lease was granted or released. */
+    struct space_excess excess;       /* The limit that refused it, if any. */
     struct {
         uint64_t lease;
         size_t key_size;
-    } attached[SPACE_STEPS_MAX]; /* keys that come to a lease */
+    } attached[SPACE_STEPS_MAX]; /* The keys that it attaches to existing leases. */
     uint32_t attached_count;
 };
 
-/* ---- what is there ---- */
+/* ---- comparisons ---- */
 
 static int get_item(const struct transacting *x, struct space_text key, struct space_item *out) {
     struct row_key at;
@@ -91,9 +91,9 @@ static int compare(struct transacting *x, const struct space_step *steps, uint32
     return 0;
 }
 
-/* ---- what may refuse it ---- */
+/* ---- first pass: planning and limits ---- */
 
-/* The first limit that is passed refuses the transaction. */
+/* The first exceeded limit refuses the transaction. */
 static void check_limit(struct transacting *x, enum space_limit limit, uint64_t asked, uint64_t most) {
     if (x->answer.status == 0 && asked > most) {
         x->answer.status = limit == SPACE_LIMIT_BYTES || limit == SPACE_LIMIT_LEASES ? ERR_FULL : ERR_TOO_LARGE;
@@ -113,7 +113,7 @@ static void answer_row(struct transacting *x, uint32_t step, struct space_text k
     x->row_count++;
 }
 
-/* As many as fit. */
+/* Returns as many matching keys as fit in the response. */
 static int plan_get(struct transacting *x, uint32_t step, const struct space_step *s) {
     struct space_walk w = {.t = x->a->t, .id = x->id, .keys = &s->keys};
     struct space_text key;
@@ -145,7 +145,7 @@ static int plan_remove(struct transacting *x, const struct space_step *s) {
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-/* A decimal number as a person would write it. */
+/* Parses a decimal number, which must be in canonical form. */
 static bool number_of(struct space_bytes text, int64_t *out) {
     char digits[NUMBER_TEXT] = "", again[NUMBER_TEXT];
     if (text.size == 0 || text.size >= sizeof(digits)) {
@@ -163,14 +163,14 @@ static bool sum_of(const struct space_step *s, const struct space_item *item, in
            *out >= s->least && *out <= s->most;
 }
 
-/* A key that is written, and what lies there before and afterwards. */
+/* A key to write, with its old and new items. */
 struct writing {
     struct space_text key;
     struct space_item now, next;
     char line_key[SPACE_KEY_MAX + 1], number[NUMBER_TEXT];
 };
 
-/* ERR_PRECONDITION: a number that may not be. */
+/* Computes a step's write. Returns ERR_PRECONDITION if SPACE_ADD finds no number, or its sum is out of range. */
 static int write_of(const struct transacting *x, const struct space_step *s, struct writing *w) {
     int64_t sum = 0;
     w->key = s->keys.key;
@@ -195,7 +195,7 @@ static int write_of(const struct transacting *x, const struct space_step *s, str
     return rc;
 }
 
-/* The lease has to live, and to have room for all keys that this transaction attaches to it. */
+/* The lease must exist, and stay within its limits with all keys that this transaction attaches to it. */
 static int check_lease(struct transacting *x, const struct writing *w) {
     struct lease_value v = {0};
     uint64_t lease = w->next.lease;
@@ -287,14 +287,14 @@ static int plan(struct transacting *x, const struct space_step *steps, uint32_t 
     return rc;
 }
 
-/* ---- what it does ---- */
+/* ---- second pass: writing ---- */
 
 static int put_row(struct transacting *x, const struct schema *s, const void *value, const struct row_key *key) {
     schema_encode(s, value, &x->a->row);
     return applying_put_row(x->a, TABLE_SPACES, key);
 }
 
-/* next NULL: the key is removed. What was there goes to the past, and the history says where. */
+/* Writes a key, or removes it if `next` is NULL. Keeps the previous item as an old item, and records the change. */
 static int change(struct transacting *x, struct space_text key, const struct space_item *next) {
     struct space_change c = {.key = key, .stamp_ms = x->a->stamp_ms, .removed = next == NULL};
     struct space_item now;
@@ -355,7 +355,8 @@ static int release(struct transacting *x, uint64_t lease) {
     }
     while (rc == 0 && (rc = lease_first_key(x->a, x->id, lease, &at, &key)) == 0) {
         rc = change(x, key, NULL);
-        rc = rc ? rc : applying_del(x->a, TABLE_LEASES, &at); /* gone already, or it leads nowhere */
+        /* Normally already deleted. This removes a dangling attachment. */
+        rc = rc ? rc : applying_del(x->a, TABLE_LEASES, &at);
     }
     x->leases = true;
     machine_count_less(&x->state.leases, 1);
@@ -379,8 +380,8 @@ static int perform_step(struct transacting *x, const struct space_step *s) {
     }
 }
 
-/* The lease that keys go with is there before they are, and no key goes with one before all is done as it was planned.
- */
+/* Grants come first, so that a lease exists before keys are attached to it. Releases come last, so that they delete no
+ * key before the planned writes are done. */
 static int perform(struct transacting *x, const struct space_step *steps, uint32_t count) {
     enum { GRANTS, KEYS, RELEASES, TURNS };
     int rc = 0;
@@ -393,7 +394,7 @@ static int perform(struct transacting *x, const struct space_step *steps, uint32
     return rc;
 }
 
-/* ---- what is forgotten ---- */
+/* ---- trimming the history ---- */
 
 static bool is_too_much(const struct transacting *x, const struct space_change *oldest) {
     const struct space_state *s = &x->state;
@@ -401,7 +402,8 @@ static bool is_too_much(const struct transacting *x, const struct space_change *
            x->a->stamp_ms - oldest->stamp_ms > SPACE_HISTORY_MS;
 }
 
-/* The oldest change, and what was there before it. ERR_NOT_FOUND: there is none, or it is remembered. */
+/* Deletes the oldest change and the item that it replaced. Returns ERR_NOT_FOUND if there is none, or it is still
+ * within the history's limits. */
 static int forget_one(struct transacting *x) {
     struct row_key all, at, past;
     struct slice row, value;
@@ -415,7 +417,7 @@ static int forget_one(struct transacting *x) {
         rc = ERR_CORRUPT;
     }
     if (applying_alone(x->a, rc) && slice_starts(row, row_key_slice(&all))) {
-        row_key_set(&at, row); /* what it remembered nobody can tell, and nobody else has it */
+        row_key_set(&at, row); /* The only copy is corrupt, so its old item cannot be found. */
         x->state.trimmed = get_u64(row.bytes + all.size);
         machine_count_less(&x->state.changes, 1);
         return applying_del(x->a, TABLE_SPACES, &at);
@@ -484,7 +486,7 @@ int machine_lease_over(struct applying *a, const struct digest *space, uint64_t 
     if (rc != 0) {
         return rc == ERR_NOT_FOUND ? lease_end(a, space, lease) : rc;
     }
-    memcpy(name, head.name.bytes, head.name.size); /* the row moves */
+    memcpy(name, head.name.bytes, head.name.size); /* A write may move the row. */
     struct transacting x = {.a = a, .id = space, .name = {name, head.name.size}, .state = head.state};
     x.state.late_ends += late;
     rc = release(&x, lease);
@@ -498,7 +500,7 @@ static int space_txn(struct applying *a, const struct command *c, struct command
     space_id_of(c->u.space.name, &id);
     struct transacting x = {.a = a, .id = &id, .name = c->u.space.name};
     int rc = space_steps_decode(c->u.space.steps, steps, &count);
-    CHECK(rc == 0); /* or it would not have been decoded */
+    CHECK(rc == 0); /* get_txn has validated it. */
     buf_init(&x.rows, ROWS_BYTES_MAX);
     rc = transact(&x, steps, count);
     if (rc == 0 && x.answer.status != 0) {
@@ -514,7 +516,8 @@ static int space_txn(struct applying *a, const struct command *c, struct command
         buf_clear(&a->row);
         space_answer_encode(&x.answer, (struct space_bytes){x.rows.bytes, x.rows.size}, x.row_count, &a->row);
         rc = a->row.error;
-        r->answer = (struct space_bytes){a->row.bytes, a->row.size}; /* encoded before the row is used again */
+        /* The caller encodes it before a->row is reused. */
+        r->answer = (struct space_bytes){a->row.bytes, a->row.size};
     }
     if (a->joint) {
         r->status = x.answer.status ? x.answer.status : x.answer.held ? 0 : ERR_PRECONDITION;
@@ -523,12 +526,13 @@ static int space_txn(struct applying *a, const struct command *c, struct command
     return rc;
 }
 
-/* With a lease go all its keys, whichever they are; and none that is used ends before it is. */
+/* A step that uses a lease claims the whole space. A release deletes keys that are unknown here, and a lease that a
+ * prepared step uses must not end before that step is applied. */
 static void claim_steps(const struct command *c, struct claims *out) {
     struct space_step steps[SPACE_STEPS_MAX];
     struct digest id;
     int rc = space_steps_decode(c->u.space.steps, steps, &out->count);
-    CHECK(rc == 0); /* or it would not have been decoded */
+    CHECK(rc == 0); /* get_txn has validated it. */
     space_id_of(c->u.space.name, &id);
     out->position = ring_position(&id);
     for (uint32_t i = 0; i < out->count; i++) {
@@ -565,8 +569,8 @@ static bool txn_belongs(const struct machine_arc *arc, const struct command *c) 
 static bool txn_adds(const struct command *c) {
     struct space_step steps[SPACE_STEPS_MAX];
     uint32_t count = 0;
-    bool adds =
-        command_is_once(c) /* its answer stays for a day */ || space_steps_decode(c->u.space.steps, steps, &count) != 0;
+    bool adds = command_is_once(c) /* Its result is stored for a day. */ ||
+                space_steps_decode(c->u.space.steps, steps, &count) != 0;
     for (uint32_t i = 0; i < count && !adds; i++) {
         adds = steps[i].when != SPACE_IF && steps[i].kind != SPACE_GET && steps[i].kind != SPACE_REMOVE &&
                steps[i].kind != SPACE_RELEASE;

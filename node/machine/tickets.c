@@ -1,3 +1,4 @@
+/* The root group's tickets, and the commands that add and revoke them. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -7,7 +8,7 @@
 #include "node/machine/root_clients_internal.h"
 
 #define TICKET_LASTS_MAX_MS (366ull * 24 * 3600 * 1000)
-#define TICKETS_MAX 4096 /* not yet expired; used-up ones count until they expire */
+#define TICKETS_MAX 4096 /* Limit on unexpired tickets, including used-up ones. */
 
 static void ticket_row_key(const uint8_t id[TICKET_ID_SIZE], struct row_key *out) {
     row_key_root(ROOT_TICKET, id, TICKET_ID_SIZE, out);
@@ -50,8 +51,8 @@ static bool is_made_by_client(const struct applying *a, const struct ticket_valu
     return memcmp(v->creator, by, sizeof(v->creator)) == 0;
 }
 
-/* Deletes some of the tickets and counts the others. There are never more than TICKETS_MAX. One that is damaged opens
- * no door any more: where nobody else has it, it goes, too, or there would never be another guest. */
+/* Deletes the tickets that match `drop`, and counts the others; there are at most TICKETS_MAX. A corrupt ticket without
+ * another copy is deleted too. It admits nobody, and would otherwise block the creation of new tickets. */
 static int tickets_drop(struct applying *a, unwanted *drop, const void *by, size_t *ret_count) {
     struct row_key at, tag;
     struct slice key = {0}, value;
@@ -78,7 +79,7 @@ static int tickets_drop(struct applying *a, unwanted *drop, const void *by, size
         }
         rc = txn_next(a->t, TABLE_ROOT, row_key_slice(&at), &key, &value);
     }
-    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc; /* of what lies behind the tickets */
+    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc; /* Here, a corrupt row is beyond the tickets. */
 }
 
 int machine_tickets_revoke(struct applying *a, uint32_t by) {
@@ -178,7 +179,7 @@ static int ticket_del(struct applying *a, const struct command *c, struct comman
     return rc == 0 || applying_alone(a, rc) ? applying_del(a, TABLE_ROOT, &key) : rc;
 }
 
-/* ---- as they travel, and where they belong ---- */
+/* ---- encodings and command rows ---- */
 
 static void put_ticket(const struct command *c, struct buf *out) {
     cbor_put_bytes(out, c->u.ticket.id, sizeof(c->u.ticket.id));

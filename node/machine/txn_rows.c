@@ -1,4 +1,4 @@
-/* How transactions over several groups lie in TXNS, and what of them travels. */
+/* The keys and encodings of the intents and decisions of cross-group transactions; see txns_internal.h. */
 #include <string.h>
 
 #include "crypto/check.h"

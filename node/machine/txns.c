@@ -1,14 +1,13 @@
-/* Transactions over several groups: commands that are carried out all, or none of them.
+/* Two-phase commit: applies commands in several groups atomically. node/txns is the coordinator.
  *
- *   prepared  it could be carried out; what it needs it has for itself, until it hears the decision
- *   decided   the last of the commands is carried out at once, wherever that is. In the same entry lies the decision,
- *             for as long as any of the others waits for it
- *   resolved  the others are carried out, or given up
+ *   prepare  Each command but one is validated and stored as an intent, which holds its claims until it is resolved.
+ *   decide   The remaining command is applied at once, and the same entry stores the decision to commit.
+ *   resolve  The intents are applied or discarded.
  *
- * The transaction is known by the client and the number of the deciding command. Whoever waits for it for too long asks
- * there (TXN_PUSH). Where no decision lies, there is none, and never will be: that the command was aborted is what it
- * is answered from then on, by the rows that answer every command once (clients.c). A decision goes only after all that
- * changes something has heard it, so nobody takes one that is forgotten for one that never was. */
+ * A transaction is identified by the client and sequence number of its deciding command. A party that has waited too
+ * long sends TXN_PUSH to that command's group. If the command has not been applied, the push stores ERR_ABORTED as its
+ * exactly-once result (clients.c), so it can never commit. A decision is deleted only after every part that writes has
+ * been resolved, so no such part can mistake a deleted decision for an abort. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/txns_internal.h"
@@ -21,7 +20,7 @@ static const struct field command_fields[] = {
     F_BYTES(struct command_txn, waiting.bytes, waiting.size, MACHINE_ROW_MAX)};
 static const struct schema command_schema = {SCHEMA(struct command_txn, command_fields)};
 
-/* ---- what is asked ---- */
+/* ---- the query ---- */
 
 int machine_txns(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page) {
     struct row_key at, last;
@@ -46,7 +45,7 @@ int machine_txns(struct txn *t, const struct machine_arc *arc, const struct quer
     return rc;
 }
 
-/* ---- the commands that need no other ---- */
+/* ---- TXN_PUSH and TXN_FORGET ---- */
 
 static int txn_push(struct applying *a, const struct command *c, struct command_result *r) {
     const struct txn_id *id = &c->u.txn.intent.id;
@@ -63,7 +62,7 @@ static int txn_push(struct applying *a, const struct command *c, struct command_
     }
     buf_init(&answer, MACHINE_ROW_MAX);
     rc = machine_client_recall(a, &decides, &answer, &known);
-    if (rc == 0 && known) { /* of a decision that nobody waits for lies nothing else */
+    if (rc == 0 && known) { /* If no other part writes, the stored result is the only record of the decision. */
         struct command_result was;
         r->live = command_result_decode(answer.bytes, answer.size, &was) == 0 && was.status == 0;
     } else if (rc == 0) {
@@ -82,7 +81,7 @@ static int txn_forget_decision(struct applying *a, const struct command *c, stru
     return applying_del(a, TABLE_TXNS, &key);
 }
 
-/* ---- all of them ---- */
+/* ---- encodings and command rows ---- */
 
 static void put_txn(const struct command *c, struct buf *out) {
     schema_put(&command_schema, &c->u.txn, out);

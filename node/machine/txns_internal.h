@@ -1,9 +1,7 @@
-/* The rows of transactions over several groups, in TXNS:
+/* The rows of cross-group transactions, in TXNS:
  *
- *   position, 'i', client (8), number (8), part (4)     an intent: a command that waits for the decision
- *   position, 'd', client (8), number (8), 0 (4)        a decision, until all that wait for it have heard it
- *
- * Private to this folder. */
+ *   position, 'i', client (8), number (8), part (4)   an intent: a prepared command that waits for the decision
+ *   position, 'd', client (8), number (8), 0 (4)      a commit decision, kept until all writing parts are resolved */
 #ifndef SHOAL_MACHINE_TXNS_H
 #define SHOAL_MACHINE_TXNS_H
 
@@ -14,12 +12,13 @@ enum txn_tag { TXN_TAG_DECISION = 'd', TXN_TAG_INTENT = 'i' };
 
 extern const struct schema txn_row_schema, txn_intent_schema;
 
-void txn_key_of(uint64_t position, enum txn_tag tag, struct row_key *out); /* where all of them begin there */
+/* The common prefix of all rows with that position and tag. */
+void txn_key_of(uint64_t position, enum txn_tag tag, struct row_key *out);
 void txn_key_intent(const struct txn_intent *i, struct row_key *out);
 void txn_key_decision(const struct txn_intent *i, struct row_key *out);
 int txn_row_get(struct slice value, struct txn_row *out); /* ERR_CORRUPT */
 int txn_row_check(struct slice key, struct slice value);  /* joint.c */
-/* The first intent that has some of what is claimed. */
+/* Finds the first intent that conflicts with the claims. */
 int machine_find_holder(struct txn *t, const struct claims *mine, struct txn_intent *out, bool *ret_held);
 void claims_encode(const struct claims *c, struct buf *out);
 

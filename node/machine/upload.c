@@ -6,8 +6,8 @@
 #include "node/machine/command_row_internal.h"
 #include "node/machine/upload_internal.h"
 
-#define DROP_PARTS_MAX 256        /* that one command releases, */
-#define DROP_BYTES_MAX (1u << 20) /* and the bytes of their rows */
+#define DROP_PARTS_MAX 256        /* Limit on the parts that one command releases. */
+#define DROP_BYTES_MAX (1u << 20) /* Limit on the bytes of their rows. */
 
 static struct name upload_of(const struct command *c) {
     struct name n = c->u.put.name;
@@ -107,7 +107,7 @@ int machine_upload_check(struct applying *a, const struct command *c, struct com
         return rc;
     }
     if (a->joint) {
-        r->status = ERR_INVALID; /* a transaction could not keep the upload open until its decision */
+        r->status = ERR_INVALID; /* A transaction could not keep the upload open until its decision. */
     } else if (!completes && n.part == 0) {
         r->status = state.deadline_ms > 0 ? ERR_EXISTS : 0;
     } else if (completes && upload_is_completed_by(&state, &c->u.put.completes.pieces)) {

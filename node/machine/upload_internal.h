@@ -1,6 +1,6 @@
-/* Multipart uploads in the state machine. An upload lives in NAMES, in the shard of its target name, under row keys
- * that no listing of files reaches (rows_internal.h). All its rows have the layout of a file, so that settlement, the
- * outbox, the scrubber and snapshots need no special case.
+/* Multipart uploads in the state machine. An upload is stored in NAMES, in the partition of its target name, under row
+ * keys that no listing of files reaches (rows_internal.h). All its rows have the layout of a file, so that settlement,
+ * the outbox, the scrubber and snapshots need no special case.
  *
  *   record   exists while the upload is open; sorts by target key; holds the attributes of the request that began it
  *   parts    sort by upload and number
@@ -16,22 +16,23 @@
 
 /* ---- upload_rows.c ---- */
 
-/* `n` names any row of the upload. Returns ERR_NOT_FOUND, or an error of the storage. */
+/* `n` names any row of the upload. Returns ERR_NOT_FOUND or a storage error. */
 int upload_state_get(struct txn *t, const struct name *n, struct upload_state *out);
 void upload_state_row(const struct name *n, const struct upload_state *state, struct row_key *ret_key, struct buf *out);
 /* The name of a record, part or state from its row: 0 or ERR_PROTOCOL. */
 int upload_name_of(struct slice key, struct slice value, struct name *out);
-/* The first part or state of the arc from `from` on, whether or not its row is damaged. ERR_NOT_FOUND: none. */
+/* Finds the arc's first part or state from `from` on, even if its row is corrupt. Returns ERR_NOT_FOUND if there is
+ * none. */
 int upload_seek(struct txn *t, const struct machine_arc *arc, struct row_key from, struct row_key *ret_key);
 
 /* QUERY_PARTS returns ERR_NOT_FOUND unless the upload is open. */
 int machine_parts(struct txn *t, const struct query *q, struct page *page);
 int machine_uploads_over(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page);
 
-/* ---- upload.c: the share of uploads in NAME_PUT ---- */
+/* ---- upload.c: the steps of NAME_PUT that concern uploads ---- */
 
-/* Sets r->status if the command's upload is not open. *ret_repeats: the same command has completed it, and `r` holds
- * that result. Writes nothing. */
+/* Sets r->status if the command's upload is not open. Sets *ret_repeats if the same request has already completed it;
+ * `r` then holds that result. Writes nothing. */
 int machine_upload_check(struct applying *a, const struct command *c, struct command_result *r, bool *ret_repeats);
 /* For a record or a part, before its row is written: releases the part that it replaces, and counts it. */
 int machine_upload_add(struct applying *a, const struct command *c, struct shard_bucket *s);

@@ -6,7 +6,7 @@
 #include "node/machine/upload_internal.h"
 
 #define STATE_SIZE_MAX 128
-#define UPLOADS_SCAN_MAX 1024 /* that one query looks at */
+#define UPLOADS_SCAN_MAX 1024 /* Number of uploads that one query scans. */
 
 /* ---- the state ---- */
 
@@ -44,7 +44,7 @@ int upload_state_get(struct txn *t, const struct name *n, struct upload_state *o
     if (rc != 0) {
         return rc;
     }
-    struct chunk_ref unused; /* an inline row has no chunks */
+    struct chunk_ref unused; /* An inline row has no chunks. */
     bool valid = name_head_decode(value, &head) == 0 && head.is_inline &&
                  name_row_decode(value.bytes, value.size, &unused, &row) == 0 && upload_state_of(&row, out) == 0;
     return valid ? 0 : ERR_CORRUPT;
@@ -123,7 +123,7 @@ int machine_parts(struct txn *t, const struct query *q, struct page *page) {
         txn_forget(t);
         rc = txn_next(t, TABLE_NAMES, row_key_slice(&at), &key, &value);
         if (rc != 0 || key.size != at.size || name_head_decode(value, &head) != 0) {
-            return rc == 0 || rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc; /* the state follows the parts */
+            return rc == 0 || rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc; /* The state's row must follow the parts. */
         }
         last = get_u32(key.bytes + key.size - PART_NUMBER_SIZE);
         if (last == UPLOAD_STATE_PART) {
@@ -141,7 +141,7 @@ int machine_parts(struct txn *t, const struct query *q, struct page *page) {
     }
 }
 
-/* Reads the upload whose first row this is. False: that row is corrupt, and must be repaired first. */
+/* Reads the upload whose first row has this key. Returns false if that row is corrupt, and must be repaired first. */
 static bool judge_upload(struct txn *t, const struct row_key *key, uint64_t now_ms, struct past_row *out) {
     struct upload_state state;
     struct slice value;

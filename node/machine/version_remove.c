@@ -1,15 +1,15 @@
-/* Removes one version or delete marker for good. If that leaves a version on top, it becomes the current one. */
+/* Permanently removes one version or delete marker. If a retained version is then the newest, it becomes current. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/current_internal.h"
 
 struct version_removal {
     struct shard_bucket shard;
-    struct row_key key; /* in NAMES */
+    struct row_key key; /* The name's key in NAMES. */
     struct current now;
     bool is_current;
-    struct retained target;    /* unless it is current */
-    struct retained successor; /* exists if it becomes current */
+    struct retained target;    /* The version to remove, unless it is current. */
+    struct retained successor; /* The version that becomes current, if it exists. */
 };
 
 static int find_successor(struct applying *a, const struct name *n, struct version_removal *x) {
