@@ -1,9 +1,9 @@
-/* Shared by the files of this folder only. */
+/* Definitions that the files of node/spaces share. */
 #ifndef SHOAL_SPACES_INTERNAL_H
 #define SHOAL_SPACES_INTERNAL_H
 
 #include <bsd/sys/queue.h>
-#define uthash_fatal(message) check_failed(message, __FILE__, __LINE__) /* out of memory */
+#define uthash_fatal(message) check_failed(message, __FILE__, __LINE__) /* Out of memory. */
 #include <uthash.h>
 
 #include "crypto/check.h"
@@ -11,21 +11,22 @@
 #include "dht/ring.h"
 #include "node/spaces/spaces.h"
 
-#define SPACES_TIMEOUT_MS 20000 /* of one question */
+#define SPACES_TIMEOUT_MS 20000 /* Timeout of one command or query. */
 
 struct spaces {
     struct spaces_params params;
     bool stopped;
     TAILQ_HEAD(, space_call) calls;
     TAILQ_HEAD(, space_list) lists;
-    struct watched *watched; /* by the digest of the space */
+    struct watched *watched; /* Hashed by the space's digest. */
     uint32_t watch_count;
-    TAILQ_HEAD(, renewal_round) rounds; /* those that still gather renewals come first */
+    TAILQ_HEAD(, renewal_round) rounds; /* Rounds that still collect renewals come first. */
     struct leases *leases;
 };
 
 uint32_t spaces_group(const struct spaces *s, struct space_text space, struct digest *ret_id);
-bool spaces_here(const struct spaces *s, uint32_t group); /* and its state is whole */
+/* Whether a local replica is intact and has replayed its log. */
+bool spaces_here(const struct spaces *s, uint32_t group);
 void space_calls_release(struct spaces *s);
 
 void space_lists_release(struct spaces *s);

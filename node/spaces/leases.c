@@ -1,58 +1,59 @@
-/* The time of leases. The leader of their group keeps it, on its own clock, and in memory: that a lease was renewed is
- * written nowhere. So a new leader does not know when each of them was, and gives all of them their whole time again.
- * That it does so it writes down: a lease that is doubted ends when its time has passed since then, by the stamps of
- * the group, however often leaders change; and the next renewal takes the doubt away, by a command, before it counts.
+/* Times the leases of locally led groups. The leader tracks them in memory on its own clock, and renewals are not
+ * logged. A new leader does not know the last renewals, so it gives every lease its full duration again, and logs the
+ * lease as doubted. A doubted lease expires one duration later by the group's stamps, however often the leader changes.
+ * A renewal of such a lease succeeds only after a command has cleared the doubt.
  *
- * None ends early. Who renews it is answered only when this node has proved, after the question came, that it leads
- * still: so another leader begins to count later than whoever was answered. What was decided here is not taken back:
- * while a lease is being ended, its renewals wait. And a leader that was itself held up looks at what came meanwhile
- * before it ends anything.
+ * No lease expires early. A renewal is answered only after a quorum has confirmed this node's leadership since the
+ * request arrived, so any later leader starts counting after the holder did. A decision to expire is final: renewals
+ * wait while it is being committed. A leader that was paused processes the queued renewals before it expires anything.
  *
- * One command of a group is under way at a time. They carry the term, so none of them counts under another leader. */
+ * Each group has one command in flight at a time. Commands carry the term, so they have no effect under another
+ * leader. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/base/container.h"
 #include "node/spaces/internal.h"
 
-#define LEASES_PATIENCE_MS 300 /* between the end of its time and of the lease */
-#define LEASES_TRIES 20        /* of a leader that is always late */
+#define LEASES_PATIENCE_MS 300 /* Grace period between a lease's deadline and its expiry. */
+#define LEASES_TRIES 20        /* Limit on grace periods, for a leader whose timers are always late. */
 #define LEASES_RETRY_MS 200
-#define LEASES_DRIFT 500 /* one part of so many: twice what a kernel's clock discipline allows */
+#define LEASES_DRIFT 500 /* Allows for a clock drift of 1 in 500, twice the limit of the kernel's clock discipline. */
 
-/* What is to be said of a lease. */
+/* The verdict that must be committed for a lease. */
 enum lease_need { LEASE_NOTHING, LEASE_DOUBT, LEASE_TRUST, LEASE_END };
 
 struct lease {
     struct lease_name name;
     UT_hash_handle hh;
     struct lease_group *group;
-    TAILQ_ENTRY(lease) link; /* of those that need something */
+    TAILQ_ENTRY(lease) link; /* In the group's `needy` list, unless `need` is LEASE_NOTHING. */
     struct timer timer;
     uint64_t lasts_ms, until_ms;
-    uint64_t late_ms; /* an end that is proposed after this counts as late */
-    uint32_t due;     /* its time was over so often */
-    bool doubted;     /* in the state, or it may come to be */
-    bool saying;      /* what it needs is on its way */
+    uint64_t late_ms; /* An expiry that is proposed after this time counts as late. */
+    uint32_t due;     /* Number of grace periods since the deadline. */
+    bool doubted;     /* It is doubted in the state, or a command that doubts it may still commit. */
+    bool saying;      /* Its verdict is in the current command. */
     enum lease_need need;
 };
 
-/* A group that is led here, and has leases. */
+/* A locally led group that has leases, or is being checked for them. */
 struct lease_group {
     uint32_t group;
     UT_hash_handle hh;
-    TAILQ_ENTRY(lease_group) link; /* of those that are over, while they wait for an answer */
+    TAILQ_ENTRY(lease_group) link; /* In the `gone` list, once `over` is set. */
     struct leases *all;
     struct lease *leases;
     TAILQ_HEAD(, lease) needy;
-    struct timer timer; /* reads the leases, or says something again */
+    struct timer timer; /* Starts the next read of the leases, or retries a command. */
     uint64_t term;
-    bool guesses; /* how long it was since the last command before it led: then nothing has passed */
+    /* The age of the last command was unknown at the election, so doubted leases get their full duration. */
+    bool guesses;
     bool reading, read;
-    bool some; /* there are leases, as this node knows: what a majority knows of them is read */
+    bool some; /* The local replica has leases, so they are read with a linearizable query. */
     bool saying;
-    bool over;               /* another one leads: freed when nobody is waited for */
-    struct lease_name after; /* the last one read */
+    bool over;               /* No longer tracked. It is freed when no response is outstanding. */
+    struct lease_name after; /* The last lease read. */
 };
 
 struct leases {
@@ -95,7 +96,7 @@ static void lease_needs(struct lease *l, enum lease_need need) {
     }
 }
 
-/* The holder's clock may be slower than this one. */
+/* Sets the deadline, with a margin because the holder's clock may be slower than this one. */
 static void lease_until(struct lease *l, uint64_t until_ms) {
     l->due = 0;
     l->until_ms = until_ms + l->lasts_ms / LEASES_DRIFT;
@@ -103,7 +104,8 @@ static void lease_until(struct lease *l, uint64_t until_ms) {
     timer_start(timers_of(l->group), &l->timer, l->until_ms);
 }
 
-/* Twice, and both times on time: what came while this node was held up has been looked at in between. */
+/* Expires the lease only after a grace period whose timer fired on time. Any renewals that queued up while this node
+ * was paused have been processed by then. */
 static void lease_fire(struct timer *t) {
     struct lease *l = CONTAINER(t, struct lease, timer);
     uint64_t now = now_of(l->group);
@@ -171,7 +173,7 @@ static void group_free(struct lease_group *g) {
     free(g);
 }
 
-/* An answer to it may still come. */
+/* Stops tracking the group. Freeing it waits for outstanding responses. */
 static void group_over(struct lease_group *g) {
     HASH_DEL(g->all->groups, g);
     TAILQ_INSERT_TAIL(&g->all->gone, g, link);
@@ -185,13 +187,13 @@ static void group_answered(struct lease_group *g) {
     if (g->over && !g->saying && !g->reading) {
         group_free(g);
     } else if (!g->over && g->read && !g->leases && !g->saying) {
-        group_over(g); /* nothing is left to be remembered */
+        group_over(g); /* No leases are left. */
     } else if (!g->over) {
         say(g);
     }
 }
 
-/* ---- what is said ------------------------------------------------------------------------------------------------ */
+/* ---- proposing verdicts ------------------------------------------------------------------------------------------ */
 
 static void said(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
     struct lease_group *g = ctx;
@@ -203,10 +205,10 @@ static void said(void *ctx, int status, const struct raft_config *config, const 
         next = TAILQ_NEXT(l, link);
         if (l->saying) {
             l->saying = false;
-            if (status == 0 && l->need != LEASE_END) { /* which is over when it is applied */
+            if (status == 0 && l->need != LEASE_END) { /* An ended lease is freed when the command is applied. */
                 l->doubted = l->need == LEASE_DOUBT;
                 lease_needs(l, LEASE_NOTHING);
-            } else if (status) { /* others may have more luck */
+            } else if (status) { /* Move it to the back, so that it cannot block the others. */
                 TAILQ_REMOVE(&g->needy, l, link);
                 TAILQ_INSERT_TAIL(&g->needy, l, link);
             }
@@ -226,7 +228,7 @@ static enum leases_verdict verdict_of(const struct lease *l) {
     return l->need == LEASE_DOUBT ? LEASES_DOUBTED : LEASES_TRUSTED;
 }
 
-/* All that need the same as the first. */
+/* Proposes one command for the first waiting lease and all others with the same verdict. */
 static void say(struct lease_group *g) {
     struct lease_name names[LEASES_MAX];
     uint32_t count = 0;
@@ -237,7 +239,7 @@ static void say(struct lease_group *g) {
     enum leases_verdict verdict = verdict_of(l);
     for (; l && count < LEASES_MAX; l = TAILQ_NEXT(l, link)) {
         if (verdict_of(l) == verdict) {
-            l->doubted = l->doubted || verdict == LEASES_DOUBTED; /* a command that times out may still commit */
+            l->doubted = l->doubted || verdict == LEASES_DOUBTED; /* A command that times out may still commit. */
             l->saying = true;
             names[count++] = l->name;
         }
@@ -252,12 +254,12 @@ static void say(struct lease_group *g) {
     buf_release(&b);
 }
 
-/* ---- what a new leader finds ------------------------------------------------------------------------------------- */
+/* ---- loading the leases after an election ------------------------------------------------------------------------ */
 
 static void take_up(struct lease_group *g, const struct lease_entry *e) {
     uint64_t stamp_ms = groups_stamp_ms(g->all->spaces->params.groups, g->group);
     if (lease_find(g, &e->name)) {
-        return; /* granted since */
+        return; /* It was granted since the election. */
     }
     struct lease *l = lease_add(g, &e->name, e->lasts_ms);
     if (e->doubted_ms == 0) {
@@ -269,7 +271,8 @@ static void take_up(struct lease_group *g, const struct lease_entry *e) {
     lease_until(l, now_of(g) + (passed_ms < e->lasts_ms ? e->lasts_ms - passed_ms : 0));
 }
 
-/* Most groups have none. Where there are some, what was said of them last may not have come here yet. */
+/* Handles the local check for leases; most groups have none. If there are some, the leases are read linearizably,
+ * because the local state may not include their latest verdicts yet. */
 static void have_looked(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct lease_group *g = ctx;
     struct page_reader page = {0};
@@ -321,9 +324,9 @@ static void group_fire(struct timer *t) {
     }
 }
 
-/* ---- from outside ------------------------------------------------------------------------------------------------ */
+/* ---- events from the groups -------------------------------------------------------------------------------------- */
 
-/* From inside a step of the group: nothing is asked before its next turn. */
+/* This runs inside a Raft step, so the query is deferred to a timer. */
 void leases_leader(struct spaces *s, uint32_t group, bool leading) {
     struct lease_group *g = group_find(s->leases, group);
     if (g) {
@@ -370,7 +373,7 @@ int spaces_renewed(struct spaces *s, uint32_t group, struct space_bytes leases) 
     for (uint32_t i = 0; i < count; i++) {
         struct lease *l = lease_find(g, &names[i]);
         if (!l) {
-            continue; /* the state says that it has ended */
+            continue; /* The query reports from the state that it has ended. */
         }
         if (l->need == LEASE_END) {
             rc = ERR_BUSY;
@@ -390,7 +393,7 @@ int spaces_renewed(struct spaces *s, uint32_t group, struct space_bytes leases) 
     return rc;
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- creation and destruction ------------------------------------------------------------------------------------ */
 
 int leases_new(struct spaces *s) {
     s->leases = calloc(1, sizeof(*s->leases));

@@ -1,4 +1,4 @@
-/* All spaces, in the order of their digests, which is that of the ring: group by group. */
+/* Lists all spaces, group by group. That gives the order of their digests, which is also the order of the ring. */
 #include <stdlib.h>
 
 #include "node/spaces/internal.h"

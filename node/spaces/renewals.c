@@ -1,13 +1,13 @@
-/* Renewals of leases, from the asking side. Those of one group that come in the same turn of the loop travel as one
- * query. None waits for an earlier query, because its lease could end meanwhile. The leader holds back its answer while
- * any of the leases needs a commit, so renewals that are not answered soon are asked for again one by one. */
+/* Sends lease renewals to the leader. The renewals for one group from one loop iteration share a query. None waits for
+ * an earlier query, because its lease could expire meanwhile. The leader delays its response while any of the leases
+ * needs a commit, so the renewals of a shared query that fails or times out are retried one by one. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/base/container.h"
 #include "node/spaces/internal.h"
 
-#define RENEWALS_SHARED_MS 300 /* for the answer to several */
+#define RENEWALS_SHARED_MS 300 /* Timeout of a shared query. */
 
 struct renewal {
     struct lease_name name;
@@ -18,7 +18,7 @@ struct renewal {
 struct renewal_round {
     struct spaces *spaces;
     TAILQ_ENTRY(renewal_round) link;
-    struct timer timer; /* runs while it gathers renewals */
+    struct timer timer; /* Runs while the round collects renewals. */
     uint32_t group, count;
     struct renewal *renewals;
 };
@@ -47,7 +47,7 @@ static void round_free(struct renewal_round *r) {
     free(r);
 }
 
-/* The answer names the leases that live, in the order in which they were asked for. */
+/* The response lists the leases that exist, in the order of the request. */
 static void have_renewed(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct renewal_round *r = ctx;
     struct lease_name left[LEASES_MAX];

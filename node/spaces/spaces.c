@@ -1,4 +1,5 @@
-/* The parts, the way of the groups' events to them, and what one question is enough for. */
+/* Owns the modules of this folder and passes the groups' events to them. Also serves the requests that need only one
+ * command or query. */
 #include "node/spaces/spaces.h"
 
 #include <stdlib.h>
@@ -6,7 +7,7 @@
 
 #include "node/spaces/internal.h"
 
-#define STEPS_BYTES_MAX (2 * SPACE_TXN_MAX) /* encoded */
+#define STEPS_BYTES_MAX (2 * SPACE_TXN_MAX) /* Limit on the encoded steps. */
 
 int spaces_new(const struct spaces_params *params, struct spaces **ret_spaces) {
     struct spaces *s = calloc(1, sizeof(*s));
@@ -57,19 +58,19 @@ void spaces_leader(struct spaces *s, uint32_t group, bool leading) {
     }
 }
 
-/* ---- one question ------------------------------------------------------------------------------------------------ */
+/* ---- transactions, reads and settings ---------------------------------------------------------------------------- */
 
 struct space_call {
     struct spaces *spaces;
     TAILQ_ENTRY(space_call) link;
-    char name[SPACE_NAME_MAX]; /* of a transaction, */
+    char name[SPACE_NAME_MAX]; /* The space, for a transaction or spaces_set. */
     size_t name_size;
-    struct buf steps; /* while they come, */
+    struct buf steps; /* Collects the steps until they are proposed. */
     uint64_t once;
     struct idempotency_key key;
     bool proposed;
     spaces_cb *cb;
-    uint64_t age_ms; /* of a stale read */
+    uint64_t age_ms; /* For a stale read. */
     spaces_set_cb *set;
     uint64_t bytes_max;
     bool removes;
@@ -134,8 +135,8 @@ size_t spaces_steps_held(const struct space_call *c) {
     return c->steps.size;
 }
 
-/* Whoever asks for it again, at whatever node, is the same client of the group, and says the same number. Nodes have
- * odd ones, see groups_new. */
+/* Derives the client id from the request, so that a retry through any node has the same (client, seq). The id is even;
+ * nodes use odd ones (groups_new). */
 static void number_once(uint64_t once, const struct digest *space, struct command *c) {
     uint8_t asked[sizeof(once)];
     struct digest d;
@@ -211,7 +212,7 @@ static void have_set(void *ctx, int status, const struct raft_config *config, co
     call_free(c);
 }
 
-/* Done again, it does no harm; but what was removed may be there no more. */
+/* Needs no sequence number, because a repeat is harmless. A repeated removal may return ERR_NOT_FOUND, however. */
 static void send_set(struct space_call *c) {
     const struct command set = {
         .kind = COMMAND_SPACE_SET,

@@ -1,7 +1,7 @@
-/* Spaces, from the asking side: transactions, reads, watches; and the time of leases, which the leader of their group
- * keeps. What a space is stands in node/wire/space.h.
+/* Serves requests for spaces: transactions, reads, watches and lease renewals. Also times the leases of the groups that
+ * this node leads. node/wire/space.h defines a space.
  *
- * All calls on the loop. Callbacks are never made from inside the call that causes them. */
+ * All functions run on the loop thread. A callback never runs from inside the call that causes it. */
 #ifndef SHOAL_SPACES_H
 #define SHOAL_SPACES_H
 
@@ -11,7 +11,7 @@
 struct spaces;
 
 struct spaces_tuning {
-    uint32_t page_rows; /* of a watch, read at once */
+    uint32_t page_rows; /* Rows that a watch reads with one query. */
 };
 
 struct spaces_params {
@@ -23,22 +23,26 @@ struct spaces_params {
 };
 
 int spaces_new(const struct spaces_params *params, struct spaces **ret_spaces); /* ERR_NOMEM */
-void spaces_free(struct spaces *s);                                             /* after the groups; NULL is fine */
+void spaces_free(struct spaces *s); /* Call after groups_free. Accepts NULL. */
 void spaces_stop(struct spaces *s);
 
-/* Of the groups. */
+/* Handlers for the groups' hooks. */
 void spaces_applied(struct spaces *s, uint32_t group, const struct machine_effect *effects, size_t count);
 void spaces_leader(struct spaces *s, uint32_t group, bool leading);
-/* A QUERY_RENEW came to the leader. ERR_BUSY: whoever asks is to ask again, something has to be committed first. */
+/* Handles a QUERY_RENEW on the leader. ERR_BUSY means that the sender must retry, because the leases are still being
+ * loaded or a command must commit first. */
 int spaces_renewed(struct spaces *s, uint32_t group, struct space_bytes leases);
 
-/* status: of errors.h; the answer's own when there is one. Otherwise, of a transaction, ERR_UNAVAILABLE says that it
- * may have been done, or may yet be. */
+/* `status` is the response's own status, or an error if there is no response. For a transaction, ERR_UNAVAILABLE means
+ * that it may have been applied, or may yet be. */
 typedef void spaces_cb(void *ctx, int status, const struct space_answer *answer, struct rows_reader *rows);
 
-/* A transaction: its encoded steps come in any number of parts. once: see client.h; it overrides `key`. ERR_INVALID:
- * they are none, and nothing was begun. After that, after its callback, or after spaces_forget, the handle is gone;
- * what was begun goes on. */
+/* Runs a transaction. Pass its encoded steps to spaces_add_steps in any number of pieces, and then call
+ * spaces_end_steps, which returns ERR_INVALID if they are malformed. `once` is described in client.h, and overrides
+ * `key`.
+ *
+ * The handle is invalid after that error, after the callback, and after spaces_forget. A transaction that was already
+ * proposed continues. */
 struct space_call;
 struct space_call *spaces_transact(struct spaces *s, struct space_text space, uint64_t once,
                                    const struct idempotency_key *key, spaces_cb *cb, void *ctx);
@@ -47,49 +51,51 @@ int spaces_end_steps(struct space_call *c);
 size_t spaces_steps_held(const struct space_call *c);
 void spaces_forget(struct space_call *c);
 
-/* As of when a read is. */
+/* The consistency of a read. */
 enum spaces_age {
-    SPACES_NOW,  /* linearizable */
-    SPACES_STALE /* as this node knows it; what lies elsewhere is read there, and linearizable */
+    SPACES_NOW,  /* Linearizable. */
+    SPACES_STALE /* From the local replica. Without one, the read is linearizable. */
 };
-/* A QUERY_SPACE: its kind is set here. */
+/* Runs `q` as a QUERY_SPACE; its kind is ignored. */
 void spaces_read(struct spaces *s, const struct query *q, enum spaces_age age, spaces_cb *cb, void *ctx);
 
-/* Those behind `after` (NULL: from the first on), in the order of their digests; more: there are others.
- * Unless `current` is set, local replicas are read, and they may be behind. */
+/* Lists the spaces after `after`, or from the first if that is NULL, in the order of their digests. `more` means that
+ * others may follow. Unless `current` is set, local replicas are read, and they may be behind. */
 typedef void spaces_list_cb(void *ctx, int status, const struct space_entry *entries, uint32_t count, bool more);
 void spaces_list(struct spaces *s, const struct digest *after, uint32_t limit, bool current, spaces_list_cb *done,
                  void *ctx);
 
-/* How much it may hold; or, with nothing in it, that it is removed: ERR_PRECONDITION, there is something. */
+/* Sets a space's size limit, or removes the space. A removal fails with ERR_PRECONDITION if keys or leases remain. */
 typedef void spaces_set_cb(void *ctx, int status);
 void spaces_set(struct spaces *s, struct space_text space, uint64_t bytes_max, bool removes, spaces_set_cb *cb,
                 void *ctx);
 
-/* Whether the lease is there still: 0 or ERR_EXPIRED. */
+/* Renews a lease. `status` is 0, ERR_EXPIRED if the lease no longer exists, or the query's error. */
 typedef void spaces_renew_cb(void *ctx, int status);
 void spaces_renew(struct spaces *s, struct space_text space, uint64_t lease, spaces_renew_cb *cb, void *ctx);
 
-/* What changes under some keys, from a revision on; each change once, in their order, and no revision split. Revision 0
- * asks for what is there first: answers that are `held` list it, and the last of them has no `more`. The same comes
- * when the changes since then are forgotten, or the space is another one: what was known before is to be dropped.
+/* A watch delivers the changes to some keys after a revision: each change once, in order, and in whole revisions.
  *
- * The first answer of a listing has `since` 0. Every other one has there the revision of the answer before it. Revision
- * 1 is before all spaces, and asks for every change of the present incarnation.
+ * Revision 0 starts with a listing of the current keys. Its responses have `held` set, and all but the last have
+ * `more`. The watch also sends a listing when the history that it needs was trimmed, or the space has a new
+ * incarnation; the client must then drop its earlier state. Revision 1 precedes all spaces, and requests every change
+ * of the current incarnation.
  *
- * An answer without rows says that up to its revision there is nothing more; one with ERR_UNAVAILABLE, that the leader
- * cannot be reached. There always is an answer, with its `age_ms`. */
+ * The first response of a listing has `since` 0. In every other response, `since` is the revision of the previous one.
+ * A response without rows confirms that there are no changes up to its revision, and one with ERR_UNAVAILABLE reports
+ * that the leader is unreachable. The callback always gets a response, with its `age_ms`. */
 struct space_watch;
 struct spaces_watch_params {
     struct space_text space;
     struct space_keys keys;
-    uint64_t revision, incarnation; /* incarnation 0: whichever it is */
+    uint64_t revision, incarnation; /* Incarnation 0 accepts any. */
     spaces_cb *changed;
     void *ctx;
 };
 struct space_watch *spaces_watch(struct spaces *s, const struct spaces_watch_params *params);
-void spaces_watch_hold(struct space_watch *w, bool held); /* a held watch reads and reports nothing */
+void spaces_watch_hold(struct space_watch *w, bool held); /* A held watch reads and reports nothing. */
 void spaces_watch_end(struct space_watch *w);
-uint32_t spaces_watchers(const struct spaces *s, const struct digest *space); /* at this node; NULL: of all spaces */
+/* Counts the local watches of a space, or of all spaces if `space` is NULL. */
+uint32_t spaces_watchers(const struct spaces *s, const struct digest *space);
 
 #endif

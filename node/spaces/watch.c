@@ -1,27 +1,27 @@
-/* Watches. One that is up to date waits until the space is changed. A replica of its group that is here says so, and
- * gives the changes; else the leader is asked, again and again.
+/* Watches. A watch that is up to date waits for its space to change. A local replica reports changes and supplies them;
+ * without one, the leader is polled.
  *
- *   LISTING ──all of it is told──▶ FOLLOWING ──what came since is forgotten, or the space is another──▶ LISTING
+ *   LISTING ──all keys sent──▶ FOLLOWING ──history trimmed, or new incarnation──▶ LISTING
  *
- * That nothing comes does not prove that there is nothing: the replica here may be cut off. So the leader is asked for
- * the changes now and then, once for all watches of a space. What a replica here says that would make a watch begin
- * anew is not believed either: it may be late. */
+ * The absence of local changes proves nothing, because the local replica may be partitioned from its group. The leader
+ * is therefore queried periodically, once for all watches of a space. A local response that would restart a watch is
+ * also checked with the leader, because the replica may lag. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/base/container.h"
 #include "node/spaces/internal.h"
 
-#define WATCH_FRESH_MS 5000    /* without news, until the leader is asked */
-#define WATCH_ELSEWHERE_MS 250 /* the same for a space that no replica here has */
+#define WATCH_FRESH_MS 5000    /* Interval between checks with the leader. */
+#define WATCH_ELSEWHERE_MS 250 /* The same interval without a local replica. */
 #define WATCH_RETRY_MS 1000
-#define WATCH_ANSWER_MS 3000 /* without an answer of the leader, until a watch says that it is cut off */
-#define WATCH_ORIGIN 1       /* no space is as old as this revision */
+#define WATCH_ANSWER_MS 3000 /* Timeout after which a watch reports the leader as unreachable. */
+#define WATCH_ORIGIN 1       /* A revision older than any space. */
 #define WATCH_NEVER UINT64_MAX
 
 enum watch_state { WATCH_LISTING, WATCH_FOLLOWING };
 
-/* A space that is watched. */
+/* The state that all watches of one space share. */
 struct watched {
     struct digest id;
     UT_hash_handle hh;
@@ -29,13 +29,13 @@ struct watched {
     uint32_t group;
     TAILQ_HEAD(, space_watch) watches;
     struct timer timer;
-    uint32_t count;    /* of the watches */
-    uint64_t asked_ms; /* when the leader was asked last */
-    bool asking;       /* the leader */
-    bool feeding;      /* its changes are being read here, */
-    bool hungry;       /* and there are others */
-    uint64_t revision; /* up to which they were; 0: not known */
-    uint64_t tell_ms;  /* when the watches say next how far they are */
+    uint32_t count;    /* Number of watches. */
+    uint64_t asked_ms; /* Time of the last shared query to the leader. */
+    bool asking;       /* That query is outstanding. */
+    bool feeding;      /* A shared local read of the changes is outstanding. */
+    bool hungry;       /* More changes were applied since that read began. */
+    uint64_t revision; /* The revision that the shared reads have reached; 0 if unknown. */
+    uint64_t tell_ms;  /* Time of the watches' next progress report. */
 };
 
 struct space_watch {
@@ -43,18 +43,18 @@ struct space_watch {
     TAILQ_ENTRY(space_watch) link;
     struct spaces_watch_params params;
     char name[SPACE_NAME_MAX], key[SPACE_KEY_MAX], last[SPACE_KEY_MAX];
-    char after[SPACE_KEY_MAX]; /* LISTING: the last key that was told */
+    char after[SPACE_KEY_MAX]; /* LISTING: the last key sent. */
     size_t after_size;
     enum watch_state state;
-    uint64_t revision; /* up to which all was told; LISTING: as of which, 0: as of now */
-    uint64_t told;     /* the revision of its last answer */
+    uint64_t revision; /* All changes up to here were sent. LISTING: the revision being listed; 0 means now. */
+    uint64_t told;     /* The revision of its last response. */
     uint64_t incarnation;
-    uint64_t asked_ms;   /* of its own last question */
-    uint64_t current_ms; /* all that was changed before this time has been told; or WATCH_NEVER */
-    uint32_t busy;       /* a question is under way, or an answer is being told */
+    uint64_t asked_ms;   /* Time of its own last query. */
+    uint64_t current_ms; /* All changes before this time were sent; or WATCH_NEVER. */
+    uint32_t busy;       /* Counts outstanding queries and running deliveries, which delay freeing it. */
     bool again, held, ended;
-    bool elsewhere; /* its next question goes to the leader */
-    bool by_leader; /* its last question did */
+    bool elsewhere; /* Its next query must go to the leader. */
+    bool by_leader; /* Its last query went to the leader. */
 };
 
 static void watched_free(struct watched *d) {
@@ -63,7 +63,7 @@ static void watched_free(struct watched *d) {
     free(d);
 }
 
-/* Nobody watches it any more; but answers to it may come. */
+/* Frees a space that has no watches left, unless a response is outstanding. */
 static void watched_over(struct watched *d) {
     if (!d->asking && !d->feeding) {
         watched_free(d);
@@ -83,7 +83,7 @@ static void watch_free(struct space_watch *w) {
 
 static void ask(struct space_watch *w);
 
-/* What kept it busy is over. */
+/* Ends one busy period, and then frees the watch or starts its next query if needed. */
 static void go_on(struct space_watch *w) {
     CHECK(w->busy > 0);
     w->busy--;
@@ -98,7 +98,7 @@ static uint64_t now_of(const struct watched *d) {
     return clock_now_ms(d->spaces->params.clock);
 }
 
-/* Each answer begins where the last one ended, also when revisions in between had nothing for this watch. */
+/* Sends a response. It begins where the last one ended, even if the revisions in between had nothing for this watch. */
 static void tell(struct space_watch *w, struct space_answer a, struct rows_reader *rows) {
     struct rows_reader none = {.row = &space_row_schema};
     a.incarnation = w->incarnation;
@@ -110,7 +110,7 @@ static void tell(struct space_watch *w, struct space_answer a, struct rows_reade
     }
 }
 
-/* ---- what is asked ----------------------------------------------------------------------------------------------- */
+/* ---- a watch's own queries --------------------------------------------------------------------------------------- */
 
 static void look_again(struct watched *d, uint64_t in_ms) {
     timer_start(d->spaces->params.timers, &d->timer, now_of(d) + in_ms);
@@ -122,7 +122,7 @@ static void begin_anew(struct space_watch *w) {
     w->again = true;
 }
 
-/* Each listed key is told once: the pages are as of one revision. */
+/* All pages of a listing are read at one revision, so each key is sent once. */
 static void have_keys(struct space_watch *w, const struct space_answer *a, struct rows_reader *rows) {
     struct rows_reader walk = *rows;
     struct space_row row;
@@ -132,7 +132,7 @@ static void have_keys(struct space_watch *w, const struct space_answer *a, struc
     }
     if (w->after_size == 0) {
         w->current_ms = w->asked_ms;
-        w->told = 0; /* that marks the reset */
+        w->told = 0; /* `since` 0 marks the start of a listing. */
     }
     while (rows_next(&walk, &row) == 0) {
         memcpy(w->after, row.key.bytes, row.key.size);
@@ -142,10 +142,11 @@ static void have_keys(struct space_watch *w, const struct space_answer *a, struc
     w->revision = a->revision;
     w->incarnation = a->incarnation;
     w->again = true;
-    tell(w, (struct space_answer){.held = true, .more = a->more}, rows); /* a space that is not there is empty */
+    tell(w, (struct space_answer){.held = true, .more = a->more}, rows); /* A missing space is listed as empty. */
 }
 
-/* Without its incarnation the revision decides: a removal takes an entry between it and the new space's first one. */
+/* Returns whether the space was recreated. If the watch knows no incarnation, its revision decides: a removal needs an
+ * entry between that revision and the new space's first one. */
 static bool is_other_space(const struct space_watch *w, const struct space_answer *a) {
     if (w->incarnation != 0) {
         return a->incarnation != w->incarnation;
@@ -180,12 +181,12 @@ static void answered(void *ctx, int status, const struct raft_config *config, co
     struct rows_reader rows;
     (void)config;
     int rc = status ? status : space_answer_decode((struct space_bytes){result, size}, &a, &rows);
-    if (w->held) { /* since it asked: the client has no space for the page, which is read again later */
+    if (w->held) { /* Held since the query began. The client has no space, so read the page again later. */
         w->elsewhere = w->by_leader;
         w->again = true;
     } else if (rc != 0) {
         tell(w, (struct space_answer){.status = ERR_UNAVAILABLE}, NULL);
-        look_again(w->of, WATCH_RETRY_MS); /* which finds that it is not current */
+        look_again(w->of, WATCH_RETRY_MS); /* That check finds that the watch is behind, and resumes it. */
     } else if (w->state == WATCH_LISTING) {
         have_keys(w, &a, &rows);
     } else {
@@ -210,7 +211,8 @@ static void ask(struct space_watch *w) {
     w->again = false;
     w->busy++;
     w->asked_ms = now_of(w->of);
-    /* A watch that knows no revision of the space could take a late replica's removed one for it. */
+    /* A watch that knows no revision of the space must use the leader: a lagging replica might still have a removed
+     * incarnation. */
     w->by_leader =
         w->state == WATCH_LISTING || w->elsewhere || w->revision <= WATCH_ORIGIN || !spaces_here(s, w->of->group);
     w->elsewhere = false;
@@ -221,9 +223,9 @@ static void ask(struct space_watch *w) {
     }
 }
 
-/* ---- what wakes them --------------------------------------------------------------------------------------------- */
+/* ---- shared queries ---------------------------------------------------------------------------------------------- */
 
-/* Of a page of all changes behind `since`, what the watch has not been told and asks for. */
+/* Sends the rows of a shared page that match the watch's keys and are newer than its revision. */
 static void pick(struct space_watch *w, const struct space_answer *page, struct rows_reader rows) {
     struct space_row row;
     struct buf picked;
@@ -244,7 +246,8 @@ static void pick(struct space_watch *w, const struct space_answer *page, struct 
     buf_release(&picked);
 }
 
-/* False: the page does not continue what the watch has told, so it has to ask for itself. The caller keeps it busy. */
+/* Offers a shared page to a watch, which the caller has marked busy. Returns false if the watch cannot use it, and must
+ * run its own query. */
 static bool share(struct space_watch *w, const struct space_answer *page, const struct rows_reader *rows) {
     bool idle = w->busy == 1 && !w->held && !w->ended && w->state == WATCH_FOLLOWING;
     bool same = page->incarnation == w->incarnation && (page->status == 0 || w->revision <= WATCH_ORIGIN);
@@ -258,7 +261,7 @@ static bool share(struct space_watch *w, const struct space_answer *page, const 
     return true;
 }
 
-/* All changes that were not read yet. Until it is known where they begin, this only asks for the revision. */
+/* Builds the query for all unread changes. While the starting revision is unknown, it only fetches the current one. */
 static struct query next_page(const struct watched *d) {
     return (struct query){.kind = QUERY_CHANGES,
                           .space = TAILQ_FIRST(&d->watches)->params.space,
@@ -293,7 +296,7 @@ static void have_page(void *ctx, int status, const struct raft_config *config, c
     }
 }
 
-/* What was changed is read once for all watches of the space that are up to date. */
+/* Reads the local changes once for all watches of the space that are up to date. */
 static void feed(struct watched *d) {
     struct spaces *s = d->spaces;
     d->hungry = true;
@@ -364,7 +367,7 @@ static void watched_fire(struct timer *t) {
     groups_query(d->spaces->params.groups, d->group, &q, WATCH_ANSWER_MS, have_leaders_page, d);
 }
 
-/* ---- from outside ------------------------------------------------------------------------------------------------ */
+/* ---- public functions -------------------------------------------------------------------------------------------- */
 
 static struct watched *watched_of(struct spaces *s, struct space_text space) {
     struct digest id;
@@ -378,7 +381,7 @@ static struct watched *watched_of(struct spaces *s, struct space_text space) {
         TAILQ_INIT(&d->watches);
         HASH_ADD(hh, s->watched, id, sizeof(d->id), d);
     }
-    if (d->count == 0) { /* its timer may have run out while it waited for its last answer */
+    if (d->count == 0) { /* Restart the timer, which may have stopped while the space had no watches. */
         look_again(d, WATCH_ELSEWHERE_MS);
     }
     return d;
@@ -436,7 +439,7 @@ uint32_t spaces_watchers(const struct spaces *s, const struct digest *space) {
 void space_watches_release(struct spaces *s) {
     struct watched *d, *next;
     HASH_ITER(hh, s->watched, d, next) {
-        d->asking = true; /* the last watch does not take it along */
+        d->asking = true; /* Keeps watch_free from freeing `d` with the last watch. */
         while (!TAILQ_EMPTY(&d->watches)) {
             watch_free(TAILQ_FIRST(&d->watches));
         }

@@ -1,4 +1,4 @@
-/* Which group has a space, and whether it is served here. */
+/* Finds a space's group, and whether a local replica can serve it. */
 #include "node/spaces/internal.h"
 
 uint32_t spaces_group(const struct spaces *s, struct space_text space, struct digest *ret_id) {

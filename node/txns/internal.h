@@ -1,4 +1,4 @@
-/* Shared by the files of this folder only. */
+/* Definitions that the coordinator (txns.c) and transaction recovery (late.c) share. */
 #ifndef SHOAL_TXNS_INTERNAL_H
 #define SHOAL_TXNS_INTERNAL_H
 
@@ -10,12 +10,13 @@
 #include "node/txns/txns.h"
 
 #define TXNS_TIMEOUT_MS 20000
-#define TXNS_PATIENCE_MS 2000 /* nobody waits longer for an undecided transaction; late.c ends it a little sooner */
+/* Longest wait for an undecided transaction before pushing it. late.c ends it slightly sooner. */
+#define TXNS_PATIENCE_MS 2000
 
 struct txns {
     struct txns_params params;
     bool stopped;
-    size_t held; /* bytes of the commands under way */
+    size_t held; /* Total size of the commands of running transactions. */
     TAILQ_HEAD(, joint) joints;
     struct duty *late;
 };

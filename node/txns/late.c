@@ -1,15 +1,16 @@
-/* Transactions that nobody ends: who began them is gone, or cannot be heard. The leader of every group ends those that
- * wait there for too long.
+/* Recovers transactions whose coordinator has crashed or is unreachable. Each group's leader resolves the rows in its
+ * TXNS table that have waited too long.
  *
- *   an intent     where it is decided, the leader asks what was decided; if nothing, it never will be
- *   a decision    all that wait for it are told; then it goes */
+ *   an intent    push the transaction in its deciding group, which aborts it if it is undecided; then resolve the
+ * intent a decision   resolve all parts that wait for it; then delete it */
 #include <stdlib.h>
 
 #include "node/txns/internal.h"
 
-#define LATE_LOOK_MS 1000 /* after something came to wait */
-#define LATE_AGAIN_MS 200 /* while something waits */
-/* With the next look, two commits and the next try of a plain operation that waits, this is within TXNS_PATIENCE_MS. */
+#define LATE_LOOK_MS 1000 /* Delay from a new intent or decision to the first scan. */
+#define LATE_AGAIN_MS 200 /* Interval between scans while rows remain. */
+/* The age at which a row is recovered. With the next scan, two commits and a blocked operation's next retry, the total
+ * stays within TXNS_PATIENCE_MS. */
 #define LATE_AFTER_MS 1400
 #define LATE_GROUPS_MAX 8
 #define LATE_COMMANDS_MAX 256
@@ -17,9 +18,9 @@
 enum late_step { LATE_ASKS, LATE_ASKED, LATE_TELLS, LATE_OVER };
 
 struct late {
-    struct duty_item item; /* the first member */
+    struct duty_item item; /* Must be the first member. */
     struct txn_intent intent;
-    bool decided; /* this is a decision */
+    bool decided; /* The row is a decision, not an intent. */
     bool commits;
     enum late_step step;
     uint32_t told, count;
@@ -33,7 +34,7 @@ static void late_ask(void *ctx, const struct duty_page *p, struct query *out) {
     out->after_decision = p->decided;
 }
 
-/* What is not late yet is looked at again, as something that has failed. */
+/* A row that is still too young is marked as failed, so that the duty scans it again. */
 static int late_row(void *ctx, struct duty_page *p) {
     const struct txns *t = ctx;
     struct txn_row row;

@@ -1,11 +1,11 @@
-/* One transaction, from its commands to their results.
+/* Coordinates cross-group transactions. The first command decides, and the others are prepared before it.
  *
- *   PREPARING ──all but the first are ready──▶ DECIDING ──the first was carried out──▶ ENDING ──▶ over
- *       ├──────────────────one is refused──────────┴────────────────────────────────────▲  │
- *       └──◀──somebody else has ended it──────────────────────────────────────────────────-┘
+ *   PREPARING ──all but the first are prepared──▶ DECIDING ──the first was applied──▶ ENDING ──▶ done
+ *       ├──────────────────one is refused────────────┴─────────────────────────────────▲  │
+ *       └──◀──aborted by another party: restart───────────────────────────────────────────┘
  *
- * Where another transaction is in the way, the one that was tried first goes first: it ends the other one, which then
- * begins anew, and is as old as before. So they do not wait for each other in a circle, and each comes to its turn. */
+ * In a conflict the older transaction wins: it aborts the younger one, which restarts with its original age. This
+ * prevents both deadlock and starvation. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,8 +13,8 @@
 #include "node/txns/internal.h"
 
 #define COMMAND_BYTES_MAX (256 * 1024)
-#define HELD_MAX (16 * 1024 * 1024) /* bytes of the commands of all that are under way */
-#define LOOK_AGAIN_MS 4             /* at what is in the way, at least; twice that with the next look, and so on, */
+#define HELD_MAX (16 * 1024 * 1024) /* Limit on the total size of the commands of running transactions. */
+#define LOOK_AGAIN_MS 4             /* First pause before retrying a blocked part. It doubles with each retry. */
 #define LOOK_AGAIN_MAX_MS 64
 
 enum joint_state { JOINT_PREPARING, JOINT_DECIDING, JOINT_ENDING };
@@ -26,10 +26,11 @@ struct joint_part {
     struct buf command;
     struct txn_part at;
     bool changes;
-    uint64_t client, seq, ack_below; /* under which it is asked for until the answer is the last word; client 0: none */
+    /* Its exactly-once number, kept until the transaction ends; client is 0 if none. */
+    uint64_t client, seq, ack_below;
     struct txn_intent holder;
     struct command_result result;
-    struct buf answer; /* of the result */
+    struct buf answer; /* Owns the bytes of result.answer. */
 };
 
 struct joint {
@@ -38,16 +39,16 @@ struct joint {
     struct timer timer;
     enum joint_state state;
     struct txn_id id;
-    uint64_t age_ms; /* since 1970 */
+    uint64_t age_ms; /* Wall time of the first attempt. */
     uint64_t deadline_ms;
-    uint64_t blocked_ms; /* since when something is in the way; 0: nothing is */
+    uint64_t blocked_ms; /* Time at which a part was first blocked, or 0. */
     uint32_t pause_ms;
-    uint32_t waiting;     /* answers to come */
-    bool commits, unsure; /* unsure: not everybody has heard how it ended */
-    bool again;           /* it was ended by another one */
+    uint32_t waiting;     /* Number of outstanding responses. */
+    bool commits, unsure; /* `unsure` means that some part may not have been resolved. */
+    bool again;           /* Another party aborted it, so it must restart. */
     int status;
     uint32_t which;
-    txns_cb *done; /* NULL: it was told */
+    txns_cb *done; /* NULL once it has been called or cancelled. */
     void *ctx;
     uint32_t count;
     struct joint_part parts[];
@@ -105,7 +106,7 @@ static void ask_group(struct joint *j, uint64_t position, const struct command *
     groups_command(g, groups_of(g, position), c, TXNS_TIMEOUT_MS, cb, ctx);
 }
 
-/* ---- what is in the way ------------------------------------------------------------------------------------------ */
+/* ---- conflicts --------------------------------------------------------------------------------------------------- */
 
 static bool is_older(const struct joint *j, const struct txn_intent *other) {
     if (j->age_ms != other->age_ms) {
@@ -141,7 +142,7 @@ static void pushed(void *ctx, int status, const struct raft_config *config, cons
 static void push(struct joint_part *p) {
     const struct command c = {.kind = COMMAND_TXN_PUSH, .u.txn.intent = p->holder};
     p->joint->txns->params.metrics->txns_pushed++;
-    p->state = PART_PUSHES; /* its holder stays the same until all is answered */
+    p->state = PART_PUSHES; /* This keeps p->holder unchanged until the push and the resolve have completed. */
     ask_group(p->joint, p->holder.home, &c, pushed, p);
 }
 
@@ -187,7 +188,7 @@ static void blocked(struct joint_part *p, const struct command_result *r) {
     }
 }
 
-/* ---- to the decision --------------------------------------------------------------------------------------------- */
+/* ---- preparing and deciding -------------------------------------------------------------------------------------- */
 
 static void answered(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
     struct joint_part *p = ctx;
@@ -203,7 +204,7 @@ static void answered(void *ctx, int status, const struct raft_config *config, co
     keep_result(p, r);
     p->state = status == 0 ? PART_READY : status == ERR_UNAVAILABLE ? PART_UNKNOWN : PART_REFUSED;
     j->again = j->again || (which == 0 && status == ERR_ABORTED && r->live);
-    if (status) { /* of one that only prepares it is sure that nothing was done */
+    if (status) { /* A prepare that timed out applies nothing, so its outcome is not in doubt. */
         refuse(j, which, which > 0 && status == ERR_UNAVAILABLE ? ERR_TIMEOUT : status);
     }
     advance(j);
@@ -233,7 +234,8 @@ static void ask(struct joint_part *p) {
     ask_group(j, p->at.position, &c, answered, p);
 }
 
-/* Those that change nothing need not know how it ended: then they give up what they have. */
+/* Only the parts that write are listed as waiting for the decision. For a read-only part, commit and abort are the
+ * same: it releases its claims. */
 static void decide(struct joint *j) {
     struct joint_part *p = &j->parts[0];
     struct txn_part waiting[TXN_PARTS_MAX];
@@ -261,7 +263,7 @@ static void decide(struct joint *j) {
     buf_release(&list);
 }
 
-/* ---- after it ---------------------------------------------------------------------------------------------------- */
+/* ---- resolving --------------------------------------------------------------------------------------------------- */
 
 static void over(struct joint *j) {
     struct groups *g = j->txns->params.groups;
@@ -282,7 +284,7 @@ static void over(struct joint *j) {
 
 static void forgotten(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
     struct joint *j = ctx;
-    (void)status; /* else the leader of the group does it (late.c) */
+    (void)status; /* On failure, the group's leader deletes the decision (late.c). */
     (void)config;
     (void)r;
     j->waiting--;
@@ -337,7 +339,7 @@ static void end(struct joint *j) {
     }
 }
 
-/* Whether it was decided nobody has said. Whoever waits for it will find out. */
+/* Ends with an unknown outcome. Recovery (late.c) or a blocked transaction resolves the intents. */
 static void give_up(struct joint *j) {
     j->again = false;
     over(j);
@@ -357,8 +359,8 @@ static void withdrawn(void *ctx, int status, const struct raft_config *config, c
     }
 }
 
-/* The first one had to wait, and shall not any more. But it may have been sent more than once, and be carried out yet:
- * that is ruled out, or found to have happened, as anybody else would do it. */
+/* Abandons a deciding command that was blocked. A duplicate of it could still be applied, so the coordinator pushes its
+ * own transaction. That either aborts it, or reveals that it has committed. */
 static void withdraw(struct joint *j) {
     const struct command c = {.kind = COMMAND_TXN_PUSH, .u.txn.intent = {.id = j->id, .home = j->parts[0].at.position}};
     ask_group(j, c.u.txn.intent.home, &c, withdrawn, j);
@@ -398,7 +400,7 @@ static void advance(struct joint *j) {
     }
 }
 
-/* ---- begin and end ----------------------------------------------------------------------------------------------- */
+/* ---- starting, and public functions ------------------------------------------------------------------------------ */
 
 static void begin(struct joint *j) {
     j->state = JOINT_PREPARING;

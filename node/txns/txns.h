@@ -1,7 +1,7 @@
-/* Transactions over several groups, from the asking side: commands that are carried out all together, or none of them.
- * How it is decided stands in node/machine/txns.c.
+/* The coordinator of cross-group transactions, which apply all of their commands or none. node/machine/txns.c describes
+ * the protocol.
  *
- * All calls on the loop. Callbacks are never made from inside the call that causes them. */
+ * All functions run on the loop thread. A callback never runs from inside the call that causes it. */
 #ifndef SHOAL_TXNS_H
 #define SHOAL_TXNS_H
 
@@ -18,22 +18,24 @@ struct txns_params {
 };
 
 int txns_new(const struct txns_params *params, struct txns **ret_txns); /* ERR_NOMEM */
-void txns_free(struct txns *t);                                         /* before the groups; NULL is fine */
+void txns_free(struct txns *t);                                         /* Call before groups_free. Accepts NULL. */
 void txns_stop(struct txns *t);
 
-/* Of the groups. */
+/* Handlers for the groups' hooks. */
 void txns_applied(struct txns *t, uint32_t group, const struct machine_effect *effects, size_t count);
 void txns_leader(struct txns *t, uint32_t group, bool leading);
 
-/* status 0: all were carried out. Otherwise none was, and `which` says whose refusal this is; but ERR_UNAVAILABLE: all
- * of them may have been, or may yet be. results: theirs, in order, what they point to included; of one that another
- * node has carried out in place of this one, what was foreseen. */
+/* `status` is 0 if all commands were applied. ERR_UNAVAILABLE means that the outcome is unknown: all of them may have
+ * been applied, or may yet be. Any other error means that none was, and `which` is the index of the refused command.
+ *
+ * `results` holds each command's result in order, and is valid during the callback. If another node resolved a command,
+ * its result is the one from the prepare phase. */
 typedef void txns_cb(void *ctx, int status, uint32_t which, const struct command_result *results);
-/* The first of the commands decides: it should be the one whose answer depends on when it is carried out. All of
- * them may be part of a transaction (txn_part_of), and none names what another one changes: ERR_INVALID. What they
- * point to is copied. */
+/* Runs a transaction. The first command decides, so it should be the one whose result depends on when it is applied.
+ * Every command must be eligible (txn_part_of). If one uses a key that another writes, the result is ERR_INVALID. The
+ * commands' data is copied. */
 void txns_commit(struct txns *t, const struct command *commands, uint32_t count, txns_cb *done, void *ctx);
-/* They go on, but done is not called with `ctx` any more. */
+/* Cancels the callbacks with this `ctx`. The transactions continue. */
 void txns_unheard(struct txns *t, const void *ctx);
 
 #endif
