@@ -6,8 +6,8 @@
  * downtime. The wall clock then fills the gap if a majority of the members' clocks agree; the time since startup is the
  * minimum.
  *
- * The wall time is for display. It is the time on which a majority of clocks agree (node/peers/clocks.h). Until there
- * is such a majority, it is the last wall time in the log plus the elapsed time. */
+ * The wall time gives dates, and ends object locks. It is the time on which a majority of clocks agree
+ * (node/peers/clocks.h). Until there is such a majority, it is the last wall time in the log plus the elapsed time. */
 #include "node/groups/internal.h"
 
 /* Largest accepted step between two stamps. Without it, one forged stamp could move a group permanently to the end of
