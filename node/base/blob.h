@@ -1,4 +1,4 @@
-/* Immutable shared bytes with a reference count. The count is touched on the loop thread only. */
+/* Immutable shared bytes with a reference count. Only the loop thread may change the count. */
 #ifndef SHOAL_BLOB_H
 #define SHOAL_BLOB_H
 
@@ -12,7 +12,7 @@ struct blob {
     void *memory; /* the allocation that holds the bytes */
 };
 
-struct blob *blob_take(uint8_t *bytes, size_t size); /* one reference; bytes is taken over (free()d with the last) */
+struct blob *blob_take(uint8_t *bytes, size_t size); /* takes ownership of bytes; the blob has one reference */
 struct blob *blob_take_part(void *memory, uint8_t *bytes, size_t size); /* the same for bytes inside `memory` */
 struct blob *blob_ref(struct blob *b);
 void blob_unref(struct blob *b); /* NULL is fine */

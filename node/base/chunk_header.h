@@ -7,11 +7,11 @@
 
 #define CHUNK_HEADER_SIZE 16                                   /* format, flags, plain length */
 #define CHUNK_PLAIN_MAX 1048576                                /* content bytes of one chunk */
-#define CHUNK_STORED_MAX (CHUNK_PLAIN_MAX + CHUNK_HEADER_SIZE) /* what the digest covers and what is stored */
+#define CHUNK_STORED_MAX (CHUNK_PLAIN_MAX + CHUNK_HEADER_SIZE) /* with the header; the digest covers both */
 
 /* Header: "SHC1", flags u32 BE (0: plain), plain length u64 BE. */
 void chunk_header_encode(uint8_t out[CHUNK_HEADER_SIZE], uint32_t flags, uint64_t plain_size);
-/* ERR_CORRUPT when it is not such a header or disagrees with stored_size. */
+/* Returns ERR_CORRUPT if the header is malformed or disagrees with stored_size. */
 int chunk_header_decode(const uint8_t *stored, size_t stored_size, uint32_t *ret_flags, uint64_t *ret_plain_size);
 
 #endif

@@ -82,8 +82,8 @@ enum item_kind { ITEM_REFUSED, ITEM_UINT, ITEM_NEGATIVE, ITEM_BYTES, ITEM_TEXT, 
 
 struct cbor_head {
     enum item_kind kind;
-    uint64_t argument;    /* value, length or count: what the head carries */
-    const uint8_t *bytes; /* of BYTES and TEXT */
+    uint64_t argument;    /* the value, length or item count */
+    const uint8_t *bytes; /* content, for ITEM_BYTES and ITEM_TEXT */
 };
 
 static void on_uint8(void *item, uint8_t v) {

@@ -1,6 +1,8 @@
-/* A CBOR (RFC 8949) writer and a reader with a sticky error, over libcbor's streaming encoder and decoder: no
- * allocation is driven by what the bytes claim. Deterministic encoding (RFC 8949 §4.2): definite lengths, shortest
- * integers; the reader refuses anything else, and tags and floats. */
+/*
+ * A CBOR (RFC 8949) writer and reader with sticky errors, built on libcbor's streaming encoder and decoder. The reader
+ * never allocates, so a length in the input cannot exhaust memory. The encoding is deterministic (RFC 8949 §4.2), with
+ * definite lengths and the shortest integers. The reader rejects all other encodings, tags and floats.
+ */
 #ifndef SHOAL_CODEC_H
 #define SHOAL_CODEC_H
 
@@ -8,11 +10,13 @@
 
 #include "node/base/buf.h"
 
-/* Hidden, because libcbor's item interface, which is not used here, exports functions by two of these names: its own
- * calls must go on finding its own. */
+/*
+ * libcbor's item API, which is not used here, exports two functions with the same names as ours. Hidden visibility
+ * keeps libcbor's internal calls from binding to ours.
+ */
 #pragma GCC visibility push(hidden)
 
-/* Writing: appends to a struct buf, whose sticky error covers everything. */
+/* The writers append to a struct buf, and report errors through its sticky error. */
 void cbor_put_uint(struct buf *b, uint64_t v);
 void cbor_put_int(struct buf *b, int64_t v);
 void cbor_put_bytes(struct buf *b, const void *bytes, size_t size);
@@ -36,14 +40,14 @@ const uint8_t *cbor_get_bytes(struct cbor_reader *r, size_t max, size_t *ret_siz
 void cbor_get_fixed(struct cbor_reader *r, void *out, size_t size); /* exactly size bytes; zeros on error */
 /* Valid UTF-8 without NUL is required; points into the input, not terminated. */
 const char *cbor_get_text(struct cbor_reader *r, size_t max, size_t *ret_size);
-bool cbor_is_text(const uint8_t *bytes, size_t size); /* of that kind */
+bool cbor_is_text(const uint8_t *bytes, size_t size); /* valid UTF-8 without NUL */
 bool cbor_get_bool(struct cbor_reader *r);
 uint64_t cbor_get_array(struct cbor_reader *r, uint64_t max); /* number of items that follow */
 bool cbor_next_is_array(const struct cbor_reader *r);
 void cbor_expect_array(struct cbor_reader *r, uint64_t count);
-/* A condition on what was read. */
+/* Sets the reader's error unless `holds` is true. */
 void cbor_require(struct cbor_reader *r, bool holds);
-/* The whole input was read and nothing was wrong: 0 or ERR_PROTOCOL. */
+/* Returns 0 if the whole input was read without an error, and ERR_PROTOCOL otherwise. */
 int cbor_finish(struct cbor_reader *r);
 
 #pragma GCC visibility pop

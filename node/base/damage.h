@@ -1,5 +1,7 @@
-/* Damage that this node has found in what it keeps, and what of it has been mended: counted since the start, and an
- * event each. Every part of the node adds to the same counts. */
+/*
+ * Counts the corruption that this node has found and repaired in its data since it started, and logs each case. All
+ * modules of a node share one struct damage.
+ */
 #ifndef SHOAL_DAMAGE_H
 #define SHOAL_DAMAGE_H
 
@@ -7,7 +9,7 @@
 
 #include "node/base/log.h"
 
-/* X(id, name, what is counted). New ones at the end: their order is that of the wire. */
+/* X(id, name, description). The order is part of the protocol, so add new kinds at the end. */
 #define DAMAGE_KINDS(X)                                                                    \
     X(STATE, "state", "replicas with a corrupt row")                                       \
     X(CHUNK, "chunks", "chunks that failed their digest check or were unreadable")         \
@@ -32,13 +34,13 @@ struct damage {
 };
 
 void damage_init(struct damage *d, struct log *log);
-/* The event names what is damaged, and what becomes of it. */
+/* Counts and logs corruption. The message should name the corrupt object and the consequence. */
 void damage_found(struct damage *d, enum damage_kind kind, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* What was found before is whole again. */
+/* Counts and logs the repair of corruption that was reported earlier. */
 void damage_mended(struct damage *d, enum damage_kind kind, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* Over all kinds. */
+/* The sum over all kinds. */
 struct damage_count damage_total(const struct damage *d);
 const char *damage_name(enum damage_kind kind);
 

@@ -1,8 +1,11 @@
-/* What a node's disk is fit for, as its node tells the others and whoever asks for the status. */
+/* The health of a node's disk, as reported to other nodes and in status responses. */
 #ifndef SHOAL_DISK_STATE_H
 #define SHOAL_DISK_STATE_H
 
-/* X(id, name, what it means). New ones at the end: their order is that of the wire. Of several the last is told. */
+/*
+ * X(id, name, meaning). The order is part of the protocol, so add new states at the end. If several states apply, the
+ * last one is reported.
+ */
 #define DISK_STATES(X)                                               \
     X(WORKS, "works", "reads and writes complete")                   \
     X(FULL, "full", "it accepts no more chunks")                     \

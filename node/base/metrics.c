@@ -20,7 +20,7 @@ struct metric {
     const char *name, *help;
     enum metric_type type;
     enum metric_label first, second;
-    size_t at, size; /* of the field, which consists of uint64_t */
+    size_t at, size; /* offset and size of the field, which consists of uint64_t */
 };
 
 static const struct metric rows[] = {
@@ -70,7 +70,7 @@ static const char *kind_name(const struct metrics *m, unsigned value) {
 static const struct label {
     const char *key;
     unsigned values;
-    const char *(*name)(const struct metrics *m, unsigned value); /* gives NULL: there is no such value */
+    const char *(*name)(const struct metrics *m, unsigned value); /* returns NULL for an unused value */
 } labels[] = {[LABEL_NONE] = {.values = 1},
               [LABEL_OPERATION] = {"operation", METRIC_OPERATIONS, operation_name},
               [LABEL_RESULT] = {"result", METRIC_RESULTS, result_name},
@@ -78,7 +78,7 @@ static const struct label {
               [LABEL_STORE] = {"store", METRIC_STORES, store_name},
               [LABEL_DAMAGE] = {"kind", DAMAGE_KINDS_COUNT, kind_name}};
 
-/* ---- the text --------------------------------------------------------------------------------------------------- */
+/* ---- text format ------------------------------------------------------------------------------------------------- */
 
 static void __attribute__((format(printf, 2, 3))) say(struct buf *out, const char *format, ...) {
     char line[LINE_MAX_SIZE];
@@ -90,7 +90,7 @@ static void __attribute__((format(printf, 2, 3))) say(struct buf *out, const cha
     buf_append(out, line, (size_t)size);
 }
 
-/* False: the label has no such value. */
+/* Appends key="value", escaped and in lower case. Returns false if the label has no such value. */
 static bool say_label(struct buf *out, const struct metrics *m, enum metric_label id, unsigned value) {
     const struct label *l = &labels[id];
     if (!l->name) {
@@ -124,7 +124,7 @@ uint64_t durations_count(const struct durations *d) {
     return count;
 }
 
-/* Each bucket holds those before it, too. by: the labels, "" for none. */
+/* Appends a histogram with cumulative buckets, as Prometheus requires. `by` holds the labels, and may be empty. */
 static void say_durations(struct buf *out, const char *name, const char *by, const struct durations *d) {
     const char *between = *by ? "," : "", *open = *by ? "{" : "", *close = *by ? "}" : "";
     uint64_t count = 0;

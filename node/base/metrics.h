@@ -1,8 +1,10 @@
-/* What a node counts and measures, a row each. `shoal metrics` prints all of it as Prometheus reads it (its text
- * format, version 0.0.4), and METRICS.md lists it.
+/*
+ * The node's metrics, one row each. `shoal metrics` prints them in the Prometheus text format (version 0.0.4), and
+ * METRICS.md lists them.
  *
- * A node has one struct metrics. Its parts add to the fields on the loop, one addition each, with no lock and no
- * memory; gauges, and what is counted elsewhere anyway, are read when somebody asks (node/runtime/gauges.c). */
+ * A node has one struct metrics. Modules update its fields on the loop thread, without locking or allocation. Gauges,
+ * and counters that other modules keep anyway, are collected on request (node/runtime/gauges.c).
+ */
 #ifndef SHOAL_METRICS_H
 #define SHOAL_METRICS_H
 
@@ -13,8 +15,10 @@
 #include "node/base/buf.h"
 #include "node/base/damage.h"
 
-/* X(type, name, label, label, help). Each row is a field of this name, with a value for every value of its labels. In
- * the text the name begins with shoal_, and ends as its type wants it. Units are part of the name. */
+/*
+ * X(type, name, label, label, help). Each row becomes a field of struct metrics, with one element per combination of
+ * label values. The exported name has the prefix shoal_ and a suffix for its type. Names include their unit.
+ */
 #define METRICS(X)                                                                                                   \
     X(GAUGE, start_time_seconds, NONE, NONE, "Time at which this node started, in seconds since the Unix epoch.")    \
     X(COUNTER, operations, OPERATION, RESULT, "Client requests completed, by operation and result.")                 \
@@ -83,7 +87,7 @@
     X(COUNTER, disk_commit_bytes, STORE, NONE, "Bytes written to disk by storage transactions.")                     \
     X(GAUGE, disk_operations_waiting, STORE, NONE, "Disk operations queued or in progress.")
 
-#define METRIC_OPERATIONS 104 /* by the numbers of node/wire/client.h */
+#define METRIC_OPERATIONS 104 /* indexed by the request numbers of node/wire/client.h */
 #define METRIC_LANES 2        /* enum lane */
 #define METRIC_STORES 3       /* enum disk_env */
 #define METRIC_ONE_MORE(code, name, sentence) +1
@@ -95,7 +99,10 @@ static inline unsigned metric_result(int status) {
     return (unsigned)-status;
 }
 
-/* How often something took how long. Bucket i has what took at most 2^i times 16 us, the last has the rest. */
+/*
+ * A latency histogram. Bucket i counts durations above those of bucket i - 1, up to 2^i * 16 us. The last bucket has no
+ * upper limit.
+ */
 #define DURATIONS_FIRST_BITS 4
 #define DURATIONS_BUCKETS 24
 
@@ -129,9 +136,9 @@ struct metrics {
     const char *operation_names[METRIC_OPERATIONS]; /* NULL: there is no such operation */
 };
 
-/* Appends the text, about 32 KiB. Results that never came are left out. */
+/* Appends all metrics in the Prometheus text format. Series that are zero are included. */
 void metrics_write(const struct metrics *m, struct buf *out);
-/* For the sum over several nodes: adds what was counted; of a gauge the highest value stays. */
+/* Aggregates several nodes: adds the counters and histograms of `m` to `sum`, and keeps the maximum of each gauge. */
 void metrics_add(struct metrics *sum, const struct metrics *m);
 
 #endif

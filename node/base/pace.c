@@ -2,21 +2,24 @@
 
 #include "crypto/check.h"
 
-#define PACE_MOST ((uint64_t)4 << 30) /* bytes a second: more than any disk */
-#define PACE_WINDOW_MS 250            /* what is judged lasts so long, */
-#define PACE_PROPOSALS 16             /* and has so many proposals, */
-#define PACE_WINDOW_MAX_MS 1000       /* unless they are rare */
-#define PACE_USERS_MS 2000            /* whoever proposed nothing for so long is not waiting for this node */
-#define PACE_SAVED_MS 100             /* a purse holds at most what comes into it in this time */
-#define PACE_WAIT_MAX_MS 1000         /* then the rate may be another */
-#define PACE_DOUBLES_MS 1000          /* a rate that nobody notices is twice as high after so long */
-#define PACE_SLACK_US 2000            /* nobody notices so little */
-#define PACE_LEARN 8                  /* part of the difference that is learnt from a window, */
-#define PACE_LEARN_LOADED 64          /* and from one in which something was repaired */
+#define PACE_MOST ((uint64_t)4 << 30) /* maximum bytes per second, more than any disk */
+#define PACE_WINDOW_MS 250            /* minimum length of a measurement window */
+#define PACE_PROPOSALS 16             /* minimum number of proposals in a window */
+#define PACE_WINDOW_MAX_MS 1000       /* a window ends after this time even with fewer proposals */
+#define PACE_USERS_MS 2000            /* the limit is lifted after this time without proposals */
+#define PACE_SAVED_MS 100             /* a bucket holds at most the tokens of this period */
+#define PACE_WAIT_MAX_MS 1000         /* longest wait, because the rate may change meanwhile */
+#define PACE_DOUBLES_MS 1000          /* while latency is low, the rate grows by its own value in this time */
+#define PACE_SLACK_US 2000            /* a latency increase below this is ignored */
+#define PACE_LEARN 8                  /* the baseline moves by 1/N of its difference from a window's latency */
+#define PACE_LEARN_LOADED 64          /* the same for an increase while repair is running */
 
-/* ---- what users notice ------------------------------------------------------------------------------------------ */
+/* ---- rate control ------------------------------------------------------------------------------------------------ */
 
-/* What is slow although next to nothing is repaired is so for other reasons: it is the new measure. */
+/*
+ * Updates the baseline. Higher latency raises it only if repair is idle or at its minimum rate, because the slowdown
+ * then has another cause.
+ */
 static void learn(struct pace *p, uint64_t took_us, bool repairs) {
     uint64_t part = repairs && took_us > p->quiet_us ? PACE_LEARN_LOADED : PACE_LEARN;
     if (p->quiet_us == 0) {
@@ -32,7 +35,7 @@ static void judge(struct pace *p, uint64_t took_us, uint64_t lasted_ms) {
     bool repairs = p->spent + p->spent_before > 0;
     uint64_t spent_rate = p->spent * 1000 / lasted_ms;
     if (!repairs || p->quiet_us == 0) {
-        p->rate = PACE_LEAST; /* what begins, begins gently */
+        p->rate = PACE_LEAST; /* new repair work starts slowly */
     } else if (took_us > 2 * p->quiet_us + PACE_SLACK_US) {
         p->rate = (spent_rate < p->rate ? spent_rate : p->rate) / 2;
     } else if (took_us < p->quiet_us * 3 / 2 + PACE_SLACK_US) {
@@ -73,7 +76,7 @@ void pace_proposed(struct pace *p, uint64_t now_ms, uint64_t took_us) {
     look(p, now_ms);
 }
 
-/* ---- purses ----------------------------------------------------------------------------------------------------- */
+/* ---- token buckets ----------------------------------------------------------------------------------------------- */
 
 static void earn(struct pace *p, uint64_t now_ms) {
     CHECK(now_ms >= p->earned_ms);

@@ -9,7 +9,7 @@
 
 /* ---- members ---------------------------------------------------------------------------------------------------- */
 
-/* Of any size, in the order of this machine's bytes. */
+/* Reads an unsigned integer of 1, 2, 4 or 8 bytes in host byte order. */
 static uint64_t load(const void *member, size_t size) {
     switch (size) {
     case sizeof(uint8_t):
@@ -242,7 +242,7 @@ void schema_get(const struct schema *s, struct cbor_reader *r, void *out) {
     get_fields(s, r, s->count, out);
 }
 
-/* Equal structs are equal bytes, so nothing is there that would have been left out. */
+/* Equal structs must have equal encodings, so a trailing blank field that the encoder would omit is an error. */
 void schema_get_without(const struct schema *s, struct cbor_reader *r, unsigned omitted, void *out) {
     cbor_require(r, omitted <= s->later);
     get_fields(s, r, s->count - (r->error ? 0 : omitted), out);
@@ -310,7 +310,7 @@ int schema_decode_list(const struct schema *s, const uint8_t *bytes, size_t size
     return rc == 0 && rows.offset == rows.size ? 0 : ERR_PROTOCOL;
 }
 
-/* ---- about it --------------------------------------------------------------------------------------------------- */
+/* ---- item count -------------------------------------------------------------------------------------------------- */
 
 unsigned schema_items(const struct schema *s) {
     unsigned items = s->rows != NULL;

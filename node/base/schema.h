@@ -1,11 +1,13 @@
-/* Structs described once: from its fields, in the order in which they are sent, a struct gets its encoder, its decoder,
- * and its line in the docs. One struct is one CBOR array (codec.h).
+/*
+ * Table-driven CBOR codecs. A schema lists the fields of a struct in wire order, and yields its encoder, its decoder
+ * and its entry in the documentation. A struct is encoded as one CBOR array (codec.h).
  *
  *   static const struct field fields[] = {F_UINT(struct ping, epoch), F_BOOL(struct ping, full)};
  *   const struct schema ping_schema = {SCHEMA(struct ping, fields)};
  *
- * Decoding refuses what is not allowed, with ERR_PROTOCOL. Encoding checks the ranges of numbers, which are ours; what
- * does not hold between fields, or is too long, may be a user's, and is an error of the buffer. */
+ * Decoding returns ERR_PROTOCOL for invalid input. Encoding asserts the ranges of numbers, because this program
+ * produces them. An overlong field or a failed `valid` check may stem from user input, and sets the buffer's error.
+ */
 #ifndef SHOAL_SCHEMA_H
 #define SHOAL_SCHEMA_H
 
@@ -14,22 +16,22 @@
 #include "node/base/codec.h"
 
 enum field_type {
-    FIELD_UINT,    /* unsigned, or an enum, of whatever size the member has; min..max */
+    FIELD_UINT,    /* unsigned integer or enum of any size, from min to max */
     FIELD_INT,     /* int64_t */
     FIELD_BOOL,    /* bool */
     FIELD_FIXED,   /* a byte string as long as the member */
-    FIELD_BYTES,   /* a pointer, which decoding makes point into the input, and a count; at most max bytes */
-    FIELD_TEXT,    /* the same of UTF-8 without NUL */
-    FIELD_STRING,  /* UTF-8 in an array of char, terminated; the rest of the array is zeros */
+    FIELD_BYTES,   /* pointer and count, at most max bytes; decoding points into the input */
+    FIELD_TEXT,    /* like FIELD_BYTES, for UTF-8 without NUL */
+    FIELD_STRING,  /* UTF-8 in a char array, NUL-terminated and zero-padded */
     FIELD_NUMBERS, /* an array of uint32_t, and a count */
-    FIELD_PART,    /* the fields of another struct, among these */
-    FIELD_STRUCT,  /* another struct, as an array of its own */
-    FIELD_OWN      /* functions of its own */
+    FIELD_PART,    /* a struct whose fields are inlined in this array */
+    FIELD_STRUCT,  /* a struct encoded as a nested array */
+    FIELD_OWN      /* encoded by a struct field_codec */
 };
 
 struct field_codec {
-    const char *label; /* in the docs */
-    uint8_t items;     /* CBOR items */
+    const char *label; /* type name for the documentation */
+    uint8_t items;     /* number of CBOR items that it encodes */
     void (*put)(const void *member, struct buf *out);
     void (*get)(struct cbor_reader *r, void *member);
 };
@@ -39,8 +41,8 @@ struct schema;
 struct field {
     const char *name;
     enum field_type type;
-    uint16_t at, size;             /* of the member in its struct */
-    uint16_t count_at, count_size; /* of the member that holds the count */
+    uint16_t at, size;             /* offset and size of the member */
+    uint16_t count_at, count_size; /* the same for the member that holds the count */
     uint64_t min, max;
     const struct schema *schema; /* PART, STRUCT */
     const struct field_codec *codec;
@@ -53,9 +55,9 @@ struct schema {
      * the array while they are blank, so older encodings stay valid. Not in parts, nor before rows. */
     uint8_t later;
     uint32_t size; /* of the struct */
-    /* What holds between fields. NULL: nothing more. */
+    /* Checks constraints between fields. May be NULL. */
     bool (*valid)(const void *value);
-    /* After the fields comes an array of at most so many rows, which are written and read one by one. NULL: none. */
+    /* If not NULL, the fields are followed by an array of at most rows_max rows, which are read one at a time. */
     const struct schema *rows;
     uint32_t rows_max;
 };
@@ -93,9 +95,9 @@ struct schema {
 #define F_OWN(owner, member, by) \
     { F_MEMBER(owner, member), .type = FIELD_OWN, .codec = &(by) }
 
-/* CBOR items of all fields, and of the rows' array. */
+/* The number of CBOR items for all fields, plus one if the schema has rows. */
 unsigned schema_items(const struct schema *s);
-void schema_put(const struct schema *s, const void *value, struct buf *out); /* without the head of the array */
+void schema_put(const struct schema *s, const void *value, struct buf *out); /* omits the array head */
 void schema_get(const struct schema *s, struct cbor_reader *r, void *out);
 
 /* Whether every field is zero or empty. */
@@ -105,17 +107,17 @@ unsigned schema_omitted(const struct schema *s, const void *value);
 void schema_put_without(const struct schema *s, const void *value, unsigned omitted, struct buf *out);
 void schema_get_without(const struct schema *s, struct cbor_reader *r, unsigned omitted, void *out);
 
-/* The whole array; a schema without rows. The output is not to be read after a failure. */
+/* Encode and decode a whole array. The schema must have no rows. `out` is undefined after an error. */
 void schema_encode(const struct schema *s, const void *value, struct buf *out);
 int schema_decode(const struct schema *s, const uint8_t *bytes, size_t size, void *out);
 void schema_get_array(const struct schema *s, struct cbor_reader *r, void *out); /* out must be zeroed */
 
-/* Structs one after the other in memory, as an array by itself. */
+/* Encode and decode a C array of structs as one CBOR array. */
 void schema_encode_list(const struct schema *s, const void *list, uint32_t count, struct buf *out);
 int schema_decode_list(const struct schema *s, const uint8_t *bytes, size_t size, uint32_t most, void *out,
                        uint32_t *ret_count);
 
-/* Rows lie one after the other in an array of their structs. */
+/* `rows` is a C array of `count` row structs. */
 void schema_put_rows(const struct schema *s, const void *rows, uint32_t count, struct buf *out);
 struct rows_reader {
     const struct schema *row;
@@ -123,7 +125,7 @@ struct rows_reader {
     size_t size, offset;
     uint64_t left;
 };
-/* After schema_get of the fields before them. */
+/* Starts reading the rows. Call it after schema_get() has read the preceding fields. */
 void schema_get_rows(const struct schema *s, struct cbor_reader *r, struct rows_reader *out);
 /* Reads into a struct of the rows' type, and zeroes its members that the schema lacks. Returns ERR_NOT_FOUND at the
  * end, and ERR_PROTOCOL from a malformed row on; `out` is then unchanged. */

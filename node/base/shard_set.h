@@ -15,8 +15,10 @@ struct shard_set {
     } at[SHARD_SET_MAX];
 };
 
-/* Takes over `bytes`, also after an error, and ignores a duplicate. ERR_CORRUPT if they are no shard; ERR_TOO_LARGE if
- * the set is full. */
+/*
+ * Takes ownership of `bytes`, also after an error, and ignores a duplicate. ERR_CORRUPT if they are not a shard;
+ * ERR_TOO_LARGE if the set is full.
+ */
 int shard_set_add(struct shard_set *set, uint32_t from, uint8_t *bytes, size_t size);
 /* `out` gets its own references to the shards. */
 void shard_set_copy(const struct shard_set *set, struct shard_set *out);

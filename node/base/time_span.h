@@ -5,7 +5,7 @@
 #include <stdint.h>
 
 #define CLOCKS_SPAN_MAX 32
-/* A span of time for people: "41 s", "3 h", "400 days". */
+/* Formats the absolute value, rounded: "41 s", "3 h", "400 days". */
 void clocks_span(int64_t ms, char out[CLOCKS_SPAN_MAX]);
 
 #endif

@@ -80,8 +80,10 @@ static void heap_append(struct timers *ts, struct timer *t) {
 void timer_start(struct timers *ts, struct timer *t, uint64_t at_ms) {
     CHECK(t->fire);
     CHECK(t->slot == 0 || (t->slot <= ts->count && ts->heap[t->slot - 1] == t));
-    /* A start for the past sorts behind everything that is due already: this is what lets timers_run tell by the
-     * order alone what was started inside it. */
+    /*
+     * A time in the past is raised to that of the last run, so that the timer sorts after all that are already due.
+     * timers_run() can then stop at the first timer that was started during the run.
+     */
     t->at_ms = at_ms > ts->ran_ms ? at_ms : ts->ran_ms;
     t->order = ts->next_order++;
     if (t->slot == 0) {

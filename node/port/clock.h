@@ -1,4 +1,4 @@
-/* Port: time. Implemented by node/uv and by simnet; the linker chooses. */
+/* The clock port. node/uv and simnet implement it, and the linker selects one of them. */
 #ifndef SHOAL_CLOCK_H
 #define SHOAL_CLOCK_H
 
@@ -6,18 +6,23 @@
 
 struct clock;
 
-/* Milliseconds of a monotonic clock, which also counts while the machine sleeps: the others did not wait for it.
- * Constant within one turn of the loop. */
+/*
+ * Monotonic time in milliseconds, constant within one loop iteration. It includes time in system suspend, because the
+ * timeouts of other nodes keep running meanwhile.
+ */
 uint64_t clock_now_ms(const struct clock *c);
-/* Microseconds of the same clock at this very moment: between two turns of the loop, or within one, the process may
- * have been stopped. */
+/*
+ * The same clock in microseconds, read at the time of the call. Unlike clock_now_ms(), it shows whether the process was
+ * stopped since the loop iteration began.
+ */
 uint64_t clock_exact_us(const struct clock *c);
-/* Milliseconds since 1970; may jump. */
+/* Milliseconds since the Unix epoch. This clock may jump. */
 uint64_t clock_wall_ms(const struct clock *c);
-/* Ask for one call of the host's wake function at (or soon after) when_ms; replaces an earlier request.
- * UINT64_MAX cancels. */
+/*
+ * Schedules one call of the wake callback at or soon after when_ms, replacing any earlier request. UINT64_MAX cancels.
+ */
 void clock_wake_at(struct clock *c, uint64_t when_ms);
-/* The host calls this when the time has come. Set once, before the loop runs. */
+/* Sets the callback for clock_wake_at(). Call it once, before the loop runs. */
 void clock_on_wake(struct clock *c, void (*wake)(void *ctx), void *ctx);
 
 #endif

@@ -1,20 +1,23 @@
-/* Port: the node's environments of ordered tables, one writer each, and a pool for work that must not run on the loop.
- * A write operation's `run` is called inside one write transaction together with everything else that was queued (group
- * commit: one fsync for all), in the order of the calls; `done` is called on the loop after that transaction is
- * durable. A failed commit is fatal: `failed` of the disk is called once, nothing completes any more, and the node
- * stops serving. A commit that finds the file system full waits for space instead: disk_waits_for_space().
+/*
+ * The disk port: the node's storage environments, each with one writer, and a thread pool for work that must not block
+ * the loop.
  *
- * What is lazy may wait for its commit in a transaction that stays open, so that many commits become one: its results
- * are known at once, its durability comes later. Only what could be computed again after a crash may be lazy.
+ * The writer calls the `run` functions of all queued writes in submission order, inside one transaction (group commit:
+ * one fsync for all). `done` is called on the loop once that transaction is durable. A failed commit is fatal: the
+ * disk's `failed` callback is called once, no further operation completes, and the node stops serving. A commit that
+ * finds the file system full waits for space instead; see disk_waits_for_space().
  *
- *   disk_write        queued ──▶ run ──▶ commit at once ──▶ done
- *   disk_write_lazy   queued ──▶ run ──▶ ran ──▶ (commit with the next disk_write, or within DISK_LAZY_MS) ──▶ done
- *   disk_read_latest  queued ──▶ run ──▶ done
+ * A lazy write leaves its transaction open, so that many commits become one. Its result is known at once, but it
+ * becomes durable later. Only data that can be recomputed after a crash may be written lazily.
  *
- * `run` must touch nothing but the txn and the operation itself: it runs on another thread (in node/uv). Whatever else
- * the operation points to must not change before `ran` (of a lazy one) or `done`.
- * An operation must not be touched by the caller between submission and `done`, except by and after `ran`, which may
- * look at what `run` left in it. */
+ *   disk_write         queued ──▶ run ──▶ commit at once ──▶ done
+ *   disk_write_lazy    queued ──▶ run ──▶ ran ──▶ (commit with the next disk_write, or within DISK_LAZY_MS) ──▶ done
+ *   disk_read_latest   queued ──▶ run ──▶ done
+ *
+ * In node/uv, `run` is called on another thread, so it may use only the transaction and the operation. Data that the
+ * operation points to must not change before `ran` (for a lazy write) or `done`. The caller must not access an
+ * operation between submission and `done`, except that it may read the results of `run` from `ran` onwards.
+ */
 #ifndef SHOAL_DISK_H
 #define SHOAL_DISK_H
 
@@ -25,102 +28,131 @@ struct disk;
 struct txn; /* node/store/txn.h */
 
 enum disk_env {
-    DISK_LOG,  /* what must be durable before it may be promised: the groups' logs, terms and votes; this node's own */
-    DISK_META, /* what the groups replicate, and can be computed from snapshot and log */
-    DISK_CHUNKS, /* bulk */
+    DISK_LOG,    /* Raft logs, terms and votes, and node-local rows: durable before they are acknowledged */
+    DISK_META,   /* Replicated state, which can be rebuilt from a snapshot and the log */
+    DISK_CHUNKS, /* File content */
     DISK_ENVS
 };
-/* Lazy operations of one transaction wait for its commit no longer than this, and no more than these many wait. */
+/* A transaction with lazy writes commits at the latest after this time, or when it holds this many of them. */
 #define DISK_LAZY_MS 200
 #define DISK_LAZY_OPS 4096
 
 struct disk_op {
-    /* Returns 0, or an error. For a write an error is fatal to the node (a replica that cannot apply must not go on);
-     * conditions that are part of normal work are reported inside the operation instead. */
+    /*
+     * Returns 0 or an error. An error from a write is fatal to the node, because a replica that cannot apply an entry
+     * must not continue. Store expected failures in the operation instead.
+     */
     int (*run)(struct txn *txn, struct disk_op *op);
-    /* Lazy writes: on the loop, once run, before the commit. In the order of the calls, also with the `done` of
-     * disk_read_latest and disk_write on the same environment. */
+    /*
+     * For lazy writes: called on the loop after `run` and before the commit. These calls are made in submission order,
+     * also relative to the `done` of disk_read_latest() and disk_write() on the same environment.
+     */
     void (*ran)(struct disk_op *op);
-    /* On the loop. status is what run returned (reads, work). */
+    /* Called on the loop. For reads and pool work, `status` is the result of `run`. */
     void (*done)(struct disk_op *op, int status);
-    /* Writes to DISK_CHUNKS: if the disk turns out to be full, `done` gets ERR_NO_SPACE and nothing was stored. The
-     * other writes of that transaction are then run again without it, so `run` must be repeatable there. */
+    /*
+     * For writes to DISK_CHUNKS: if the disk turns out to be full, nothing is stored and `done` gets ERR_NO_SPACE. The
+     * other writes of the transaction then run again without this one, so their `run` must be repeatable.
+     */
     bool refusable;
-    /* For the implementation. */
+    /* Private to the implementation. */
     struct disk_op *next, *next_ran;
     struct disk *disk;
     int kind;
-    int env; /* DISK_ENVS: none */
+    int env; /* DISK_ENVS if the operation uses no environment */
     int status;
 };
 
-/* Queue for the next write transaction of the environment. */
+/* Queues `op` for the next write transaction of the environment. */
 void disk_write(struct disk *d, enum disk_env env, struct disk_op *op);
-/* The same, with ran, and with time. */
+/* Like disk_write(), but calls `ran` and may defer the commit. */
 void disk_write_lazy(struct disk *d, enum disk_env env, struct disk_op *op);
-/* Run by the writer, in the order of the calls, inside the transaction that is open if one is: sees everything that was
- * queued before it, committed or not. It may write nothing. */
+/*
+ * Runs a read on the writer, in submission order, inside the open transaction if there is one. It sees all writes
+ * queued before it, committed or not. It must not write.
+ */
 void disk_read_latest(struct disk *d, enum disk_env env, struct disk_op *op);
-/* Run with a read transaction on the pool: sees at least everything whose `done` was called before this call. */
+/* Runs a read transaction on the pool. It sees at least all writes whose `done` preceded this call. */
 void disk_read(struct disk *d, enum disk_env env, struct disk_op *op);
-/* Run on the pool without a transaction (txn is NULL): hashing and the like. */
+/* Runs CPU work, such as hashing, on the pool. `txn` is NULL. */
 void disk_work(struct disk *d, struct disk_op *op);
 
-/* A view: one consistent read transaction kept open across several reads (snapshots), not of DISK_LOG. At most
- * DISK_VIEWS_MAX; must be closed soon, because it keeps freed pages from reuse. Reads of one view run one at a time. */
+/*
+ * A view keeps one read transaction open across several reads, as a snapshot needs. DISK_LOG has no views. The reads of
+ * a view run one at a time. Close a view soon, because it keeps freed pages from reuse.
+ */
 #define DISK_VIEWS_MAX 8
 struct disk_view;
-/* The view sees at least everything whose `done` was called before. NULL when too many are open. */
+/* The view sees at least all writes whose `done` preceded this call. Returns NULL if DISK_VIEWS_MAX are open. */
 struct disk_view *disk_view_open(struct disk *d, enum disk_env env);
 void disk_view_read(struct disk_view *v, struct disk_op *op);
 void disk_view_close(struct disk_view *v); /* no read may be pending */
 
-/* What was found damaged when the environment was opened, before anything was read from it (node/store/store_report.h):
- * rows that are not what was written, and ranges of which some may be missing. Whoever knows what should be there makes
- * it good, and says so by disk_settle. Valid as long as the disk is open. */
+/*
+ * The corruption found when the environment was opened (node/store/store_report.h): rows that fail their checksum, and
+ * key ranges that may have lost rows. The modules that own the rows repair them and then call disk_settle(). The report
+ * is valid while the disk is open.
+ */
 struct store_report;
 const struct store_report *disk_report(const struct disk *d, enum disk_env env);
 
-/* Transactions of DISK_LOG that are durable, counted over the life of the journal: the number only grows. */
+/* The number of durable DISK_LOG transactions since the journal was created. It never decreases. */
 uint64_t disk_log_position(const struct disk *d);
-/* What the report says of lost records and missing rows was dealt with, and that is durable. Until then every opening
- * reports it; of DISK_LOG, until a later write is durable. */
+/*
+ * Declares that the lost records and missing rows in the report have been durably handled. Until then, every opening
+ * reports them again. For DISK_LOG, this takes effect once a later write is durable.
+ */
 void disk_settle(struct disk *d, enum disk_env env);
 
-/* Bytes in use by all environments, refreshed now and then. */
+/* Bytes used by all environments. The value is refreshed periodically. */
 uint64_t disk_used_bytes(const struct disk *d);
-/* A write that would pass the capacity or a full file system must be refused before it is queued: 1 when there is room
- * for size more bytes in the environment. DISK_META keeps a reserve that chunks may not use, DISK_LOG one that neither
- * may: entries that take something away go on longest. */
+/*
+ * Returns 1 if the environment has space for `size` more bytes. A write that would exceed the capacity or fill the file
+ * system must be refused before it is queued. DISK_META has a reserve that chunks may not use, and DISK_LOG has one
+ * that neither may use, so that entries that delete data are accepted longest.
+ */
 int disk_has_room(const struct disk *d, enum disk_env env, uint64_t size);
-/* From here on so many bytes may be used, and no more: 0: all that the file system has. Returns how many that is. More
- * than was allowed when the disk was opened may have to wait for the next opening, in part. */
+/*
+ * Limits the disk usage to `allowed_bytes`, or to the whole file system if 0. Returns the resulting capacity. An
+ * increase over the limit at opening may not take full effect until the disk is opened again.
+ */
 uint64_t disk_allow(struct disk *d, uint64_t allowed_bytes);
 /* Lets DISK_CHUNKS grow beyond the file size limit, in a layout that needs FEATURE_CHUNK_FILES. */
 void disk_allow_chunk_files(struct disk *d);
-/* It does not take one more chunk: 1 or 0. */
+/* Returns 1 if there is no space for another chunk. */
 int disk_full(const struct disk *d);
-int disk_scarce(const struct disk *d); /* it will not take many more: room_scarce() */
-/* The writer has paused, because an accepted write does not fit into the file system: 1 or 0. Meanwhile the environment
- * has no room, and only disk_read and views complete. */
+int disk_scarce(const struct disk *d); /* 1 if little space is left for chunks; see room_scarce() */
+/*
+ * Returns 1 if the writer has paused because an accepted write does not fit into the file system. Meanwhile
+ * disk_has_room() returns 0 for the environment, and only disk_read() and views complete.
+ */
 int disk_waits_for_space(const struct disk *d, enum disk_env env);
-/* How long the environment has completed none of its operations: 0 when it has none, or waits for space. */
+/*
+ * The time for which no pending operation of the environment has completed. Returns 0 if none is pending, or if the
+ * writer is waiting for space.
+ */
 uint64_t disk_waits_ms(const struct disk *d, enum disk_env env);
-#define DISK_HUNG_MS 10000 /* one that takes so long has stopped, whatever it may do later */
-/* Files of it are not in their place any more: deleted, or others lie there. What is written is lost when the process
- * ends. 1 or 0. */
+#define DISK_HUNG_MS 10000 /* an environment that stalls this long counts as hung */
+/*
+ * Returns 1 if files of the environment were deleted or replaced while open. Writes to them are lost when the process
+ * exits.
+ */
 int disk_lost(const struct disk *d, enum disk_env env);
 
-/* Fills in the fields disk_... but for the refusals, which are whoever's asks for room: sizes, what waits, and what the
- * transactions have cost since the opening. */
+/*
+ * Fills in the disk_* metrics: sizes, pending operations, and the cost of the transactions since the opening.
+ * disk_refusals is not set here; the callers of disk_has_room() count it.
+ */
 struct metrics; /* node/base/metrics.h */
 void disk_measure(struct disk *d, struct metrics *out);
 
-/* Of the place where DISK_LOG lies: other bytes when the node's directory is a copy of the one it was made as. All 0:
- * it cannot be told. */
+/*
+ * A fingerprint of the directory of DISK_LOG. A copy of the node's directory has a different fingerprint than the
+ * original. All zeros means that it cannot be determined.
+ */
 #define DISK_BIRTHMARK_SIZE 16
 void disk_birthmark(const struct disk *d, uint8_t out[DISK_BIRTHMARK_SIZE]);
-/* Called once, on the loop, when a commit failed. Set before use. */
+/* Sets the callback that is called once, on the loop, when a commit fails. Call this before the first operation. */
 void disk_on_failed(struct disk *d, void (*failed)(void *ctx, int status), void *ctx);
 
 #endif

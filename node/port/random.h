@@ -1,4 +1,4 @@
-/* Port: randomness, fit for keys in node/uv, drawn from the seed in simnet. */
+/* The randomness port. node/uv supplies cryptographic randomness, and simnet derives it from the seed. */
 #ifndef SHOAL_RANDOM_H
 #define SHOAL_RANDOM_H
 
@@ -7,9 +7,9 @@
 
 struct random;
 
-/* Fit for secrets. */
+/* Suitable for keys and other secrets. */
 void random_fill(struct random *r, void *out, size_t size);
-/* For choices, delays and numbers that need only differ: cheap enough for one in every step. */
+/* For random choices, jitter and unique numbers, but not for secrets. It is cheap enough to call in every step. */
 uint64_t random_u64(struct random *r);
 
 #endif
