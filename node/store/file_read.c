@@ -23,7 +23,7 @@ bool file_read(int fd, void *out, size_t size, uint64_t offset) {
     return true;
 }
 
-/* In few pages: the kernel takes longer to give small ones than to read into them. */
+/* Uses huge pages, because faulting in small pages takes longer than reading the file into them. */
 uint8_t *file_memory(size_t size) {
     size_t rounded = (size + HUGE_PAGE - 1) / HUGE_PAGE * HUGE_PAGE;
     uint8_t *bytes = size < HUGE_PAGE ? malloc(size) : aligned_alloc(HUGE_PAGE, rounded);

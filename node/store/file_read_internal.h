@@ -1,3 +1,4 @@
+/* Helpers for reading files without mapping them. */
 #ifndef SHOAL_FILE_READ_H
 #define SHOAL_FILE_READ_H
 
@@ -5,9 +6,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Exactly `size` bytes from offset on; false when the file ends before, or the disk cannot read them. */
+/* Reads exactly `size` bytes at `offset`. Returns false at the end of the file or on a read error. */
 bool file_read(int fd, void *out, size_t size, uint64_t offset);
-/* For a file as a whole; to be free()d. NULL: there is no memory. */
+/* Allocates a buffer for a whole file, to be free()d. Returns NULL if memory runs out. */
 uint8_t *file_memory(size_t size);
 
 #endif

@@ -8,9 +8,9 @@
 #include "node/store/file_system.h"
 
 #define STAT_BLOCK 512
-#define REFILL_SHARE 16                 /* of the headroom may be used before it is refilled */
-#define SLACK_SHARE 4                   /* of the headroom covers the tree's upper pages and the free list, */
-#define SLACK_MAX ((uint64_t)512 << 10) /* up to this size */
+#define REFILL_SHARE 16                 /* refill once 1/N of the headroom is used */
+#define SLACK_SHARE 4                   /* 1/N of the headroom is for the tree's upper pages and the free list */
+#define SLACK_MAX ((uint64_t)512 << 10) /* limit of that share */
 
 static uint64_t least(uint64_t a, uint64_t b) {
     return a < b ? a : b;
@@ -49,7 +49,7 @@ static uint64_t refill(struct headroom *h, uint64_t file_bytes) {
     return free_bytes - missing;
 }
 
-/* The file has at least as many blocks behind its end as it has more than its pages need. */
+/* Allocated blocks beyond those that the pages need must lie behind the end of the file, so they count as headroom. */
 void headroom_init(struct headroom *h, int fd, uint64_t wanted_bytes, uint64_t file_bytes) {
     h->fd = fd;
     h->wanted_bytes = wanted_bytes;

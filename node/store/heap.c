@@ -14,16 +14,19 @@
 #define POINTER_SIZE 17
 #define RECORD_HEAD 7
 #define USAGE_SIZE 8
-/* Of the checksums of usage rows, as they lie on disks. The table that has this number, too, has longer keys. */
+/*
+ * The table number in the checksums of usage rows; part of the format. The ordinary table with the same number has
+ * longer keys, so their rows cannot be confused.
+ */
 #define USAGE_TABLE 13
 #define KEY_SIZE 8
-#define NO_SEGMENT 0   /* a row points there when the segment that held its value is lost */
-#define SWEEP_MAX 1024 /* segments looked at by one transaction */
+#define NO_SEGMENT 0   /* in the pointer of a row whose segment was lost */
+#define SWEEP_MAX 1024 /* segments that one transaction examines */
 
 struct heap_change {
     uint64_t segment;
-    int64_t live;  /* bytes more or less that rows point to */
-    int64_t bytes; /* of a segment made here */
+    int64_t live;  /* change in the bytes that rows point to */
+    int64_t bytes; /* change in size, if the segment is created or deleted */
     UT_hash_handle hh;
 };
 
@@ -54,13 +57,13 @@ static uint32_t record_size(size_t key_size, uint32_t size) {
     return RECORD_HEAD + (uint32_t)key_size + size;
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- transactions ------------------------------------------------------------------------------------------------ */
 
 static struct slice slice_of(const MDB_val *v) {
     return (struct slice){v->mv_data, v->mv_size};
 }
 
-/* One row of the usage. */
+/* Verifies and decodes a row of the usage table. */
 static int usage_read(const MDB_val *key, const MDB_val *value, int64_t *ret_live, int64_t *ret_bytes) {
     const uint8_t *p = value->mv_data;
     if (key->mv_size != KEY_SIZE || get_u64(key->mv_data) == UINT64_MAX ||
@@ -73,7 +76,7 @@ static int usage_read(const MDB_val *key, const MDB_val *value, int64_t *ret_liv
     return *ret_live <= *ret_bytes ? 0 : MDB_CORRUPTED;
 }
 
-/* A reader looks at nothing that the writer changes. */
+/* A reader must not read h->next, which the writer's thread changes. */
 void heap_begin(struct heap_txn *t, struct heap *h, MDB_txn *txn, struct map_read *read, bool write) {
     *t = (struct heap_txn){.heap = h, .txn = txn, .read = read, .next = write ? h->next : 0};
 }
@@ -139,7 +142,7 @@ static int put_usage(struct heap_txn *t, uint64_t segment, int64_t live, int64_t
     return mdb_put(t->txn, t->heap->usage, &k, &v, 0);
 }
 
-/* A segment without a live byte goes, and its bytes with it. */
+/* Applies a change to the usage table, and deletes the segment if it has no live bytes left. */
 static int count_segment(struct heap_txn *t, struct heap_change *c) {
     uint8_t key[KEY_SIZE];
     MDB_val k = segment_key(key, c->segment);
@@ -179,7 +182,7 @@ static int flush(struct heap_txn *t) {
     return bytes.mv_size > 0 ? put_segment(t, &bytes) : 0;
 }
 
-/* What goes into a record. */
+/* The content of one record in a segment. */
 struct record {
     enum txn_table table;
     struct slice key, value, sum;
@@ -197,7 +200,7 @@ static void write_record(uint8_t *at, const struct record *r) {
     store_join(at + RECORD_HEAD + r->key.size, r->value, r->sum);
 }
 
-/* Larger than a segment: it gets one of its own. */
+/* A record above HEAP_SEGMENT bytes gets a segment of its own. */
 static int append_large(struct heap_txn *t, const struct record *r, struct pointer *out) {
     uint32_t size = record_size(r->key.size, value_size(r));
     int rc = flush(t);
@@ -257,7 +260,7 @@ static int put_plain(MDB_cursor *cursor, MDB_val *key, struct slice value, struc
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
 
-/* False: the value is in the row itself. */
+/* Decodes a row's tag and pointer. *ret_is is false if the value is in the row itself. */
 static int read_pointer(enum txn_table table, const MDB_val *key, const MDB_val *stored, bool *ret_is,
                         struct pointer *out) {
     const uint8_t *bytes = stored->mv_data;
@@ -335,7 +338,7 @@ int heap_forget(struct heap_txn *t, enum txn_table table, const MDB_val *key, co
         rc = rc ? rc : note(t, p.segment, -(int64_t)record_size(key->mv_size, p.size), 0);
         t->dropped += p.size;
     }
-    return rc == HEAP_DAMAGED ? 0 : rc; /* a segment may be missing, too */
+    return rc == HEAP_DAMAGED ? 0 : rc; /* a row with a bad pointer or a missing segment can be deleted too */
 }
 
 int heap_put(struct heap_txn *t, enum txn_table table, MDB_cursor *cursor, MDB_val *key, struct slice value,
@@ -359,7 +362,7 @@ int heap_put(struct heap_txn *t, enum txn_table table, MDB_cursor *cursor, MDB_v
     return rc ? rc : put_pointer(cursor, table, key, &p);
 }
 
-/* ---- what is left of sparse segments ----------------------------------------------------------------------------- */
+/* ---- compaction -------------------------------------------------------------------------------------------------- */
 
 /* Whether the row still points to this record. */
 static int points_here(MDB_cursor *cursor, enum txn_table table, MDB_val *key, uint64_t segment, uint32_t offset,
@@ -377,7 +380,7 @@ static int points_here(MDB_cursor *cursor, enum txn_table table, MDB_val *key, u
     return rc == HEAP_DAMAGED ? 0 : rc;
 }
 
-/* The record at an offset of a segment; false when there is none, or a damaged one. */
+/* Parses the record at offset `at`. Returns false if it is malformed or truncated. */
 static bool record_at(const MDB_val *segment, size_t at, struct record *out) {
     const uint8_t *p = (const uint8_t *)segment->mv_data + at;
     size_t left = segment->mv_size - at;
@@ -390,8 +393,10 @@ static bool record_at(const MDB_val *segment, size_t at, struct record *out) {
     return out->key.size > 0 && out->key.size <= left && out->value.size <= left - out->key.size;
 }
 
-/* The segment was written by an earlier transaction. It is read like any value, since the disk may not be able to, and
- * given back at once: the transaction ends, and nobody has anything else of what it read. */
+/*
+ * Reads a segment of an earlier transaction from the file, because the disk may fail to read it. The caller may free
+ * all read buffers right afterwards: the transaction is committing, so none of its earlier results are in use.
+ */
 static int segment_read(const struct heap_txn *t, MDB_val *segment) {
     const uint8_t *bytes;
     int rc = map_read(t->read, segment->mv_data, segment->mv_size, &bytes);
@@ -401,8 +406,11 @@ static int segment_read(const struct heap_txn *t, MDB_val *segment) {
     return rc;
 }
 
-/* A value goes with the checksum it has, damaged or not. Behind a damaged record the others are not to be found, nor in
- * a segment that cannot be read: then it stays, for the rows that know where to look. */
+/*
+ * Appends the live records of a segment again. A value keeps its checksum, so a corrupt one stays detectable. Records
+ * after a malformed one, or in an unreadable segment, cannot be enumerated. The segment then stays, because their rows
+ * can still locate them.
+ */
 static int move_segment(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t segment, uint64_t *ret_moved) {
     MDB_val bytes;
     struct record r;
@@ -424,10 +432,10 @@ static int move_segment(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t
         at += size;
     }
     map_read_end(t->read);
-    return rc == HEAP_DAMAGED ? 0 : rc; /* there is no such segment: its rows say so themselves */
+    return rc == HEAP_DAMAGED ? 0 : rc; /* reads of the affected rows report the corruption */
 }
 
-/* Of a segment that this transaction has not made. */
+/* Whether at most 5/8 of a segment from an earlier transaction is live, after this transaction's changes. */
 static int sparse(const struct heap_txn *t, const MDB_val *key, const MDB_val *usage, uint64_t *ret_segment,
                   bool *ret_sparse) {
     struct heap_change *c;
@@ -440,17 +448,17 @@ static int sparse(const struct heap_txn *t, const MDB_val *key, const MDB_val *u
     HASH_FIND(hh, t->changes, &segment, sizeof(segment), c);
     live += c ? c->live : 0;
     *ret_segment = segment;
-    *ret_sparse = live > 0 && live <= bytes / 8 * 5; /* an empty one goes by itself */
+    *ret_sparse = live > 0 && live <= bytes / 8 * 5; /* count_segment() deletes an empty one */
     return 0;
 }
 
-/* How much a transaction may move. One that only takes away moves some, too: on a full disk there are no others. */
+/* The bytes that this transaction may compact. Deletions count too, because a full disk admits no other writes. */
 static uint64_t moves_max(const struct heap_txn *t) {
     uint64_t dropped = t->dropped < HEAP_DROPPED_MAX ? t->dropped : HEAP_DROPPED_MAX;
     return t->appended > dropped ? t->appended : dropped;
 }
 
-/* Walks around all segments, a part of the way in every transaction. */
+/* Compacts sparse segments. Each transaction continues where the previous one stopped, and wraps around. */
 static int sweep(struct heap_txn *t, MDB_cursor *const *cursors) {
     struct heap *h = t->heap;
     uint8_t from[KEY_SIZE];
@@ -521,7 +529,7 @@ static int count_all(struct heap *h, MDB_txn *txn) {
     return rc == MDB_NOTFOUND ? 0 : rc;
 }
 
-/* Where the disk cannot read it now, it is taken to be there. */
+/* Whether the pointer leads to the row's record. After a read error, the record is assumed to be there. */
 static bool lies_there(const struct heap_txn *t, enum txn_table table, const MDB_val *key, const struct pointer *p) {
     MDB_val segment;
     const uint8_t *record;
@@ -535,8 +543,10 @@ static bool lies_there(const struct heap_txn *t, enum txn_table table, const MDB
     return yes;
 }
 
-/* Of a row: what it points to is in use. One whose segment is lost points to none from now on: a segment to come may
- * get the same number. */
+/*
+ * Counts a row's record as live. If the record is lost, the pointer is set to NO_SEGMENT, because a future segment may
+ * get the same number.
+ */
 static int recount_row(struct heap_txn *t, enum txn_table table, MDB_cursor *cursor, const MDB_val *key,
                        const MDB_val *stored) {
     uint8_t own[TXN_KEY_MAX];
@@ -571,7 +581,7 @@ static int recount_rows(struct heap_txn *t, enum txn_table table, MDB_dbi rows) 
     return rc == MDB_NOTFOUND ? 0 : rc;
 }
 
-/* Those that no row points into go. */
+/* Writes the usage rows, and deletes the segments that no row points into. */
 static int recount_segments(struct heap_txn *t) {
     MDB_cursor *cursor;
     MDB_val key, bytes;

@@ -1,20 +1,26 @@
-/* Large values of a table, kept apart from its rows (Lu et al. 2016, "WiscKey"), inside the same LMDB transactions.
+/*
+ * Stores the large values of a table apart from its rows, within the same LMDB transactions (Lu et al. 2016,
+ * "WiscKey").
  *
- * A value of some KiB in a row of its own takes whole pages wherever the last transactions left a gap, and each such
- * gap is a write of its own. Here the values of a transaction are appended to segments, which are written in one piece;
- * the row keeps a pointer. A row's stored value begins with a tag:
+ * LMDB puts a value of a few KiB into its own pages, wherever earlier transactions left a gap, and each gap costs a
+ * separate write. The heap instead appends the values of a transaction to segments, which are written contiguously, and
+ * the row keeps a pointer. The stored value of a row begins with a tag:
  *
- *   HEAP_PLAIN    the value itself follows
- *   HEAP_POINTER  segment (8), offset of its record (4), size of the value (4), checksum (8) of this row
+ *   HEAP_PLAIN     the value itself
+ *   HEAP_POINTER   segment (8), record offset (4), value size (4), checksum of this row (8)
  *
- *   segments   number (8)  ->  records: table (1), key size (2), value size (4), key, value
- *   usage      number (8)  ->  bytes of records that a row points to (4), bytes (4), checksum (8)
+ * The heap has two tables of its own:
  *
- * A value has its own checksum at its end, which those above look at. One that does not lie where its row says is the
- * damage of this row alone: HEAP_DAMAGED.
+ *   segments   number (8) -> records: table (1), key size (2), value size (4), key, value
+ *   usage      number (8) -> live bytes (4), total bytes (4), checksum (8)
  *
- * A segment that no row points into is deleted. When more than about half of all bytes are such leftovers, what is left
- * of sparse segments is appended anew, no more in one transaction than it wrote or, within limits, dropped itself. */
+ * A value ends with its own checksum, which txn.c verifies. A pointer that does not lead to the row's record yields
+ * HEAP_DAMAGED, and affects no other row.
+ *
+ * A segment is deleted when no row points into it. When more than about half of all bytes are garbage, the live records
+ * of sparse segments are appended again. A transaction moves about as many bytes as it wrote or, up to
+ * HEAP_DROPPED_MAX, as it dropped.
+ */
 #ifndef SHOAL_HEAP_H
 #define SHOAL_HEAP_H
 
@@ -24,58 +30,64 @@
 #include "node/store/map_read_internal.h"
 #include "node/store/txn.h"
 
-#define HEAP_SEGMENT (16u * 4096 - 16) /* whole pages, less the header of the first */
-#define HEAP_VALUE_MIN 1025            /* smaller ones stay in their rows */
-#define HEAP_GARBAGE_MIN (4u << 20)    /* leftovers that are not worth any work */
-#define HEAP_DROPPED_MAX (1u << 20)    /* what a transaction drops lets it move no more than this */
+#define HEAP_SEGMENT (16u * 4096 - 16) /* 16 pages, minus LMDB's page header */
+#define HEAP_VALUE_MIN 1025            /* smaller values stay in their rows */
+#define HEAP_GARBAGE_MIN (4u << 20)    /* this much garbage is tolerated in any case */
+#define HEAP_DROPPED_MAX (1u << 20)    /* most bytes that a transaction moves because of its deletions */
 #define HEAP_DBS 2
 #define HEAP_PLAIN 0
 #define HEAP_POINTER 1
-#define HEAP_DAMAGED (-30000) /* beside LMDB's codes */
+#define HEAP_DAMAGED (-30000) /* does not collide with LMDB's error codes */
 
 struct heap {
     MDB_dbi segments, usage;
-    uint64_t next; /* segment */
+    uint64_t next; /* number of the next new segment */
     uint64_t bytes, live;
-    uint64_t sweep; /* where the search for sparse segments goes on */
+    uint64_t sweep; /* segment at which the search for sparse segments resumes */
 };
 
-/* Counts of one segment that a transaction changes. */
+/* A transaction's changes to the usage counts of one segment. */
 struct heap_change;
 
 struct heap_txn {
     struct heap *heap;
     MDB_txn *txn;
     struct map_read *read;
-    uint64_t next;    /* segment that is being filled */
-    uint8_t *filling; /* NULL: nothing yet */
+    uint64_t next;    /* number of the segment being filled */
+    uint8_t *filling; /* its buffer, allocated on first use */
     uint32_t used;
-    uint64_t appended; /* bytes of values, by the transaction itself, */
-    uint64_t dropped;  /* and of those that it replaced or deleted */
+    uint64_t appended; /* value bytes written, not counting compaction */
+    uint64_t dropped;  /* value bytes replaced or deleted */
     struct heap_change *changes;
 };
 
-/* Whether the values of a table may lie in the heap: all of its rows are tagged then. */
+/* Whether the table may keep values in the heap. All rows of such a table are tagged. */
 bool heap_serves(enum txn_table table);
 
-/* Inside the transaction that opens the tables; tables: of all of them. How much of each segment is used is counted
- * anew when the counts are damaged, or when `again` says so: some of the segments may be lost then. LMDB's codes,
- * MDB_CORRUPTED among them. */
+/*
+ * Call this in the transaction that opens the tables. `tables` holds the handles of all of them. Recounts the usage of
+ * every segment if the counts are corrupt, or if `again` is set because segments may have been lost. Returns LMDB's
+ * codes, including MDB_CORRUPTED.
+ */
 int heap_open(struct heap *h, MDB_txn *txn, struct map_read *read, const MDB_dbi *tables, bool again);
 void heap_begin(struct heap_txn *t, struct heap *h, MDB_txn *txn, struct map_read *read, bool write);
-/* Follows what is stored under key to the value. HEAP_DAMAGED, or LMDB's codes. */
+/* Resolves a row's stored bytes to its value. Returns HEAP_DAMAGED or LMDB's codes. */
 int heap_follow(struct heap_txn *t, enum txn_table table, const MDB_val *key, const MDB_val *stored,
                 struct slice *ret_value);
-/* cursor: of the table, wherever it stands; it is left at the row. The value is `value` and, behind it, `sum`. */
+/* Stores `value` followed by `sum`. `cursor` is any cursor of the table, and is left at the row. */
 int heap_put(struct heap_txn *t, enum txn_table table, MDB_cursor *cursor, MDB_val *key, struct slice value,
              struct slice sum);
-/* The row under key, with what is stored in it, is about to be deleted. A damaged one may be, too: what it pointed to
- * counts as used for good. */
+/*
+ * Call this before deleting a row, to release its record. The row may be corrupt; its record then stays counted as
+ * live.
+ */
 int heap_forget(struct heap_txn *t, enum txn_table table, const MDB_val *key, const MDB_val *stored);
-/* Before the commit: writes what is being filled, moves what is sparse, counts. cursors by table, of those that the
- * heap serves. */
+/*
+ * Call this before the commit. Compacts sparse segments, writes the segment being filled, and updates the usage table.
+ * `cursors` is indexed by table, and must have a cursor for each table that the heap serves.
+ */
 int heap_prepare(struct heap_txn *t, MDB_cursor *const *cursors);
-/* After the commit, or instead of it. */
+/* Call this after the commit or abort. */
 void heap_end(struct heap_txn *t, bool committed);
 
 #endif

@@ -8,12 +8,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define FREE_LIST 0         /* LMDB's table of free pages: by transaction, a count and the numbers, the highest first */
-#define RUNS_MAX 512        /* that are sorted together */
-#define PUNCH_PAGES 16      /* what a hole costs, however small it is */
-#define META_PAGES 2        /* with which an environment begins */
-#define BLOCK UINT64_C(512) /* stat(2) */
-#define RESTS 30            /* after everything was looked at in vain */
+#define FREE_LIST 0         /* LMDB's free list: transaction id -> a count, then page numbers in descending order */
+#define RUNS_MAX 512        /* runs that are sorted and merged together */
+#define PUNCH_PAGES 16      /* minimum cost of punching a hole, in pages */
+#define META_PAGES 2        /* at the start of the file */
+#define BLOCK UINT64_C(512) /* unit of st_blocks */
+#define RESTS 30            /* calls to skip after a pass that released nothing */
 
 struct page_run {
     size_t first, count;
@@ -22,7 +22,7 @@ struct page_run {
 struct page_runs {
     struct page_run all[RUNS_MAX];
     size_t count;
-    size_t pages_left; /* that may be added */
+    size_t pages_left; /* pages that may still be added */
 };
 
 uint64_t holes_allocated(MDB_env *env) {
@@ -31,7 +31,7 @@ uint64_t holes_allocated(MDB_env *env) {
     return mdb_env_get_fd(env, &fd) == 0 && fstat(fd, &st) == 0 ? (uint64_t)st.st_blocks * BLOCK : 0;
 }
 
-/* A line of LMDB's table of readers: process, thread, and the transaction that is seen, or '-'. */
+/* Parses a line of mdb_reader_list(): process, thread, and the reader's transaction id or '-'. */
 static int reader(const char *line, void *ctx) {
     size_t *oldest = ctx;
     const char *last = strrchr(line, ' ');
@@ -46,14 +46,16 @@ static int reader(const char *line, void *ctx) {
     return 0;
 }
 
-/* Who reads yet sees a state in which pages are in use that were freed since. So may the next opening, if the last
- * commit turns out to be damaged. */
+/*
+ * Returns the oldest transaction whose state must stay intact. An open reader still uses pages that were freed later.
+ * So does the next opening if the last commit turns out to be corrupt, so the commit before it is kept too.
+ */
 static size_t oldest_seen(MDB_env *env, MDB_txn *txn) {
     size_t oldest = mdb_txn_id(txn) - 1;
     return mdb_reader_list(env, reader, &oldest) < 0 ? 0 : oldest;
 }
 
-/* The list has no checksums, and a number that is wrong would make a hole of a page in use. */
+/* The free list has no checksums, and a wrong number would punch a hole into a page in use. */
 static bool is_plausible(MDB_env *env, MDB_val record) {
     const size_t *pages = record.mv_data;
     MDB_envinfo info;
@@ -68,7 +70,7 @@ static bool is_plausible(MDB_env *env, MDB_val record) {
     return true;
 }
 
-/* Of one record of the list, from h->within on. False: the runs are full before its end. */
+/* Adds the pages of one free list record, from h->within on. Returns false if `runs` fills up first. */
 static bool gather_record(struct holes *h, const size_t *pages, struct page_runs *runs) {
     for (; h->within < pages[0]; h->within++, runs->pages_left--) {
         size_t page = pages[h->within + 1];
@@ -84,7 +86,7 @@ static bool gather_record(struct holes *h, const size_t *pages, struct page_runs
     return true;
 }
 
-/* The next free pages that nobody sees. False: there are none behind these. */
+/* Collects the next free pages that no reader sees. Returns false if there are no more after these. */
 static bool gather(struct holes *h, MDB_cursor *cursor, size_t oldest, struct page_runs *runs) {
     size_t freed = h->after + 1;
     MDB_val key = {sizeof(freed), &freed}, pages;
@@ -104,10 +106,13 @@ static bool gather(struct holes *h, MDB_cursor *cursor, size_t oldest, struct pa
     return false;
 }
 
-/* What it has cost, in pages. Holes stay in the list, so most runs are holes already: to look at one counts as one. */
+/*
+ * Punches one run and returns the cost in pages. Punched pages stay in the free list, so most runs are holes already.
+ * Checking such a run costs 1.
+ */
 static size_t punch(struct holes *h, int fd, struct page_run run, size_t page_size) {
     off_t from = (off_t)(run.first * page_size), end = from + (off_t)(run.count * page_size);
-    /* LMDB sets the offset anew before each write. */
+    /* Moving the file offset is safe, because LMDB sets it before each write. */
     off_t data = h->kind == HOLES_SLOW_SEEK ? from : lseek(fd, from, SEEK_DATA);
     if (data < 0 || data >= end) {
         return 1;
@@ -126,9 +131,11 @@ static int by_first(const void *a, const void *b) {
     return (x->first > y->first) - (x->first < y->first);
 }
 
-/* Each small commit frees a few pages, next to those of the commits around it: together they make one hole. None may be
- * passed over as too few. LMDB takes the pages that have been free for longest, so each commit also fills a part of an
- * old hole, and the file would get all its blocks back. */
+/*
+ * Merges adjacent runs and punches them. A small commit frees a few pages next to those of neighbouring commits. Even
+ * the smallest run must be punched: LMDB reuses the pages that have been free for longest, so each commit fills part of
+ * an old hole, and the file would otherwise regain all its blocks.
+ */
 static size_t punch_all(struct holes *h, int fd, struct page_runs *runs, size_t page_size) {
     size_t cost = 0;
     qsort(runs->all, runs->count, sizeof(runs->all[0]), by_first);
@@ -142,8 +149,7 @@ static size_t punch_all(struct holes *h, int fd, struct page_runs *runs, size_t 
     return cost;
 }
 
-/* Everything was looked at, or all but what somebody still reads. If nothing came of it, the file system may be one
- * without holes. */
+/* Ends a pass. If it covered all free pages and released nothing, the file system may not support holes, so pause. */
 static void pass_over(struct holes *h, bool all) {
     h->rests = all && !h->gained ? RESTS : 0;
     h->after = h->within = 0;
@@ -165,7 +171,7 @@ bool holes_punch(MDB_env *env, struct holes *h, uint64_t most) {
     }
     size_t oldest = oldest_seen(env, txn), pages = most / stat.ms_psize + 1;
     uint64_t before = holes_allocated(env);
-    bool all = oldest + 1 == mdb_txn_id(txn); /* but for those of the last commit: nobody sees what is free */
+    bool all = oldest + 1 == mdb_txn_id(txn); /* no reader holds back free pages */
     bool more = mdb_cursor_open(txn, FREE_LIST, &cursor) == 0;
     if (more) {
         for (size_t cost = 0; more && cost < pages; cost += punch_all(h, fd, &runs, stat.ms_psize)) {

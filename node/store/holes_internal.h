@@ -1,5 +1,7 @@
-/* Room that an environment has freed goes back to the file system: holes are punched into pages that LMDB lists as free
- * and nobody can see. They stay LMDB's, which writes whole pages when it uses them again. */
+/*
+ * Returns an environment's free pages to the file system, by punching holes into pages that are on LMDB's free list and
+ * invisible to all readers. LMDB needs no notice, because it writes a page in full when it reuses it.
+ */
 #ifndef SHOAL_HOLES_H
 #define SHOAL_HOLES_H
 
@@ -13,17 +15,19 @@
 struct holes {
     enum file_system_holes kind;
     struct extents extents;
-    size_t after;   /* the transaction whose pages were all looked at last; 0: from the first on */
-    size_t within;  /* and so many of the next one's */
-    bool gained;    /* the file has lost blocks since the first one was looked at */
-    uint32_t rests; /* so often there is nothing to do: the last time nothing came of it */
-    bool damaged;   /* a record of the list was passed over, because it cannot be true */
+    size_t after;   /* last free list record (transaction id) that was completed; 0 at first */
+    size_t within;  /* pages already done in the next record */
+    bool gained;    /* the current pass has released blocks */
+    uint32_t rests; /* calls to skip, because the last pass released nothing */
+    bool damaged;   /* a corrupt free list record was skipped */
 };
 
-/* Blocks that the file has on the disk, in bytes. */
+/* The bytes that the file occupies on disk. */
 uint64_t holes_allocated(MDB_env *env);
-/* Of hardly more than so many bytes. By the only thread that writes to the environment, between two transactions:
- * nobody takes pages from the list then. True: it has not come to the end of the list. */
+/*
+ * Punches holes into about `most` bytes. Only the writer thread may call this, between transactions, so that no page is
+ * taken from the free list meanwhile. Returns true if the pass over the list is not finished.
+ */
 bool holes_punch(MDB_env *env, struct holes *h, uint64_t most);
 /* Makes the file system release the blocks under earlier holes, where punching alone does not. The same rules apply. */
 bool holes_free_extents(MDB_env *env, struct holes *h);

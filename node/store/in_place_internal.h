@@ -1,10 +1,10 @@
-/* Files that are open, and what lies where they were opened. */
+/* Detects an open file that was deleted or replaced. */
 #ifndef SHOAL_IN_PLACE_H
 #define SHOAL_IN_PLACE_H
 
 #include <stdbool.h>
 
-/* False: the file was deleted, or another one lies there. What cannot be looked at counts as in place. */
+/* Returns false if `path` no longer names the file `fd`. Returns true if that cannot be determined. */
 bool in_place(int fd, const char *path);
 
 #endif

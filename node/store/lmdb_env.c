@@ -28,10 +28,10 @@
 #define DAMAGED_MAX 1000
 #define RESTED_NAME "rested"
 #define OPENINGS_NAME "openings"
-#define OPENINGS_APART_S 600 /* openings that lie further apart are not counted together */
-#define OPENINGS_MAX 6       /* after so many the look has no limit */
+#define OPENINGS_APART_S 600 /* the count restarts if openings are further apart */
+#define OPENINGS_MAX 6       /* after this many unclosed openings, the check has no time limit */
 #define PATIENCE_FACTOR 16
-#define COPY_BYTES ((uint64_t)16 << 20) /* in one transaction */
+#define COPY_BYTES ((uint64_t)16 << 20) /* per transaction when copying rows */
 #define NAME_MAX_BYTES 32
 
 int lmdb_env_error(int rc) {
@@ -49,7 +49,7 @@ int lmdb_env_error(int rc) {
         {MDB_CORRUPTED, ERR_CORRUPT},
         {MDB_PAGE_NOTFOUND, ERR_CORRUPT},
         {MDB_CURSOR_FULL, ERR_CORRUPT},
-        {MDB_BAD_VALSIZE, ERR_CORRUPT}, /* sizes from above are checked, so it is one from a page */
+        {MDB_BAD_VALSIZE, ERR_CORRUPT}, /* callers' sizes are validated, so this one came from a page */
         {MDB_INVALID, ERR_CORRUPT},
         {MDB_VERSION_MISMATCH, ERR_VERSION},
         {MDB_INCOMPATIBLE, ERR_VERSION},
@@ -66,8 +66,10 @@ int lmdb_env_error(int rc) {
     return ERR_IO;
 }
 
-/* A store that holds more than its map should is mapped whole by LMDB, without a page to spare: and to delete something
- * takes new pages, too. */
+/*
+ * If the file is larger than the requested map, LMDB maps exactly the file. Add spare pages, because even a deletion
+ * needs new ones.
+ */
 static int spare_pages(MDB_env *env, uint64_t map_size) {
     MDB_envinfo info;
     MDB_stat stat;
@@ -127,9 +129,9 @@ static int remove_aside(const char *path) {
     return rc || rmdir(aside) == 0 || errno == ENOENT ? rc : lmdb_env_error(errno);
 }
 
-/* ---- what the next opening should know --------------------------------------------------------------------------- */
+/* ---- marker files ------------------------------------------------------------------------------------------------ */
 
-/* An empty file, durably. */
+/* Durably creates an empty marker file. */
 static int note(const char *path, const char *file) {
     char name[PATH_SIZE];
     int rc = join(name, path, file);
@@ -147,7 +149,7 @@ static bool is_noted(const char *path, const char *file) {
     return join(name, path, file) == 0 && access(name, F_OK) == 0;
 }
 
-/* A failure leaves it to the next start. */
+/* Removes a marker file. If that fails, the next start handles the marker again. */
 static void note_no_more(const char *path, const char *file) {
     char name[PATH_SIZE];
     if (join(name, path, file) == 0 && unlink(name) == 0) {
@@ -155,7 +157,9 @@ static void note_no_more(const char *path, const char *file) {
     }
 }
 
-/* How many openings in a row have lately ended without a close. A wrong clock only changes how long a look takes. */
+/*
+ * The number of recent consecutive openings without a clean close. A wrong clock changes only the check's time limit.
+ */
 static off_t unclosed_openings(const char *path) {
     char name[PATH_SIZE];
     struct timespec now;
@@ -165,7 +169,10 @@ static off_t unclosed_openings(const char *path) {
     return counted && now.tv_sec - st.st_mtim.tv_sec < OPENINGS_APART_S ? st.st_size : 0;
 }
 
-/* The count is the size of a file, which takes no room. It has to outlive the process only, so it is not synced. */
+/*
+ * The count is stored as a file size, which needs no disk space. It only has to survive the process, so it is not
+ * synced.
+ */
 void lmdb_env_count_opening(const char *path) {
     char name[PATH_SIZE];
     off_t before = is_noted(path, STORE_SUSPECT_NAME) ? 0 : unclosed_openings(path);
@@ -177,8 +184,10 @@ void lmdb_env_count_opening(const char *path) {
     }
 }
 
-/* 0: no limit. A damaged page that the look did not reach may crash or hang LMDB, and then nobody leaves a note. One
- * such end may be a kill; with each further one the look goes much further. */
+/*
+ * Returns the time limit of the page check, or 0 for none. A corrupt page that the check did not reach may crash or
+ * hang LMDB, which leaves no marker. One unclean exit may be a kill, but each further one multiplies the limit.
+ */
 static uint64_t patience_ns(const struct lmdb_env_options *o) {
     off_t unclosed = unclosed_openings(o->path);
     if (is_noted(o->path, STORE_SUSPECT_NAME) || unclosed >= OPENINGS_MAX) {
@@ -191,12 +200,14 @@ static uint64_t patience_ns(const struct lmdb_env_options *o) {
     return ns;
 }
 
-/* ---- making one -------------------------------------------------------------------------------------------------- */
+/* ---- creating ---------------------------------------------------------------------------------------------------- */
 
 static int copy_all(const char *file, bool exact_runs, MDB_env *to);
 
-/* A new environment, with a copy of what can be read of another file in it, or without. It takes the place of what has
- * been there. */
+/*
+ * Builds a new environment and atomically replaces the current one. Unless `copied` is NULL, the readable rows of that
+ * file are copied into it.
+ */
 static int make_aside(const struct lmdb_env_options *o, const char *copied) {
     char aside[PATH_SIZE], made[PATH_SIZE], data[PATH_SIZE];
     MDB_env *env = NULL;
@@ -220,18 +231,21 @@ static int make_aside(const struct lmdb_env_options *o, const char *copied) {
     return status ? status : rc;
 }
 
-/* ---- looking at one ---------------------------------------------------------------------------------------------- */
+/* ---- checking ---------------------------------------------------------------------------------------------------- */
 
-/* Where rows may be missing: around each that is not what was written, since its key may have been another one. */
+/*
+ * Verifies row checksums during the page check. The key of a corrupt row may be wrong too, so the whole range between
+ * its neighbours is reported as possibly lost.
+ */
 struct survey {
     const char *file;
     struct store_report *report;
-    uint64_t rows;             /* seen */
-    char name[NAME_MAX_BYTES]; /* of the last row's table */
+    uint64_t rows;             /* rows visited */
+    char name[NAME_MAX_BYTES]; /* table of the previous row */
     enum txn_table table;
     uint8_t key[TXN_KEY_MAX];
     size_t key_size;
-    bool open; /* the range that was noted last ends with the next row */
+    bool open; /* the last reported range ends at the next row */
 };
 
 static bool is_named(struct slice name, const char *as) {
@@ -250,13 +264,13 @@ static enum txn_table table_of(struct slice name) {
 static bool row_whole(enum txn_table table, const struct pages_row *row) {
     struct slice stored = row->stored;
     if (!stored.bytes) {
-        return true; /* it is verified when it is read */
+        return true; /* a large value is verified when it is read */
     }
     if (heap_serves(table)) {
         if (stored.size < 1) {
             return false;
         }
-        /* A pointer is the row, a plain value what follows its tag. */
+        /* The checksum of a pointer covers the tag, and that of a plain value does not. */
         size_t tag = stored.bytes[0] == HEAP_PLAIN;
         stored = (struct slice){stored.bytes + tag, stored.size - tag};
     }
@@ -295,13 +309,13 @@ static int survey_row(void *ctx, const struct pages_row *row) {
     return 0;
 }
 
-/* Tables that are none of ours to know serve all of one that is. */
+/* Adds a lost key range to the report. Internal tables are left out. */
 static void survey_lost(void *ctx, const struct slice *name, struct slice first, struct slice last) {
     struct survey *s = ctx;
     enum txn_table table = name ? table_of(*name) : TABLE_COUNT;
     s->open = false;
     if (name && table == TABLE_COUNT) {
-        return; /* the heap's rows are missed where they are looked for */
+        return; /* a lost heap segment is detected when its rows are read */
     }
     store_report_lost(s->report, table, first, last);
 }
@@ -322,7 +336,7 @@ struct copy {
     MDB_txn *txn;
     char table[NAME_MAX_BYTES];
     MDB_dbi dbi;
-    int fd; /* for large values */
+    int fd; /* the source file, for reading large values */
     uint64_t bytes;
 };
 
@@ -331,7 +345,7 @@ static int copy_commit(struct copy *c) {
     int rc = c->txn ? mdb_txn_commit(c->txn) : 0;
     c->txn = NULL;
     c->bytes = 0;
-    /* LMDB calls a write that was cut short an input/output error. */
+    /* LMDB reports a short write as EIO. */
     bool full = rc == EIO && fstatvfs(c->fd, &fs) == 0 && fs.f_bavail * fs.f_frsize < COPY_BYTES;
     return full ? ERR_NO_SPACE : lmdb_env_error(rc);
 }
@@ -345,7 +359,7 @@ static int copy_table(struct copy *c, struct slice name) {
     return lmdb_env_error(mdb_dbi_open(c->txn, c->table, MDB_CREATE, &c->dbi));
 }
 
-/* A value that cannot be read is none: its row is missing then, and was reported. */
+/* Copies one row. An unreadable large value is replaced by zeros, so that the row reads as corrupt. */
 static int copy_row(void *ctx, const struct pages_row *row) {
     struct copy *c = ctx;
     int rc = c->txn ? 0 : mdb_txn_begin(c->to, NULL, 0, &c->txn);
@@ -376,7 +390,7 @@ static int copy_all(const char *file, bool exact_runs, MDB_env *to) {
         return lmdb_env_error(errno);
     }
     int rc = pages_look(file, &options, NULL);
-    rc = rc == ERR_CORRUPT ? 0 : rc; /* as we know */
+    rc = rc == ERR_CORRUPT ? 0 : rc; /* expected: that is why the file is being copied */
     if (rc == 0) {
         rc = copy_commit(&c);
     } else if (c.txn) {
@@ -386,7 +400,7 @@ static int copy_all(const char *file, bool exact_runs, MDB_env *to) {
     return rc;
 }
 
-/* ---- what is missing --------------------------------------------------------------------------------------------- */
+/* ---- markers for lost rows, corruption and clean closes ---------------------------------------------------------- */
 
 static void report_noted(const char *path, struct store_report *report) {
     char name[PATH_SIZE];
@@ -409,7 +423,7 @@ void lmdb_env_trust(const char *path) {
     note_no_more(path, STORE_SUSPECT_NAME);
 }
 
-/* Without the note being gone for good, the end of this use could be taken for one in order. */
+/* The marker must be removed durably, or a crash during this use could pass for a clean close. */
 int lmdb_env_use(const char *path) {
     char name[PATH_SIZE];
     int rc = join(name, path, RESTED_NAME);
@@ -422,9 +436,12 @@ void lmdb_env_rest(const char *path) {
     (void)note(path, RESTED_NAME);
 }
 
-/* ---- all of it --------------------------------------------------------------------------------------------------- */
+/* ---- preparing an environment ------------------------------------------------------------------------------------ */
 
-/* No earlier one is replaced: it may hold the only copy of something. */
+/*
+ * Links the corrupt file to an unused name. An earlier such file is never replaced, because it may hold the only copy
+ * of some data.
+ */
 static int link_damaged(const char *path, const char *data, char name[NAME_MAX_BYTES]) {
     char kept[PATH_SIZE];
     struct stat own, other;
@@ -436,14 +453,16 @@ static int link_damaged(const char *path, const char *data, char name[NAME_MAX_B
             return link(data, kept) == 0 ? 0 : lmdb_env_error(errno);
         }
         if (rc == 0 && other.st_dev == own.st_dev && other.st_ino == own.st_ino) {
-            return 0; /* an earlier start got this far */
+            return 0; /* an interrupted start has already linked it */
         }
     }
     return rc ? rc : ERR_NO_SPACE;
 }
 
-/* The damaged one is kept where somebody may find it. It keeps its own name, too, until the new one takes that: a
- * directory without an environment is one of which a part is missing, and its node does not start. */
+/*
+ * Keeps the corrupt file for the operator, and starts an empty environment. The file is linked instead of renamed, so
+ * that data.mdb exists at all times: a node with an incomplete directory may refuse to start.
+ */
 static int begin_empty(const struct lmdb_env_options *o, const char *data, struct store_report *report) {
     const struct slice none = {0};
     char name[NAME_MAX_BYTES];
@@ -460,7 +479,7 @@ static int begin_empty(const struct lmdb_env_options *o, const char *data, struc
 }
 
 static int mend(const struct lmdb_env_options *o, const char *data, struct store_report *report, bool readable) {
-    /* Before the copy takes the place of the damaged one, since nothing of it is to be seen in the copy. */
+    /* Write the markers before the copy replaces the corrupt file, because the copy shows no trace of the loss. */
     int status = report->range_count > 0 || !readable ? note(o->path, STORE_LOST_NAME) : 0;
     status = status ? status : note(o->path, STORE_SUSPECT_NAME);
     if (status != 0) {

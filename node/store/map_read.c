@@ -10,8 +10,8 @@
 #include "node/store/heap_internal.h"
 #include "node/store/store_impl.h"
 
-#define PAGE_KIND_AT 10  /* in a page: its number (8), unused (2), what it is (2) */
-#define PAGE_COUNT_AT 12 /* in the first page of a run: how many it has (4) */
+#define PAGE_KIND_AT 10  /* a page starts with its number (8), padding (2) and its type (2) */
+#define PAGE_COUNT_AT 12 /* in an overflow header: the number of pages (4) */
 #define PAGE_HEAD 16
 #define PAGE_LEAF 0x02
 #define PAGE_OVERFLOW 0x04
@@ -22,8 +22,10 @@ struct map_loan {
     uint8_t bytes[];
 };
 
-/* The page with the tables' names lies in the map, and says which page it is. Not so in a transaction that writes: it
- * has copies of the pages that it changes, anywhere in memory. */
+/*
+ * Computes the map's address from the address and number of the page that holds a table's name. This needs a read
+ * transaction, because a write transaction copies the pages that it modifies out of the map.
+ */
 static const uint8_t *find_base(MDB_env *env, MDB_txn *txn) {
     MDB_val value, key = {0};
     MDB_stat stat;
@@ -100,7 +102,7 @@ int map_check_run(const struct map_read *r, const void *at, size_t size) {
     }
     uint64_t offset = (uint64_t)((const uint8_t *)at - r->base) - PAGE_HEAD;
     if (offset % stat.ms_psize != 0) {
-        return 0; /* the value lies in its leaf */
+        return 0; /* the value is inside a leaf page */
     }
     if (read_file(r, offset, sizeof(head), head) != 0) {
         return MDB_CORRUPTED;

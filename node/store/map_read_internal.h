@@ -1,8 +1,9 @@
-/* Large values of an environment, read from its file instead of its map.
+/*
+ * Reads the large values of an environment from its file instead of its memory map.
  *
- * A sector that cannot be read ends the process, by SIGBUS, when it is touched through a map; and large values are
- * nearly all of a file. So they are copied out by pread, which returns an error, and then one value is damaged and
- * nothing else. The pages of the trees are few, and are left to LMDB. */
+ * Accessing an unreadable sector through the map ends the process with SIGBUS, and large values make up nearly all of a
+ * file. pread() returns an error instead, so only one value is lost. The few tree pages are left to LMDB.
+ */
 #ifndef SHOAL_MAP_READ_H
 #define SHOAL_MAP_READ_H
 
@@ -12,28 +13,34 @@
 
 struct map_loan;
 
-/* Where an environment that has tables is mapped, as long as it is open. NULL: nobody knows; then it is read where it
- * lies. No transaction may be under way. */
+/*
+ * Returns the start address of the map, valid while the environment is open. The tables must exist, and no transaction
+ * may be open. Returns NULL if the address cannot be found; values are then read through the map.
+ */
 const uint8_t *map_base(MDB_env *env);
 
-/* Of one transaction. */
+/* The read buffers of one transaction. */
 struct map_read {
     MDB_env *env;
-    const uint8_t *base;    /* map_base */
-    struct map_loan *loans; /* NULL before the first */
-    struct map_loan *spare; /* memory for the next, or NULL */
+    const uint8_t *base;    /* result of map_base() */
+    struct map_loan *loans; /* buffers in use */
+    struct map_loan *spare; /* a buffer kept for reuse, or NULL */
 };
 
-/* *ret_bytes: `size` bytes that lie at `at` in the map, or in a page that this transaction has changed; valid until
- * map_read_end. HEAP_DAMAGED: they cannot be read. ENOMEM. */
+/*
+ * Returns the `size` bytes at `at`, valid until map_read_end(). Bytes in the map are read from the file, and those in a
+ * page that this transaction has modified are returned in place. Errors: HEAP_DAMAGED (read error), ENOMEM.
+ */
 int map_read(struct map_read *r, const void *at, size_t size, const uint8_t **ret_bytes);
 void map_read_end(struct map_read *r);
 /* Starts to read these bytes into the page cache, if they lie in the map. */
 void map_prefetch(const struct map_read *r, const void *at, size_t size);
-/* To delete a large value, LMDB frees the pages that the head of their run names, and no checksum covers that head.
- * MDB_CORRUPTED: it cannot be read, or does not name exactly the pages of these `size` bytes. */
+/*
+ * Call this before deleting a large value. LMDB frees the pages that the overflow header names, and no checksum covers
+ * that header. Returns MDB_CORRUPTED if it is unreadable or does not name exactly the pages of these `size` bytes.
+ */
 int map_check_run(const struct map_read *r, const void *at, size_t size);
-/* The transaction is over. */
+/* Call this when the transaction ends. */
 void map_read_release(struct map_read *r);
 
 #endif

@@ -23,9 +23,9 @@
 #define KIND_LEAF 0x02
 #define KIND_OVERFLOW 0x04
 #define KIND_META 0x08
-#define NODE_BIG 0x01     /* the value is in a run of pages of its own */
-#define NODE_TREE 0x02    /* the value is the head of a tree */
-#define TREE_NUMBERS 0x08 /* keys are numbers */
+#define NODE_BIG 0x01     /* the value is in an overflow run */
+#define NODE_TREE 0x02    /* the value is a tree header */
+#define TREE_NUMBERS 0x08 /* keys are native integers */
 #define NO_PAGE UINT64_MAX
 #define DEPTH_MAX 32
 #define PAGE_MIN 512
@@ -33,20 +33,20 @@
 #define FREE_TREE 0
 #define MAIN_TREE 1
 #define LOOKS_PER_CLOCK 64
-#define HEADS_MAX 65536      /* that are written anew; with more the file counts as damaged */
+#define HEADS_MAX 65536      /* overflow headers to rewrite; with more, the file counts as corrupt */
 #define FOREIGN_PAGE_HEAD 24 /* of LMDB 1.0, which adds a transaction id */
 #define SCAN_VALUE_MAX (2 * TXN_VALUE_MAX)
 #define PAGES_MAX ((uint64_t)1 << 40)
 
-/* MDB_db: the head of a tree. */
+/* MDB_db: the header of a tree. */
 struct tree_head {
-    uint32_t pad; /* of the free list: the size of a page */
+    uint32_t pad; /* in the free list's header: the page size */
     uint16_t flags, depth;
     uint64_t branches, leaves, overflows, entries, root;
 };
 _Static_assert(sizeof(struct tree_head) == 48, "as LMDB has it");
 
-/* MDB_meta, behind the page's head. */
+/* MDB_meta, which follows the page header. */
 struct meta {
     uint32_t magic, version;
     uint64_t address, map_size;
@@ -62,7 +62,7 @@ struct page_head {
         struct {
             uint16_t lower, upper;
         } room;
-        uint32_t pages; /* of a run */
+        uint32_t pages; /* length of an overflow run */
     } u;
 };
 _Static_assert(sizeof(struct page_head) == PAGE_HEAD, "as LMDB has it");
@@ -76,36 +76,36 @@ struct look {
     uint64_t file_bytes;
     uint32_t page_size;
     uint64_t last_page;
-    uint8_t *used;    /* a bit for each page */
-    uint8_t *kept;    /* the same: large values have them, and do not need them. Only the heads of the values say so */
-    struct buf heads; /* of struct page_head: as the damaged ones should be */
+    uint8_t *used;    /* bitmap of the pages claimed so far */
+    uint8_t *kept;    /* bitmap of pages that a run's header includes but its value does not need */
+    struct buf heads; /* struct page_head: replacements for corrupt overflow headers */
     bool damaged;
     bool given_up;
     uint64_t until_ns, looks;
     int error;
 };
 
-/* A tree, and what was found of it so far. */
+/* A tree being checked, with the pages and entries counted so far. */
 struct tree {
     struct look *look;
     struct tree_head head;
-    bool named; /* of a table; name is valid then */
+    bool named; /* it is a table, and `name` is valid */
     struct slice name;
     bool is_free;
     uint64_t branches, leaves, overflows, entries;
 };
 
 struct key_range {
-    struct slice first, last; /* empty: none */
+    struct slice first, last; /* empty: no bound */
 };
 
 struct page_node {
     uint16_t flags;
     struct slice key;
-    uint64_t child;      /* of a branch */
-    const uint8_t *data; /* of a leaf */
+    uint64_t child;      /* in a branch page */
+    const uint8_t *data; /* in a leaf page */
     uint32_t size;
-    size_t bytes; /* in the page */
+    size_t bytes; /* space that the node takes in the page */
 };
 
 static uint16_t u16_at(const uint8_t *p) {
@@ -163,7 +163,7 @@ static void mark(uint8_t *bits, uint64_t page) {
     bits[page / 8] |= (uint8_t)(1u << page % 8);
 }
 
-/* Claims pages for one use. */
+/* Marks pages as used. Returns false if they are out of range or already used. */
 static bool claim(struct look *l, uint64_t page, uint64_t count) {
     if (page < METAS || page > l->last_page || count > l->last_page - page + 1) {
         return false;
@@ -188,7 +188,7 @@ static size_t node_count(const struct page_head *h) {
     return (h->u.room.lower - PAGE_HEAD) / sizeof(uint16_t);
 }
 
-/* What is wrong with a page of a tree, its nodes aside; NULL: nothing. */
+/* Checks the header of a tree page. Returns a description of the fault, or NULL. */
 static const char *head_fault(const struct look *l, const uint8_t *page, uint64_t number, bool leaf) {
     const struct page_head h = head_of(page);
     if (h.number != number) {
@@ -204,7 +204,7 @@ static const char *head_fault(const struct look *l, const uint8_t *page, uint64_
     return NULL;
 }
 
-/* The node with an index. False: it does not lie within the page. */
+/* Parses node `index`. Returns false if it extends beyond the page or has unknown flags. */
 static bool node_at(const struct look *l, const uint8_t *page, size_t index, bool leaf, struct page_node *out) {
     const struct page_head h = head_of(page);
     uint32_t at = u16_at(page + PAGE_HEAD + index * sizeof(uint16_t));
@@ -250,8 +250,10 @@ static int compare(const struct tree *t, struct slice a, struct slice b) {
     return order != 0 ? order : (a.size > b.size) - (a.size < b.size);
 }
 
-/* Nodes fill the page from its upper end without a gap, and their keys ascend within the bounds. The first key of a
- * branch is not looked at by LMDB, and stands for the lower bound. */
+/*
+ * Checks that the nodes fill the page from its upper end without gaps, and that their keys ascend within the bounds.
+ * LMDB ignores the first key of a branch page, which stands for the lower bound.
+ */
 static const char *nodes_fault(const struct tree *t, const uint8_t *page, bool leaf, struct key_range b) {
     const struct look *l = t->look;
     const struct page_head h = head_of(page);
@@ -281,7 +283,10 @@ static const char *nodes_fault(const struct tree *t, const uint8_t *page, bool l
 
 static void look_at_tree(struct look *l, const struct tree_head *head, const struct slice *name, bool is_free);
 
-/* Only a look at all pages shows that nothing else lies where the head is to be written. */
+/*
+ * Queues a corrupt overflow header for rewriting. That removes the time limit, because only a complete check shows that
+ * the page has no other use.
+ */
 static void look_at_exact_head(struct look *l, uint64_t first, uint64_t count) {
     const struct page_head right = {.number = first, .kind = KIND_OVERFLOW, .u.pages = (uint32_t)count};
     struct page_head h;
@@ -296,8 +301,10 @@ static void look_at_exact_head(struct look *l, uint64_t first, uint64_t count) {
     }
 }
 
-/* False: the value is not to be had. A run may have more pages than its value needs: it keeps them when a smaller value
- * takes the place of the one that it was made for. */
+/*
+ * Checks the overflow run of a large value, and returns false if the value is lost. A run may be longer than its value
+ * needs, because LMDB keeps the pages when a smaller value overwrites a larger one.
+ */
 static bool look_at_run(struct tree *t, uint64_t leaf, const struct page_node *n, uint64_t *ret_offset) {
     struct look *l = t->look;
     struct page_head h;
@@ -331,7 +338,7 @@ static bool look_at_run(struct tree *t, uint64_t leaf, const struct page_node *n
     return true;
 }
 
-/* Numbers of pages: how many, then each. */
+/* Checks a free list record: a count, followed by page numbers. */
 static void look_at_free(struct tree *t, uint64_t leaf, const uint8_t *data, size_t size) {
     struct look *l = t->look;
     uint64_t count = size >= sizeof(uint64_t) ? u64_at(data) : 0;
@@ -374,7 +381,7 @@ static bool is_wanted(const struct tree *t, struct slice first, struct slice lim
     return (limit.size == 0 || compare(t, limit, low) >= 0) && (high.size == 0 || compare(t, first, high) <= 0);
 }
 
-/* A scan passes a large value in memory. */
+/* Calls the row callback. For a scan, a large value is first read into memory. */
 static void visit_row(struct look *l, struct pages_row *row) {
     const struct pages_visit *v = l->options->visit;
     if (row->stored.bytes || !l->range) {
@@ -430,7 +437,7 @@ static void look_at_entry(struct tree *t, const uint8_t *page, uint64_t number, 
     }
 }
 
-/* The bounds of a child. */
+/* The key bounds of child `index` of a branch page. */
 static struct key_range bounds_of(const struct look *l, const uint8_t *page, size_t index, struct key_range b) {
     const struct page_head h = head_of(page);
     struct page_node n;
@@ -526,7 +533,7 @@ static const char *meta_fault(const struct page_head *h, const struct meta *m, u
         m->trees[MAIN_TREE].flags != 0) {
         return "the meta page has an invalid page size or flags";
     }
-    /* Each transaction is written to the page that the one before did not use. */
+    /* Transactions alternate between the two meta pages. */
     if (m->txn != 0 && m->txn % METAS != number) {
         return "the meta page has the wrong transaction id";
     }
@@ -566,8 +573,10 @@ static uint32_t find_page_size(const struct look *l) {
     return PAGE_MIN;
 }
 
-/* The newer of the two. Both must be whole, and one the successor of the other; where that is not so, what is there may
- * be of an earlier transaction, and is better than nothing. */
+/*
+ * Returns the newer valid meta page, or false if neither is valid. The file is corrupt unless both are valid and
+ * consecutive. The result may then be from an earlier transaction, but still allows rows to be salvaged.
+ */
 static bool read_metas(struct look *l, struct meta *out) {
     struct meta metas[METAS];
     bool whole[METAS];
@@ -601,8 +610,10 @@ static void look_at_all(struct look *l) {
     if (!found) {
         return;
     }
-    /* Pages that are free may lie behind the end of the file: they are written when they are used. But the file has
-     * their numbers in it. */
+    /*
+     * Free pages may lie beyond the end of the file, because LMDB writes them only when it uses them. Their numbers are
+     * stored in the file, though, which limits how many there can be.
+     */
     uint64_t pages = l->file_bytes / l->page_size, numbers = l->file_bytes / sizeof(uint64_t);
     if (l->last_page > pages + numbers) {
         damaged(l, 0, "the file is much shorter than its page count");
@@ -624,8 +635,10 @@ static void look_at_all(struct look *l) {
     }
 }
 
-/* Whole pages are written, since only that replaces a sector which cannot be read. The checksum of the value judges the
- * rest of the page. */
+/*
+ * Writes whole pages, because only that replaces an unreadable sector. The value's checksum covers the rest of the
+ * page.
+ */
 static void rewrite_heads(struct look *l) {
     uint8_t page[PAGE_MAX];
     int fd = open(l->file, O_WRONLY | O_CLOEXEC);

@@ -1,17 +1,18 @@
-/* What LMDB's file holds, looked at without mapping it and without LMDB, which believes its pages: a page that is not
- * what LMDB wrote may send it anywhere, and a file that is shorter than it says ends the process with SIGBUS. So an
- * environment is looked at before it is opened, page by page, by reading.
+/*
+ * Checks the structure of an LMDB file with plain reads, before LMDB opens it. LMDB trusts its pages: a corrupt page
+ * causes undefined behaviour, and a truncated file causes SIGBUS.
  *
- * The layout is that of LMDB 0.9 on a 64-bit machine, in the machine's own byte order. Checked are:
+ * The layout is that of LMDB 0.9 on a 64-bit machine, in host byte order. These properties are checked:
  *
- *   the two meta pages   magic, version, page size, flags; that one follows the other
- *   every tree           that each page is where its number says, within the file, used once, of the kind its place
- * asks for; that nodes lie within it side by side, keys ascend within the bounds that the pages above set, and the
- *                        counts of pages and entries are those that the tree's head states
- *   runs of pages        of large values: their head, and that nothing else lies there
- *   the free list        that what it names is neither used nor named twice
+ * - Meta pages: magic, version, page size and flags are valid, and the two transaction ids are consecutive.
+ * - Trees: each page lies within the file, has the right number and type, and is referenced once. Its nodes are
+ *   contiguous, and its keys ascend within the bounds that its parents set. The page and entry counts match the tree's
+ *   header.
+ * - Overflow runs, which hold large values: the header is valid, and the pages have no other use.
+ * - Free list: no page in it is in use or listed twice.
  *
- * What is in a value nobody here knows: that is what a row's checksum is for. */
+ * The content of values is not checked here; the row checksums cover it.
+ */
 #ifndef SHOAL_PAGES_INTERNAL_H
 #define SHOAL_PAGES_INTERNAL_H
 
@@ -22,24 +23,30 @@
 
 struct pages_visit {
     void *ctx;
-    /* Every row of every named table, in order. An error ends the look. */
+    /* Called for every row of every named table, in order. An error ends the check. */
     pages_row_cb *row;
-    /* Rows from `first` on and before `last` may have been there, and cannot be found. Either may be empty: no bound.
-     * NULL for `table`: of any. The look goes on behind them. */
+    /*
+     * Reports that rows from `first` up to but excluding `last` may be lost. An empty key is no bound, and a NULL
+     * `table` means all tables. The check then continues.
+     */
     void (*lost)(void *ctx, const struct slice *table, struct slice first, struct slice last);
 };
 
 struct pages_options {
-    const struct pages_visit *visit; /* NULL: nobody */
-    uint64_t patience_ns;            /* after which it is given up: what was not looked at counts as whole; 0: never */
-    /* Every run of a table has just the pages that its value needs, so its head says nothing new. A damaged head then
-     * loses no row, and if the rest of the file is whole it is written anew in place. */
+    const struct pages_visit *visit; /* may be NULL */
+    uint64_t patience_ns;            /* time limit, after which unchecked pages count as intact; 0: none */
+    /*
+     * Every overflow run of a table has exactly the pages that its value needs, so its header is redundant. A corrupt
+     * header then loses no row, and is rewritten in place if the rest of the file is intact.
+     */
     bool exact_runs;
 };
 
-/* Looks at an LMDB file. ERR_CORRUPT: its structure is damaged, and the first place where it is stands in *report
- * (untouched otherwise; NULL: nobody wants to know). ERR_NOT_FOUND: there is no such file. ERR_IO, ERR_NOMEM, or what a
- * visit returned. Sectors that cannot be read are damage. */
+/*
+ * Checks an LMDB file. Returns ERR_CORRUPT if the structure is corrupt or a sector is unreadable, and describes the
+ * first fault in *report, which may be NULL. A repaired overflow header is described there too, without an error. Other
+ * results: ERR_NOT_FOUND (no such file), ERR_IO, ERR_NOMEM, or the error of a callback.
+ */
 int pages_look(const char *file, const struct pages_options *options, struct store_report *report);
 
 #endif

@@ -1,9 +1,11 @@
-/* Files that must open. */
+/* Opens files, and retries while no file descriptor is available. */
 #ifndef SHOAL_PATIENCE_H
 #define SHOAL_PATIENCE_H
 
-/* As open(2), mode 0600. That no file descriptor is free, here or in the whole system, is no failure of a disk: it is
- * tried again for PATIENCE_MS before it is one. Not for the loop's thread once it serves. */
+/*
+ * Like open(2) with mode 0600, but retries EMFILE and ENFILE for up to PATIENCE_MS, so that a shortage of descriptors
+ * is not mistaken for a disk failure. It sleeps, so the loop thread must not call it once the node is serving.
+ */
 #define PATIENCE_MS 20000
 int open_patiently(const char *path, int flags);
 

@@ -8,20 +8,20 @@
 #define RESERVE_SHARE 16
 #define RESERVE_SMALL (48 * MIB)
 #define RESERVE_SMALL_SHARE 4
-/* How far into the reserve a full file system may be used. */
-#define RESERVE_OF_GROWTH(reserve) ((reserve) / 2) /* of the files of chunks */
+/* The free space at which each kind of write stops. */
+#define RESERVE_OF_GROWTH(reserve) ((reserve) / 2) /* growth of the chunk files */
 #define RESERVE_OF_NAMES(reserve) ((reserve) / 8 * 3)
-#define RESERVE_OF_SPARE(reserve) ((reserve) / 4) /* what fits into a file makes the logs grow all the same */
+#define RESERVE_OF_SPARE(reserve) ((reserve) / 4) /* a write into free pages still grows the logs */
 #define RESERVE_OF_LOGS(reserve) ((reserve) / 8)
-/* Of what chunks may use, so much is to be free, or what nobody asked to keep goes. */
+/* Space is scarce if less than this share of the capacity, up to SCARCE_MAX, is left for chunks. */
 #define SCARCE_SHARE 8
 #define SCARCE_MAX (4096 * MIB)
-/* With so many times more room inside a file than is wanted, what is wanted is found there, or nearly always. */
+/* A write almost always fits into a file whose free pages add up to this many times its size. */
 #define SPARE_AMPLE 4
-/* Of the logs' environment only the rows beside the journal are in the map. */
+/* The log environment maps only its LMDB rows, and not the journal. */
 #define MAP_LOGS ((uint64_t)1 << 30)
 #define MAP_SLACK_MAX (512 * MIB)
-/* Of what there is, in sixteenths. */
+/* Shares of a limited address space, in sixteenths. */
 #define CUT_PARTS 16
 #define CUT_LOGS 1
 #define CUT_NAMES 4
@@ -31,9 +31,11 @@
 #define SEGMENT_LEAST (MIB / 4)
 #define SEGMENT_SHARE 64
 #define TXN (16 * MIB)
-#define TXN_CHUNKS (4 * MIB) /* which its process holds as long as it is open; more is no faster */
-/* What was logged before the names stopped is applied after it: a transaction of the state and a file of the journal
- * find their room between the level of the names and that of the logs, so that removals go on afterwards. */
+#define TXN_CHUNKS (4 * MIB) /* held in memory while open; a larger one is no faster */
+/*
+ * Entries that were logged before the names stopped must still be applied. One state transaction and one journal file
+ * fit between the levels of names and logs, so that deletions can continue afterwards.
+ */
 #define TXN_RESERVE_SHARE 8
 #define HEADROOM_LOGS MIB /* for the rows beside the journal, whose files are preallocated anyway */
 #define FILE_MARGIN (2 * TXN_CHUNKS)
@@ -78,7 +80,7 @@ uint64_t room_headroom(uint64_t capacity, enum room_use use) {
     return use == ROOM_CHUNKS ? 0 : use == ROOM_LOGS ? HEADROOM_LOGS : room_txn(capacity, use);
 }
 
-/* Of the file system, and inside the node's own files. */
+/* The space available to a write, in the file system and in the free pages of the node's own files. */
 static uint64_t room_here(const struct room *r, enum room_use use, uint64_t size) {
     uint64_t reserve = room_reserve(r->capacity);
     uint64_t spare = r->spare[use];

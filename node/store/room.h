@@ -1,16 +1,18 @@
-/* Whether a node may go on storing: how much of its disk each kind of write may use. Pure, and the same in reality and
- * in simulations: the disk ports say what there is, this says what of it may be taken.
+/*
+ * The disk space policy: how much space each kind of write may use. These pure functions are shared by the real and the
+ * simulated disk port, which supply the measurements.
  *
- * On a file system that is full to its last byte, a node cannot even remove a file. So each use stops at a level of its
- * own, and the one that frees space stops last:
+ * On a completely full file system, a node could not even delete a file. Each kind of write therefore stops at its own
+ * level of free space, and the logs, which deletions need, stop last:
  *
- *   free  ──────▶ chunks stop ──▶ names stop ──▶ logs stop ──▶ 0
- *                 reserve         reserve * 3/8  reserve / 8
+ *   free ──────▶ chunks stop ──▶ names stop ──▶ logs stop ──▶ 0
+ *                 reserve       reserve * 3/8   reserve / 8
  *
- * Chunks also take the place of those that were removed, inside the files: where these do not have it in one piece,
- * they grow, down to half of the reserve. What fits into the spare room of its file is taken down to a quarter. Between
- * the level of the names and that of the logs removals go on; below the last nothing does, because what is in the logs
- * has yet to be applied. */
+ * Chunks also reuse the free pages in their files. If those are too fragmented, the files may grow until half of the
+ * reserve is left. A write that fits easily into the free pages of its file is accepted down to a quarter of the
+ * reserve. Between the levels of names and logs, only deletions continue. Below that nothing does, because the entries
+ * already in the logs must still be applied.
+ */
 #ifndef SHOAL_ROOM_H
 #define SHOAL_ROOM_H
 
@@ -21,22 +23,25 @@ enum room_use { ROOM_LOGS, ROOM_NAMES, ROOM_CHUNKS, ROOM_USES };
 
 struct room {
     uint64_t capacity;         /* room_capacity() */
-    uint64_t free_bytes;       /* of the file system that holds the use in question */
-    uint64_t used_bytes;       /* by all the node's files that hold something */
-    uint64_t spare[ROOM_USES]; /* inside the files of this use: held, and used by nothing */
-    uint64_t held[ROOM_USES];  /* of used_bytes, what this use has */
-    uint64_t most[ROOM_USES];  /* that it may have, whatever the disk has: room_map_holds(); 0: no such bound */
+    uint64_t free_bytes;       /* on the file system that holds the use being checked */
+    uint64_t used_bytes;       /* in all stores of the node */
+    uint64_t spare[ROOM_USES]; /* allocated to this use's files, but unused */
+    uint64_t held[ROOM_USES];  /* this use's part of used_bytes */
+    uint64_t most[ROOM_USES];  /* limit of `held` regardless of free space (room_map_holds()); 0: none */
 };
 
-/* Address space for the files of each use, which are mapped whole: more than the capacity, because pages that somebody
- * reads yet, or that were freed a moment ago, cannot be used again. Where the system gives less, each gets a share. */
+/*
+ * The address space for each use's files, which are mapped in full. A map is larger than the capacity, because pages
+ * that were just freed or that a reader still sees cannot be reused. If the system has too little address space, each
+ * use gets a share and `cut` is set.
+ */
 struct room_maps {
     uint64_t bytes[ROOM_USES];
     bool cut;
 };
-#define ROOM_MAPS_LEAST ((uint64_t)192 << 20) /* with less than this there is no use in starting */
+#define ROOM_MAPS_LEAST ((uint64_t)192 << 20) /* minimum address space for starting a node */
 void room_maps(uint64_t capacity, uint64_t address_bytes, struct room_maps *out);
-/* What may be kept in a map. */
+/* The bytes of data that may be stored in a map of this size. */
 uint64_t room_map_holds(uint64_t map_bytes);
 
 /* The rows that fit into a file of at most `limit_bytes`, with a margin for one more transaction and for deletions. */
@@ -45,27 +50,29 @@ uint64_t room_file_holds(uint64_t limit_bytes);
  */
 uint64_t room_to_return(uint64_t used_bytes, uint64_t spare_bytes, bool all);
 
-/* What the user allows (0: everything), as far as the file system has so much. */
+/* The configured limit (0: none), capped at the size of the file system. */
 uint64_t room_capacity(uint64_t allowed, uint64_t file_system_bytes);
-/* What chunks leave to the others: less on a small node, but as much as its logs may come to need. */
+/* The space that chunks must leave to names and logs. It is smaller on a small node, but enough for its logs. */
 uint64_t room_reserve(uint64_t capacity);
-/* The logs of all groups together, as they are tuned: a small node keeps short ones. */
+/* The target size of all Raft logs together. A small node keeps shorter logs. */
 uint64_t room_logs(uint64_t capacity);
-/* One file of the journal. */
+/* The size of one journal file. */
 uint32_t room_segment(uint64_t capacity);
-/* What one transaction of the state or of the chunks may hold before it is committed. */
+/* The size at which a state or chunk transaction is committed. */
 uint64_t room_txn(uint64_t capacity, enum room_use use);
 /* The disk space that a store holds in advance, in case another program fills the file system. */
 uint64_t room_headroom(uint64_t capacity, enum room_use use);
 
-/* May so many bytes be written? Logs may pass the capacity, or nothing could be removed from a node that has used it.
- */
+/* Whether `size` bytes may be written. Logs may exceed the capacity, or a full node could not delete anything. */
 bool room_for(const struct room *r, enum room_use use, uint64_t size);
-/* The disk is full when it does not take one more chunk: what this node should keep it may not be able to. */
+/* Whether there is no space for another chunk, so that the node may be unable to store its share. */
 bool room_full(const struct room *r);
-/* Little is left for chunks: it is time to give up what nobody asked to keep, before somebody is refused. */
+/* Whether space for chunks is low, so that optional data should be dropped before a write has to be refused. */
 bool room_scarce(const struct room *r);
-/* Names are about to stop, or have: all that is spare in the files of chunks is to go back to the file system. */
+/*
+ * Whether writes of names are about to stop, or have stopped. The chunk files must then return all their free pages to
+ * the file system.
+ */
 bool room_needs_spare(uint64_t capacity, uint64_t free_bytes);
 
 #endif

@@ -1,4 +1,4 @@
-/* What an implementation of a store provides. Included by txn.c, store.c and the implementations only. */
+/* The interface that a store implementation provides. Only txn.c, store.c and the implementations include it. */
 #ifndef SHOAL_STORE_IMPL_H
 #define SHOAL_STORE_IMPL_H
 
@@ -6,20 +6,22 @@
 
 #include "node/store/store.h"
 
-/* Arguments were checked by the caller: tables are in range, keys have 1..TXN_KEY_MAX bytes.
+/*
+ * The caller has validated the arguments: tables are in range, and keys have 1 to TXN_KEY_MAX bytes.
  *
- * What is stored under a key is its value and, behind it, a checksum: an implementation puts the one after the other,
- * gives both back as one, and does not look at either. ret_stored may be NULL. ERR_DAMAGED: the row leads nowhere, all
- * others are as good as before; seek sets *ret_key all the same. */
+ * The "stored" bytes of a row are its value followed by its checksum. `put` concatenates the two, and reads return them
+ * as one slice without verifying them. ret_stored may be NULL. ERR_DAMAGED means that this row's value cannot be read,
+ * while other rows are unaffected; `seek` still sets *ret_key.
+ */
 struct txn_ops {
     int (*get)(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_stored);
     int (*put)(struct txn *t, enum txn_table table, struct slice key, struct slice value, struct slice sum);
     int (*del)(struct txn *t, enum txn_table table, struct slice key);
-    /* First entry >= key; an empty key: the first. key may have TXN_KEY_MAX + 1 bytes. */
+    /* Finds the first row >= key, or the first row if the key is empty. The key may have TXN_KEY_MAX + 1 bytes. */
     int (*seek)(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_key, struct slice *ret_stored);
     int (*commit)(struct txn *t);  /* frees t, also on failure */
     void (*abort)(struct txn *t);  /* frees t */
-    void (*forget)(struct txn *t); /* txn_forget(); NULL: nothing is kept */
+    void (*forget)(struct txn *t); /* implements txn_forget(); may be NULL */
     void (*prefetch)(struct txn *t, enum txn_table table, struct slice key, size_t count); /* may be NULL */
     int (*require_forms)(struct txn *t); /* NULL: the store records no format */
 };
@@ -29,7 +31,7 @@ struct txn {
     bool write;
     int error; /* the first error after which the transaction can only be aborted */
     uint64_t written_bytes;
-    /* What was handed out last and is still valid: writes must not take their input from there. */
+    /* The slices last returned to the caller, while they are valid. A put must not take its input from them. */
     struct slice lent_key;
     struct slice lent_value;
 };
@@ -38,21 +40,23 @@ struct store_ops {
     int (*begin)(struct store *s, bool write, struct txn **ret_txn);
     void (*close)(struct store *s);
     uint64_t (*used_bytes)(const struct store *s);
-    uint64_t (*spare_bytes)(const struct store *s); /* NULL: none */
+    uint64_t (*spare_bytes)(const struct store *s); /* NULL: always 0 */
     uint64_t (*map_bytes)(const struct store *s);
-    bool (*give_back)(struct store *s, bool all); /* NULL: there is nothing */
-    uint64_t (*position)(const struct store *s);  /* NULL: not counted */
+    bool (*give_back)(struct store *s, bool all); /* NULL: nothing to return */
+    uint64_t (*position)(const struct store *s);  /* NULL: always 0 */
     void (*settle)(struct store *s);              /* NULL: there is nothing to settle */
-    void (*suspect)(struct store *s);             /* NULL: every opening looks at all of it */
-    bool (*in_place)(const struct store *s);      /* NULL: always */
+    void (*suspect)(struct store *s);             /* NULL: every opening checks everything */
+    bool (*in_place)(const struct store *s);      /* NULL: always true */
 };
 
 struct store {
     const struct store_ops *ops;
 };
 
-/* store_open_lmdb for an environment that one thread at a time uses, not always the same: while a write transaction is
- * open, no other may begin. */
+/*
+ * Like store_open_lmdb(), without LMDB's locking. Only one thread at a time may use the store, though not always the
+ * same one, and no transaction may begin while a write transaction is open.
+ */
 int store_open_lmdb_alone(const struct store_options *options, struct store_report *report, struct store **ret_store);
 
 /* store_open_lmdb for one file of a store that may span several. */
@@ -63,17 +67,21 @@ unsigned store_lmdb_recorded_files(const struct store *base);
 int store_lmdb_record_files(struct store *base, unsigned count);
 uint64_t store_lmdb_file_bytes(const struct store *base); /* up to its last page, including free pages and holes */
 
-/* For implementations on top of others: what is stored under a key, with the checksum that was made above, if one was.
- * Arguments were checked. */
+/*
+ * Access to the stored bytes of a row, for implementations that are layered on another store. These functions neither
+ * validate arguments nor compute or verify checksums.
+ */
 int txn_get_stored(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_stored);
 int txn_seek_stored(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_key,
                     struct slice *ret_stored);
 int txn_put_stored(struct txn *t, enum txn_table table, struct slice key, struct slice value, struct slice sum);
 
-/* The checksum of a row: over its table, its key and its value. Rows that LMDB's implementation keeps for itself have
- * numbers of tables of their own. */
+/*
+ * The checksum over a row's table, key and value. The LMDB implementation uses a separate table number for its internal
+ * rows.
+ */
 uint64_t store_row_sum(unsigned table, struct slice key, struct slice value);
-/* One after the other. */
+/* Writes `a` followed by `b` to `out`. */
 void store_join(uint8_t *out, struct slice a, struct slice b);
 
 /* The name of a table, for implementations that name them. */

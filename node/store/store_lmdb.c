@@ -1,4 +1,4 @@
-/* Tables as named databases of one LMDB environment. */
+/* The LMDB implementation of a store. Each table is a named database of one environment. */
 #include "node/store/store.h"
 
 #include <errno.h>
@@ -27,9 +27,9 @@
 #include "node/store/store_impl.h"
 
 #define PATH_SIZE 4096
-#define LARGE_MIN 4081 /* lies in several pages, of which only the first is looked at when it is opened */
+#define LARGE_MIN 4081 /* a value this large spans several pages, and the check reads only the first */
 #define CACHED_TAIL ((uint64_t)16 << 20) /* the end of a bulk store leaves the page cache in steps of this size */
-#define READ_AHEAD_ROWS 17               /* as many as a chunk has */
+#define READ_AHEAD_ROWS 17               /* the rows of one full chunk */
 #define PREFETCH_GAP_MAX 65536           /* between two values that are still read in one request */
 #define LOCK_NAME "exclusive.lock"
 #define FORMAT_VALUE STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT)
@@ -42,7 +42,7 @@ struct lmdb_store {
     MDB_env *env;
     const uint8_t *map;
     int lock_fd;
-    bool rests; /* says so when it is closed */
+    bool rests; /* create the "rested" marker at close */
     bool bulk;
     bool may_span; /* the caller knows STORE_FORMAT_SPAN */
     unsigned recorded_files;
@@ -117,8 +117,11 @@ static struct lmdb_txn *lmdb_txn_of(struct txn *t) {
     return (struct lmdb_txn *)t;
 }
 
-/* A writer goes through a cursor for everything: from where it stands, LMDB finds a key on the same page without coming
- * down from the root again, and most keys are: a row that was read is written, rows of one client lie side by side. */
+/*
+ * Returns the table's cached cursor. A writer uses it for every access, because LMDB finds a key on the cursor's page
+ * without descending from the root. That is the common case: a row is read and then written, and the rows of one client
+ * are adjacent.
+ */
 static int cursor_of(struct lmdb_txn *t, enum txn_table table, MDB_cursor **ret_cursor) {
     MDB_cursor **c = &t->cursors[table];
     int rc = *c ? 0 : mdb_cursor_open(t->txn, t->store->tables[table], c);
@@ -126,7 +129,7 @@ static int cursor_of(struct lmdb_txn *t, enum txn_table table, MDB_cursor **ret_
     return rc;
 }
 
-/* From what a row holds to what was stored. */
+/* Resolves a row to its stored bytes, through the heap or by reading a large value from the file. */
 static int follow(struct lmdb_txn *t, enum txn_table table, const MDB_val *key, const MDB_val *row,
                   struct slice *ret_stored) {
     if (heap_serves(table)) {
@@ -155,8 +158,10 @@ static void *first_page(const MDB_val *stored) {
     return (uint8_t *)stored->mv_data - (uintptr_t)stored->mv_data % (uintptr_t)sysconf(_SC_PAGESIZE);
 }
 
-/* To free a large value, LMDB reads its first page through the map. The rows behind it are deleted next as a rule, so
- * the disk is asked for all of these pages at once. */
+/*
+ * To free a large value, LMDB reads its first page through the map. The following rows are usually deleted next, so
+ * prefetch the first pages of them all.
+ */
 static void read_ahead(struct lmdb_txn *t, enum txn_table table, MDB_val key, MDB_val stored) {
     MDB_cursor *cursor;
     unsigned char cached = 1;
@@ -190,7 +195,7 @@ static int lmdb_txn_del(struct txn *base, enum txn_table table, struct slice key
     return lmdb_env_error(rc ? rc : mdb_cursor_del(cursor, 0));
 }
 
-/* Straight into LMDB's page, so that a large value is copied once. */
+/* Writes directly into LMDB's page, so that a large value is copied only once. */
 static int put_row(MDB_cursor *cursor, MDB_val *key, struct slice value, struct slice sum) {
     MDB_val v = {.mv_size = value.size + sum.size};
     int rc = mdb_cursor_put(cursor, key, &v, MDB_RESERVE);
@@ -205,7 +210,7 @@ static int lmdb_txn_put(struct txn *base, enum txn_table table, struct slice key
     struct lmdb_txn *t = lmdb_txn_of(base);
     MDB_cursor *cursor;
     MDB_val k = to_val(key);
-    /* So the old run is checked, and no smaller value inherits it. */
+    /* Delete first, so that the old overflow run is checked and a smaller value does not inherit it (exact_runs). */
     int status = t->store->bulk ? lmdb_txn_del(base, table, key) : 0;
     if (status != 0 && status != ERR_NOT_FOUND) {
         return status;
@@ -214,7 +219,7 @@ static int lmdb_txn_put(struct txn *base, enum txn_table table, struct slice key
     if (rc == 0) {
         rc = heap_serves(table) ? heap_put(&t->heap, table, cursor, &k, value, sum) : put_row(cursor, &k, value, sum);
     }
-    map_read_end(&t->read); /* what was read is valid until the next write */
+    map_read_end(&t->read); /* a write invalidates the results of earlier reads */
     return lmdb_env_error(rc);
 }
 
@@ -245,7 +250,7 @@ static void close_cursors(struct lmdb_txn *t) {
     }
 }
 
-/* The tables that the heap serves get cursors, for what it moves. */
+/* Prepares the heap for the commit. It needs cursors to update the rows whose values it moves. */
 static int prepare(struct lmdb_txn *t) {
     MDB_cursor *cursor;
     int rc = 0;
@@ -271,7 +276,8 @@ static int lmdb_txn_commit(struct txn *base) {
     if (rc == 0) {
         wait_for_space(t->store, base->written_bytes);
         rc = mdb_txn_commit(t->txn);
-        rc = rc == EIO && !file_system_accepts_writes(t->store->path) ? ENOSPC : rc; /* LMDB's name for a short write */
+        /* LMDB reports a short write as EIO */
+        rc = rc == EIO && !file_system_accepts_writes(t->store->path) ? ENOSPC : rc;
     } else {
         mdb_txn_abort(t->txn);
     }
@@ -363,7 +369,7 @@ static uint64_t stat_bytes(const MDB_stat *stat) {
     return (stat->ms_branch_pages + stat->ms_leaf_pages + stat->ms_overflow_pages) * (uint64_t)stat->ms_psize;
 }
 
-/* Pages of the tables. Pages that were freed count as room: later transactions use them. */
+/* Sums the pages of all tables. Free pages do not count, because later transactions reuse them. */
 static bool look_at_used(const struct lmdb_store *s, uint64_t *ret_used) {
     MDB_txn *txn;
     MDB_stat stat;
@@ -392,8 +398,10 @@ static uint64_t lmdb_store_used_bytes(const struct store *base) {
     return look_at_used((const struct lmdb_store *)base, &used) ? used : 0;
 }
 
-/* The pages that list the free ones, and those of the tables' names, are counted as spare: they are few. What is in
- * holes is the file system's, and counted there. */
+/*
+ * The few pages of the free list and the table directory count as spare. Holes do not, because they are already part of
+ * the file system's free space.
+ */
 static uint64_t lmdb_store_spare_bytes(const struct store *base) {
     const struct lmdb_store *s = (const struct lmdb_store *)base;
     uint64_t used, file = file_bytes(s), held = holes_allocated(s->env), ahead = headroom_bytes(&s->headroom, file);
@@ -482,8 +490,10 @@ static const struct store_ops read_only_ops = {
     .map_bytes = lmdb_store_map_bytes,
 };
 
-/* flock belongs to the open file, so this keeps out other processes as well as a second opening by this one; the
- * kernel gives it back however the process ends. */
+/*
+ * An flock belongs to the open file, so it excludes other processes and a second opening by this one. The kernel
+ * releases it however the process ends.
+ */
 static int lock_directory(const char *path, int *ret_fd) {
     char name[PATH_SIZE];
     int length = snprintf(name, sizeof(name), "%s/%s", path, LOCK_NAME);
@@ -503,7 +513,7 @@ static int lock_directory(const char *path, int *ret_fd) {
     return 0;
 }
 
-/* The environment must be empty, and gets the record. */
+/* Writes the format row. Returns ERR_VERSION if the environment already has tables. */
 static int write_format(MDB_txn *txn, MDB_val *key, MDB_val *value) {
     MDB_dbi dbi;
     MDB_stat stat;
@@ -598,7 +608,7 @@ static int fill(MDB_env *env) {
     return open_tables(&s, false);
 }
 
-/* The directory that names this one is synced last: from then on the environment is there. */
+/* The new directory becomes durable when open_store() syncs its parent, as the last step. */
 static int make_directory(const char *path) {
     return mkdir(path, 0700) == 0 || errno == EEXIST ? 0 : lmdb_env_error(errno);
 }
@@ -609,7 +619,7 @@ static int sync_parent(const char *path) {
     return length < 0 || (size_t)length >= sizeof(parent) ? ERR_INVALID : lmdb_env_sync_directory(parent);
 }
 
-/* LMDB asserts what its pages say, and aborts when this returns. */
+/* LMDB's assertions fail on corrupt pages. LMDB aborts when this returns, so make the next start check everything. */
 static void on_assertion(MDB_env *env, const char *message) {
     const char *path;
     (void)message;
@@ -733,8 +743,10 @@ int store_open_lmdb_file(const struct store_options *options, struct store_repor
     return open_shared(options, true, report, ret_store);
 }
 
-/* LMDB's lock is one between threads and processes: the former are the caller's matter, the latter exclusive.lock's.
- * What is read may have been left in the kernel's memory by a process that was killed; the caller takes it for durable.
+/*
+ * LMDB's lock is unnecessary: the caller serializes threads, and exclusive.lock excludes other processes. The sync is
+ * needed because a killed process may have left data only in the page cache, and the caller treats all that it reads as
+ * durable.
  */
 int store_open_lmdb_alone(const struct store_options *options, struct store_report *report, struct store **ret_store) {
     const struct lmdb_env_options env = {

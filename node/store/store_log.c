@@ -1,15 +1,18 @@
-/* Rows of TABLE_LOG stay in the write-ahead log; memory knows where. All other rows are in LMDB, in a transaction that
- * stays open until the log turns to its next segment; until then the log has them too:
+/*
+ * A store that puts a write-ahead log in front of LMDB. A commit writes and flushes one log record.
  *
- *                        ┌─ TABLE_LOG ─▶ index: key -> where in the log
+ * Rows of TABLE_LOG exist only in the log, and an in-memory index locates them. All other rows also go into an LMDB
+ * transaction, which stays open until the log turns to its next segment:
+ *
+ *                        ┌─ TABLE_LOG ─▶ index: key -> position in the log
  *   put, del ─▶ record ──┤
  *                        └─ others ────▶ rows: LMDB, committed with a mark when a segment begins
- *   commit = the record is written and flushed
  *
- * So what was committed is: the rows as LMDB has them, then the records after its mark.
+ * The committed state is therefore LMDB's content plus the records after its mark.
  *
- * A value that stays would hold up all segments after its own. When little of what the files hold is needed, a turn
- * writes what the oldest segment still has once more, at the end. */
+ * Segments are released oldest first, so one long-lived value would pin all later segments. When little of the log is
+ * live, a turn copies ("carries") the live values of the oldest segment to the end.
+ */
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,27 +24,27 @@
 #include "node/store/store_impl.h"
 #include "node/store/wal_internal.h"
 
-/* An operation in a record: what (1), table (1), size of the key (2), size of the value (4), key, value. */
+/* A record is a series of operations: type (1), table (1), key size (2), value size (4), key, value. */
 #define OP_PUT 1
 #define OP_DEL 2
 #define OP_HEAD 8
-/* What the index has for a key: segment (8), offset (4), size (4). */
+/* An index entry: segment (8), offset (4), size (4). */
 #define PLACE_SIZE 16
-/* In the rows, under a table that has no others: last (8), segment (8), oldest (8). */
+/* The mark is kept in LMDB's otherwise unused TABLE_LOG: last (8), segment (8), oldest (8). */
 #define MARK_KEY "wal"
 #define MARK_SIZE 24
-/* Beside it: records that are lost, first (8) and last (8), 0 when that was dealt with; and up to which it was (8). */
+/* In the same table: the first (8) and last (8) lost record, or 0 once settled, and the last settled record (8). */
 #define LOST_KEY "lost"
 #define LOST_SIZE 24
 
-/* What a value counts as, so that an empty one counts, too. */
+/* The live bytes counted for a value. The header is included so that an empty value also pins its segment. */
 #define VALUE_BYTES(size) ((uint64_t)(size) + OP_HEAD)
-/* Files that may be there however little of them is needed; and beyond, the share that is. */
+/* Values are carried if over CARRY_SEGMENTS old segments are pinned and less than 1/CARRY_SHARE of the log is live. */
 #define CARRY_SEGMENTS 4
 #define CARRY_SHARE 4
 #define CARRY_PER_TURN 2
 
-/* Tables have their numbers in the log. */
+/* Log records store table numbers. */
 _Static_assert(TABLE_LOCAL == 0 && TABLE_HARD == 1 && TABLE_LOG == 2, "part of the format");
 
 struct log_store {
@@ -50,14 +53,14 @@ struct log_store {
     struct store *index;
     struct wal *wal;
     struct wal_mark mark;
-    struct txn *rows_txn; /* what was committed since the mark; NULL: nothing */
-    bool rows_behind;     /* it was lost in an abort */
+    struct txn *rows_txn; /* the changes committed since the mark, or NULL */
+    bool rows_behind;     /* rows_txn was aborted and must be replayed from the log */
     uint64_t lost_first, lost_last;
-    _Atomic bool settle; /* what is lost was dealt with: to be noted with the next mark */
-    bool settled;        /* it was noted */
+    _Atomic bool settle; /* store_settle() was called; the next mark records it */
+    bool settled;        /* a mark has recorded it */
     bool writing;
     size_t readers;
-    int error; /* of a commit; sticky */
+    int error; /* sticky error of a commit or a turn */
 };
 
 struct place {
@@ -69,14 +72,14 @@ struct log_txn {
     struct txn base;
     struct log_store *store;
     struct txn *index;
-    struct txn *rows; /* a read transaction of its own; NULL: the store's rows_txn */
+    struct txn *rows; /* its own read transaction, or NULL to use the store's rows_txn */
     bool rows_written;
-    uint64_t added;     /* bytes of values in the segment in use */
-    struct place *left; /* values that are needed no more */
+    uint64_t added;     /* live bytes added to the current segment */
+    struct place *left; /* values that it replaced or deleted */
     size_t left_count, left_capacity;
 };
 
-/* ---- places ---- */
+/* ---- positions in the log ---- */
 
 static void place_encode(uint8_t out[PLACE_SIZE], const struct place *p) {
     put_u64(out, p->segment);
@@ -93,7 +96,7 @@ static int place_read(struct log_store *s, struct slice stored, struct slice *re
     struct place p = place_decode(stored);
     ret_value->size = p.size;
     int rc = wal_bytes(s->wal, p.segment, p.offset, p.size, &ret_value->bytes);
-    return rc == ERR_IO ? ERR_DAMAGED : rc; /* this one cannot be read: that says nothing of the others */
+    return rc == ERR_IO ? ERR_DAMAGED : rc; /* a read error affects only this value */
 }
 
 /* ---- rows since the mark ---- */
@@ -106,10 +109,10 @@ struct op {
     uint8_t what;
     enum txn_table table;
     struct slice key, value;
-    uint32_t value_offset; /* in the record */
+    uint32_t value_offset; /* within the record */
 };
 
-/* ERR_NOT_FOUND at the end of the record. */
+/* Parses the operation at *at and advances past it. Returns ERR_NOT_FOUND at the end of the record. */
 static int op_next(const struct wal_record *r, uint32_t *at, struct op *out) {
     const uint8_t *p = r->body + *at;
     uint32_t left = r->size - *at;
@@ -139,7 +142,7 @@ static int row_again(struct log_store *s, const struct op *op) {
         rc = op->what == OP_PUT ? txn_put_stored(s->rows_txn, op->table, op->key, op->value, (struct slice){0})
                                 : txn_del(s->rows_txn, op->table, op->key);
     }
-    /* What is deleted may have been put by a record that is lost, and was reported. */
+    /* A deleted row may be absent because its put was in a lost record, which has been reported. */
     return rc == ERR_NOT_FOUND ? 0 : rc == ERR_INVALID ? ERR_CORRUPT : rc;
 }
 
@@ -184,7 +187,7 @@ static int note_left(struct log_txn *t, const struct place *p) {
     return 0;
 }
 
-/* The value that key has had is needed no more. ERR_NOT_FOUND: it has none. */
+/* Records that the key's current value becomes garbage. Returns ERR_NOT_FOUND if it has none. */
 static int index_leave(struct log_txn *t, struct slice key) {
     struct slice stored;
     int rc = txn_get_stored(t->index, TABLE_LOG, key, &stored);
@@ -221,7 +224,7 @@ static void index_settle(const struct log_txn *t, uint64_t segment) {
     wal_trim(w);
 }
 
-/* *ret_offset is where the value will be. */
+/* Appends an operation to the pending record. *ret_offset is the file offset of its value. */
 static int record_op(struct wal *w, uint8_t what, enum txn_table table, struct slice key, struct slice value,
                      struct slice sum, uint32_t *ret_offset) {
     uint8_t head[OP_HEAD] = {what, (uint8_t)table};
@@ -234,7 +237,7 @@ static int record_op(struct wal *w, uint8_t what, enum txn_table table, struct s
     return rc ? rc : wal_append(w, sum.bytes, sum.size, &behind);
 }
 
-/* ---- values that stay ---- */
+/* ---- carrying long-lived values forward ---- */
 
 static int carry_record(void *ctx, const struct wal_record *r) {
     struct log_txn *t = ctx;
@@ -251,7 +254,7 @@ static int carry_record(void *ctx, const struct wal_record *r) {
         }
         const struct place has = place_decode(stored);
         if (has.segment != old.segment || has.offset != old.offset) {
-            continue; /* it was put again later */
+            continue; /* a later put has replaced it */
         }
         rc = record_op(s->wal, OP_PUT, TABLE_LOG, op.key, op.value, (struct slice){0}, &p.offset);
         rc = rc ? rc : index_put(t, op.key, &p);
@@ -335,7 +338,7 @@ static int log_txn_put(struct txn *base, enum txn_table table, struct slice key,
 static int log_txn_del(struct txn *base, enum txn_table table, struct slice lent_key) {
     struct log_txn *t = log_txn_of(base);
     struct log_store *s = t->store;
-    uint8_t bytes[TXN_KEY_MAX]; /* what was lent is gone once it is deleted */
+    uint8_t bytes[TXN_KEY_MAX]; /* the deletion invalidates a key that a seek returned */
     uint32_t offset;
     memcpy(bytes, lent_key.bytes, lent_key.size);
     const struct slice key = {bytes, lent_key.size};
@@ -363,7 +366,7 @@ static void log_txn_free(struct log_txn *t) {
     free(t);
 }
 
-/* What other transactions left in rows_txn goes with what this one did: it is in the log. */
+/* Aborting rows_txn also discards the changes of earlier commits. The next transaction replays them from the log. */
 static void log_txn_abort(struct txn *base) {
     struct log_txn *t = log_txn_of(base);
     struct log_store *s = t->store;
@@ -390,7 +393,7 @@ static int log_txn_commit(struct txn *base) {
         log_txn_abort(base);
         return rc;
     }
-    CHECK(store_commit(t->index) == 0); /* in memory, and without an error before */
+    CHECK(store_commit(t->index) == 0); /* cannot fail: it is in memory and had no error */
     index_settle(t, segment);
     log_txn_free(t);
     return 0;
@@ -400,7 +403,7 @@ static void log_txn_forget(struct txn *base) {
     const struct log_txn *t = log_txn_of(base);
     struct log_store *s = t->store;
     if (s->writing || s->readers == 1) {
-        wal_forget(s->wal); /* nobody else reads */
+        wal_forget(s->wal); /* no other transaction uses the buffers */
     }
     if (t->rows) {
         txn_forget(t->rows);
@@ -432,7 +435,7 @@ static bool settle_due(const struct log_store *s) {
     return s->lost_last > 0 && !s->settled && atomic_load(&s->settle);
 }
 
-/* A segment begins; with it what LMDB has becomes durable. */
+/* Starts the next segment, and commits the LMDB transaction together with the new mark. */
 static int turn(struct log_store *s) {
     uint8_t value[MARK_SIZE];
     const struct slice key = {(const uint8_t *)MARK_KEY, strlen(MARK_KEY)};
@@ -558,7 +561,7 @@ static const struct store_ops log_store_ops = {
 
 struct recovery {
     struct log_store *store;
-    struct log_txn txn; /* of the index alone */
+    struct log_txn txn; /* uses only the index */
 };
 
 static int record_index(void *ctx, const struct wal_record *r) {
@@ -575,7 +578,7 @@ static int record_index(void *ctx, const struct wal_record *r) {
         if (rc == 0 && op.what == OP_PUT) {
             wal_need(rec->store->wal, r->segment, VALUE_BYTES(p.size));
         }
-        /* What is deleted may have been in a segment that is not there any more. */
+        /* A deleted key may be absent because its put was in a segment that has been released. */
         if (rc != 0 && rc != ERR_NOT_FOUND) {
             return rc == ERR_INVALID ? ERR_CORRUPT : rc;
         }
@@ -599,7 +602,7 @@ static int recover_index(struct log_store *s) {
     return status;
 }
 
-/* False: it is not there, or damaged. */
+/* Reads a row of three numbers. Returns false if it is missing or corrupt. */
 static bool read_numbers(struct txn *t, const char *key, uint64_t out[3]) {
     struct slice value;
     int rc = txn_get(t, TABLE_LOG, (struct slice){(const uint8_t *)key, strlen(key)}, &value);
@@ -614,7 +617,7 @@ static bool read_numbers(struct txn *t, const char *key, uint64_t out[3]) {
 
 _Static_assert(MARK_SIZE == 3 * sizeof(uint64_t) && LOST_SIZE == MARK_SIZE, "three numbers each");
 
-/* Without a mark everything that is in the files is looked at, and must begin with the first record. */
+/* Without a mark, all files are checked and replayed, and the log must begin with record 1. */
 static int read_mark(struct log_store *s) {
     struct txn *t;
     uint64_t mark[3] = {0}, gone[3] = {0};
@@ -634,8 +637,10 @@ static int read_mark(struct log_store *s) {
     return 0;
 }
 
-/* What was found lost stays so, whatever becomes of the files in which it showed. Rows beside the log that are damaged
- * or missing were promised by records of any number. */
+/*
+ * Stores the range of lost records, so that it is still reported after the files that revealed it are reused. Corrupt
+ * or missing LMDB rows may stem from any record, so all records then count as lost.
+ */
 static int note_lost(struct log_store *s, struct store_report *r, bool rows_whole) {
     struct txn *t;
     if (!rows_whole) {
@@ -681,7 +686,7 @@ int store_open_log(const struct store_options *options, struct store_report *rep
     }
     wal_wait_for_space(s->wal, &options->space_wait);
     wal_trim(s->wal);
-    wal_forget(s->wal); /* nobody reads yet */
+    wal_forget(s->wal); /* no transaction is open yet */
     *ret_store = &s->base;
     return 0;
 }

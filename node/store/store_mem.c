@@ -1,10 +1,12 @@
-/* The in-memory twin: each table is a treap (Seidel and Aragon, "Randomized Search Trees", 1996) whose priorities are
- * hashes of the keys, so that its shape depends on its content alone. Nodes are shared between snapshots and counted:
- * a transaction starts with a reference to every root, and a node that anything else refers to is copied before it is
- * changed. So a snapshot costs nothing, an abort drops the changed roots, and a commit replaces the store's.
+/*
+ * The in-memory implementation of a store, used in simulations and as the index of store_log.c. It is for one thread
+ * only, and aborts the process if memory runs out.
  *
- * For simulations, and for what a larger store has to find again: one thread, and the process aborts when memory runs
- * out. */
+ * Each table is a treap (Seidel and Aragon, "Randomized Search Trees", 1996). Priorities are hashes of the keys, so the
+ * shape depends only on the content. Nodes are reference-counted and copied on write: a transaction starts with a
+ * reference to every root, and copies a shared node before changing it. A snapshot is therefore free, an abort drops
+ * the transaction's roots, and a commit replaces those of the store.
+ */
 #include "node/store/store.h"
 
 #include <stdlib.h>
@@ -17,7 +19,7 @@
 
 #define MEM_MAP_BYTES ((uint64_t)1 << 40) /* nominal: the host's memory is the real limit */
 
-/* A key and its value: never changed (but by store_mem_flip and store_mem_swap), shared by all copies of its node. */
+/* A key and its value, shared by all copies of its node. Only the fault injection functions modify it. */
 struct mem_item {
     uint32_t refs;
     uint32_t key_size;
@@ -154,7 +156,7 @@ static void node_unref(struct mem_node *n) {
     }
 }
 
-/* Trades a reference to n for one to a node of the same content that nobody else refers to. */
+/* Consumes a reference to `n`, and returns an unshared node with the same content. */
 static struct mem_node *node_own(struct mem_node *n) {
     CHECK(n->refs > 0);
     if (n->refs == 1) {
@@ -173,7 +175,7 @@ static struct mem_node *node_own(struct mem_node *n) {
 
 /* ---- trees: each function takes over the references it is given and returns one ---- */
 
-/* `added` is put in; *ret_replaced gets the item it replaces, to be unreferenced, or NULL. */
+/* Inserts `added`. If it replaces an item, that is stored in *ret_replaced for the caller to unreference. */
 static struct mem_node *tree_insert(struct mem_node *n, struct mem_node *added, struct mem_item **ret_replaced) {
     if (!n) {
         return added;
@@ -192,7 +194,7 @@ static struct mem_node *tree_insert(struct mem_node *n, struct mem_node *added, 
     if (child->priority <= n->priority) {
         return n;
     }
-    /* Rotate; the child was just owned, so both may be changed. */
+    /* Rotate. The recursive call returned an unshared child, so both nodes may be changed. */
     CHECK(child->refs == 1);
     if (order < 0) {
         n->left = child->right;
@@ -219,7 +221,7 @@ static struct mem_node *tree_join(struct mem_node *a, struct mem_node *b) {
     return b;
 }
 
-/* The key must be there. */
+/* The key must exist. */
 static struct mem_node *tree_remove(struct mem_node *n, struct slice key, uint64_t prefix) {
     CHECK(n);
     n = node_own(n);
@@ -299,7 +301,7 @@ static int mem_txn_del(struct txn *base, enum txn_table table, struct slice key)
     }
     CHECK(t->used_bytes >= item_bytes(i));
     t->used_bytes -= item_bytes(i);
-    /* Kept to the end: the caller may have given the item's own key. */
+    /* Hold the item during the removal, because `key` may point into it. */
     i->refs++;
     t->roots[table] = tree_remove(t->roots[table], key, key_prefix(key));
     item_unref(i);
@@ -334,7 +336,7 @@ static void mem_txn_abort(struct txn *base) {
     free(t);
 }
 
-/* Trades roots with the store, so that ending the transaction lets go of the old state. */
+/* Swaps the roots with the store's, so that ending the transaction releases the old state. */
 static int mem_txn_commit(struct txn *base) {
     struct mem_txn *t = (struct mem_txn *)base;
     struct mem_store *s = t->store;
@@ -364,7 +366,7 @@ static const struct txn_ops mem_txn_ops = {
 
 static int mem_store_begin(struct store *base, bool write, struct txn **ret_txn) {
     struct mem_store *s = (struct mem_store *)base;
-    CHECK(!write || !s->writing); /* where LMDB would wait for ever */
+    CHECK(!write || !s->writing); /* LMDB would deadlock here */
     struct mem_txn *t = calloc(1, sizeof(*t));
     CHECK(t);
     t->base = (struct txn){.ops = &mem_txn_ops, .write = write};

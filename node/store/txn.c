@@ -9,9 +9,9 @@
 #include "node/store/prefetch_internal.h"
 #include "node/store/store_impl.h"
 
-/* A page of a B-tree that is changed is held in memory; changes that lie close together share one. */
+/* Estimated memory for the B-tree pages that one write modifies. It is below a page because nearby writes share one. */
 #define TOUCHED_BYTES 1024
-#define ROW_HEAD 3 /* before the key, in what is checked: table (1), size of the key (2) */
+#define ROW_HEAD 3 /* checksummed before the key: table (1), key size (2) */
 
 const char *txn_table_name(enum txn_table table) {
     static const char *const names[TABLE_COUNT] = {
@@ -46,7 +46,7 @@ static void txn_end_loans(struct txn *t) {
 
 /* ---- checksums --------------------------------------------------------------------------------------------------- */
 
-/* The size of the key is in it, so that no byte can pass from the key to the value. */
+/* The checksum includes the key size, so that it detects a shifted boundary between key and value. */
 uint64_t store_row_sum(unsigned table, struct slice key, struct slice value) {
     uint8_t head[ROW_HEAD + TXN_KEY_MAX];
     CHECK(table <= UINT8_MAX && key.size <= TXN_KEY_MAX);
@@ -66,7 +66,7 @@ void store_join(uint8_t *out, struct slice a, struct slice b) {
     }
 }
 
-/* The one place where what was read is believed. */
+/* Every value that txn_get() and the seek functions return passes through this check. */
 static int verify(enum txn_table table, struct slice key, struct slice stored, struct slice *ret_value) {
     if (key.size == 0 || key.size > TXN_KEY_MAX || stored.size < TXN_SUM_SIZE) {
         return ERR_DAMAGED;
@@ -79,7 +79,7 @@ static int verify(enum txn_table table, struct slice key, struct slice stored, s
     return 0;
 }
 
-/* ---- what is stored ---------------------------------------------------------------------------------------------- */
+/* ---- stored bytes ------------------------------------------------------------------------------------------------ */
 
 int txn_get_stored(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_stored) {
     return t->error ? t->error : txn_result(t, t->ops->get(t, table, key, ret_stored));
@@ -123,7 +123,7 @@ int txn_get(struct txn *t, enum txn_table table, struct slice key, struct slice 
 int txn_put(struct txn *t, enum txn_table table, struct slice key, struct slice value) {
     uint8_t sum[TXN_SUM_SIZE];
     CHECK(table < TABLE_COUNT);
-    /* The page that holds a lent slice may move while this very write makes room. */
+    /* This write may move the page that an earlier result points into. */
     CHECK(!overlaps(value, t->lent_value) && !overlaps(value, t->lent_key));
     CHECK(!overlaps(key, t->lent_value) && !overlaps(key, t->lent_key));
     if (!key_valid(key) || value.size > TXN_VALUE_MAX) {

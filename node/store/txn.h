@@ -1,18 +1,25 @@
-/* A transaction over ordered tables: the only thing state machines see of storage. Two implementations, chosen when
- * the store is opened: LMDB, and an in-memory twin; one conformance suite runs on both. Keys are ordered by memcmp.
+/*
+ * A transaction over ordered tables: the only view that state machines have of storage. Keys are ordered by memcmp. The
+ * store is either LMDB or in memory, and one conformance suite runs on both.
  *
- * Every row carries a checksum over its table, its key and its value, which is verified whenever its value is read:
- * what a disk gives back is what was put there, and under this key.
+ * Every row has a checksum over its table, key and value. It is verified whenever the value is read, so a read returns
+ * only bytes that were written under that key.
  *
- * Error contract: get/seek return ERR_NOT_FOUND for absence; ERR_INVALID for a key of 0 or more than TXN_KEY_MAX
- * bytes or a value of more than TXN_VALUE_MAX; ERR_NO_SPACE when the map or disk is full; ERR_IO, ERR_NOMEM otherwise,
- * and ERR_CORRUPT when the structure that holds the rows leads nowhere. After any of the last four a write transaction
- * can only be aborted: every further call, and its commit, returns that error again.
+ * Errors:
  *
- * ERR_DAMAGED: there is such a row, and it is not what was written. It concerns this row alone: the transaction goes on
- * and may commit, and the row may be put again or deleted.
+ *   ERR_NOT_FOUND       no such row
+ *   ERR_INVALID         a key of 0 or more than TXN_KEY_MAX bytes, or a value of more than TXN_VALUE_MAX
+ *   ERR_DAMAGED         the row is corrupt; it may be overwritten or deleted, and the transaction can still commit
+ *   ERR_NO_SPACE        the map or the disk is full
+ *   ERR_CORRUPT         the structure that holds the rows is corrupt
+ *   ERR_IO, ERR_NOMEM   other failures
  *
- * What txn_put is given must not point into the transaction (copy it first): making room may move what is there. */
+ * After any of the last four, a write transaction can only be aborted. Every further call, including the commit,
+ * returns the same error.
+ *
+ * The arguments of txn_put() must not point into the transaction, because the write may move that memory. Copy them
+ * first.
+ */
 #ifndef SHOAL_TXN_H
 #define SHOAL_TXN_H
 
@@ -22,25 +29,25 @@
 #define TXN_KEY_MAX 511
 #define TXN_VALUE_MAX (16u << 20)
 
-/* Every table of every environment. */
-#define TXN_TABLES(X)                                                                       \
-    X(LOCAL, "local")     /* log: this node alone: swarm, own number, member table */       \
-    X(HARD, "hard")       /* log: per replica: term, vote, identity, log base */            \
-    X(LOG, "log")         /* log: entries of all replicas, as they came */                  \
-    X(APPLIED, "applied") /* meta: per group: applied index, configuration, stamp */        \
-    X(NAMES, "names")                                                                       \
-    X(REFS, "refs")                                                                         \
-    X(OUTBOX, "outbox")                                                                     \
-    X(ABORTED, "aborted")                                                                   \
-    X(CLIENTS, "clients") /* exactly-once results */                                        \
-    X(ROOT, "root")       /* members, tickets, settings */                                  \
-    X(STAGE, "stage")     /* snapshots on their way in */                                   \
-    X(CHUNKS, "chunks")   /* chunks */                                                      \
-    X(PAST, "past")       /* meta: what was replaced or removed, and is kept for a while */ \
-    X(BUCKETS, "buckets")                                                                   \
-    X(SPACES, "spaces")                                                                     \
-    X(LEASES, "leases")                                                                     \
-    X(FENCES, "fences")                                                                     \
+/* The tables of all environments. "log:" and "meta:" name the environment. */
+#define TXN_TABLES(X)                                                                     \
+    X(LOCAL, "local")     /* log: the swarm's id, this node's number, the member table */ \
+    X(HARD, "hard")       /* log: per replica: term, vote, identity, log base */          \
+    X(LOG, "log")         /* log: entries of all replicas, in arrival order */            \
+    X(APPLIED, "applied") /* meta: per group: applied index, configuration, stamp */      \
+    X(NAMES, "names")                                                                     \
+    X(REFS, "refs")                                                                       \
+    X(OUTBOX, "outbox")                                                                   \
+    X(ABORTED, "aborted")                                                                 \
+    X(CLIENTS, "clients") /* exactly-once results */                                      \
+    X(ROOT, "root")       /* members, tickets, settings */                                \
+    X(STAGE, "stage")     /* incoming snapshots */                                        \
+    X(CHUNKS, "chunks")   /* see chunks.h */                                              \
+    X(PAST, "past")       /* meta: old versions of replaced or removed files */           \
+    X(BUCKETS, "buckets")                                                                 \
+    X(SPACES, "spaces")                                                                   \
+    X(LEASES, "leases")                                                                   \
+    X(FENCES, "fences")                                                                   \
     X(TXNS, "txns")
 
 enum txn_table {
@@ -57,29 +64,35 @@ struct slice {
 
 struct txn;
 
-/* What a row takes beside its key and its value: CRC-64 (ECMA-182, reflected; ISA-L), big-endian, behind the value. */
+/* The checksum follows the value: CRC-64 (ECMA-182, reflected; ISA-L), big-endian. */
 #define TXN_SUM_SIZE 8
 
-/* *ret_value points into the transaction: valid until its next write or its end. Here and below, NULL for ret_value
- * asks for the key alone: the value is neither read from the disk nor verified. */
+/*
+ * *ret_value points into the transaction, and is valid until its next write or its end. Here and below, a NULL
+ * ret_value looks up only the key; the value is neither read from disk nor verified.
+ */
 int txn_get(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_value);
 int txn_put(struct txn *t, enum txn_table table, struct slice key, struct slice value); /* inserts or replaces */
 int txn_del(struct txn *t, enum txn_table table, struct slice key); /* ERR_NOT_FOUND; key may come from txn_seek */
-/* First entry with key >= `key` (an empty key: the first of the table). Results valid as for txn_get. Iterate by
- * txn_seek, then txn_next on the key last returned; writing in between is fine. *ret_key is set with ERR_DAMAGED, too,
- * so that one may go on behind a damaged row; its key is not vouched for. */
+/*
+ * Finds the first row with a key >= `key`, or the first row of the table if `key` is empty. The results are valid as
+ * for txn_get(). To iterate, call txn_next() with the last key returned; writes in between are allowed. ERR_DAMAGED
+ * also sets *ret_key, so that the caller can skip the row, but that key may itself be corrupt.
+ */
 int txn_seek(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_key, struct slice *ret_value);
 /* First entry with key > `key`. */
 int txn_next(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_key, struct slice *ret_value);
-/* Deletes every key in [first, last] (inclusive, compared as full keys; an entry whose key starts with `last` is
- * included), at most `max` entries, damaged or not. *ret_deleted < max means none are left. */
+/*
+ * Deletes at most `max` rows, corrupt or not, with keys from `first` to `last` inclusive or starting with `last`. If
+ * *ret_deleted < max, none are left.
+ */
 int txn_del_range(struct txn *t, enum txn_table table, struct slice first, struct slice last, size_t max,
                   size_t *ret_deleted);
 
 /* Raises the store's format to STORE_FORMAT_FORMS, together with the other writes of the transaction. */
 int txn_require_forms(struct txn *t);
 
-/* Nobody looks any more at what was read: the transaction goes on, and does not come to hold all that it reads. */
+/* Invalidates the results of earlier reads and frees their buffers, so that a long transaction uses bounded memory. */
 void txn_forget(struct txn *t);
 
 #endif

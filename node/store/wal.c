@@ -20,38 +20,38 @@
 #include "node/store/patience_internal.h"
 
 #define PATH_SIZE 4096
-#define BLOCK 4096u /* no write touches the block of an earlier record: a torn write damages itself alone */
+#define BLOCK 4096u /* records never share a block, so a torn write corrupts only its own record */
 #define MAGIC JOURNAL_FORMAT_PREFIX STORE_FORMAT_TEXT(JOURNAL_FORMAT) "\0\0\0\0"
 #define MAGIC_SIZE 16
 #define FILE_HEAD 48
 #define ACKED_SIZE 16
-#define ACKED_APART 512 /* in sectors of their own */
+#define ACKED_APART 512 /* each slot has its own sector */
 #define RECORD_HEAD 40
-#define CHECKED_HEAD 32               /* of a record's */
+#define CHECKED_HEAD 32               /* bytes of a record header before its checksum */
 #define RECORD_MAX (1u << 30)         /* far above what an owner writes at once */
-#define BUFFER_KEPT ((size_t)4 << 20) /* a buffer that a large record made larger goes */
+#define BUFFER_KEPT ((size_t)4 << 20) /* a buffer that grew beyond this is freed */
 #define SEGMENT_MAX (64u << 20)
 #define SLOTS_MAX 65536u
 #define READ_STEP ((size_t)1 << 20)
-#define KEPT_MAX ((size_t)64 << 20) /* of all files */
-#define SPARES_MAX 2                /* files kept for later although no segment needs them */
+#define KEPT_MAX ((size_t)64 << 20) /* memory for caching files that were read at opening */
+#define SPARES_MAX 2                /* files of released segments that are kept for reuse */
 
-/* One, read whole: mapped it would end the process where the disk cannot be read. */
+/* A file read into memory. It is not mapped, because a read error would then end the process. */
 struct file {
-    uint8_t *bytes; /* NULL: none */
+    uint8_t *bytes; /* NULL if empty */
     size_t size, capacity;
 };
 
 struct log_segment {
     uint64_t number;
-    uint64_t first; /* record */
-    uint64_t last;  /* first - 1: none */
+    uint64_t first; /* number of its first record */
+    uint64_t last;  /* number of its last record; first - 1 if it has none */
     uint64_t salt;
-    uint32_t slot;    /* of its file */
-    uint32_t tail;    /* its last record, or its head */
-    uint32_t end;     /* behind that */
-    uint64_t needed;  /* bytes */
-    struct file kept; /* as of the opening, up to the end then */
+    uint32_t slot;    /* the N of its file "wal-N" */
+    uint32_t tail;    /* offset of its last record, or 0 if it has none */
+    uint32_t end;     /* offset at which the next record starts */
+    uint64_t needed;  /* live bytes */
+    struct file kept; /* cached content, up to its end at opening */
 };
 
 struct loan {
@@ -63,22 +63,22 @@ struct wal {
     char path[PATH_SIZE];
     uint32_t segment_bytes;
     uint64_t marked_oldest, marked_segment;
-    uint64_t last;               /* record, there or lost */
-    struct store_report *report; /* while it is opened */
+    uint64_t last;               /* number of the last record, even if it is lost */
+    struct store_report *report; /* set only during wal_open() */
     uint64_t settled;
-    int acked_fd;                 /* -1: none, and nothing depends on it */
+    int acked_fd;                 /* -1 if the file could not be opened, which is tolerated */
     int error;                    /* sticky */
-    int fd;                       /* of the segment in use; -1: none yet */
+    int fd;                       /* the current segment's file, or -1 */
     bool direct;                  /* fd bypasses the page cache */
-    struct log_segment *segments; /* by number, the one in use last; the first `gone` are needed no more */
+    struct log_segment *segments; /* in ascending order; the first `gone` are released, the last is current */
     size_t count, capacity, gone;
-    uint8_t *buffer; /* the record being made, its head first; aligned */
+    uint8_t *buffer; /* the pending record, with its header; block-aligned */
     size_t size, buffer_size;
     int buffer_error;
     struct file loaded;
-    size_t kept_bytes;  /* memory, of all segments */
-    bool was_lent;      /* a value, since wal_forget */
-    struct loan *loans; /* what wal_bytes gave out */
+    size_t kept_bytes;  /* memory used by all cached files */
+    bool was_lent;      /* wal_bytes() has read from a file since the cache was last dropped */
+    struct loan *loans; /* buffers that wal_bytes() returned */
     struct space_wait space_wait;
 };
 
@@ -114,7 +114,7 @@ static struct log_segment *newest(const struct wal *w) {
     return &w->segments[w->count - 1];
 }
 
-/* Numbers may have gaps where files are lost. */
+/* Finds a segment by binary search, because lost files leave gaps in the numbers. */
 static struct log_segment *find(const struct wal *w, uint64_t number) {
     size_t low = 0, high = w->count;
     while (high - low > 1) {
@@ -139,9 +139,9 @@ static uint64_t checksum(const uint8_t *head, size_t head_size, const uint8_t *b
     return size > 0 ? crc64_ecma_refl(sum, body, size) : sum;
 }
 
-/* ---- damage ---- */
+/* ---- corruption ---- */
 
-/* `slot`, `offset`: where it shows. */
+/* Reports lost records, unless the range is empty or settled. `slot` and `offset` locate the fault. */
 static void lost(const struct wal *w, uint64_t first, uint64_t last, uint32_t slot, uint32_t offset, const char *what) {
     char path[PATH_SIZE];
     CHECK(first > 0);
@@ -166,7 +166,7 @@ static int reserve_loaded(struct wal *w, size_t size) {
     return w->loaded.bytes ? 0 : ERR_NOMEM;
 }
 
-/* Blocks that the disk cannot read are as if they were empty: no record is there. */
+/* Fills unreadable blocks with zeros, so that they hold no record. */
 static void read_blocks(int fd, uint8_t *out, size_t size) {
     for (size_t at = 0; at < size; at += READ_STEP) {
         size_t step = size - at < READ_STEP ? size - at : READ_STEP;
@@ -182,7 +182,7 @@ static void read_blocks(int fd, uint8_t *out, size_t size) {
     }
 }
 
-/* The whole file as it is, or its first block. ERR_CORRUPT: it is too short, or no file. */
+/* Reads the whole file, or its first block, into w->loaded. ERR_CORRUPT: not a regular file, or of invalid size. */
 static int load(struct wal *w, uint32_t slot, bool whole) {
     char path[PATH_SIZE];
     struct stat st;
@@ -208,7 +208,7 @@ static int load(struct wal *w, uint32_t slot, bool whole) {
     return rc;
 }
 
-/* The file that is loaded is that of this segment, whose end is known: nothing before it changes any more. */
+/* Caches the loaded file, which must be this segment's, if memory allows. The bytes before s->end never change. */
 static void keep_loaded(struct wal *w, struct log_segment *s) {
     if (w->loaded.capacity <= KEPT_MAX - w->kept_bytes) {
         s->kept = w->loaded;
@@ -218,7 +218,7 @@ static void keep_loaded(struct wal *w, struct log_segment *s) {
     }
 }
 
-/* False: it is not kept, or records came since. */
+/* Moves the cached file to w->loaded. Returns false if there is none, or if records were appended since. */
 static bool take_kept(struct wal *w, struct log_segment *s) {
     if (!s->kept.bytes || s->kept.size < s->end) {
         return false;
@@ -243,7 +243,7 @@ static void forget_files(struct wal *w) {
     w->was_lent = false;
 }
 
-/* ERR_CORRUPT: no segment, or the remains of one whose header was being written. */
+/* Parses either copy of the loaded file's header. ERR_CORRUPT: neither is valid, as after a torn header write. */
 static int read_head(const struct wal *w, struct log_segment *s) {
     const uint8_t *p = w->loaded.bytes;
     CHECK(w->loaded.size >= BLOCK);
@@ -262,7 +262,7 @@ static int read_head(const struct wal *w, struct log_segment *s) {
     return s->number == 0 || s->first == 0 ? ERR_CORRUPT : 0;
 }
 
-/* Whether a record of this segment, with a number behind its last, lies at offset. */
+/* Whether a valid record of this segment, with a number above s->last, starts at `offset`. */
 static bool record_at(const struct wal *w, const struct log_segment *s, uint32_t offset, struct wal_record *out) {
     const uint8_t *p = w->loaded.bytes + offset;
     if (w->loaded.size < RECORD_HEAD || offset > w->loaded.size - RECORD_HEAD || get_u64(p) != s->salt ||
@@ -278,7 +278,7 @@ static bool record_at(const struct wal *w, const struct log_segment *s, uint32_t
            get_u64(p + CHECKED_HEAD) == checksum(p, CHECKED_HEAD, out->body, out->size);
 }
 
-/* The next record from the end of those that were found; s moves behind it. */
+/* Finds the next valid record from s->end on, skipping corrupt blocks, and advances `s` past it. */
 static bool next_record(const struct wal *w, struct log_segment *s, struct wal_record *out) {
     for (uint32_t offset = s->end; offset < w->loaded.size; offset += BLOCK) {
         if (record_at(w, s, offset, out)) {
@@ -291,7 +291,7 @@ static bool next_record(const struct wal *w, struct log_segment *s, struct wal_r
     return false;
 }
 
-/* Finds the end of the segment, whose file is loaded. */
+/* Finds the end of the segment, whose file must be loaded, and reports gaps in its record numbers. */
 static void segment_check(const struct wal *w, struct log_segment *s) {
     struct wal_record r;
     uint64_t before = s->last;
@@ -378,7 +378,7 @@ void wal_forget(struct wal *w) {
         w->loans = loan->next;
         free(loan);
     }
-    /* What the opening read stays for those who read first, and read all. */
+    /* Keep the files cached at opening for the first reader, which loads the whole log. */
     if (w->was_lent || wal_needed_bytes(w) == 0) {
         forget_files(w);
     }
@@ -412,7 +412,9 @@ static int write_all(const struct wal *w, const uint8_t *bytes, size_t size, off
     return 0;
 }
 
-/* Whole blocks, durable. A file system may take the flag of direct writes and still refuse the writes. */
+/*
+ * Writes whole blocks and syncs them. A file system may accept O_DIRECT but fail the writes; the flag is then cleared.
+ */
 static int write_durable(struct wal *w, const uint8_t *bytes, size_t size, uint32_t offset) {
     CHECK(size % BLOCK == 0 && offset % BLOCK == 0 && (uintptr_t)bytes % BLOCK == 0);
     int rc = write_all(w, bytes, size, offset);
@@ -483,7 +485,9 @@ size_t wal_pending_bytes(const struct wal *w) {
     return w->size > RECORD_HEAD ? w->size - RECORD_HEAD : 0;
 }
 
-/* A failure costs what the file is good for, and nothing else. */
+/*
+ * Records the last durable record in "acked". A failure only weakens the detection of lost records, so it is ignored.
+ */
 static void acknowledge(const struct wal *w) {
     uint8_t bytes[ACKED_SIZE];
     put_u64(bytes, w->last);
@@ -517,7 +521,7 @@ int wal_write(struct wal *w) {
         s->tail = s->end;
         s->end += size;
         acknowledge(w);
-        (void)wal_begin(w); /* an error is found by whoever appends */
+        (void)wal_begin(w); /* the next wal_append() returns any error */
     }
     return rc;
 }
@@ -556,7 +560,7 @@ static int sync_directory(const char *path) {
     return rc;
 }
 
-/* A file system that cannot write past its cache is used with it. */
+/* Opens and preallocates a segment's file, with O_DIRECT if the file system supports it. */
 static int slot_open(struct wal *w, uint32_t slot, int flags) {
     char path[PATH_SIZE];
     int status = path_of(w, slot, path);
@@ -577,7 +581,7 @@ static int slot_open(struct wal *w, uint32_t slot, int flags) {
         errno = rc;
         return io_error();
     }
-    /* A full disk may have given what it had left; a file that grows may yet find enough. */
+    /* On a full disk, release a partial allocation of a new file. Growing it record by record may still succeed. */
     if (rc != 0 && flags != 0 && ftruncate(w->fd, 0) != 0) {
         return io_error();
     }
@@ -595,7 +599,9 @@ static bool slot_in_use(const struct wal *w, uint32_t slot) {
     return false;
 }
 
-/* A file for a new segment: that of the oldest one that is needed no more, so that the rest have no gaps; or a new one.
+/*
+ * Opens a file for a new segment. Reuses that of the oldest released segment, so that the remaining segments have no
+ * gaps, or else creates one.
  */
 static int slot_take(struct wal *w, uint32_t *ret_slot) {
     uint32_t slot = 0;
@@ -643,7 +649,7 @@ static int segment_begin(struct wal *w) {
         s.number = newest(w)->number + 1;
     }
     if (s.number <= w->marked_segment) {
-        s.number = w->marked_segment + 1; /* one that is lost */
+        s.number = w->marked_segment + 1; /* do not reuse the number of a lost segment */
     }
     s.first = w->last + 1;
     s.last = s.first - 1;
@@ -657,17 +663,17 @@ int wal_turn(struct wal *w) {
         return w->error;
     }
     if (w->fd >= 0) {
-        (void)close(w->fd); /* everything in it was flushed */
+        (void)close(w->fd); /* all its records are already synced */
         w->fd = -1;
     }
-    /* One that an earlier opening began and could not mark is as good as a new one. */
+    /* Reuse a segment that an earlier run started but did not mark. */
     bool begun = w->count > 0 && newest(w)->number > w->marked_segment;
     int rc = begun ? slot_open(w, newest(w)->slot, 0) : segment_begin(w);
     rc = rc ? rc : wal_begin(w);
     return rc ? fail(w, rc) : 0;
 }
 
-/* A failure to delete a file costs its room, nothing else. */
+/* Errors are ignored, because a leftover file only wastes space. */
 static void slot_delete(const struct wal *w, uint32_t slot) {
     char path[PATH_SIZE];
     if (path_of(w, slot, path) == 0) {
@@ -675,7 +681,7 @@ static void slot_delete(const struct wal *w, uint32_t slot) {
     }
 }
 
-/* Files that are too many go, the oldest first. */
+/* Also deletes the files of released segments beyond SPARES_MAX, oldest first. */
 void wal_marked(struct wal *w, const struct wal_mark *mark) {
     CHECK(mark->oldest >= w->marked_oldest && mark->segment == newest(w)->number);
     w->marked_oldest = mark->oldest;
@@ -743,7 +749,7 @@ static int by_number(const void *a, const void *b) {
     return (left->number > right->number) - (left->number < right->number);
 }
 
-/* The slot of a file's name; SLOTS_MAX: it is not ours. */
+/* Returns N for the name "wal-N", and SLOTS_MAX for any other name. */
 static uint32_t slot_of(const char *name) {
     char again[32];
     if (strncmp(name, "wal-", 4) != 0) {
@@ -774,8 +780,10 @@ static int read_head_from_record(struct wal *w, struct log_segment *s) {
     return 0;
 }
 
-/* A file with neither a header nor a first record belongs to a segment that never began, and its name is reused. A
- * segment that has lost both looks the same, and is missed by its number. */
+/*
+ * A file with neither a header nor a first record belongs to a segment that never began, and its name is reused. A
+ * segment that has lost both looks the same; check_gaps() detects it from the numbers.
+ */
 static int open_slot(struct wal *w, uint32_t slot) {
     struct log_segment s = {.slot = slot};
     int rc = load(w, slot, false);
@@ -802,7 +810,9 @@ static int open_files(struct wal *w) {
     return rc;
 }
 
-/* What is older than the mark's oldest segment is needed no more, and may have been overwritten or deleted, or not. */
+/*
+ * Sorts the segments, and drops those before the mark's oldest. Their files may or may not have been reused or deleted.
+ */
 static void drop_older(struct wal *w, uint64_t oldest) {
     if (w->count > 1) {
         qsort(w->segments, w->count, sizeof(w->segments[0]), by_number);
@@ -813,7 +823,7 @@ static void drop_older(struct wal *w, uint64_t oldest) {
     }
 }
 
-/* Of two files that say that they are the same segment one is wrong, and nobody knows which. */
+/* If two files have the same segment number, there is no telling which is right. Keeps one and reports a loss. */
 static void drop_twins(struct wal *w) {
     size_t kept = 0;
     for (size_t i = 0; i < w->count; i++) {
@@ -837,8 +847,10 @@ static uint64_t read_acked(const struct wal *w) {
     return acked;
 }
 
-/* What is missing before, between and behind the segments that are there. Those that are newer than the mark's began at
- * openings that ended before they could make one, or the mark is an old one: then they have what came since. */
+/*
+ * Reports the records missing before, between and after the segments that were found. A segment may be newer than the
+ * mark: either its run ended before marking it, or the mark is out of date and the segment holds later records.
+ */
 static void check_gaps(struct wal *w, const struct wal_mark *mark) {
     uint64_t acked = read_acked(w);
     uint64_t known = acked > mark->last ? acked : mark->last, oldest = mark->oldest ? mark->oldest : 1;
@@ -856,16 +868,18 @@ static void check_gaps(struct wal *w, const struct wal_mark *mark) {
     }
     bool cut_off = mark->segment > 0 && (w->count == 0 || newest(w)->number < mark->segment);
     if (cut_off && known <= w->last) {
-        known = w->last + 1; /* at least */
+        known = w->last + 1; /* at least one record is lost */
     }
     lost(w, w->last + 1, known, slot, end, "the last acknowledged journal records are missing");
     w->last = known > w->last ? known : w->last;
 }
 
-/* What was read may be in the kernel's memory alone, left there by a process that was killed, or by a flush that
- * failed: the end is written again, with the same bytes, so that this flush cannot but concern it. */
+/*
+ * The data just read may be only in the page cache, after a killed process or a failed flush. Write the last record
+ * again, unchanged, so that this flush is certain to cover it.
+ */
 static int sync_segment(struct wal *w, const struct log_segment *s) {
-    size_t there = (s->end < w->loaded.size ? s->end : w->loaded.size) - s->tail; /* the last block may be cut off */
+    size_t there = (s->end < w->loaded.size ? s->end : w->loaded.size) - s->tail; /* the last block may be truncated */
     CHECK(s->tail < w->loaded.size);
     int rc = slot_open(w, s->slot, 0);
     uint8_t *copy = rc ? NULL : aligned_alloc(BLOCK, s->end - s->tail);
@@ -884,7 +898,7 @@ static int sync_segment(struct wal *w, const struct log_segment *s) {
     return rc;
 }
 
-/* Once all is known to be whole, the files that are none of it go. */
+/* Deletes the journal files that hold no needed segment. It is called only if no record is lost. */
 static void delete_others(const struct wal *w) {
     DIR *dir = opendir(w->path);
     const struct dirent *entry;
@@ -917,7 +931,7 @@ static int open_acked(struct wal *w) {
         return ERR_INVALID;
     }
     w->acked_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    return 0; /* without it one goes on all the same */
+    return 0; /* the log works without this file */
 }
 
 static int open_log(struct wal *w, const struct wal_mark *mark) {
