@@ -479,7 +479,10 @@ static int refuse_founding(struct cli_args *args, const struct node_options *o) 
 static int node_run(int argc, char **argv) {
     struct cli_args args = {.command = &command_node, .argc = argc, .argv = argv};
     struct host *h = calloc(1, sizeof(*h));
-    CHECK(h);
+    if (!h) {
+        cli_error("cannot start the node: %s", err_text(ERR_NOMEM));
+        return CLI_FAILED;
+    }
     log_init(&h->log, host_on_event, host_now_ms, h);
     h->dir.fd = -1;
     h->dir.lock_fd = -1;

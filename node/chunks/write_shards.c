@@ -152,7 +152,11 @@ static void send_shard(struct shard_target *t) {
     struct chunks *c = t->write->chunks;
     const struct shard_write_params *p = &t->write->params;
     uint8_t *bytes = malloc(shard_size(p->k, p->chunk->size));
-    CHECK(bytes && t->state == COPY_IDLE);
+    CHECK(t->state == COPY_IDLE);
+    if (!bytes) {
+        t->write->late_ms = 0; /* write_fire reports the failure */
+        return;
+    }
     struct blob *shard = blob_take(bytes, shard_cut(&p->digest, p->chunk->bytes, p->chunk->size, p->k, t->slot, bytes));
     t->state = COPY_ASKED;
     t->write->pending++;

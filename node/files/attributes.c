@@ -11,19 +11,22 @@ static const uint8_t *append(uint8_t **at, const uint8_t *bytes, size_t size) {
     return copy;
 }
 
-void attributes_keep(struct kept_attributes *k, const struct attributes *from) {
+int attributes_keep(struct kept_attributes *k, const struct attributes *from) {
     struct attributes copy = *from;
     size_t size = copy.user_size + copy.system.summary_size + copy.system.details_size;
     uint8_t *bytes = NULL;
     if (size > 0) {
         uint8_t *at = bytes = malloc(size);
-        CHECK(bytes);
+        if (!bytes) {
+            return ERR_NOMEM;
+        }
         copy.user = append(&at, copy.user, copy.user_size);
         copy.system.summary = append(&at, copy.system.summary, copy.system.summary_size);
         copy.system.details = append(&at, copy.system.details, copy.system.details_size);
     }
     free(k->bytes);
     *k = (struct kept_attributes){.are = copy, .bytes = bytes};
+    return 0;
 }
 
 void attributes_release(struct kept_attributes *k) {

@@ -39,12 +39,14 @@ struct bucket_work {
     files_buckets_cb *listed; /* one of these two */
     files_done_cb *done;
     void *ctx;
-    struct bucket_question questions[BUCKETS_WINDOW];
+    struct bucket_question *questions; /* `window` of them */
+    uint32_t window;
 };
 
 static void bucket_free(struct bucket_work *w) {
     TAILQ_REMOVE(&w->files->buckets, w, link);
     timer_stop(w->files->params.timers, &w->timer);
+    free(w->questions);
     free(w->rows);
     free(w);
 }
@@ -82,6 +84,11 @@ static void fail(struct bucket_work *w, int status, const char *remedy) {
     if (!w->result.status) {
         files_fail(&w->result, status, w->verb, w->bucket.bucket, w->all ? 0 : w->bucket.bucket_size, remedy);
     }
+}
+
+static void fail_later(struct bucket_work *w, int status, const char *remedy) {
+    fail(w, status, remedy);
+    timer_start(w->files->params.timers, &w->timer, clock_now_ms(w->files->params.clock));
 }
 
 /* ---- what was answered ------------------------------------------------------------------------------------------- */
@@ -223,7 +230,7 @@ static void ask_place(struct bucket_work *w, uint32_t place, struct bucket_quest
 }
 
 static void ask_on(struct bucket_work *w) {
-    for (uint32_t i = 0; i < BUCKETS_WINDOW && w->next < w->places && !w->result.status; i++) {
+    for (uint32_t i = 0; i < w->window && w->next < w->places && !w->result.status; i++) {
         if (!w->questions[i].work) {
             ask_place(w, w->next++, &w->questions[i]);
         }
@@ -258,10 +265,20 @@ static struct bucket_work *work_new(struct files *f, const char *verb, const cha
         rc = rc == 0 && w->bucket.bucket_size != size ? ERR_INVALID : rc;
     }
     if (rc) {
-        fail(w, rc, "invalid bucket name: use 1 to 63 characters from [a-z0-9.-], starting with a letter or digit");
-        timer_start(f->params.timers, &w->timer, clock_now_ms(f->params.clock));
+        fail_later(w, rc,
+                   "invalid bucket name: use 1 to 63 characters from [a-z0-9.-], starting with a letter or digit");
     }
     return w;
+}
+
+static void work_begin(struct bucket_work *w) {
+    w->window = w->places < BUCKETS_WINDOW ? w->places : BUCKETS_WINDOW;
+    w->questions = calloc(w->window, sizeof(*w->questions));
+    if (!w->questions || (w->listed && !w->rows)) {
+        fail_later(w, ERR_NOMEM, NULL);
+    } else if (!w->result.status) {
+        ask_on(w);
+    }
 }
 
 static void list_begin(struct bucket_work *w, uint32_t limit, files_buckets_cb *done, void *ctx) {
@@ -269,10 +286,7 @@ static void list_begin(struct bucket_work *w, uint32_t limit, files_buckets_cb *
     w->listed = done;
     w->ctx = ctx;
     w->rows = calloc(limit, sizeof(*w->rows));
-    CHECK(w->rows);
-    if (!w->result.status) {
-        ask_on(w);
-    }
+    work_begin(w);
 }
 
 void files_buckets(struct files *f, const char *after, size_t after_size, uint32_t limit, files_buckets_cb *done,
@@ -309,9 +323,7 @@ static void set_begin(struct bucket_work *w, files_done_cb *done, void *ctx) {
     w->places = NAME_SHARDS;
     w->done = done;
     w->ctx = ctx;
-    if (!w->result.status) {
-        ask_on(w);
-    }
+    work_begin(w);
 }
 
 void files_bucket_set(struct files *f, const char *bucket, size_t size, const struct bucket_settings *settings,
@@ -326,8 +338,14 @@ void files_bucket_set(struct files *f, const char *bucket, size_t size, const st
 static void check_decoding(struct bucket_work *w, const struct files_bucket *b) {
     struct decoding_shortage shortage;
     char remedy[FILES_MESSAGE_MAX / 2];
-    if (b->storage.storage_class != STORAGE_CODED ||
-        groups_bucket_decoding_fits(w->files->params.groups, b->count.bytes + b->count.past_bytes, &shortage)) {
+    if (b->storage.storage_class != STORAGE_CODED) {
+        return;
+    }
+    int rc = groups_check_bucket_decoding(w->files->params.groups, b->count.bytes + b->count.past_bytes, &shortage);
+    if (rc == ERR_NOMEM) {
+        fail(w, rc, NULL);
+    }
+    if (rc != ERR_NO_SPACE) {
         return;
     }
     (void)snprintf(remedy, sizeof(remedy),
@@ -416,12 +434,13 @@ void files_bucket_change(struct files *f, const char *bucket, size_t size, const
         dated.record.created_ms = now > 0 ? now : 1;
     }
     struct command *commands = calloc(NAME_SHARDS, sizeof(*commands));
-    CHECK(commands);
-    for (unsigned shard = 0; shard < NAME_SHARDS; shard++) {
+    for (unsigned shard = 0; commands && shard < NAME_SHARDS; shard++) {
         commands[shard] = (struct command){.kind = COMMAND_BUCKET_CHANGE,
                                            .u.bucket = {.bucket = w->bucket, .shard = shard, .change = dated}};
     }
-    txns_commit(f->params.txns, commands, NAME_SHARDS, record_changed, w);
+    if (!commands || txns_commit(f->params.txns, commands, NAME_SHARDS, record_changed, w) != 0) {
+        fail_later(w, ERR_NOMEM, NULL);
+    }
     free(commands);
 }
 

@@ -254,8 +254,9 @@ static void take_row(struct composing *c, struct composed_part *p, const struct 
     }
     const size_t size = (size_t)(p->end - p->piece.offset);
     p->bytes = malloc(size + 1);
-    CHECK(p->bytes);
-    if (size > 0) {
+    if (!p->bytes) {
+        fail(c, p, ERR_NOMEM, NULL);
+    } else if (size > 0) {
         memcpy(p->bytes, row->bytes + p->piece.offset, size);
     }
 }
@@ -416,8 +417,11 @@ static bool take_chunk(struct composing *c, const struct sequence_place *at) {
         (void)fetch_begin(c->files->params.chunks, &at->chunk.digest, FETCH_READ, few_fetched, c);
         return false;
     }
+    if (chunk_refs_grow(&c->gathered.chunks, c->gathered.count) != 0) {
+        put_fail(c->put, ERR_NOMEM, NULL);
+        return false;
+    }
     sequence_seek(&c->chunks, at->start + at->chunk.size);
-    CHECK(chunk_refs_grow(&c->gathered.chunks, c->gathered.count) == 0);
     c->gathered.chunks[c->gathered.count++] = at->chunk;
     c->missed_ms = 0;
     return true;
@@ -572,7 +576,9 @@ static bool has_parts(struct composing *c) {
     while (next_piece(c, &r, &piece)) {
         c->count++;
     }
-    if (c->names.error || c->count > PIECES_MAX) {
+    if (c->names.error == ERR_NOMEM) {
+        put_fail(c->put, ERR_NOMEM, NULL);
+    } else if (c->names.error || c->count > PIECES_MAX) {
         put_fail(c->put, ERR_TOO_LARGE,
                  "too many parts: the limits are 10000 parts and 1 MiB of names; compose them in batches, then compose "
                  "the results");
@@ -582,7 +588,9 @@ static bool has_parts(struct composing *c) {
         put_fail(c->put, ERR_BUSY, NULL);
     } else {
         c->parts = calloc(c->count, sizeof(c->parts[0]));
-        CHECK(c->parts);
+        if (!c->parts) {
+            put_fail(c->put, ERR_NOMEM, NULL);
+        }
         f->parts += bytes_of_parts(c);
     }
     return c->parts != NULL;

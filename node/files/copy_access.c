@@ -58,13 +58,16 @@ void put_describe_private(struct files_put *p, const struct attributes *source) 
     buf_init(&b, SYSTEM_SUMMARY_MAX + SYSTEM_DETAILS_MAX);
     const bool has_summary = source->system.summary_size > 0 && append_without_owner(&b, &source->system);
     const size_t summary_size = b.size;
-    if (has_summary && append_without_acl(&b, &source->system)) {
-        CHECK(!b.error);
+    if (has_summary && append_without_acl(&b, &source->system) && !b.error) {
         copy.system.summary = b.bytes;
         copy.system.summary_size = summary_size;
         copy.system.details = b.bytes + summary_size;
         copy.system.details_size = b.size - summary_size;
     }
-    put_describe(p, &copy);
+    if (b.error) {
+        put_fail(p, b.error, NULL);
+    } else {
+        put_describe(p, &copy);
+    }
     buf_release(&b);
 }

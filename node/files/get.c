@@ -436,7 +436,9 @@ static int take_row(struct files_get *g, const struct name_row *row, struct sequ
     g->head = (struct files_head){
         .size = row->size, .modified_ms = row->modified_ms, .version = row->version, .digest = row->digest};
     g->head.composed = name_row_composed(row);
-    attributes_keep(&g->attributes, &row->attributes);
+    if (attributes_keep(&g->attributes, &row->attributes) != 0) {
+        return ERR_NOMEM;
+    }
     g->head.attributes = g->attributes.are;
     if (g->params.offset > row->size && !g->params.as_object) {
         return ERR_INVALID;

@@ -72,7 +72,8 @@ struct kept_attributes {
     struct attributes are;
     uint8_t *bytes;
 };
-void attributes_keep(struct kept_attributes *k, const struct attributes *from); /* `from` may point into the copy */
+/* `from` may point into the copy. ERR_NOMEM. */
+int attributes_keep(struct kept_attributes *k, const struct attributes *from);
 void attributes_release(struct kept_attributes *k);
 
 /* settle.c: a version that takes so long to come that its references would be taken for given up. The group of its name

@@ -26,7 +26,7 @@ struct list {
     struct query query; /* for all streams; the key of its name is the prefix */
     char delimiter[LISTING_DELIMITER_MAX];
     uint32_t limit, open;
-    struct list_stream streams[NAME_SHARDS];
+    struct list_stream *streams;  /* NAME_SHARDS of them */
     struct client_entry *entries; /* each owns one block with its name and its summary */
     char **texts;
     uint32_t count;
@@ -39,9 +39,10 @@ struct list {
 static void list_free(struct list *l) {
     TAILQ_REMOVE(&l->files->lists, l, link);
     timer_stop(l->files->params.timers, &l->timer);
-    for (int i = 0; i < NAME_SHARDS; i++) {
+    for (int i = 0; l->streams && i < NAME_SHARDS; i++) {
         free(l->streams[i].answer);
     }
+    free(l->streams);
     for (uint32_t i = 0; i < l->count; i++) {
         free(l->texts[i]);
     }
@@ -143,12 +144,14 @@ static struct list_stream *smallest(struct list *l) {
     return found;
 }
 
-static void add_entry(struct list *l, const struct list_entry *from) {
+static int add_entry(struct list *l, const struct list_entry *from) {
     const struct name *bucket = &l->query.name;
     const struct system_part *system = &from->attributes.system;
     const size_t name_max = bucket->bucket_size + 1 + from->key_size + 1;
     char *text = l->texts[l->count] = malloc(name_max + system->summary_size);
-    CHECK(text);
+    if (!text) {
+        return ERR_NOMEM;
+    }
     struct client_entry *e = &l->entries[l->count++];
     *e = (struct client_entry){.name = {text, name_text_in(bucket, from->key, from->key_size, text)},
                                .size = from->size,
@@ -163,12 +166,12 @@ static void add_entry(struct list *l, const struct list_entry *from) {
         e->attributes.system.summary = memcpy(text + name_max, system->summary, system->summary_size);
     }
     l->text_size += name_max + system->summary_size;
+    return 0;
 }
 
 /* A key lies in one stream, but a folder may be at the head of all of them. */
 static int take_entry(struct list *l, struct list_stream *first) {
-    int rc = 0;
-    add_entry(l, &first->head);
+    int rc = add_entry(l, &first->head);
     for (int i = 0; i < NAME_SHARDS && rc == 0 && first->head.kind == ENTRY_FOLDER; i++) {
         struct list_stream *s = &l->streams[i];
         if (s != first && s->has_head && compare(l, &s->head, &first->head) == 0) {
@@ -205,7 +208,9 @@ static void merge(struct list *l) {
 static int take_answer(struct list_stream *s, const uint8_t *result, size_t size) {
     free(s->answer);
     s->answer = malloc(size ? size : 1);
-    CHECK(s->answer);
+    if (!s->answer) {
+        return ERR_NOMEM;
+    }
     memcpy(s->answer, result, size);
     int rc = page_open(s->answer, size, &s->page);
     if (rc == 0 && s->page.more && s->page.left == 0) {
@@ -234,6 +239,7 @@ static void listed(void *ctx, int status, const struct raft_config *config, cons
 
 /* ---- the request ------------------------------------------------------------------------------------------------- */
 
+/* Returns NULL if memory runs out; the failure is then reported in a later turn. */
 static struct list *list_new(struct files *f, uint32_t limit, files_list_cb *done, void *ctx) {
     struct list *l = calloc(1, sizeof(*l));
     CHECK(l && limit > 0 && limit <= LISTING_PAGE_MAX);
@@ -244,8 +250,13 @@ static struct list *list_new(struct files *f, uint32_t limit, files_list_cb *don
     l->ctx = ctx;
     l->entries = malloc(limit * sizeof(*l->entries));
     l->texts = malloc(limit * sizeof(*l->texts));
-    CHECK(l->entries && l->texts);
+    l->streams = calloc(NAME_SHARDS, sizeof(*l->streams));
     TAILQ_INSERT_TAIL(&f->lists, l, link);
+    if (!l->entries || !l->texts || !l->streams) {
+        fail(l, ERR_NOMEM);
+        timer_start(f->params.timers, &l->timer, clock_now_ms(f->params.clock));
+        return NULL;
+    }
     return l;
 }
 
@@ -264,6 +275,9 @@ static void query_all(struct list *l, struct query *q) {
 void files_list(struct files *f, const struct files_list_params *params) {
     struct list *l = list_new(f, params->limit, params->done, params->ctx);
     struct name after = {0};
+    if (!l) {
+        return;
+    }
     l->query.kind = !params->past ? QUERY_LIST : params->with_times ? QUERY_PAST_TIMES : QUERY_PAST;
     int rc = name_parse_prefix(params->prefix.bytes, params->prefix.size, &l->query.name);
     rc = rc || params->after.size == 0 ? rc : name_parse(params->after.bytes, params->after.size, &after);
@@ -293,6 +307,9 @@ static void list_parts(struct list *l, const struct files_entries_params *params
 void files_entries(struct files *f, const struct files_entries_params *params) {
     static const struct version none;
     struct list *l = list_new(f, params->limit, params->done, params->ctx);
+    if (!l) {
+        return;
+    }
     struct key_filter *filter = &l->query.filter;
     struct key_bound bound;
     if (params->scope == LISTING_PARTS) {

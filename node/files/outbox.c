@@ -46,8 +46,7 @@ static int read_row(void *ctx, struct duty_page *p) {
     struct outbox_row row;
     struct chunk_ref *space = malloc(COMMAND_CHUNKS_MAX * sizeof(*space));
     struct removal *m = calloc(1, sizeof(*m));
-    CHECK(space && m);
-    int rc = page_outbox_next(&p->rows, space, &row);
+    int rc = space && m ? page_outbox_next(&p->rows, space, &row) : ERR_NOMEM;
     if (rc) {
         free(space);
         free(m);

@@ -279,14 +279,16 @@ static void put_name(struct files_put *p) {
     } else {
         c.u.put.bytes = p->fill.size ? p->fill.bytes + CHUNK_HEADER_SIZE : NULL;
     }
-    p->state = PUT_NAMING;
-    p->refs++;
-    if (p->moves) {
-        const struct command both[] = {p->from, c};
-        txns_commit(p->files->params.txns, both, 2, put_moved, p);
+    if (p->moves && txns_commit(p->files->params.txns, (const struct command[]){p->from, c}, 2, put_moved, p) != 0) {
+        put_fail(p, ERR_NOMEM, NULL);
         return;
     }
-    groups_command_once(g, groups_of(g, name_position(&p->name)), &c, &p->params.key, FILES_TIMEOUT_MS, put_named, p);
+    p->state = PUT_NAMING;
+    p->refs++;
+    if (!p->moves) {
+        groups_command_once(g, groups_of(g, name_position(&p->name)), &c, &p->params.key, FILES_TIMEOUT_MS, put_named,
+                            p);
+    }
 }
 
 static void put_has_room(void *ctx, const char *full) {
@@ -452,11 +454,17 @@ size_t put_keeps(const struct files_put *p) {
     return p->fill.size + p->storing;
 }
 
+static void keep_attributes(struct files_put *p, const struct attributes *attributes) {
+    if (attributes_keep(&p->attributes, attributes) != 0) {
+        put_fail(p, ERR_NOMEM, NULL);
+    }
+}
+
 void files_put_set_system(struct files_put *p, const struct system_part *system) {
     struct attributes attributes = p->attributes.are;
     attributes.system = *system;
     attributes.system.lock = p->attributes.are.system.lock;
-    attributes_keep(&p->attributes, &attributes);
+    keep_attributes(p, &attributes);
 }
 
 void files_put_end(struct files_put *p) {
@@ -540,7 +548,10 @@ static void batch_confirmed(void *ctx, bool confirmed) {
     struct put_batch *b = ctx;
     struct sequence *unconfirmed = &b->put->unconfirmed;
     for (uint32_t i = 0; i < b->count && !confirmed; i++) {
-        CHECK(chunk_refs_grow(&unconfirmed->chunks, unconfirmed->count) == 0);
+        if (chunk_refs_grow(&unconfirmed->chunks, unconfirmed->count) != 0) {
+            put_fail(b->put, ERR_NOMEM, NULL);
+            break;
+        }
         unconfirmed->chunks[unconfirmed->count++] = b->chunks[i];
     }
     batch_over(b);
@@ -639,7 +650,7 @@ void put_rewrite(struct files_put *p, uint8_t *stored, size_t size) {
 
 /* A lock belongs to one version, so a copy does not inherit it. */
 void put_describe(struct files_put *p, const struct attributes *attributes) {
-    attributes_keep(&p->attributes, attributes);
+    keep_attributes(p, attributes);
     p->attributes.are.system.lock = (struct object_lock){0};
 }
 
@@ -872,7 +883,6 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
     p->magic = PUT_MAGIC;
     p->files = f;
     p->params = *params;
-    attributes_keep(&p->attributes, &params->attributes);
     p->timer.fire = put_fire;
     p->window = f->params.tuning.put_window < PUT_WINDOW_FIRST ? f->params.tuning.put_window : PUT_WINDOW_FIRST;
     buf_init(&p->fill, CHUNK_STORED_MAX);
@@ -896,6 +906,10 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
     p->text_size = name_text(&p->name, p->text);
     if (!name_upload_row(p)) {
         put_fail(p, ERR_INVALID, "a part needs a number from 1 to 10000, and takes no condition or fence");
+        return p;
+    }
+    if (attributes_keep(&p->attributes, &params->attributes) != 0) {
+        put_fail(p, ERR_NOMEM, NULL);
         return p;
     }
     p->writer.reference = (struct command){.kind = COMMAND_REF_ADD, .u.refs = {.version = p->version, .name = p->name}};

@@ -14,7 +14,10 @@ int sequence_of_answer(const uint8_t *answer, size_t size, struct sequence *out,
     *out = (struct sequence){.count = rc ? 0 : ret_row->chunk_count};
     if (out->count > 0) {
         out->chunks = malloc(out->count * sizeof(space[0]));
-        CHECK(out->chunks);
+        if (!out->chunks) {
+            out->count = 0;
+            return ERR_NOMEM;
+        }
         memcpy(out->chunks, space, out->count * sizeof(space[0]));
     }
     if (rc == 0) {

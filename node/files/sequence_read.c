@@ -52,7 +52,10 @@ static int level_read(struct sequence_reader *r, const uint8_t *stored, size_t s
     struct sequence_place above;
     struct sequence below = {.chunks = calloc(COMMAND_CHUNKS_MAX, sizeof(below.chunks[0]))};
     bool found = level_find(r, &above);
-    CHECK(found && below.chunks);
+    CHECK(found);
+    if (!below.chunks) {
+        return ERR_NOMEM;
+    }
     int rc = r->level_count < CHUNK_LISTS_MAX
                  ? chunk_list_decode(&above.chunk, stored, size, below.chunks, &below.count)
                  : ERR_CORRUPT;

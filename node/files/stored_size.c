@@ -17,13 +17,14 @@ struct stored_size {
     files_stored_cb *done;
     void *ctx;
     uint32_t count;
-    struct chunk_ref batch[CHUNKS_SIZES_MAX];
+    struct chunk_ref *batch; /* CHUNKS_SIZES_MAX */
 };
 
 static void stored_free(struct stored_size *s) {
     TAILQ_REMOVE(&s->files->stored_sizes, s, link);
     timer_stop(s->files->params.timers, &s->timer);
     sequence_reader_release(&s->reader);
+    free(s->batch);
     free(s);
 }
 
@@ -85,6 +86,10 @@ static void version_found(void *ctx, int status, const struct raft_config *confi
     struct sequence chunks = {0};
     (void)config;
     int rc = status ? status : sequence_of_answer(result, size, &chunks, &row);
+    if (rc == 0 && !row.is_inline) {
+        s->batch = calloc(CHUNKS_SIZES_MAX, sizeof(*s->batch));
+        rc = s->batch ? 0 : ERR_NOMEM;
+    }
     if (rc != 0 || row.is_inline) {
         sequence_release(&chunks);
     }

@@ -34,8 +34,8 @@ static void list_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     const struct walk_level *above = lowest(w);
     struct chunk_ref *space = malloc(COMMAND_CHUNKS_MAX * sizeof(*space));
     uint32_t count = 0;
-    CHECK(space);
-    int rc = status ? status : chunk_list_decode(&above->chunks[above->looked], stored, size, space, &count);
+    int rc = status || space ? status : ERR_NOMEM;
+    rc = rc ? rc : chunk_list_decode(&above->chunks[above->looked], stored, size, space, &count);
     rc = rc || w->level_count < CHUNK_LISTS_MAX ? rc : ERR_CORRUPT;
     free(stored);
     if (rc == 0) {

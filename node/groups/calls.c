@@ -204,7 +204,7 @@ static void say_again(struct group_call *c) {
     group_request_encode(&req, &body);
     buf_release(&c->body);
     c->body = body;
-    c->status = body.error;
+    c->status = body.error && c->unsure ? ERR_UNAVAILABLE : body.error;
 }
 
 static void call_fire(struct timer *t) {
@@ -365,11 +365,12 @@ void groups_sequence_done(struct groups *g, uint64_t seq) {
     free(s);
 }
 
-static bool adds_bytes(const struct command *c) {
+static bool adds_bytes(const struct command *c, int *ret_error) {
     struct buf b;
     buf_init(&b, PEER_BODY_MAX);
     command_encode(c, &b);
     bool adds = !b.error && (command_traits(b.bytes, b.size) & COMMAND_ADDS_BYTES) != 0;
+    *ret_error = b.error;
     buf_release(&b);
     return adds;
 }
@@ -379,14 +380,16 @@ static bool adds_bytes(const struct command *c) {
  * A session leaves a row in each group that it writes to, and only later commands sweep idle rows. So every command
  * here looks at one row. The first commands of a session use an even client, which looks at four; but not a transaction
  * that frees space, because a full disk refuses every transaction of an even client. */
-static void number_by_key(struct command *c, const struct idempotency_key *key) {
+static int number_by_key(struct command *c, const struct idempotency_key *key) {
+    int rc = 0;
     CHECK(key->floor <= key->key);
     c->client = key->session | 3;
     c->seq = key->key * SEQ_PER_KEY;
     c->ack_below = key->floor * SEQ_PER_KEY;
-    if (key->key <= SHORT_SESSION_KEYS && (c->kind != COMMAND_SPACE_TXN || adds_bytes(c))) {
+    if (key->key <= SHORT_SESSION_KEYS && (c->kind != COMMAND_SPACE_TXN || adds_bytes(c, &rc))) {
         c->client--;
     }
+    return rc;
 }
 
 void groups_command_once(struct groups *g, uint32_t group, struct command *c, const struct idempotency_key *key,
@@ -396,8 +399,9 @@ void groups_command_once(struct groups *g, uint32_t group, struct command *c, co
         command_begin(g, group, c, timeout_ms, cb, ctx)->seq = c->seq;
         return;
     }
-    number_by_key(c, key);
+    int rc = number_by_key(c, key);
     struct group_call *call = command_begin(g, group, c, timeout_ms, cb, ctx);
+    call->status = rc ? rc : call->status; /* with other numbers, a retry could be applied twice */
     if (key->retry && call->status == 0) {
         say_again(call);
     }

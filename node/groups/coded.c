@@ -190,11 +190,13 @@ static uint64_t arc_growth(const struct groups *g, uint64_t bucket_bytes) {
     return part >= all.bytes_peak ? growth : (uint64_t)((double)growth * (double)part / (double)all.bytes_peak);
 }
 
-bool groups_bucket_decoding_fits(const struct groups *g, uint64_t bucket_bytes, struct decoding_shortage *out) {
+int groups_check_bucket_decoding(const struct groups *g, uint64_t bucket_bytes, struct decoding_shortage *out) {
     const uint64_t growth = arc_growth(g, bucket_bytes);
     uint64_t *growths = calloc(MEMBERS_MAX + 1, sizeof(*growths)); /* by node */
     bool fits = true;
-    CHECK(growths);
+    if (!growths) {
+        return ERR_NOMEM;
+    }
     for (uint32_t group = GROUPS_ROOT + 1; group < g->count; group++) {
         const uint32_t *nodes = NULL;
         for (unsigned i = groups_placed(g, group, &nodes); i-- > 0;) {
@@ -208,5 +210,5 @@ bool groups_bucket_decoding_fits(const struct groups *g, uint64_t bucket_bytes, 
         }
     }
     free(growths);
-    return fits;
+    return fits ? 0 : ERR_NO_SPACE;
 }

@@ -29,11 +29,12 @@ void groups_coded_forecast(const struct groups *g, uint32_t replicas, struct cod
 bool groups_decoding_fits(const struct groups *g, uint32_t group);
 
 /* Estimates whether every reachable node has the space to decode a bucket of `bucket_bytes`. It assumes that the whole
- * bucket is coded, up to the amount of coded data in the swarm. `out` is filled only if a node has too little space. */
+ * bucket is coded, up to the amount of coded data in the swarm. Returns 0, ERR_NOMEM, or ERR_NO_SPACE with the node in
+ * `out`. */
 struct decoding_shortage {
     uint32_t node;
     uint64_t growth_bytes, free_bytes; /* On that node. */
 };
-bool groups_bucket_decoding_fits(const struct groups *g, uint64_t bucket_bytes, struct decoding_shortage *out);
+int groups_check_bucket_decoding(const struct groups *g, uint64_t bucket_bytes, struct decoding_shortage *out);
 
 #endif

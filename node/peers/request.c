@@ -78,9 +78,9 @@ static struct sent_call *call_new(struct peers *p, uint32_t from, enum lane lane
 static void deliver_loop(struct request *r) {
     struct peers *p = r->peers;
     const struct peers_events *ev = &p->params.events;
-    struct sent_call *c = call_new(p, p->self, r->lane, r->id);
+    struct sent_call *c = r->body.error ? NULL : call_new(p, p->self, r->lane, r->id);
     if (!c) {
-        request_finish(r, ERR_BUSY, NULL, 0);
+        request_finish(r, r->body.error ? r->body.error : ERR_BUSY, NULL, 0);
         return;
     }
     struct buf body = r->body;
@@ -123,8 +123,12 @@ static void request_route(struct request *r, struct peer *peer, const struct buf
         r->state = REQUEST_WAITING;
         return;
     }
-    r->state = REQUEST_QUEUED;
     buf_append(&r->body, body->bytes, body->size);
+    if (r->body.error) {
+        request_later(r, r->body.error);
+        return;
+    }
+    r->state = REQUEST_QUEUED;
     dial(peer, r->lane);
 }
 

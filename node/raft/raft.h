@@ -369,7 +369,7 @@ void raft_free(struct raft *r);
  * - ERR_NOT_LEADER, ERR_BUSY, ERR_INVALID, ERR_TOO_LARGE: the host's request was refused. Nothing has changed, and *out
  *   is empty but valid.
  * - ERR_PROTOCOL: no correct peer sends this message, and it was dropped.
- * - ERR_NOMEM: fatal to the group.
+ * - ERR_NOMEM: fatal to the group. A proposal whose bytes cannot be copied gets ERR_BUSY instead.
  *
  * An event from the host that violates this interface fails a CHECK.
  */

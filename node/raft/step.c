@@ -60,7 +60,10 @@ static int append_new(struct raft *r, enum raft_entry_kind kind, const void *dat
                       const struct raft_config *config) {
     CHECK(r->role == RAFT_LEADER);
     struct raft_entry *e = raft_entry_new(raft_log_last(&r->log) + 1, r->hard.term, kind, data, size);
-    return e ? raft_append(r, e, config) : ERR_NOMEM;
+    if (!e) {
+        return kind == RAFT_ENTRY_COMMAND ? ERR_BUSY : ERR_NOMEM; /* a proposal may be large, and can be refused */
+    }
+    return raft_append(r, e, config);
 }
 
 int raft_append_own(struct raft *r, enum raft_entry_kind kind, const void *data, size_t size) {

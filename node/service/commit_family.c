@@ -62,20 +62,24 @@ static const char *reason_of(int status) {
     }
 }
 
-static void answer_space(struct service_request *r, const struct command_result *result) {
+/* Returns false if memory runs out. */
+static bool answer_space(struct service_request *r, const struct command_result *result) {
     struct client_message m = {.kind = CLIENT_SPACE_REPLY};
     struct rows_reader rows;
     if (space_answer_decode(result->answer, &m.u.answer, &rows) != 0) {
-        return;
+        return true;
     }
     struct space_row *all = calloc(rows.left + 1, sizeof(*all));
     uint32_t count = 0;
-    CHECK(all);
+    if (!all) {
+        return false;
+    }
     while (rows_next(&rows, &all[count]) == 0) {
         count++;
     }
     request_answer_rows(r, &m, all, count);
     free(all);
+    return true;
 }
 
 static void committed(void *ctx, int status, uint32_t which, const struct command_result *results) {
@@ -96,8 +100,9 @@ static void committed(void *ctx, int status, uint32_t which, const struct comman
     }
     for (uint32_t asked = 0; asked < c->count; asked++) {
         uint32_t i = asked == 0 ? c->first : asked == c->first ? 0 : asked;
-        if (c->parts[i].kind == CLIENT_PART_SPACE) {
-            answer_space(c->request, &results[i]);
+        if (c->parts[i].kind == CLIENT_PART_SPACE && !answer_space(c->request, &results[i])) {
+            refuse(c, ERR_UNSURE, NULL, "the transaction was applied, but the node has no memory for its results");
+            return;
         }
     }
     request_result(c->request, &(const struct files_result){0});
@@ -206,15 +211,18 @@ static void go_on(struct commit *c) {
     if (c->asked < c->count) {
         const struct command *put = &c->commands[c->asked];
         files_ask_room(c->request->node->files, &put->u.put.name, put->u.put.size, has_room, c);
-    } else {
-        txns_commit(c->request->node->txns, c->commands, c->count, committed, c);
+    } else if (txns_commit(c->request->node->txns, c->commands, c->count, committed, c) != 0) {
+        refuse(c, ERR_NOMEM, NULL, err_text(ERR_NOMEM));
     }
 }
 
 static void commit_end(struct commit *c) {
     c->parts = calloc(CLIENT_PARTS_MAX, sizeof(*c->parts));
     c->commands = calloc(CLIENT_PARTS_MAX, sizeof(*c->commands));
-    CHECK(c->parts && c->commands);
+    if (!c->parts || !c->commands || c->stream.error == ERR_NOMEM) {
+        refuse(c, ERR_NOMEM, NULL, err_text(ERR_NOMEM));
+        return;
+    }
     const struct space_bytes encoded = {c->stream.bytes, c->stream.size};
     if (c->stream.error || client_parts_decode(encoded, c->parts, &c->count) != 0 || c->count == 0) {
         refuse(c, ERR_INVALID, NULL, "invalid transaction: it must name 1 to 128 spaces and files, and fit in 1 MiB");

@@ -397,7 +397,10 @@ static void buckets_found(void *ctx, const struct files_result *result, const st
     struct service_request *r = ctx;
     struct client_bucket *rows = calloc(count ? count : 1, sizeof(*rows));
     uint32_t visible = 0;
-    CHECK(rows);
+    if (!rows) {
+        request_refuse(r, ERR_NOMEM, err_text(ERR_NOMEM));
+        return;
+    }
     for (uint32_t i = 0; i < count && r->channel; i++) {
         const struct client_text name = client_text_of(buckets[i].name);
         enum bucket_coverage coverage = rights_cover_bucket(&r->channel->principal->rights, name);

@@ -77,13 +77,13 @@ static void check_input(struct service_request *r, const struct client_message *
         return;
     }
     const struct space_bytes body = {r->body.bytes, r->body.size};
-    int rc = r->body.error ? ERR_TOO_LARGE : rights_check_body(&r->channel->principal->rights, op->asked, body, why);
+    int rc = r->body.error ? r->body.error : rights_check_body(&r->channel->principal->rights, op->asked, body, why);
     if (rc == ERR_DENIED) {
         log_denial(r->channel, op, why);
     }
     if (rc) {
         op->abandon(r);
-        request_refuse(r, rc, why);
+        request_refuse(r, rc, rc == ERR_NOMEM ? err_text(rc) : why);
         return;
     }
     if (body.size > 0) {

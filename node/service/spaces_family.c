@@ -146,7 +146,12 @@ static void transact_begin(struct service_request *r, const struct client_messag
 static void transact_input(struct service_request *r, const struct client_message *m) {
     if (m->kind == CLIENT_DATA) {
         spaces_add_steps(r->work, m->u.data.bytes, m->u.data.size);
-    } else if (spaces_end_steps(r->work) != 0) {
+        return;
+    }
+    int rc = spaces_end_steps(r->work);
+    if (rc == ERR_NOMEM) {
+        refuse(r, rc);
+    } else if (rc) {
         request_refuse(
             r, ERR_INVALID,
             "invalid transaction: the limits are 128 operations and 128 KiB, and no key may be written twice");
@@ -206,7 +211,10 @@ static void listed(void *ctx, int status, const struct space_entry *entries, uin
     struct service_request *r = ctx;
     struct client_space *rows = calloc(count + 1, sizeof(*rows));
     uint32_t visible = 0;
-    CHECK(rows);
+    if (!rows) {
+        refuse(r, ERR_NOMEM);
+        return;
+    }
     for (uint32_t i = 0; i < count && r->channel; i++) {
         struct client_space *row = &rows[visible];
         row->name = (struct space_text){entries[i].name, entries[i].name_size};

@@ -218,14 +218,18 @@ static uint32_t read_weight(const struct operation *op, const struct client_mess
     return client_schema(response)->rows || response == CLIENT_TEXT ? PAGE_WEIGHT : 0;
 }
 
-/* Returns false if the request is not admitted, and so will be refused as soon as it starts. */
+/* Returns false if the request is not admitted, and so will be refused as soon as it starts, or if there
+ * is no memory to keep it. */
 static bool stream_defer(struct request_stream *s, const struct client_message *m) {
     char why[CLIENT_MESSAGE_MAX];
     if (stream_admit(&s->channel, m, why, sizeof(why)) != 0) {
         return false;
     }
     client_encode(m, &s->request);
-    CHECK(!s->request.error);
+    if (s->request.error) {
+        buf_release(&s->request);
+        return false;
+    }
     stream_wait(s, STREAM_WAITS_TO_START);
     return true;
 }

@@ -31,7 +31,7 @@ static void answered(void *ctx, int status, const struct raft_config *config, co
     struct space_list *l = ctx;
     struct page_reader page = {0};
     (void)config;
-    int rc = status ? status : page_open(result, size, &page);
+    int rc = status ? status : !l->entries ? ERR_NOMEM : page_open(result, size, &page);
     while (rc == 0 && l->count < l->limit && (rc = page_space_next(&page, &l->entries[l->count])) == 0) {
         l->count++;
     }
@@ -65,8 +65,7 @@ void spaces_list(struct spaces *s, const struct digest *after, uint32_t limit, b
     struct space_list *l = calloc(1, sizeof(*l));
     CHECK(l && limit > 0);
     *l = (struct space_list){.spaces = s, .limit = limit, .current = current, .done = done, .ctx = ctx};
-    l->entries = calloc(limit, sizeof(*l->entries));
-    CHECK(l->entries);
+    l->entries = calloc(limit, sizeof(*l->entries)); /* a failure is reported with the first response */
     l->group = after ? groups_of(s->params.groups, ring_position(after)) : GROUPS_ROOT + 1;
     l->query = (struct query){.kind = QUERY_SPACES, .from_start = after == NULL, .limit = limit};
     if (after) {

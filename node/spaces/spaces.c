@@ -157,8 +157,9 @@ int spaces_end_steps(struct space_call *call) {
         .kind = COMMAND_SPACE_TXN,
         .u.space = {.name = {call->name, call->name_size}, .steps = {call->steps.bytes, call->steps.size}}};
     if (call->steps.error || space_steps_decode(c.u.space.steps, steps, &count) != 0) {
+        int rc = call->steps.error == ERR_NOMEM ? ERR_NOMEM : ERR_INVALID;
         call_free(call);
-        return ERR_INVALID;
+        return rc;
     }
     uint32_t group = spaces_group(s, c.u.space.name, &id);
     if (call->once) {

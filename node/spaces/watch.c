@@ -225,8 +225,9 @@ static void ask(struct space_watch *w) {
 
 /* ---- shared queries ---------------------------------------------------------------------------------------------- */
 
-/* Sends the rows of a shared page that match the watch's keys and are newer than its revision. */
-static void pick(struct space_watch *w, const struct space_answer *page, struct rows_reader rows) {
+/* Sends the rows of a shared page that match the watch's keys and are newer than its revision. Returns false if
+ * memory runs out. */
+static bool pick(struct space_watch *w, const struct space_answer *page, struct rows_reader rows) {
     struct space_row row;
     struct buf picked;
     uint32_t count = 0;
@@ -237,13 +238,17 @@ static void pick(struct space_watch *w, const struct space_answer *page, struct 
             count++;
         }
     }
-    CHECK(!picked.error);
+    if (picked.error) {
+        buf_release(&picked);
+        return false;
+    }
     w->revision = page->revision;
     if (count > 0) {
         struct rows_reader left = {&space_row_schema, picked.bytes, picked.size, 0, count};
         tell(w, *page, &left);
     }
     buf_release(&picked);
+    return true;
 }
 
 /* Offers a shared page to a watch, which the caller has marked busy. Returns false if the watch cannot use it, and must
@@ -255,10 +260,7 @@ static bool share(struct space_watch *w, const struct space_answer *page, const 
     if (!idle || !same || behind || page->status == ERR_STALE) {
         return false;
     }
-    if (page->revision > w->revision) {
-        pick(w, page, *rows);
-    }
-    return true;
+    return page->revision <= w->revision || pick(w, page, *rows);
 }
 
 /* Builds the query for all unread changes. While the starting revision is unknown, it only fetches the current one. */

@@ -67,7 +67,9 @@ static bool proves(const struct roster *r, const struct table_proof *proof, cons
     struct verification v = {.roster = r, .table = table, .needed = one_suffices ? 1 : PROOF_SIGNERS};
     int rc = 0;
     v.endorsed = calloc(MEMBERS_MAX + 1, sizeof(*v.endorsed));
-    CHECK(v.endorsed);
+    if (!v.endorsed) {
+        return false;
+    }
     digest_of(proof->table, proof->table_size, &v.digest);
     for (size_t at = 0; !rc && at < proof->signatures_size; at += PROOF_SIGNATURE_SIZE) {
         rc = verify_record(&v, proof->signatures + at);

@@ -162,6 +162,11 @@ static void page_loaded(struct disk_op *op, int status) {
 
 static void load_page(struct timer *t) {
     struct unreadable *u = CONTAINER(t, struct unreadable, timer);
+    u->scan = u->scan ? u->scan : calloc(1, sizeof(*u->scan));
+    if (!u->scan) {
+        schedule(u);
+        return;
+    }
     u->op = (struct disk_op){.run = scan_run, .done = page_loaded};
     (u->resolved > 0 ? disk_write : disk_read)(u->roster->params.disk, DISK_META, &u->op);
 }
@@ -169,8 +174,7 @@ static void load_page(struct timer *t) {
 void unreadable_start(struct roster *r) {
     struct unreadable *u = calloc(1, sizeof(*u));
     CHECK(u && !r->unreadable);
-    *u = (struct unreadable){.roster = r, .timer.fire = load_page, .scan = calloc(1, sizeof(*u->scan))};
-    CHECK(u->scan);
+    *u = (struct unreadable){.roster = r, .timer.fire = load_page};
     r->unreadable = u;
     load_page(&u->timer);
 }

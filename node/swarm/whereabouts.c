@@ -11,6 +11,7 @@
 
 #define PLACE_KEY_SIZE 5
 #define PLACE_ROW_MAX 1024
+#define SAVE_RETRY_MS 1000
 #define PLACES_SAVED_MAX 64 /* rows in one write; the rest follow in the next */
 
 struct place_row {
@@ -141,11 +142,15 @@ static void save_fire(struct timer *t) {
     struct roster *r = CONTAINER(t, struct roster, save_places);
     struct place_row row = {.format = 1};
     CHECK(!r->saving_places);
-    if (!peers_take_whereabouts(r->params.peers, &row.node, &row.is)) {
+    struct places_save *s = calloc(1, sizeof(*s));
+    if (!s) {
+        timer_start(r->params.timers, t, clock_now_ms(r->params.clock) + SAVE_RETRY_MS);
         return;
     }
-    struct places_save *s = calloc(1, sizeof(*s));
-    CHECK(s);
+    if (!peers_take_whereabouts(r->params.peers, &row.node, &row.is)) {
+        free(s);
+        return;
+    }
     s->op.run = save_run;
     s->op.done = save_done;
     s->roster = r;

@@ -50,6 +50,7 @@ struct joint {
     uint32_t which;
     txns_cb *done; /* NULL once it has been called or cancelled. */
     void *ctx;
+    struct command_result *results; /* for `done`; allocated first, so that reporting cannot fail */
     uint32_t count;
     struct joint_part parts[];
 };
@@ -69,22 +70,23 @@ static void joint_free(struct joint *j) {
         buf_release(&j->parts[i].command);
         buf_release(&j->parts[i].answer);
     }
+    free(j->results);
     free(j);
 }
 
 static void tell(struct joint *j) {
-    struct command_result *results = calloc(j->count, sizeof(*results));
+    struct command_result *results = j->results;
     txns_cb *done = j->done;
-    CHECK(results);
+    int status = j->status;
     for (uint32_t i = 0; i < j->count; i++) {
         results[i] = j->parts[i].result;
         results[i].answer = (struct space_bytes){j->parts[i].answer.bytes, j->parts[i].answer.size};
+        status = status == 0 && j->parts[i].answer.error ? ERR_UNSURE : status;
     }
     j->done = NULL;
     if (done) {
-        done(j->ctx, j->status, j->which, results);
+        done(j->ctx, status, j->which, results);
     }
-    free(results);
 }
 
 static void refuse(struct joint *j, uint32_t which, int status) {
@@ -434,10 +436,16 @@ static void refused(struct timer *t) {
     joint_free(j);
 }
 
-void txns_commit(struct txns *t, const struct command *commands, uint32_t count, txns_cb *done, void *ctx) {
+int txns_commit(struct txns *t, const struct command *commands, uint32_t count, txns_cb *done, void *ctx) {
     CHECK(count > 0 && count <= TXN_PARTS_MAX);
     struct joint *j = calloc(1, sizeof(*j) + count * sizeof(j->parts[0]));
-    CHECK(j);
+    struct command_result *results = calloc(count, sizeof(*results));
+    if (!j || !results) {
+        free(j);
+        free(results);
+        return ERR_NOMEM;
+    }
+    j->results = results;
     j->txns = t;
     j->count = count;
     j->done = done;
@@ -449,7 +457,7 @@ void txns_commit(struct txns *t, const struct command *commands, uint32_t count,
     TAILQ_INSERT_TAIL(&t->joints, j, link);
     for (uint32_t i = 0; i < count; i++) {
         if (!take_part(j, i, &commands[i])) {
-            refuse(j, i, ERR_TOO_LARGE);
+            refuse(j, i, j->parts[i].command.error == ERR_NOMEM ? ERR_NOMEM : ERR_TOO_LARGE);
         }
     }
     if (t->held > HELD_MAX) {
@@ -461,6 +469,7 @@ void txns_commit(struct txns *t, const struct command *commands, uint32_t count,
     } else {
         begin(j);
     }
+    return 0;
 }
 
 void txns_unheard(struct txns *t, const void *ctx) {

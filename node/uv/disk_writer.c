@@ -1,4 +1,5 @@
 /* The writers: a thread for each environment, which commits what it is asked for in as few transactions as it may. */
+#include <sys/prctl.h>
 #include <time.h>
 
 #include "node/uv/disk_internal.h"
@@ -290,6 +291,7 @@ void writer_main(void *writer) {
     struct writer *w = writer;
     struct op_queue ops;
     int rc = 0;
+    (void)prctl(PR_SET_NAME, "shoal-writer");
     w->may_pause = w->disk->waits_for_space;
     while (rc == 0 && writer_take(w, &ops)) {
         rc = writer_run_all(w, &ops);

@@ -1,7 +1,7 @@
 #!/bin/sh
-# An allocation fails, each time another one between the start of a node and the end of some requests: whoever asked for
-# what needed it is refused, or the node ends with a sentence; nothing acknowledged is lost either way, and there is no
-# third. POINTS: how many of them are tried (default 40).
+# An allocation fails, each time another one between the start of a node and the end of some requests: the outcome must be
+# the one that node/README.md gives for its kind, and nothing acknowledged is lost.
+# POINTS: how many of them are tried (default 40).
 . "$(dirname "$0")/lib.sh"
 [ -z "${SANITIZE:-}" ] || {
     echo "skip: a sanitizer has an allocator of its own"
@@ -23,7 +23,8 @@ echo "$port" >"$work/1.port"
 node_that_fails() {
     : >"$work/1.out"
     : >"$work/1.log"
-    FAIL_MALLOC=$1 FAIL_MALLOC_COUNT=$work/count LD_PRELOAD=$preload "$SHOAL" node -d "$work/1" \
+    : >"$work/kind"
+    FAIL_MALLOC_KIND=$work/kind FAIL_MALLOC=$1 FAIL_MALLOC_COUNT=$work/count LD_PRELOAD=$preload "$SHOAL" node -d "$work/1" \
         --listen "127.0.0.1:$port" </dev/null >>"$work/1.out" 2>>"$work/1.log" &
     echo $! >"$work/1.pid"
     pids="$pids $!"
@@ -51,13 +52,15 @@ point=1 ended=0 lived=0 seed=$((total / points))
 while [ "$point" -le "$points" ]; do
     number=$(((point - 1) * seed + 1 + (point * 7919) % seed))
     node_that_fails "$number"
+    phase=starting
+    [ -s "$work/kind" ] || phase=serving
     gone "$(pid_of 1)" || use "$point"
     if gone "$(pid_of 1)"; then
         wait "$(pid_of 1)"
         code=$?
-        case $code in
-        1 | 134) ;;
-        *) fail "allocation $number failed, and the node ended with status $code" ;;
+        case $phase:$(cat "$work/kind"):$code in
+        *:small:134 | *:writer:134 | *:small:1 | *:writer:1 | starting:large:1) ;;
+        *) fail "allocation $number ($(cat "$work/kind")) failed while $phase, and the node ended with status $code" ;;
         esac
         [ "$(grep -c '^shoal: ' "$work/1.log")" -eq 1 ] && grep -q '^shoal: .*out of memory' "$work/1.log" || {
             cat "$work/1.log"

@@ -179,7 +179,7 @@ static void each_allocation_fails_once(int (*scenario)(void)) {
         failed = allocations_left < 0;
         assert_int_equal(blocks_live, 0);
         /* Only giving memory back may fail without a word. */
-        assert_true(rc == ERR_NOMEM || rc == 0);
+        assert_true(rc == ERR_NOMEM || rc == ERR_BUSY || rc == 0); /* ERR_BUSY: a proposal was refused */
         assert_true(failed || rc == 0);
     }
     assert_false(failed);
