@@ -120,7 +120,8 @@ shoal_library(shoal_spaces node/spaces shoal_txns)
 shoal_library(shoal_service node/service shoal_files shoal_spaces shoal_members)
 shoal_library(shoal_node node/runtime shoal_service shoal_client)
 shoal_library(shoal_uv node/uv shoal_port shoal_store shoal_node PkgConfig::UV PkgConfig::CARES Threads::Threads)
-shoal_library(shoal_lib cli/lib shoal_jobs PkgConfig::UV Threads::Threads)
+shoal_library(shoal_text cli/text)
+shoal_library(shoal_lib cli/lib shoal_jobs shoal_text PkgConfig::UV Threads::Threads)
 shoal_library(shoal_import cli/daemon/import shoal_store shoal_dht)
 # Runs on the real or the simulated ports, whichever the program links.
 shoal_library(shoal_station simnet/station shoal_peers)
@@ -133,7 +134,7 @@ shoal_library(shoal_scenarios simnet/scenarios shoal_runner)
 
 # The program. Everything except main.c is also a library, so that tests can link it.
 file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c)
-list(FILTER cli_sources EXCLUDE REGEX "/cli/(main\\.c$|lib/|python/)")
+list(FILTER cli_sources EXCLUDE REGEX "/cli/(main\\.c$|lib/|python/|text/)")
 add_library(shoal_cli STATIC ${cli_sources})
 target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_node shoal_uv shoal_import PRIVATE shoal_options PkgConfig::JANSSON
                       PkgConfig::EXPAT PkgConfig::UTF8PROC)

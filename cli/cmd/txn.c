@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/coord/key_format.h"
 #include "cli/coord/space_args.h"
@@ -12,8 +13,8 @@
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
 #include "cli/term/verb_options.h"
+#include "cli/text/text.h"
 #include "crypto/check.h"
-#include "node/base/utf8_bom.h"
 
 #define INPUT_MAX ((size_t)8 * 1024 * 1024)      /* holds the largest transaction even if every byte is escaped */
 #define FILE_STEPS_MAX (2 * SHOAL_TXN_STEPS_MAX) /* a condition and a change for each file */
@@ -378,41 +379,22 @@ static int run(struct txn_command *t) {
 
 /* ---- the command ------------------------------------------------------------------------------------------------- */
 
-static json_t *parse(const char *path, const char *text, size_t size) {
-    json_error_t error;
-    const size_t bom = utf8_bom_size(text, size);
-    if (size > INPUT_MAX) {
-        cli_error("txn: %s: the input exceeds the limit of 8 MiB; split the transaction", path);
-        return NULL;
-    }
-    if (size >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0)) {
-        cli_error("txn: %s: the input is UTF-16; convert it with 'iconv -f UTF-16 -t UTF-8'", path);
-        return NULL;
-    }
-    json_t *all = json_loadb(text + bom, size - bom, JSON_REJECT_DUPLICATES, &error);
-    if (!all) {
-        cli_error("txn: %s: invalid JSON in line %d: %s", path, error.line,
-                  size > bom ? error.text : "the input is empty");
-    }
-    return all;
-}
-
 /* Prints an error and returns NULL on failure. */
 static json_t *load(const char *path) {
-    char *text = malloc(INPUT_MAX + 1);
-    CHECK(text);
-    FILE *in = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
-    size_t size = in ? fread(text, 1, INPUT_MAX + 1, in) : 0;
-    json_t *all = NULL;
-    if (!in || ferror(in)) {
-        cli_error("txn: cannot read %s: %s", path, strerror(errno));
-    } else {
-        all = parse(path, text, size);
+    struct text text;
+    json_error_t syntax;
+    const int error = strcmp(path, "-") == 0 ? text_read(STDIN_FILENO, INPUT_MAX, TEXT_LINES, &text)
+                                             : text_load(path, INPUT_MAX, &text);
+    json_t *all = error == 0 ? json_loadb(text.bytes, text.size, JSON_REJECT_DUPLICATES, &syntax) : NULL;
+    if (error == EFBIG) {
+        cli_error("txn: %s: the input exceeds the limit of 8 MiB; split the transaction", path);
+    } else if (error != 0) {
+        cli_error("txn: cannot read %s: %s", path, text_strerror(error));
+    } else if (!all) {
+        cli_error("txn: %s: invalid JSON in line %d: %s", path, syntax.line,
+                  text.size > 0 ? syntax.text : "the input is empty");
     }
-    if (in && in != stdin) {
-        (void)fclose(in);
-    }
-    free(text);
+    text_release(&text);
     return all;
 }
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cli/daemon/format_check.h"
+#include "cli/text/text.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/store/format.h"
@@ -244,7 +245,7 @@ static int identity_read(struct datadir *d, const char *name, const char *text, 
 }
 
 int datadir_load_identity(struct datadir *d, enum parts_key key, struct identity *out) {
-    char text[IDENTITY_FILE_MAX];
+    struct text text = {0};
     const char *name = parts_key_name(key);
     CHECK(d->fd >= 0 && name);
     int fd = openat(d->fd, name, O_RDONLY | O_CLOEXEC);
@@ -252,14 +253,14 @@ int datadir_load_identity(struct datadir *d, enum parts_key key, struct identity
         return datadir_fail(d, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
     }
     int rc = identity_file_check(d, name, fd);
-    ssize_t got = rc == 0 ? read(fd, text, sizeof(text)) : 0;
-    if (got < 0) {
-        rc = datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
+    int error = rc == 0 ? text_read(fd, (size_t)4 * IDENTITY_FILE_MAX, TEXT_LINES, &text) : 0;
+    if (error != 0 && error != EILSEQ && error != EFBIG) {
+        rc = datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(error));
     }
     if (rc == 0) {
-        rc = identity_read(d, name, text, (size_t)got, out);
+        rc = identity_read(d, name, text.bytes, text.size, out);
     }
-    explicit_bzero(text, sizeof(text));
+    text_release(&text);
     close(fd);
     return rc;
 }

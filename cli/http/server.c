@@ -7,6 +7,7 @@
 
 #include "cli/http/eviction.h"
 #include "cli/http/internal.h"
+#include "cli/text/text.h"
 
 /* It holds the heads of a request and its response, and half of it is the read buffer. The library zeroes it more than
  * once for each request, which is the largest cost of a small one. */
@@ -175,17 +176,13 @@ static bool load_library(struct http_library *out, char error[HTTP_ERROR_SIZE]) 
 }
 
 static char *read_pem(const char *path, char error[HTTP_ERROR_SIZE]) {
-    FILE *file = fopen(path, "re");
-    char *text = file ? calloc(1, PEM_SIZE_MAX + 1) : NULL;
-    if (!text || (fread(text, 1, PEM_SIZE_MAX, file) == 0 && ferror(file))) {
-        (void)snprintf(error, HTTP_ERROR_SIZE, "cannot read %.300s: %s", path, strerror(errno));
-        free(text);
-        text = NULL;
+    struct text text;
+    const int cause = text_load(path, PEM_SIZE_MAX, &text);
+    if (cause != 0) {
+        (void)snprintf(error, HTTP_ERROR_SIZE, "cannot read %.300s: %s", path,
+                       cause == EILSEQ ? "it is not in PEM format; convert it with openssl" : strerror(cause));
     }
-    if (file) {
-        (void)fclose(file);
-    }
-    return text;
+    return text.bytes;
 }
 
 static bool start_daemon(struct http_server *s, char error[HTTP_ERROR_SIZE]) {

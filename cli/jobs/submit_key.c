@@ -10,10 +10,12 @@
 #include <unistd.h>
 
 #include "cli/term/command.h"
+#include "cli/text/text.h"
 #include "crypto/digest.h"
 
 #define TAG "shoal-job-secret"
 #define TEXT_SIZE 256
+#define FILE_SIZE_MAX 65536
 
 static bool find_file(const char *path, char out[PATH_MAX]) {
     const char *given = path ? path : getenv("SHOAL_JOB_KEY"), *config = getenv("XDG_CONFIG_HOME");
@@ -29,19 +31,22 @@ static bool find_file(const char *path, char out[PATH_MAX]) {
 }
 
 static bool read_key(int fd, const char *file, struct shoal_job_secret *out) {
-    char text[TEXT_SIZE] = "", hex[TEXT_SIZE] = "";
+    char hex[TEXT_SIZE] = "";
+    struct text text;
     struct stat st;
     bool valid = false;
-    if (fstat(fd, &st) != 0 || read(fd, text, sizeof(text) - 1) < 0) {
-        cli_error("cannot read the job key %s: %s", file, strerror(errno));
-    } else if (sscanf(text, " " TAG " %255s", hex) != 1 || hex_decode(hex, sizeof(out->bytes), out->bytes) != 0) {
+    const int error = text_read(fd, FILE_SIZE_MAX, TEXT_LINES, &text);
+    if (error != 0 || fstat(fd, &st) != 0) {
+        cli_error("cannot read the job key %s: %s", file, text_strerror(error ? error : errno));
+    } else if (sscanf(text_trim(text.bytes), " " TAG " %255s", hex) != 1 ||
+               hex_decode(hex, sizeof(out->bytes), out->bytes) != 0) {
         cli_error("%s is not a job key; give the file that 'shoal job key' has created", file);
     } else if (S_ISREG(st.st_mode) && (st.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
         cli_error("%s holds a secret key, but other users can access it; run 'chmod 600' on it", file);
     } else {
         valid = true;
     }
-    explicit_bzero(text, sizeof(text));
+    text_release(&text);
     explicit_bzero(hex, sizeof(hex));
     return valid;
 }

@@ -1,72 +1,15 @@
 #include "cli/jobs/task_list.h"
 
 #include <errno.h>
-#include <iconv.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
+#include "cli/text/text.h"
 #include "crypto/check.h"
-#include "node/base/buf.h"
 #include "node/base/codec.h"
-#include "node/base/utf8_bom.h"
-
-#define NO_BREAK_SPACE "\xc2\xa0"
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
-
-static bool read_all(int fd, struct buf *out, char error[TASK_LIST_ERROR_SIZE]) {
-    char block[65536];
-    ssize_t size;
-    while (out->error == 0 && (size = read(fd, block, sizeof(block))) != 0) {
-        if (size < 0 && errno != EINTR) {
-            (void)snprintf(error, TASK_LIST_ERROR_SIZE, "%s", strerror(errno));
-            return false;
-        }
-        buf_append(out, block, size < 0 ? 0 : (size_t)size);
-    }
-    if (out->error != 0) {
-        (void)snprintf(error, TASK_LIST_ERROR_SIZE, "it is larger than %zu MiB; split it", TASK_LIST_BYTES_MAX >> 20);
-    }
-    return out->error == 0;
-}
-
-/* Returns the content as terminated text, or NULL if it is invalid UTF-16. */
-static char *decode(const struct buf *raw, size_t *ret_size) {
-    const size_t capacity = raw->size / 2 * 3 + 2;
-    char *text = calloc(1, capacity), *from = (char *)raw->bytes, *to = text;
-    CHECK(text);
-    if (raw->size < 2 || (get_u16(raw->bytes) != 0xfeff && get_u16(raw->bytes) != 0xfffe)) {
-        *ret_size = raw->size;
-        return raw->size > 0 ? memcpy(text, from, raw->size) : text;
-    }
-    size_t from_left = raw->size, to_left = capacity - 1;
-    iconv_t converter = iconv_open("UTF-8", "UTF-16");
-    bool converted = (intptr_t)converter != -1;
-    if (converted) {
-        converted = iconv(converter, &from, &from_left, &to, &to_left) != (size_t)-1;
-        iconv_close(converter);
-    }
-    if (!converted) {
-        free(text);
-        return NULL;
-    }
-    *ret_size = (size_t)(to - text);
-    return text;
-}
-
-/* The size of the blank at one end of the text, or 0. A byte order mark counts, because joined files have several. */
-static size_t blank_size(const char *text, size_t size, bool at_end) {
-    static const char *const blanks[] = {" ", "\t", NO_BREAK_SPACE, UTF8_BOM, "\x1a"};
-    for (size_t i = 0; i < sizeof(blanks) / sizeof(blanks[0]); i++) {
-        const size_t length = strlen(blanks[i]);
-        if (length <= size && memcmp(text + (at_end ? size - length : 0), blanks[i], length) == 0) {
-            return length;
-        }
-    }
-    return 0;
-}
 
 static bool add_item(struct task_list *list, const char *text, size_t size, size_t line,
                      char error[TASK_LIST_ERROR_SIZE]) {
@@ -91,18 +34,10 @@ static bool add_item(struct task_list *list, const char *text, size_t size, size
 static bool split(struct task_list *list, size_t total, bool nul_separated, char error[TASK_LIST_ERROR_SIZE]) {
     size_t line = 1;
     for (char *at = list->text, *next; at < list->text + total; at = next, line++) {
-        size_t size = strcspn(at, nul_separated ? "" : "\r\n"), blank;
-        const size_t returns = strspn(at + size, "\r"); /* a list that was converted twice has CR CR LF */
-        next = at + size + (at[size + returns] == '\n' ? returns : 0) + 1;
-        while (!nul_separated && (blank = blank_size(at, size, false)) > 0) {
-            at += blank;
-            size -= blank;
-        }
-        while (!nul_separated && (blank = blank_size(at, size, true)) > 0) {
-            size -= blank;
-        }
-        at[size] = '\0';
-        if (size > 0 && !add_item(list, at, size, line, error)) {
+        next = at + strcspn(at, nul_separated ? "" : "\n");
+        *next++ = '\0';
+        const char *item = nul_separated ? at : text_trim(at);
+        if (item[0] != '\0' && !add_item(list, item, strlen(item), line, error)) {
             return false;
         }
     }
@@ -110,22 +45,16 @@ static bool split(struct task_list *list, size_t total, bool nul_separated, char
 }
 
 bool task_list_read(struct task_list *list, int fd, bool nul_separated, char error[TASK_LIST_ERROR_SIZE]) {
-    struct buf raw;
-    size_t size = 0;
-    *list = (struct task_list){0};
-    buf_init(&raw, TASK_LIST_BYTES_MAX);
-    const bool complete = read_all(fd, &raw, error);
-    list->text = complete ? decode(&raw, &size) : NULL;
-    buf_release(&raw);
-    if (!complete) {
-        return false;
+    struct text text;
+    const int cause = text_read(fd, TASK_LIST_BYTES_MAX, nul_separated ? TEXT_EXACT : TEXT_LINES, &text);
+    *list = (struct task_list){.text = text.bytes};
+    if (cause == EFBIG) {
+        (void)snprintf(error, TASK_LIST_ERROR_SIZE, "it is larger than %zu MiB; split it", TASK_LIST_BYTES_MAX >> 20);
+    } else if (cause != 0) {
+        (void)snprintf(error, TASK_LIST_ERROR_SIZE, "%s%s", text_strerror(cause),
+                       cause == EILSEQ ? ", or use --null for the output of 'find -print0'" : "");
     }
-    if (!list->text || (!nul_separated && strlen(list->text) < size)) {
-        (void)snprintf(error, TASK_LIST_ERROR_SIZE,
-                       "it is not UTF-8 text; save it as UTF-8, or use --null for the output of 'find -print0'");
-        return false;
-    }
-    return split(list, size, nul_separated, error);
+    return cause == 0 && split(list, text.size, nul_separated, error);
 }
 
 void task_list_release(struct task_list *list) {

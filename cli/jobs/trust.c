@@ -1,14 +1,13 @@
 #include "cli/jobs/trust.h"
 
-#include <errno.h>
 #include <string.h>
 
 #include "cli/term/command.h"
+#include "cli/text/text.h"
 #include "crypto/digest.h"
-#include "node/base/utf8_bom.h"
 
-#define TRUST_LINE_SIZE 1024
-#define BLANKS " \t\r\n"
+#define TRUST_FILE_MAX ((size_t)1 << 20)
+#define BLANKS " \t"
 
 void trust_print_line(FILE *out, const struct shoal_job_key *key, const char *comment) {
     char hex[HEX_SIZE(sizeof(key->bytes))];
@@ -16,10 +15,9 @@ void trust_print_line(FILE *out, const struct shoal_job_key *key, const char *co
     fprintf(out, TRUST_LINE_TAG " %s%s%s\n", hex, comment[0] != '\0' ? " " : "", comment);
 }
 
-/* Returns NULL, or the problem. Any line may have a byte order mark, because trust files are joined from several. */
+/* Returns NULL, or the problem. */
 static const char *add_line(struct trust *t, char *line) {
     char *rest;
-    line += utf8_bom_size(line, strlen(line));
     const char *tag = strtok_r(line, BLANKS, &rest), *hex = tag ? strtok_r(NULL, BLANKS, &rest) : NULL;
     if (!tag || tag[0] == '#') {
         return NULL;
@@ -36,25 +34,21 @@ static const char *add_line(struct trust *t, char *line) {
 }
 
 bool trust_load(const char *path, struct trust *out) {
-    char line[TRUST_LINE_SIZE];
+    struct text text;
     const char *problem = NULL;
     unsigned number = 0;
-    FILE *f = fopen(path, "re");
+    const int error = text_load(path, TRUST_FILE_MAX, &text);
     out->count = 0;
-    while (f && !problem && fgets(line, sizeof(line), f)) {
-        number++;
-        problem = strlen(line) == sizeof(line) - 1 ? "the line is too long" : add_line(out, line);
+    for (char *rest = text.bytes; rest && !problem; number++) {
+        problem = add_line(out, text_trim(strsep(&rest, "\n")));
     }
-    const bool readable = f && !ferror(f);
-    if (!readable) {
-        cli_error("cannot read the trust file %s: %s", path, strerror(errno));
+    if (error != 0) {
+        cli_error("cannot read the trust file %s: %s", path, text_strerror(error));
     } else if (problem) {
         cli_error("trust file %s, line %u: %s", path, number, problem);
     } else if (out->count == 0) {
         cli_error("trust file %s has no key; add the line that 'shoal job key' prints for each submitter", path);
     }
-    if (f) {
-        (void)fclose(f);
-    }
-    return readable && !problem && out->count > 0;
+    text_release(&text);
+    return !problem && out->count > 0;
 }

@@ -1,13 +1,14 @@
 /* The text form of credentials. */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cli/lib/credentials_internal.h"
 #include "cli/lib/internal.h"
+#include "cli/text/text.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/base/utf8_bom.h"
 
 #define FORMAT_NAME "shoal-credentials-"
 #define FORMAT FORMAT_NAME "1"
@@ -76,9 +77,8 @@ static bool parse_words(const char *text, struct lib_target *t) {
     return valid && has_swarm && has_key && c->txn_ids[0] != '\0' && t->endpoint_count > 0;
 }
 
-int credentials_parse(const char *text, const char *source, struct lib_target *out) {
+static int parse_text(const char *text, const char *source, struct lib_target *out) {
     struct word first;
-    text += utf8_bom_size(text, strlen(text));
     if (!next_word(&text, &first) || !strip(&first, FORMAT_NAME)) {
         return lib_set_error(ERR_INVALID,
                              "%s: no credentials found; they start with '" FORMAT "' and are printed by "
@@ -95,6 +95,16 @@ int credentials_parse(const char *text, const char *source, struct lib_target *o
                      ERR_INVALID,
                      "%s: the credentials are incomplete or corrupt; copy them again, or log in with a new ticket",
                      source);
+}
+
+/* A variable that was filled from a file has the byte order mark of that file. */
+int credentials_parse(const char *text, const char *source, struct lib_target *out) {
+    struct text plain;
+    int error = text_decode(text, strlen(text), TEXT_LINES, &plain);
+    int rc = error ? lib_set_error(error == ENOMEM ? ERR_NOMEM : ERR_INVALID, "%s: %s", source, text_strerror(error))
+                   : parse_text(text_trim(plain.bytes), source, out);
+    text_release(&plain);
+    return rc;
 }
 
 void credentials_format(const struct lib_target *t, char separator, char out[CREDENTIALS_TEXT_SIZE]) {

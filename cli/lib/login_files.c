@@ -11,10 +11,12 @@
 
 #include "cli/lib/credentials_internal.h"
 #include "cli/lib/internal.h"
+#include "cli/text/text.h"
 #include "crypto/errors.h"
 
 #define SUFFIX ".credentials"
 #define TEMPORARY_SUFFIX ".new"
+#define FILE_SIZE_MAX (4 * CREDENTIALS_TEXT_SIZE) /* in UTF-32 */
 #define DIR_SIZE (PATH_MAX - 128)
 
 struct login_path {
@@ -53,16 +55,10 @@ static int find_path(const char *name, struct login_path *out) {
 
 /* ---- reading ---------------------------------------------------------------------------------------------------- */
 
-static int read_text(int fd, const char *path, char text[CREDENTIALS_TEXT_SIZE]) {
-    size_t size = 0;
-    for (ssize_t got = 1; got != 0 && size<CREDENTIALS_TEXT_SIZE - 1; size += got> 0 ? (size_t)got : 0) {
-        got = read(fd, text + size, CREDENTIALS_TEXT_SIZE - 1 - size);
-        if (got < 0 && errno != EINTR) {
-            return file_failed("read", path);
-        }
-    }
-    text[size] = '\0';
-    return 0;
+static int read_text(int fd, const char *path, struct text *out) {
+    int error = text_read(fd, FILE_SIZE_MAX, TEXT_LINES, out);
+    int status = error == ENOMEM ? ERR_NOMEM : error == EILSEQ || error == EFBIG ? ERR_INVALID : ERR_IO;
+    return error == 0 ? 0 : lib_set_error(status, "cannot read %s: %s", path, text_strerror(error));
 }
 
 int credentials_read_file(const char *path, bool private, struct lib_target *out) {
@@ -71,17 +67,14 @@ int credentials_read_file(const char *path, bool private, struct lib_target *out
     if (fd < 0) {
         return file_failed("open", strstr(path, "key=") ? "the credentials file (its name holds credentials)" : path);
     }
-    char *text = malloc(CREDENTIALS_TEXT_SIZE);
-    int rc = !text ? lib_set_error(ERR_NOMEM, "%s", err_text(ERR_NOMEM)) : read_text(fd, path, text);
+    struct text text;
+    int rc = read_text(fd, path, &text);
     if (rc == 0 && private && fstat(fd, &st) == 0 && (st.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
         rc = lib_set_error(ERR_REFUSED, "%s holds a secret key, but other users can access it; run 'chmod 600' on it",
                            path);
     }
-    rc = rc ? rc : credentials_parse(text, path, out);
-    if (text) {
-        explicit_bzero(text, CREDENTIALS_TEXT_SIZE);
-    }
-    free(text);
+    rc = rc ? rc : credentials_parse(text.bytes, path, out);
+    text_release(&text);
     close(fd);
     return rc;
 }

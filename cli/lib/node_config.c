@@ -7,11 +7,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/text/text.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/base/utf8_bom.h"
 
-#define BLANKS " \t\r"
+#define BLANKS " \t"
 
 static int __attribute__((format(printf, 3, 4))) fail(struct node_config *c, int status, const char *format, ...) {
     va_list list;
@@ -21,8 +21,8 @@ static int __attribute__((format(printf, 3, 4))) fail(struct node_config *c, int
     return status;
 }
 
-static char *skip_blanks(char *text) {
-    return text + strspn(text, BLANKS);
+static int too_large(struct node_config *c, const char *path) {
+    return fail(c, ERR_TOO_LARGE, "%s: a configuration file may have at most %d bytes", path, NODE_CONFIG_SIZE_MAX);
 }
 
 static bool ends_line(const char *text) {
@@ -43,22 +43,22 @@ static char *parse_name(char *line, char out[NODE_CONFIG_NAME_SIZE]) {
     if (size == 0 || !strchr("=:" BLANKS, line[size])) {
         return NULL;
     }
-    char *rest = skip_blanks(line + size);
-    return skip_blanks(rest + (*rest == '=' || line[size] == ':'));
+    char *rest = text_skip_blanks(line + size);
+    return text_skip_blanks(rest + (*rest == '=' || line[size] == ':'));
 }
 
 /* Removes quotes, a trailing comment and trailing blanks in place. Returns NULL if the quotes do not match. */
 static char *parse_value(char *text) {
     if (*text == '"' || *text == '\'') {
         char *end = strchr(text + 1, *text);
-        if (!end || !ends_line(skip_blanks(end + 1))) {
+        if (!end || !ends_line(text_skip_blanks(end + 1))) {
             return NULL;
         }
         *end = '\0';
         return text + 1;
     }
     char *end = text;
-    for (char *word = text; !ends_line(word); word = skip_blanks(end)) {
+    for (char *word = text; !ends_line(word); word = text_skip_blanks(end)) {
         end = word + strcspn(word, BLANKS);
     }
     *end = '\0';
@@ -67,7 +67,7 @@ static char *parse_value(char *text) {
 
 static int parse_line(struct node_config *c, const char *path, char *line, unsigned number) {
     struct node_config_entry entry = {.line = number};
-    line = skip_blanks(line);
+    line = text_trim(line);
     if (ends_line(line)) {
         return 0;
     }
@@ -91,15 +91,12 @@ int node_config_parse(struct node_config *c, const char *path, const char *text,
     c->count = 0;
     c->text[0] = '\0';
     if (size > NODE_CONFIG_SIZE_MAX) {
-        return fail(c, ERR_TOO_LARGE, "%s: a configuration file may have at most %d bytes", path, NODE_CONFIG_SIZE_MAX);
-    }
-    if (memchr(text, '\0', size)) {
-        return fail(c, ERR_INVALID, "%s: the file contains NUL bytes: save it as UTF-8 text", path);
+        return too_large(c, path);
     }
     memcpy(c->text, text, size);
     c->text[size] = '\0';
     memcpy(c->values, c->text, size + 1);
-    char *rest = c->values + utf8_bom_size(c->values, strlen(c->values));
+    char *rest = c->values;
     int rc = 0;
     for (unsigned number = 1; rc == 0 && rest; number++) {
         rc = parse_line(c, path, strsep(&rest, "\n"), number);
@@ -108,18 +105,19 @@ int node_config_parse(struct node_config *c, const char *path, const char *text,
 }
 
 int node_config_load(struct node_config *c, const char *path) {
-    char text[NODE_CONFIG_SIZE_MAX + 1];
+    struct text text;
     c->count = 0;
     c->text[0] = '\0';
-    FILE *f = fopen(path, "re");
-    if (!f) {
-        return fail(c, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "cannot open the configuration file %s: %s", path,
-                    strerror(errno));
+    int error = text_load(path, NODE_CONFIG_SIZE_MAX, &text);
+    if (error == EFBIG) {
+        return too_large(c, path);
     }
-    size_t size = fread(text, 1, sizeof(text), f);
-    int rc = ferror(f) ? fail(c, ERR_IO, "cannot read the configuration file %s: %s", path, strerror(errno))
-                       : node_config_parse(c, path, text, size);
-    (void)fclose(f);
+    if (error != 0) {
+        return fail(c, error == ENOENT ? ERR_NOT_FOUND : error == EILSEQ ? ERR_INVALID : ERR_IO,
+                    "cannot open the configuration file %s: %s", path, text_strerror(error));
+    }
+    int rc = node_config_parse(c, path, text.bytes, text.size);
+    text_release(&text);
     return rc;
 }
 
@@ -162,7 +160,7 @@ int node_config_set(struct node_config *c, const char *path, const char *name, c
     FILE *f = fmemopen(text, sizeof(text), "w");
     CHECK(f);
     const struct node_config_entry *first = node_config_find(c, name);
-    const char *line = c->text + utf8_bom_size(c->text, strlen(c->text));
+    const char *line = c->text;
     for (unsigned number = 1; *line != '\0'; number++) {
         size_t size = strcspn(line, "\n");
         if (!line_sets(c, number, name)) {

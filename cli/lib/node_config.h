@@ -1,7 +1,7 @@
 /* The configuration file of a node: lines of the form "name = value", named like the options of `shoal node`.
  *
- * The reader accepts a byte order mark, CRLF, comments (# or ;), quoted values, "name value", "name: value" and
- * "--name=value". It knows only the syntax; node_options.c knows the names and the values. */
+ * The parser accepts comments (# or ;), quoted values, "name value", "name: value" and "--name=value". It knows only
+ * the syntax; node_options.c knows the names and the values. */
 #ifndef SHOAL_NODE_CONFIG_H
 #define SHOAL_NODE_CONFIG_H
 
@@ -20,14 +20,14 @@ struct node_config_entry {
 };
 
 struct node_config {
-    char text[NODE_CONFIG_SIZE_MAX + 1];   /* the file, unchanged */
+    char text[NODE_CONFIG_SIZE_MAX + 1];   /* the file, as TEXT_LINES */
     char values[NODE_CONFIG_SIZE_MAX + 1]; /* a copy that the parser cuts into values */
     struct node_config_entry entries[NODE_CONFIG_ENTRIES_MAX];
     unsigned count;
     char error[NODE_CONFIG_ERROR_MAX]; /* "FILE:LINE: cause" after a failure */
 };
 
-/* Parses `size` bytes; `path` appears only in errors. ERR_INVALID, ERR_TOO_LARGE. */
+/* Parses `size` bytes with LF line ends; `path` appears only in errors. ERR_INVALID, ERR_TOO_LARGE. */
 int node_config_parse(struct node_config *c, const char *path, const char *text, size_t size);
 /* Reads and parses a file. Also ERR_NOT_FOUND and ERR_IO, which leave `c` without text or entries. */
 int node_config_load(struct node_config *c, const char *path);

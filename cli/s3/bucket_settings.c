@@ -7,6 +7,7 @@
 #include "cli/s3/policy.h"
 #include "cli/s3/routes.h"
 #include "cli/s3/tags.h"
+#include "cli/text/text.h"
 #include "crypto/check.h"
 
 #define BUCKET_TAGS_MAX 50
@@ -42,11 +43,25 @@ void s3_get_setting(struct s3_request *r) {
     s3_send_bytes(r, 200, document, strlen(document));
 }
 
+/* A policy is stored as UTF-8 without a byte order mark, which gateways of every release can read. */
+static bool apply_body(const struct s3_request *r, struct s3_bucket *draft, enum s3_setting setting,
+                       struct s3_refusal *why) {
+    if (setting != S3_SETTING_POLICY) {
+        return s3_bucket_apply(draft, setting, (const char *)r->body, r->body_size, why);
+    }
+    struct text text;
+    int error = text_decode(r->body, r->body_size, TEXT_EXACT, &text);
+    bool applied = error == 0 ? s3_bucket_apply(draft, setting, text.bytes, text.size, why)
+                              : s3_refuse(why, S3_MalformedPolicy, "Cannot read the policy: %s.", text_strerror(error));
+    text_release(&text);
+    return applied;
+}
+
 void s3_put_setting(struct s3_request *r) {
     enum s3_setting setting = route_of(r)->setting;
     struct s3_bucket *draft = s3_bucket_draft(r, &r->settings->record);
     struct s3_refusal why;
-    if (!s3_bucket_apply(draft, setting, (const char *)r->body, r->body_size, &why)) {
+    if (!apply_body(r, draft, setting, &why)) {
         s3_fail_as(r, &why);
     } else if (draft->policy && s3_policy_is_public(draft->policy) && r->settings->blocks_public_policy) {
         s3_failf(r, S3_AccessDenied, "The public access block of the bucket does not allow a public policy.");

@@ -1,7 +1,7 @@
 #include "cli/web/parameters.h"
 
 #include "cli/term/parse.h"
-#include "node/base/utf8_bom.h"
+#include "cli/text/text.h"
 
 #define PARAMETERS_MAX 16
 #define DURATION_MIN_MS 1000
@@ -86,10 +86,14 @@ bool web_parse_body(struct web_request *r) {
         web_fail(r, SHOAL_ERR_INVALID, "this route takes its parameters in a JSON body, not in the query");
         return false;
     }
-    const char *body = (const char *)r->body.bytes;
-    const size_t start = utf8_bom_size(body, r->body.size); /* RFC 8259 §8.1 allows ignoring it */
-    r->parameters = r->body.size == 0 ? json_object()
-                                      : json_loadb(body + start, r->body.size - start, JSON_REJECT_DUPLICATES, &error);
+    struct text body;
+    const int cause = text_decode(r->body.bytes, r->body.size, TEXT_EXACT, &body);
+    if (cause != 0) {
+        web_fail(r, SHOAL_ERR_INVALID, "cannot read the body: %s", text_strerror(cause));
+        return false;
+    }
+    r->parameters = r->body.size == 0 ? json_object() : json_loadb(body.bytes, body.size, JSON_REJECT_DUPLICATES, &error);
+    text_release(&body);
     if (!json_is_object(r->parameters)) {
         web_fail(r, SHOAL_ERR_INVALID, "the body is not a JSON object: %s",
                  r->parameters ? "it is an array" : error.text);

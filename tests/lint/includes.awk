@@ -46,18 +46,19 @@ BEGIN {
     allow("node/runtime", "node/service node/client")
     allow("node/uv", "node/runtime node/store node/port")
     allow("cli/daemon/import", "node/store dht")
-    allow("cli/lib", "node/jobs")
+    allow("cli/text", "")
+    allow("cli/lib", "node/jobs cli/text")
     allow("cli/lib/export", "crypto")
     allow("cli/proc", "crypto")
     # Of cli, only lib and daemon reach the node's protocols. The others use libshoal, through shoal.h alone.
-    allow("cli/term", "node/base dht")
+    allow("cli/term", "node/base dht cli/text")
     allow("cli/status", "cli/term")
     allow("cli/bench", "cli/term")
     allow("cli/tree", "cli/term cli/proc")
     allow("cli/coord", "cli/term cli/proc")
     allow("cli/backup", "cli/tree")
     allow("cli/jobs", "cli/tree cli/coord")
-    allow("cli/http", "node/base")
+    allow("cli/http", "node/base cli/text")
     allow("cli/s3", "cli/http cli/term cli/proc")
     allow("cli/web", "cli/s3 cli/jobs cli/status")
     allow("cli/cmd", "cli/web cli/jobs cli/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
@@ -98,7 +99,7 @@ BEGIN {
     foreign("^(expat\\.h$|openssl/)", "cli/s3")
     foreign("^cbor(\\.h|/)", "node/base")
     # The world outside: only through a port. (bsd/sys/queue.h is a set of macros.)
-    world = commands " cli/daemon/import cli/lib cli/proc " \
+    world = commands " cli/daemon/import cli/lib cli/proc cli/text " \
         "node/uv node/store simnet simnet/world simnet/judges simnet/swarm simnet/runner simnet/scenarios " \
         "tests/unit tests/port tests/sim tests/fuzz tests/e2e tests/e2e/powercut tests/e2e/preload tests/bench"
     foreign("^(unistd|fcntl|signal|poll|pthread|threads|dirent|netdb|time|dlfcn|syslog)\\.h$", world)

@@ -17,10 +17,10 @@ static void parse(struct node_config *c, const char *text) {
 static void set_replaces_in_place_and_keeps_other_lines(void **state) {
     struct node_config c;
     (void)state;
-    parse(&c, "# peer = no\r\npeer a:1\r\nzone=x # here\r\nPEER = b:1");
+    parse(&c, "# peer = no\npeer a:1\nzone=x # here\nPEER = b:1");
     assert_int_equal(node_config_set(&c, "f", "peer", (const char *[]){"c:1", "d:1"}, 2), 0);
     assert_int_equal(node_config_set(&c, "f", "log", (const char *[]){"json"}, 1), 0);
-    assert_string_equal(c.text, "# peer = no\r\npeer = c:1\npeer = d:1\nzone=x # here\r\nlog = json\n");
+    assert_string_equal(c.text, "# peer = no\npeer = c:1\npeer = d:1\nzone=x # here\nlog = json\n");
 }
 
 static void values_read_back_unchanged(void **state) {

@@ -1,0 +1,201 @@
+#include "cli/text/text.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <iconv.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define BOM "\xef\xbb\xbf"
+#define BOM_SIZE (sizeof(BOM) - 1)
+#define CTRL_Z '\x1a'
+#define GROWTH_MAX 3 /* bytes of UTF-8 for one byte of another encoding */
+
+void text_release(struct text *t) {
+    if (t->bytes) {
+        explicit_bzero(t->bytes, t->size);
+    }
+    free(t->bytes);
+    *t = (struct text){0};
+}
+
+const char *text_strerror(int error) {
+    return error == EILSEQ ? "it is not UTF-8 or UTF-16 text; save it as UTF-8" : strerror(error);
+}
+
+/* ---- encodings --------------------------------------------------------------------------------------------------- */
+
+int text_convert(const char *encoding, const void *bytes, size_t size, struct text *out) {
+    *out = (struct text){0};
+    iconv_t converter = iconv_open("UTF-8", encoding);
+    if ((intptr_t)converter == -1) {
+        return errno == ENOMEM ? ENOMEM : EILSEQ;
+    }
+    union {
+        const void *given;
+        char *next; /* iconv does not write to its input */
+    } from = {.given = bytes};
+    size_t capacity = GROWTH_MAX * size, left = capacity;
+    char *to = out->bytes = calloc(1, capacity + 1);
+    int error = !to ? ENOMEM : iconv(converter, &from.next, &size, &to, &left) == (size_t)-1 ? EILSEQ : 0;
+    out->size = capacity - left;
+    iconv_close(converter);
+    if (error != 0) {
+        text_release(out);
+    }
+    return error;
+}
+
+/* The encodings with wide code units. The mark of UTF-32LE starts with that of UTF-16LE, so it comes first. */
+static const struct wide_encoding {
+    char name[sizeof("UTF-32LE")], mark[4];
+    size_t unit_size, low_byte;
+} wide_encodings[] = {{"UTF-32LE", {'\xff', '\xfe', 0, 0}, 4, 0},
+                      {"UTF-32BE", {0, 0, '\xfe', '\xff'}, 4, 3},
+                      {"UTF-16LE", {'\xff', '\xfe'}, 2, 0},
+                      {"UTF-16BE", {'\xfe', '\xff'}, 2, 1}};
+
+/* Returns the character in a code unit, or 0 if it is above U+00FF. */
+static char narrow(const struct wide_encoding *e, const char *unit) {
+    for (size_t i = 0; i < e->unit_size; i++) {
+        if (i != e->low_byte && unit[i] != '\0') {
+            return '\0';
+        }
+    }
+    return unit[e->low_byte];
+}
+
+/* Without a mark, only a line end distinguishes wide text from a list of short names that end with NUL. */
+static bool is_encoded_as(const struct wide_encoding *e, const char *bytes, size_t size) {
+    if (size < e->unit_size || memcmp(bytes, e->mark, e->unit_size) == 0) {
+        return size >= e->unit_size;
+    }
+    for (size_t at = 0; narrow(e, bytes) != '\0' && at + e->unit_size <= size; at += e->unit_size) {
+        if (narrow(e, bytes + at) == '\n' || narrow(e, bytes + at) == '\r') {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int to_utf8(const char *bytes, size_t size, struct text *out) {
+    for (size_t i = 0; i < sizeof(wide_encodings) / sizeof(wide_encodings[0]); i++) {
+        const struct wide_encoding *e = &wide_encodings[i];
+        if (is_encoded_as(e, bytes, size)) {
+            /* An 8-bit line that "echo >>" has appended would decode as other characters. */
+            bool is_mixed = bytes[size - 1] == '\n' && narrow(e, bytes + size - e->unit_size) != '\n';
+            return is_mixed ? EILSEQ : text_convert(e->name, bytes, size, out);
+        }
+    }
+    out->bytes = calloc(1, size + 1);
+    if (out->bytes && size > 0) {
+        memcpy(out->bytes, bytes, size);
+        out->size = size;
+    }
+    return out->bytes ? 0 : ENOMEM;
+}
+
+/* ---- lines ------------------------------------------------------------------------------------------------------- */
+
+static void shorten(struct text *t, size_t size) {
+    explicit_bzero(t->bytes + size, t->size - size);
+    t->size = size;
+}
+
+/* A file that was converted twice has CR CR LF, and one that was joined from several has several marks. In "[\r]",
+ * with which gitignore files for macOS match the name "Icon\r", the CR ends no line. */
+static void unify_lines(struct text *t) {
+    char *to = t->bytes;
+    for (const char *from = t->bytes; *from != '\0';) {
+        size_t returns = strspn(from, "\r");
+        if (returns > 0) {
+            size_t lines = from[returns] == '\n' ? 0 : returns;
+            to = (char *)memset(to, '\n', lines) + lines;
+            from += returns;
+        } else if ((to == t->bytes || to[-1] == '\n') && strncmp(from, BOM, BOM_SIZE) == 0) {
+            from += BOM_SIZE;
+        } else {
+            size_t size = *from == '[' && from[1] == '\r' && from[2] == ']' ? 3 : 1;
+            to = (char *)memmove(to, from, size) + size;
+            from += size;
+        }
+    }
+    shorten(t, (size_t)(to - t->bytes) - (to > t->bytes && to[-1] == CTRL_Z));
+}
+
+int text_decode(const void *bytes, size_t size, enum text_form form, struct text *out) {
+    *out = (struct text){0};
+    int error = to_utf8(bytes, size, out);
+    if (error != 0) {
+        return error;
+    }
+    if (form == TEXT_LINES && strlen(out->bytes) < out->size) {
+        text_release(out);
+        return EILSEQ;
+    }
+    if (form == TEXT_LINES) {
+        unify_lines(out);
+    } else if (strncmp(out->bytes, BOM, BOM_SIZE) == 0) {
+        memmove(out->bytes, out->bytes + BOM_SIZE, out->size - BOM_SIZE);
+        shorten(out, out->size - BOM_SIZE);
+    }
+    return 0;
+}
+
+/* Returns the size of the blank at the start of the text, or 0. */
+static size_t blank_size(const char *text) {
+    static const char blanks[][4] = {" ", "\t", "\f", "\v", {CTRL_Z}, "\xc2\xa0", "\xe2\x80\x8b", BOM};
+    for (size_t i = 0; i < sizeof(blanks) / sizeof(blanks[0]); i++) {
+        if (text[0] == blanks[i][0] && strncmp(text, blanks[i], strlen(blanks[i])) == 0) {
+            return strlen(blanks[i]);
+        }
+    }
+    return 0;
+}
+
+char *text_skip_blanks(char *text) {
+    for (size_t size; (size = blank_size(text)) > 0;) {
+        text += size;
+    }
+    return text;
+}
+
+char *text_trim(char *text) {
+    char *start = text_skip_blanks(text), *end = start;
+    for (char *at = start; *at != '\0'; at = text_skip_blanks(end)) {
+        end = at + 1;
+    }
+    *end = '\0';
+    return start;
+}
+
+/* ---- files ------------------------------------------------------------------------------------------------------- */
+
+/* The buffer never moves, so it leaves no copy of a secret. Pages that are not read into take no memory. */
+int text_read(int fd, size_t size_max, enum text_form form, struct text *out) {
+    struct text raw = {.bytes = malloc(size_max + 1)};
+    int error = raw.bytes ? 0 : ENOMEM;
+    *out = (struct text){0};
+    for (ssize_t got = 1; error == 0 && got != 0;) {
+        got = read(fd, raw.bytes + raw.size, size_max + 1 - raw.size);
+        raw.size += got > 0 ? (size_t)got : 0;
+        error = got < 0 && errno != EINTR ? errno : raw.size > size_max ? EFBIG : 0;
+    }
+    error = error ? error : text_decode(raw.bytes, raw.size, form, out);
+    text_release(&raw);
+    return error;
+}
+
+int text_load(const char *path, size_t size_max, struct text *out) {
+    *out = (struct text){0};
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    if (fd < 0) {
+        return errno;
+    }
+    int error = text_read(fd, size_max, TEXT_LINES, out);
+    close(fd);
+    return error;
+}

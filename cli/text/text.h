@@ -1,0 +1,38 @@
+/* Reads text as editors and shells save it: UTF-8, UTF-16 or UTF-32, with or without a byte order mark.
+ *
+ * The functions return 0 or an errno: EFBIG above the size limit, EILSEQ for content that is not text, ENOMEM, or the
+ * error of open(2) or read(2). `out` is empty after a failure. Text may be secret, so memory is wiped when freed. */
+#ifndef SHOAL_CLI_TEXT_H
+#define SHOAL_CLI_TEXT_H
+
+#include <stddef.h>
+
+enum text_form {
+    /* LF replaces CRLF and CR. Byte order marks at the start of lines and a final Ctrl-Z are dropped. NUL is EILSEQ. */
+    TEXT_LINES,
+    /* Only the encoding changes, and the first byte order mark is dropped. */
+    TEXT_EXACT
+};
+
+struct text {
+    char *bytes; /* owned and terminated; bytes that are not UTF-8 in an 8-bit file are kept */
+    size_t size;
+};
+
+int text_decode(const void *bytes, size_t size, enum text_form form, struct text *out);
+/* Reads `fd` to its end. The limit applies before decoding. */
+int text_read(int fd, size_t size_max, enum text_form form, struct text *out);
+/* Reads the file at `path` as TEXT_LINES. */
+int text_load(const char *path, size_t size_max, struct text *out);
+/* Converts from an encoding that iconv(3) knows to UTF-8. */
+int text_convert(const char *encoding, const void *bytes, size_t size, struct text *out);
+void text_release(struct text *t);
+/* As strerror(3), with a remedy for EILSEQ. */
+const char *text_strerror(int error);
+
+/* Returns the text after any blanks, which include no-break and zero-width spaces. */
+char *text_skip_blanks(char *text);
+/* The same, and cuts off the blanks at the end. */
+char *text_trim(char *text);
+
+#endif
