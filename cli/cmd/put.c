@@ -14,6 +14,7 @@
 #include "cli/coord/lock_fence.h"
 #include "cli/term/name_args.h"
 #include "cli/tree/metadata_io.h"
+#include "cli/tree/secret_file.h"
 #include "cli/tree/transfer.h"
 #include "cli/tree/upload.h"
 #include "crypto/check.h"
@@ -255,6 +256,10 @@ static int put_beside_trees(struct put *p, const char *path) {
     }
     if (!S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) {
         cli_error("%s: not a regular file, directory or symbolic link: left out", path);
+        return CLI_DONE;
+    }
+    if (S_ISREG(st.st_mode) && secret_file_named(path, (uint64_t)st.st_size)) {
+        cli_error("%s: " SECRET_FILE_NOTICE, path);
         return CLI_DONE;
     }
     int exit_code = p->options.dry_run ? CLI_DONE : put_file(p, path, NULL, S_ISLNK(st.st_mode) ? &st : NULL);

@@ -78,7 +78,7 @@ const struct cli_command command_sync = {
         "\n"
         "  --back                Restore: make DIRECTORY match FOLDER.\n"
         "  --delete              Delete destination files that are not in the source.\n"
-        "  --allow-empty         Let --delete proceed even if the source has no files.\n"
+        "  --allow-empty         Let --delete proceed if the source, or a mount point in it, has no files.\n"
         "  --max-delete N        Delete nothing, and fail, if more than N files would be deleted.\n"
         "  --checksum            Compare content instead of size and modification time.\n" TREE_USAGE TREE_LOCAL_USAGE
             TREE_RESTORE_USAGE
@@ -90,8 +90,9 @@ const struct cli_command command_sync = {
         "FOLDER is BUCKET or BUCKET/PATH. --setuid, --no-metadata and --at require --back; with\n"
         "--no-metadata, files are compared by content.\n"
         "\n"
-        "Deleting comes last, and is skipped if anything failed. Paths that are excluded, unreadable or\n"
-        "impossible to store are never deleted. The data directory of a node is never read or written.\n"
+        "Deleting comes last, and is skipped if anything failed. Paths that are excluded, unreadable,\n"
+        "impossible to store or outside this client's prefixes are never deleted. The data directory of a\n"
+        "node, and files with credentials, job keys or tickets, are never stored, replaced or deleted.\n"
         "\n" TREE_PATTERN_USAGE,
     .run = sync_run,
 };

@@ -113,7 +113,10 @@ int node_config_load(struct node_config *c, const char *path) {
         return too_large(c, path);
     }
     if (error != 0) {
-        return fail(c, error == ENOENT ? ERR_NOT_FOUND : error == EILSEQ ? ERR_INVALID : ERR_IO,
+        return fail(c,
+                    error == ENOENT   ? ERR_NOT_FOUND
+                    : error == EILSEQ ? ERR_INVALID
+                                      : ERR_IO,
                     "cannot open the configuration file %s: %s", path, text_strerror(error));
     }
     int rc = node_config_parse(c, path, text.bytes, text.size);

@@ -13,6 +13,7 @@ enum entry_state {
     ENTRY_MOUNT,      /* a directory on another file system, with --one-file-system */
     ENTRY_SPECIAL,    /* a device, socket or named pipe */
     ENTRY_NODE,       /* the data directory of a node */
+    ENTRY_SECRET,     /* a local file with one of Shoal's own secrets */
     ENTRY_UNREADABLE, /* see `error` */
     ENTRY_UNNAMEABLE  /* a local path that is too long for a name, or a name that leads out of the tree */
 };
@@ -23,12 +24,14 @@ struct tree_entry {
     int error; /* an errno: of ENTRY_UNREADABLE, or else from reading the extended attributes */
     bool is_directory;
     bool is_implied; /* a stored folder that exists only because names are below it */
+    bool is_mount;   /* a mount point, now or when it was stored */
     bool has_digest;
     struct file_metadata metadata;
     uint64_t size;
     struct digest digest;
 
     /* Local entries. */
+    bool is_unlisted; /* the rights of this client hide its name, so the swarm may have it */
     bool is_unlocked; /* a restore has made this directory writable for the time being */
     uint64_t device, inode, link_count;
     uint64_t precision_ns; /* of times on its file system; 0 means exact */
@@ -42,6 +45,7 @@ struct tree_entry {
     /* Set by the planner. */
     bool taken;                      /* by the filter */
     bool is_protected;               /* destination: it or something below it must stay */
+    bool has_files;                  /* source: it is a file, or one is below it */
     bool blocked;                    /* source: it cannot be transferred */
     bool changes;                    /* source: it is transferred, or its content changes */
     struct tree_entry *counterpart;  /* the entry of the same path and kind on the other side */

@@ -1,14 +1,48 @@
 #include "cli/tree/filter.h"
 
+#include <ctype.h>
 #include <fnmatch.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <utf8proc.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
 #define ANY_DEPTH "**"
+
+static bool is_ascii(const char *text) {
+    while (*text != '\0' && isascii(*text)) {
+        text++;
+    }
+    return *text == '\0';
+}
+
+/* Returns the path in NFC, in `out` if necessary. macOS decomposes names, and keyboards compose them. A component that
+ * is not UTF-8 stays as it is, and so does a path that would not fit. */
+static const char *normalize(const char *path, char out[PATH_MAX]) {
+    if (is_ascii(path)) {
+        return path;
+    }
+    size_t used = 0;
+    for (const char *at = path; used < PATH_MAX; at++) {
+        size_t size = strcspn(at, "/");
+        utf8proc_uint8_t *name = NULL;
+        utf8proc_ssize_t composed = utf8proc_map((const utf8proc_uint8_t *)at, (utf8proc_ssize_t)size, &name,
+                                                 UTF8PROC_STABLE | UTF8PROC_COMPOSE);
+        CHECK(composed != UTF8PROC_ERROR_NOMEM);
+        used += (size_t)snprintf(out + used, PATH_MAX - used, "%.*s%.1s", name ? (int)composed : (int)size,
+                                 name ? (const char *)name : at, at + size);
+        free(name);
+        at += size;
+        if (*at == '\0') {
+            break;
+        }
+    }
+    return used < PATH_MAX ? out : path;
+}
 
 static void add_component(struct filter_rule *r, size_t *used, const char *text, size_t size) {
     memcpy(r->components + *used, text, size);
@@ -48,6 +82,8 @@ int filter_add(struct filter *f, enum filter_kind kind, const char *pattern, con
         return ERR_TOO_LARGE;
     }
     struct filter_rule r = {.kind = kind, .file = file, .text = strdup(pattern)};
+    char normal[PATH_MAX];
+    pattern = normalize(pattern, normal);
     r.components = malloc(strlen(pattern) + sizeof("**/*/"));
     f->rules = reallocarray(f->rules, f->count + 1, sizeof(r));
     CHECK(r.text && r.components && f->rules);
@@ -57,6 +93,7 @@ int filter_add(struct filter *f, enum filter_kind kind, const char *pattern, con
         free(r.components);
         return rc;
     }
+    r.utf8 = strpbrk(pattern, "?[") ? newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0) : (locale_t)0;
     f->rules[f->count++] = r;
     return 0;
 }
@@ -65,6 +102,9 @@ void filter_release(struct filter *f) {
     for (size_t i = 0; i < f->count; i++) {
         free(f->rules[i].text);
         free(f->rules[i].components);
+        if (f->rules[i].utf8) {
+            freelocale(f->rules[i].utf8);
+        }
     }
     free(f->rules);
     *f = (struct filter){0};
@@ -78,6 +118,17 @@ struct pattern_states {
     bool at[FILTER_COMPONENTS_MAX + 1];
 };
 
+/* Bytes are compared first, because a local name need not be UTF-8. */
+static bool name_matches(const struct filter_rule *r, const char *component, const char *name) {
+    bool matches = fnmatch(component, name, 0) == 0;
+    if (!matches && r->utf8 && !is_ascii(name)) {
+        locale_t before = uselocale(r->utf8);
+        matches = fnmatch(component, name, 0) == 0;
+        (void)uselocale(before);
+    }
+    return matches;
+}
+
 /* A NULL name only follows the "**" that match no component. */
 static void advance(const struct filter_rule *r, struct pattern_states *s, const char *name) {
     struct pattern_states next = {.at = {name == NULL}};
@@ -86,7 +137,7 @@ static void advance(const struct filter_rule *r, struct pattern_states *s, const
         if (strcmp(component, ANY_DEPTH) == 0) {
             next.at[i] |= s->at[i];
             next.at[i + 1] |= next.at[i];
-        } else if (name && s->at[i] && fnmatch(component, name, 0) == 0) {
+        } else if (name && s->at[i] && name_matches(r, component, name)) {
             next.at[i + 1] = true;
         }
     }
@@ -131,11 +182,15 @@ static bool file_excludes(const struct filter *f, size_t first, const char *path
     size_t end = end_of_option(f, first), total = strlen(path);
     for (size_t size = 0; size < total;) {
         size += 1 + strcspn(path + size + 1, "/");
-        size_t i = end;
-        while (i > first && !match(&f->rules[i - 1], path, size, size < total || is_directory).exactly) {
-            i--;
+        struct filter_rule *decisive = NULL;
+        for (size_t i = 0; i < end - first && !decisive; i++) {
+            struct filter_rule *r = &f->rules[f->rules[first].first_wins ? first + i : end - 1 - i];
+            decisive = match(r, path, size, size < total || is_directory).exactly ? r : NULL;
         }
-        if (i > first && f->rules[i - 1].kind == FILTER_EXCLUDE) {
+        if (decisive) {
+            decisive->had_effect = true;
+        }
+        if (decisive && decisive->kind == FILTER_EXCLUDE) {
             return true;
         }
     }
@@ -159,7 +214,7 @@ static bool is_excluded(struct filter *f, const char *path, bool is_directory) {
         if (!include && is_include_option(r) && match(r, path, strlen(path), is_directory).applies) {
             include = r;
         } else if (option_excludes(f, i, path, is_directory)) {
-            (include ? include : r)->had_effect = true;
+            (include ? include : r)->had_effect |= include || !r->file; /* a file marks its own lines */
             return !include;
         }
     }
@@ -168,9 +223,11 @@ static bool is_excluded(struct filter *f, const char *path, bool is_directory) {
 
 enum filter_verdict filter_judge(struct filter *f, const char *path, bool is_directory) {
     bool has_only = false, selected = false;
-    if (path[0] == '\0') {
+    char normal[PATH_MAX];
+    if (path[0] == '\0' || f->count == 0) {
         return FILTER_TAKEN;
     }
+    path = normalize(path, normal);
     if (is_excluded(f, path, is_directory)) {
         return FILTER_EXCLUDED;
     }
@@ -184,6 +241,12 @@ enum filter_verdict filter_judge(struct filter *f, const char *path, bool is_dir
     return !has_only || selected ? FILTER_TAKEN : FILTER_UNSELECTED;
 }
 
+bool filter_rule_applies(const struct filter_rule *r, const char *path) {
+    char normal[PATH_MAX];
+    path = normalize(path, normal);
+    return match(r, path, strlen(path), false).applies;
+}
+
 static bool may_apply_below(const struct filter_rule *r, const char *path) {
     struct pattern_match m = match(r, path, strlen(path), true);
     return m.applies || m.may_follow;
@@ -191,6 +254,8 @@ static bool may_apply_below(const struct filter_rule *r, const char *path) {
 
 bool filter_descends(const struct filter *f, const char *path) {
     bool has_only = false, selected = false, included = false;
+    char normal[PATH_MAX];
+    path = normalize(path, normal);
     for (size_t i = 0; i < f->count; i = end_of_option(f, i)) {
         const struct filter_rule *r = &f->rules[i];
         has_only |= r->kind == FILTER_ONLY;
@@ -223,6 +288,20 @@ const struct filter_rule *filter_unreachable_include(const struct filter *f) {
             return r;
         }
         all_excluded |= r->kind == FILTER_EXCLUDE && !r->file && matches_everything(r);
+    }
+    return NULL;
+}
+
+const struct filter_rule *filter_hiding_directories(const struct filter *f) {
+    bool includes_names = false, includes_directories = false;
+    for (size_t i = 0; i < f->count; i++) {
+        const struct filter_rule *r = &f->rules[i];
+        if (r->first_wins && r->kind == FILTER_INCLUDE) {
+            includes_names |= strcmp(r->components, ANY_DEPTH) == 0;
+            includes_directories |= r->directories_only;
+        } else if (r->first_wins && includes_names && !includes_directories && matches_everything(r)) {
+            return r;
+        }
     }
     return NULL;
 }

@@ -2,10 +2,12 @@
  *
  * A rule applies to the paths that its pattern matches and to everything below them. The first --include, --exclude or
  * --exclude-from that applies decides. Within one --exclude-from file gitignore(5) holds: the last matching line wins,
- * and a line that starts with '!' cannot take a file back from an excluded directory. */
+ * and a line that starts with '!' cannot take a file back from an excluded directory. In a file of rsync rules the
+ * first matching line wins. Patterns and paths are compared in Unicode normalization form C. */
 #ifndef SHOAL_FILTER_H
 #define SHOAL_FILTER_H
 
+#include <locale.h>
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -17,9 +19,13 @@ enum filter_verdict { FILTER_TAKEN, FILTER_EXCLUDED, FILTER_UNSELECTED /* no --o
 
 struct filter_rule {
     enum filter_kind kind;
-    char *text;       /* as typed */
-    const char *file; /* the --exclude-from file, or NULL; its lines are adjacent and share this pointer */
-    char *components; /* `count` terminated patterns, one after another */
+    char *text;        /* as typed */
+    const char *file;  /* the --exclude-from file, or NULL; its lines are adjacent and share this pointer */
+    size_t line;       /* in the file; the readings of one line are adjacent */
+    bool first_wins;   /* of the file's lines */
+    bool is_undecoded; /* the encoding of the line is unknown */
+    locale_t utf8;     /* in which '?' and brackets match whole characters; 0 if it is not needed or not installed */
+    char *components;  /* `count` terminated patterns, one after another */
     size_t count;
     bool directories_only;
     bool had_effect; /* set by filter_judge */
@@ -37,7 +43,11 @@ void filter_release(struct filter *f);
 enum filter_verdict filter_judge(struct filter *f, const char *path, bool is_directory);
 /* Returns false if nothing below the directory can be taken, so that it need not be read. */
 bool filter_descends(const struct filter *f, const char *path);
+/* Returns true if the pattern matches the file at `path` or a directory above it, whatever other rules decide. */
+bool filter_rule_applies(const struct filter_rule *r, const char *path);
 /* Returns the first --include that follows an --exclude of everything, or NULL. */
 const struct filter_rule *filter_unreachable_include(const struct filter *f);
+/* Returns a "- *" whose file includes names at any depth, but no directory in which to find them, or NULL. */
+const struct filter_rule *filter_hiding_directories(const struct filter *f);
 
 #endif

@@ -26,6 +26,7 @@ enum metadata_flag {
     METADATA_SPARSE = 1 << 19,    /* the file had holes */
     METADATA_LINKED = 1 << 20,    /* the file had other hard links in its tree */
     METADATA_NO_XATTRS = 1 << 21, /* its extended attributes are unknown, rather than absent */
+    METADATA_MOUNT = 1 << 22,     /* the directory was a mount point */
 };
 
 struct file_metadata {

@@ -1,15 +1,14 @@
 #include "cli/tree/options.h"
 
 #include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "cli/text/text.h"
+#include "cli/tree/filter_file.h"
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/past_listing.h"
-#include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/base/utf8_bom.h"
 
 #define PATTERN_FILE_MAX (1 << 20)
 
@@ -25,9 +24,8 @@ void tree_options_release(struct tree_options *o) {
     filter_release(&o->filter);
 }
 
-static int add_rule(struct cli_args *args, struct tree_options *o, enum filter_kind kind, const char *pattern,
-                    const char *file) {
-    int rc = filter_add(&o->filter, kind, pattern, file);
+static int add_rule(struct cli_args *args, struct tree_options *o, enum filter_kind kind, const char *pattern) {
+    int rc = filter_add(&o->filter, kind, pattern, NULL);
     if (rc == ERR_TOO_LARGE) {
         return cli_refuse(args, "%s: more than %d patterns", o->command, FILTER_RULES_MAX);
     }
@@ -36,39 +34,22 @@ static int add_rule(struct cli_args *args, struct tree_options *o, enum filter_k
                                 o->command, pattern);
 }
 
-/* gitignore(5): trailing spaces are dropped unless a backslash quotes them, '#' starts a comment and '!' negates. */
-static int add_line(struct cli_args *args, struct tree_options *o, char *line, const char *file) {
-    size_t size = strlen(line);
-    while (size > 0 && (line[size - 1] == '\r' || (line[size - 1] == ' ' && (size < 2 || line[size - 2] != '\\')))) {
-        line[--size] = '\0';
-    }
-    if (size == 0 || line[0] == '#') {
-        return CLI_END;
-    }
-    return add_rule(args, o, line[0] == '!' ? FILTER_INCLUDE : FILTER_EXCLUDE, line + (line[0] == '!'), file);
-}
-
 static int add_file(struct cli_args *args, struct tree_options *o, const char *path) {
-    FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
-    if (!file) {
-        return cli_refuse(args, "%s: --exclude-from %s: %s", o->command, path, strerror(errno));
+    struct text text;
+    struct filter_file_error refused;
+    size_t before = o->filter.count;
+    int error = strcmp(path, "-") == 0 ? text_read(STDIN_FILENO, PATTERN_FILE_MAX, TEXT_LINES, &text)
+                                       : text_load(path, PATTERN_FILE_MAX, &text);
+    int rc = CLI_END;
+    if (error != 0) {
+        rc = cli_refuse(args, "%s: --exclude-from %s: %s", o->command, path,
+                        error == EFBIG ? "the file is larger than 1 MiB" : text_strerror(error));
+    } else if (!filter_file_add(&o->filter, path, text.bytes, &refused)) {
+        rc = cli_refuse(args, "%s: %s:%zu: '%.256s': %s", o->command, path, refused.line, refused.text, refused.cause);
+    } else if (o->filter.count == before) {
+        cli_error("warning: --exclude-from %s had no effect: it has no pattern", path);
     }
-    char *text = calloc(1, PATTERN_FILE_MAX + 2);
-    CHECK(text);
-    size_t size = fread(text, 1, PATTERN_FILE_MAX + 1, file);
-    const char *problem = ferror(file)              ? strerror(errno)
-                          : size > PATTERN_FILE_MAX ? "the file is larger than 1 MiB"
-                          : strlen(text) < size     ? "not a text file; save it as UTF-8"
-                                                    : NULL;
-    int rc = problem ? cli_refuse(args, "%s: --exclude-from %s: %s", o->command, path, problem) : CLI_END;
-    char *rest = text + utf8_bom_size(text, strlen(text));
-    while (rest && rc == CLI_END) {
-        rc = add_line(args, o, strsep(&rest, "\n"), path);
-    }
-    free(text);
-    if (file != stdin) {
-        (void)fclose(file);
-    }
+    text_release(&text);
     return rc;
 }
 
@@ -76,13 +57,13 @@ static int read_tree_option(struct cli_args *args, struct tree_options *o, int o
     switch (option) {
     case TREE_EXCLUDE:
         o->tree_option = "--exclude";
-        return add_rule(args, o, FILTER_EXCLUDE, optarg, NULL);
+        return add_rule(args, o, FILTER_EXCLUDE, optarg);
     case TREE_INCLUDE:
         o->tree_option = "--include";
-        return add_rule(args, o, FILTER_INCLUDE, optarg, NULL);
+        return add_rule(args, o, FILTER_INCLUDE, optarg);
     case TREE_ONLY:
         o->tree_option = "--only";
-        return add_rule(args, o, FILTER_ONLY, optarg, NULL);
+        return add_rule(args, o, FILTER_ONLY, optarg);
     case TREE_EXCLUDE_FROM:
         o->tree_option = "--exclude-from";
         return add_file(args, o, optarg);

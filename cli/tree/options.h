@@ -33,12 +33,12 @@ enum tree_option {
     {"at", required_argument, NULL, TREE_AT}
 /* clang-format on */
 
-#define TREE_USAGE                                                                       \
-    "  --exclude PATTERN     Skip matching paths and everything below them.\n"           \
-    "  --exclude-from FILE   Read patterns to exclude from FILE, in gitignore format.\n" \
-    "  --include PATTERN     Keep matching paths that a later --exclude would skip.\n"   \
-    "  --only PATTERN        Select only matching paths. May be repeated.\n"             \
-    "  -n, --dry-run         Print what would be done, and change nothing.\n"            \
+#define TREE_USAGE                                                                                \
+    "  --exclude PATTERN     Skip matching paths and everything below them.\n"                    \
+    "  --exclude-from FILE   Read patterns to exclude from FILE, in gitignore or rsync format.\n" \
+    "  --include PATTERN     Keep matching paths that a later --exclude would skip.\n"            \
+    "  --only PATTERN        Select only matching paths. May be repeated.\n"                      \
+    "  -n, --dry-run         Print what would be done, and change nothing.\n"                     \
     "  -v, --verbose         Print each action when it is done.\n"
 #define TREE_LOCAL_USAGE                                                                          \
     "  -x, --one-file-system  Stay out of directories that are on other file systems.\n"          \
@@ -54,7 +54,8 @@ enum tree_option {
 #define TREE_PATTERN_USAGE                                                                             \
     "Patterns follow gitignore: '*.o' matches at any depth, '/build' and 'src/*.o' start at the top\n" \
     "of the tree, 'cache/' matches only directories, and '**' matches any number of directories.\n"    \
-    "The first --include or --exclude that matches a path decides.\n"
+    "The first --include or --exclude that matches a path decides. If a pattern has no effect but\n"   \
+    "resembles a file that would be deleted or overwritten, the command changes nothing.\n"
 
 struct tree_options {
     const struct cli_args *args;

@@ -69,12 +69,47 @@ static bool is_hidden_in_source(const struct planner *p, const struct tree_entry
     return false;
 }
 
+/* A stored mount point keeps its mark until files appear in the bare directory, or --allow-empty accepts it. */
+static void find_files(struct planner *p) {
+    for (size_t i = p->source->count; i-- > 0;) {
+        struct tree_entry *e = p->source->all[i];
+        e->has_files |= !e->is_directory;
+        if (e->parent) {
+            e->parent->has_files |= e->has_files;
+        }
+        if (e->counterpart && (!e->parent || (!e->has_files && !p->options->allow_empty))) {
+            e->is_mount |= e->counterpart->is_mount;
+        }
+    }
+}
+
+/* Returns true for a mount point in the destination of which the source shows no file, as if its disk were missing. */
+static bool is_unmounted(const struct planner *p, const struct tree_entry *e) {
+    const struct tree_entry *other = e->counterpart;
+    return e->parent && !p->options->allow_empty && (other ? other->is_mount && !other->has_files : e->is_mount);
+}
+
+/* Each such mount point fails once, and only if it has a file to lose. A failure stops all deletions. */
+static void find_unmounted(struct planner *p) {
+    const struct tree_entry *reported = NULL;
+    for (size_t i = 0; i < p->destination->count; i++) {
+        struct tree_entry *mount = NULL, *e = p->destination->all[i];
+        for (struct tree_entry *at = e; at && !e->is_protected && !e->is_directory; at = at->parent) {
+            mount = at->is_directory && is_unmounted(p, at) ? at : mount;
+        }
+        if (mount && mount != reported) {
+            emit(p, ACTION_FAIL, mount, mount);
+            reported = mount;
+        }
+    }
+}
+
 /* A stored folder is only a name, so it can be deleted while names below it stay. A local directory cannot. */
 static void protect(struct planner *p) {
     for (size_t i = p->destination->count; i-- > 0;) {
         struct tree_entry *e = p->destination->all[i];
         e->is_protected |= !p->options->delete_extra || !e->taken || e->state != ENTRY_PRESENT || e->counterpart ||
-                           is_hidden_in_source(p, e);
+                           e->is_unlisted || is_hidden_in_source(p, e);
         if (e->is_protected && e->parent && is_restore(p)) {
             e->parent->is_protected = true;
         }
@@ -125,7 +160,7 @@ static bool is_unchanged(const struct planner *p, const struct tree_entry *e) {
         return false;
     }
     if (e->is_directory) {
-        return e->metadata.mode == 0 || same_time(e, other);
+        return (is_restore(p) || e->is_mount == other->is_mount) && (e->metadata.mode == 0 || same_time(e, other));
     }
     if (plan_compares_digests(e, other, p->options)) {
         bool same_content = e->has_digest && other->has_digest && digest_equal(&e->digest, &other->digest);
@@ -144,7 +179,7 @@ static bool is_linked_already(const struct tree_entry *e) {
 static void check_source_state(struct planner *p, struct tree_entry *e) {
     if (e->state == ENTRY_UNREADABLE || e->state == ENTRY_UNNAMEABLE) {
         emit(p, ACTION_FAIL, e, NULL);
-    } else if (e->state == ENTRY_SPECIAL || e->state == ENTRY_NODE || e->state == ENTRY_MOUNT) {
+    } else if (e->state != ENTRY_PRESENT && e->state != ENTRY_NOT_WALKED) {
         emit(p, ACTION_SKIP, e, NULL);
     }
     e->blocked = e->state != ENTRY_PRESENT && e->state != ENTRY_MOUNT && e->state != ENTRY_NOT_WALKED;
@@ -164,7 +199,7 @@ static void check_local_obstacle(struct planner *p, struct tree_entry *e) {
         return;
     }
     bool same_kind = other == e->counterpart;
-    if (same_kind && other->state == ENTRY_MOUNT) {
+    if (same_kind && (other->state == ENTRY_MOUNT || other->state == ENTRY_SECRET)) {
         emit(p, ACTION_SKIP, other, NULL);
         e->blocked = true;
     } else if (same_kind ? other->state == ENTRY_NODE || other->state == ENTRY_UNREADABLE : other->is_protected) {
@@ -272,7 +307,9 @@ void plan_make(struct tree_entries *source, struct tree_entries *destination, st
         take_needed_directories(&p);
     }
     pair_entries(&p);
+    find_files(&p);
     protect(&p);
+    find_unmounted(&p);
     find_obstacles(&p);
     if (options->direction == PLAN_STORE) {
         hard_links_record(source);

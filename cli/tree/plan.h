@@ -37,7 +37,8 @@ enum action_kind {
 struct plan_action {
     enum action_kind kind;
     struct tree_entry *entry;
-    const struct tree_entry *obstacle; /* of ACTION_FAIL: the destination entry that is in the way, or NULL */
+    const struct tree_entry *obstacle; /* of ACTION_FAIL: the destination entry that is in the way, or NULL. It is
+                                        * `entry` itself for a mount point that has no files in the source. */
 };
 
 enum plan_refusal {

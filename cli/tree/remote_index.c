@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cli/lib/shoal_gateway.h"
 #include "cli/term/name_escape.h"
 #include "cli/tree/worker_pool.h"
 #include "cli/tree/past_listing.h"
@@ -81,6 +82,7 @@ static bool add_entry(void *ctx, const struct shoal_file *listed) {
     e->has_digest = true;
     e->has_record = listed->attributes.mode & METADATA_RECORD;
     e->is_hard_link = listed->attributes.mode & METADATA_LINKED;
+    e->is_mount = listed->attributes.mode & METADATA_MOUNT;
     e->version = listed->version;
     memcpy(e->digest.bytes, listed->digest.bytes, sizeof(e->digest.bytes));
     metadata_decode(
@@ -95,6 +97,46 @@ int remote_index_read(const struct tree_options *o, const char *prefix, struct t
     const struct listing_params params = {.prefix = prefix, .each = add_entry, .ctx = &r};
     int exit_code = snapshot_list(o->args, &params, o->at_ms, &out->is_incomplete);
     entries_finish(out);
+    return exit_code;
+}
+
+static bool is_covered(const struct shoal_client *rights, const char *name) {
+    for (size_t i = 0; i < rights->prefix_count; i++) {
+        if (strncmp(name, rights->prefixes[i], strlen(rights->prefixes[i])) == 0) {
+            return true;
+        }
+    }
+    return rights->prefix_count == 0;
+}
+
+static void mark_unlisted(const struct shoal_client *rights, const char *prefix, struct tree_entries *local) {
+    size_t files = 0;
+    for (size_t i = 0; i < local->count; i++) {
+        struct tree_entry *e = local->all[i];
+        char name[REMOTE_NAME_SIZE];
+        e->is_unlisted = !remote_name(prefix, e, name) || !is_covered(rights, name);
+        files += e->is_unlisted && !e->is_directory;
+    }
+    if (files > 0) {
+        cli_error(
+            "warning: this client may list only a part of %s; local files outside its prefixes are not deleted: %zu",
+            prefix, files);
+    }
+}
+
+int remote_index_find_unlisted(const struct tree_options *o, const char *prefix, struct tree_entries *local) {
+    struct shoal *s;
+    int exit_code = cli_connect(o->args, &(const struct cli_connect_params){.lazy = true}, -1, &s);
+    if (exit_code == CLI_DONE && shoal_is_remote(s)) {
+        const struct shoal_client *rights;
+        struct shoal_op *op = shoal_rights(s);
+        exit_code = cli_report(op, shoal_rights_result(op, &rights));
+        if (exit_code == CLI_DONE && !is_covered(rights, prefix)) {
+            mark_unlisted(rights, prefix, local);
+        }
+        shoal_op_free(op);
+    }
+    shoal_close(s);
     return exit_code;
 }
 

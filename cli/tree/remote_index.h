@@ -11,6 +11,9 @@ bool remote_name(const char *prefix, const struct tree_entry *e, char out[REMOTE
 /* Fills an empty listing with the names below `prefix`, as of --at if that was given, and finishes it. Empty components
  * and "." are dropped from the paths. Prints errors and returns an exit code. */
 int remote_index_read(const struct tree_options *o, const char *prefix, struct tree_entries *out);
+/* Sets `is_unlisted` of the local entries whose names below `prefix` are outside this client's rights, with a warning.
+ * Prints errors and returns an exit code. */
+int remote_index_find_unlisted(const struct tree_options *o, const char *prefix, struct tree_entries *local);
 bool remote_index_is_empty(const struct tree_entries *l);
 /* Gives a substitute path, with a notice, to each file that no local file system could hold under its own: its path is
  * also a folder's or another name's, or has a component of more than NAME_MAX bytes. */

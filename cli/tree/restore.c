@@ -281,8 +281,12 @@ static int read_destination(struct tree_restoring *r) {
     scan.policy.xattrs &= o->plan.skip_unchanged && !o->policy.nothing;
     if (r->root >= 0 && exit_code == CLI_DONE) {
         scan_tree(&scan, &t->destination);
+        scan_secrets(&scan, &t->destination, &t->source);
     } else {
         entries_finish(&t->destination);
+    }
+    if (exit_code == CLI_DONE && o->plan.delete_extra) {
+        exit_code = remote_index_find_unlisted(o, t->from, &t->destination);
     }
     exit_code = exit_code ? exit_code : remote_index_load_records(o, &t->source, &t->destination);
     for (size_t i = 0; i < t->source.count; i++) {

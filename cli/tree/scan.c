@@ -13,6 +13,7 @@
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/safe_path.h"
+#include "cli/tree/secret_file.h"
 
 #define COARSEST_NS 2000000000u         /* FAT */
 #define PROBE_NS 1000000001999999999ull /* just before an even second */
@@ -36,6 +37,13 @@ static void describe(const struct scan_params *p, struct tree_entry *e, const st
     e->error = metadata_read((struct metadata_file){.fd = fd, .path = path}, st, &policy, &e->metadata);
 }
 
+/* A bind mount can have the device of the directory above it. Linux reports it since version 5.8. */
+static bool is_mount_root(int at, const char *name) {
+    struct statx st;
+    return statx(at, name, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT, 0, &st) == 0 &&
+           (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+}
+
 static void add_child(const struct scan_params *p, struct tree_entries *l, const struct tree_entry *above, int at,
                       const struct dirent *child) {
     char path[PATH_MAX], name[REMOTE_NAME_SIZE];
@@ -53,6 +61,7 @@ static void add_child(const struct scan_params *p, struct tree_entries *l, const
     }
     struct tree_entry *e = entries_add(l, path, S_ISDIR(st.st_mode));
     describe(p, e, &st, -1);
+    e->is_mount = e->is_directory && (e->device != above->device || is_mount_root(at, child->d_name));
     if (!e->is_directory && !S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) {
         e->state = ENTRY_SPECIAL;
     } else if (!remote_name(p->prefix, e, name)) {
@@ -109,6 +118,21 @@ void scan_tree(const struct scan_params *params, struct tree_entries *out) {
         }
     }
     entries_finish(out);
+}
+
+/* Shoal creates its secrets as private files. To keep an idle run cheap, other files are read only if they differ from
+ * their stored copy. */
+void scan_secrets(const struct scan_params *params, struct tree_entries *local, const struct tree_entries *stored) {
+    for (size_t i = 0; i < local->count; i++) {
+        struct tree_entry *e = local->all[i];
+        const struct tree_entry *other = entries_find(stored, e->path, false);
+        bool is_known = other && other->size == e->size && other->metadata.mtime_ns == e->metadata.mtime_ns &&
+                        (e->metadata.mode & (S_IRWXG | S_IRWXO)) != 0;
+        if (e->state == ENTRY_PRESENT && S_ISREG(e->metadata.mode) && !is_known &&
+            secret_file_at(params->root, e->path, e->size)) {
+            e->state = ENTRY_SECRET;
+        }
+    }
 }
 
 ssize_t scan_read_link(int root, const char *path, char *out, size_t out_size) {

@@ -22,6 +22,8 @@ struct scan_params {
 
 /* Fills an empty listing and finishes it. What cannot be read becomes an ENTRY_UNREADABLE. */
 void scan_tree(const struct scan_params *params, struct tree_entries *out);
+/* Gives the state ENTRY_SECRET to the files that secret_file.h recognizes. */
+void scan_secrets(const struct scan_params *params, struct tree_entries *local, const struct tree_entries *stored);
 /* Computes the local digests that the planner needs. A file that cannot be read gets none and counts as changed. */
 void scan_digests(const struct scan_params *params, struct tree_entries *local, const struct tree_entries *stored,
                   struct filter *filter, const struct plan_options *options);

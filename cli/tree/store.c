@@ -61,6 +61,7 @@ static int store_entry(void *ctx, struct pool_worker *w, void *job) {
     e->metadata.flags |= stored                   ? stored->metadata.flags & METADATA_ESCAPED
                          : name_has_escapes(name) ? METADATA_ESCAPED
                                                   : 0;
+    e->metadata.flags |= e->is_mount ? METADATA_MOUNT : 0;
     (void)snprintf(path, sizeof(path), "%s/%s", t->from, e->path);
     struct upload u = {.shoal = w->shoal,
                        .progress = &t->progress,
@@ -123,6 +124,7 @@ static int read_listings(struct tree_storing *s) {
         return exit_code;
     }
     scan_tree(&scan, &t->source);
+    scan_secrets(&scan, &t->source, &t->destination);
     scan_digests(&scan, &t->source, &t->destination, &o->filter, &o->plan);
     return remote_index_load_records(o, &t->destination, &t->source);
 }

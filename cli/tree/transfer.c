@@ -9,7 +9,9 @@
 
 #include "cli/term/format.h"
 #include "cli/term/name_escape.h"
+#include "cli/tree/filter_review.h"
 #include "cli/tree/remote_index.h"
+#include "cli/tree/secret_file.h"
 #include "crypto/check.h"
 
 #define SHOWN_PATH_SIZE (2 * PATH_MAX)
@@ -74,6 +76,10 @@ static const char *state_text(const struct tree_entry *e) {
         return "not a regular file, directory or symbolic link: left out";
     case ENTRY_NODE:
         return "the data directory of a Shoal node: left out";
+    case ENTRY_SECRET:
+        return e->counterpart ? SECRET_FILE_NOTICE
+                   "; the swarm has a file of this name: remove it, and replace the secret"
+                              : SECRET_FILE_NOTICE;
     case ENTRY_UNNAMEABLE:
         return e->name ? "this name leads outside of the destination: fetch it with 'shoal get NAME FILE'"
                        : "the path is too long to store: a key has at most 1024 bytes";
@@ -104,7 +110,11 @@ static const char *obstacle_text(const struct transfer *t, const struct tree_ent
 
 static void report_problem(struct transfer *t, const struct plan_action *a) {
     const char *local_root = t->options->plan.direction == PLAN_RESTORE ? t->to : t->from;
-    if (a->obstacle) {
+    if (a->obstacle == a->entry) {
+        (void)transfer_error(t, t->to, a->entry->path,
+                             "the source has no files for this mount point; mount its disk, exclude it, or use "
+                             "--allow-empty to delete its files");
+    } else if (a->obstacle) {
         (void)transfer_error(t, local_root, a->entry->path, obstacle_text(t, a->obstacle));
     } else {
         const struct tree_entry *e = a->entry;
@@ -112,26 +122,6 @@ static void report_problem(struct transfer *t, const struct plan_action *a) {
     }
     t->failed += a->kind == ACTION_FAIL;
     t->skipped += a->kind == ACTION_SKIP;
-}
-
-static void warn_of_rules(const struct transfer *t) {
-    static const char *const options[] = {
-        [FILTER_EXCLUDE] = "--exclude", [FILTER_INCLUDE] = "--include", [FILTER_ONLY] = "--only"};
-    const struct filter *f = &t->options->filter;
-    for (size_t i = 0; i < f->count; i++) {
-        const struct filter_rule *r = &f->rules[i];
-        if (r->had_effect || (r->file && i > 0 && f->rules[i - 1].file == r->file)) {
-            continue;
-        }
-        cli_error("warning: %s '%s' had no effect: %s", r->file ? "--exclude-from" : options[r->kind],
-                  r->file ? r->file : r->text,
-                  r->kind == FILTER_INCLUDE && !r->file
-                      ? "it only overrides a later --exclude; use --only to select files"
-                      : "it matches no path that another rule has not decided; paths start at the top of the tree");
-    }
-    if (f->count > 0 && t->plan.selected == 0) {
-        cli_error("warning: the patterns select no file in %s", t->from);
-    }
 }
 
 /* Returns NULL for an action that users do not see. */
@@ -190,7 +180,10 @@ void transfer_done(struct transfer *t, const struct plan_action *a) {
 bool transfer_plan(struct transfer *t) {
     struct tree_options *o = t->options;
     plan_make(&t->source, &t->destination, &o->filter, &o->plan, &t->plan);
-    warn_of_rules(t);
+    t->has_doubtful_pattern = !filter_review(t);
+    if (t->has_doubtful_pattern) {
+        return false;
+    }
     if (t->plan.refusal == PLAN_EMPTY_SOURCE) {
         cli_error("%s: %s has no files, so --delete would remove %" PRIu64
                   " from %s; check that the source is mounted, or use --allow-empty",
@@ -285,6 +278,9 @@ static void print_summary(const struct transfer *t) {
 
 int transfer_finish(struct transfer *t) {
     progress_clear(&t->progress);
+    if (t->has_doubtful_pattern) {
+        return CLI_USAGE;
+    }
     if (t->plan.refusal == PLAN_EMPTY_SOURCE) {
         return CLI_FAILED;
     }

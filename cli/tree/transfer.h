@@ -18,7 +18,7 @@ struct transfer {
     struct worker_pool pool;
     int interrupt_fd;
     int gave_up; /* the exit code, once the node is unreachable or the user has interrupted */
-    bool has_listed;
+    bool has_listed, has_doubtful_pattern;
     uint64_t skipped;
     atomic_ullong failed, removed, already_stored;
 };

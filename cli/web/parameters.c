@@ -92,7 +92,8 @@ bool web_parse_body(struct web_request *r) {
         web_fail(r, SHOAL_ERR_INVALID, "cannot read the body: %s", text_strerror(cause));
         return false;
     }
-    r->parameters = r->body.size == 0 ? json_object() : json_loadb(body.bytes, body.size, JSON_REJECT_DUPLICATES, &error);
+    r->parameters =
+        r->body.size == 0 ? json_object() : json_loadb(body.bytes, body.size, JSON_REJECT_DUPLICATES, &error);
     text_release(&body);
     if (!json_is_object(r->parameters)) {
         web_fail(r, SHOAL_ERR_INVALID, "the body is not a JSON object: %s",

@@ -112,6 +112,13 @@ def test_a_policy_sees_the_tags_of_a_form(gateway, s3, bucket):
         assert gateway.raw("POST", f"/{bucket}", headers, f"{body}--B--".encode(), key=None).status == status
 
 
+def test_a_policy_may_be_saved_by_any_editor(gateway, s3, bucket):
+    text = policy(bucket, {"Action": "s3:GetObject"}) + "\r\n"
+    for encoding in "utf-8-sig", "utf-16":
+        assert gateway.raw("PUT", f"/{bucket}?policy", {}, text.encode(encoding)).status == 204
+        assert s3.get_bucket_policy(Bucket=bucket)["Policy"] == text
+
+
 def test_acls_and_the_public_access_block(s3, other, anonymous, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"x", Metadata={"a": "b"})
     before = s3.head_object(Bucket=bucket, Key="k")

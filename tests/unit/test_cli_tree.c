@@ -12,6 +12,7 @@
 #include "cli/term/meta_args.h"
 #include "cli/term/name_escape.h"
 #include "cli/tree/filter.h"
+#include "cli/tree/filter_file.h"
 #include "cli/tree/hard_links.h"
 #include "node/wire/name.h"
 
@@ -72,6 +73,46 @@ static void in_a_pattern_file_the_last_line_wins(void **state) {
     assert_int_equal(filter_judge(&f, "tmp/b.jpg", false), FILTER_EXCLUDED);
     assert_null(filter_unreachable_include(&f));
     filter_release(&f);
+}
+
+static void filter_files_follow_gitignore_or_rsync(void **state) {
+    static const struct {
+        const char *text, *excluded, *taken;
+    } cases[] = {{"a/b", "a/b", "x/a/b"},
+                 {"- a/b", "x/a/b", "a/c"},
+                 {"- /a", "a", "x/a"},
+                 {"+ keep.o\n- *.o", "a.o", "keep.o"},
+                 {"- *.o\n+ keep.o", "keep.o", "a.c"},
+                 {"- *.o\n!keep.o", "a.o", "keep.o"},
+                 {"+ */\n+ *.jpg\n- *", "a/b.txt", "a/b.jpg"},
+                 {"+ /a/***\n- *", "b/c", "a/b/c"},
+                 {"- /a**z", "a/b/z", "a/b/y"},
+                 {"- /a/**.log", "a/b.log", "b/a/b.log"},
+                 {"*.{a,b}{1,2}", "x.b1", "x.c1"},
+                 {"- a", "- a", "-"},
+                 {"+ a", "+ a", "a"},
+                 {"Track #1.mp3", "Track #1.mp3", "Track"},
+                 {"C # notes", "C # notes", "notes"},
+                 {"\"a # b\" # c", "a # b", "a"},
+                 {"a\\ ", "a ", "a/b"},
+                 {"a\\*", "a*", "a/b"},
+                 {"\\#a", "#a", "a"},
+                 {"K?ln", "Ko\u0308ln", "Koeln"},
+                 {"[\u00e4\u00f6]", "\u00f6", "\u00fc"},
+                 {"K\xf6ln/\u00e9", "K\xf6ln/e\u0301", "K\xf6ln/e"}};
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct filter f = {0};
+        struct filter_file_error error;
+        char text[64];
+        (void)snprintf(text, sizeof(text), "%s", cases[i].text);
+        if (!filter_file_add(&f, "file", text, &error) ||
+            filter_judge(&f, cases[i].excluded, false) != FILTER_EXCLUDED ||
+            filter_judge(&f, cases[i].taken, false) != FILTER_TAKEN) {
+            fail_msg("misread: %s", cases[i].text);
+        }
+        filter_release(&f);
+    }
 }
 
 static void every_name_escapes_to_a_valid_key_and_back(void **state) {
@@ -162,6 +203,7 @@ int main(void) {
         cmocka_unit_test(patterns_follow_gitignore),
         cmocka_unit_test(an_earlier_include_reaches_into_an_excluded_directory),
         cmocka_unit_test(in_a_pattern_file_the_last_line_wins),
+        cmocka_unit_test(filter_files_follow_gitignore_or_rsync),
         cmocka_unit_test(every_name_escapes_to_a_valid_key_and_back),
         cmocka_unit_test(unescaping_makes_no_slash_dot_or_nul),
         cmocka_unit_test(a_record_is_hidden_from_the_pairs_and_useless_when_cut),
