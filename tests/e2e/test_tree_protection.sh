@@ -69,6 +69,7 @@ refused 2 "does not protect 'code'" "a doubtful option" shoal 1 get -r --exclude
 [ "$(cat project/code)" = mine ] || fail "a file was overwritten despite a doubtful option"
 ok "a doubtful pattern stops the command before it destroys a file"
 
+rm project/code
 printf 'secret.env\nmissing\n\nNetwork Trash Folder\nCODE\n' >rules
 create project/secret.env project/network/stale
 expect 0 "lines without effect" shoal 1 sync --back --delete --exclude-from rules project b/project/
