@@ -30,10 +30,12 @@ struct shoal_op *shoal_list(struct shoal *s, const char *prefix, const struct sh
                                    .prefix = client_text_of(prefix ? prefix : ""),
                                    .delimiter = {delimiter, strlen(delimiter)},
                                    .after = {o.after, o.after ? strlen(o.after) : 0},
+                                   .after_ms = o.after_ms,
                                    .page_size = o.page_size,
                                    .old_versions = o.old_versions && !o.as_object,
                                    .end_times = o.end_times};
     memcpy(p.after_version, o.after_version.bytes, sizeof(p.after_version));
+    memcpy(p.next_version, o.next_version.bytes, sizeof(p.next_version));
     return lib_started(op, client_list(s->core, NULL, &p));
 }
 

@@ -232,8 +232,12 @@ struct shoal_list_options {
     bool as_object; /* `old_versions` then lists the versions and markers that S3 sees, and allows the three above */
     bool uploads;   /* list open uploads instead of files, by key and then by start; `version` is the id */
     uint8_t padding[6];
+    /* These keep the position if `after_version` has been removed. Without them its key is listed from the start. */
+    uint64_t after_ms;                 /* its `modified_ms` */
+    struct shoal_version next_version; /* optional: the version that followed it, which may have the same time */
 };
-/* Lists the names that begin with `prefix`, in one bucket and in order. The listing is not a snapshot. */
+/* Lists the names that begin with `prefix`, in one bucket and in order. The listing is not a snapshot, but the caller
+ * may remove the files and versions that it has received. */
 struct shoal_op *shoal_list(struct shoal *s, const char *prefix, const struct shoal_list_options *options);
 int shoal_file_next(struct shoal_op *op, const struct shoal_file **ret_file); /* or SHOAL_DONE */
 

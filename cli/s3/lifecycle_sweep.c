@@ -192,7 +192,7 @@ static void take_entry(struct s3_sweep *sweep, const struct shoal_file *file) {
         (void)consider(sweep, &target, !file->is_marker);
         sweep->newer += !file->is_marker;
     } else {
-        /* A listing that continues after a removed version repeats its key from here. */
+        /* The key recurs if the removal of its latest version has made an older one current. */
         sweep->has_marker = sweep->has_marker && strcmp(sweep->marker.name, file->name) != 0;
         end_key(sweep);
         target.item.kind = file->is_marker ? S3_ITEM_LONE_MARKER : S3_ITEM_CURRENT;

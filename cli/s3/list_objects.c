@@ -9,6 +9,14 @@
 
 enum listing_api { LIST_V1, LIST_V2, LIST_VERSIONS };
 
+/* NextVersionIdMarker, in hexadecimal. It has more than the last version's id, because the client may delete that
+ * version before it requests the next page. */
+struct version_marker {
+    struct shoal_version last;
+    uint8_t modified_ms[sizeof(uint64_t)];
+    struct shoal_version next; /* zeros: the key has no further version */
+};
+
 struct object_listing {
     enum listing_api api;
     struct s3_xml *xml;
@@ -19,6 +27,7 @@ struct object_listing {
     size_t folder_count;
     char last_key[SHOAL_FILE_KEY_MAX + 1];
     char last_version[S3_VERSION_ID_SIZE]; /* empty after a folder */
+    struct version_marker marker;
 };
 
 static const char *parameter(const struct s3_request *r, const char *name) {
@@ -76,6 +85,8 @@ static void take_entry(struct s3_request *r, const struct shoal_file *file) {
     }
     if (l->api == LIST_VERSIONS) {
         s3_version_id_text(&file->version, file->is_versioned, l->last_version);
+        l->marker.last = file->version;
+        put_u64(l->marker.modified_ms, file->modified_ms);
     }
     write_object(r, file);
 }
@@ -88,7 +99,8 @@ static void write_continuation(struct s3_request *r) {
         s3_xml_text(l->xml, "NextContinuationToken", token);
     } else if (l->api == LIST_VERSIONS) {
         write_key(r, "NextKeyMarker", l->last_key);
-        s3_xml_text(l->xml, "NextVersionIdMarker", l->last_version[0] ? l->last_version : NULL);
+        s3_hex(&l->marker, sizeof(l->marker), token);
+        s3_xml_text(l->xml, "NextVersionIdMarker", l->last_version[0] ? token : NULL);
     } else if (l->options.delimiter[0] != '\0') {
         write_key(r, "NextMarker", l->last_key);
     }
@@ -111,14 +123,27 @@ static void send_page(struct s3_request *r, bool truncated) {
     s3_send_xml(r, 200);
 }
 
+/* A plain version id does not locate a version that was deleted, and the node then repeats the key. */
+static bool has_lost_position(const struct object_listing *l, const struct shoal_file *file) {
+    return l->options.after && l->options.after_ms == 0 && l->count == 0 && !file->is_old &&
+           strcmp(file->key, l->options.after) == 0;
+}
+
 static void entries_ready(struct s3_request *r, struct shoal_op *op, int status) {
-    const struct object_listing *l = r->state;
+    struct object_listing *l = r->state;
     const struct shoal_file *file;
     while ((status = shoal_file_next(op, &file)) == 0) {
         if (s3_is_hidden(r, file->key)) {
             continue;
         }
+        if (has_lost_position(l, file)) {
+            s3_failf(r, S3_InvalidArgument,
+                     "The version in version-id-marker does not exist; continue with the NextVersionIdMarker of the "
+                     "previous page.");
+            return;
+        }
         if (l->count == l->keys_max) {
+            l->marker.next = strcmp(file->key, l->last_key) == 0 ? file->version : (struct shoal_version){0};
             break;
         }
         take_entry(r, file);
@@ -198,11 +223,25 @@ void s3_list_objects_v2(struct s3_request *r) {
     }
 }
 
+static bool read_version_marker(const char *text, struct shoal_list_options *o) {
+    static const struct shoal_version none;
+    struct version_marker marker;
+    if (strlen(text) != 2 * sizeof(marker) || !s3_parse_hex(text, sizeof(marker), (uint8_t *)&marker)) {
+        return s3_version_id_parse(text, &o->after_version);
+    }
+    if (memcmp(&marker.next, &none, sizeof(none)) != 0) {
+        o->after_version = marker.last;
+        o->after_ms = get_u64(marker.modified_ms);
+        o->next_version = marker.next;
+    }
+    return true;
+}
+
 void s3_list_object_versions(struct s3_request *r) {
     const char *key = parameter(r, "key-marker"), *version = parameter(r, "version-id-marker");
     struct object_listing *l = begin(r, LIST_VERSIONS);
-    if (l && version[0] != '\0' && (key[0] == '\0' || !s3_version_id_parse(version, &l->options.after_version))) {
-        s3_failf(r, S3_InvalidArgument, "version-id-marker must be a version id, and needs a key-marker.");
+    if (l && version[0] != '\0' && (key[0] == '\0' || !read_version_marker(version, &l->options))) {
+        s3_failf(r, S3_InvalidArgument, "version-id-marker must be from an earlier page, and needs a key-marker.");
     } else if (l) {
         write_key(r, "KeyMarker", key);
         s3_xml_text(l->xml, "VersionIdMarker", version);

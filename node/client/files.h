@@ -66,6 +66,8 @@ struct client_list_params {
     struct key_bytes delimiter; /* may be empty */
     struct key_bytes after;     /* a key; may be empty */
     uint8_t after_version[16];  /* as in ENTRIES; LISTING_PARTS: the upload */
+    uint64_t after_ms;          /* LISTING_VERSIONS: as in struct shoal_list_options */
+    uint8_t next_version[16];   /* likewise */
     uint32_t after_part;
     uint32_t page_size; /* 0: the largest */
     bool old_versions;  /* LISTING_FILES: merges all of them in, after the current version of each name */

@@ -9,12 +9,24 @@
 
 #define DEFAULT_BUCKET "default/"
 #define LAST_CHARACTERS "\xf4\x8f\xbf\xbf\xf4\x8f\xbf\xbf" /* of UTF-8; names rarely sort after them */
+#define ID_SIZE sizeof(((struct client_entry *)0)->version)
+#define REPORTED_BYTES_MAX ((size_t)16 << 20) /* a million versions of one key */
 
 struct name_stream {
     struct client_pager pager;
     char last[CLIENT_NAME_MAX]; /* the cursor */
     struct client_entry entry;
     int state; /* 0: `entry` is its next one; CLIENT_PENDING: it has yet to be read; CLIENT_DONE */
+};
+
+/* How far a listing has got within the versions of one key. */
+struct version_position {
+    char key[NAME_KEY_MAX];
+    size_t key_size;
+    uint64_t modified_ms;  /* of the oldest version that was reported; 0: unknown */
+    uint8_t next[ID_SIZE]; /* the first version that an earlier listing did not report; zeros: unknown */
+    struct buf reported;   /* the ids that this listing has reported */
+    bool restarted;        /* the node is listing the key again from its latest version */
 };
 
 struct client_list {
@@ -26,6 +38,7 @@ struct client_list {
     struct name_stream current, old;
     char folder[CLIENT_NAME_MAX]; /* the last one that was reported */
     size_t folder_size;
+    struct version_position position;
 };
 
 /* Keys of the default bucket are written with it only if they contain a slash. */
@@ -135,6 +148,54 @@ static bool fold(struct client_list *l, struct client_listed *e) {
     return !repeats;
 }
 
+/* ---- versions --------------------------------------------------------------------------------------------------- */
+
+static void enter_key(struct version_position *p, struct client_text key) {
+    if (key.size > 0) {
+        memcpy(p->key, key.bytes, key.size);
+    }
+    p->key_size = key.size;
+    p->modified_ms = 0;
+    buf_clear(&p->reported);
+}
+
+/* Versions are listed newest first. Their ids decide between those of the same millisecond. */
+static bool is_passed(const struct version_position *p, const struct client_entry *e) {
+    static const uint8_t none[ID_SIZE];
+    if (p->modified_ms == 0 || e->modified_ms < p->modified_ms || memcmp(e->version, p->next, ID_SIZE) == 0) {
+        return false;
+    }
+    bool passed = p->restarted && (e->modified_ms > p->modified_ms || memcmp(p->next, none, ID_SIZE) != 0);
+    for (size_t at = 0; !passed && at < p->reported.size; at += ID_SIZE) {
+        passed = memcmp(e->version, p->reported.bytes + at, ID_SIZE) == 0;
+    }
+    return passed;
+}
+
+/* A node cannot locate a version that was removed, so a page that follows one repeats its key from the start. A caller
+ * that keeps the first few versions and removes the others would then remove them all. Returns false for a repetition.
+ */
+static bool move_position(struct client_list *l, const struct client_entry *e) {
+    struct version_position *p = &l->position;
+    const bool as_object = l->current.pager.request.u.ls.scope == LISTING_VERSIONS;
+    const struct client_text key = without_bucket(e->name);
+    if (!as_object && !l->old_versions) {
+        return true;
+    }
+    if (key.size != p->key_size || memcmp(key.bytes, p->key, key.size) != 0) {
+        enter_key(p, key);
+    }
+    p->restarted = p->restarted || (as_object && e->kind == ENTRY_CURRENT);
+    if (is_passed(p, e)) {
+        return false;
+    }
+    p->restarted = false;
+    p->modified_ms = p->modified_ms == 0 || e->modified_ms < p->modified_ms ? e->modified_ms : p->modified_ms;
+    memset(p->next, 0, ID_SIZE);
+    buf_append(&p->reported, e->version, ID_SIZE);
+    return true;
+}
+
 /* ---- the operation ---------------------------------------------------------------------------------------------- */
 
 static void fall_back_if_refused(struct client_list *l) {
@@ -170,7 +231,7 @@ int client_list_next(struct client_op *op, struct client_listed *out) {
         *out = (struct client_listed){.entry = s->entry,
                                       .is_folder = s->entry.kind == ENTRY_FOLDER,
                                       .is_old = is_old || s->entry.kind == ENTRY_OLD};
-        if (!l->folders || fold(l, out)) {
+        if (l->folders ? fold(l, out) : move_position(l, &out->entry)) {
             return 0;
         }
     }
@@ -184,6 +245,10 @@ static void list_step(struct client_op *op) {
     if (l->old_versions && op->status == CLIENT_PENDING) {
         client_pager_step(&l->old.pager);
     }
+}
+
+static void list_release(struct client_op *op) {
+    buf_release(&((struct client_list *)op)->position.reported);
 }
 
 /* The cursor of LS is a whole name. */
@@ -228,6 +293,9 @@ static void begin_entries(struct client_list *l, const struct client_list_params
     }
     if (!is_cut) {
         memcpy(request.u.ls.after_version, p->after_version, sizeof(p->after_version));
+        enter_key(&l->position, request.u.ls.after);
+        l->position.modified_ms = p->after_ms;
+        memcpy(l->position.next, p->next_version, ID_SIZE);
     }
     l->may_fall_back = p->scope == LISTING_FILES && cbor_is_text((const uint8_t *)l->prefix, p->prefix.size) &&
                        (p->delimiter.size == 0 || (p->delimiter.size == 1 && l->delimiter[0] == '/'));
@@ -236,11 +304,12 @@ static void begin_entries(struct client_list *l, const struct client_list_params
 }
 
 struct client_op *client_list(struct client *c, struct client_op *parent, const struct client_list_params *params) {
-    static const struct client_op_type type = {.step = list_step};
+    static const struct client_op_type type = {.step = list_step, .release = list_release};
     struct client_list *l = client_op_new(c, parent, &type, sizeof(*l));
     if (!l) {
         return NULL;
     }
+    buf_init(&l->position.reported, REPORTED_BYTES_MAX);
     if (params->prefix.size > CLIENT_NAME_MAX) {
         client_op_fail(&l->op, ERR_TOO_LARGE, "ls: the prefix is longer than any name (%d bytes)", CLIENT_NAME_MAX);
     } else if (params->old_versions && params->delimiter.size > 0) {

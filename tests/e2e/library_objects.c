@@ -2,6 +2,7 @@
  *
  *   library_objects store DIR   checks the calls, and leaves the buckets "lib" and "many" behind
  *   library_objects update DIR  changes one version in place
+ *   library_objects prune DIR   removes versions while it lists them
  *   library_objects check DIR   checks the result of both, and prints the date of "lib" */
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +14,7 @@
 #define OBJECT(...) SHOAL_OPTIONS(shoal_change_options, .as_object = true, __VA_ARGS__)
 #define BUCKET(...) SHOAL_OPTIONS(shoal_bucket_options, __VA_ARGS__)
 #define RACERS 8
+#define PRUNED 17
 #define MANY 300 /* more versions than 'rm --now' removes in one step */
 
 static const uint8_t details[SHOAL_DETAILS_MAX] = "headers", content[100000] = "content";
@@ -112,6 +114,30 @@ static void store(struct shoal *s) {
     }
 }
 
+/* Removes all but the three newest versions while it lists them. Concurrent puts share their milliseconds. */
+static void prune(struct shoal *s, bool as_object) {
+    const struct shoal_list_options *o =
+        SHOAL_OPTIONS(shoal_list_options, .old_versions = true, .as_object = as_object, .page_size = 5);
+    const char *name = as_object ? "pruned/object" : "pruned/file";
+    const struct shoal_file *f;
+    struct shoal_op *puts[PRUNED];
+    int count = 0;
+    for (int i = 0; i < PRUNED; i++) {
+        puts[i] = shoal_put_bytes(s, name, "x", 1, OBJECT());
+    }
+    for (int i = 0; i < PRUNED; i++) {
+        EXPECT(shoal_finish(puts[i]) == 0);
+    }
+    for (struct shoal_op *op = shoal_list(s, name, o); shoal_file_next(op, &f) == 0; count++) {
+        EXPECT(count < 3 || shoal_finish(shoal_remove(s, name, OBJECT(.version = f->version))) == 0);
+    }
+    EXPECT(count == PRUNED);
+    for (struct shoal_op *op = shoal_list(s, name, o); shoal_file_next(op, &f) == 0;) {
+        count--;
+    }
+    EXPECT(count == PRUNED - 3);
+}
+
 static void check(struct shoal *s) {
     const struct shoal_bucket *b;
     const struct shoal_file *f;
@@ -139,6 +165,10 @@ int main(int argc, char **argv) {
             SHOAL_OPTIONS(shoal_update_options, .system = &largest, .if_revision = true);
         EXPECT(shoal_finish(shoal_update(s, "lib/a", o)) == 0);
         EXPECT(shoal_finish(shoal_update(s, "lib/a", o)) == SHOAL_ERR_PRECONDITION);
+    } else if (strcmp(argv[1], "prune") == 0) {
+        EXPECT(shoal_finish(shoal_bucket_create(s, "pruned", BUCKET(.versioning = SHOAL_VERSIONING_ENABLED))) == 0);
+        prune(s, true);
+        prune(s, false);
     } else {
         check(s);
     }

@@ -77,6 +77,7 @@ must shoal 2 rm many/d/k
 must shoal 2 rm -r --now many/
 expect 0 "rm -r --now empties a bucket with versioning" shoal 2 bucket rm many
 refused 3 'no such bucket' "the removed bucket" shoal 2 bucket stat many
+expect 0 "removing versions while they are listed" "$TOOLS/library_objects" prune "$work/2"
 
 stop_node 1
 expect 0 "a rescue" shoal 3 rescue --from "$work/1" --yes

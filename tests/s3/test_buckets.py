@@ -1,11 +1,14 @@
 """Buckets, their settings and their listings."""
 
 import concurrent.futures
+import time
 import xml.etree.ElementTree as ElementTree
+from collections.abc import Callable
+from typing import Any
 
 import pytest
 
-from harness import error_of
+from harness import Gateway, Swarm, error_of
 
 
 def put_all(s3, bucket, keys):
@@ -176,3 +179,80 @@ def test_versions_are_listed_newest_first_across_pages(s3, bucket):
     rows = [row for page in pages for row in page.get("Versions", []) + page.get("DeleteMarkers", [])]
     assert [row["VersionId"] for row in rows] == [*reversed(written), last]
     assert [row["IsLatest"] for row in rows] == [True, False, False, False, True]
+
+
+def versioned_keys(s3: Any, bucket: str, count: int) -> dict[str, list[str]]:
+    """Stores the versions of two keys at once, so that some share a millisecond. Returns their ids, newest first."""
+    put_all(s3, bucket, ["a", "b"])
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    put_all(s3, bucket, ["a"] * (count - 1) + ["b"] * (count - 1))
+    rows = s3.list_object_versions(Bucket=bucket)["Versions"]
+    return {key: [row["VersionId"] for row in rows if row["Key"] == key] for key in "ab"}
+
+
+@pytest.mark.parametrize("keep", [0, 3])
+@pytest.mark.parametrize("page_size", [1, 4, 5, 12])
+def test_versions_can_be_deleted_while_they_are_listed(s3: Any, bucket: str, keep: int, page_size: int) -> None:
+    stored = versioned_keys(s3, bucket, 12)
+    seen: dict[str, list[str]] = {"a": [], "b": []}
+    for page in s3.get_paginator("list_object_versions").paginate(Bucket=bucket, MaxKeys=page_size):
+        for row in page["Versions"]:
+            seen[row["Key"]].append(row["VersionId"])
+            if len(seen[row["Key"]]) > keep:
+                s3.delete_object(Bucket=bucket, Key=row["Key"], VersionId=row["VersionId"])
+    assert seen == stored
+    left = s3.list_object_versions(Bucket=bucket).get("Versions", [])
+    assert [row["VersionId"] for row in left] == stored["a"][:keep] + stored["b"][:keep]
+
+
+def test_a_version_marker_keeps_its_position_while_others_change_the_key(s3: Any, bucket: str) -> None:
+    stored = [s3.put_object(Bucket=bucket, Key="a").get("VersionId", "null")]
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    for _ in range(5):
+        stored.insert(0, s3.put_object(Bucket=bucket, Key="a")["VersionId"])
+        time.sleep(0.002)  # without both neighbors of the position, only the time of a version locates it
+    marker = s3.list_object_versions(Bucket=bucket, MaxKeys=2)["NextVersionIdMarker"]
+
+    def after(version: str) -> list[str]:
+        page = s3.list_object_versions(Bucket=bucket, KeyMarker="a", VersionIdMarker=version)
+        return [row["VersionId"] for row in page["Versions"]]
+
+    assert after(stored[1]) == after(marker) == stored[2:]
+    for version in stored[1:3]:
+        s3.delete_object(Bucket=bucket, Key="a", VersionId=version)
+    s3.put_object(Bucket=bucket, Key="a")
+    assert after(marker) == stored[3:]
+    assert error_of(after, stored[1]) == error_of(after, marker[:-1]) == (400, "InvalidArgument")
+
+
+def test_other_listings_continue_after_a_deleted_marker(swarm: Swarm, gateway: Gateway, s3: Any, bucket: str) -> None:
+    def check(client: Any, operation: str, member: str, remove: Callable[..., object], **options: str) -> None:
+        """Deletes the last row of each page."""
+        expected, seen = getattr(client, operation)(**options)[member], []
+        for page in client.get_paginator(operation).paginate(**options, PaginationConfig={"PageSize": 2}):
+            seen += page[member]
+            remove(page[member][-1])
+        assert seen == expected and len(seen) == 5
+
+    def delete(row: dict[str, str]) -> None:
+        s3.delete_object(Bucket=bucket, Key=row["Key"])
+
+    def abort(row: dict[str, str]) -> None:
+        s3.abort_multipart_upload(Bucket=bucket, Key=row["Key"], UploadId=row["UploadId"])
+
+    for operation in "list_objects", "list_objects_v2":
+        put_all(s3, bucket, "abcde")
+        check(s3, operation, "Contents", delete, Bucket=bucket)
+    for key in "aaabb":
+        s3.create_multipart_upload(Bucket=bucket, Key=key)
+    check(s3, "list_multipart_uploads", "Uploads", abort, Bucket=bucket)
+
+    upload = {"Bucket": bucket, "Key": "p", "UploadId": s3.create_multipart_upload(Bucket=bucket, Key="p")["UploadId"]}
+    for number in 1, 3:
+        s3.upload_part(**upload, PartNumber=number)
+    assert [part["PartNumber"] for part in s3.list_parts(**upload, PartNumberMarker=2)["Parts"]] == [3]
+
+    pager = gateway.client(swarm.new_key("pager", "--create-buckets"))
+    for n in range(5):
+        pager.create_bucket(Bucket=f"{bucket}-page{n}")
+    check(pager, "list_buckets", "Buckets", lambda row: pager.delete_bucket(Bucket=row["Name"]))

@@ -145,6 +145,8 @@ class ListOptions(Structure):
         ("after_version", Version),
         ("as_object", c_bool),
         ("uploads", c_bool),
+        ("after_ms", c_uint64),
+        ("next_version", Version),
     ]
 
 
