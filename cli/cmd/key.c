@@ -2,11 +2,13 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/s3/key_admin.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/verb_options.h"
+#include "crypto/check.h"
 
 #define UPDATE_ATTEMPTS_MAX 20
 
@@ -20,6 +22,7 @@ struct key_command {
     uint32_t options;
     char bucket[SHOAL_BUCKET_MAX + 1]; /* empty if the command names none */
     const char *prefix;
+    json_t *creators; /* by access key */
 };
 
 static bool has(const struct key_command *c, int option) {
@@ -41,9 +44,10 @@ static void print_rule(const char *label, const struct s3_key_rule *rule, unsign
 }
 
 static void print_key(const struct key_command *c, const struct s3_key *key, bool with_secret) {
+    const char *creator = s3_key_creator(c->creators, key);
     char created[FORMAT_TIME_MAX];
     if (has(c, OPTION_JSON)) {
-        s3_key_print_json(stdout, key, with_secret);
+        s3_key_print_json(stdout, key, creator, with_secret);
         putchar('\n');
         return;
     }
@@ -53,6 +57,11 @@ static void print_key(const struct key_command *c, const struct s3_key *key, boo
         printf("secret key      %s\n", key->secret_key);
     }
     printf("created         %s\ncreate buckets  %s\n", created, key->creates_buckets ? "yes" : "no");
+    if (creator) {
+        fputs("created by      ", stdout);
+        format_name(stdout, creator, strlen(creator));
+        putchar('\n');
+    }
     for (size_t i = 0; i < key->rule_count; i++) {
         print_rule("allow", &key->rules[i], key->rules[i].allowed);
         print_rule("deny", &key->rules[i], key->rules[i].denied);
@@ -75,6 +84,20 @@ static int decode(const struct shoal_key *row, struct s3_key *out) {
     return CLI_FAILED;
 }
 
+static int load_creator(const struct key_command *c) {
+    const struct shoal_key *row;
+    char name[sizeof(S3_KEY_CREATOR_ROW) + S3_USER_MAX];
+    (void)snprintf(name, sizeof(name), S3_KEY_CREATOR_ROW "%s", c->name);
+    struct shoal_op *op = shoal_kv_get(c->s, S3_CONFIG_SPACE, name, NULL);
+    int rc = shoal_key_next(op, &row);
+    if (rc == 0) {
+        (void)s3_key_note_creator(c->creators, row);
+    }
+    int exit_code = cli_report(op, rc == SHOAL_ERR_NOT_FOUND ? 0 : rc);
+    shoal_op_free(op);
+    return exit_code;
+}
+
 static int load(const struct key_command *c, struct s3_key *out, uint64_t *ret_revision) {
     const struct shoal_key *row;
     struct shoal_op *op = shoal_kv_get(c->s, S3_CONFIG_SPACE, c->row, NULL);
@@ -82,11 +105,13 @@ static int load(const struct key_command *c, struct s3_key *out, uint64_t *ret_r
     int exit_code = rc == 0 ? decode(row, out) : rc == SHOAL_ERR_NOT_FOUND ? report_missing(c) : cli_report(op, rc);
     *ret_revision = rc == 0 ? row->revision : 0;
     shoal_op_free(op);
-    return exit_code;
+    return exit_code == CLI_DONE ? load_creator(c) : exit_code;
 }
 
 /* Revision 0 creates the key. A conflict returns CLI_PRECONDITION and prints nothing. */
-static int store(const struct key_command *c, const struct s3_key *key, uint64_t revision) {
+static int store(const struct key_command *c, struct s3_key *key, const struct s3_key_change *change,
+                 uint64_t revision) {
+    s3_key_apply(key, change);
     char *json = s3_key_encode(key);
     if (!json || strlen(json) > SHOAL_VALUE_MAX || key->rule_count > S3_KEY_RULES_MAX) {
         cli_error("key %s: a key can have %d rules in 32 KiB; use shorter prefixes or another key", c->name,
@@ -94,22 +119,35 @@ static int store(const struct key_command *c, const struct s3_key *key, uint64_t
         free(json);
         return CLI_FAILED;
     }
-    int rc = shoal_finish(
-        shoal_kv_put(c->s, S3_CONFIG_SPACE, c->row, json, strlen(json),
-                     SHOAL_OPTIONS(shoal_write_options, .if_absent = revision == 0, .if_revision = revision)));
+    int rc = shoal_finish(revision == 0 ? s3_key_create(c->s, key, json, change, s3_key_creator(c->creators, key))
+                                        : s3_key_update(c->s, key, json, change, revision));
     free(json);
     return rc == SHOAL_ERR_PRECONDITION ? CLI_PRECONDITION : cli_report_last(rc);
+}
+
+/* The creator has the name under which audit events report this caller. */
+static int name_creator(const struct key_command *c, const struct s3_key *key) {
+    const struct shoal_client *client = NULL;
+    struct shoal_op *op = shoal_is_remote(c->s) ? shoal_whoami(c->s) : NULL;
+    int exit_code = shoal_is_remote(c->s) ? cli_report(op, shoal_whoami_result(op, &client)) : CLI_DONE;
+    json_t *name = client ? json_sprintf("client %s", client->name) : json_sprintf("local uid %u", (unsigned)geteuid());
+    int rc = json_object_set_new(c->creators, key->access_key, name);
+    CHECK(rc == 0);
+    shoal_op_free(op);
+    return exit_code;
 }
 
 /* ---- subcommands ------------------------------------------------------------------------------------------------ */
 
 static int new_key(const struct key_command *c) {
     struct s3_key key;
-    if (!s3_key_generate(c->name, has(c, OPTION_CREATE_BUCKETS), &key)) {
+    const struct s3_key_change change = {.allows = true, .creates_buckets = has(c, OPTION_CREATE_BUCKETS)};
+    if (!s3_key_generate(c->name, &key)) {
         cli_error("key new: cannot get random bytes: %s", strerror(errno));
         return CLI_FAILED;
     }
-    int exit_code = store(c, &key, 0);
+    int exit_code = name_creator(c, &key);
+    exit_code = exit_code ? exit_code : store(c, &key, &change, 0);
     if (exit_code == CLI_PRECONDITION) {
         cli_error("key new: a key named %s exists; see 'shoal key show --secret %s'", c->name, c->name);
     } else if (exit_code == CLI_DONE && has(c, OPTION_JSON)) {
@@ -132,18 +170,21 @@ static int list_keys(const struct key_command *c) {
     const char *heading =
         "name                      access key            created               create buckets  rules\n";
     const struct shoal_key *row;
-    struct shoal_op *op = shoal_kv_list(c->s, S3_CONFIG_SPACE, S3_KEY_ROW, NULL);
+    struct shoal_op *op = shoal_kv_list(c->s, S3_CONFIG_SPACE, S3_KEY_ROWS, NULL);
     bool json = has(c, OPTION_JSON), first = true;
     int exit_code = CLI_DONE, rc = shoal_key_next(op, &row);
     rc = rc == SHOAL_ERR_NOT_FOUND ? SHOAL_DONE : rc;
     fputs(rc < 0 ? "" : json ? "[" : heading, stdout);
     for (; rc == 0; rc = shoal_key_next(op, &row)) {
         struct s3_key key;
+        if (s3_key_note_creator(c->creators, row)) {
+            continue;
+        }
         if (decode(row, &key) != CLI_DONE) {
             exit_code = CLI_FAILED;
         } else if (json) {
             fputs(first ? "" : ",", stdout);
-            s3_key_print_json(stdout, &key, false);
+            s3_key_print_json(stdout, &key, s3_key_creator(c->creators, &key), false);
             first = false;
         } else {
             print_row(&key);
@@ -177,18 +218,19 @@ static unsigned chosen_rights(const struct key_command *c, bool allows) {
 }
 
 static int change_rights(const struct key_command *c) {
-    bool allows = strcmp(c->verb, "allow") == 0;
+    const bool allows = strcmp(c->verb, "allow") == 0;
+    const struct s3_key_change change = {.allows = allows,
+                                         .creates_buckets = has(c, OPTION_CREATE_BUCKETS),
+                                         .rights = c->bucket[0] ? chosen_rights(c, allows) : 0,
+                                         .bucket = c->bucket,
+                                         .prefix = c->prefix};
     int exit_code = CLI_PRECONDITION;
     for (int attempt = 0; attempt < UPDATE_ATTEMPTS_MAX && exit_code == CLI_PRECONDITION; attempt++) {
         struct s3_key key = {0};
         uint64_t revision;
         exit_code = load(c, &key, &revision);
         if (exit_code == CLI_DONE) {
-            key.creates_buckets = has(c, OPTION_CREATE_BUCKETS) ? allows : key.creates_buckets;
-            if (c->bucket[0]) {
-                s3_key_set_rights(&key, c->bucket, c->prefix, chosen_rights(c, allows), allows);
-            }
-            exit_code = store(c, &key, revision);
+            exit_code = store(c, &key, &change, revision);
         }
         if (exit_code == CLI_DONE) {
             print_key(c, &key, false);
@@ -202,10 +244,9 @@ static int change_rights(const struct key_command *c) {
 }
 
 static int remove_key(const struct key_command *c) {
-    const struct shoal_txn_result *result;
-    struct shoal_op *op = shoal_kv_remove(c->s, S3_CONFIG_SPACE, c->row, NULL);
-    int rc = shoal_txn_result(op, &result);
-    bool missing = rc == SHOAL_ERR_NOT_FOUND || (rc == 0 && result->changes == 0);
+    struct shoal_op *op = s3_key_remove(c->s, c->name);
+    int rc = shoal_wait(op);
+    bool missing = rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION;
     int exit_code = missing ? report_missing(c) : cli_report(op, rc);
     if (exit_code == CLI_DONE) {
         printf(has(c, OPTION_JSON) ? "{\"name\":\"%s\",\"removed\":true}\n" : "key %s is removed\n", c->name);
@@ -302,7 +343,9 @@ static int key_run(int argc, char **argv) {
         return args.exit;
     }
     int exit_code = cli_connect(&args, NULL, -1, &c.s);
+    c.creators = json_object();
     exit_code = exit_code ? exit_code : verb->run(&c);
+    json_decref(c.creators);
     shoal_close(c.s);
     return exit_code ? exit_code : cli_finish_output();
 }
@@ -324,13 +367,15 @@ const struct cli_command command_key = {
              "                    includes --read and --write.\n"
              "  --secret          Print the secret key too.\n"
              "  --json            Print {access_key, secret_key} for new, and {name, removed} for rm. Otherwise\n"
-             "                    print {name, access_key, created, create_buckets, rights}, or an array of these.\n"
+             "                    print {name, access_key, created, created_by, create_buckets, rights}, or an\n"
+             "                    array of these.\n"
              "  -d, --data DIR    Use the node with this data directory.\n\n"
              "A new key has no rights. Without options, 'allow' grants reading and writing, and 'deny' takes all\n"
              "rights. The bucket '*' means all buckets. Each command replaces earlier rules for the same or a\n"
              "longer prefix, and the rule with the longest matching prefix applies. A denial overrides ownership,\n"
              "ACLs and bucket policies.\n\n"
              "Changes reach all gateways (see 'shoal s3') within seconds. Buckets belong to a key's name, so 'rm'\n"
-             "and then 'new' replaces the secret and keeps the buckets. These commands need admin access.\n",
+             "and then 'new' replaces the secret and keeps the buckets. These commands need admin access.\n"
+             "The node logs each change as an audit event.\n",
     .run = key_run,
 };

@@ -8,7 +8,11 @@
 
 /* Only admins can use spaces that begin with "s3-system/" (node/service/rights.c). */
 #define S3_CONFIG_SPACE "s3-system/config"
-#define S3_KEY_ROW "key/" /* followed by the key's name; the value is JSON */
+/* Each is followed by the key's name. Release 0.3.0 ignores a key whose record has an unknown member, so the creator
+ * has a row of its own. The node logs the changes of keys (node/service/audit.c). */
+#define S3_KEY_ROW "key/"                 /* JSON */
+#define S3_KEY_CREATOR_ROW "key-creator/" /* the access key, and then the creator */
+#define S3_KEY_CHANGE_ROW "change/"       /* a summary of the latest change, for the audit event */
 
 #define S3_USER_MAX 64        /* bytes of a key's name, which is also its canonical user ID */
 #define S3_SWARM_USER "shoal" /* owns the buckets that no key has created */

@@ -4,6 +4,7 @@
 #include <sys/random.h>
 #include <time.h>
 
+#include "cli/s3/text.h"
 #include "cli/term/format.h"
 
 #define UPPERCASE_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
@@ -22,9 +23,8 @@ static bool random_text(const char *alphabet, char *out, size_t size) {
     return true;
 }
 
-bool s3_key_generate(const char *name, bool creates_buckets, struct s3_key *out) {
-    *out = (struct s3_key){
-        .access_key = "SH", .created_ms = (uint64_t)time(NULL) * 1000, .creates_buckets = creates_buckets};
+bool s3_key_generate(const char *name, struct s3_key *out) {
+    *out = (struct s3_key){.access_key = "SH", .created_ms = (uint64_t)time(NULL) * 1000};
     (void)snprintf(out->name, sizeof(out->name), "%s", name);
     return random_text(UPPERCASE_AND_DIGITS, out->access_key + 2, S3_ACCESS_KEY_SIZE - 2) &&
            random_text(UPPERCASE_AND_DIGITS "abcdefghijklmnopqrstuvwxyz", out->secret_key, S3_SECRET_KEY_SIZE);
@@ -50,6 +50,86 @@ bool s3_key_read_target(const char *text, char bucket[SHOAL_BUCKET_MAX + 1], con
     return true;
 }
 
+void s3_key_apply(struct s3_key *key, const struct s3_key_change *change) {
+    key->creates_buckets = change->creates_buckets ? change->allows : key->creates_buckets;
+    if (change->rights != 0) {
+        s3_key_set_rights(key, change->bucket, change->prefix, change->rights, change->allows);
+    }
+}
+
+/* ---- rows ------------------------------------------------------------------------------------------------------- */
+
+static const char *summarize(struct s3_arena *a, const struct s3_key_change *c) {
+    const char *text = c->rights == 0 && !c->creates_buckets ? "no rights" : c->allows ? "allow" : "deny";
+    for (unsigned right = 1; right < S3_RIGHTS_ALL; right <<= 1) {
+        if (c->rights & right) {
+            text = s3_arena_printf(a, "%s%s%s", text, c->rights & (right - 1) ? "," : " ", s3_right_name(right));
+        }
+    }
+    if (c->rights != 0) {
+        text = s3_arena_printf(a, "%s on %s%s%s", text, c->bucket, c->prefix[0] ? "/" : "", c->prefix);
+    }
+    return c->creates_buckets ? s3_arena_printf(a, "%s%s creating buckets", text, c->rights ? ", and" : "") : text;
+}
+
+static struct shoal_step put_step(struct s3_arena *a, const char *row, const char *name, const char *value) {
+    return (struct shoal_step){.kind = SHOAL_STEP_PUT,
+                               .key = s3_arena_printf(a, "%s%s", row, name),
+                               .value = value,
+                               .value_size = strlen(value)};
+}
+
+static struct shoal_op *store(struct shoal *s, const struct s3_key *key, const char *record,
+                              const struct s3_key_change *change, uint64_t revision, const char *creator) {
+    struct s3_arena a = {0};
+    const struct shoal_step steps[] = {
+        {.kind = SHOAL_IF_REVISION, .key = s3_arena_printf(&a, S3_KEY_ROW "%s", key->name), .number = revision},
+        put_step(&a, S3_KEY_ROW, key->name, record),
+        put_step(&a, S3_KEY_CHANGE_ROW, key->name, summarize(&a, change)),
+        put_step(&a, S3_KEY_CREATOR_ROW, key->name, s3_arena_printf(&a, "%s%s", key->access_key, creator))};
+    struct shoal_op *op = shoal_txn(s, S3_CONFIG_SPACE, steps, sizeof(steps) / sizeof(steps[0]) - (revision > 0), NULL);
+    s3_arena_release(&a);
+    return op;
+}
+
+struct shoal_op *s3_key_create(struct shoal *s, const struct s3_key *key, const char *record,
+                               const struct s3_key_change *change, const char *creator) {
+    return store(s, key, record, change, 0, creator);
+}
+
+struct shoal_op *s3_key_update(struct shoal *s, const struct s3_key *key, const char *record,
+                               const struct s3_key_change *change, uint64_t revision) {
+    return store(s, key, record, change, revision, "");
+}
+
+struct shoal_op *s3_key_remove(struct shoal *s, const char *name) {
+    struct s3_arena a = {0};
+    const char *row = s3_arena_printf(&a, S3_KEY_ROW "%s", name);
+    const struct shoal_step steps[] = {
+        {.kind = SHOAL_IF_REVISION, .relation = SHOAL_GREATER, .key = row},
+        {.kind = SHOAL_STEP_REMOVE, .key = row},
+        {.kind = SHOAL_STEP_REMOVE, .key = s3_arena_printf(&a, S3_KEY_CHANGE_ROW "%s", name)},
+        {.kind = SHOAL_STEP_REMOVE, .key = s3_arena_printf(&a, S3_KEY_CREATOR_ROW "%s", name)}};
+    struct shoal_op *op = shoal_txn(s, S3_CONFIG_SPACE, steps, sizeof(steps) / sizeof(steps[0]), NULL);
+    s3_arena_release(&a);
+    return op;
+}
+
+/* An earlier release can replace a key and leave the row of its creator, so the access key links the two. */
+bool s3_key_note_creator(json_t *creators, const struct shoal_key *row) {
+    const char *value = row->value;
+    if (s3_starts_with(row->key, S3_KEY_CREATOR_ROW) && row->value_size > S3_ACCESS_KEY_SIZE) {
+        (void)json_object_setn_new(creators, value, S3_ACCESS_KEY_SIZE, json_string(value + S3_ACCESS_KEY_SIZE));
+    }
+    return !s3_starts_with(row->key, S3_KEY_ROW);
+}
+
+const char *s3_key_creator(const json_t *creators, const struct s3_key *key) {
+    return json_string_value(json_object_get(creators, key->access_key));
+}
+
+/* ---- output ----------------------------------------------------------------------------------------------------- */
+
 void s3_print_rights(FILE *out, unsigned rights, const char *quote) {
     for (unsigned right = 1; right < S3_RIGHTS_ALL; right <<= 1) {
         if (rights & right) {
@@ -58,7 +138,7 @@ void s3_print_rights(FILE *out, unsigned rights, const char *quote) {
     }
 }
 
-void s3_key_print_json(FILE *out, const struct s3_key *key, bool with_secret) {
+void s3_key_print_json(FILE *out, const struct s3_key *key, const char *creator, bool with_secret) {
     char created[FORMAT_TIME_MAX];
     format_time(key->created_ms, created);
     fprintf(out, "{\"name\":\"%s\",", key->name);
@@ -67,8 +147,13 @@ void s3_key_print_json(FILE *out, const struct s3_key *key, bool with_secret) {
         putc(',', out);
         format_json_pair(out, "secret_key", key->secret_key, S3_SECRET_KEY_SIZE);
     }
-    fprintf(out, ",\"created\":\"%s\",\"create_buckets\":%s,\"rights\":[", created,
-            key->creates_buckets ? "true" : "false");
+    fprintf(out, ",\"created\":\"%s\",", created);
+    if (creator) {
+        format_json_pair(out, "created_by", creator, strlen(creator));
+    } else {
+        fputs("\"created_by\":null", out);
+    }
+    fprintf(out, ",\"create_buckets\":%s,\"rights\":[", key->creates_buckets ? "true" : "false");
     for (size_t i = 0; i < key->rule_count; i++) {
         const struct s3_key_rule *rule = &key->rules[i];
         fputs(i > 0 ? ",{" : "{", out);

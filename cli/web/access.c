@@ -135,12 +135,16 @@ static void s3_keys_arrived(struct web_request *r) {
     int rc;
     while ((rc = shoal_key_next(r->op, &row)) == 0) {
         struct s3_key key;
+        if (s3_key_note_creator(r->state, row)) {
+            continue;
+        }
         if (s3_key_decode(row->value, row->value_size, &key)) {
-            s3_key_print_json(web_item(r), &key, false);
+            s3_key_print_json(web_item(r), &key, s3_key_creator(r->state, &key), false);
         } else {
             putc('{', web_item(r));
             web_put_text(r, "\"name\":", row->key + strlen(S3_KEY_ROW));
-            fputs(",\"access_key\":null,\"created\":null,\"create_buckets\":false,\"rights\":[]}", r->out);
+            fputs(",\"access_key\":null,\"created\":null,\"created_by\":null,\"create_buckets\":false,\"rights\":[]}",
+                  r->out);
         }
         s3_key_release(&key);
     }
@@ -149,9 +153,15 @@ static void s3_keys_arrived(struct web_request *r) {
     }
 }
 
+static void release_creators(struct web_request *r) {
+    json_decref(r->state);
+}
+
 void web_route_s3_keys(struct web_request *r) {
+    r->state = json_object();
+    r->release = release_creators;
     web_begin_list(r, "{\"keys\":[");
-    web_follow(r, shoal_kv_list(r->shoal, S3_CONFIG_SPACE, S3_KEY_ROW, NULL), s3_keys_arrived);
+    web_follow(r, shoal_kv_list(r->shoal, S3_CONFIG_SPACE, S3_KEY_ROWS, NULL), s3_keys_arrived);
 }
 
 static const char *s3_key_name(struct web_request *r) {
@@ -172,7 +182,7 @@ static void s3_key_stored(struct web_request *r) {
     }
 }
 
-static void grant_rights(struct web_request *r, struct s3_key *key) {
+static void read_rights(struct web_request *r, struct s3_key_change *out) {
     const char *target = web_text(r, "bucket", ""), *allow = web_text(r, "allow", "write"), *prefix;
     const unsigned rights = strcmp(allow, "read") == 0    ? S3_RIGHT_READ
                             : strcmp(allow, "write") == 0 ? S3_RIGHT_READ | S3_RIGHT_WRITE
@@ -190,35 +200,36 @@ static void grant_rights(struct web_request *r, struct s3_key *key) {
     } else if (prefix[0] != '\0' && (rights & S3_RIGHT_OWNER)) {
         web_fail(r, SHOAL_ERR_INVALID, "allow: owner applies to a whole bucket; leave out the prefix");
     } else {
-        s3_key_set_rights(key, bucket, prefix, rights, true);
+        out->rights = rights;
+        out->bucket = s3_arena_copy(&r->arena, bucket, strlen(bucket));
+        out->prefix = prefix;
     }
 }
 
 void web_route_create_s3_key(struct web_request *r) {
     const char *name = s3_key_name(r);
+    const char *creator = r->handle ? s3_arena_printf(&r->arena, "client %s", r->user->name) : "local dashboard user";
+    struct s3_key_change change = {.allows = true, .creates_buckets = web_flag(r, "create_buckets")};
     struct s3_key key;
-    if (!s3_key_generate(name, web_flag(r, "create_buckets"), &key)) {
+    if (!s3_key_generate(name, &key)) {
         web_fail(r, SHOAL_ERR_IO, "the system provides no random numbers");
     }
-    grant_rights(r, &key);
+    read_rights(r, &change);
+    s3_key_apply(&key, &change);
     char *json = s3_key_encode(&key);
     if (!json) {
         web_fail(r, SHOAL_ERR_NOMEM, "cannot encode the key");
     } else if (!r->over) {
-        s3_key_print_json(r->out, &key, true);
-        web_follow(r,
-                   shoal_kv_put(r->shoal, S3_CONFIG_SPACE, s3_arena_printf(&r->arena, S3_KEY_ROW "%s", name), json,
-                                strlen(json), SHOAL_OPTIONS(shoal_write_options, .if_absent = true)),
-                   s3_key_stored);
+        s3_key_print_json(r->out, &key, creator, true);
+        web_follow(r, s3_key_create(r->shoal, &key, json, &change, creator), s3_key_stored);
     }
     free(json);
     s3_key_release(&key);
 }
 
 static void s3_key_removed(struct web_request *r) {
-    const struct shoal_txn_result *result;
-    const int rc = shoal_txn_result(r->op, &result);
-    if (rc == SHOAL_ERR_NOT_FOUND || (rc == 0 && result->changes == 0)) {
+    const int rc = shoal_wait(r->op);
+    if (rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION) {
         web_fail(r, SHOAL_ERR_NOT_FOUND, "there is no key named %s", s3_key_name(r));
     } else if (web_has_result(r, rc)) {
         web_send(r, "{}");
@@ -226,8 +237,8 @@ static void s3_key_removed(struct web_request *r) {
 }
 
 void web_route_remove_s3_key(struct web_request *r) {
-    const char *row = s3_arena_printf(&r->arena, S3_KEY_ROW "%s", s3_key_name(r));
+    const char *name = s3_key_name(r);
     if (!r->over) {
-        web_follow(r, shoal_kv_remove(r->shoal, S3_CONFIG_SPACE, row, NULL), s3_key_removed);
+        web_follow(r, s3_key_remove(r->shoal, name), s3_key_removed);
     }
 }

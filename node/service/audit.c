@@ -10,6 +10,11 @@
 
 #define CHANGE_SIZE 448
 
+/* These are also in cli/s3/access_key.h. */
+#define S3_CONFIG_SPACE "s3-system/config"
+#define S3_KEY_ROW "key/"
+#define S3_KEY_CHANGE_ROW "change/"
+
 static void describe_member_change(const struct client_message *m, char out[CHANGE_SIZE]) {
     static const char *const verbs[CLIENT_ACTIONS] = {[CLIENT_DRAIN] = "drain",
                                                       [CLIENT_DRAIN_STOP] = "cancel the drain of",
@@ -106,22 +111,98 @@ static void describe(const struct operation *op, const struct client_message *m,
     }
 }
 
+static void log_change(struct service_request *r, const char *change) {
+    char event[LOG_MESSAGE_SIZE];
+    (void)snprintf(event, sizeof(event), "%s: %s", r->channel->caller, change);
+    log_event(r->node->log, LOG_AUDIT, NULL, "%s", event);
+    free(r->audit_event);
+    r->audit_event = strdup(event);
+}
+
 void audit_begin(struct service_request *r, const struct client_message *m) {
     char change[CHANGE_SIZE] = "";
     if (rights_class_of(m) == ACCESS_ADMIN || m->kind == CLIENT_LOGOUT) {
         describe(r->operation, m, change);
     }
-    if (change[0] == '\0') {
-        return;
+    if (change[0] != '\0') {
+        log_change(r, change);
     }
-    char event[LOG_MESSAGE_SIZE];
-    (void)snprintf(event, sizeof(event), "%s: %s", r->channel->caller, change);
-    log_event(r->node->log, LOG_AUDIT, NULL, "%s", event);
-    r->audit_event = strdup(event);
 }
 
 void audit_end(const struct service_request *r) {
     if (r->audit_event && r->status != 0) {
         log_event(r->node->log, LOG_AUDIT, NULL, "%s: failed: %s", r->audit_event, err_text(r->status));
+    }
+}
+
+/* ---- S3 keys ---------------------------------------------------------------------------------------------------- */
+
+static bool has_prefix(struct space_text text, const char *prefix) {
+    return text.size >= strlen(prefix) && memcmp(text.bytes, prefix, strlen(prefix)) == 0;
+}
+
+bool audit_covers_space(struct space_text name) {
+    return name.size == strlen(S3_CONFIG_SPACE) && has_prefix(name, S3_CONFIG_SPACE);
+}
+
+static bool requires_absence(const struct space_step *steps, uint32_t count, struct space_text key) {
+    for (const struct space_step *s = steps; s < steps + count; s++) {
+        if (s->when == SPACE_IF && (s->kind == SPACE_IF_CREATED || s->kind == SPACE_IF_CHANGED) &&
+            s->relation == SPACE_EQUAL && s->number == 0 && space_keys_hold(&s->keys, key)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The record of a key holds its secret, so only the summary that the client stores with it is logged. */
+static struct space_bytes find_summary(const struct space_step *steps, uint32_t count) {
+    for (const struct space_step *s = steps; s < steps + count; s++) {
+        if (s->when == SPACE_THEN && s->kind == SPACE_PUT && has_prefix(s->keys.key, S3_KEY_CHANGE_ROW)) {
+            return s->value;
+        }
+    }
+    return (struct space_bytes){(const uint8_t *)"", 0};
+}
+
+static void describe_key_change(const struct space_step *steps, uint32_t count, const struct space_step *s,
+                                char out[CHANGE_SIZE]) {
+    const struct space_text key = s->keys.key, last = s->keys.last;
+    const struct space_bytes summary = find_summary(steps, count);
+    const size_t skipped = strlen(S3_KEY_ROW);
+    if (s->keys.span == SPACE_PREFIX) {
+        (void)snprintf(out, CHANGE_SIZE, "remove the S3 keys in the rows '%.*s...'", (int)key.size, key.bytes);
+    } else if (s->keys.span == SPACE_UNTIL) {
+        (void)snprintf(out, CHANGE_SIZE, "remove the S3 keys in the rows from '%.*s' to '%.*s'", (int)key.size,
+                       key.bytes, (int)last.size, last.bytes);
+    } else {
+        const char *verb = s->kind == SPACE_REMOVE               ? "remove"
+                           : requires_absence(steps, count, key) ? "create"
+                                                                 : "change";
+        (void)snprintf(out, CHANGE_SIZE, "%s S3 key %.*s%s%.*s", verb, (int)(key.size - skipped), key.bytes + skipped,
+                       summary.size > 0 ? ": " : "", (int)summary.size, (const char *)summary.bytes);
+    }
+}
+
+void audit_steps(struct service_request *r, struct space_bytes body) {
+    const struct space_keys all = {.span = SPACE_PREFIX, .key = {S3_KEY_ROW, strlen(S3_KEY_ROW)}};
+    struct space_step steps[SPACE_STEPS_MAX];
+    char change[CHANGE_SIZE];
+    uint32_t count = 0;
+    if (space_steps_decode(body, steps, &count) != 0) {
+        return; /* the operation refuses it */
+    }
+    for (const struct space_step *s = steps; s < steps + count; s++) {
+        const bool writes = s->kind != SPACE_GET && s->kind != SPACE_GRANT && s->kind != SPACE_RELEASE;
+        if (s->when != SPACE_IF && writes && space_keys_meet(&s->keys, &all)) {
+            describe_key_change(steps, count, s, change);
+            log_change(r, change);
+        }
+    }
+}
+
+void audit_unmet(const struct service_request *r) {
+    if (r->audit_event) {
+        log_event(r->node->log, LOG_AUDIT, NULL, "%s: failed: %s", r->audit_event, err_text(ERR_PRECONDITION));
     }
 }

@@ -238,6 +238,9 @@ static void commit_end(struct commit *c) {
             refuse(c, ERR_INVALID, &c->parts[i], why);
             return;
         }
+        if (c->parts[i].kind == CLIENT_PART_SPACE && audit_covers_space(c->commands[i].u.space.name)) {
+            audit_steps(c->request, c->parts[i].bytes);
+        }
     }
     go_on(c);
 }

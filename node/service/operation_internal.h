@@ -57,6 +57,7 @@ struct service_request {
     struct requests *all;    /* under way, this one among them */
     struct channel *channel; /* NULL: it is gone, and answers are dropped */
     bool checks_body;        /* `body` collects the body for the rights check */
+    bool audits_body;        /* and for audit_steps */
     struct buf body;
     char *audit_event; /* NULL: it is not an administrative change */
     TAILQ_ENTRY(service_request) link;
@@ -93,5 +94,10 @@ void channel_refuse(struct channel *a, const char *name, int status, const char 
 /* audit.c: logs the request if it is an administrative change, and then its failure. */
 void audit_begin(struct service_request *r, const struct client_message *m);
 void audit_end(const struct service_request *r);
+/* S3 keys are rows of a space. For that space, audit_steps logs the changes among the steps of a transaction, and
+ * audit_unmet logs that its conditions did not hold. */
+bool audit_covers_space(struct space_text name);
+void audit_steps(struct service_request *r, struct space_bytes body);
+void audit_unmet(const struct service_request *r);
 
 #endif

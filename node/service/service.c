@@ -64,6 +64,8 @@ static void begin(struct channel *a, const struct operation *op, const struct cl
         clients_enter(a);
     }
     r->checks_body = rights_need_body(&a->principal->rights, m->kind);
+    r->audits_body = m->kind == CLIENT_TRANSACT && audit_covers_space(m->u.space.name);
+    r->checks_body = r->checks_body || r->audits_body;
     audit_begin(r, m);
     op->begin(r, m);
 }
@@ -85,6 +87,9 @@ static void check_input(struct service_request *r, const struct client_message *
         op->abandon(r);
         request_refuse(r, rc, rc == ERR_NOMEM ? err_text(rc) : why);
         return;
+    }
+    if (r->audits_body) {
+        audit_steps(r, body);
     }
     if (body.size > 0) {
         op->input(r, &(const struct client_message){.kind = CLIENT_DATA, .u.data = {body.bytes, body.size}});

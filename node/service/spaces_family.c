@@ -125,6 +125,9 @@ static void set_begin(struct service_request *r, const struct client_message *m)
 /* ---- transactions ------------------------------------------------------------------------------------------------ */
 
 static void transacted(void *ctx, int status, const struct space_answer *a, struct rows_reader *rows) {
+    if (status == 0 && !a->held) {
+        audit_unmet(ctx);
+    }
     if (status == ERR_UNAVAILABLE) {
         request_refuse(ctx, ERR_UNSURE,
                        "no quorum responded before the timeout: the change may have been applied, or may still be");

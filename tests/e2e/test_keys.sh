@@ -1,5 +1,5 @@
 #!/bin/sh
-# shoal key, and that only admins can reach the keys.
+# shoal key, its audit events, and that only admins can reach the keys.
 # shellcheck shell=dash source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 
@@ -44,5 +44,22 @@ refused 1 "needs admin" "a writer lists no keys" "$SHOAL" key -s write ls
 refused 1 "needs admin" "a writer creates no key" "$SHOAL" key -s write new mine
 refused 1 "needs admin" "a writer cannot read the space" "$SHOAL" kv -s write get s3-system/config key/app
 
+expect 0 "an admin creates a key" "$SHOAL" key -s admin new remote --create-buckets
+holds "keys name their creators" "map(.created_by) == [\"local uid $(id -u)\", \"client admin\"]" shoal 1 key ls --json
+record=$(shoal 1 kv get s3-system/config key/remote)
+expect 0 "a key without the command" shoal 1 kv put s3-system/config key/remote "$(echo "$record" | sed 's/"SH/"XX/')"
+holds "its creator is unknown" '.created_by == null' shoal 1 key show remote --json
+
 expect 0 "rm" shoal 1 key rm app
 refused 3 "no key named app" "the key is gone" shoal 1 key show app
+expect 0 "removing all keys" shoal 1 kv rm s3-system/config --prefix key/
+
+me="local uid $(id -u)"
+for event in "$me: remove S3 key app: failed" "$me: create S3 key app: no rights$" "$me: create S3 key app: .*failed" \
+    "$me: change S3 key app: allow read,write on photos$" "$me: change S3 key app: deny write on photos/raw/$" \
+    "$me: change S3 key app: allow creating buckets$" "client admin: create S3 key remote: allow creating buckets$" \
+    "$me: change S3 key remote$" "$me: remove S3 key app$" "$me: remove the S3 keys in the rows 'key/...'$"; do
+    grep -q " audit: $event" "$work/1.log" || fail "no audit event matches: $event"
+done
+! grep -q "$(echo "$record" | jq -r .secret_key)" "$work/1.log" || fail "the log has a secret key"
+ok "changes of keys leave audit events"

@@ -189,6 +189,14 @@ class Rights(Case):
         wait_for(lambda: any(re.match("client boss through local uid .*audited", m) for m in audit(admin)))
         self.assertEqual(audit(reader), [])
 
+        keeper = web.browser(new_client("keeper", "--allow", "admin"))
+        keeper.ok("POST /api/s3-keys", name="audited", bucket="photos", allow="read")
+        keys = {key["name"]: key for key in admin.ok("GET /api/s3-keys")["keys"]}
+        self.assertEqual(keys["audited"]["created_by"], "client keeper")
+        keeper.ok("DELETE /api/s3-keys", name="audited")
+        for change in "create S3 key audited: allow read on photos", "remove S3 key audited":
+            wait_for(lambda c=change: any(re.fullmatch(f"client keeper through .*: {c}", m) for m in audit(admin)))
+
     def test_revocation_ends_sessions_tokens_and_links(self):
         login = new_client("leaver")
         browser, script, link = web.browser(login), web.script(*login), web.link(login)

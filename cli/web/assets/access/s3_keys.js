@@ -67,6 +67,7 @@ export function s3KeyTable(keys, onChange) {
         { title: 'Access key', kind: 'long', cell: key => h('code', {}, key.access_key) },
         { title: 'Rights', kind: 'long', cell: rights },
         { title: 'Created', kind: 'time', cell: key => dateTime(key.created) },
+        { title: 'Created by', cell: key => key.created_by ? visible(key.created_by) : muted('unknown') },
         {
             title: 'Actions',
             kind: 'actions',

@@ -134,7 +134,10 @@
 
 /** @typedef {{name: string, access: string, prefixes: string[], created?: string, expires: string | null}} Client */
 /** @typedef {{bucket: string, prefix: string, allow: string[], deny: string[]}} S3Right */
-/** @typedef {{name: string, access_key: string, created: string, create_buckets: boolean, rights: S3Right[]}} S3Key */
+/**
+ * @typedef {{name: string, access_key: string, created: string, created_by: string | null, create_buckets: boolean,
+ *     rights: S3Right[]}} S3Key
+ */
 
 /**
  * The result of each GET route.
