@@ -63,11 +63,13 @@ static struct s3_deletion *take_slot(struct s3_batch *b, const struct shoal_op *
     return d;
 }
 
-/* Deleting a key or a version that does not exist succeeds. */
+/* Deleting a key or a version that does not exist succeeds, unless it must have an ETag. */
 static void note_failure(struct s3_request *r, struct s3_deletion *d, const struct shoal_op *op, int status) {
     if (status != SHOAL_ERR_NOT_FOUND) {
         d->error = s3_error_of(status);
         d->message = s3_printf(r, "%s", shoal_op_error(op));
+    } else if (d->etag) {
+        d->error = d->version_id ? S3_NoSuchVersion : S3_NoSuchKey;
     }
 }
 

@@ -4,10 +4,11 @@ import concurrent.futures
 import contextlib
 import itertools
 import threading
+from typing import Any
 
 import botocore.exceptions
 import pytest
-from harness import read_response, wait_for
+from harness import Gateway, read_response, wait_for
 from objects import Upload, content, read
 
 FAILURES = (botocore.exceptions.ClientError, botocore.exceptions.BotoCoreError)
@@ -44,6 +45,42 @@ def test_one_of_50_racing_conditional_puts_wins(s3, two_gateways, bucket, header
     statuses = race(two_gateways, bucket, {header: value}, size)
     assert sorted(statuses.values()) == [200] + [412] * 49
     assert statuses[read(s3, bucket, "lock")] == 200
+
+
+@pytest.mark.parametrize("in_batch", [False, True])
+@pytest.mark.parametrize(
+    "mode, loss",
+    [
+        ("off", "NoSuchKey"),
+        ("Enabled", "PreconditionFailed"),
+        ("Suspended", "PreconditionFailed"),
+        ("id", "NoSuchVersion"),
+    ],
+)
+def test_one_of_10_racing_conditional_deletes_wins(
+    s3: Any, two_gateways: list[Gateway], bucket: str, mode: str, loss: str, in_batch: bool
+) -> None:
+    if mode != "off":
+        s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled" if mode == "id" else mode})
+    stored = s3.put_object(Bucket=bucket, Key="k")
+    version = {"VersionId": stored["VersionId"]} if mode == "id" else {}
+    clients, barrier = [gateway.client() for gateway in two_gateways], threading.Barrier(10)
+
+    def delete(n: int) -> str:
+        barrier.wait()
+        if in_batch:
+            batch = {"Objects": [{"Key": "k", "ETag": stored["ETag"], **version}]}
+            result = clients[n % 2].delete_objects(Bucket=bucket, Delete=batch)
+            return "deleted" if "Deleted" in result else result["Errors"][0]["Code"]
+        try:
+            clients[n % 2].delete_object(Bucket=bucket, Key="k", IfMatch=stored["ETag"], **version)
+        except botocore.exceptions.ClientError as error:
+            return error.response["Error"]["Code"]
+        return "deleted"
+
+    with concurrent.futures.ThreadPoolExecutor(10) as pool:
+        assert sorted(pool.map(delete, range(10))) == [loss] * 9 + ["deleted"]
+    assert len(s3.list_object_versions(Bucket=bucket).get("DeleteMarkers", [])) == (loss == "PreconditionFailed")
 
 
 def test_a_reader_gets_one_whole_version_while_the_key_is_replaced(s3, two_gateways, bucket):
