@@ -2,6 +2,9 @@
 #ifndef SHOAL_S3_ACTIONS_H
 #define SHOAL_S3_ACTIONS_H
 
+#include <stdbool.h>
+#include <stdint.h>
+
 /* X(constant, name in a policy, resource, right of a key, ACL that can grant it, permission in that ACL)
  *
  * A LISTING is an action on the bucket whose prefix a key's rules must cover. ANY means any right on any part of the
@@ -70,6 +73,10 @@ enum s3_action {
         S3_ACTION_COUNT
 };
 
+/* A set of actions is a uint64_t. */
+#define S3_ACTION_BIT(action) (UINT64_C(1) << (action))
+_Static_assert(S3_ACTION_COUNT <= 64, "a set of actions has 64 bits");
+
 enum s3_resource { S3_RESOURCE_BUCKET, S3_RESOURCE_LISTING, S3_RESOURCE_OBJECT };
 
 struct s3_action_info {
@@ -80,5 +87,7 @@ struct s3_action_info {
     unsigned permission; /* enum s3_permission */
 };
 const struct s3_action_info *s3_action_info(enum s3_action action);
+/* The set of the actions on objects, or of the others. */
+uint64_t s3_actions_on(bool objects);
 
 #endif

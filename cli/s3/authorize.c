@@ -59,9 +59,21 @@ bool s3_allows(const struct s3_request *r, const struct s3_bucket *bucket, enum 
            acl_allows(r, bucket, info, object);
 }
 
-bool s3_policy_denies(const struct s3_request *r, enum s3_action action, const struct s3_object_facts *object) {
-    const struct s3_attempt attempt = {r, action, r->settings->name, r->key, object};
-    return r->settings->policy && s3_policy_verdict(r->settings->policy, &attempt) == S3_DENIED;
+/* The bucket's owner can read every object anyway, so these canned ACLs give nobody a new right. */
+static bool grants_only_to_owner(const struct s3_request *r) {
+    const char *canned = s3_header(r, "x-amz-acl");
+    return canned && s3_starts_with(canned, "bucket-owner-");
+}
+
+bool s3_put_may_also(const struct s3_request *r, enum s3_action action, const struct s3_object_facts *object) {
+    const struct s3_bucket *bucket = r->settings;
+    const struct s3_attempt attempt = {r, action, bucket->name, r->key, object};
+    if (key_verdict(r, bucket, r->key, S3_RIGHT_WRITE) == S3_ALLOWED ||
+        acl_allows(r, bucket, s3_action_info(S3_PUT_OBJECT), NULL) ||
+        (action == S3_PUT_OBJECT_ACL && grants_only_to_owner(r))) {
+        return !bucket->policy || s3_policy_verdict(bucket->policy, &attempt) != S3_DENIED;
+    }
+    return s3_allows(r, bucket, action, r->key, object);
 }
 
 bool s3_may_know_missing(const struct s3_request *r, const struct s3_bucket *bucket, const char *key) {

@@ -17,8 +17,10 @@
  * the action reads or changes in place, and is NULL otherwise. */
 bool s3_allows(const struct s3_request *r, const struct s3_bucket *bucket, enum s3_action action, const char *key,
                const struct s3_object_facts *object);
-/* Whether a Deny statement applies to this action on the request's key. */
-bool s3_policy_denies(const struct s3_request *r, enum s3_action action, const struct s3_object_facts *object);
+/* Whether a put of the request's key may also set an ACL or tags. A key's right to write and a bucket's ACL include
+ * that, unless the policy denies the action. A caller that may write only by the policy needs the action from it too.
+ */
+bool s3_put_may_also(const struct s3_request *r, enum s3_action action, const struct s3_object_facts *object);
 /* Whether the caller may learn that the key does not exist: NoSuchKey, or else AccessDenied. */
 bool s3_may_know_missing(const struct s3_request *r, const struct s3_bucket *bucket, const char *key);
 /* Whether a listing of the request's bucket must leave out this key or folder, because of a denial. */

@@ -63,6 +63,8 @@ void s3_put_setting(struct s3_request *r) {
     struct s3_refusal why;
     if (!apply_body(r, draft, setting, &why)) {
         s3_fail_as(r, &why);
+    } else if (draft->policy && s3_policy_flaw(draft->policy)) {
+        s3_failf(r, S3_MalformedPolicy, "%s", s3_policy_flaw(draft->policy));
     } else if (draft->policy && s3_policy_is_public(draft->policy) && r->settings->blocks_public_policy) {
         s3_failf(r, S3_AccessDenied, "The public access block of the bucket does not allow a public policy.");
     } else if (draft->ownership == S3_BUCKET_OWNER_ENFORCED && r->settings->acl[0] != '\0') {

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <uthash.h>
 
+#include "cli/s3/policy.h"
 #include "cli/term/command.h"
 #include "crypto/check.h"
 
@@ -23,6 +24,7 @@ struct setting_row {
     char *key, *document;
     char bucket[SHOAL_BUCKET_MAX + 1];
     enum s3_setting setting;
+    bool flaw_reported;
     UT_hash_handle hh;
 };
 
@@ -178,6 +180,10 @@ static void apply_rows(const struct s3_config *c, struct s3_bucket *b) {
             cli_error("s3: bucket %s: cannot read its %s; set it again, or upgrade this gateway: %s", b->name,
                       s3_setting_name(i), why.message);
             b->unreadable = b->unreadable || i <= S3_SETTING_OWNERSHIP;
+        } else if (row && i == S3_SETTING_POLICY && s3_policy_flaw(b->policy) && !row->flaw_reported) {
+            cli_error("s3: bucket %s: replace its policy, which may refuse more requests than it states: %s", b->name,
+                      s3_policy_flaw(b->policy));
+            row->flaw_reported = true;
         }
     }
 }

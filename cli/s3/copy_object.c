@@ -224,6 +224,9 @@ static void copy_whole(struct s3_request *r, struct s3_copy *c) {
     if (!c->replaces_tags) {
         o->tags = source->tags;
         o->tag_count = source->tag_count;
+        if (!s3_target_is_allowed(r, o)) {
+            return;
+        }
     }
     if (!c->replaces_tags && o->tag_count > 0 && !s3_allows_object(r, &c->from, S3_GET_OBJECT_TAGGING, source)) {
         s3_failf(r, S3_AccessDenied, "Copying the tags needs the right to read them; set x-amz-tagging-directive.");

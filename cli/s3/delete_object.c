@@ -141,12 +141,13 @@ static void begin_deletion(struct s3_request *r, struct s3_deletion *d) {
 }
 
 static bool admit(struct s3_request *r, struct s3_deletion *d) {
+    const enum s3_action action = d->version_id ? S3_DELETE_OBJECT_VERSION : S3_DELETE_OBJECT;
     if (!d->key[0]) {
         d->error = S3_InvalidArgument;
         d->message = "The key is empty.";
     } else if (strlen(d->key) > SHOAL_FILE_KEY_MAX) {
         d->error = S3_KeyTooLongError;
-    } else if (!s3_allows(r, r->settings, d->version_id ? S3_DELETE_OBJECT_VERSION : S3_DELETE_OBJECT, d->key, NULL)) {
+    } else if (!s3_allows(r, r->settings, action, d->key, &(const struct s3_object_facts){.if_match = d->etag})) {
         d->error = S3_AccessDenied;
     } else if (d->version_id && !s3_version_id_parse(d->version_id, &d->version)) {
         d->error = S3_InvalidArgument;

@@ -32,7 +32,7 @@ void s3_put_object_tagging(struct s3_request *r) {
     struct s3_address address;
     if (root && s3_tags_from_xml(r, root, S3_OBJECT_TAGS_MAX, &t->tags, &t->count) &&
         s3_address_of_request(r, S3_PUT_OBJECT_TAGGING, S3_PUT_OBJECT_VERSION_TAGGING, &address)) {
-        address.new_tags = s3_tags_text(&r->arena, t->tags, t->count);
+        address.new_tags = t->count > 0 ? s3_tags_text(&r->arena, t->tags, t->count) : "";
         s3_change_object_at(r, &address, replace_tags, 200);
     }
 }

@@ -42,27 +42,33 @@ static bool read_tags(struct s3_request *r, struct s3_object *o) {
     return !text || s3_tags_from_text(r, text, &o->tags, &o->tag_count);
 }
 
-/* A put also sets an ACL and tags, and the tags of a form were unknown when it was authorized. */
-static bool check_policy(struct s3_request *r, const struct s3_object *o, const char *acl) {
-    const struct s3_object_facts facts = {.new_tags = s3_tags_text(&r->arena, o->tags, o->tag_count)};
-    bool allowed = !r->settings->policy || (s3_allows(r, r->settings, S3_PUT_OBJECT, r->key, &facts) &&
-                                            (acl[0] == '\0' || !s3_policy_denies(r, S3_PUT_OBJECT_ACL, &facts)) &&
-                                            (o->tag_count == 0 || !s3_policy_denies(r, S3_PUT_OBJECT_TAGGING, &facts)));
-    if (!allowed) {
-        s3_failf(r, S3_AccessDenied, "The bucket policy does not allow this ACL or these tags.");
+bool s3_target_is_allowed(struct s3_request *r, const struct s3_object *o) {
+    const struct s3_object_facts facts = {.new_tags =
+                                              o->tag_count > 0 ? s3_tags_text(&r->arena, o->tags, o->tag_count) : ""};
+    enum s3_action refused = S3_ACTION_NONE;
+    if (!s3_allows(r, r->settings, S3_PUT_OBJECT, r->key, &facts)) {
+        refused = S3_PUT_OBJECT;
+    } else if (o->acl[0] != '\0' && !s3_put_may_also(r, S3_PUT_OBJECT_ACL, &facts)) {
+        refused = S3_PUT_OBJECT_ACL;
+    } else if (o->tag_count > 0 && !s3_put_may_also(r, S3_PUT_OBJECT_TAGGING, &facts)) {
+        refused = S3_PUT_OBJECT_TAGGING;
     }
-    return allowed;
+    if (refused != S3_ACTION_NONE) {
+        s3_failf(r, S3_AccessDenied, "The bucket policy does not allow s3:%s with this ACL and these tags.",
+                 s3_action_info(refused)->name);
+    }
+    return refused == S3_ACTION_NONE;
 }
 
 bool s3_target_from_request(struct s3_request *r, struct s3_target *t) {
     struct s3_object *o = &t->object;
-    char acl[S3_ACL_TEXT_MAX];
+    char *acl = s3_alloc(r, S3_ACL_TEXT_MAX);
+    o->acl = acl;
     if (!check_storage_class(r) || !s3_metadata_from_request(r, o) || !read_tags(r, o) ||
-        !s3_acl_from_request(r, acl) || !check_policy(r, o, acl) || !s3_lock_from_request(r, &o->lock) ||
+        !s3_acl_from_request(r, acl) || !s3_target_is_allowed(r, o) || !s3_lock_from_request(r, &o->lock) ||
         !s3_cipher_create(r, o, &t->cipher)) {
         return false;
     }
-    o->acl = s3_arena_copy(&r->arena, acl, strlen(acl));
     (void)snprintf(o->summary.owner, sizeof(o->summary.owner), "%s", s3_new_object_owner(r));
     return true;
 }

@@ -11,8 +11,6 @@
 #define PRINCIPAL_PREFIX "arn:aws:iam::"
 #define ACTION_MATCH (S3_MATCH_WILDCARDS | S3_MATCH_ANY_CASE)
 
-_Static_assert(S3_ACTION_COUNT <= 64, "a statement keeps its actions in 64 bits");
-
 struct policy_statement {
     bool denies;
     bool everyone, not_principal, not_resource;
@@ -27,6 +25,7 @@ struct s3_policy {
     struct policy_statement *statements;
     size_t count;
     bool is_public;
+    const char *flaw;
 };
 
 /* Actions of S3 that a bucket policy cannot affect here, because they always fail or do not concern an existing bucket.
@@ -182,7 +181,7 @@ static bool read_actions(struct policy_parser *p, json_t *statement, struct poli
         bool known = false;
         for (unsigned action = S3_ACTION_NONE + 1; action < S3_ACTION_COUNT; action++) {
             if (action_matches(patterns.items[i], s3_action_info(action)->name)) {
-                s->actions |= UINT64_C(1) << action;
+                s->actions |= S3_ACTION_BIT(action);
                 known = true;
             }
         }
@@ -267,6 +266,32 @@ static bool statement_is_public(const struct policy_statement *s) {
     return is_public;
 }
 
+/* The actions of the statement that can apply to one of its resources. */
+static uint64_t possible_actions(const struct policy_parser *p, const struct policy_statement *s) {
+    bool on_bucket = s->not_resource, on_objects = s->not_resource;
+    for (size_t i = 0; i < s->resources.count; i++) {
+        on_bucket = on_bucket || s3_pattern_matches(s->resources.items[i], p->bucket, NULL, S3_MATCH_WILDCARDS);
+        on_objects = on_objects || strpbrk(s->resources.items[i], "/*");
+    }
+    return s->actions & ((on_bucket ? s3_actions_on(false) : 0) | (on_objects ? s3_actions_on(true) : 0));
+}
+
+static const char *find_flaw(const struct policy_parser *p, struct policy_statement *s) {
+    const uint64_t actions = possible_actions(p, s);
+    const char *first = NULL;
+    if (actions == 0 && s->actions != 0) {
+        return s3_arena_printf(p->arena,
+                               "No action of a statement applies to its resources; the bucket is " RESOURCE_PREFIX
+                               "%s, and its objects are " RESOURCE_PREFIX "%s/*.",
+                               p->bucket, p->bucket);
+    }
+    for (size_t i = 0; i < s->condition_count; i++) {
+        const char *flaw = s3_condition_bind(&s->conditions[i], actions, p->arena);
+        first = first ? first : flaw;
+    }
+    return first;
+}
+
 static bool read_policy(struct policy_parser *p, json_t *root, struct s3_policy *policy) {
     json_t *list = json_object_get(root, "Statement");
     if (!expect_members(p, root, "The policy", " Version Id Statement ")) {
@@ -282,6 +307,8 @@ static bool read_policy(struct policy_parser *p, json_t *root, struct s3_policy 
         if (!read_statement(p, json_is_object(list) ? list : json_array_get(list, i), &policy->statements[i])) {
             return false;
         }
+        const char *flaw = find_flaw(p, &policy->statements[i]);
+        policy->flaw = policy->flaw ? policy->flaw : flaw;
         policy->is_public = policy->is_public || statement_is_public(&policy->statements[i]);
     }
     return policy->count > 0 || MALFORMED(p, "The policy has no Statement.");
@@ -307,6 +334,10 @@ bool s3_policy_is_public(const struct s3_policy *policy) {
     return policy->is_public;
 }
 
+const char *s3_policy_flaw(const struct s3_policy *policy) {
+    return policy->flaw;
+}
+
 /* ---- evaluation ------------------------------------------------------------------------------------------------- */
 
 static bool statement_applies(const struct policy_statement *s, const struct s3_attempt *attempt,
@@ -316,7 +347,7 @@ static bool statement_applies(const struct policy_statement *s, const struct s3_
     for (size_t i = 0; user && !names_user && i < s->users.count; i++) {
         names_user = strcmp(s->users.items[i], user) == 0;
     }
-    if (!(s->actions >> attempt->action & 1) || names_user == s->not_principal) {
+    if (!(s->actions & S3_ACTION_BIT(attempt->action)) || names_user == s->not_principal) {
         return false;
     }
     for (size_t i = 0; !names_resource && i < s->resources.count; i++) {
@@ -324,7 +355,8 @@ static bool statement_applies(const struct policy_statement *s, const struct s3_
     }
     bool applies = names_resource != s->not_resource;
     for (size_t i = 0; applies && i < s->condition_count; i++) {
-        applies = s3_condition_holds(&s->conditions[i], attempt);
+        const struct s3_condition *c = &s->conditions[i];
+        applies = c->unenforceable & S3_ACTION_BIT(attempt->action) ? s->denies : s3_condition_holds(c, attempt);
     }
     return applies;
 }

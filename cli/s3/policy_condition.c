@@ -199,6 +199,8 @@ enum key_source {
     FROM_QUERY,
     FROM_PREFIX,
     FROM_COPY_SOURCE,
+    FROM_IF_MATCH,
+    FROM_PAYLOAD_HASH,
     FROM_USER,
     FROM_USER_TYPE,
     FROM_ADDRESS,
@@ -211,50 +213,73 @@ enum key_source {
     FROM_NEW_TAG_KEYS
 };
 
-#define HEADER_KEY(header) \
-    { "s3:" header, FROM_HEADER, header }
+/* Sets of actions. A put that sets an ACL, tags or a lock is also checked for those actions. */
+#define ON(action) S3_ACTION_BIT(S3_##action)
+#define ALL UINT64_MAX
+#define PUTS                                                                                   \
+    (ON(PUT_OBJECT) | ON(PUT_OBJECT_ACL) | ON(PUT_OBJECT_TAGGING) | ON(PUT_OBJECT_RETENTION) | \
+     ON(PUT_OBJECT_LEGAL_HOLD))
+#define GETS (ON(GET_OBJECT) | ON(GET_OBJECT_VERSION))
+#define ATTRIBUTES (ON(GET_OBJECT_ATTRIBUTES) | ON(GET_OBJECT_VERSION_ATTRIBUTES))
+#define DELETIONS (ON(DELETE_OBJECT) | ON(DELETE_OBJECT_VERSION))
+#define OBJECT_LISTINGS (ON(LIST_BUCKET) | ON(LIST_BUCKET_VERSIONS))
+#define LISTINGS (OBJECT_LISTINGS | ON(LIST_BUCKET_MULTIPART_UPLOADS))
+#define ACL_CHANGES (PUTS | ON(PUT_OBJECT_VERSION_ACL) | ON(PUT_BUCKET_ACL))
+#define TAG_CHANGES (PUTS | ON(PUT_OBJECT_VERSION_TAGGING))
+/* The actions that are authorized after the object has been read (object_lookup.c). */
+#define LOOKUPS                                                                                                      \
+    (GETS | ATTRIBUTES | ON(GET_OBJECT_ACL) | ON(GET_OBJECT_VERSION_ACL) | ON(PUT_OBJECT_ACL) |                      \
+     ON(PUT_OBJECT_VERSION_ACL) | ON(GET_OBJECT_TAGGING) | ON(GET_OBJECT_VERSION_TAGGING) | ON(PUT_OBJECT_TAGGING) | \
+     ON(PUT_OBJECT_VERSION_TAGGING) | ON(DELETE_OBJECT_TAGGING) | ON(DELETE_OBJECT_VERSION_TAGGING) |                \
+     ON(GET_OBJECT_RETENTION) | ON(PUT_OBJECT_RETENTION) | ON(GET_OBJECT_LEGAL_HOLD) | ON(PUT_OBJECT_LEGAL_HOLD))
+
+#define HEADER_KEY(header, actions) \
+    { "s3:" header, FROM_HEADER, header, actions }
 static const struct condition_key {
     const char *name; /* one that ends with a slash is followed by the key of a tag */
     enum key_source source;
     const char *field;
+    uint64_t actions; /* for other actions the key is missing, whatever the request contains */
 } keys[] = {
-    {"aws:SourceIp", FROM_ADDRESS, NULL},
-    {"aws:SecureTransport", FROM_TLS, NULL},
-    {"aws:CurrentTime", FROM_TIME, NULL},
-    {"aws:EpochTime", FROM_TIME, NULL},
-    {"aws:username", FROM_USER, NULL},
-    {"aws:userid", FROM_USER, NULL},
-    {"aws:PrincipalType", FROM_USER_TYPE, NULL},
-    {"aws:Referer", FROM_HEADER, "referer"},
-    {"aws:UserAgent", FROM_HEADER, "user-agent"},
-    {"s3:prefix", FROM_PREFIX, NULL},
-    {"s3:delimiter", FROM_QUERY, "delimiter"},
-    {"s3:max-keys", FROM_QUERY, "max-keys"},
-    {"s3:signatureversion", FROM_SIGNATURE, NULL},
-    {"s3:authType", FROM_SIGNED_IN, NULL},
-    {"s3:ExistingObjectTag/", FROM_OBJECT_TAG, NULL},
-    {"s3:RequestObjectTag/", FROM_NEW_TAG, NULL},
-    {"s3:RequestObjectTagKeys", FROM_NEW_TAG_KEYS, NULL},
-    {"s3:x-amz-copy-source", FROM_COPY_SOURCE, "x-amz-copy-source"},
-    HEADER_KEY("if-match"),
-    HEADER_KEY("if-none-match"),
-    HEADER_KEY("x-amz-acl"),
-    HEADER_KEY("x-amz-content-sha256"),
-    HEADER_KEY("x-amz-grant-full-control"),
-    HEADER_KEY("x-amz-grant-read"),
-    HEADER_KEY("x-amz-grant-read-acp"),
-    HEADER_KEY("x-amz-grant-write"),
-    HEADER_KEY("x-amz-grant-write-acp"),
-    HEADER_KEY("x-amz-metadata-directive"),
-    HEADER_KEY("x-amz-server-side-encryption"),
-    HEADER_KEY("x-amz-server-side-encryption-aws-kms-key-id"),
-    HEADER_KEY("x-amz-server-side-encryption-customer-algorithm"),
-    HEADER_KEY("x-amz-storage-class"),
+    {"aws:SourceIp", FROM_ADDRESS, NULL, ALL},
+    {"aws:SecureTransport", FROM_TLS, NULL, ALL},
+    {"aws:CurrentTime", FROM_TIME, NULL, ALL},
+    {"aws:EpochTime", FROM_TIME, NULL, ALL},
+    {"aws:username", FROM_USER, NULL, ALL},
+    {"aws:userid", FROM_USER, NULL, ALL},
+    {"aws:PrincipalType", FROM_USER_TYPE, NULL, ALL},
+    {"aws:Referer", FROM_HEADER, "referer", ALL},
+    {"aws:UserAgent", FROM_HEADER, "user-agent", ALL},
+    {"s3:prefix", FROM_PREFIX, NULL, LISTINGS},
+    {"s3:delimiter", FROM_QUERY, "delimiter", LISTINGS},
+    {"s3:max-keys", FROM_QUERY, "max-keys", OBJECT_LISTINGS},
+    {"s3:signatureversion", FROM_SIGNATURE, NULL, ALL},
+    {"s3:authType", FROM_SIGNED_IN, NULL, ALL},
+    {"s3:ExistingObjectTag/", FROM_OBJECT_TAG, NULL, LOOKUPS},
+    {"s3:RequestObjectTag/", FROM_NEW_TAG, NULL, TAG_CHANGES},
+    {"s3:RequestObjectTagKeys", FROM_NEW_TAG_KEYS, NULL, TAG_CHANGES},
+    {"s3:x-amz-copy-source", FROM_COPY_SOURCE, "x-amz-copy-source", PUTS},
+    {"s3:x-amz-content-sha256", FROM_PAYLOAD_HASH, "x-amz-content-sha256", ALL},
+    {"s3:if-match", FROM_IF_MATCH, "if-match", PUTS | GETS | DELETIONS},
+    HEADER_KEY("if-none-match", PUTS | GETS),
+    HEADER_KEY("x-amz-acl", ACL_CHANGES),
+    HEADER_KEY("x-amz-grant-full-control", ACL_CHANGES),
+    HEADER_KEY("x-amz-grant-read", ACL_CHANGES),
+    HEADER_KEY("x-amz-grant-read-acp", ACL_CHANGES),
+    HEADER_KEY("x-amz-grant-write", ACL_CHANGES),
+    HEADER_KEY("x-amz-grant-write-acp", ACL_CHANGES),
+    HEADER_KEY("x-amz-metadata-directive", PUTS),
+    HEADER_KEY("x-amz-server-side-encryption", PUTS),
+    HEADER_KEY("x-amz-server-side-encryption-aws-kms-key-id", PUTS),
+    HEADER_KEY("x-amz-server-side-encryption-customer-algorithm", PUTS | GETS | ATTRIBUTES),
+    HEADER_KEY("x-amz-storage-class", PUTS),
 };
 
-/* The source is compared in decoded form, so that another encoding of it cannot evade a denial. */
+/* The source is compared in decoded form, and without a version, so that neither can evade a denial. */
 static const char *decoded_source(struct s3_arena *a, const char *header) {
-    const char *source = header ? s3_url_decode(a, header, strlen(header), true) : NULL;
+    const char *version = header ? strstr(header, "?versionId=") : NULL;
+    const char *source =
+        header ? s3_url_decode(a, header, version ? (size_t)(version - header) : strlen(header), true) : NULL;
     return source ? source + (source[0] == '/') : NULL;
 }
 
@@ -269,9 +294,16 @@ static const char *single_value(struct s3_arena *a, const struct condition_key *
     case FROM_QUERY:
         return s3_query(r, key->field);
     case FROM_PREFIX:
-        return s3_action_info(attempt->action)->resource == S3_RESOURCE_LISTING ? attempt->key : NULL;
+        return attempt->key;
     case FROM_COPY_SOURCE:
         return decoded_source(a, s3_header(r, key->field));
+    case FROM_IF_MATCH: /* DeleteObjects has an ETag for each key */
+        return (DELETIONS & S3_ACTION_BIT(attempt->action)) && attempt->object ? attempt->object->if_match
+                                                                               : s3_header(r, key->field);
+    case FROM_PAYLOAD_HASH:
+        return r->signature == S3_SIGV4 && r->signed_in == S3_IN_QUERY && !s3_header(r, key->field)
+                   ? "UNSIGNED-PAYLOAD"
+                   : s3_header(r, key->field);
     case FROM_USER:
         return r->caller ? r->caller->name : NULL;
     case FROM_USER_TYPE:
@@ -289,21 +321,43 @@ static const char *single_value(struct s3_arena *a, const struct condition_key *
     }
 }
 
+/* A POST form has its tags as an XML document in a field. The handler refuses a malformed one. */
+static size_t form_tags(struct s3_arena *a, const char *document, struct s3_pair **ret_tags) {
+    const char *cause;
+    const struct s3_element *set = s3_xml_child(s3_xml_parse(a, document, strlen(document), &cause), "TagSet");
+    struct s3_pair *tags = *ret_tags = s3_arena_alloc(a, TAGS_MAX * sizeof(*tags));
+    size_t count = 0;
+    for (const struct s3_element *tag = s3_xml_child(set, "Tag"); tag && count < TAGS_MAX; tag = s3_xml_next(tag)) {
+        tags[count] = (struct s3_pair){s3_xml_child_text(tag, "Key"), s3_xml_child_text(tag, "Value")};
+        count += tags[count].name && tags[count].value;
+    }
+    return count;
+}
+
+static size_t find_tags(struct s3_arena *a, bool existing, const struct s3_attempt *attempt,
+                        struct s3_pair **ret_tags) {
+    const struct s3_request *r = attempt->request;
+    const char *text = !attempt->object ? NULL : existing ? attempt->object->tags : attempt->object->new_tags;
+    size_t count;
+    if (!text && !existing && r->signed_in == S3_IN_FORM && s3_header(r, "tagging")) {
+        return form_tags(a, s3_header(r, "tagging"), ret_tags);
+    }
+    text = text || existing ? text : s3_header(r, "x-amz-tagging");
+    return text && s3_parse_query(a, text, TAGS_MAX, ret_tags, &count) ? count : 0;
+}
+
 static size_t actual_values(struct s3_arena *a, const struct s3_condition *c, const struct s3_attempt *attempt,
                             const char *out[TAGS_MAX]) {
-    const struct s3_object_facts *object = attempt->object ? attempt->object : &(const struct s3_object_facts){0};
-    struct s3_pair *tags;
-    size_t tag_count, count = 0;
+    struct s3_pair *tags = NULL;
+    size_t count = 0;
+    if (!(c->key->actions & S3_ACTION_BIT(attempt->action))) {
+        return 0;
+    }
     if (c->key->source < FROM_OBJECT_TAG) {
         out[0] = single_value(a, c->key, attempt);
         return out[0] != NULL;
     }
-    const char *text = c->key->source == FROM_OBJECT_TAG ? object->tags
-                       : object->new_tags                ? object->new_tags
-                                                         : s3_header(attempt->request, "x-amz-tagging");
-    if (!text || !s3_parse_query(a, text, TAGS_MAX, &tags, &tag_count)) {
-        return 0;
-    }
+    const size_t tag_count = find_tags(a, c->key->source == FROM_OBJECT_TAG, attempt, &tags);
     for (size_t i = 0; i < tag_count; i++) {
         if (c->key->source == FROM_NEW_TAG_KEYS) {
             out[count++] = tags[i].name;
@@ -359,8 +413,44 @@ bool s3_condition_init(struct s3_condition *c, const char *test, const char *key
         if (!is_valid(c->test->type, values.items[i])) {
             return s3_refuse(why, S3_MalformedPolicy, "'%s' is not a valid value for %s.", values.items[i], test);
         }
+        values.items[i] += c->key->source == FROM_COPY_SOURCE && values.items[i][0] == '/'; /* as decoded_source */
     }
     return true;
+}
+
+/* Only an address lies in a range, and no other operator finds it there. */
+static bool operator_suits_key(const struct s3_condition *c) {
+    if (c->key->source != FROM_ADDRESS || c->test->type != TEXT) {
+        return c->test->type == PRESENCE || (c->test->type == ADDRESS) == (c->key->source == FROM_ADDRESS);
+    }
+    for (size_t i = 0; i < c->values.count; i++) {
+        if (strchr(c->values.items[i], '/')) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* An action may lack a key that describes the request, as long as another action of the statement has it. A key that
+ * selects objects is different: an action on objects that lacked it would ignore the selection. */
+const char *s3_condition_bind(struct s3_condition *c, uint64_t actions, struct s3_arena *a) {
+    const bool selects_objects = c->key->source == FROM_OBJECT_TAG || (c->key->source == FROM_PREFIX && !c->if_exists);
+    const uint64_t lacking = actions & ~c->key->actions;
+    if (!operator_suits_key(c)) {
+        c->unenforceable = actions;
+        return s3_arena_printf(a, "The operator %s cannot compare %s%s; use IpAddress with aws:SourceIp.",
+                               c->test->name, c->key->name, c->tag);
+    }
+    c->unenforceable = lacking == actions ? actions : selects_objects ? lacking & s3_actions_on(true) : 0;
+    for (unsigned action = S3_ACTION_NONE + 1; action < S3_ACTION_COUNT; action++) {
+        if (c->unenforceable & S3_ACTION_BIT(action)) {
+            return s3_arena_printf(a,
+                                   "The condition key %s%s does not apply to s3:%s; give that action a statement "
+                                   "without this key.",
+                                   c->key->name, c->tag, s3_action_info(action)->name);
+        }
+    }
+    return NULL;
 }
 
 static bool any_value_matches(const struct s3_condition *c, const char *actual, const char *user) {

@@ -24,10 +24,13 @@ struct s3_condition {
     const char *tag; /* the part of the key after its slash */
     bool if_exists, for_all, for_any;
     struct s3_texts values;
+    uint64_t unenforceable; /* the actions for which it cannot mean what it states */
 };
 /* `key` and the values must outlive the condition. */
 bool s3_condition_init(struct s3_condition *c, const char *test, const char *key, struct s3_texts values,
                        struct s3_refusal *why);
+/* Sets `unenforceable` for a statement with this set of actions. Returns the reason if there are any, or NULL. */
+const char *s3_condition_bind(struct s3_condition *c, uint64_t actions, struct s3_arena *a);
 bool s3_condition_holds(const struct s3_condition *c, const struct s3_attempt *attempt);
 /* Whether only known users, or a narrow range of addresses, can satisfy it. */
 bool s3_condition_identifies(const struct s3_condition *c);

@@ -2,10 +2,11 @@
 
 import json
 import re
+from typing import Any
 
 import pytest
 
-from harness import error_of, read_response, wait_for
+from harness import Gateway, Swarm, error_of, read_response, wait_for
 
 DENIED = (403, "AccessDenied")
 
@@ -101,15 +102,108 @@ def test_a_put_cannot_evade_a_denial_of_acls_or_tags(s3, bucket):
         assert error_of(call, Bucket=bucket, Key="k", Tagging="a=b") == DENIED
 
 
-def test_a_policy_sees_the_tags_of_a_form(gateway, s3, bucket):
-    denial = {"Effect": "Deny", "Action": "s3:*", "Condition": {"StringEquals": {"s3:RequestObjectTag/a": "bad"}}}
-    s3.put_bucket_policy(Bucket=bucket, Policy=policy(bucket, {"Action": "s3:PutObject"}, denial))
-    for value, status in ("good", 204), ("bad", 403):
-        tags = f"<Tagging><TagSet><Tag><Key>a</Key><Value>{value}</Value></Tag></TagSet></Tagging>"
-        fields = {"key": "k", "tagging": tags, "file": "x"}
-        body = "".join(f'--B\r\nContent-Disposition: form-data; name="{n}"\r\n\r\n{v}\r\n' for n, v in fields.items())
-        headers = {"content-type": "multipart/form-data; boundary=B"}
-        assert gateway.raw("POST", f"/{bucket}", headers, f"{body}--B--".encode(), key=None).status == status
+def post_anonymously(gateway: Gateway, bucket: str, **given: str) -> int:
+    fields = {"key": "k", **given, "file": "x"}
+    body = "".join(f'--B\r\nContent-Disposition: form-data; name="{n}"\r\n\r\n{v}\r\n' for n, v in fields.items())
+    headers = {"content-type": "multipart/form-data; boundary=B"}
+    return gateway.raw("POST", f"/{bucket}", headers, f"{body}--B--".encode(), key=None).status
+
+
+def tagging(value: str) -> str:
+    return f"<Tagging><TagSet><Tag><Key>a</Key><Value>{value}</Value></Tag></TagSet></Tagging>"
+
+
+@pytest.mark.parametrize("operator, value", [("StringEquals", "bad"), ("StringNotEquals", "good")])
+def test_a_policy_sees_the_tags_that_a_request_stores(
+    gateway: Gateway, s3: Any, bucket: str, operator: str, value: str
+) -> None:
+    s3.put_object(Bucket=bucket, Key="source", Tagging="a=bad")
+    denial = {"Effect": "Deny", "Action": "s3:Put*", "Condition": {operator: {"s3:RequestObjectTag/a": value}}}
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(bucket, {"Action": "s3:PutObject*"}, denial))
+    assert post_anonymously(gateway, bucket, tagging=tagging("good")) == 204
+    assert post_anonymously(gateway, bucket, tagging=tagging("bad")) == 403
+    copy = {"Bucket": bucket, "Key": "k", "CopySource": f"{bucket}/source", "Tagging": "a=good"}
+    assert error_of(s3.copy_object, **copy) == DENIED
+    s3.copy_object(**copy, TaggingDirective="REPLACE")
+
+
+def test_a_policy_must_allow_everything_that_a_put_sets(gateway: Gateway, s3: Any, anonymous: Any, bucket: str) -> None:
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+    s3.put_object(Bucket=bucket, Key="plain")
+    s3.put_object(Bucket=bucket, Key="tagged", Tagging="a=b")
+    put = {"Bucket": bucket, "Key": "k"}
+
+    def allow(*actions: str) -> None:
+        statement = {"Action": [f"s3:{action}" for action in ("PutObject", "GetObject*", *actions)]}
+        s3.put_bucket_policy(Bucket=bucket, Policy=policy(bucket, statement))
+
+    for action, options in [
+        ("PutObjectAcl", {"ACL": "public-read"}),
+        ("PutObjectAcl", {"GrantRead": "uri=http://acs.amazonaws.com/groups/global/AllUsers"}),
+        ("PutObjectTagging", {"Tagging": "a=b"}),
+        ("PutObjectRetention", {"ObjectLockMode": "GOVERNANCE", "ObjectLockRetainUntilDate": "2099-01-01"}),
+        ("PutObjectLegalHold", {"ObjectLockLegalHoldStatus": "ON"}),
+    ]:
+        copy = {"CopySource": f"{bucket}/plain", "TaggingDirective": "REPLACE"}
+        calls = [(anonymous.put_object, {}), (anonymous.create_multipart_upload, {}), (anonymous.copy_object, copy)]
+        allow()
+        assert [error_of(call, **put, **options, **more) for call, more in calls] == [DENIED] * 3
+        allow(action)
+        for call, more in calls:
+            call(**put, **options, **more)
+
+    allow()
+    assert post_anonymously(gateway, bucket, acl="public-read") == 403
+    assert post_anonymously(gateway, bucket, tagging=tagging("b")) == 403
+    assert error_of(anonymous.copy_object, **put, CopySource=f"{bucket}/tagged") == DENIED
+    assert post_anonymously(gateway, bucket, acl="private") == 204
+
+
+def test_a_key_that_may_write_sets_an_acl_and_tags(
+    swarm: Swarm, gateway: Gateway, s3: Any, other: Any, anonymous: Any, bucket: str
+) -> None:
+    publisher = gateway.client(swarm.new_key("publisher"))
+    swarm.shoal("key", "allow", "publisher", bucket, "--write")
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(bucket, {"Action": "s3:PutObject"}))
+    publisher.put_object(Bucket=bucket, Key="k", ACL="public-read", Tagging="a=b")
+    anonymous.head_object(Bucket=bucket, Key="k")
+    other.put_object(Bucket=bucket, Key="k", ACL="bucket-owner-full-control")
+
+
+def test_conditions_test_the_body_of_a_request(gateway: Gateway, s3: Any, bucket: str) -> None:
+    etag = s3.put_object(Bucket=bucket, Key="k", Tagging="a=good")["ETag"]
+    conditional = {"Effect": "Deny", "Action": "s3:DeleteObject", "Condition": {"Null": {"s3:if-match": "true"}}}
+    tagged = {"Effect": "Deny", "Action": "s3:Put*", "Condition": {"Null": {"s3:RequestObjectTag/a": "true"}}}
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(bucket, conditional, tagged))
+    no_tags = b"<Tagging><TagSet/></Tagging>"
+    assert gateway.raw("PUT", f"/{bucket}/k?tagging=", {"x-amz-tagging": "a=good"}, no_tags).error == DENIED
+    batch = b"<Delete><Object><Key>k</Key></Object></Delete>"
+    assert b"AccessDenied" in gateway.raw("POST", f"/{bucket}?delete=", body=batch).body
+    assert s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "k", "ETag": etag}]})["Deleted"]
+
+
+def test_a_stored_policy_that_cannot_be_enforced_fails_safe(
+    swarm: Swarm, gateway: Gateway, s3: Any, bucket: str
+) -> None:
+    s3.put_object(Bucket=bucket, Key="k", Tagging="keep=yes")
+    kept = {
+        "Effect": "Deny",
+        "Action": "s3:Delete*",
+        "Condition": {"StringEquals": {"s3:ExistingObjectTag/keep": "yes"}},
+    }
+    text = policy(bucket, {"Action": "s3:GetObject"}, kept)
+    assert error_of(s3.put_bucket_policy, Bucket=bucket, Policy=text) == (400, "MalformedPolicy")
+
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(bucket, {"Action": "s3:GetObject"}))
+    rows = swarm.shoal("kv", "ls", "s3-system/config", f"bucket/{bucket}/")
+    swarm.shoal("kv", "put", "s3-system/config", re.findall(r"bucket/\S+/policy", rows)[0], text)  # as 0.3.0 stored it
+    wait_for("the policy arrives", lambda: s3.get_bucket_policy(Bucket=bucket)["Policy"] == text)
+    assert error_of(s3.delete_object, Bucket=bucket, Key="k") == DENIED
+    assert gateway.raw("GET", f"/{bucket}/k", key=None).status == 200
+    assert gateway.log.read_text().count(f"bucket {bucket}: replace its policy") == 1
+    s3.delete_bucket_policy(Bucket=bucket)
+    s3.delete_object(Bucket=bucket, Key="k")
 
 
 def test_a_policy_may_be_saved_by_any_editor(gateway, s3, bucket):

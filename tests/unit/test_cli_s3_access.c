@@ -187,6 +187,44 @@ static void a_policy_with_an_unknown_part_is_refused(void **state) {
     }
 }
 
+#define ON_ALL(effect, actions, condition) \
+    "{'Effect':'" effect "','Principal':'*','Action':[" actions "],'Resource':'*','Condition':{" condition "}}"
+#define TAGGED "'StringEquals':{'s3:ExistingObjectTag/a':'b'}"
+
+/* The owner stands for a caller that a Deny must stop, and alice for one that only an Allow admits. */
+static void a_policy_with_a_flaw_fails_safe(void **state) {
+    static const struct {
+        const char *statement;
+        enum s3_action action;
+        bool has_flaw, allows_owner;
+    } cases[] = {{ON_ALL("Deny", "'s3:*'", TAGGED), S3_DELETE_OBJECT, true, false},
+                 {ON_ALL("Deny", "'s3:*'", TAGGED), S3_GET_OBJECT, true, true},
+                 {ON_ALL("Deny", "'s3:*'", TAGGED), S3_LIST_BUCKET, true, true},
+                 {ON_ALL("Deny", "'s3:Get*'", TAGGED), S3_GET_BUCKET_ACL, false, true},
+                 {ON_ALL("Allow", "'s3:PutObject'", "'StringNotEquals':{'s3:ExistingObjectTag/a':'b'}"), S3_PUT_OBJECT,
+                  true, true},
+                 {ON_ALL("Deny", "'s3:ListBucket','s3:GetObject'", "'StringLike':{'s3:prefix':'a*'}"), S3_GET_OBJECT,
+                  true, false},
+                 {ON_ALL("Deny", "'s3:ListBucket','s3:GetBucketAcl'", "'StringLike':{'s3:prefix':'*'}"),
+                  S3_GET_BUCKET_ACL, false, true},
+                 {ON_ALL("Deny", "'s3:GetObject'", "'StringEquals':{'s3:x-amz-acl':'a'}"), S3_GET_OBJECT, true, false},
+                 {ON_ALL("Deny", "'s3:*'", "'StringEquals':{'s3:x-amz-acl':'a'}"), S3_GET_OBJECT, false, true},
+                 {ON_ALL("Deny", "'s3:*'", "'StringEquals':{'aws:SourceIp':'10.0.0.0/8'}"), S3_GET_OBJECT, true, false},
+                 {ON_ALL("Allow", "'s3:*'", "'NotIpAddress':{'aws:Referer':'10.0.0.0/8'}"), S3_GET_OBJECT, true, true},
+                 {"{'Effect':'Deny','Principal':'*','Action':'s3:GetObject','Resource':'arn:aws:s3:::b'}",
+                  S3_GET_OBJECT, true, true}};
+    (void)state;
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        struct s3_bucket *b = new_bucket();
+        if (set_policy(b, cases[i].statement) != S3_OK || (s3_policy_flaw(b->policy) != NULL) != cases[i].has_flaw ||
+            allows(&owner, b, cases[i].action, "k") != cases[i].allows_owner ||
+            allows(&alice, b, cases[i].action, "k")) {
+            fail_msg("case %zu", i);
+        }
+        s3_bucket_unref(b);
+    }
+}
+
 static void statements_select_by_principal_action_and_resource(void **state) {
     static const struct {
         const struct s3_key *caller;
@@ -267,9 +305,11 @@ static void conditions_follow_iam(void **state) {
     (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         struct s3_bucket *b = new_bucket();
-        if (set_policy(b, s3_arena_printf(&b->arena, "{" PUBLIC_GET ",'Condition':{%s}}", cases[i].condition)) !=
-                S3_OK ||
-            s3_allows(&r, b, S3_GET_OBJECT, "k", &(struct s3_object_facts){.tags = "team=a%20b"}) != cases[i].holds ||
+        const enum s3_action action = strstr(cases[i].condition, "max-keys") ? S3_LIST_BUCKET : S3_PUT_OBJECT_TAGGING;
+        const char *statement = s3_arena_printf(&b->arena, ON_ALL("Allow", "'s3:%s'", "%s"),
+                                                s3_action_info(action)->name, cases[i].condition);
+        if (set_policy(b, statement) != S3_OK || s3_policy_flaw(b->policy) ||
+            s3_allows(&r, b, action, "k", &(struct s3_object_facts){.tags = "team=a%20b"}) != cases[i].holds ||
             s3_policy_is_public(b->policy) != cases[i].is_public) {
             fail_msg("%s", cases[i].condition);
         }
@@ -372,6 +412,7 @@ int main(void) {
         cmocka_unit_test(acl_headers_become_grants),
         cmocka_unit_test(acls_grant_only_their_permissions),
         cmocka_unit_test(a_policy_with_an_unknown_part_is_refused),
+        cmocka_unit_test(a_policy_with_a_flaw_fails_safe),
         cmocka_unit_test(statements_select_by_principal_action_and_resource),
         cmocka_unit_test(conditions_follow_iam),
         cmocka_unit_test(patterns_backtrack_and_escape),
