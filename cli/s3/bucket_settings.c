@@ -117,8 +117,10 @@ void s3_get_bucket_encryption(struct s3_request *r) {
 }
 
 void s3_preflight(struct s3_request *r) {
-    if (!s3_header(r, "origin") || !s3_header(r, "access-control-request-method")) {
-        s3_failf(r, S3_BadRequest, "A preflight request needs the headers Origin and Access-Control-Request-Method.");
+    const char *origin = s3_header(r, "origin"), *method = s3_header(r, "access-control-request-method");
+    if (!origin || !origin[0] || !method || !s3_cors_knows_method(method)) {
+        s3_failf(r, S3_BadRequest,
+                 "A preflight request needs an Origin, and a method of S3 in Access-Control-Request-Method.");
     } else if (s3_cors_add_headers(r, r->settings->cors)) {
         s3_send(r, 200);
     } else {

@@ -47,7 +47,9 @@ static void respond(struct s3_request *r, struct shoal_op *op) {
     struct s3_xml *x = s3_begin_xml(r, is_part(c) ? "CopyPartResult" : "CopyObjectResult");
     s3_xml_date(x, "LastModified", o->modified_ms);
     s3_xml_etag(x, &o->summary);
-    s3_xml_checksum(r, x, &o->summary);
+    if (!is_part(c) || c->requested.summary.checksum.algorithm != S3_NO_CHECKSUM) {
+        s3_xml_checksum(r, x, &o->summary);
+    }
     if (!is_part(c) && o->summary.checksum.algorithm != S3_NO_CHECKSUM) {
         s3_xml_text(x, "ChecksumType", s3_checksum_type(&o->summary));
     }
@@ -250,7 +252,7 @@ static bool select_range(struct s3_request *r, struct s3_copy *c) {
         return false;
     }
     if (spec.last >= c->source->summary.size) {
-        s3_failf(r, S3_InvalidRange, "The range lies outside the source, which has %" PRIu64 " bytes.",
+        s3_failf(r, S3_InvalidArgument, "The range lies outside the source, which has %" PRIu64 " bytes.",
                  c->source->summary.size);
         return false;
     }

@@ -14,14 +14,18 @@ static bool check_patterns(const struct s3_element *rule, const char *name, stru
     return true;
 }
 
-static bool check_methods(const struct s3_element *rule, struct s3_refusal *why) {
+bool s3_cors_knows_method(const char *method) {
     static const char *const methods[] = {"GET", "HEAD", "PUT", "POST", "DELETE"};
+    bool known = false;
+    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
+        known = known || strcmp(method, methods[i]) == 0;
+    }
+    return known;
+}
+
+static bool check_methods(const struct s3_element *rule, struct s3_refusal *why) {
     for (const struct s3_element *e = s3_xml_child(rule, "AllowedMethod"); e; e = s3_xml_next(e)) {
-        bool known = false;
-        for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
-            known = known || strcmp(e->text, methods[i]) == 0;
-        }
-        if (!known) {
+        if (!s3_cors_knows_method(e->text)) {
             return s3_refuse(why, S3_InvalidRequest, "The method '%s' is not GET, HEAD, PUT, POST or DELETE.", e->text);
         }
     }
@@ -91,7 +95,8 @@ bool s3_cors_add_headers(struct s3_request *r, const struct s3_element *root) {
             bool any_origin = strcmp(pattern, "*") == 0;
             s3_add_header(r, "Access-Control-Allow-Origin", any_origin ? "*" : origin);
             s3_add_header(r, "Access-Control-Allow-Credentials", any_origin ? NULL : "true");
-            s3_add_header(r, "Access-Control-Allow-Headers", headers && headers[0] ? headers : NULL);
+            s3_add_header(r, "Access-Control-Allow-Headers",
+                          headers && headers[0] ? s3_lowercase(&r->arena, headers, strlen(headers)) : NULL);
             s3_add_header(r, "Access-Control-Max-Age", s3_xml_child_text(rule, "MaxAgeSeconds"));
             add_list(r, "Access-Control-Allow-Methods", s3_xml_child(rule, "AllowedMethod"));
             add_list(r, "Access-Control-Expose-Headers", s3_xml_child(rule, "ExposeHeader"));

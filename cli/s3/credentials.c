@@ -139,7 +139,7 @@ static struct s3_verdict parse_v4_query(struct s3_request *r, struct s3_credenti
                             "X-Amz-Expires, X-Amz-SignedHeaders and X-Amz-Signature.");
     }
     if (!s3_parse_number(expires, &expires_s) || expires_s > EXPIRES_S_MAX) {
-        return S3_REJECT(AccessDenied, "X-Amz-Expires must be at most 604800 seconds (a week), and not negative.");
+        return malformed(c, "X-Amz-Expires must be at most 604800 seconds (a week), and not negative.");
     }
     if (signed_ms > r->time_ms + SKEW_MS_MAX) {
         return S3_REJECT(AccessDenied, "Request is not yet valid");
@@ -221,7 +221,7 @@ struct s3_verdict s3_parse_form_credentials(struct s3_request *r, const struct s
         .date = s3_pair_value(fields, count, "x-amz-date"),
         .policy = s3_pair_value(fields, count, "policy"),
     };
-    if (!credential && !out->access_key && !out->signature) {
+    if (!credential && !out->access_key && !out->signature && !s3_pair_value(fields, count, "x-amz-signature")) {
         return S3_ACCEPT;
     }
     out->version = credential ? S3_SIGV4 : S3_SIGV2;

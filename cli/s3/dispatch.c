@@ -68,7 +68,9 @@ static struct s3_verdict accept_form(struct s3_call *c) {
 
 static bool route(struct s3_request *r) {
     r->route = s3_route_find(r);
-    if (!r->route) {
+    if (!r->route && r->query_count == 0 && strcmp(r->method, "POST") == 0) {
+        s3_fail(r, S3_MethodNotAllowed);
+    } else if (!r->route) {
         s3_failf(r, S3_NotImplemented, "The gateway does not support this %s request; the manual lists its operations.",
                  r->method);
     }
@@ -98,6 +100,7 @@ static void key_loaded(struct s3_request *r) {
     struct s3_verdict verdict =
         s3_verify_signature(r, c->raw_path, &c->credentials, s3_key_secret(r->caller), &c->service->signing_keys);
     if (verdict.error) {
+        s3_add_error_detail(r, "AWSAccessKeyId", c->credentials.access_key);
         s3_add_error_detail(r, "StringToSign", c->credentials.string_to_sign);
         s3_add_error_detail(r, "CanonicalRequest", c->credentials.canonical_request);
         (void)s3_rejected(r, verdict);

@@ -49,7 +49,7 @@
     X(MethodNotAllowed, 405, "The resource does not allow this method.")                                  \
     X(MissingContentLength, 411, "The request needs a Content-Length header.")                            \
     X(MissingRequestBodyError, 400, "The request needs a body.")                                          \
-    X(NoSuchBucket, 404, "The bucket does not exist.")                                                    \
+    X(NoSuchBucket, 404, "The specified bucket does not exist") /* clients compare this text */           \
     X(NoSuchBucketPolicy, 404, "The bucket has no policy.")                                               \
     X(NoSuchCORSConfiguration, 404, "The bucket has no CORS configuration.")                              \
     X(NoSuchKey, 404, "The key does not exist.")                                                          \

@@ -31,7 +31,8 @@ void s3_form_init(struct s3_form *f, struct s3_arena *a, const char *content_typ
     /* The first delimiter needs no line break before it. */
     *f = (struct s3_form){.arena = a, .head = "\r\n", .head_size = 2};
     if (!boundary || !boundary[0] || strlen(boundary) > S3_FORM_BOUNDARY_MAX) {
-        f->verdict = S3_REJECT(MalformedPOSTRequest, "A POST to a bucket must be multipart/form-data with a boundary.");
+        f->verdict = (struct s3_verdict){is_form ? S3_MalformedPOSTRequest : S3_PreconditionFailed,
+                                         "A POST to a bucket must be multipart/form-data with a boundary."};
         return;
     }
     f->delimiter_size = (size_t)snprintf(f->delimiter, sizeof(f->delimiter), "\r\n--%s", boundary);

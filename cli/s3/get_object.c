@@ -101,7 +101,7 @@ static bool select_part(struct s3_request *r, struct s3_get *g) {
     s3_part_cursor_init(&parts, o);
     while (parts.index < g->part_number) {
         if (!s3_part_cursor_next(&parts)) {
-            s3_failf(r, S3_InvalidPart, "The object has no part %" PRIu32 ".", g->part_number);
+            s3_failf(r, S3_InvalidPartNumber, "The object has no part %" PRIu32 ".", g->part_number);
             return false;
         }
     }

@@ -10,6 +10,9 @@
 #include <sodium.h>
 #include <string.h>
 #include <strings.h>
+#ifdef __x86_64__
+#include <wmmintrin.h>
+#endif
 
 #include "crypto/check.h"
 
@@ -95,12 +98,12 @@ static void fill_crc64_tables(void) {
     }
 }
 
-static uint64_t crc64_nvme(uint64_t crc, const uint8_t *bytes, size_t size) {
+/* Takes and returns the register, which is the inverted CRC. */
+static uint64_t crc64_by_tables(uint64_t crc, const uint8_t *bytes, size_t size) {
     uint64_t(*t)[256] = crc64_tables;
     if (t[0][1] == 0) {
         fill_crc64_tables();
     }
-    crc = ~crc;
     for (; size >= 8; size -= 8, bytes += 8) {
         uint64_t v;
         memcpy(&v, bytes, sizeof(v));
@@ -111,7 +114,37 @@ static uint64_t crc64_nvme(uint64_t crc, const uint8_t *bytes, size_t size) {
     for (; size > 0; size--) {
         crc = t[0][(crc ^ *bytes++) & 255] ^ crc >> 8;
     }
-    return ~crc;
+    return crc;
+}
+
+#ifdef __x86_64__
+/* Folds at least one block of 16 bytes into a block with the same remainder (Gopal et al., "Fast CRC Computation for
+ * Generic Polynomials Using PCLMULQDQ Instruction"). The factors are x^191 and x^127 modulo the polynomial. */
+__attribute__((target("pclmul"))) static uint64_t crc64_by_folding(uint64_t crc, const uint8_t *bytes, size_t size) {
+    static const uint64_t powers[2] = {0xeadc41fd2ba3d420, 0x21e9761e252621ac};
+    __m128i factors, sum, block;
+    memcpy(&factors, powers, sizeof(factors));
+    memcpy(&sum, bytes, sizeof(sum));
+    sum = _mm_xor_si128(sum, _mm_cvtsi64_si128((long long)crc));
+    for (size_t at = sizeof(block); at < size; at += sizeof(block)) {
+        memcpy(&block, bytes + at, sizeof(block));
+        block = _mm_xor_si128(block, _mm_clmulepi64_si128(sum, factors, 0x00));
+        sum = _mm_xor_si128(block, _mm_clmulepi64_si128(sum, factors, 0x11));
+    }
+    return crc64_by_tables(0, (const uint8_t *)&sum, sizeof(sum));
+}
+#endif
+
+static uint64_t crc64_nvme(uint64_t crc, const uint8_t *bytes, size_t size) {
+    size_t folded = 0;
+    crc = ~crc;
+#ifdef __x86_64__
+    if (size >= sizeof(__m128i) && __builtin_cpu_supports("pclmul")) {
+        folded = size - size % sizeof(__m128i);
+        crc = crc64_by_folding(crc, bytes, folded);
+    }
+#endif
+    return ~crc64_by_tables(crc, bytes + folded, size - folded);
 }
 
 static uint32_t crc32c(uint32_t crc, const uint8_t *bytes, size_t size) {

@@ -6,6 +6,7 @@
 #include "cli/s3/conditions.h"
 #include "cli/s3/multipart.h"
 #include "cli/s3/object_headers.h"
+#include "cli/s3/payload.h"
 #include "cli/s3/routes.h"
 
 #define ATTEMPTS_MAX 4
@@ -20,6 +21,8 @@ struct s3_chosen_part {
 struct s3_completion {
     struct s3_target target;
     struct shoal_version upload;
+    const char *claimed; /* the checksum of the object in a header, or NULL */
+    enum s3_algorithm claimed_algorithm;
     size_t count, matched;
     /* One element for each part of the client's list: */
     struct s3_chosen_part *chosen;
@@ -109,28 +112,23 @@ static void commit(struct s3_request *r) {
 
 /* ---- the checksum of the object --------------------------------------------------------------------------------- */
 
-/* Returns the checksum of the object that the request has in a header, or NULL. */
-static const char *claimed_checksum(const struct s3_request *r, enum s3_algorithm *ret_algorithm) {
-    for (enum s3_algorithm algorithm = S3_CRC32; algorithm <= S3_SHA256; algorithm++) {
-        const char *text = s3_header(r, s3_algorithm_info(algorithm)->header);
-        if (text) {
-            *ret_algorithm = algorithm;
-            return text;
-        }
+static bool parts_have_default_checksum(const struct s3_completion *c) {
+    size_t i = 0;
+    while (i < c->count && c->chosen[i].checksum.algorithm == S3_CRC64NVME) {
+        i++;
     }
-    return NULL;
+    return i == c->count && !c->target.object.summary.encrypted;
 }
 
-/* An upload that was created without an algorithm takes the one of the request, if it has one. */
-static bool choose_checksum(struct s3_request *r, struct s3_summary *summary, const char **ret_claimed) {
+/* An upload that was created without an algorithm takes the one of the request, or else the default of its parts. */
+static bool choose_checksum(struct s3_request *r, const struct s3_completion *c, struct s3_summary *summary) {
     const char *type = s3_header(r, "x-amz-checksum-type");
-    enum s3_algorithm algorithm = summary->checksum.algorithm;
-    *ret_claimed = claimed_checksum(r, &algorithm);
+    enum s3_algorithm algorithm = c->claimed ? c->claimed_algorithm : summary->checksum.algorithm;
     if (summary->checksum.algorithm == S3_NO_CHECKSUM) {
-        summary->checksum.algorithm = algorithm;
-        bool ok = !*ret_claimed || s3_checksum_type_of_request(r, summary);
-        if (*ret_claimed && !type && (algorithm == S3_CRC32 || algorithm == S3_CRC32C)) {
-            summary->composite = strchr(*ret_claimed, '-') != NULL;
+        summary->checksum.algorithm = !c->claimed && parts_have_default_checksum(c) ? S3_CRC64NVME : algorithm;
+        bool ok = !c->claimed || s3_checksum_type_of_request(r, summary);
+        if (c->claimed && !type && (algorithm == S3_CRC32 || algorithm == S3_CRC32C)) {
+            summary->composite = strchr(c->claimed, '-') != NULL;
         }
         return ok;
     }
@@ -170,8 +168,8 @@ static bool combine_checksums(struct s3_request *r, struct s3_completion *c, str
 /* A composite checksum may be sent without its suffix. */
 static bool set_checksum(struct s3_request *r, struct s3_completion *c) {
     struct s3_summary *summary = &c->target.object.summary;
-    const char *claimed = NULL;
-    if (!choose_checksum(r, summary, &claimed) || summary->checksum.algorithm == S3_NO_CHECKSUM) {
+    const char *claimed = c->claimed;
+    if (!choose_checksum(r, c, summary) || summary->checksum.algorithm == S3_NO_CHECKSUM) {
         return !s3_is_over(r);
     }
     if (!unlock(r, &c->target) || !combine_checksums(r, c, summary)) {
@@ -322,10 +320,10 @@ static bool parse_part(struct s3_request *r, struct s3_completion *c, const stru
     const char *text = s3_xml_child_text(element, "PartNumber"), *etag = s3_xml_child_text(element, "ETag");
     struct s3_chosen_part *chosen = &c->chosen[c->count];
     uint64_t number = 0;
-    if (!text || !etag || !s3_parse_number(text, &number)) {
+    if (!text || !etag || !s3_parse_number(text + (text[0] == '-'), &number)) {
         s3_failf(r, S3_MalformedXML, "A Part needs a PartNumber and an ETag.");
-    } else if (number < 1 || number > S3_PARTS_MAX) {
-        s3_failf(r, S3_InvalidPart, "A part number must be from 1 to %d.", S3_PARTS_MAX);
+    } else if (text[0] == '-' || number < 1 || number > S3_PARTS_MAX) {
+        s3_failf(r, S3_InvalidArgument, "A part number must be from 1 to %d.", S3_PARTS_MAX);
     } else if (c->count > 0 && number <= c->parts[c->count - 1].number) {
         s3_fail(r, S3_InvalidPartOrder);
     } else {
@@ -361,7 +359,8 @@ static bool parse_parts(struct s3_request *r, struct s3_completion *c) {
 
 void s3_complete_multipart_upload(struct s3_request *r) {
     struct s3_completion *c = r->state = s3_alloc(r, sizeof(*c));
-    if (s3_upload_id_of_request(r, &c->upload) && parse_parts(r, c)) {
+    if (s3_upload_id_of_request(r, &c->upload) && parse_parts(r, c) &&
+        !s3_rejected(r, s3_parse_object_checksum(r, &c->claimed_algorithm, &c->claimed))) {
         read_upload(r);
     }
 }

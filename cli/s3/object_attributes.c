@@ -19,7 +19,8 @@ struct s3_attribute_query {
 static bool parse_attributes(struct s3_request *r, struct s3_attribute_query *q) {
     static const char *const names[ATTRIBUTE_COUNT] = {"ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"};
     const char *at = s3_header(r, "x-amz-object-attributes");
-    bool is_valid = at != NULL;
+    bool is_valid = at && *at;
+    const enum s3_error error = is_valid ? S3_InvalidArgument : S3_InvalidRequest;
     while (is_valid && *at) {
         size_t size = strcspn(at, ", "), i = 0;
         while (i < ATTRIBUTE_COUNT && (strlen(names[i]) != size || strncmp(at, names[i], size) != 0)) {
@@ -32,7 +33,7 @@ static bool parse_attributes(struct s3_request *r, struct s3_attribute_query *q)
         at += size + strspn(at + size, ", ");
     }
     if (!is_valid) {
-        s3_failf(r, S3_InvalidArgument,
+        s3_failf(r, error,
                  "x-amz-object-attributes must list some of ETag, Checksum, ObjectParts, StorageClass and ObjectSize.");
     }
     return is_valid;

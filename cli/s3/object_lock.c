@@ -59,8 +59,8 @@ bool s3_lock_from_request(struct s3_request *r, struct shoal_object_lock *out) {
         s3_fail(r, S3_AccessDenied);
         return false;
     }
-    return require_lock_bucket(r) && parse_retention(r, mode, date, S3_InvalidArgument, out) &&
-           (!hold || parse_hold(r, hold, S3_InvalidArgument, &out->legal_hold));
+    return parse_retention(r, mode, date, S3_InvalidArgument, out) &&
+           (!hold || parse_hold(r, hold, S3_InvalidArgument, &out->legal_hold)) && require_lock_bucket(r);
 }
 
 void s3_add_lock_headers(struct s3_request *r, const struct s3_address *address, const struct s3_object *o) {

@@ -54,7 +54,7 @@ struct s3_verdict s3_parse_checksum_value(struct s3_request *r, const char *text
     const struct s3_algorithm_info *info = s3_algorithm_info(checksum->algorithm);
     size_t size;
     if (!s3_parse_base64(text, S3_HASH_MAX, checksum->bytes, &size) || size != info->size) {
-        return S3_REJECT(BadDigest, s3_printf(r, "%s is not the base64 of %zu bytes.", info->header, info->size));
+        return S3_REJECT(InvalidRequest, s3_printf(r, "%s is not the base64 of %zu bytes.", info->header, info->size));
     }
     return S3_ACCEPT;
 }
@@ -74,12 +74,37 @@ static struct s3_verdict set_algorithm(struct s3_request *r, const char *name, s
     return S3_ACCEPT;
 }
 
+/* Returns the name of the algorithm whose value the header holds, or NULL. */
+static const char *algorithm_of_header(const char *header) {
+    const char *name = s3_starts_with(header, CHECKSUM_PREFIX) ? header + strlen(CHECKSUM_PREFIX) : NULL;
+    return !name || strcmp(name, "algorithm") == 0 || strcmp(name, "type") == 0 || strcmp(name, "mode") == 0 ? NULL
+                                                                                                             : name;
+}
+
+struct s3_verdict s3_parse_object_checksum(struct s3_request *r, enum s3_algorithm *ret_algorithm,
+                                           const char **ret_text) {
+    struct s3_payload p = {0};
+    struct s3_verdict verdict = S3_ACCEPT;
+    *ret_text = NULL;
+    for (size_t i = 0; i < r->header_count && !verdict.error; i++) {
+        const char *name = algorithm_of_header(r->headers[i].name), *text = r->headers[i].value;
+        if (name) {
+            const char *digest = s3_arena_copy(&r->arena, text, strcspn(text, "-"));
+            verdict = set_algorithm(r, name, &p);
+            verdict = verdict.error ? verdict : s3_parse_checksum_value(r, digest, &p.checksum);
+            *ret_text = text;
+        }
+    }
+    *ret_algorithm = p.checksum.algorithm;
+    return verdict;
+}
+
 static struct s3_verdict parse_checksum_header(struct s3_request *r, const struct s3_pair *h, struct s3_payload *p) {
     if (strcmp(h->name, "x-amz-sdk-checksum-algorithm") == 0) {
         return set_algorithm(r, h->value, p);
     }
-    const char *name = s3_starts_with(h->name, CHECKSUM_PREFIX) ? h->name + strlen(CHECKSUM_PREFIX) : NULL;
-    if (!name || strcmp(name, "algorithm") == 0 || strcmp(name, "type") == 0 || strcmp(name, "mode") == 0) {
+    const char *name = algorithm_of_header(h->name);
+    if (!name) {
         return S3_ACCEPT;
     }
     struct s3_verdict verdict = set_algorithm(r, name, p);

@@ -16,6 +16,10 @@ struct s3_payload {
 
 /* Without `with_checksum`, the x-amz-checksum- headers are left to the handler. */
 struct s3_verdict s3_parse_payload(struct s3_request *r, bool with_checksum, struct s3_payload *out);
+/* Finds the checksum of a whole object in the headers of a completion. Its text may have a suffix, and is NULL if there
+ * is none. */
+struct s3_verdict s3_parse_object_checksum(struct s3_request *r, enum s3_algorithm *ret_algorithm,
+                                           const char **ret_text);
 /* Decodes the base64 of a checksum whose algorithm is set. */
 struct s3_verdict s3_parse_checksum_value(struct s3_request *r, const char *text, struct s3_checksum *checksum);
 /* Returns a Content-Encoding without "aws-chunked", or NULL if nothing else is in it. */

@@ -135,7 +135,7 @@ void s3_fail_op(struct s3_request *r, const struct shoal_op *op, int status);
 /* Adds an element to the error document that follows. `name` is a constant. */
 void s3_add_error_detail(struct s3_request *r, const char *name, const char *text);
 
-/* Parses r->body. Responds with MalformedXML and returns NULL unless it is a document with this root. */
+/* Parses r->body. Responds with an error and returns NULL unless it is a document with this root. */
 const struct s3_element *s3_read_xml(struct s3_request *r, const char *root);
 
 #endif

@@ -187,7 +187,9 @@ const struct s3_element *s3_read_xml(struct s3_request *r, const char *root) {
     const char *cause = "the body is empty";
     const struct s3_element *document =
         r->body && r->body_size > 0 ? s3_xml_parse(&r->arena, r->body, r->body_size, &cause) : NULL;
-    if (!document) {
+    if (r->body_size == 0 && r->route->body == S3_BODY_DOCUMENT) {
+        s3_fail(r, S3_MissingRequestBodyError);
+    } else if (!document) {
         s3_failf(r, S3_MalformedXML, "The XML document is malformed: %s.", cause);
     } else if (strcmp(document->name, root) != 0) {
         s3_failf(r, S3_MalformedXML, "The root of the XML document must be %s.", root);

@@ -26,7 +26,7 @@ def test_parts_are_hidden_until_they_become_one_object(s3, swarm, bucket):
     assert swarm.run("get", f"{bucket}/a", "-").stdout == WHOLE
     second = s3.get_object(Bucket=bucket, Key="a", PartNumber=2)
     assert (second["PartsCount"], second["Body"].read()) == (2, PARTS[1])
-    assert error_of(read, s3, bucket, "a", PartNumber=3) == (400, "InvalidPart")
+    assert error_of(read, s3, bucket, "a", PartNumber=3) == (416, "InvalidPartNumber")
     assert "Uploads" not in s3.list_multipart_uploads(Bucket=bucket)
 
 
@@ -85,7 +85,7 @@ def test_a_large_object_moves_by_copied_parts(s3, bucket):
     s3.put_object(Bucket=bucket, Key="empty")
     upload = Upload(s3, bucket, "to")
     last = len(WHOLE) - 8
-    assert error_of(upload.copy, 1, f"{bucket}/from", CopySourceRange=f"bytes=0-{last + 1}") == (416, "InvalidRange")
+    assert error_of(upload.copy, 1, f"{bucket}/from", CopySourceRange=f"bytes=0-{last + 1}") == (400, "InvalidArgument")
     assert error_of(upload.copy, 1, f"{bucket}/from", CopySourceRange="bytes=0-") == (400, "InvalidArgument")
     assert upload.copy(1, f"{bucket}/from", CopySourceRange=f"bytes=3-{last}")["ETag"] == etag_of(WHOLE[:-10])
     assert upload.copy(2, f"{bucket}/empty")["ETag"] == etag_of(b"")

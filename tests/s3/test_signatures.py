@@ -116,6 +116,7 @@ def test_a_mismatch_names_the_signed_headers(gateway, bucket):
     assert response.error == (403, "SignatureDoesNotMatch")
     assert "accept-encoding;content-length;host" in response.text_of("Message")
     assert "accept-encoding:gzip\n" in response.text_of("CanonicalRequest")
+    assert response.text_of("AWSAccessKeyId") == gateway.key.access_key
 
 
 def test_the_host_can_name_the_bucket(swarm, s3, bucket):
@@ -150,6 +151,7 @@ def test_a_form_is_limited_by_its_policy(gateway, s3, bucket, version):
     assert post(gateway, bucket, {**fields, "key": "out"}, b"data").error == (403, "AccessDenied")
     assert post(gateway, bucket, {**fields, "acl": "public-read"}, b"data").error == (403, "AccessDenied")
     assert post(gateway, bucket, {"key": "k"}, b"data").error == (403, "AccessDenied")
+    assert post(gateway, bucket, {"key": "k", signature: "0"}, b"data").error == (400, "InvalidArgument")
     assert post(gateway, bucket, {"key": "x" * 40000}, b"").error == (400, "MaxPostPreDataLengthExceededError")
     assert post(gateway, bucket, fields, b"x").error == (400, "EntityTooSmall")
     assert post(gateway, bucket, fields, b"x" * 400001).error == (400, "EntityTooLarge")
