@@ -7,13 +7,13 @@
 
 #include "crypto/check.h"
 
-/* Threads' stacks and heaps, files of the journal that are read, what clients are doing. */
+/* Margin for thread stacks, heaps, journal files in memory, and client requests. */
 #define OTHERS ((uint64_t)512 << 20)
 #define FINE ((uint64_t)16 << 20)
-/* Each thread's own heap reserves 64 MiB (malloc of glibc): where there is little, threads share. */
+/* Each of glibc's malloc arenas reserves 64 MiB, so threads share this many when address space is short. */
 #define HEAPS 2
 
-/* Reserved and given back: nothing is touched, so nothing is used but for this moment. */
+/* Maps and unmaps an inaccessible range, which uses no memory. */
 static bool can_map(uint64_t bytes) {
     if (bytes > PTRDIFF_MAX) {
         return false;

@@ -1,10 +1,10 @@
-/* How much address space this process may have: what its processor, its kernel and its limits (ulimit -v) leave. */
+/* Probes how much address space the processor, the kernel and `ulimit -v` leave to this process. */
 #ifndef SHOAL_ADDRESS_SPACE_H
 #define SHOAL_ADDRESS_SPACE_H
 
 #include <stdint.h>
 
-/* So much can be mapped, up to `wanted`, beside what a node needs for everything else. */
+/* Returns the bytes that can be mapped, up to `wanted`, after a margin for the node's other memory. */
 uint64_t address_space(uint64_t wanted);
 
 #endif

@@ -21,7 +21,7 @@ static void read_machine(char out[MACHINE_ID_SIZE]) {
     FILE *f = fopen(MACHINE_ID, "re");
     if (f) {
         if (fread(out, 1, MACHINE_ID_SIZE, f) != MACHINE_ID_SIZE) {
-            memset(out, 0, MACHINE_ID_SIZE); /* "uninitialized", and the like */
+            memset(out, 0, MACHINE_ID_SIZE); /* too short to be an id, such as "uninitialized" */
         }
         (void)fclose(f);
     }

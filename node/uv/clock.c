@@ -1,3 +1,4 @@
+/* The clock port on libuv. */
 #include "node/port/clock.h"
 
 #include <stdbool.h>
@@ -13,19 +14,21 @@
 
 struct clock {
     uint32_t magic;
-    uv_timer_t timer;  /* a wake in the future */
-    uv_check_t check;  /* a wake that is due: after the sockets were read. What came while this process was kept from
-                        * running is heard before anybody is given up for his silence */
-    uv_idle_t idle;    /* so that the loop does not wait meanwhile */
-    uv_prepare_t turn; /* a turn of the loop ends: the next one has its own time */
+    uv_timer_t timer; /* fires when a future wake time is reached */
+    /* runs a due wake after the poll, so that messages that arrived during a stall are read before peers time out */
+    uv_check_t check;
+    uv_idle_t idle;    /* keeps the poll from blocking while a wake is due */
+    uv_prepare_t turn; /* invalidates the cached time before each poll */
     struct turn_time *now;
     uint64_t when_ms;
     void (*wake)(void *ctx);
     void *ctx;
 };
 
-/* Read when it is first asked for in a turn, so after the loop has waited. The loop's own time stands still while the
- * machine sleeps. */
+/*
+ * The cached time of a loop iteration, read on first use and thus after the poll. uv_now() is unsuitable, because it
+ * stops during system suspend.
+ */
 struct turn_time {
     bool known;
     uint64_t ms;
@@ -47,7 +50,7 @@ static void clock_cancel(struct clock *c) {
     CHECK(uv_check_stop(&c->check) == 0);
 }
 
-/* The loop's time and this clock's begin their milliseconds at different moments. */
+/* libuv's timer may fire slightly early by this clock, because their milliseconds are not aligned. */
 static void clock_wake(struct clock *c) {
     CHECK(c->magic == CLOCK_MAGIC);
     CHECK(c->wake);
@@ -69,7 +72,7 @@ static void clock_on_check(uv_check_t *check) {
 }
 
 static void clock_on_idle(uv_idle_t *idle) {
-    (void)idle; /* an active idle handle keeps the loop from waiting: that is all it is for */
+    (void)idle; /* an active idle handle only has to keep the poll from blocking */
 }
 
 static void clock_due(struct clock *c) {

@@ -1,4 +1,4 @@
-/* The port: opening, closing, what the loop is told, and what there is room for. */
+/* The disk port: opening and closing, delivery of results to the loop, and free space accounting. */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,10 +9,12 @@
 #include "node/uv/birthmark_internal.h"
 #include "node/uv/disk_internal.h"
 
-/* How long a start may look at the structure of the chunks' environment, which may be as large as the disk: what it did
- * not come to is found when it is used. The others are looked at as a whole. */
+/*
+ * Time limit of the page check of the chunk store, which may fill the disk. Corruption beyond it is found during use.
+ * The other stores are checked completely, except as below.
+ */
 #define LOOK_AT_CHUNKS_MS 200
-#define LOOK_AT_RESTED_MS 1000       /* names, after a stop in order: ten million of them would take some seconds */
+#define LOOK_AT_RESTED_MS 1000       /* for meta after a clean stop; ten million names would take seconds */
 #define FILE_LIMIT_LEAST (16u << 20) /* two files of the journal, or four transactions of chunks */
 
 static enum room_use use_of(enum disk_env env) {
@@ -75,7 +77,7 @@ int disk_has_room(const struct disk *d, enum disk_env env, uint64_t size) {
 uint64_t disk_allow(struct disk *d, uint64_t allowed_bytes) {
     uint64_t whole = uv_disk_total_bytes(d->dir), most = room_map_holds(d->maps.bytes[ROOM_CHUNKS]);
     uint64_t capacity = room_capacity(allowed_bytes, whole);
-    if (whole > 0) { /* else the directory cannot be looked at */
+    if (whole > 0) { /* otherwise the directory could not be examined */
         d->capacity = capacity < most ? capacity : most;
     }
     return d->capacity;
@@ -233,11 +235,11 @@ void uv_disk_close(struct disk *d, void (*closed)(void *ctx), void *ctx) {
     for (size_t env = 0; env < DISK_ENVS; env++) {
         writer_hurry(&d->writers[env], false);
     }
-    /* Not here: the caller may be a `done` that goes on to queue more. */
+    /* Defer the close, because the caller may be a `done` callback that queues more operations. */
     CHECK(uv_async_send(&d->async) == 0);
 }
 
-/* Delivers what finished before the failure, then the failure, then nothing. */
+/* Delivers the operations that finished before a failure, then the failure, and nothing after it. */
 static void on_async(uv_async_t *async) {
     struct disk *d = async->data;
     struct disk_op *op;
@@ -328,12 +330,12 @@ static void open_store(void *arg) {
     o->status = openers[o->env](&options, &d->reports[o->env], &d->stores[o->env]);
 }
 
-/* All at once: each reads all that it has to look at, and a start waits for the slowest. */
+/* Opens the stores in parallel, so that a start waits only for the slowest check. */
 static int open_stores(struct disk *d) {
     struct opening openings[DISK_ENVS];
     size_t begun = 0;
     if (d->capacity == 0) {
-        return ERR_IO; /* the directory cannot be looked at */
+        return ERR_IO; /* the directory could not be examined */
     }
     for (; begun < DISK_ENVS; begun++) {
         openings[begun] = (struct opening){.disk = d, .env = (enum disk_env)begun};
@@ -356,7 +358,7 @@ static int open_stores(struct disk *d) {
         writer_refresh(&d->writers[env]);
     }
     atomic_store(&d->log_position, store_position(d->stores[DISK_LOG]));
-    store_settle(d->stores[DISK_CHUNKS]); /* what is missing of them is fetched because it is missing */
+    store_settle(d->stores[DISK_CHUNKS]); /* missing chunks are detected and fetched without the report */
     return 0;
 }
 
@@ -375,7 +377,7 @@ static int start_threads(struct disk *d, unsigned pool_threads) {
     return 0;
 }
 
-/* Mutexes and conditions cannot fail to be made on the systems this runs on, so this either works or aborts. */
+/* Initializing a mutex or condition variable cannot fail on the supported systems. */
 static void init_shared(struct disk *d) {
     d->told.by_ran = true;
     CHECK(uv_mutex_init(&d->finished_mutex) == 0);
@@ -441,7 +443,7 @@ int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct 
         (void)snprintf(options->reason, options->reason_size, "%s", d->reports[d->opening].text);
     }
     if (rc != 0) {
-        /* The loop must run once more before the handles, and with them d, can go. */
+        /* The handles' close callbacks free `d` when the loop runs again. */
         stop_threads(d);
         for (size_t env = 0; env < DISK_ENVS; env++) {
             store_close(d->stores[env]); /* The caller may retry at once. */

@@ -1,4 +1,4 @@
-/* Operations: their queues, their way back to the loop, and how long they are under way. */
+/* Disk operations: their queues, their return to the loop, and the accounting of pending ones. */
 #include "node/uv/disk_internal.h"
 
 #define READS_PER_THREAD 16
@@ -78,7 +78,7 @@ void disk_fail(struct disk *d, int status) {
     CHECK(uv_async_send(&d->async) == 0);
 }
 
-/* A transaction has many operations, and none needs what another has read. */
+/* Frees the read buffers afterwards, because the other operations of the transaction do not need them. */
 int op_run(struct txn *txn, struct disk_op *op) {
     int rc = op->run(txn, op);
     if (txn) {

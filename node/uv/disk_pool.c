@@ -1,9 +1,9 @@
-/* The pool: threads that read what is committed, and work that needs no environment. */
+/* The thread pool, for reads of committed data and for work without a transaction. */
 #include "node/uv/disk_internal.h"
 
 #define SLOW_READ_NS 100000 /* a read of the metadata that takes longer has waited for the disk */
 
-/* Chunks may lie on a disk of their own, and when that hangs the others' reads must not wait behind theirs. */
+/* Chunk reads may not occupy all threads. Chunks may be on a separate disk, and its hang must not block other reads. */
 static bool lane_may_take(const struct disk *d, const struct pool_lane *lane) {
     bool last = lane->taken + 1 >= d->pool_threads && d->pool_threads > 1;
     return !lane->busy && !(last && lane == &d->lanes[DISK_CHUNKS]);
@@ -31,7 +31,7 @@ static bool others_wait(const struct disk *d, const struct pool_lane *own) {
     return false;
 }
 
-/* The next operation, and the lane it came from; NULL when the pool is to end. */
+/* Waits for the next operation, and returns it with its lane. Returns NULL when the pool is stopping. */
 static struct disk_op *pool_take(struct disk *d, bool was_slow, struct pool_lane **ret_lane) {
     struct disk_op *op = NULL;
     uv_mutex_lock(&d->pool_mutex);
@@ -68,8 +68,10 @@ static int pool_run(struct disk *d, const struct pool_lane *lane, struct disk_op
     return rc;
 }
 
-/* One step as seen from outside: the next read of a view must not finish before this one, and once this one is
- * finished the loop may close the view, which must be free by then. */
+/*
+ * For a view, releasing the lane and reporting the result must be atomic. The view's next read must not be reported
+ * first, and the loop may close the view as soon as it sees the result, so the lane must be free by then.
+ */
 static void pool_finish(struct disk *d, struct pool_lane *lane, struct disk_op *op) {
     struct op_queue none = {.by_ran = true};
     struct op_queue ops = {0};
@@ -83,7 +85,7 @@ static void pool_finish(struct disk *d, struct pool_lane *lane, struct disk_op *
     }
     uv_mutex_unlock(&d->pool_mutex);
     if (!is_view) {
-        disk_finish(d, &none, &ops); /* the loop may run at once, and needs the mutex */
+        disk_finish(d, &none, &ops); /* after the unlock, because the loop may need the mutex at once */
     }
 }
 
@@ -128,7 +130,7 @@ void disk_read(struct disk *d, enum disk_env env, struct disk_op *op) {
     CHECK(op->run && op->done);
     CHECK(!d->stopped);
     if (env == DISK_LOG) {
-        disk_read_latest(d, env, op); /* its store is for one thread */
+        disk_read_latest(d, env, op); /* the log store is for one thread only */
         return;
     }
     pool_submit(d, &d->lanes[env], op);
@@ -173,7 +175,7 @@ void disk_view_close(struct disk_view *v) {
     struct disk *d = v->disk;
     CHECK(v->open);
     if (d->failed) {
-        return; /* a read may be under way whose end is told no more: the view ends with the disk */
+        return; /* a read may still be running and will never be reported; disk_free() ends the view */
     }
     uv_mutex_lock(&d->pool_mutex);
     CHECK(!v->lane->queue.first && !v->lane->busy);

@@ -1,4 +1,4 @@
-/* The writers: a thread for each environment, which commits what it is asked for in as few transactions as it may. */
+/* The writer threads, one for each environment. A writer commits its operations in as few transactions as possible. */
 #include <sys/prctl.h>
 #include <time.h>
 
@@ -6,21 +6,23 @@
 
 #define NS_PER_MS UINT64_C(1000000)
 #define NS_PER_US 1000u
-#define REFRESH_BUSY_NS 100000000u /* between looks at the sizes while writes go on */
+#define REFRESH_BUSY_NS 100000000u /* between measurements of the sizes during writes */
 #define REFRESH_IDLE_NS 1000000000u
 #define PROBE_NS 1000000000u     /* between tests of a file system that has refused a write */
 #define PAUSE_NS 200000000u      /* between tests of a file system that has no space for a commit */
-#define GIVE_BACK_NS 1000000000u /* between two times that spare room goes back to the file system */
-#define GIVE_MORE_NS 50000000u   /* the same while there is more of it */
-/* After so many operations a writer tells the loop what has run, however many more it has at hand. */
+#define GIVE_BACK_NS 1000000000u /* between steps that return spare space to the file system */
+#define GIVE_MORE_NS 50000000u   /* the same while more is left to return */
+/* A writer reports its results to the loop after this many operations, even if more are queued. */
 #define TELL_OPS 64
-/* The log's writer pauses between commits, the longer the more operations the last one held: a commit costs the
- * processors the same for one as for many, and so does what it sets in motion. Who comes alone need not wait: the next
- * operation of a single client takes longer to arrive. */
+/*
+ * The log's writer pauses between commits, in proportion to the number of operations in the last one. A commit, and the
+ * messages that follow it, cost the same CPU time for one operation as for many. A single client is not delayed,
+ * because its next operation takes longer than the pause to arrive.
+ */
 #define GATHER_NS_PER_OP (NS_PER_MS / 5)
 #define GATHER_NS_MAX NS_PER_MS
 
-/* Operations of one transaction: this bounds how long the others wait for its commit. */
+/* The operations taken from the queue at once. This bounds how long they wait for their commit. */
 static size_t batch_max(enum disk_env env) {
     return env == DISK_CHUNKS ? 256 : 4096;
 }
@@ -64,7 +66,7 @@ void writer_refresh(struct writer *w) {
 
 /* ---- the thread ---- */
 
-/* It sleeps without the writer's condition, which every new operation signals. */
+/* Sleeps instead of waiting on the writer's condition, which every new operation would signal. */
 bool writer_pause(void *writer) {
     struct writer *w = writer;
     uv_mutex_lock(&w->mutex);
@@ -77,7 +79,7 @@ bool writer_pause(void *writer) {
     return pauses;
 }
 
-/* How long to wait for operations; 0 when the transaction that is open should be committed first. */
+/* How long to wait for operations. Returns 0 if the open transaction is due to be committed. */
 static uint64_t writer_patience_ns(const struct writer *w) {
     uint64_t now_ns = uv_hrtime();
     if (!w->txn) {
@@ -97,8 +99,7 @@ static void writer_gather(struct writer *w) {
     w->gather_ns = 0;
 }
 
-/* Waits for operations and takes what one transaction may hold; takes none when nothing came for a while. False when
- * the writer is to end. */
+/* Waits for operations and takes a batch, which is empty after a timeout. Returns false if the writer must exit. */
 static bool writer_take(struct writer *w, struct op_queue *ret_ops) {
     *ret_ops = (struct op_queue){0};
     writer_gather(w);
@@ -145,7 +146,7 @@ static int writer_commit(struct writer *w) {
         atomic_store(&w->disk->log_position, store_position(w->disk->stores[DISK_LOG]));
     }
     if (w->env == DISK_CHUNKS) {
-        writer_refresh(w); /* what the loop counted as on its way must show before it hears that it is there */
+        writer_refresh(w); /* the usage must include these chunks before the loop stops counting them as pending */
     } else {
         refresh_free(w);
     }
@@ -194,7 +195,7 @@ static int writer_run(struct writer *w, struct disk_op *op) {
         op->status = writer_run_latest(w, op);
     } else {
         if (op->kind == OP_WRITE && !w->holds_plain) {
-            writer_tell(w); /* what comes before it need not wait for it */
+            writer_tell(w); /* earlier operations need not wait for this one's commit */
         }
         op->status = w->refuses && op->refusable ? ERR_NO_SPACE : 0;
         rc = op->status == 0 ? writer_run_write(w, op) : 0;
@@ -203,7 +204,7 @@ static int writer_run(struct writer *w, struct disk_op *op) {
     return rc;
 }
 
-/* The transaction that is open may hold no more. */
+/* Whether the open transaction has reached its limits. */
 static bool writer_full(const struct writer *w) {
     return w->txn && (w->waiting_count >= DISK_LAZY_OPS || store_txn_bytes(w->txn) >= w->txn_bytes_max);
 }
@@ -212,7 +213,7 @@ static bool writer_due(const struct writer *w) {
     return w->waiting_count > 0 && (w->hurried || uv_hrtime() >= w->due_ns);
 }
 
-/* Commits if it is time to, or else tells what has run. */
+/* Commits if that is due. Otherwise reports the operations that have run, unless they must wait for a plain write. */
 static int writer_settle(struct writer *w, bool all_run) {
     if (writer_full(w) || writer_due(w) || (all_run && w->holds_plain)) {
         return writer_commit(w);
@@ -235,7 +236,7 @@ static int writer_run_all(struct writer *w, struct op_queue *ops) {
     return rc ? rc : writer_settle(w, true);
 }
 
-/* Takes back the operations of the failed transaction, and runs them again ahead of `ops`. */
+/* Aborts the failed transaction, and runs its operations again ahead of `ops`. */
 static int writer_retry(struct writer *w, struct op_queue *ops, bool refuse) {
     struct op_queue again = {0};
     struct disk_op *op;
@@ -265,9 +266,11 @@ static bool writer_await_space(struct writer *w) {
     return paused;
 }
 
-/* A transaction of chunks did not fit. It may fit into another file; otherwise it goes on without its new chunks. If
- * the rest does not fit either, it waits for space: deletions need new pages too. README.md explains why this is safe
- * even if the sync has failed. Lazy operations cannot be repeated, because their results are already known to the loop.
+/*
+ * Handles a chunk transaction that did not fit. It is retried, because it may fit into another file, and then retried
+ * without its refusable writes. If the rest does not fit either, it waits for space, because deletions need new pages
+ * too. README.md explains why this is safe even if the sync has failed. Lazy writes cannot be repeated, because the
+ * loop already has their results.
  */
 static int writer_recover(struct writer *w, struct op_queue *ops) {
     if (w->env != DISK_CHUNKS || w->waiting_count > 0) {
@@ -306,7 +309,7 @@ void writer_main(void *writer) {
         }
     }
     if (w->txn) {
-        store_abort(w->txn); /* after a failure, this writer's or another's */
+        store_abort(w->txn); /* this writer or another one has failed */
         w->txn = NULL;
     }
     if (rc != 0 && rc != ERR_NO_SPACE && rc != ERR_NO_FILES && rc != ERR_NOMEM) {

@@ -1,9 +1,11 @@
-/* A sector that cannot be read, or a file that was cut short, under a map: the kernel has nothing but SIGBUS to say so.
- * Large values are not read through maps (node/store/map_read_internal.h), so this is a page of a tree, without which
- * nothing goes on. The process ends, with a line that names the file and the place; the next start looks at the whole
- * file before it maps it, and copies what can be read.
+/*
+ * The SIGBUS handler. The kernel raises SIGBUS when a mapped page is unreadable or beyond the end of a truncated file.
+ * Large values are not read through the map (node/store/map_read_internal.h), so the page belongs to a tree, and the
+ * node cannot continue. The handler prints the file and offset, which it finds in /proc/self/maps, and exits. The next
+ * start checks the whole file before mapping it, and salvages the readable rows.
  *
- * Nothing here but what a signal handler may call. What is mapped where, the kernel tells in /proc/self/maps. */
+ * This code may use only async-signal-safe functions.
+ */
 #include "node/uv/fault_internal.h"
 
 #include <fcntl.h>
@@ -16,13 +18,13 @@
 
 #include "node/store/store.h"
 
-#define LINE_MAX_BYTES 4352 /* a path, and what stands before it */
+#define LINE_MAX_BYTES 4352 /* a path and the fields before it */
 #define WORDS_MAX_BYTES (LINE_MAX_BYTES + 512)
 #define READ_BYTES 1024
 #define DIGITS_MAX 20
 #define FIELDS_BEFORE_PATH 5 /* addresses, permissions, offset, device, inode */
 
-/* From the line of one map. */
+/* One line of /proc/self/maps. */
 struct map_line {
     char bytes[LINE_MAX_BYTES];
     size_t size;
@@ -39,7 +41,7 @@ static const char *hex(const char *p, uint64_t *out) {
     }
 }
 
-/* "55d0c0-55d0c8 r--s 00001000 08:01 1234    /path". False: the address is not in it. */
+/* Parses a line such as "55d0c0-55d0c8 r--s 00001000 08:01 1234 /path". Returns false if the address is outside it. */
 static bool holds(const struct map_line *l, uint64_t address, const char **ret_path, uint64_t *ret_offset) {
     uint64_t first, end, offset;
     const char *p = hex(l->bytes, &first);
@@ -69,7 +71,7 @@ static bool holds(const struct map_line *l, uint64_t address, const char **ret_p
     return true;
 }
 
-/* One byte after the other, so that nothing needs to be kept between lines; it is done once. */
+/* Finds the mapping that contains the address. Speed does not matter, because this runs once. */
 static bool find(int fd, uint64_t address, struct map_line *l, const char **ret_path, uint64_t *ret_offset) {
     char bytes[READ_BYTES];
     ssize_t n;
@@ -92,7 +94,10 @@ static bool find(int fd, uint64_t address, struct map_line *l, const char **ret_
     return false;
 }
 
-/* What is said, in one piece: several threads may meet the fault, and the first that has said so ends them all. */
+/*
+ * The message is built first and written in one call, because several threads may fault, and the first to finish ends
+ * the process.
+ */
 struct fault_words {
     char bytes[WORDS_MAX_BYTES];
     size_t size;
@@ -116,7 +121,7 @@ static void add_number(struct fault_words *w, uint64_t number) {
     add(w, digits + at);
 }
 
-/* As store_suspect does. The program and its libraries are mapped, too. */
+/* Has the effect of store_suspect(), if the file is a store's. It may also be the program or a library. */
 static void leave_suspicion(const char *path) {
     struct fault_words name = {.size = 0};
     const char *base = strrchr(path, '/') + 1;
@@ -155,8 +160,10 @@ static void on_fault(int number, siginfo_t *info, void *context) {
     _exit(UV_FAULT_EXIT);
 }
 
-/* The handler stays: another thread that meets the fault would end the process by the signal, before a word was said.
- * One in the handler itself does that anyway, since the signal is blocked there. */
+/*
+ * No SA_RESETHAND: a fault in a second thread would kill the process before the message is written. A fault inside the
+ * handler kills it anyway, because the signal is blocked there.
+ */
 bool uv_fault_watch(void) {
     struct sigaction action = {.sa_sigaction = on_fault, .sa_flags = SA_SIGINFO};
     return sigemptyset(&action.sa_mask) == 0 && sigaction(SIGBUS, &action, NULL) == 0;

@@ -1,12 +1,12 @@
-/* What becomes of a process when a file that it maps cannot be read. */
+/* Handles SIGBUS, which the kernel raises when a mapped file cannot be read. */
 #ifndef SHOAL_FAULT_H
 #define SHOAL_FAULT_H
 
 #include <stdbool.h>
 
-#define UV_FAULT_EXIT 6 /* of the process: no other end has this status */
+#define UV_FAULT_EXIT 6 /* an exit status used for nothing else */
 
-/* From here on SIGBUS ends the process with a line on standard error that names the file and the place. */
+/* Installs a handler that prints the file and offset to standard error, and exits. */
 bool uv_fault_watch(void);
 
 #endif

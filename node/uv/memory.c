@@ -8,17 +8,17 @@
 #include "crypto/errors.h"
 
 #define LOOK_MS 10000
-#define IDLE_BYTES (4 * 1024 * 1024) /* less is not worth it */
+#define IDLE_BYTES (4 * 1024 * 1024) /* less is not worth trimming */
 #define PAGE_BYTES 4096
 #define HEAP_BLOCK_MAX (4 * 1024 * 1024) /* above the largest frame */
 #define HEAP_KEPT (64 * 1024 * 1024)
 
 struct uv_memory {
     uv_timer_t timer;
-    uint64_t faults, free; /* when it was given back last */
+    uint64_t faults, free; /* page faults and free heap bytes at the last trim */
 };
 
-/* Pages that this process has touched anew. */
+/* Minor page faults count the pages that the process has newly touched. */
 static uint64_t faults(void) {
     uv_rusage_t usage;
     return uv_getrusage(&usage) == 0 ? usage.ru_minflt : 0;
@@ -26,7 +26,7 @@ static uint64_t faults(void) {
 
 static void memory_look(uv_timer_t *timer) {
     struct uv_memory *m = timer->data;
-    uint64_t free = mallinfo2().fordblks; /* also what was given back and not touched since */
+    uint64_t free = mallinfo2().fordblks; /* includes memory that was trimmed and not touched since */
     bool touched = free >= IDLE_BYTES && faults() - m->faults >= IDLE_BYTES / PAGE_BYTES;
     if (touched || free >= m->free + IDLE_BYTES) {
         (void)malloc_trim(0);
@@ -50,7 +50,7 @@ int memory_watch(uv_loop_t *loop, struct uv_memory **ret_memory) {
     }
     CHECK(uv_timer_init(loop, &m->timer) == 0);
     m->timer.data = m;
-    (void)mallopt(M_ARENA_MAX, 1); /* of the others malloc_trim leaves the end, which may be most of them */
+    (void)mallopt(M_ARENA_MAX, 1); /* malloc_trim() does not release the top of other arenas, often most of them */
     CHECK(uv_timer_start(&m->timer, loop_started, 0, 0) == 0);
     *ret_memory = m;
     return 0;

@@ -1,5 +1,7 @@
-/* What the allocator keeps of freed memory goes back to the system every ten seconds: a burst of clients is over sooner
- * or later, and others on this machine may want its memory. No port: nothing above knows of it. */
+/*
+ * Returns the allocator's free memory to the system every ten seconds, so that a past burst of requests does not keep
+ * memory from other programs. This is not a port: the node's core does not know about it.
+ */
 #ifndef SHOAL_MEMORY_INTERNAL_H
 #define SHOAL_MEMORY_INTERNAL_H
 
@@ -8,7 +10,7 @@
 struct uv_memory;
 
 int memory_watch(uv_loop_t *loop, struct uv_memory **ret_memory); /* ERR_NOMEM */
-void memory_shut(struct uv_memory *m);                            /* the loop runs on until that is done; */
-void memory_free(struct uv_memory *m);                            /* after that. NULL is fine */
+void memory_shut(struct uv_memory *m); /* run the loop afterwards, until the timer is closed */
+void memory_free(struct uv_memory *m); /* call after that; m may be NULL */
 
 #endif

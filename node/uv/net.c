@@ -1,4 +1,4 @@
-/* The port: what comes round with the loop and the clock, for all of its connections and listeners. */
+/* The network port: its creation, and the timer and loop callbacks that all connections and listeners share. */
 #include "node/port/net.h"
 
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 
 /* --- deadlines -------------------------------------------------------------------------------------------------- */
 
-/* Whether some of what was queued has left since this was asked last. */
+/* Whether any queued bytes were sent since the last call. */
 static bool conn_gets_on(struct net_conn *c) {
     size_t left = c->unsent - c->in_flight + uv_stream_get_write_queue_size(&c->handle.stream);
     bool less = left < c->left;
@@ -52,11 +52,13 @@ static void net_on_timer(uv_timer_t *timer) {
 /* --- sending ---------------------------------------------------------------------------------------------------- */
 
 static void net_on_idle(uv_idle_t *idle) {
-    (void)idle; /* an active idle handle keeps the loop from waiting: that is all it is for */
+    (void)idle; /* an active idle handle only has to keep the poll from blocking */
 }
 
-/* Everything sent during one turn of the loop leaves in one system call per connection. A connection that gets new
- * bytes from a `drained` callback made here has its turn next time, so that no sink, however fast, holds the loop. */
+/*
+ * Sends the bytes queued during this loop iteration, normally with one system call per connection. Bytes that a
+ * `drained` callback queues here wait for the next iteration, so that a fast receiver cannot monopolize the loop.
+ */
 static void net_on_prepare(uv_prepare_t *prepare) {
     struct net *n = prepare->data;
     CHECK(n->magic == NET_MAGIC);

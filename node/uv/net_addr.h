@@ -14,9 +14,9 @@
 
 struct net_addr {
     char host[NET_HOST_SIZE]; /* without brackets */
-    char port[6];             /* decimal, as getaddrinfo wants it */
+    char port[6];             /* decimal, for getaddrinfo() */
     uint16_t port_number;
-    bool numeric; /* sa below is set: nothing to resolve */
+    bool numeric; /* `sa` is set, so no name lookup is needed */
     union {
         struct sockaddr sa;
         struct sockaddr_in in;
@@ -24,11 +24,11 @@ struct net_addr {
     };
 };
 
-/* ERR_INVALID for anything else; port 0 counts as valid. */
+/* Returns ERR_INVALID for a malformed address. Port 0 is valid. */
 int net_addr_parse(const char *text, struct net_addr *out);
-/* A name alone, as of a domain. */
+/* Whether the text is a valid domain name, without a port. */
 bool net_domain_valid(const char *text);
-/* 0.0.0.0 or [::]: everywhere, and nowhere to be dialled. */
+/* Whether the address is 0.0.0.0 or [::], which can be listened on but not dialled. */
 bool net_addr_is_wildcard(const struct net_addr *addr);
 /* "192.0.2.1:7440" or "[2001:db8::1]:7440"; an IPv4 address mapped into IPv6 is written as IPv4. */
 void net_addr_format(const struct sockaddr *sa, char out[NET_ADDR_SIZE]);

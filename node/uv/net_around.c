@@ -14,7 +14,7 @@
 #define JOIN_EVERY_MS 10000
 #define INTERFACE_SIZE (INET6_ADDRSTRLEN + 1 + UV_IF_NAMESIZE)
 
-/* An address of an interface, as libuv wants it to know the interface. */
+/* Formats an interface's address as libuv's multicast functions expect it. */
 static void name_interface(const uv_interface_address_t *i, char out[INTERFACE_SIZE]) {
     char ip[INET6_ADDRSTRLEN] = "";
     if (i->address.address4.sin_family == AF_INET) {
@@ -26,7 +26,7 @@ static void name_interface(const uv_interface_address_t *i, char out[INTERFACE_S
     }
 }
 
-/* Of IPv6 one address of each interface is enough: they come one after the other. */
+/* Whether to use this address. Skips loopback, and all but the first of an interface's consecutive IPv6 addresses. */
 static bool counts(const uv_interface_address_t *i, const uv_interface_address_t *before) {
     bool v6 = i->address.address4.sin_family == AF_INET6;
     bool again = v6 && before && before->address.address4.sin_family == AF_INET6 && strcmp(i->name, before->name) == 0;

@@ -10,7 +10,8 @@
 #include "node/uv/net_internal.h"
 
 #define KEEPALIVE_S 1
-#define SEGMENT_SMALL (1000 - sizeof(struct net_segment)) /* an answer; the allocator has these at hand */
+/* fits a typical response, in a size that the allocator caches */
+#define SEGMENT_SMALL (1000 - sizeof(struct net_segment))
 #define SEGMENT_LARGE (64 * 1024 - sizeof(struct net_segment))
 #define SEND_IOVS 64
 
@@ -68,7 +69,7 @@ void conn_set_state(struct net_conn *c, enum conn_state to) {
     c->state = to;
 }
 
-/* --- life ------------------------------------------------------------------------------------------------------- */
+/* ---- creating and destroying ------------------------------------------------------------------------------------- */
 
 int conn_init_handle(struct net_conn *c) {
     CHECK(c->kind == NET_PEER || c->kind == NET_LOCAL);
@@ -146,7 +147,7 @@ static void conn_on_closed(uv_handle_t *handle) {
 
 void conn_destroy(struct net_conn *c, int status) {
     CHECK(c->state < CONN_CLOSING);
-    bool reopening = c->state == CONN_REOPENING; /* its handle is being closed as it is */
+    bool reopening = c->state == CONN_REOPENING; /* its handle is already closing */
     conn_set_state(c, CONN_CLOSING);
     c->status = status;
     conn_clear_deadline(c);
@@ -163,7 +164,7 @@ void conn_destroy(struct net_conn *c, int status) {
     }
 }
 
-/* After net_close() the user is not to hear of errors: the status stays 0. */
+/* After net_close(), errors are not reported and the status is 0. */
 static void conn_fail(struct net_conn *c, int uv_error) {
     CHECK(c->state == CONN_OPEN || c->state == CONN_FLUSHING || c->state == CONN_LINGERING);
     conn_destroy(c, c->state == CONN_OPEN ? net_error(uv_error) : 0);
@@ -205,7 +206,9 @@ void conn_clear_deadline(struct net_conn *c) {
     c->deadline_queue = NULL;
 }
 
-/* From this moment, and not from the beginning of the loop's turn: one that lasted would have used the time up. */
+/*
+ * Counts from now instead of from the start of the loop iteration, because a long iteration would use up the timeout.
+ */
 void conn_set_deadline(struct net_conn *c, struct conn_queue *queue, uint64_t after_ms) {
     CHECK(queue == &c->net->attempts || queue == &c->net->closings);
     conn_clear_deadline(c);
@@ -236,8 +239,10 @@ static void conn_on_read(uv_stream_t *stream, ssize_t got, const uv_buf_t *buf) 
     }
 }
 
-/* While closing, reading goes on whatever the user asked: a peer that is itself stuck sending could not take the
- * rest of our bytes. */
+/*
+ * A closing connection reads even if it was paused, because a peer that is blocked in sending might never read the rest
+ * of our bytes.
+ */
 static void conn_update_reading(struct net_conn *c) {
     bool want = (c->state == CONN_OPEN && !c->paused) || c->state == CONN_FLUSHING || c->state == CONN_LINGERING;
     if (want == c->reading) {
@@ -492,8 +497,10 @@ size_t net_unsent(const struct net_conn *c) {
 
 /* --- opening and closing ---------------------------------------------------------------------------------------- */
 
-/* When nothing came from the other machine for a second, the kernel asks whether it is there, and again every second
- * (RFC 1122 §4.2.3.6, RFC 5482). */
+/*
+ * Sends TCP keepalives after a second of silence, and then every second (RFC 1122 §4.2.3.6). The user timeout (RFC
+ * 5482) ends the connection if they are not acknowledged.
+ */
 static void watch_other_end(struct net_conn *c) {
     const int options[][2] = {{TCP_USER_TIMEOUT, NET_STALL_MS}, {TCP_KEEPINTVL, KEEPALIVE_S}};
     uv_os_fd_t fd;
@@ -511,7 +518,9 @@ void net_set_stall_ms(struct net_conn *c, uint32_t stall_ms) {
     }
 }
 
-/* A socket without these options works, only worse: their errors say nothing a read or write will not say. */
+/*
+ * Errors from the options are ignored. The socket works without them, and a broken one fails at its next read or write.
+ */
 void conn_opened(struct net_conn *c) {
     if (c->kind == NET_PEER) {
         uv_tcp_nodelay(&c->handle.tcp, 1);

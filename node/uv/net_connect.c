@@ -1,4 +1,4 @@
-/* From text to an open connection: resolve off the loop, then try the addresses one after another. */
+/* Outgoing connections: resolves the name off the loop, and then tries its addresses in turn. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,7 +15,7 @@ static void conn_forget_addrs(struct net_conn *c) {
 static void conn_on_connected(uv_connect_t *request, int uv_error) {
     struct net_conn *c = conn_of(request->data);
     if (c->state != CONN_CONNECTING) {
-        return; /* it is being closed, and this is the cancelled request */
+        return; /* the request was cancelled because the connection is closing */
     }
     if (uv_error != 0) {
         conn_attempt_failed(c, uv_error);

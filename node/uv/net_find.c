@@ -31,7 +31,7 @@ struct net_lookup {
     void *ctx;
     atomic_bool cancelled;
     bool finished;
-    int status; /* of c-ares */
+    int status; /* a c-ares status code */
     size_t count;
     char name[sizeof(SERVICE) + NET_HOST_SIZE];
     char addrs[FOUND_MAX][NET_ADDR_SIZE];

@@ -1,18 +1,24 @@
-/* What the files of the net port share.
+/*
+ * Internal definitions of the network port. The states of a connection:
  *
  *   net_connect ─▶ RESOLVING ─▶ CONNECTING ─▶ OPEN ─net_close─▶ FLUSHING ─▶ LINGERING
- *                      │         ▲    │        │ ▲                 │            │
- *                      │         │    ▼        │ └── accepted      │            │
- *                      │      REOPENING        │                   │            │
+ *                      │          ▲  │         │ ▲                 │            │
+ *                      │          │  ▼         │ └── accepted      │            │
+ *                      │        REOPENING      │                   │            │
  *                      └──────────┬────────────┴───────────────────┴────────────┘
  *                                 ▼
- *                              CLOSING ─▶ CLOSED (freed once no request is out)
+ *                              CLOSING ─▶ CLOSED (freed once no libuv request is pending)
  *
- * REOPENING: an address failed, so its handle is closed before the next one is tried.
- * FLUSHING: queued bytes still go out. LINGERING: all are out and the peer was told; what still comes in is read and
- * thrown away, because closing a socket with unread bytes makes the kernel reset the connection, and the peer would
- * lose the end of what was sent to it (RFC 1122 §4.2.2.13). Both end when nothing has left for NET_CLOSE_MS, and after
- * NET_CLOSE_PERIODS of that in any case. */
+ * REOPENING: connecting to one address failed, and the handle is being closed before the next is tried.
+ *
+ * FLUSHING: queued bytes are still being sent.
+ *
+ * LINGERING: all bytes are sent and the write side is shut down. Incoming bytes are read and discarded. Closing a
+ * socket with unread bytes would reset the connection, and the peer could lose the last bytes (RFC 1122 §4.2.2.13).
+ *
+ * The last two states end after NET_CLOSE_MS without progress in sending, or after NET_CLOSE_PERIODS such periods in
+ * total.
+ */
 #ifndef SHOAL_NET_INTERNAL_H
 #define SHOAL_NET_INTERNAL_H
 
@@ -30,9 +36,10 @@
 #define NET_READ_MAX (256 * 1024)
 #define NET_CLOSE_MS 1000
 #define NET_CLOSE_PERIODS 10
-#define NET_ATTEMPT_MS 5000  /* for resolving, and for each address */
-#define NET_ATTEMPTS_MAX 8   /* addresses tried of those a name has */
-#define NET_LOCAL_RESERVE 64 /* of all, so that strangers cannot lock the operator out; of a few, half of its share */
+#define NET_ATTEMPT_MS 5000 /* for resolving, and for each address */
+#define NET_ATTEMPTS_MAX 8  /* addresses to try for one name */
+/* slots kept for local clients, so that remote hosts cannot lock the operator out; at most half of locals_max */
+#define NET_LOCAL_RESERVE 64
 #define NET_LISTENERS_MAX 8
 #define NET_BACKLOG 512
 #define NET_ACCEPT_RETRY_MS 100
@@ -75,11 +82,11 @@ struct net_conn {
     const struct net_handler *handler; /* NULL: it has no owner */
     void *owner;
     size_t read_most;
-    int status;     /* what `closed` will say */
-    bool silent;    /* nobody was told of it, nobody will be */
-    bool paused;    /* by the user */
-    bool reading;   /* libuv is */
-    bool resolving; /* `resolve` is out, and keeps the conn's memory */
+    int status;     /* for the `closed` callback */
+    bool silent;    /* rejected at accept, so it has no callbacks */
+    bool paused;    /* by net_pause() */
+    bool reading;   /* uv_read_start() is in effect */
+    bool resolving; /* `resolve` is pending, so the struct must not be freed */
     bool in_turn;   /* waits in net->turn to be flushed */
     union stream_handle handle;
     uv_connect_t connect;
@@ -92,7 +99,7 @@ struct net_conn {
     STAILQ_HEAD(, net_segment) out;
     size_t unsent;
     size_t in_flight; /* the first bytes of out, given to uv_write */
-    size_t left;      /* FLUSHING: of what was queued, when this was last looked at */
+    size_t left;      /* FLUSHING: unsent bytes at the last check */
     int close_periods;
     struct conn_queue *deadline_queue;
     uint64_t deadline_ms;
@@ -109,17 +116,17 @@ struct net_listener {
     union stream_handle handle;
     net_accept_cb *accept;
     void *accept_ctx;
-    bool starved; /* a connection waits because there was no memory for it */
+    bool starved; /* a connection awaits accept, for lack of memory or of a local slot */
     SLIST_ENTRY(net_listener) link;
 };
 
-/* By family: [0] IPv4, [1] IPv6. */
+/* LAN discovery. The arrays are indexed by address family: 0 is IPv4, and 1 is IPv6. */
 struct net_around {
     uv_udp_t sockets[2];
     bool open[2];
     bool disabled;
-    struct net_addr listen; /* of the PEER listener */
-    uv_timer_t timer;       /* interfaces come later */
+    struct net_addr listen; /* address of the PEER listener */
+    uv_timer_t timer;       /* joins the group on interfaces that appear later */
     net_around_cb *cb;
     void *ctx;
     uint8_t heard[NET_AROUND_MAX + 1], said[NET_AROUND_MAX];
@@ -130,13 +137,13 @@ struct net {
     uint32_t magic;
     uv_loop_t *loop;
     bool shut;
-    uv_prepare_t prepare; /* sends what one turn queued, just before the loop waits */
-    uv_idle_t idle;       /* started while something was queued by that sending itself: do not wait */
+    uv_prepare_t prepare; /* sends the queued bytes just before the loop polls */
+    uv_idle_t idle;       /* keeps the loop from blocking if sending has queued more bytes */
     uv_timer_t timer;     /* the earliest deadline */
-    uv_timer_cb expired;  /* what it calls */
+    uv_timer_cb expired;  /* the timer's callback */
     struct conn_queue conns;
     struct conn_queue turn;
-    struct conn_queue attempts; /* each of these two holds one kind of deadline, so it is ordered by it */
+    struct conn_queue attempts; /* this and `closings` each use one timeout, so they are sorted by deadline */
     struct conn_queue closings;
     SLIST_HEAD(, net_listener) listeners;
     LIST_HEAD(, net_lookup) lookups;
@@ -147,13 +154,13 @@ struct net {
     uint32_t turn_count;
     uint32_t listener_count;
     struct net_around around;
-    char self[NET_ADDR_SIZE]; /* what net_address found last; "": nothing */
-    char *read_buffer;        /* libuv reads and reports before it asks for the next buffer: one is enough */
+    char self[NET_ADDR_SIZE]; /* the last result of net_address(), or "" */
+    char *read_buffer;        /* shared, because libuv delivers each read before it requests another buffer */
 };
 
-/* Each file calls only those above it here; net.c is on top of all. */
+/* Each file calls only those listed before it. net.c calls all of them. */
 
-/* net_self.c: which address of this machine others reach it at, into n->self. ERR_NOT_FOUND, ERR_IO. */
+/* net_self.c: guesses this machine's reachable address and stores it in n->self. ERR_NOT_FOUND, ERR_IO. */
 int net_guess_self(struct net *n, bool stay, bool v6, uint16_t port);
 
 /* net_around.c */
@@ -168,18 +175,18 @@ void net_arm(struct net *n);
 int conn_new(struct net *n, enum net_kind kind, enum conn_state state, struct net_conn **ret_conn);
 void conn_set_state(struct net_conn *c, enum conn_state to);
 int conn_init_handle(struct net_conn *c);
-struct net_conn *conn_of(void *data); /* of a handle or request */
-/* The socket is connected: sets its options. The user is told next, and then conn_start() lets bytes flow. */
+struct net_conn *conn_of(void *data); /* from the `data` of a handle or request */
+/* Sets the options of a connected socket. Notify the owner next, and then call conn_start() to begin reading. */
 void conn_opened(struct net_conn *c);
 void conn_start(struct net_conn *c);
 /* Closes the handle; conn_closed() follows, from the loop. */
 void conn_destroy(struct net_conn *c, int status);
-/* The handle is closed: tells the user, and frees. */
+/* Calls the owner's `closed` callback and frees the connection, unless a name lookup is still pending. */
 void conn_closed(struct net_conn *c);
 void conn_free(struct net_conn *c);
 void conn_set_deadline(struct net_conn *c, struct conn_queue *queue, uint64_t after_ms);
 void conn_clear_deadline(struct net_conn *c);
-/* Gives the kernel what it takes at once, and the rest to uv_write. */
+/* Writes as much as the socket accepts at once, and passes the rest to uv_write(). */
 void conn_flush(struct net_conn *c);
 
 /* net_connect.c */

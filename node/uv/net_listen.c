@@ -1,4 +1,4 @@
-/* Listeners: binding, and accepting. */
+/* Listeners: binding sockets and accepting connections. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -44,9 +44,11 @@ static bool net_is_full(const struct net *n, enum net_kind kind) {
     return n->conn_count >= n->conns_max - reserve;
 }
 
-/* libuv asks for nothing more of a listener until the connection it announced was taken, so taking it must not be
- * given up: without memory it is tried again by the timer. So is a program on this machine for which there is no place:
- * whoever serves them lets some go when places run out, and the rest wait in the kernel meanwhile. */
+/*
+ * libuv stops polling a listener until the pending connection is accepted, so the timer retries an accept that lacked
+ * memory. It also retries when there is no slot for a local client: the server closes some connections when the slots
+ * run out, and further clients wait in the listen backlog meanwhile.
+ */
 void listener_accept(struct net_listener *l) {
     CHECK(l->magic == LISTENER_MAGIC);
     struct net *n = l->net;
@@ -82,7 +84,7 @@ static void listener_on_connection(uv_stream_t *stream, int uv_error) {
 
 /* --- TCP -------------------------------------------------------------------------------------------------------- */
 
-/* Names are resolved here and now: a node listens before it serves anyone. */
+/* Resolves a name synchronously. That blocks nothing, because a node listens before it serves. */
 static int listen_addr(const struct net *n, struct net_addr *addr) {
     if (addr->numeric) {
         return 0;
@@ -99,7 +101,7 @@ static int listen_addr(const struct net *n, struct net_addr *addr) {
     return 0;
 }
 
-/* [::] takes connections of IPv4, too (RFC 3493 §5.3), and on a machine without IPv6 only these. */
+/* [::] also accepts IPv4 connections (RFC 3493 §5.3). On a machine without IPv6, it falls back to 0.0.0.0. */
 static int bind_tcp(struct net_listener *l, const struct net_addr *addr) {
     int uv_error = uv_tcp_bind(&l->handle.tcp, &addr->sa, 0);
     if (uv_error == UV_EAFNOSUPPORT && net_addr_is_wildcard(addr)) {
@@ -133,7 +135,7 @@ static int listen_tcp(struct net_listener *l, const char *text) {
 
 /* --- Unix sockets ----------------------------------------------------------------------------------------------- */
 
-/* A socket file nobody listens on is what a killed node leaves behind. */
+/* Whether the path is a socket without a listener, as a killed node leaves behind. */
 static bool local_is_stale(const char *path) {
     struct stat st;
     struct sockaddr_un sa = {.sun_family = AF_UNIX};
@@ -158,8 +160,10 @@ static bool local_set_access(const struct net *n, const char *path) {
     return chown(path, (uid_t)-1, n->local_group) == 0 && chmod(path, S_IRUSR | S_IWUSR | S_IRGRP | S_IWGRP) == 0;
 }
 
-/* The mode is set between bind and listen: until then nobody can connect, so there is no moment at which a stranger
- * could, and the process's umask, which other threads share, is left alone. */
+/*
+ * Sets the mode between bind and listen, when no connection is possible yet. This avoids both a window for unauthorized
+ * clients and a change of the umask, which other threads share.
+ */
 static int listen_local(struct net_listener *l, const char *path) {
     struct sockaddr_un limit;
     if (path[0] == '\0' || strlen(path) >= sizeof(limit.sun_path)) {

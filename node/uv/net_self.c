@@ -1,4 +1,4 @@
-/* Under which address others reach this machine. */
+/* Guesses the address at which other nodes can reach this machine. */
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <stdio.h>
@@ -59,15 +59,18 @@ static bool leaves_from(const char *far, uint16_t port, char out[NET_ADDR_SIZE])
     return found;
 }
 
-/* The address that packets to far away would leave from, as a bridge of containers has one, too, and nobody reaches it.
- * No packet is sent, and the two are nobody's (RFC 5737, RFC 3849). "": there is no way out. */
+/*
+ * Finds the source address of the default route, or "" if there is none. It is preferred because other interfaces, such
+ * as a container bridge, may be unreachable. No packet is sent, and the two destinations are reserved for documentation
+ * (RFC 5737, RFC 3849).
+ */
 static void find_way_out(bool v6, uint16_t port, char out[NET_ADDR_SIZE]) {
     if (!leaves_from("192.0.2.1:9", port, out) && !(v6 && leaves_from("[2001:db8::1]:9", port, out))) {
         out[0] = '\0';
     }
 }
 
-/* Loopback only where there is no other interface: then the whole swarm is on this machine. */
+/* Chooses loopback only if there is no other interface, in which case the whole swarm must be on this machine. */
 int net_guess_self(struct net *n, bool stay, bool v6, uint16_t port) {
     struct ifaddrs *interfaces;
     char text[NET_ADDR_SIZE], way_out[NET_ADDR_SIZE], best[NET_ADDR_SIZE] = "";

@@ -1,7 +1,8 @@
-/* Secrets come straight from the kernel; the many numbers that only decide a choice or a delay, or need only differ,
- * come from a pool, because a system call for each would be felt (the core draws one for every step). It is filled now
- * and then with the stream of a key from the kernel. What has been handed out is wiped from the pool at once. The
- * process does not fork, so no two pools are ever the same. */
+/*
+ * The randomness port. Secrets come directly from the kernel. random_u64() is called in every step of the core, too
+ * often for a system call, so it draws from a pool. The pool is refilled with the stream of a key from the kernel, and
+ * its bytes are wiped as they are used. The process does not fork, so no pool is ever duplicated.
+ */
 #include "node/port/random.h"
 
 #include <sodium.h>
@@ -19,7 +20,7 @@ _Static_assert(RANDOM_POOL_SIZE % sizeof(uint64_t) == 0, "a pool is a whole numb
 
 struct random {
     uint32_t magic;
-    size_t used; /* bytes from the front of pool, all of them wiped */
+    size_t used; /* bytes at the front of the pool that were used and wiped */
     uint8_t pool[RANDOM_POOL_SIZE];
 };
 

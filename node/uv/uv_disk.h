@@ -1,5 +1,7 @@
-/* The disk port (node/port/disk.h) over LMDB: one writer thread for each environment, and a pool of threads of its own
- * for reads and other work, so that neither waits behind anything else that the process does. */
+/*
+ * The disk port (node/port/disk.h) on LMDB. Each environment has a writer thread. Reads and CPU work use a private
+ * thread pool, so that they do not wait behind other work in libuv's pool.
+ */
 #ifndef SHOAL_UV_DISK_H
 #define SHOAL_UV_DISK_H
 
@@ -12,9 +14,9 @@
 
 struct uv_disk_options {
     const char *dir;       /* must exist; the environments are dir/log, dir/meta and dir/chunks */
-    uint64_t capacity;     /* bytes they may use together; 0: what the file system holds */
+    uint64_t capacity;     /* limit for all of them together, in bytes; 0: the whole file system */
     unsigned pool_threads; /* 0: UV_DISK_POOL_THREADS */
-    char *reason;          /* gets what keeps an environment from being opened, when more is known than the error */
+    char *reason;          /* may be NULL; gets the cause of a failure to open, if details are known */
     size_t reason_size;
     enum disk_env *ret_failed; /* may be NULL; gets the environment that could not be opened */
     /* By environment, except DISK_LOG: it is opened as store_options.read_only says, and must get no writes. */
@@ -30,17 +32,22 @@ uint64_t uv_disk_total_bytes(const char *dir);
 /* The name of the network file system that holds an environment, or NULL. */
 const char *uv_disk_network_file_system(const struct disk *d, enum disk_env env);
 
-/* Opens the environments and starts the threads. The process ignores SIGXFSZ from here on. Errors as for
- * store_open_lmdb; ERR_NOMEM, also when there is next to no address space. The loop must run once more also after an
- * error, to let go of what was begun. */
+/*
+ * Opens the environments and starts the threads. The process ignores SIGXFSZ from here on. Errors as for
+ * store_open_lmdb(), and ERR_NOMEM also for too little address space. After an error, run the loop once more to release
+ * the handles.
+ */
 int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct disk **ret_disk);
-/* Finishes what is queued, without waiting for company, also what is queued by `done` callbacks meanwhile, ends the
- * threads, closes the environments, then calls `closed` on the loop; the disk is gone then. After a failure nothing is
- * finished: what is queued is forgotten without a callback. A write that waits for space fails. Views that are still
- * open are closed. */
+/*
+ * Completes all queued operations without delay, including those that `done` callbacks queue meanwhile. Then stops the
+ * threads, closes the open views and the environments, frees the disk, and calls `closed` on the loop. A write that is
+ * waiting for space fails. After a disk failure, queued operations are dropped without a callback.
+ */
 void uv_disk_close(struct disk *d, void (*closed)(void *ctx), void *ctx);
 
-/* The system gives too little address space for the capacity: so much of names and of chunks is all that can be kept.
+/*
+ * Returns true if the address space is too small for the capacity. The outputs are the bytes of names and of chunks
+ * that can be stored.
  */
 bool uv_disk_cut(const struct disk *d, uint64_t *ret_names, uint64_t *ret_chunks);
 

@@ -1,5 +1,7 @@
-/* Making and unmaking the ports on a loop; for uv_world.c only. Closing takes turns of the loop: after *_shut() the
- * loop is run until nothing is alive on it, then *_free(). */
+/*
+ * Creates and destroys the ports of a loop, for uv_world.c only. Closing is asynchronous: call *_shut(), run the loop
+ * until it has no active handles, and then call *_free().
+ */
 #ifndef SHOAL_UV_PORTS_H
 #define SHOAL_UV_PORTS_H
 
@@ -14,9 +16,11 @@ void clock_shut(struct clock *c);
 void clock_free(struct clock *c);
 
 int net_new(uv_loop_t *loop, struct net **ret_net); /* ERR_NOMEM */
-/* So many connections at once, and of these so many of local programs; the rest is closed as it comes. Before
- * listening. */
-/* One program more than may stay is let in, for whoever serves them to choose who goes. */
+/*
+ * Limits the number of connections, in total and from local programs. Call it before listening. Excess peer connections
+ * are closed at once, and excess local ones wait in the listen backlog.
+ */
+/* One local connection beyond the limit is accepted, so that the server can choose which one to close. */
 void net_limit(struct net *n, uint32_t conns_max, uint32_t locals_max);
 /* See uv_world_share_local(). */
 void net_share_local(struct net *n, gid_t group);

@@ -68,7 +68,7 @@ static int world_open_ports(struct uv_world *w) {
     return rc ? rc : memory_watch(w->loop, &w->memory);
 }
 
-/* libuv keeps small records only, and aborts without a word where it has no memory for some of them. */
+/* libuv makes only small allocations, and aborts silently if some of them fail. These wrappers abort with a message. */
 static void *uv_alloc(size_t size) {
     void *memory = malloc(size);
     CHECK(memory || size == 0);
@@ -163,7 +163,7 @@ void uv_world_release(struct uv_world *w) {
     if (w->memory) {
         memory_shut(w->memory);
     }
-    /* A stop flag left over from uv_world_stop() ends one run early, hence "until". */
+    /* A stop flag left by uv_world_stop() makes uv_run() return early, so repeat it. */
     int open;
     do {
         open = uv_run(w->loop, UV_RUN_DEFAULT);

@@ -1,5 +1,7 @@
-/* The real world of one node: a libuv loop and the ports that live on it. One thread, the loop thread, makes every
- * call here. The disk (uv_disk.h) is opened on `loop` by the host, and must be closed before uv_world_release(). */
+/*
+ * A libuv loop with the real clock, network and random ports of one node. Only the loop thread may call these
+ * functions. The caller opens the disk (uv_disk.h) on `loop`, and must close it before uv_world_release().
+ */
 #ifndef SHOAL_UV_WORLD_H
 #define SHOAL_UV_WORLD_H
 
@@ -22,24 +24,27 @@ struct uv_world {
     int stopping;
 };
 
-/* crypto_init() comes first. The process ignores SIGPIPE from here on: a broken connection is an error code;
- * and SIGBUS ends it with a line (fault_internal.h).
- * ERR_NOMEM, ERR_NO_FILES, ERR_IO; *w needs no release after an error. */
+/*
+ * Call crypto_init() first. From here on, the process ignores SIGPIPE, and exits with a message on SIGBUS
+ * (fault_internal.h). Errors: ERR_NOMEM, ERR_NO_FILES, ERR_IO; *w then needs no release.
+ */
 int uv_world_init(struct uv_world *w);
-/* Connections at once, and of these of local programs; otherwise NET_CONNS_MAX. Before any. */
+/* Limits the connections, in total and from local programs. The default is NET_CONNS_MAX. Call before the first one. */
 void uv_world_limit(struct uv_world *w, unsigned conns_max, unsigned locals_max);
 /* Lets members of `group` connect to Unix sockets, which otherwise admit only their owner. Call before listening. */
 void uv_world_share_local(struct uv_world *w, gid_t group);
 /* Opens no UDP socket for discovery on the local network. Call before the node starts. */
 void uv_world_disable_discovery(struct uv_world *w);
-/* Call `stop` on the loop at the first SIGTERM or SIGINT; a second one ends the process at once, with the exit code
- * a shell gives to a process that died of the signal. ERR_NOMEM, ERR_IO. Once per world. */
+/*
+ * Calls `stop` on the loop at the first SIGTERM or SIGINT. A second signal exits at once, with status 128 plus its
+ * number. Call this at most once. ERR_NOMEM, ERR_IO.
+ */
 int uv_world_on_signal(struct uv_world *w, void (*stop)(void *ctx), void *ctx);
-/* Runs the loop until uv_world_stop(), not at all when that came first; may be called again afterwards. */
+/* Runs the loop until uv_world_stop(), and returns at once if that was already called. It may be called again. */
 void uv_world_run(struct uv_world *w);
-/* Ends uv_world_run() after the turn of the loop that is under way. */
+/* Makes uv_world_run() return after the current loop iteration. */
 void uv_world_stop(struct uv_world *w);
-/* Closes what is open without calling anyone back, and frees everything. Waits for a name that is being resolved. */
+/* Closes all handles without callbacks to their owners, and frees everything. Waits for a running name lookup. */
 void uv_world_release(struct uv_world *w);
 
 #endif
