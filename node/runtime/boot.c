@@ -1,5 +1,4 @@
-/* From what the disk holds to a node that serves, or to one that asks to join. Nothing here makes a swarm: found.c
- * does. */
+/* Startup: loads and checks the disk, and then joins a swarm or starts serving. found.c creates a new swarm. */
 #include <stdio.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -10,7 +9,7 @@
 
 /* ---- serving ---------------------------------------------------------------------------------------------------- */
 
-/* Why an address cannot be listened on, to whoever chose it. */
+/* The cause of a listen error, worded for the operator. */
 static const char *listen_reason(int rc) {
     switch (rc) {
     case ERR_INVALID:
@@ -27,7 +26,7 @@ static void accept_peer(void *ctx, struct net_conn *c) {
     peers_accepted(n->peers, c);
 }
 
-/* Before the node serves, nobody answers. */
+/* Until the node serves, the connection gets no owner and is closed. */
 static void accept_client(void *ctx, struct net_conn *c) {
     struct node *n = ctx;
     if (n->local_server) {
@@ -35,7 +34,7 @@ static void accept_client(void *ctx, struct net_conn *c) {
     }
 }
 
-/* A machine without an address is where it was until it has one: whoever watches the interfaces will tell. */
+/* If no interface has an address, use the one in the member table, or loopback. The periodic check updates it later. */
 static void find_address(struct node *n, const char *bound, const struct member *self) {
     if (net_address(n->params.net, false, n->own.addr, sizeof(n->own.addr)) == 0) {
         return;
@@ -65,8 +64,7 @@ static int open_doors(struct node *n, const struct member *self) {
     return rc;
 }
 
-/* Serving begins: a new swarm once its founder is written and every arc has its leader; otherwise as soon as the own
- * row stands in the table. */
+/* The node is ready once the member table has its row. A sole member, such as a founder, must also lead every arc. */
 void boot_check_ready(void *node) {
     struct node *n = node;
     if (n->ready || n->state != NODE_RUNNING || !roster_has_us(n->roster)) {
@@ -158,7 +156,7 @@ static bool replicas_match(struct node *n) {
 
 void boot_start(void *node) {
     struct node *n = node;
-    ticket_release(&n->ticket); /* it may be good for others yet, and this node needs it no more */
+    ticket_release(&n->ticket); /* wipe it: it may still admit other nodes, and is no longer needed */
     if (!option_matches(n, "arcs", n->params.arcs, 1u << n->swarm.settings.bits, "the number cannot be changed") ||
         !replicas_match(n)) {
         return;
@@ -176,22 +174,24 @@ void boot_start(void *node) {
     groups_start(n->groups, n->swarm.settings.bits, n->swarm.self, on_started, n);
 }
 
-/* ---- what is there already -------------------------------------------------------------------------------------- */
+/* ---- loading the disk -------------------------------------------------------------------------------------------- */
 
-/* The log is read first, then what the other environments say of themselves. */
+/* Reads the log first, and then the rows of the other environments. */
 struct boot_load {
     struct disk_op op;
     struct node *node;
     struct swarm_row row;
     bool found;
-    bool lost; /* the log is damaged where it said what swarm this is: the other environments say it, too */
+    bool lost; /* the log may have lost the swarm row, so use the copy in another environment */
     bool state_empty;
     enum disk_env env;
     struct part_row parts[DISK_ENVS];
 };
 
-/* The directory is whole from here on: whoever keeps the key of a node that joins is told so before this node makes a
- * promise. */
+/*
+ * The directory is now complete. The `joined` callback finalizes the key file before the node votes or acknowledges
+ * anything.
+ */
 static void boot_whole(struct node *n) {
     int rc = n->params.begin == NODE_JOIN && n->params.joined ? n->params.joined(n->params.ctx) : 0;
     if (rc) {
@@ -207,7 +207,10 @@ void boot_admitted(void *node, const struct swarm_row *swarm) {
     generation_first(n, boot_whole);
 }
 
-/* Only its own row can tell that a key which fits the stores is another member's than the one they speak of. */
+/*
+ * Checks that the parts belong together. Only the member table can show that a key which matches the stores is not that
+ * of the member whose number they record.
+ */
 static bool boot_fits(struct node *n, const struct boot_load *l) {
     char why[PARTS_WHY_MAX];
     const struct member *self = members_find(roster_members(n->roster), l->row.self);
@@ -235,7 +238,9 @@ static bool boot_fits(struct node *n, const struct boot_load *l) {
     return true;
 }
 
-/* What the disk holds, and what was decided, lead to one beginning; an absence alone leads to none. */
+/*
+ * Chooses between joining and starting, from the disk's content and params.begin. An empty disk alone starts nothing.
+ */
 static void boot_decided(struct node *n, const struct boot_load *l) {
     const struct swarm_row *row = l->found ? &l->row : NULL;
     const struct member *self = row ? members_find(roster_members(n->roster), row->self) : NULL;
@@ -251,7 +256,7 @@ static void boot_decided(struct node *n, const struct boot_load *l) {
     } else if (!row) {
         struct member guest = n->own;
         if (!n->params.name_chosen) {
-            memset(guest.name, 0, sizeof(guest.name)); /* once it is a member, any that is free will do */
+            memset(guest.name, 0, sizeof(guest.name)); /* it gets a free name once it is a member */
         }
         n->state = NODE_JOINING;
         roster_join(n->roster, &n->ticket, &guest, n->watched);
@@ -264,8 +269,10 @@ static void boot_decided(struct node *n, const struct boot_load *l) {
     }
 }
 
-/* A part that lost what it says of itself, as the disk knows, is not one of another directory: what is left of it is
- * this node's, and what is missing is fetched (lives.c). */
+/*
+ * If corruption has destroyed an environment's part row, take it from `witness` instead of treating the environment as
+ * foreign. The remaining rows are this node's, and the missing ones are fetched (node/swarm/lives.c).
+ */
 static void vouch_for_damaged(struct boot_load *l, enum disk_env env, enum disk_env witness) {
     const struct store_report *r = disk_report(l->node->params.disk, env);
     const struct part_row *other = &l->parts[witness];

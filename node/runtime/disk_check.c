@@ -1,11 +1,13 @@
-/* The own disk, looked at now and then: full, hung in one of its parts, or without the files that this node has open.
- * The others hear of it in pings, `status` shows it, and the log says once what can be done. */
+/*
+ * The periodic check of the local disk, for stores that are full, hung, slow or deleted. Each condition is logged once,
+ * with its remedy. Pings and `shoal status` also report the disk's state.
+ */
 #include <inttypes.h>
 
 #include "node/groups/full_stores.h"
 #include "node/runtime/internal.h"
 
-#define DISKS_HUNG_LOOKS 2 /* after a process was stopped, the first look comes before anything could be given back */
+#define DISKS_HUNG_LOOKS 2 /* after the process was suspended, the first check precedes any completion */
 
 static void note_full(struct node *n) {
     bool full = disk_full(n->params.disk);
@@ -59,7 +61,7 @@ static void note_hung(struct node *n, enum disk_env env) {
     }
 }
 
-/* The process is not ended: what it has open may be all that is left. */
+/* The process keeps running, because its open files may be the only remaining copy. */
 static void note_lost(struct node *n, enum disk_env env) {
     if (!disk_lost(n->params.disk, env) || n->disks.lost[env]) {
         return;
@@ -79,7 +81,7 @@ static void note_lost(struct node *n, enum disk_env env) {
     }
 }
 
-/* Others wait for what this node has promised to write. */
+/* A slow disk delays other nodes, which wait for this node's acknowledgements. */
 static void note_slow(struct node *n) {
     uint32_t *looks = &n->disks.slow;
     bool lost = n->disks.lost[DISK_LOG] || n->disks.lost[DISK_META];

@@ -22,7 +22,7 @@
 
 #define BATCH_CHANGES 256
 #define BATCH_BYTES (16u << 20)
-#define SCAN_ROWS 1024 /* that one read passes over */
+#define SCAN_ROWS 1024 /* rows examined in one read operation */
 
 enum change_kind { CHANGE_KEEP_CHUNK, CHANGE_PUT_REF, CHANGE_DELETE_REF, CHANGE_UNREADABLE };
 
@@ -53,7 +53,7 @@ struct file_audit {
     bool is_incomplete; /* the file lacks a chunk */
     struct audit_level levels[CHUNK_LISTS_MAX + 1];
     uint32_t depth;
-    /* The chunk that is looked for: */
+    /* The chunk being searched for: */
     bool is_compressed; /* on the disk that was read last */
     struct salvage_ref ref;
     bool needs_bytes;
@@ -104,7 +104,7 @@ static void advance(struct file_audit *a);
 
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
 
-/* Takes over the chunk that was read if `copies`. */
+/* If `copies` is set, the change takes ownership of the chunk that was read. */
 static void add_change(struct file_audit *a, enum change_kind kind, bool copies) {
     bool records = a->params.mode == AUDIT_RECORD && (kind == CHANGE_UNREADABLE || kind == CHANGE_DELETE_REF);
     if (!is_merged(a) && !records) {
@@ -417,7 +417,7 @@ static void advance(struct file_audit *a) {
     disk_read(a->params.disk, DISK_META, prepare(a, a->in_refs ? scan_refs : scan_files, row_read));
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- starting and stopping --------------------------------------------------------------------------------------- */
 
 int file_audit_new(const struct file_audit_params *params, struct file_audit **ret_audit) {
     CHECK(params->events.lost && params->events.progress && params->events.done && params->lost_arcs);

@@ -1,4 +1,4 @@
-/* The first rows of a swarm, on an empty disk. */
+/* Writes the first rows of a new swarm to an empty disk. */
 #include "node/runtime/found.h"
 
 #include <stdlib.h>
@@ -7,8 +7,7 @@
 #include "node/base/container.h"
 #include "node/runtime/internal.h"
 
-/* LOOKING ──▶ STATE ──▶ CHUNKS ──▶ LOGS ──▶ FOUNDED, one operation at the disk each. The swarm's row is in the last:
- * with it the swarm exists. */
+/* The steps run in this order, with one disk operation each. The swarm exists once LOGS has written the swarm row. */
 enum founding_step { LOOKING, STATE, CHUNKS, LOGS, FOUNDED };
 
 struct founding {
@@ -27,7 +26,7 @@ static void founding_end(struct founding *f, int status) {
     }
 }
 
-/* Nothing at the disk completes any more. */
+/* The pending operation will never complete. */
 static void on_disk_failed(void *ctx, int status) {
     founding_end(ctx, status);
 }

@@ -1,5 +1,6 @@
-/* A swarm is founded: its first rows are written on a disk that holds nothing. That is all: the node that will serve it
- * is started afterwards, as any other (node.h), and nothing but this makes a swarm. */
+/*
+ * Founds a swarm by writing its first rows to an empty disk. The founding node is then started like any other (node.h).
+ */
 #ifndef SHOAL_FOUND_H
 #define SHOAL_FOUND_H
 
@@ -12,20 +13,25 @@
 struct founding;
 
 struct founding_params {
-    struct disk *disk;     /* nobody else uses it meanwhile */
-    struct random *random; /* the swarm's id comes from it */
+    struct disk *disk;     /* for exclusive use until `done` */
+    struct random *random; /* generates the swarm's id */
     const struct identity *identity;
     unsigned bits, replicas; /* 2^bits arcs */
     uint32_t protocol;       /* the swarm's first active version; 0: PROTOCOL_NEWEST */
-    /* Once, on the loop: all of it is durable, or ERR_EXISTS: the disk holds something; or the disk failed. */
+    /*
+     * Called once, on the loop. Status 0: all rows are durable. ERR_EXISTS: the disk already holds a node. Any other
+     * error is a disk failure.
+     */
     void (*done)(void *ctx, int status, const uint8_t swarm[FOUND_SWARM_SIZE]);
     void *ctx;
 };
 
-/* What is interrupted leaves a disk on which nothing can be started or founded: it is to be emptied. ERR_INVALID for
- * numbers that no swarm can have. */
+/*
+ * Returns ERR_INVALID if `bits` or `replicas` is out of range. After an interruption, the disk must be emptied before
+ * it is used again.
+ */
 int founding_new(const struct founding_params *params, struct founding **ret_founding);
-/* Nobody waits for it any more. Free it after the disk is closed. */
+/* Suppresses the `done` callback. Free the founding after the disk is closed. */
 void founding_stop(struct founding *f);
 void founding_free(struct founding *f); /* NULL is fine */
 

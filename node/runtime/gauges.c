@@ -1,4 +1,4 @@
-/* What of the metrics is read when somebody asks, and not counted as it happens. */
+/* Collects the metrics that are read on request instead of being counted as events occur. */
 #include "node/runtime/internal.h"
 
 _Static_assert(METRIC_LANES == (int)LANES && METRIC_STORES == (int)DISK_ENVS, "every lane and environment has its own");

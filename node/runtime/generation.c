@@ -1,14 +1,17 @@
-/* Every start gives the environments a new generation, so that parts of different copies do not pass for one directory:
+/*
+ * Every start gives the environments a new generation, so that parts of different copies of a directory are detected. A
+ * change from generation a to b ("turn") has these steps:
  *
- *   log: a       meta: a      chunks: a
- *   log: a -> b                             durable before anything else is written
- *                meta: b      chunks: b     while the node starts already
- *   log: b                                  when both are durable
+ *   log: a         meta: a    chunks: a
+ *   log: a -> b                              durable before anything else is written
+ *                  meta: b    chunks: b      while the node continues to start
+ *   log: b                                   when both are durable
  *
- * A start that finds the turn before it interrupted ends that first: so no part is more than one behind the log. The
- * others say what they were before: the log may lose the record that told what they are.
+ * A start first completes an interrupted turn, so no part is ever more than one generation behind the log. The other
+ * environments also record their previous generation, because the log may lose the record that announced the new one.
  *
- * Chunks that were missing at the start get theirs when they are complete again. */
+ * A chunk store that was missing at the start gets its generation only when it is complete again.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,14 +21,14 @@ struct part_op {
     struct disk_op op;
     struct parts_turn *turn;
     struct part_row row;
-    struct swarm_row swarm; /* in each of them, so that it outlives damage to one */
+    struct swarm_row swarm; /* copied to every environment, so that it survives the corruption of one */
 };
 
 struct parts_turn {
     struct node *node;
     void (*then)(struct node *n);
     uint64_t from, to; /* generations */
-    bool interrupted;  /* it is the turn of the start before */
+    bool interrupted;  /* this completes the turn of the previous start */
     unsigned under_way;
     struct part_op ops[DISK_ENVS];
 };

@@ -1,8 +1,8 @@
-/* A node that is told to end hands over what it leads first. */
+/* Transfers the node's leaderships before a shutdown. */
 #include "node/base/container.h"
 #include "node/runtime/internal.h"
 
-#define HANDOVER_MS 200 /* whoever stops a node does not want to wait */
+#define HANDOVER_MS 200 /* short, because the operator is waiting */
 #define HANDOVER_LOOK_MS 5
 
 static void leaving_fire(struct timer *t) {

@@ -1,4 +1,4 @@
-/* Shared by the files of this folder only. */
+/* The node's state, and the functions that the files of this folder share. */
 #ifndef SHOAL_NODE_INTERNAL_H
 #define SHOAL_NODE_INTERNAL_H
 
@@ -18,50 +18,50 @@
 #include "node/runtime/parts.h"
 #include "node/swarm/roster.h"
 
-#define NODE_HEALTH_MS 1000 /* between looks at the health of all arcs led here */
+#define NODE_HEALTH_MS 1000 /* between health checks of the arcs that this node leads */
 
-/* NEW ──▶ LOADING ──▶ JOINING or nothing ──▶ STARTING ──▶ RUNNING ──▶ STOPPED */
+/* NEW ──▶ LOADING ──▶ JOINING (only if not yet a member) ──▶ STARTING ──▶ RUNNING ──▶ STOPPED */
 enum node_state { NODE_NEW, NODE_LOADING, NODE_JOINING, NODE_STARTING, NODE_RUNNING, NODE_STOPPED };
 
-/* This node is to go on without all others from its next start on. */
+/* A pending rescue: from its next start on, this node continues without the other members. */
 struct rescue_row {
     bool found;
-    uint8_t swarm[SWARM_ID_SIZE]; /* what it was of until then */
-    uint32_t others;              /* members that are given up */
-    uint32_t arcs;                /* of which no copy was left: they begin empty */
-    uint32_t next_node;           /* lower numbers were given out */
+    uint8_t swarm[SWARM_ID_SIZE]; /* id of the swarm before the rescue */
+    uint32_t others;              /* number of members abandoned */
+    uint32_t arcs;                /* number of arcs without a surviving replica; they start empty */
+    uint32_t next_node;           /* lowest member number that was never assigned */
 };
 
 struct node {
     struct node_params params;
     struct identity identity;
     char listen[MEMBER_ADDR_SIZE], local[MEMBER_ADDR_SIZE], host[MEMBER_HOST_SIZE];
-    struct member own; /* what it says of itself */
-    bool watched;      /* its address is what the machine's interfaces say */
+    struct member own; /* this node's own description for the member table */
+    bool watched;      /* its address follows the machine's interfaces */
     char seeds[PEERS_ADDRS][MEMBER_ADDR_SIZE];
     struct ticket ticket; /* when params.join is set */
     enum node_state state;
     bool ready;
     struct report report;
     struct swarm_row swarm;
-    struct rescue_row rescued; /* since its last start */
-    uint64_t generation;       /* of the parts, at this start */
-    bool unvouched;            /* the chunks are not known to be of it: the next start looks for all of them, too */
-    struct peer_ping ping;     /* the last; */
-    uint64_t looked_ms;        /* its arcs are as they were then; 0: not looked at yet */
+    struct rescue_row rescued; /* found if a rescue preceded this start */
+    uint64_t generation;       /* given to the environments at this start (generation.c) */
+    bool unvouched;            /* the chunk store lacks this generation, so the next start also checks all chunks */
+    struct peer_ping ping;     /* the last ping built */
+    uint64_t looked_ms;        /* when the ping's arc counts were computed; 0: never */
     struct {
         bool full, blocks_removals, waits;
-        uint32_t hung[DISK_ENVS], slow; /* looks in a row that found it so */
+        uint32_t hung[DISK_ENVS], slow; /* consecutive checks that found this condition */
         bool lost[DISK_ENVS];
-    } disks; /* as they were found last */
+    } disks; /* results of the last disk check */
     struct timer look;
-    struct timer leaving; /* looks whether others lead by now what this node led */
-    uint64_t leave_ms;    /* when it ends all the same */
+    struct timer leaving; /* polls whether leadership has been handed over */
+    uint64_t leave_ms;    /* deadline of the handover */
     void (*may_end)(void *ctx);
     void *may_end_ctx;
     struct monitor monitor;
     struct timers timers;
-    struct damage damage; /* found and mended here */
+    struct damage damage; /* corruption found and repaired on this node */
     struct metrics metrics;
     struct peers *peers;
     struct groups *groups;
@@ -78,11 +78,11 @@ struct node {
 /* local_rows.c */
 int part_row_put(struct txn *t, const struct part_row *row);
 int rescue_row_put(struct txn *t, const struct rescue_row *row);
-/* Absence is a row that was not found. ERR_DAMAGED, ERR_CORRUPT, ERR_VERSION */
+/* An absent row is no error, and leaves out->found false. ERR_DAMAGED, ERR_CORRUPT, ERR_VERSION. */
 int rescue_row_get(struct txn *t, struct rescue_row *out);
 int rescue_row_del(struct txn *t);
 
-/* rescue.c: more of a stopped node, for merge.c */
+/* rescue.c: further details of a stopped node, for merge.c */
 struct groups_row;
 struct rescue;
 const struct swarm_row *rescue_swarm_row(const struct rescue *r);
@@ -90,27 +90,32 @@ const struct groups_row *rescue_group(const struct rescue *r, uint32_t group);
 uint32_t rescue_last_node(const struct rescue *r); /* the highest member number that it knows of */
 
 /* rescue_start.c: the first start after a rescue */
-void alone_begin(struct node *n);   /* before groups_start; */
-void alone_started(struct node *n); /* when that has begun all groups */
+void alone_begin(struct node *n);   /* call before groups_start() */
+void alone_started(struct node *n); /* call when groups_start() has completed */
 
-/* generation.c: every start gives the environments a new one. */
+/* generation.c: every start gives the environments a new generation number. */
 uint64_t generation_draw(struct random *r);
-/* Of a node that has just joined. The log's rows come last: with them there is a member here, and `then` is called. */
+/*
+ * Writes the first generation of a node that has just joined. The log is written last, which makes the directory a
+ * member's. Then calls `then`.
+ */
 void generation_first(struct node *n, void (*then)(struct node *n));
-/* After what parts_belong accepted. `then` is called as soon as nothing that this node does could be taken for an
- * earlier start's: the rest follows by itself. */
+/*
+ * Starts a new generation, once parts_belong() has accepted the directory. Calls `then` as soon as the log has durably
+ * announced it, so that later writes cannot be mistaken for an earlier start's. The rest continues in the background.
+ */
 void generation_turn(struct node *n, const struct part_row *log, void (*then)(struct node *n));
-void generation_vouch(struct node *n); /* for the chunks that generation_turn left out: none is lacking any more */
+void generation_vouch(struct node *n); /* stamps the chunk store that generation_turn() skipped, once it is complete */
 
 /* boot.c */
 void boot_load(struct node *n);
-/* Hooks of the roster; the last is called whenever it may have come true. */
+/* Hooks for the roster. Call boot_check_ready() whenever the node may have become ready. */
 void boot_admitted(void *node, const struct swarm_row *swarm);
 void boot_start(void *node);
 void boot_check_ready(void *node);
 
 /* gauges.c */
-void measure(void *node); /* all of its metrics are as it is now */
+void measure(void *node); /* refreshes the metrics that are collected on request */
 
 /* disk_check.c */
 void disks_look(struct node *n);
@@ -123,7 +128,7 @@ void handover_init(struct node *n);
 void look_init(struct node *n);
 void look_while_booting(struct node *n);
 void look_start(struct node *n);
-void look_at_members(struct node *n);                                               /* there is a newer table */
-void look_at_silent(struct node *n, uint32_t node, uint64_t since_ms, bool closed); /* as monitor_silent has it */
+void look_at_members(struct node *n); /* call when the member table has changed */
+void look_at_silent(struct node *n, uint32_t node, uint64_t since_ms, bool closed); /* see monitor_silent() */
 
 #endif

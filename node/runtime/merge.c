@@ -391,7 +391,7 @@ int merge_commit(struct merge *m, const struct identity *identity) {
     return 0;
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- starting and stopping --------------------------------------------------------------------------------------- */
 
 int merge_new(const struct merge_params *params, struct merge **ret_merge) {
     CHECK(params->source_count > 0 && params->source_count <= MERGE_SOURCES_MAX);

@@ -25,16 +25,16 @@ struct merge_params {
 struct merge_source {
     struct rescue_swarm swarm;
     uint64_t newest_ms;       /* the time of its newest change, since 1970; 0: it has none */
-    uint32_t arcs, arcs_used; /* that it has, and of which it has the chosen copy */
+    uint32_t arcs, arcs_used; /* arcs that it has, and those taken from it */
 };
 
 struct merge_report {
     struct merge_source sources[MERGE_SOURCES_MAX];
     uint32_t failed_source; /* the source that caused an error; source_count: none did */
     uint32_t arcs, lost_count, corrupt_count;
-    bool *lost_arcs;    /* no source has them */
-    bool *corrupt_arcs; /* their newest copy lacks rows; final after merge_build */
-    uint64_t readable;  /* files, after merge_build */
+    bool *lost_arcs;    /* by arc: no source has it */
+    bool *corrupt_arcs; /* by arc: its newest copy lacks rows; final after merge_build */
+    uint64_t readable;  /* number of readable files, after merge_build */
     struct shard_shortage shortage;
 };
 

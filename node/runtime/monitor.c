@@ -13,7 +13,7 @@
 #include "node/peers/clocks.h"
 
 #define COPIES_TEXT_MAX 256
-#define COPIES_SHOWN 4 /* kinds of arcs, by how many copies they have */
+#define COPIES_SHOWN 4 /* replica counts listed in one log line */
 
 struct silent_member {
     uint32_t node;
@@ -28,9 +28,11 @@ void monitor_init(struct monitor *m, struct log *log, void (*count_copies)(void 
     *m = (struct monitor){.log = log, .count_copies = count_copies, .ctx = ctx};
 }
 
-/* ---- who is heard ----------------------------------------------------------------------------------------------- */
+/* ---- reachability ------------------------------------------------------------------------------------------------ */
 
-/* ": within reach are 1 of 3 copies of 2 arcs, 2 of 3 copies of 614 arcs"; "" when all are. Returns how many lack some.
+/*
+ * Formats ": 2 arcs have 1 of 3 replicas, 614 arcs have 2 of 3 replicas", or "" if all replicas are reachable. Returns
+ * the number of arcs with unreachable replicas.
  */
 static uint32_t tell_copies(const struct monitor *m, char out[COPIES_TEXT_MAX]) {
     struct monitor_copies copies = {0};
@@ -121,7 +123,7 @@ static void look_for_silent(struct monitor *m, uint64_t now_ms) {
     }
 }
 
-/* One reason, and one line: it is this machine that cannot be reached, or all others are down. */
+/* If all other members are unreachable, they probably share one cause, so log one line instead of one for each. */
 static void look_for_company(struct monitor *m, const struct monitor_view *v) {
     struct silent_member *s, *next;
     if (v->others < 2 || v->heard > 0 || v->leaves || m->company_ms == 0) {
@@ -139,7 +141,7 @@ static void look_for_company(struct monitor *m, const struct monitor_view *v) {
     }
 }
 
-/* While something has no quorum each look counts: configurations may change, too. */
+/* While a quorum is lost, recount at every check, because a configuration change can restore it too. */
 static void look_for_quorums(struct monitor *m, const struct monitor_view *v) {
     struct monitor_copies copies = {0};
     char span[CLOCKS_SPAN_MAX];
@@ -165,8 +167,10 @@ static void look_for_quorums(struct monitor *m, const struct monitor_view *v) {
 
 /* ---- repair ----------------------------------------------------------------------------------------------------- */
 
-/* It begins with the first chunk that came, as before that it may turn out that none is missing; and it is done when no
- * more came since the last look. */
+/*
+ * Logs the start of a repair only when the first chunk arrives, because until then none may turn out to be missing. The
+ * repair has finished when none is missing and none has arrived since the last check.
+ */
 static void look_at_repair(struct monitor *m, const struct monitor_view *v) {
     bool whole = !v->lacking && v->chunks == m->repair.seen;
     m->repair.seen = v->chunks;
@@ -196,9 +200,9 @@ static void look_at_repair(struct monitor *m, const struct monitor_view *v) {
     }
 }
 
-/* ---- what is said in numbers ------------------------------------------------------------------------------------ */
+/* ---- summaries --------------------------------------------------------------------------------------------------- */
 
-/* Whether it is time for a line about what came and went since the last one. */
+/* Whether a summary is due. A change of the totals schedules one. */
 static bool is_due(struct monitor_tally *t, uint64_t now_ms, uint64_t in, uint64_t out) {
     if (t->due_ms == 0 && (in != t->in || out != t->out)) {
         uint64_t soon = now_ms + MONITOR_GATHER_MS, later = t->said_ms + MONITOR_PAUSE_MS;

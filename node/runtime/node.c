@@ -1,4 +1,4 @@
-/* The whole node: owns its parts and passes the ports' events to them. */
+/* The node: creates and owns its modules, and routes events between them and the ports. */
 #include "node/runtime/node.h"
 
 #include <inttypes.h>
@@ -48,7 +48,7 @@ void node_tuning_default(struct node_tuning *out) {
         .unused_ms = PEERS_UNUSED_MS};
 }
 
-#define LEASE_PERCENT 80 /* of the time in which nobody votes for another */
+#define LEASE_PERCENT 80 /* of promise_ms, the time for which a follower refuses to vote */
 
 void node_tuning_lease(struct node_tuning *t) {
     t->groups.timing.lease_ms = t->groups.timing.promise_ms * LEASE_PERCENT / 100;
@@ -245,7 +245,7 @@ static int on_renewed(void *ctx, uint32_t group, struct space_bytes leases) {
 
 static void on_installed(void *ctx, uint32_t group, uint64_t index) {
     struct node *n = ctx;
-    (void)index; /* what the audit finds counts as older than anything */
+    (void)index; /* the references that the audit finds count as older than any index */
     chunks_installed(n->chunks, group);
 }
 
@@ -319,7 +319,7 @@ static void on_failed(void *ctx, int status, const char *what) {
     report_failed(&n->report, status, "%s: %s", what, err_text(status));
 }
 
-/* ---- life ------------------------------------------------------------------------------------------------------- */
+/* ---- creating and destroying ------------------------------------------------------------------------------------- */
 
 static int copy_text(char *out, size_t capacity, const char *text) {
     size_t size = text ? strlen(text) : 0;
@@ -334,7 +334,7 @@ static int copy_params(struct node *n, const struct node_params *params) {
     n->params = *params;
     n->report = (struct report){.failed = params->failed, .left = params->left, .ctx = params->ctx};
     n->identity = *params->identity;
-    n->own = (struct member){.node = 1 /* any: the root group gives the number */,
+    n->own = (struct member){.node = 1 /* placeholder; the root group assigns it */,
                              .state = MEMBER_UP,
                              .capacity = params->capacity,
                              .allowed = params->allowed};
@@ -536,7 +536,7 @@ void node_free(struct node *n) {
     if (!n) {
         return;
     }
-    /* The parts own timers and stop some of them as they go: none may refer to one that is freed already. */
+    /* Stop all timers first. Modules stop timers while they are freed, and the heap must not refer to freed ones. */
     while (n->timers.count > 0) {
         timer_stop(&n->timers, n->timers.heap[0]);
     }

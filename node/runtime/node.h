@@ -1,4 +1,4 @@
-/* One node: the whole of it, over the four ports. The same code runs over node/uv and over simnet. */
+/* A complete node, built on the four ports. The same code runs on node/uv and on simnet. */
 #ifndef SHOAL_NODE_H
 #define SHOAL_NODE_H
 
@@ -15,12 +15,14 @@ struct node_tuning {
     struct spaces_tuning spaces;
     struct members_tuning members;
     struct service_tuning service;
-    uint32_t unused_ms; /* after which a connection that nobody needs is closed */
+    uint32_t unused_ms; /* an unneeded connection is closed after this time */
     uint32_t detour_ms; /* for which a running peer cannot be dialled before a callback or a relay is used */
 };
 void node_tuning_default(struct node_tuning *out);
-/* Leaders answer reads by themselves while a quorum heard them recently: needs clocks that run equally fast, within
- * what the lease is shorter than an election timeout (20 %). */
+/*
+ * Enables lease reads: a leader serves reads locally while a quorum has recently acknowledged it. The lease is 20 %
+ * shorter than the time for which followers refuse to vote, so the rates of the clocks must differ by less than that.
+ */
 void node_tuning_lease(struct node_tuning *t);
 
 struct node_ready {
@@ -30,10 +32,10 @@ struct node_ready {
     uint32_t arcs, replicas;
 };
 
-/* Somebody decided it; what lies on the disk, or does not, decides nothing. A swarm is founded by found.h. */
+/* How to start. The operator chooses this; it is never inferred from the disk. To found a swarm, see found.h. */
 enum node_begin {
-    NODE_START, /* what the disk holds: ERR_NOT_FOUND when that is no node */
-    NODE_JOIN   /* a swarm, unless the disk holds a node that has joined already */
+    NODE_START, /* start the node on the disk; ERR_NOT_FOUND if there is none */
+    NODE_JOIN   /* join a swarm, unless the node on the disk has already joined */
 };
 
 struct node_params {
@@ -42,46 +44,59 @@ struct node_params {
     struct random *random;
     struct disk *disk;
     const struct identity *identity; /* copied */
-    bool aesgcm;                     /* sessions may use it: only where noise_aesgcm_available() */
+    bool aesgcm;                     /* sessions may use AES-GCM; requires noise_aesgcm_available() */
     const char *listen;              /* "host:port", port 0: any free one */
-    const char *advertise;           /* NULL: where the machine is, by its interfaces, also when that changes */
-    const char *const *seeds;        /* addresses where some member may be, for when none is found; copied */
+    const char *advertise;           /* NULL: use the address of an interface, and follow its changes */
+    const char *const *seeds;        /* fallback addresses for when no member is reachable; copied */
     uint32_t seed_count;             /* at most PEERS_ADDRS */
     const char *local;               /* address of the LOCAL listener */
-    /* Settings, which count until the member table has others. name: "" or NULL: "node"; what is taken gets a number.
+    /*
+     * Settings that apply until the member table has others. The default name is "node". If a name is taken, a number
+     * is appended.
      */
     const char *host; /* the machine; NULL or "": unknown */
     const char *name, *zone;
-    bool name_chosen;              /* rather than to get another one this node does not join */
-    uint64_t capacity, allowed;    /* bytes: that the disk has for it now, and that it may use at most; 0: all */
+    bool name_chosen;              /* fail to join instead of accepting another name */
+    uint64_t capacity, allowed;    /* in bytes: the disk's current capacity, and the configured limit or 0 */
     struct member_settings change; /* to commit to the member table, retried until it succeeds; `which` 0: none */
     uint32_t arcs, replicas;       /* the node fails if its swarm has other numbers; 0: any */
     enum node_begin begin;
-    const struct ticket *join;           /* copied. NODE_START: NULL, or of the swarm that it is to be of */
+    const struct ticket *join;           /* copied; with NODE_START, NULL or a ticket of the node's own swarm */
     uint32_t remote_max;                 /* connections of remote clients; 0: REMOTE_CONNS_MAX */
-    uint32_t clients_max, strangers_max; /* connections: of local programs, of nobody known yet; 0: as usual */
+    uint32_t clients_max, strangers_max; /* local and unauthenticated connections; 0: the default */
     struct node_tuning tuning;
-    /* NODE_JOIN: the disk holds all of a member, which has promised nothing yet. An error ends the node. May be NULL.
+    /*
+     * For NODE_JOIN: called when the disk holds a complete member, before it votes or acknowledges anything. An error
+     * is fatal. May be NULL.
      */
     int (*joined)(void *ctx);
-    /* The member table has this node's settings, these; again whenever it changes. `allowed` is to be known before the
-     * disk is opened. May be NULL. */
+    /*
+     * Called with this node's row of the member table, and again whenever that changes. The host must remember
+     * `allowed`, which it needs before opening the disk. May be NULL.
+     */
     void (*settled)(void *ctx, const struct member *own);
     void (*change_committed)(void *ctx);                        /* once, if `change` is not empty */
-    void (*ready)(void *ctx, const struct node_ready *ready);   /* once: it serves */
+    void (*ready)(void *ctx, const struct node_ready *ready);   /* once, when the node starts serving */
     void (*failed)(void *ctx, int status, const char *message); /* fatal, at any time, once: stop the process */
-    void (*left)(void *ctx, const char *message);               /* once: it is a member no more; stop the process */
+    void (*left)(void *ctx, const char *message); /* once, when removed from the swarm: stop the process */
     void *ctx;
-    struct log *log; /* NULL: nobody reads it */
+    struct log *log; /* may be NULL */
 };
 
-/* Begins; everything else is callbacks. ERR_INVALID and the like for parameters that cannot work. */
+/*
+ * Starts the node, which reports its progress through the callbacks. Returns ERR_INVALID or a similar error for
+ * unusable parameters.
+ */
 int node_new(const struct node_params *params, struct node **ret_node);
-/* Before node_stop, if there is time: others take over what this node leads, so that nobody waits until it is missed.
- * may_end is called once, soon, whether or not they did; never from inside this call, and not after node_stop. */
+/*
+ * Transfers this node's leaderships before node_stop(), so that clients need not wait for elections. `may_end` is
+ * called once, soon, whether or not that succeeded. It is never called from inside this call, or after node_stop().
+ */
 void node_hand_over(struct node *n, void (*may_end)(void *ctx), void *ctx);
-/* Stops serving: nothing new is begun and no timer fires any more; the sockets close with the net port. Operations at
- * the disk still complete; free after the disk and the net are closed. */
+/*
+ * Stops serving: no new work starts, and no timer fires. Sockets close with the net port, and pending disk operations
+ * still complete. Free the node after the disk and the net are closed.
+ */
 void node_stop(struct node *n);
 /* Frees everything without touching the ports (after a simulated crash the ports are gone). */
 void node_free(struct node *n);
@@ -92,10 +107,10 @@ const struct files *node_files(const struct node *n);
 const struct node_versions *node_versions(const struct node *n);
 uint32_t node_protocol_required(const struct node *n); /* including a write that is not durable yet */
 const struct members *node_members(const struct node *n);
-struct damage_count node_damage(const struct node *n); /* found and mended here, of all kinds */
-const struct metrics *node_metrics(struct node *n);    /* as it is now; valid as long as the node */
+struct damage_count node_damage(const struct node *n); /* corruption found and repaired, of all kinds */
+const struct metrics *node_metrics(struct node *n);    /* refreshed by this call; valid as long as the node */
 uint32_t node_self(const struct node *n);              /* 0: not yet known */
-struct peers *node_peers(struct node *n);              /* to say over its sessions what it would not */
+struct peers *node_peers(struct node *n);              /* lets a test send forged messages */
 void node_invariant(const struct node *n);
 
 #endif

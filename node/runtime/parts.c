@@ -65,7 +65,7 @@ enum parts_verdict parts_judge(const struct parts *seen, enum parts_aim aim) {
     }
 }
 
-/* ---- what the environments say of themselves -------------------------------------------------------------------- */
+/* ---- owner and generation of the environments -------------------------------------------------------------------- */
 
 #define ID_SHOWN 6 /* bytes */
 
@@ -81,7 +81,9 @@ static bool same_id(const uint8_t a[32], const uint8_t b[32]) {
     return memcmp(a, b, 32) == 0;
 }
 
-/* Two against one: what differs from the other two is the one that does not belong. */
+/*
+ * The key, the log and the state must have one owner. The part that differs from the other two is reported as foreign.
+ */
 static enum parts_fit judge_owner(const struct part_row rows[DISK_ENVS], const uint8_t id[32],
                                   char why[PARTS_WHY_MAX]) {
     const struct part_row *log = &rows[DISK_LOG], *meta = &rows[DISK_META];
@@ -123,7 +125,7 @@ static enum parts_fit judge_generation(const struct part_row rows[DISK_ENVS], ch
     return misfit(why, "log/ and meta/ are from different copies of this directory; restore all parts of one copy");
 }
 
-/* Of the same start, or of two that follow each other, where the later one did not get to both. */
+/* Whether two rows are from the same start, or from consecutive starts of which the later updated only `later`. */
 static bool agree(const struct part_row *earlier, const struct part_row *later) {
     return earlier->found && later->found &&
            (earlier->generation == later->generation || earlier->generation == later->turn);

@@ -1,14 +1,18 @@
-/* What a node's directory consists of, and what may be begun with it: an absence is never a beginning.
+/*
+ * The parts of a node's directory, and the rules for founding, joining or starting with them. A missing part never
+ * causes a new node to be created implicitly.
  *
- *   identity             the node's key; it has this name only since all the rest was there
- *   log, meta, chunks    the environments, see disk.h
+ *   identity            the node's key; it gets this name only after all other parts exist
+ *   log, meta, chunks   the environments, see disk.h
  *
- * Until then the key is called after what was begun, which is done again from its beginning, for nothing was promised:
+ * Until then, the key's name shows the unfinished operation. That can be repeated from the start, because the node has
+ * not voted or acknowledged anything yet:
  *
- *   identity.founding    a swarm is being founded here
- *   identity.joining     a node is joining here; its swarm may know the key already, so it is kept
+ *   identity.founding   a swarm is being founded
+ *   identity.joining    the node is joining; the swarm may already know the key, so it is kept
  *
- * Pure: whoever looks at the directory, real or simulated, says what was seen. */
+ * The rules do no I/O: the caller describes the real or simulated directory.
+ */
 #ifndef SHOAL_PARTS_H
 #define SHOAL_PARTS_H
 
@@ -20,67 +24,82 @@
 enum parts_key { PARTS_KEY_NONE, PARTS_KEY_FOUNDING, PARTS_KEY_JOINING, PARTS_KEY_WHOLE, PARTS_KEYS };
 
 struct parts {
-    enum parts_key key; /* when there are several, the last of these */
+    enum parts_key key; /* if several exist, the last in enum order */
     bool env[DISK_ENVS];
 };
 
 enum parts_aim { PARTS_FOUND, PARTS_JOIN, PARTS_START, PARTS_AIMS };
 
 enum parts_verdict {
-    PARTS_OPEN,   /* it goes on with what is there */
-    PARTS_MAKE,   /* all of it is made */
-    PARTS_REMAKE, /* what an unfinished beginning left is removed first, but for the key of a join */
-    /* Refused, and nothing is changed: */
-    PARTS_NOTHING,   /* to be started, and no node is here */
-    PARTS_NO_KEY,    /* stores without the key that they belong to */
+    PARTS_OPEN,   /* open the existing parts */
+    PARTS_MAKE,   /* create all parts */
+    PARTS_REMAKE, /* remove the leftovers of an interrupted attempt, except a join's key, and create */
+    /* Refusals, which change nothing: */
+    PARTS_NOTHING,   /* start: there is no node */
+    PARTS_NO_KEY,    /* there are stores, but no key */
     PARTS_LACKING,   /* the log or the state is missing */
-    PARTS_UNFOUNDED, /* to be started, and its founding was interrupted */
-    PARTS_UNJOINED,  /* to be started, and its join was interrupted */
-    PARTS_TAKEN      /* to be founded, and something of a node is here */
+    PARTS_UNFOUNDED, /* start: founding was interrupted */
+    PARTS_UNJOINED,  /* start: joining was interrupted */
+    PARTS_TAKEN      /* found: the directory already holds a node */
 };
 
-/*   key        environments     found       join        start
- *   none       none             MAKE        MAKE        NOTHING
- *   none       some             NO_KEY      NO_KEY      NO_KEY
- *   founding   whichever        REMAKE      REMAKE      UNFOUNDED
- *   joining    all              TAKEN       OPEN        UNJOINED
- *   joining    not all          TAKEN       REMAKE      UNJOINED
- *   whole      log and meta     TAKEN       OPEN        OPEN       chunks are made anew, and fetched from the others
- *   whole      not both         TAKEN       LACKING     LACKING */
+/*
+ * Decides what to do with a directory:
+ *
+ *   key        environments     found    join     start
+ *   none       none             MAKE     MAKE     NOTHING
+ *   none       some             NO_KEY   NO_KEY   NO_KEY
+ *   founding   any              REMAKE   REMAKE   UNFOUNDED
+ *   joining    all              TAKEN    OPEN     UNJOINED
+ *   joining    not all          TAKEN    REMAKE   UNJOINED
+ *   whole      log and meta     TAKEN    OPEN     OPEN        missing chunks are fetched from other nodes
+ *   whole      not both         TAKEN    LACKING  LACKING
+ */
 enum parts_verdict parts_judge(const struct parts *seen, enum parts_aim aim);
 /* Exactly one of the log and the state is missing. The other identifies the swarm, whose members can rebuild it. */
 bool parts_rebuildable(const struct parts *seen);
 
-/* ---- what the environments say of themselves -------------------------------------------------------------------- */
+/* ---- owner and generation of the environments -------------------------------------------------------------------- */
 
-/* Each holds whose it is, and a number that every start draws anew: the environments of two copies of one directory,
- * made at different times, do not belong together. The log is written first, with both numbers, then the others, then
- * the log again: so a start that was interrupted is told from parts that were mixed. */
+/*
+ * Each environment stores its owner's id and a generation, a random number that changes at every start. This detects
+ * environments mixed from copies of a directory that were made at different times. A start writes the old and the new
+ * generation to the log, then updates the other environments, and then the log again. An interrupted start can thus be
+ * distinguished from mixed parts.
+ */
 struct part_row {
     bool found;
     uint8_t id[32];
     uint64_t generation;
-    uint64_t turn; /* the log: what the others are being given, or 0; the others: what the log said before */
+    uint64_t turn; /* in the log: the generation being written, or 0; in the others: the previous generation */
 };
 
-/* Of an environment's own rows. Absence is a row that was not found, and so is damage. ERR_CORRUPT, ERR_VERSION */
+/*
+ * Reads an environment's row. An absent or corrupt row leaves out->found false. Errors: ERR_CORRUPT (malformed),
+ * ERR_VERSION.
+ */
 int part_row_get(struct txn *t, struct part_row *out);
 
 #define PARTS_WHY_MAX 384
 
 enum parts_fit {
     PARTS_FIT,
-    PARTS_FIT_CHUNKLESS, /* chunks that nobody vouches for: none, or of another copy; what lacks is fetched */
+    PARTS_FIT_CHUNKLESS, /* the chunk store is new or from another copy; missing chunks are fetched */
     PARTS_MISFIT
 };
 
-/* For a log that lost records: what it said of its generation may be among them. The other two say it instead: whatever
- * else this log is, all that was promised in it is in doubt, and made anew. Where those two do not agree, and the
- * chunks know the log, it is the state that is of another copy. */
+/*
+ * Call this if the log has lost records, which may include its latest generation. Takes the log's generation from the
+ * other two environments. This is safe even for a log of another copy, because all its votes and acknowledgements are
+ * distrusted anyway. If the other two disagree and the chunks match the log, the log is unchanged: the state is then
+ * the foreign part.
+ */
 void parts_without_log(struct part_row rows[DISK_ENVS]);
 
-/* Whether they belong to this node, and together; the words say what does not, and what can be done. `rows` by
- * environment, `id` from the key. */
+/*
+ * Checks that the environments belong to the node with public key `id`, and to one copy of its directory. For
+ * PARTS_MISFIT, `why` gets the cause and the remedy. `rows` is indexed by environment.
+ */
 enum parts_fit parts_belong(const struct part_row rows[DISK_ENVS], const uint8_t id[32], char why[PARTS_WHY_MAX]);
 
 /* "identity.joining" and the like. NULL for PARTS_KEY_NONE. */

@@ -1,4 +1,4 @@
-/* Once a second: what is to be said of this node's disk, and of the swarm as it sees it. */
+/* Checks the disk, the node's address and the swarm's health once a second, and logs the changes. */
 #include <string.h>
 
 #include "crypto/errors.h"
@@ -83,7 +83,7 @@ void look_at_silent(struct node *n, uint32_t node, uint64_t since_ms, bool close
     monitor_excuse(&n->monitor, node, row && row->away_until_ms > 0);
 }
 
-/* Whoever should be there and is not heard yet has a moment from here on. */
+/* Starts the monitor's timeout for each member that should be running but is unreachable, and drops removed members. */
 void look_at_members(struct node *n) {
     const struct members *table = roster_members(n->roster);
     uint64_t now = clock_now_ms(n->params.clock);

@@ -16,9 +16,9 @@ struct rescue {
     bool stopped;
     struct swarm_row row;
     struct stored *stored;
-    struct groups_row *groups; /* all of them */
+    struct groups_row *groups; /* indexed by group */
     uint32_t group_count;
-    struct rescue_row alone; /* being written */
+    struct rescue_row alone; /* the row that rescue_alone() writes */
 };
 
 static void tell(struct rescue *r, int status) {
@@ -33,7 +33,7 @@ static void on_disk_failed(void *ctx, int status) {
     r->stopped = true;
 }
 
-/* ---- read -------------------------------------------------------------------------------------------------------- */
+/* ---- reading ----------------------------------------------------------------------------------------------------- */
 
 static uint64_t unapplied_count(const struct groups_row *row) {
     return row->last - row->applied.index;
@@ -115,7 +115,7 @@ void rescue_free(struct rescue *r) {
     }
 }
 
-/* ---- shown ------------------------------------------------------------------------------------------------------- */
+/* ---- inspection -------------------------------------------------------------------------------------------------- */
 
 void rescue_swarm(const struct rescue *r, struct rescue_swarm *out) {
     *out = (struct rescue_swarm){.self = r->row.self,
@@ -146,7 +146,7 @@ bool rescue_votes(const struct rescue *r, uint32_t node) {
     return row && (row->flags & (RAFT_VOTER | RAFT_VOTER_OLD));
 }
 
-/* ---- changed ----------------------------------------------------------------------------------------------------- */
+/* ---- changing addresses ------------------------------------------------------------------------------------------ */
 
 int rescue_seek(struct rescue *r, uint32_t node, const char *addr) {
     const struct member *row = members_find(rescue_members(r), node);
@@ -170,7 +170,7 @@ void rescue_write(struct rescue *r) {
     disk_write(r->params.disk, DISK_LOG, &r->op);
 }
 
-/* ---- alone ------------------------------------------------------------------------------------------------------- */
+/* ---- continuing alone -------------------------------------------------------------------------------------------- */
 
 bool rescue_has_arc(const struct rescue *r, uint32_t arc) {
     CHECK(arc < 1u << r->row.settings.bits);
@@ -212,7 +212,7 @@ void rescue_loss(const struct rescue *r, struct rescue_loss *out) {
     }
 }
 
-/* One transaction: before it the node is what it was, and after it the next start does the rest. */
+/* This transaction commits the rescue. Before it the node is unchanged, and after it the next start does the rest. */
 static int alone_run(struct txn *t, struct disk_op *op) {
     const struct rescue *r = CONTAINER(op, struct rescue, op);
     int rc = swarm_row_put(t, &r->row);
@@ -240,8 +240,10 @@ static int empty_run(struct txn *t, struct disk_op *op) {
     return rc ? rc : pass_eras(t, r);
 }
 
-/* A state without a log is that of a replica which was removed: were this the last that is done, the next start would
- * clear it away. */
+/*
+ * The state is written before the log. After a crash in between, a state without a log counts as that of a removed
+ * replica, and the next start deletes it.
+ */
 static void emptied(struct disk_op *op, int status) {
     struct rescue *r = CONTAINER(op, struct rescue, op);
     if (status || r->stopped) {
@@ -261,7 +263,7 @@ int rescue_alone(struct rescue *r) {
         return ERR_REFUSED;
     }
     if (loss.stateless > 0) {
-        return ERR_DAMAGED; /* nobody would be left to give it back */
+        return ERR_DAMAGED; /* no node would be left to restore the state */
     }
     r->alone = (struct rescue_row){.others = loss.others, .arcs = loss.arcs, .next_node = rescue_last_node(r) + 1};
     memcpy(r->alone.swarm, r->row.settings.swarm, sizeof(r->alone.swarm));

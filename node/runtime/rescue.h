@@ -1,5 +1,7 @@
-/* A node that does not run, looked at and helped through its disk: what it knows of its swarm, where it is to look for
- * the others, and how it goes on when they are lost. Nothing but this changes what a node knows while it is stopped. */
+/*
+ * Inspects and modifies a stopped node through its disk. It shows what the node knows of its swarm, sets the addresses
+ * of other members, and lets the node continue alone when they are lost. No other code changes a stopped node.
+ */
 #ifndef SHOAL_RESCUE_H
 #define SHOAL_RESCUE_H
 
@@ -10,21 +12,23 @@
 struct rescue;
 
 struct rescue_params {
-    struct disk *disk; /* nobody else uses it meanwhile */
+    struct disk *disk; /* for exclusive use */
     struct random *random;
-    /* On the loop, once for rescue_new, and once for each rescue_write and rescue_alone. ERR_NOT_FOUND: the disk holds
-     * no node; ERR_DAMAGED, ERR_CORRUPT, ERR_VERSION; or the disk failed. */
+    /*
+     * Called on the loop, once for each rescue_new(), rescue_write() and rescue_alone(). Errors: ERR_NOT_FOUND (the
+     * disk holds no node), ERR_DAMAGED, ERR_CORRUPT, ERR_VERSION, or a disk failure.
+     */
     void (*done)(void *ctx, int status);
     void *ctx;
 };
 
-/* Reads what is there. */
+/* Starts reading the node's state. */
 int rescue_new(const struct rescue_params *params, struct rescue **ret_rescue); /* ERR_NOMEM */
-/* Nobody waits for it any more. Free it after the disk is closed. */
+/* Suppresses further callbacks. Free the rescue after the disk is closed. */
 void rescue_stop(struct rescue *r);
 void rescue_free(struct rescue *r); /* NULL is fine */
 
-/* ---- once it is read --------------------------------------------------------------------------------------------- */
+/* ---- inspection, after the first `done` -------------------------------------------------------------------------- */
 
 struct rescue_swarm {
     uint8_t id[SWARM_ID_SIZE];
@@ -32,36 +36,41 @@ struct rescue_swarm {
 };
 void rescue_swarm(const struct rescue *r, struct rescue_swarm *out);
 const struct members *rescue_members(const struct rescue *r);
-/* NULL: no more is known than what the member table says. */
+/* The member's stored addresses, or NULL if only that of the member table is known. */
 const struct whereabouts *rescue_place(const struct rescue *r, uint32_t node);
-/* Has the member a vote in the root group, as far as is known here? */
+/* Whether the member is a voter in this node's configuration of the root group. */
 bool rescue_votes(const struct rescue *r, uint32_t node);
 
-/* ---- changed ----------------------------------------------------------------------------------------------------- */
+/* ---- changing addresses ------------------------------------------------------------------------------------------ */
 
-/* From the next start on the member is looked for there first. ERR_NOT_FOUND: it is no other member, or one that is
- * gone. */
+/*
+ * Makes `addr` the first address to dial for the member, from the next start on. For a node that is not in the member
+ * table, it is stored as a seed. ERR_NOT_FOUND: the member is gone, or is this node.
+ */
 int rescue_seek(struct rescue *r, uint32_t node, const char *addr);
-void rescue_write(struct rescue *r); /* all of these */
+void rescue_write(struct rescue *r); /* stores the changes of rescue_seek() */
 
-/* ---- alone ------------------------------------------------------------------------------------------------------- */
+/* ---- continuing alone -------------------------------------------------------------------------------------------- */
 
-/* What it means to go on without all others. */
+/* The consequences of continuing without the other members. */
 struct rescue_loss {
-    uint32_t others; /* members that are given up */
-    uint32_t arcs;   /* of which this node has no copy: they are lost */
-    uint32_t
-        stateless; /* groups whose log is here without the state that it belongs to: only others could give it back */
-    uint64_t newest_ms;    /* when the newest entry that is here was written, since 1970; 0: nothing was */
-    uint64_t root_last;    /* the log of the root group ends with this entry; 0: it is lost */
-    uint64_t arc_lasts[2]; /* those of the arcs that are here with one from the first of these to the second */
+    uint32_t others;       /* members that are abandoned */
+    uint32_t arcs;         /* arcs that are lost, because this node has no replica */
+    uint32_t stateless;    /* groups with a log but no state, which only other nodes could restore */
+    uint64_t newest_ms;    /* time of the newest entry, in ms since the Unix epoch; 0: none */
+    uint64_t root_last;    /* last log index of the root group; 0: it is lost */
+    uint64_t arc_lasts[2]; /* the lowest and the highest last log index of the local arcs */
 };
 void rescue_loss(const struct rescue *r, struct rescue_loss *out);
 bool rescue_has_arc(const struct rescue *r, uint32_t arc);
-/* From the next start on this node is a swarm of its own, with what it has: every group that has a replica here goes on
- * from the end of its log, every other one begins empty. All other members are gone. The swarm has another id, so that
- * none of them can speak in it, should it come back. `done` is not called with ERR_REFUSED: this node has left its
- * swarm, or is alone in it; nor with ERR_DAMAGED: there are stateless groups. */
+/*
+ * Makes this node a swarm of its own from its next start on. Each group with a local replica continues from the end of
+ * its log, and all others start empty. The other members are removed. The swarm gets a new id, so that they cannot take
+ * part if they return.
+ *
+ * Fails without calling `done` with ERR_REFUSED if this node has left its swarm or is its only member, and with
+ * ERR_DAMAGED if there are stateless groups.
+ */
 int rescue_alone(struct rescue *r);
 
 #endif

@@ -1,11 +1,13 @@
-/* The first start after a rescue that gave up all others (rescue.h). Until its groups have begun alone, and that is
- * durable, every start does it again. */
+/*
+ * The first start after rescue_alone() (rescue.h). Every start repeats these steps until the groups' one-node
+ * configurations are durable.
+ */
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "node/runtime/internal.h"
 
-#define SWARM_SHOWN 6 /* bytes of an id that are enough for a person */
+#define SWARM_SHOWN 6 /* bytes of a swarm id to show in the log */
 
 void alone_begin(struct node *n) {
     const struct members *table = roster_members(n->roster);
@@ -14,7 +16,7 @@ void alone_begin(struct node *n) {
     if (!n->rescued.found) {
         return;
     }
-    CHECK(self); /* a damaged table got the own row as the roster started */
+    CHECK(self); /* if the table was corrupt, roster_start() has added this node's row */
     c.u.rescue.settings = n->swarm.settings;
     c.u.rescue.epoch = members_epoch(table);
     c.u.rescue.next_node = n->rescued.next_node;
@@ -33,8 +35,10 @@ static void forget_done(struct disk_op *op, int status) {
     free(op);
 }
 
-/* Operations at the disk are in order: this one is durable after what the groups wrote, and before anybody else can be
- * in them. */
+/*
+ * Deletes the rescue row. Log writes are ordered, so this becomes durable after the groups' writes, and before another
+ * node can join the groups.
+ */
 void alone_started(struct node *n) {
     char was[HEX_SIZE(SWARM_SHOWN)], is[HEX_SIZE(SWARM_SHOWN)];
     if (!n->rescued.found) {
