@@ -1,6 +1,5 @@
 """Files and file objects."""
 
-import gc
 import io
 import os
 import tempfile
@@ -132,22 +131,3 @@ class FileObjects(Case):
         self.assertEqual(file.info.version, self.client.stat(self.file).version)
         with self.client.open(self.file, "rb") as file, zipfile.ZipFile(file) as archive:
             self.assertEqual(archive.read("member"), b"content")
-
-    def test_unfinished_write_stores_nothing(self):
-        self.client.put(self.file, b"old")
-        for mode, content in (("wb", b"new"), ("w", "new")):
-            with self.assertRaises(KeyError), self.client.open(self.file, mode) as file:
-                file.write(content)
-                raise KeyError
-            file.close()
-            self.client.open(self.file, mode).write(content)
-            file = self.client.open(self.file, mode)
-            file.write(content)
-            file.cycle = file
-            del file
-            gc.collect()
-        io.TextIOWrapper(self.client.open(self.file, "wb")).write("new")
-        file = self.client.open(self.file, "wb")
-        self.assertRaises(TypeError, file.write, "text")
-        self.assertRaisesRegex(shoal.ShoalError, "not stored", file.close)
-        self.assertEqual(self.client.get(self.file), b"old")

@@ -2,10 +2,14 @@
 
 import codecs
 import ctypes
+import dis
+import gc
 import io
 import sys
 import threading
-from typing import TYPE_CHECKING, BinaryIO
+import warnings
+from contextlib import suppress
+from typing import TYPE_CHECKING, BinaryIO, Self
 
 from . import _abi, _convert
 from ._handle import Handle, Operation
@@ -47,10 +51,27 @@ def upload(handle: Handle, source: BinaryIO, name: str, options: _abi.ChangeOpti
         return info
 
 
-class Writer(io.BufferedIOBase):
-    """A binary file that appears atomically when it is closed; `info` then describes it.
+def _leaves_block(error: BaseException | None) -> bool:
+    """Whether a `with` statement is calling __exit__ for this exception. The io classes do not pass that to close()."""
+    frame = error.__traceback__.tb_frame if error and error.__traceback__ else None
+    return frame is not None and dis.opname[frame.f_code.co_code[frame.f_lasti]] == "WITH_EXCEPT_START"
 
-    Nothing is stored after abort(), a failed write, an exception that leaves the `with` block, or garbage collection.
+
+def _flush_wrappers(file: object) -> None:
+    """Flushes the io objects that wrap the file, the outermost first. Only the collector can find them."""
+    for wrapper in gc.get_referrers(file):
+        if isinstance(wrapper, io.TextIOWrapper | io.BufferedWriter):
+            if isinstance(wrapper, io.BufferedWriter):
+                _flush_wrappers(wrapper)
+            with suppress(ValueError):  # it is closed, or the file has recorded the failure
+                wrapper.flush()
+
+
+class Writer(io.BufferedIOBase):
+    """A binary file that appears atomically at the end of its `with` block; `info` then describes it.
+
+    Outside a block, close() stores it. Nothing is stored after abort(), a failed write, an exception that leaves a
+    `with` block of the file or of its wrapper, or garbage collection.
     """
 
     mode = "wb"
@@ -62,7 +83,10 @@ class Writer(io.BufferedIOBase):
         self._handle = handle
         self._if_absent = options.if_absent
         self._size = 0
-        self._failed = self._collected = False
+        self._failure: str | None = None
+        self._blocks = 0  # the `with` blocks that are in progress
+        self._closed = self._wrapped = self._wrapper_collected = False
+        self._handled = sys.exception()  # a file may be written while an earlier exception is handled
         self._mutex = threading.RLock()
         encoded = _convert.text(name)
         if handle.lib.shoal_check_name(encoded, len(encoded), None) != 0:  # the node would report it only later
@@ -74,12 +98,17 @@ class Writer(io.BufferedIOBase):
         self.write(b"")
 
     def _usable(self) -> Operation:
-        if self._op is None:
+        if self._op is None or self._closed:
             raise ClosedError(f"{self.name}: the file is closed")
         self._handle.check()
-        if self._failed:
-            raise InvalidError(f"{self.name}: the file was not stored, because a write failed; open it again")
+        if self._failure:
+            raise InvalidError(f"{self.name}: the file was not stored, because {self._failure}; open it again")
         return self._op
+
+    def _fail(self, cause: str) -> None:
+        self._failure = self._failure or cause
+        if self._op:
+            self._op.close()
 
     def write(self, buffer: "ReadableBuffer") -> int:
         op = self._usable()
@@ -92,26 +121,43 @@ class Writer(io.BufferedIOBase):
                 self._size += len(content)
             return len(content)
         except BaseException:  # an unknown part was written
-            self._failed = True
-            op.close()
+            self._fail("a write failed")
             raise
 
     def flush(self) -> None:
         """Sends buffered bytes, which keeps an idle upload alive. It does not make the file appear."""
-        if self._op:
+        if not self._closed:
             self.write(b"")
 
     def tell(self) -> int:
         return self._size
 
     def writable(self) -> bool:
+        self._wrapped = True  # the wrappers of the io module call this when they are created
         return True
 
+    @property
+    def closed(self) -> bool:
+        return self._closed
+
     def close(self) -> None:
-        """Stores the file, and returns when it is durable."""
-        if self._op is None or self._collected:
-            return self.abort()
+        """Stores the file, and returns when it is durable. In a `with` block, the end of the block does that."""
+        collected, self._wrapper_collected = self._wrapper_collected, False
+        error = sys.exception()
+        if error is not self._handled and _leaves_block(error):
+            self._interrupt()
+        elif self._blocks or collected:
+            self._closed = True
+        else:
+            self._store()
+
+    def _store(self, *, flush_wrappers: bool = False) -> None:
+        if self._op is None:
+            return
+        self._closed = False
         try:
+            if flush_wrappers:
+                _flush_wrappers(self)
             op = self._usable()
             with self._mutex, reporting_existence(self._if_absent):
                 op.call("shoal_write_end")
@@ -119,25 +165,45 @@ class Writer(io.BufferedIOBase):
         finally:
             self.abort()
 
-    def abort(self) -> None:
-        """Closes the file without storing it."""
-        op, self._op = self._op, None
-        if op:
-            op.close()
-        super().close()
-
-    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        if kind is None:
-            self.close()
+    def _interrupt(self) -> None:
+        """If an enclosing block ends normally, it must raise an error."""
+        if self._blocks:
+            self._fail("an exception interrupted its writer")
+            self._closed = True
         else:
             self.abort()
 
+    def abort(self) -> None:
+        """Closes the file without storing it."""
+        op, self._op = self._op, None
+        self._closed, self._handled = True, None
+        if op:
+            op.close()
+
+    def __enter__(self) -> Self:
+        super().__enter__()
+        self._blocks += 1
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        self._blocks = max(0, self._blocks - 1)
+        if kind is not None:
+            self._interrupt()
+        elif self._blocks:
+            self._closed = True
+        else:
+            self._store(flush_wrappers=self._wrapped)
+
     def __del__(self) -> None:
-        self.abort()
+        unfinished = self._op is not None and not self._failure
+        self._interrupt()
+        if unfinished:
+            message = f"{self.name} was not stored, because it was never closed; use `with`, close() or abort()"
+            warnings.warn(message, ResourceWarning, stacklevel=2, source=self)
 
     def _dealloc_warn(self, _wrapper: object) -> None:
         """The wrappers of the io module call this before they close the file during garbage collection."""
-        self._collected = True
+        self._wrapper_collected = True
 
 
 class TextWriter(io.TextIOWrapper):
@@ -150,26 +216,36 @@ class TextWriter(io.TextIOWrapper):
             writer.write("".encode(codec))
             encoding = f"{codec}-{'le' if sys.byteorder == 'little' else 'be'}"
         super().__init__(writer, encoding, errors, newline)
+        writer._wrapped = False  # close() flushes this wrapper, which saves the search for it
 
     def close(self) -> None:
         """The base class would store the file even if the flush failed."""
-        if self.closed:
-            return
         try:
-            self.flush()
-            self._writer.close()
-        finally:
-            self.abort()
+            if not self._writer.closed:
+                self.flush()
+        except BaseException:
+            self._writer._interrupt()
+            raise
+        self._writer.close()
 
     def abort(self) -> None:
         """Closes the file without storing it."""
         self._writer.abort()
 
+    def __enter__(self) -> Self:
+        self._writer.__enter__()
+        return self
+
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        if kind is None:
+        if kind is not None:
+            return self._writer.__exit__(kind)
+        self._writer._wrapped |= self._writer.closed  # if the buffer was closed first, text may be pending
+        try:
             self.close()
-        else:
-            self.abort()
+        except BaseException as error:
+            self._writer.__exit__(type(error))
+            raise
+        self._writer.__exit__(None)
 
     def __del__(self) -> None:
-        self.abort()
+        self._writer.__del__()

@@ -86,8 +86,8 @@ class Files:
     ) -> io.IOBase:
         """Opens a file like the built-in open(). Text is UTF-8 by default.
 
-        A written file appears when it is closed. It survives the failure of its node only within the first 4 MiB;
-        put() and upload() have no such limit.
+        A written file appears at the end of its `with` block, or without one when it is closed. It survives the
+        failure of its node only within the first 4 MiB; put() and upload() have no such limit.
         """
         if mode[:1] not in ("r", "w", "x") or mode[1:] not in ("", "t", "b"):
             raise InvalidError(f"{name}: mode {mode!r} is not supported; use r, w or x, with b for bytes")

@@ -1,0 +1,180 @@
+"""A written file is stored whole or not at all, whatever wraps, closes or collects it."""
+
+import contextlib
+import csv
+import gc
+import gzip
+import io
+import pickle
+import tarfile
+import warnings
+import zipfile
+
+import shoal
+from common import Case
+
+KEPT = []  # wrappers that outlive their block
+
+
+def collected_text(file):
+    text = io.TextIOWrapper(file)
+    csv.writer(text).writerow([1, 2])
+    text.flush()
+
+
+def collected_layers(file):
+    io.TextIOWrapper(io.BufferedWriter(file)).write("new")
+
+
+def closed_layers(file):
+    with io.TextIOWrapper(io.BufferedWriter(file)) as text:
+        text.write("new")
+    KEPT.append(text)
+
+
+def unflushed_layers(file):
+    KEPT.append(io.TextIOWrapper(io.BufferedWriter(file)))
+    KEPT[-1].write("new")
+
+
+def closed_before_its_wrapper(file):
+    unflushed_layers(file)
+    file.close()
+
+
+def nested_block(file):
+    with file:
+        file.write(b"new")
+
+
+def compressed(file):
+    with gzip.open(file, "wt") as text:
+        text.write("new")
+
+
+def zipped(file):
+    with zipfile.ZipFile(file, "w") as archive:
+        archive.writestr("member", "new")
+
+
+def tarred(file):
+    with tarfile.open(fileobj=file, mode="w:gz") as archive:
+        archive.addfile(tarfile.TarInfo("new"))
+
+
+WRITERS = [
+    (collected_text, lambda content: content == b"1,2\r\n"),
+    *(
+        (write, lambda content: content == b"new")
+        for write in (collected_layers, closed_layers, unflushed_layers, closed_before_its_wrapper, nested_block)
+    ),
+    (compressed, lambda content: gzip.decompress(content) == b"new"),
+    (zipped, lambda content: zipfile.ZipFile(io.BytesIO(content)).read("member") == b"new"),
+    (tarred, lambda content: tarfile.open(fileobj=io.BytesIO(content)).getnames() == ["new"]),
+    (lambda file: pickle.dump("new", file), lambda content: pickle.loads(content) == "new"),
+]
+
+
+class WrittenFiles(Case):
+    def setUp(self):
+        super().setUp()
+        self.client.put(self.file, b"old")
+        self.addCleanup(KEPT.clear)
+
+    def open(self, mode="wb"):
+        return self.client.open(self.file, mode)
+
+    def assert_holds(self, content):
+        self.assertEqual(self.client.get(self.file), content)
+
+    def test_normal_end_stores_everything(self):
+        for write, is_whole in WRITERS:
+            with self.subTest(write.__name__):
+                self.client.put(self.file, b"old")
+                with self.open() as file:
+                    write(file)
+                    self.assert_holds(b"old")
+                self.assertTrue(is_whole(self.client.get(self.file)))
+                self.assertEqual(file.info.version, self.client.stat(self.file).version)
+
+    def test_exception_keeps_the_old_content(self):
+        for write, _ in WRITERS:
+            with self.subTest(write.__name__):
+                with self.assertRaises(KeyError), self.open() as file:
+                    write(file)
+                    raise KeyError
+                file.close()
+                self.assert_holds(b"old")
+
+    def test_text_file_closed_in_its_block(self):
+        with self.assertRaises(KeyError), self.open("w") as file:
+            file.write("new")
+            file.close()
+            raise KeyError
+        self.assert_holds(b"old")
+        with self.open("w") as file:
+            file.write("new")
+            file.buffer.close()
+        self.assert_holds(b"new")
+
+    def test_exception_in_the_block_of_a_wrapper(self):
+        for wrap, content in ((io.TextIOWrapper, "new"), (io.BufferedWriter, b"new"), (contextlib.closing, b"new")):
+            with self.assertRaises(KeyError), wrap(self.open()) as wrapper:
+                wrapper.write(content)
+                raise KeyError
+            self.assert_holds(b"old")
+
+    def test_block_raises_after_a_suppressed_failure(self):
+        for wrap in (io.BufferedWriter, lambda file: file):
+            with self.assertRaisesRegex(shoal.ShoalError, "not stored"), self.open() as file:
+                with contextlib.suppress(KeyError), wrap(file) as wrapper:
+                    wrapper.write(b"new")
+                    raise KeyError
+        file = self.open()
+        self.assertRaises(TypeError, file.write, "text")
+        self.assertRaisesRegex(shoal.ShoalError, "not stored", file.close)
+        self.assert_holds(b"old")
+
+    def test_file_written_while_an_exception_is_handled(self):
+        def report(*_):
+            with io.TextIOWrapper(self.open()) as text:
+                text.write("report")
+
+        with self.assertRaises(KeyError), contextlib.ExitStack() as stack:
+            stack.push(report)
+            raise KeyError
+        self.assert_holds(b"report")
+        file = self.open()
+        try:
+            file.write(b"partial")
+            raise KeyError
+        except KeyError:
+            file.close()
+        self.assert_holds(b"partial")
+
+    def test_close_after_a_wrapper_was_collected(self):
+        file = self.open()
+        collected_layers(file)
+        self.assert_holds(b"old")
+        file.close()
+        self.assert_holds(b"new")
+
+    def test_dropped_file_warns(self):
+        def in_a_cycle(mode):
+            file = self.open(mode)
+            file.cycle = file
+
+        for drop, count in (
+            (lambda: self.open().write(b"new"), 1),
+            (lambda: self.open("w").write("new"), 1),
+            (lambda: collected_layers(self.open()), 1),
+            (lambda: compressed(self.open()), 1),
+            (lambda: in_a_cycle("wb"), 1),
+            (lambda: in_a_cycle("w"), 1),
+            (lambda: self.open().abort(), 0),
+        ):
+            with warnings.catch_warnings(record=True, action="always") as caught:
+                drop()
+                gc.collect()
+            self.assertEqual([(w.category, self.file in str(w.message)) for w in caught], [(ResourceWarning, True)] * count)
+            self.assert_holds(b"old")
