@@ -206,7 +206,7 @@ static bool is_due(struct jobs_plan *plan, uint64_t at_ms) {
 /* The best agent, unless the planning agent has waited long enough for all that rank higher. NULL: none fits. */
 static struct jobs_member *choose(struct jobs_pool *pool, struct jobs_plan *plan, const struct jobs_job *job,
                                   struct jobs_task *task) {
-    struct jobs_score own, best = {0}, other;
+    struct jobs_score own = {0}, best = {0}, other;
     struct jobs_member *chosen = NULL;
     const bool fits = score(job, task, plan->self, &own);
     uint64_t rank = 0;
