@@ -48,4 +48,5 @@ def facts(header, library):
         yield f"symbol {name} IS NOT IN THE HEADER"
 
 
-print("\n".join(sorted(facts(*sys.argv[1:]))))
+if __name__ == "__main__":
+    print("\n".join(sorted(facts(*sys.argv[1:]))))

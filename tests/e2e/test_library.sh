@@ -26,6 +26,14 @@ diff "$listing" "$work/abi" ||
     fail "the library uses LMDB, prints, exits, forks or handles signals"
 ok "the ABI is as listed, and the library keeps to itself"
 
+cat "$work/headers" >"$work/growth.c"
+python3 -B "$top/tests/compat/libshoal_options.py" "$work/headers" "$top"/tests/compat/*/options_sizes.txt \
+    >>"$work/growth.c" || fail "listing the options structs"
+expect 0 "new members of options begin after the released sizes" cc -fsyntax-only -I"$prefix/include" "$work/growth.c"
+for header in "$prefix"/include/shoal*.h; do
+    g++ -std=c++11 -Wall -Wextra -Wpedantic -Werror -fsyntax-only -xc++ "$header" || fail "${header##*/} alone in C++11"
+done
+
 build() { # PROGRAM FLAG...
     local program="$1"
     shift
@@ -37,6 +45,8 @@ build() { # PROGRAM FLAG...
 {
     build shared $(pkg-config --cflags --libs shoal) -Wl,-rpath,"$libdir"
     build static $(pkg-config --cflags shoal) "$libdir/libshoal.a" $(pkg-config --libs libsodium libuv libcbor libbsd)
+    g++ -std=c++20 -Wall -Wextra -Wpedantic -Werror ${SANITIZE:+"-fsanitize=$SANITIZE"} -o "$work/cxx" \
+        "$e2e/library_cxx.cpp" $(pkg-config --cflags --libs shoal) -Wl,-rpath,"$libdir" || fail "building a C++ program"
 }
 expect 1 "the example without a node" "$work/shared"
 swarm 1 --arcs 4
@@ -44,6 +54,9 @@ for program in shared static; do
     expect 0 "the $program example takes a lock, and stores and fetches a file" "$work/$program"
     [ "$(cat "$work/stdout")" = hello ] || fail "the example printed: $(cat "$work/stdout")"
 done
+expect 0 "a C++ program passes options" "$work/cxx"
+release=$(pkg-config --modversion shoal)
+[ "$(cat "$work/stdout")" = "$release $release" ] || fail "the versions differ from $release: $(cat "$work/stdout")"
 expect 0 "threads, event loops, stalled transfers, bad arguments and a failing node" \
     timeout 120 "$TOOLS/library_checks" "$work/1" "$(pid_of 1)"
 kill_nodes 1
