@@ -1,4 +1,4 @@
-/* What a file was beside its content, as whoever stored it says. */
+/* The attributes of a file version: POSIX metadata, user metadata, and the system part that S3 objects use. */
 #ifndef SHOAL_ATTRIBUTES_H
 #define SHOAL_ATTRIBUTES_H
 
@@ -22,10 +22,8 @@ bool object_lock_protects(const struct object_lock *lock, uint64_t now_ms, bool 
 /* Whether the retention of `next` may replace that of `lock`. */
 bool object_lock_allows(const struct object_lock *lock, const struct object_lock *next, uint64_t now_ms, bool bypass);
 
-#define SYSTEM_VERSIONED                                                                                          \
-    1u                   /* it was written while versioning was enabled; any other version is S3's `null` version \
-                          */
-#define SYSTEM_MARKER 2u /* a delete marker */
+#define SYSTEM_VERSIONED 1u /* written while versioning was enabled; otherwise it is S3's `null` version */
+#define SYSTEM_MARKER 2u    /* a delete marker */
 #define SYSTEM_FLAGS (SYSTEM_VERSIONED | SYSTEM_MARKER)
 
 /* Needs FEATURE_OBJECTS. Encodings omit it while it is blank. */
@@ -42,11 +40,11 @@ struct system_part {
 extern const struct schema system_schema;
 bool system_is_blank(const struct system_part *s);
 
-/* All zeros: nothing is known. */
+/* All zeros means that no attributes were recorded. */
 struct attributes {
     uint32_t mode;       /* type and permissions, inode(7) */
-    uint64_t changed_ns; /* when its content was, since 1970; modulo 2^64 */
-    const uint8_t *user; /* what users attached: a CBOR array of texts, each key followed by its value */
+    uint64_t changed_ns; /* modification time since the Unix epoch, modulo 2^64 */
+    const uint8_t *user; /* user metadata: a CBOR array of texts, alternating keys and values */
     size_t user_size;
     struct system_part system; /* attributes_schema and attributes_are_known leave it out */
 };

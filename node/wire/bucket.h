@@ -1,17 +1,17 @@
-/* What a bucket keeps, and how much it may hold, as whoever looks after it says. */
+/* The configuration of a bucket: retention of old versions, quotas, storage policy, and its S3 record. */
 #ifndef SHOAL_BUCKET_H
 #define SHOAL_BUCKET_H
 
 #include "node/wire/attributes.h"
 
-#define BUCKET_VERSIONS_MAX 100 /* of one name, besides the one that is under it */
+#define BUCKET_VERSIONS_MAX 100 /* old versions of one name */
 
 struct bucket_settings {
-    uint64_t changed_ms; /* since 1970, by the clock of whoever did; 0: never, and these are BUCKET_SETTINGS_DEFAULT */
-    uint32_t versions;   /* of a name that were replaced or removed; at most BUCKET_VERSIONS_MAX */
-    uint64_t lasts_ms;   /* each of them, from then on; 0: for ever */
-    uint64_t names_max;  /* 0: no bound */
-    uint64_t bytes_max;  /* likewise */
+    uint64_t changed_ms; /* time of the last change, since 1970; 0: the defaults apply */
+    uint32_t versions;   /* old versions to keep per name; at most BUCKET_VERSIONS_MAX */
+    uint64_t lasts_ms;   /* how long to keep each after it is replaced or removed; 0: for ever */
+    uint64_t names_max;  /* quota of files; 0: none */
+    uint64_t bytes_max;  /* quota of bytes; 0: none */
 };
 #define BUCKET_SETTINGS_DEFAULT ((struct bucket_settings){.versions = 1, .lasts_ms = (uint64_t)3600 * 1000})
 extern const struct schema bucket_settings_schema;
@@ -20,8 +20,10 @@ enum storage_class { STORAGE_REPLICATED, STORAGE_CODED };
 enum compression { COMPRESSION_NONE, COMPRESSION_ZSTD };
 #define STORAGE_AFTER_MS_MAX ((uint64_t)36525 * 24 * 3600 * 1000)
 
-/* How a bucket stores its chunks; all zeros are the defaults. It is apart from the settings, so that a client that does
- * not know it cannot reset it by changing them. Needs FEATURE_CODED_CHUNKS. */
+/*
+ * How a bucket stores its chunks; all zeros are the defaults. It is separate from the settings, so that an older client
+ * cannot reset it by changing them. Needs FEATURE_CODED_CHUNKS.
+ */
 struct storage_policy {
     uint64_t changed_ms;   /* since 1970; 0: never */
     uint8_t storage_class; /* enum storage_class */
@@ -36,7 +38,7 @@ extern const struct schema storage_policy_schema;
 
 enum versioning { VERSIONING_OFF, VERSIONING_ENABLED, VERSIONING_SUSPENDED };
 
-/* Needs FEATURE_OBJECTS. Every shard of the bucket has a copy, and one transaction changes them all. */
+/* Needs FEATURE_OBJECTS. Every partition of the bucket has a copy, and one transaction changes them all. */
 struct bucket_record {
     uint64_t created_ms; /* since 1970; 0: the bucket has no record */
     char owner[BUCKET_OWNER_SIZE];

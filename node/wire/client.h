@@ -1,5 +1,7 @@
-/* What local programs and a node say to each other over the Unix socket: frames of one CBOR array, [kind, fields...].
- * A connection carries one request at a time, unless the client switches it to multiplexing (multiplex.h). */
+/*
+ * The client protocol. Each frame holds one CBOR array, [kind, fields...]. A connection carries one request at a time,
+ * unless the client switches it to multiplexing (multiplex.h).
+ */
 #ifndef SHOAL_CLIENT_H
 #define SHOAL_CLIENT_H
 
@@ -35,8 +37,10 @@
 #define CLIENT_FIELDS_MAX 32 /* of a message */
 #define CLIENT_ADDR_SIZE MEMBER_ADDR_SIZE
 
-/* By their numbers: new ones come at the end, and none is used again. X(id, answer, about): what is no question has the
- * answer NOTHING. */
+/*
+ * X(id, response kind, description). A message that is not a request has the response NOTHING. The position is the
+ * number on the wire, so add new rows at the end and never reuse one.
+ */
 #define CLIENT_MESSAGES(X)                                                                                            \
     X(PUT, RESULT, "followed by DATA and END; a RESULT before END is a failure, and the rest is discarded")           \
     X(DATA, NOTHING, "at most 1 MiB")                                                                                 \
@@ -148,20 +152,20 @@ enum client_kind {
 enum client_condition { CLIENT_ANY, CLIENT_ABSENT, CLIENT_MATCH };
 
 enum client_removal {
-    CLIENT_RM_KEPT,    /* it is kept for as long as its bucket says */
-    CLIENT_RM_NOW,     /* with all that was kept of the name */
-    CLIENT_RM_VERSION, /* `match`, which was kept */
+    CLIENT_RM_KEPT,    /* keep the old version as the bucket's settings specify */
+    CLIENT_RM_NOW,     /* also remove all old versions of the name */
+    CLIENT_RM_VERSION, /* remove the old version `match` */
     CLIENT_REMOVALS
 };
 
 enum client_action {
-    CLIENT_DRAIN,       /* the member leaves, its data first */
-    CLIENT_DRAIN_STOP,  /* it stays after all */
-    CLIENT_DISMISS,     /* it is gone at once, with whatever it has */
-    CLIENT_MAY_STOP,    /* changes nothing: may its node be stopped for a while? */
-    CLIENT_MAY_DRAIN,   /* likewise: may it drain? */
-    CLIENT_SET,         /* settings of the member are others from here on */
-    CLIENT_MAY_DISMISS, /* changes nothing: would DISMISS succeed? */
+    CLIENT_DRAIN,       /* move the member's data away, then remove it */
+    CLIENT_DRAIN_STOP,  /* cancel a drain */
+    CLIENT_DISMISS,     /* remove the member at once, abandoning its data */
+    CLIENT_MAY_STOP,    /* dry run: can its node be stopped for a while? */
+    CLIENT_MAY_DRAIN,   /* dry run: would DRAIN succeed? */
+    CLIENT_SET,         /* change the member's settings */
+    CLIENT_MAY_DISMISS, /* dry run: would DISMISS succeed? */
     CLIENT_ACTIONS
 };
 
@@ -195,15 +199,15 @@ struct client_member {
     bool alive;
     enum disk_state disk;
     uint64_t capacity, used;
-    uint32_t leaders;  /* arcs led */
-    uint32_t replicas; /* groups that it serves, as far as the answering node has heard; the root is one of them */
-    int64_t clock_ms;  /* how far its clock is ahead of a majority's; 0 while it is not alive */
-    bool clock_off;    /* so far that nothing goes by it */
-    struct damage_count damage; /* of all kinds, since its start; 0 while it is not alive */
-    struct scrubbed scrub;      /* likewise */
-    uint64_t silent_ms;         /* not heard for so long, or since the answering node's start; 0 while it is alive */
-    uint64_t away_ms;           /* it is in maintenance for so long yet; 0: it is not */
-    uint64_t out_ms;            /* from now, at the earliest: it is out; CLIENT_NEVER: not by its silence */
+    uint32_t leaders;           /* arcs led */
+    uint32_t replicas;          /* groups with a replica on it, including the root, as known to the responding node */
+    int64_t clock_ms;           /* how far its clock is ahead of the majority's; 0 if unreachable */
+    bool clock_off;             /* its clock is too far off to be used */
+    struct damage_count damage; /* of all kinds since its start; 0 if unreachable */
+    struct scrubbed scrub;      /* 0 if unreachable */
+    uint64_t silent_ms;         /* time since the last contact or the responding node's start; 0 if alive */
+    uint64_t away_ms;           /* remaining maintenance time, or 0 */
+    uint64_t out_ms;            /* least time until it is marked out; CLIENT_NEVER: no timeout is running */
 };
 
 /* The effect of a change of the replica count. */
@@ -219,15 +223,15 @@ enum client_path { CLIENT_PATH_NONE, CLIENT_PATH_DIRECT, CLIENT_PATH_CALLBACK, C
 struct client_peer {
     uint32_t node;
     char name[MEMBER_NAME_SIZE];
-    uint8_t way;                     /* enum client_way, from the answering node to it */
-    bool heard;                      /* and it speaks to that one */
-    uint64_t silent_ms;              /* since it did; CLIENT_NEVER: it never did */
-    char tried[CLIENT_ADDR_SIZE];    /* dialled last; "": nowhere */
-    char listed[CLIENT_ADDR_SIZE];   /* in the member table */
-    char said[CLIENT_ADDR_SIZE];     /* by itself, last; "": nothing */
-    char known[4][CLIENT_ADDR_SIZE]; /* tried in turn, the likeliest first; "": no more */
+    uint8_t way;                     /* enum client_way: the responding node's connection to it */
+    bool heard;                      /* the responding node receives messages from it */
+    uint64_t silent_ms;              /* time since its last message, or CLIENT_NEVER */
+    char tried[CLIENT_ADDR_SIZE];    /* the last address dialled, or "" */
+    char listed[CLIENT_ADDR_SIZE];   /* its address in the member table */
+    char said[CLIENT_ADDR_SIZE];     /* the last address that it announced, or "" */
+    char known[4][CLIENT_ADDR_SIZE]; /* addresses to try, likeliest first; "" ends the list */
     uint8_t path;                    /* PEER_PATHS_REPLY only: enum client_path; NONE unless it is connected */
-    uint32_t relay;                  /* likewise: the member in between; 0: none */
+    uint32_t relay;                  /* PEER_PATHS_REPLY only: the relaying member, or 0 */
 };
 
 struct client_message {
@@ -257,7 +261,7 @@ struct client_message {
         } update;
         struct {
             const uint8_t *bytes;
-            size_t size; /* <= CLIENT_DATA_MAX; PUT sends full blocks but the last, though any cut is accepted */
+            size_t size; /* <= CLIENT_DATA_MAX; a PUT normally sends full blocks, but need not */
         } data;
         struct {
             uint8_t digest[32]; /* of the chunk's header and content */
@@ -266,8 +270,8 @@ struct client_message {
         struct {
             struct client_text name;
             uint64_t offset, length;  /* length CLIENT_SIZE_UNKNOWN: to the end */
-            uint8_t version[16];      /* zeros: the one under the name */
-            bool if_gone;             /* RESTORE: only when nothing lies under the name */
+            uint8_t version[16];      /* zeros: the current version */
+            bool if_gone;             /* RESTORE: only if the name has no current version */
             bool as_object;           /* GET, STAT */
             struct upload_ref upload; /* STAT */
         } get;                        /* GET; STAT, RESTORE: name and version */
@@ -275,32 +279,32 @@ struct client_message {
             uint64_t size; /* of the whole file */
             uint64_t modified_ms;
             uint8_t version[16];
-            uint8_t digest[32]; /* of the whole content: who reads it to the end compares (wire/file_digest.h), */
-            bool composed;      /* unless only the node can: it has compared each part of it */
+            uint8_t digest[32]; /* of the whole content, for the client to verify (file_digest.h) */
+            bool composed;      /* the digest covers the chunk tree, not just the bytes (file_layout.h) */
             struct attributes attributes;
         } head;
         struct {
             struct client_text prefix, after; /* names as users write them */
             uint32_t limit;
-            bool past;                 /* versions that were replaced or removed, */
-            uint8_t after_version[16]; /* and then behind this one of `after` */
+            bool past;                 /* list the old versions */
+            uint8_t after_version[16]; /* with `past`: continue after this version of `after` */
             /* ENTRIES, whose `after` is a key, and whose prefix for LISTING_PARTS is a name: */
             enum listing_scope scope;
             struct key_bytes delimiter;
             uint32_t after_part;
         } ls;
         struct {
-            struct client_text bucket; /* BUCKETS: strictly after it, or it alone */
+            struct client_text bucket; /* BUCKETS: list after this one, or only this one if `one` */
             bool one;
             struct bucket_settings settings; /* BUCKET_SET */
-            bool record_only;                /* BUCKETS of one: reads a single shard, and no counts */
+            bool record_only;                /* BUCKETS of one: reads a single partition, and no counts */
             struct bucket_change change;     /* BUCKET_CHANGE */
             struct storage_policy storage;   /* BUCKET_STORAGE_REPLY, BUCKET_STORAGE_SET */
         } bucket;
         struct {
             struct client_text from, to;
             bool moves;
-            uint8_t condition; /* of the new name: enum client_condition, but for MATCH */
+            uint8_t condition; /* enum client_condition for the new name; not MATCH */
             struct fence fence;
         } copy;
         struct {
@@ -313,7 +317,7 @@ struct client_message {
             uint8_t digest[32]; /* as in HEAD */
             bool composed;
             struct attributes attributes;
-            uint32_t chunks; /* of a large composed file: at least */
+            uint32_t chunks; /* a lower bound for a large composed file */
             bool is_inline;
             uint32_t arc;
             uint32_t leader;       /* node, 0 unknown */
@@ -323,15 +327,17 @@ struct client_message {
         } stat_reply;
         struct {
             uint8_t swarm[32];
-            uint32_t self; /* node number of the answering node */
+            uint32_t self; /* number of the responding node */
             uint64_t epoch;
             uint32_t replicas;
             uint32_t arcs_total, arcs_healthy, arcs_under, arcs_leaderless;
-            uint64_t clocks_differ_ms; /* no majority of clocks agrees, and they differ by this; 0: one does */
-            struct damage_count damage[DAMAGE_KINDS_COUNT]; /* of the answering node, since its start */
-            uint64_t leaderless_ms; /* there have been arcs without a leader for so long; 0: there are none */
-            /* [k]: how many arcs have k copies that can be read, or more if k is the last, as far as the answering
-             * node has heard. */
+            uint64_t clocks_differ_ms;                      /* spread of the clocks if no majority agrees; else 0 */
+            struct damage_count damage[DAMAGE_KINDS_COUNT]; /* of the responding node, since its start */
+            uint64_t leaderless_ms;                         /* how long some arc has had no leader; 0: all have one */
+            /*
+             * copies[k] is the number of arcs with k readable replicas, as known to the responding node. The last
+             * element also counts those with more.
+             */
             uint32_t copies[PLACEMENT_REPLICAS_MAX + 1];
             uint8_t copies_count;
         } status_reply;
@@ -341,9 +347,9 @@ struct client_message {
         } invite;
         struct {
             uint8_t action;                  /* enum client_action */
-            uint32_t node;                   /* 0: the node that is asked */
-            bool force;                      /* DISMISS: also when it is alive, or holds what nobody else has */
-            bool keep_tickets;               /* DISMISS: those that it made stay good */
+            uint32_t node;                   /* 0: the node that receives the request */
+            bool force;                      /* DISMISS: even if it is alive, or has the only copy of some data */
+            bool keep_tickets;               /* DISMISS: the tickets that it issued stay valid */
             struct member_settings settings; /* SET */
         } member;
         struct {
@@ -354,22 +360,21 @@ struct client_message {
             uint32_t after;
         } peers;
         struct {
-            bool now;            /* a pass begins */
-            uint64_t rate_bytes; /* a second; 0: as the period needs, CLIENT_SIZE_UNKNOWN: as it was */
+            bool now;            /* start a pass now */
+            uint64_t rate_bytes; /* per second; 0: automatic; CLIENT_SIZE_UNKNOWN: unchanged */
         } scrub;
         struct {
             struct space_text name;
             struct space_keys keys;  /* KEYS, WATCH */
             struct space_text after; /* KEYS: strictly after this one */
-            uint64_t revision;       /* KEYS: as of then, 0: now; WATCH: strictly after it, 0: what there is first */
-            uint64_t incarnation;    /* WATCH: that the revision is of; 0: any */
+            uint64_t revision;       /* KEYS: read at this revision, 0: now; WATCH: start after it, 0: list first */
+            uint64_t incarnation;    /* WATCH: the space incarnation of `revision`; 0: any */
             uint32_t limit;          /* KEYS */
-            bool stale;              /* KEYS: as the node knows it */
+            bool stale;              /* KEYS: read the node's local state, which may be stale */
             uint64_t lease;          /* RENEW */
             uint64_t bytes_max;      /* SPACE_SET */
-            bool removes;            /* likewise */
-            uint64_t once;           /* TRANSACT: whoever asks the space for the same again with this number hears what
-                                        came of it the first time, for a day; 0: each is another one */
+            bool removes;            /* SPACE_SET */
+            uint64_t once; /* TRANSACT: idempotency key; a retry within a day returns the first result; 0: none */
         } space;
         struct space_answer answer; /* SPACE_REPLY, CHANGES */
         struct client_after {
@@ -393,7 +398,10 @@ struct client_message {
         struct client_replicas_forecast forecast; /* REPLICAS_REPLY */
         struct {
             uint8_t session[MULTIPLEX_SESSION_SIZE]; /* random; the same on all connections of a client */
-            /* Unless it is zeros, an admin's connection gets the rights and the fate of the client with this key. */
+            /*
+             * Unless it is zeros, an admin's connection acts for the client with this key. It has that client's rights,
+             * and closes when that client loses its access.
+             */
             uint8_t acts_for[ACCESS_KEY_SIZE];
         } multiplex;
         struct {
@@ -446,10 +454,10 @@ struct client_message {
         struct client_text text; /* at most CLIENT_TEXT_MAX */
         struct {
             int status;                 /* of errors.h */
-            struct client_text message; /* one line for a person, "" when status is 0 */
+            struct client_text message; /* one line for the user; "" if status is 0 */
             uint8_t version[16];
             uint64_t size, modified_ms;
-            uint64_t before; /* PUT: bytes of it that were stored already */
+            uint64_t before; /* PUT: bytes that were already stored (deduplicated) */
             uint8_t flags;   /* with as_object: those of the version's system part */
         } result;
     } u;
@@ -460,8 +468,8 @@ struct client_entry {
     uint64_t size, modified_ms;
     uint8_t version[16];
     uint8_t digest[32];
-    struct attributes attributes; /* but for the users' */
-    uint64_t ended_ms;            /* TIMES_LIST only: when a kept version was replaced or removed, since 1970 */
+    struct attributes attributes; /* without the user metadata */
+    uint64_t ended_ms;            /* TIMES_LIST only: when an old version was replaced or removed, since 1970 */
     enum entry_kind kind;         /* ENTRIES_REPLY only, as is the next */
     uint32_t part;
 };
@@ -470,7 +478,7 @@ struct client_bucket {
     struct client_text name;
     struct bucket_settings settings;
     uint64_t names, bytes;
-    uint64_t past, past_bytes; /* versions that were replaced or removed, and are kept */
+    uint64_t past, past_bytes; /* number and size of the old versions */
     struct bucket_record record;
     uint64_t retained; /* those of `past` that versioning keeps */
 };
@@ -479,15 +487,15 @@ struct client_space {
     struct digest id;
     struct space_text name;
     struct space_state state;
-    uint32_t watchers; /* at the node that answers */
+    uint32_t watchers; /* on the responding node */
 };
 
-/* Of a COMMIT: what is to be done in one space, or to one file. All of it happens together, or nothing. */
+/* One part of a COMMIT: an action on one space or one file. All parts are applied atomically. */
 enum client_part_kind {
-    CLIENT_PART_SPACE,  /* `bytes`: steps, none of them ELSE; those IF hold, or nothing happens */
-    CLIENT_PART_CHECK,  /* what lies under the name is as the condition says */
-    CLIENT_PART_PUT,    /* a small file, `bytes` */
-    CLIENT_PART_REMOVE, /* a condition, but for ABSENT */
+    CLIENT_PART_SPACE,  /* `bytes` holds the steps, without ELSE; a failed IF aborts the commit */
+    CLIENT_PART_CHECK,  /* only checks the condition on the file */
+    CLIENT_PART_PUT,    /* stores `bytes` as an inline file */
+    CLIENT_PART_REMOVE, /* removes the file; the condition must not be ABSENT */
     CLIENT_PART_KINDS
 };
 struct client_part {
@@ -503,18 +511,21 @@ int client_parts_decode(struct space_bytes encoded, struct client_part out[CLIEN
 
 struct client_ticket {
     uint8_t id[TICKET_ID_SIZE];
-    uint32_t by;                    /* the member that made it, */
-    char by_name[MEMBER_NAME_SIZE]; /* and its name */
-    uint64_t made_ms, expires_ms;   /* since 1970; whether it has expired is for the swarm's own time to say */
-    uint32_t uses;                  /* left */
-    bool over;                      /* nobody can join with it any more, as far as can be told */
+    uint32_t by;                    /* the member that issued it */
+    char by_name[MEMBER_NAME_SIZE]; /* that member's name */
+    uint64_t made_ms, expires_ms;   /* since 1970; the swarm's own time decides the expiry */
+    uint32_t uses;                  /* remaining */
+    bool over;                      /* it can no longer be used, as far as this node knows */
     bool for_client;                /* INVITES_REPLY only, as is `grant` */
     struct access_grant grant;
 };
 
-/* A whole frame. Behind some kinds come rows: LIST has struct client_entry, TICKETS_REPLY struct client_ticket,
- * STATUS_REPLY struct client_member, PEERS_REPLY struct client_peer, BUCKETS_REPLY struct client_bucket, SPACE_REPLY
- * and CHANGES struct space_row, SPACES_REPLY struct client_space, UPGRADE_REPLY struct client_member_versions. */
+/*
+ * Appends a whole frame. Kinds with rows need client_encode_rows(). The row types include struct client_entry for LIST,
+ * client_ticket for TICKETS_REPLY, client_member for STATUS_REPLY, client_peer for PEERS_REPLY, client_bucket for
+ * BUCKETS_REPLY, space_row for SPACE_REPLY and CHANGES, client_space for SPACES_REPLY, and client_member_versions for
+ * UPGRADE_REPLY.
+ */
 void client_encode(const struct client_message *m, struct buf *out);
 /* A DATA frame without its `size` bytes of content, which the caller sends next. */
 void client_encode_data_head(size_t size, struct buf *out);
@@ -522,7 +533,9 @@ void client_encode_rows(const struct client_message *m, const void *rows, uint32
 /* A response for a client without multiplexing, which may be of an older release: it has no later fields, and no later
  * error codes. `rows` is ignored for a kind without rows. */
 void client_encode_plain(const struct client_message *m, const void *rows, uint32_t count, struct buf *out);
-/* ERR_PROTOCOL; texts and bytes lie in the input; ret_rows (may be NULL) is set for kinds that have rows. */
+/*
+ * Returns 0 or ERR_PROTOCOL. Texts and bytes point into the frame. ret_rows, unless NULL, is set for kinds with rows.
+ */
 int client_decode(const uint8_t *frame, size_t size, struct client_message *out, struct rows_reader *ret_rows);
 /* Whether the frame begins like a request of a later release: its kind is unknown, or it has additional fields. */
 bool client_frame_is_newer(const uint8_t *frame, size_t size);
@@ -530,7 +543,7 @@ struct client_text client_text_of(const char *text);
 
 const struct schema *client_schema(enum client_kind kind);
 const char *client_kind_name(enum client_kind kind);
-enum client_kind client_answer(enum client_kind question); /* NOTHING: it is none */
+enum client_kind client_answer(enum client_kind question); /* NOTHING if it is not a request */
 /* Whether a node applies this request at most once for each key (multiplex.h). */
 bool client_kind_is_keyed(enum client_kind kind);
 bool client_request_is_keyed(const struct client_message *m); /* also a COPY that is not a move */

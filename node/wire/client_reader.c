@@ -36,8 +36,10 @@ static int deliver_data(const struct delivery *d, const uint8_t *bytes, size_t s
     return size > 0 ? d->sink(d->ctx, &m) : 0;
 }
 
-/* How a DATA frame of this size begins: an array of two, the kind, and the size of the bytes in its shortest form
- * (RFC 8949 §4.2.1). 0: no such frame is worth it. */
+/*
+ * Writes the expected head of a DATA frame of this size: an array of two, the kind, and the shortest byte string head
+ * (RFC 8949 §4.2.1). Returns its length, or 0 if the frame is too short to stream or no head fits that size.
+ */
 static size_t data_head(size_t frame_size, uint8_t out[DATA_HEAD_MAX]) {
     static const struct {
         uint8_t first;
@@ -58,7 +60,7 @@ static size_t data_head(size_t frame_size, uint8_t out[DATA_HEAD_MAX]) {
     return 0;
 }
 
-/* Of the frame that has come in part. */
+/* If the buffered partial frame is DATA, delivers its content so far and switches to streaming the rest. */
 static int begin_data(struct client_reader *r, const struct delivery *d) {
     const struct buf *partial = &r->frames.partial;
     uint8_t head[DATA_HEAD_MAX];

@@ -1,28 +1,32 @@
-/* What a node reads of a client: messages of client.h, one after the other, from a stream that is cut anywhere.
+/*
+ * Parses a client's byte stream, split at arbitrary points, into the messages of client.h.
  *
- * Of a DATA message nothing is kept but its head: its bytes are handed on as they come, in as many messages as that
- * takes. Every other message is short, and kept until it is whole. */
+ * The content of a DATA message is not buffered: it is passed on as it arrives, as several DATA messages if necessary.
+ * All other messages are short, and are buffered until they are complete.
+ */
 #ifndef SHOAL_CLIENT_READER_H
 #define SHOAL_CLIENT_READER_H
 
 #include "node/wire/client.h"
 
-/* Bytes of a frame that is not DATA. Only a system part makes one longer than CLIENT_QUESTION_SHORT. */
+/* Size limits of a frame other than DATA. Only a system part makes one longer than CLIENT_QUESTION_SHORT. */
 #define CLIENT_QUESTION_SHORT 4096
 #define CLIENT_QUESTION_MAX (CLIENT_QUESTION_SHORT + SYSTEM_SUMMARY_MAX + SYSTEM_DETAILS_MAX)
 
 struct client_reader {
     struct frame_reader frames;
-    size_t left; /* bytes to come of the DATA message that was begun */
+    size_t left; /* bytes of the current DATA message that have not arrived yet */
 };
 
-/* What m points to is valid during the call only. */
+/* The message and its pointers are valid only during the call. An unknown request has the kind CLIENT_NOTHING. */
 typedef int client_sink(void *ctx, const struct client_message *m);
 
 void client_reader_init(struct client_reader *r);
 void client_reader_release(struct client_reader *r);
-/* Stops at the first error of the sink and returns it. ERR_PROTOCOL for what is no message; after an error only
- * client_reader_release is left. */
+/*
+ * Calls `sink` for each message, and stops at its first error. Returns that error, or ERR_PROTOCOL for malformed input.
+ * After an error, only client_reader_release() may be called.
+ */
 int client_reader_add(struct client_reader *r, const uint8_t *bytes, size_t size, client_sink *sink, void *ctx);
 
 #endif

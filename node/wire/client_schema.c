@@ -1,4 +1,4 @@
-/* The fields of what local programs and a node say to each other, in the order in which they are sent. */
+/* The schemas of the client messages, with their fields in wire order. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -54,7 +54,7 @@ static const struct field upload_begin_fields[] = {
 static const struct field upload_abort_fields[] = {F_TEXT(message, u.put.name, CLIENT_NAME_MAX),
                                                    F_FIXED(message, u.put.upload.id)};
 
-/* Removing what must be absent means nothing. */
+/* A removal on the condition that the file is absent is meaningless. */
 static bool rm_valid(const void *value) {
     return ((const message *)value)->u.put.condition != CLIENT_ABSENT;
 }
@@ -406,7 +406,7 @@ static const struct field open_fields[] = {F_NONZERO(message, u.open.id), F_UINT
 static const struct field select_fields[] = {F_NONZERO(message, u.control.id)};
 static const struct field credit_fields[] = {F_NONZERO(message, u.control.id), F_UINT(message, u.control.bytes)};
 
-/* ---- all of them ------------------------------------------------------------------------------------------------ */
+/* ---- the table of messages --------------------------------------------------------------------------------------- */
 
 static const struct schema schemas[CLIENT_KINDS] = {
     [CLIENT_PUT] = {SCHEMA(message, put_fields), .later = 3},

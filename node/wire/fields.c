@@ -7,7 +7,7 @@
 #include "crypto/errors.h"
 #include "node/wire/scrubbed.h"
 
-#define CONFIG_BYTES_MAX 1024 /* RAFT_REPLICAS_MAX rows of at most 17 bytes, and some */
+#define CONFIG_BYTES_MAX 1024 /* RAFT_REPLICAS_MAX rows of at most 17 bytes, plus a margin */
 #define HEAD_MAX 9
 
 /* RFC 8949 §3.1: the top three bits of the initial byte. */

@@ -1,5 +1,7 @@
-/* Fields that several families of messages share, beside what schema.h has. Private to this folder and
- * node/machine. */
+/*
+ * Field codecs that several message families share, in addition to those of schema.h. Only this folder and node/machine
+ * use them.
+ */
 #ifndef SHOAL_FIELDS_H
 #define SHOAL_FIELDS_H
 
@@ -8,22 +10,24 @@
 
 uint32_t field_get_u32(struct cbor_reader *r);
 
-/* 0 or an error of errors.h. */
+/* A status is 0 or an error code of errors.h. */
 void field_put_status(struct buf *b, int status);
 int field_get_status(struct cbor_reader *r);
 
-extern const struct field_codec field_status; /* of an int */
+extern const struct field_codec field_status; /* for an int member */
 
-/* Distinct node numbers, none 0. */
+/* Whether the node numbers are distinct and not 0. */
 bool field_are_nodes(const uint32_t *nodes, uint32_t count);
 
-/* Of a struct raft_config: index, and the rest as raft_config_encode writes it in a byte string. */
+/* For a struct raft_config: its index, then a byte string with the output of raft_config_encode(). */
 extern const struct field_codec field_config;
 
 /* The head of a byte string whose `size` bytes the caller appends next. */
 void field_put_bytes_head(struct buf *b, size_t size);
-/* What was appended from `at` on becomes a byte string, or the items of an array. Canonical heads vary in length
- * (RFC 8949 §4.2.1), so one that depends on what follows it can only be put in afterwards. */
+/*
+ * Turn the bytes from offset `at` on into a byte string, or into the items of an array, by inserting the CBOR head. Its
+ * length depends on the count (RFC 8949 §4.2.1), so it cannot be reserved in advance.
+ */
 void field_wrap_bytes(struct buf *b, size_t at);
 void field_wrap_array(struct buf *b, size_t at, uint64_t count);
 

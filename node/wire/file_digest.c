@@ -21,7 +21,7 @@ static void add_length(struct digest_state *s, uint64_t length) {
     digest_add(s, bytes, sizeof(bytes));
 }
 
-/* As digest_of_parts begins with two parts, of which the second has `size` bytes. */
+/* Starts the hash that digest_of_parts() computes for two parts: the tag, and `size` bytes that follow. */
 static void begin(struct digest_state *s, const char *tag, size_t tag_size, uint64_t size) {
     digest_begin(s);
     add_length(s, tag_size);
@@ -73,7 +73,7 @@ void file_digest_composed(const struct chunk_ref *chunks, uint32_t count, struct
     digest_end(&s, out);
 }
 
-/* One more section: `before` is then of it, too. */
+/* Folds a section's digest into `before`. `more` is false for the first section. */
 static void add_section(struct digest *before, bool more, const struct digest *section) {
     const struct digest both[2] = {*before, *section};
     struct digest_state s;
@@ -86,10 +86,10 @@ static void add_section(struct digest *before, bool more, const struct digest *s
     digest_end(&s, before);
 }
 
-/* ---- as it is written ---- */
+/* ---- for writers ---- */
 
 int chunk_refs_grow(struct chunk_ref **refs, uint32_t count) {
-    bool full = count == 0 || (count >= REFS_LEAST && (count & (count - 1)) == 0); /* it was doubled each time */
+    bool full = count == 0 || (count >= REFS_LEAST && (count & (count - 1)) == 0); /* the capacity doubles */
     if (!full) {
         return 0;
     }
@@ -129,13 +129,13 @@ void file_sections_release(struct file_sections *s) {
     *s = (struct file_sections){.chunks = NULL};
 }
 
-/* ---- as it is read ---- */
+/* ---- for readers ---- */
 
 static bool chunked(const struct file_digester *d) {
     return d->size > INLINE_MAX;
 }
 
-/* Content bytes of the part that holds byte `at`, where parts have `most` but for the last. */
+/* The size of the chunk or section that holds byte d->at, if all but the last have `most` bytes. */
 static uint64_t part_size(const struct file_digester *d, uint64_t most) {
     uint64_t left = d->size - (d->at - d->at % most);
     return left < most ? left : most;
@@ -149,7 +149,7 @@ void file_digester_init(struct file_digester *d, uint64_t size) {
     }
 }
 
-/* The chunk that ends at d->at. */
+/* Adds the chunk that ends at d->at to its section. */
 static void end_chunk(struct file_digester *d, const struct digest *chunk, uint64_t size) {
     struct digest section;
     d->at -= size;
@@ -165,7 +165,7 @@ static void end_chunk(struct file_digester *d, const struct digest *chunk, uint6
     d->at += size;
 }
 
-/* At most to the end of its chunk. */
+/* The bytes must not cross a chunk boundary. */
 static void add_of_chunk(struct file_digester *d, const uint8_t *bytes, size_t size) {
     const uint64_t whole = part_size(d, CHUNK_PLAIN_MAX), within = d->at % CHUNK_PLAIN_MAX;
     struct digest digest;

@@ -1,19 +1,21 @@
-/* The digest of a file's content, which its row in NAMES holds from the put on: whoever reads a file compares. It is a
- * function of the content alone, the same for every version and on every machine:
+/*
+ * The digest of a file's content. A put stores it in the file's row in NAMES, and readers verify it. It depends only on
+ * the content, so it is the same for every version and on every machine:
  *
- *   at most INLINE_MAX bytes   digest("shoal file", bytes)
- *   more                       digest("shoal chunks", [digest of the chunk as it is stored (32), content bytes (4)]*)
- *   over 1024 chunks           digest("shoal sections", the digest of all before its last section, and that section's)
+ *   up to INLINE_MAX bytes   digest("shoal file", bytes)
+ *   up to 1024 chunks        digest("shoal chunks", [digest of the stored chunk (32), content bytes (4)]*)
+ *   larger                   digest("shoal sections", [digest of all but the last section, digest of the last])
  *
- * all as digest_of_parts does it, with chunks of CHUNK_PLAIN_MAX bytes but for the last, and sections of 1024 chunks
- * but for the last, whose digests are those of files that consist of them alone.
+ * "digest" is digest_of_parts(). Chunks have CHUNK_PLAIN_MAX bytes and sections have 1024 chunks, except for the last
+ * of each. A section's digest is that of a file with only this section.
  *
- * A file that was composed of others may have shorter chunks in its midst. Nobody has read all of it, and its bytes do
- * not tell where they were cut. So its digest is of what its row lists, chunks or lists of them, whose own digests are
- * compared whenever one is read: it tells the node that all is there and in order, and nothing to whoever has the bytes
- * alone.
+ * A composed file is the exception, because it may have short chunks in the middle. No node has read all of its
+ * content, and the content does not show where it was cut. Its digest covers the entries of its row, which are chunks
+ * or chunk lists, and each of those is verified when it is read. This proves that all parts are present and in order,
+ * but cannot be checked from the bytes alone.
  *
- *   composed                   digest("shoal parts", [digest of the chunk as it is stored (32), content bytes (8)]*) */
+ *   composed                 digest("shoal parts", [digest of the stored chunk (32), content bytes (8)]*)
+ */
 #ifndef SHOAL_FILE_DIGEST_H
 #define SHOAL_FILE_DIGEST_H
 
@@ -22,48 +24,52 @@
 #include "crypto/digest.h"
 #include "node/base/chunk_header.h"
 
-#define INLINE_MAX 32768 /* a file up to this size lives in its name's group */
+#define INLINE_MAX 32768 /* a file up to this size is stored inline, in the row of its name */
 
-/* One chunk; or, with a size of more than CHUNK_PLAIN_MAX, a chunk that is a list of others (chunk_list.h), and all
- * that is below it. */
+/*
+ * A reference to a chunk. If the size exceeds CHUNK_PLAIN_MAX, the chunk is a list of others (chunk_list.h), and the
+ * size is that of all content below it.
+ */
 struct chunk_ref {
-    struct digest digest; /* of what is stored */
+    struct digest digest; /* of the stored bytes */
     uint64_t size;        /* content bytes */
 };
 
-/* Room for one behind the `count` that there are, which may move: memory follows what is in use. ERR_NOMEM. */
+/*
+ * Makes space for one more element in an array of `count` that only this function has grown. The array may move.
+ * ERR_NOMEM.
+ */
 int chunk_refs_grow(struct chunk_ref **refs, uint32_t count);
 
 void file_digest_inline(const uint8_t *bytes, size_t size, struct digest *out);
-void file_digest_chunks(const struct chunk_ref *chunks, uint32_t count,
-                        struct digest *out); /* of one section at most */
-/* Of what stands in the row of a file that was composed. */
+void file_digest_chunks(const struct chunk_ref *chunks, uint32_t count, struct digest *out); /* at most one section */
+/* The digest of a composed file, from the entries of its row. */
 void file_digest_composed(const struct chunk_ref *chunks, uint32_t count, struct digest *out);
 
-/* For a writer, who learns of the chunks one by one, in order. All zeros at first. */
+/* Computes the digest from the chunk references, in order, for a writer. Starts as all zeros. */
 struct file_sections {
-    struct digest before; /* of all sections but the one that is gathered */
-    bool more;            /* there are such */
-    uint32_t count;       /* chunks of that one */
+    struct digest before; /* of all completed sections */
+    bool more;            /* `before` is valid */
+    uint32_t count;       /* chunks in the current section */
     struct chunk_ref *chunks;
 };
 int file_sections_add(struct file_sections *s, const struct chunk_ref *chunk); /* ERR_NOMEM */
-void file_sections_end(struct file_sections *s, struct digest *out);           /* one chunk at least was added */
+void file_sections_end(struct file_sections *s, struct digest *out);           /* requires at least one chunk */
 void file_sections_release(struct file_sections *s);
 
-/* For a reader of all bytes, in order, who knows how many there will be. */
+/* Computes the digest from the content, in order, for a reader that knows the total size. */
 struct file_digester {
     struct digest_state section, chunk;
-    struct digest before; /* of all sections that are over */
+    struct digest before; /* of all completed sections */
     uint64_t size, at;
 };
 void file_digester_init(struct file_digester *d, uint64_t size);
-/* Never more than `size` in all. */
+/* The total must not exceed the size given to file_digester_init(). */
 void file_digester_add(struct file_digester *d, const uint8_t *bytes, size_t size);
 /* As file_digester_add, for content that is known to match `chunk`. It is hashed again only if the file was not cut
  * there. */
 void file_digester_add_chunk(struct file_digester *d, const struct chunk_ref *chunk, const uint8_t *content);
-/* Whether all bytes came and this is their digest. The digester is spent. */
+/* Whether the content was complete and has this digest. Call it once. */
 bool file_digester_matches(struct file_digester *d, const struct digest *expected);
 
 #endif

@@ -11,7 +11,7 @@ void frame_reader_init(struct frame_reader *r, size_t limit) {
     CHECK(limit <= FRAME_MAX);
     r->limit = limit;
     r->reserves = false;
-    /* The owner may raise r->limit once it knows the peer, so the buffer has room for the largest frame there is. */
+    /* The owner may raise r->limit once it knows the peer, so the buffer must allow the largest frame. */
     buf_init(&r->partial, FRAME_PREFIX_SIZE + FRAME_MAX);
 }
 
@@ -19,7 +19,7 @@ void frame_reader_release(struct frame_reader *r) {
     buf_release(&r->partial);
 }
 
-/* What of the current frame is missing, as far as the bytes seen tell: the prefix first, then the frame. */
+/* Returns the bytes needed to complete the length prefix or, once that is known, the frame. */
 static int partial_missing(const struct frame_reader *r, size_t *ret_missing) {
     size_t have = r->partial.size;
     if (have < FRAME_PREFIX_SIZE) {
@@ -69,7 +69,7 @@ struct blob *frame_reader_keep(struct frame_reader *r, const uint8_t *bytes, siz
     return memory ? blob_take(memcpy(memory, bytes, size), size) : NULL;
 }
 
-/* Adds to the partial frame no more than it lacks, and delivers it when complete. */
+/* Appends input up to the end of the partial frame, and delivers the frame if it is complete. */
 static int partial_feed(struct frame_reader *r, const uint8_t *bytes, size_t size, size_t *ret_used, frame_sink *sink,
                         void *ctx) {
     size_t missing = 0;
@@ -95,7 +95,7 @@ static int partial_feed(struct frame_reader *r, const uint8_t *bytes, size_t siz
     return missing > 0 ? partial_reserve(r, missing) : partial_deliver(r, sink, ctx);
 }
 
-/* A frame that lies whole in the input, 0 when there is none. */
+/* Returns the length of a complete frame at the start of the input, or 0 if there is none. */
 static size_t whole_frame(const struct frame_reader *r, const uint8_t *bytes, size_t size) {
     if (r->partial.size > 0 || size < FRAME_PREFIX_SIZE) {
         return 0;

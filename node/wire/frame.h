@@ -1,6 +1,8 @@
-/* Frames: a 4-byte big-endian length and that many bytes (one CBOR item), on both sealed peer streams and local
- * sockets. The reader keeps at most one partial frame and refuses a length over its limit before it takes any memory
- * for it; memory grows only with bytes that really arrived, unless the owner sets `reserves`. */
+/*
+ * Framing for peer and client connections: a 4-byte big-endian length, followed by that many bytes with one CBOR item.
+ * The reader buffers at most one partial frame. It rejects a length over its limit before allocating anything, and its
+ * memory grows only with the bytes received, unless the owner sets `reserves`.
+ */
 #ifndef SHOAL_FRAME_H
 #define SHOAL_FRAME_H
 
@@ -16,26 +18,30 @@
 struct frame_reader {
     struct buf partial; /* length prefix included */
     size_t limit;       /* may be raised by the owner, up to FRAME_MAX */
-    bool reserves; /* set by the owner for a trusted sender: a frame gets all its memory when its length is known */
+    bool reserves;      /* for a trusted sender: allocate the whole frame once its length is known */
 };
 
 typedef int frame_sink(void *ctx, const uint8_t *frame, size_t size);
 
 void frame_reader_init(struct frame_reader *r, size_t limit);
 void frame_reader_release(struct frame_reader *r);
-/* Calls sink for every complete frame, in order; stops at its first error and returns it. ERR_PROTOCOL for a length of
- * 0 or over the limit. Whole frames inside `bytes` are passed without copying. The sink may only call
- * frame_reader_keep; after an error the stream is out of step, and only frame_reader_release is left. */
+/*
+ * Calls `sink` for every complete frame, in order, and stops at its first error. Returns that error, or ERR_PROTOCOL
+ * for a length of 0 or over the limit. Frames that are complete within `bytes` are not copied. The sink may call only
+ * frame_reader_keep() on the reader. After an error, only frame_reader_release() may be called.
+ */
 int frame_read(struct frame_reader *r, const uint8_t *bytes, size_t size, frame_sink *sink, void *ctx);
 /* Where the next `size` bytes of the stream will be stored; NULL unless all of them fall into reserved memory. A caller
  * that writes them there, and passes that place to frame_read, saves a copy. */
 uint8_t *frame_reader_place(const struct frame_reader *r, size_t size);
-/* From the sink, at most once: keeps `size` > 0 bytes of its frame. If they make up most of a frame that the reader has
- * gathered, the blob takes the frame's memory over, and the frame is then valid as long as the blob. Otherwise they are
- * copied, as they are if `r` is NULL. NULL if there is no memory. */
+/*
+ * Keeps `size` > 0 bytes of the current frame. The sink may call it at most once. If the bytes make up most of a
+ * buffered frame, the blob takes over the buffer, and the frame stays valid as long as the blob. Otherwise, or if `r`
+ * is NULL, they are copied. Returns NULL if memory runs out.
+ */
 struct blob *frame_reader_keep(struct frame_reader *r, const uint8_t *bytes, size_t size);
 
-/* Writing: reserves the prefix, then frame_end fills it in. */
+/* Reserves the length prefix of a new frame. Pass the result to frame_end(), which fills it in. */
 size_t frame_begin(struct buf *b);
 void frame_end(struct buf *b, size_t mark); /* sets b->error ERR_TOO_LARGE when over FRAME_MAX */
 

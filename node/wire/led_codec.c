@@ -1,6 +1,7 @@
-/* Which groups a node leads, or lacks chunks of, among those that the receiver has a replica of: [kind, first, [gap,
- * term, ...], last]. The list covers the groups first..last; rows rise, and each says how many groups lie between it
- * and the one before.
+/*
+ * The LED and LACKS frames: the groups that the sender leads, or lacks chunks of, among those that the receiver has a
+ * replica of. The format is [kind, first, [gap, term, ...], last]. It covers the groups first..last in ascending order,
+ * and `gap` is the number of groups skipped before a row.
  */
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -48,11 +49,11 @@ void peer_led_end(struct led_batch *b, uint32_t last) {
 static void get_row(struct cbor_reader *r, uint32_t next, uint32_t *ret_group, uint64_t *ret_term) {
     uint32_t gap = field_get_u32(r);
     *ret_term = cbor_get_uint(r, UINT64_MAX);
-    cbor_require(r, gap <= UINT32_MAX - 1 - next); /* the group after it is still a number */
+    cbor_require(r, gap <= UINT32_MAX - 1 - next); /* so that group + 1 cannot overflow */
     *ret_group = next + (r->error ? 0 : gap);
 }
 
-/* The whole frame is looked at first: what is wrong at its end must not be found after its rows were believed. */
+/* Validates the whole frame first, so that the caller never acts on the rows of a malformed one. */
 static int list_open(const uint8_t *frame, size_t size, enum peer_kind kind, struct led_reader *out) {
     struct cbor_reader r;
     struct led_reader rows = {.bytes = frame, .size = size};
@@ -95,7 +96,7 @@ int peer_led_next(struct led_reader *rows, uint32_t *ret_group, uint64_t *ret_te
     }
     cbor_reader_init(&r, rows->bytes + rows->offset, rows->size - rows->offset);
     get_row(&r, rows->next, ret_group, ret_term);
-    CHECK(r.error == 0); /* read once already */
+    CHECK(r.error == 0); /* list_open() has validated it */
     rows->offset += r.offset;
     rows->next = *ret_group + 1;
     rows->left--;

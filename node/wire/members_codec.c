@@ -1,4 +1,4 @@
-/* The member table in messages: what changed since an epoch, as much as fits. */
+/* Encodes the member table as a delta: the rows that changed since an epoch, as far as they fit into a message. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -8,9 +8,9 @@
 #define DELTA_BYTES_MAX (PEER_BODY_MAX - 64) /* the rest is for the heads of a delta and of a join reply around it */
 
 struct span {
-    uint64_t oldest; /* change among the rows */
+    uint64_t oldest; /* epoch of the oldest change among the rows */
     size_t rows;
-    size_t bytes; /* at most, encoded */
+    size_t bytes; /* upper bound of their encoded size */
 };
 
 /* The rows that changed after `since` and not after `until`. */
@@ -29,8 +29,10 @@ static struct span measure(const struct members *m, uint64_t since, uint64_t unt
     return s;
 }
 
-/* The newest epoch up to which everything fits one message. Halving ends at the oldest change, so that every answer
- * brings the asker further. */
+/*
+ * Finds an epoch up to which the changes fit into one message, by halving the range. The oldest change is always
+ * included, so every response makes progress.
+ */
 static struct span choose_span(const struct members *m, uint64_t since, uint64_t *ret_until) {
     uint64_t until = members_epoch(m);
     struct span s = measure(m, since, until);

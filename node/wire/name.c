@@ -11,8 +11,10 @@
 
 #define BUCKET_DEFAULT "default"
 
-/* The code point at p and its length in bytes; 0 when it is no UTF-8 (RFC 3629 §3: no overlong forms, no surrogates,
- * nothing past U+10FFFF). */
+/*
+ * Decodes the code point at p and returns its length, or 0 for invalid UTF-8 (RFC 3629 §3: no overlong forms,
+ * surrogates, or values above U+10FFFF).
+ */
 static size_t utf8_point(const uint8_t *p, size_t left, uint32_t *ret_point) {
     static const uint32_t smallest[] = {0, 0, 0x80, 0x800, 0x10000};
     size_t length = p[0] < 0x80 ? 1 : p[0] < 0xc0 ? 0 : p[0] < 0xe0 ? 2 : p[0] < 0xf0 ? 3 : p[0] < 0xf8 ? 4 : 0;
@@ -91,7 +93,7 @@ static void locate(struct name *n) {
     n->position = name_shard_position(n->bucket, n->bucket_size, n->shard);
 }
 
-/* Its bucket is set already: both say where it lies. */
+/* The bucket must be set first, because the ring position depends on both. */
 int name_set_key(struct name *n, const char *key, size_t size) {
     if (!key_valid(key, size)) {
         return ERR_INVALID;

@@ -1,4 +1,4 @@
-/* What a user calls a file: `bucket/key`; a name without a slash lives in bucket `default`. */
+/* File names: `bucket/key`. A name without a slash is in the bucket `default`. */
 #ifndef SHOAL_NAME_H
 #define SHOAL_NAME_H
 
@@ -9,8 +9,8 @@
 #define NAME_BUCKET_MAX 63
 #define NAME_KEY_MAX 1024
 #define NAME_TEXT_MAX (NAME_BUCKET_MAX + 1 + NAME_KEY_MAX)
-#define NAME_PAST_KEY 360 /* kept versions of keys from this size on: see name_past_order */
-#define NAME_SHARDS 16    /* of every bucket: listings merge this many ordered streams */
+#define NAME_PAST_KEY 360 /* old versions of keys this long are ordered by name_past_order() */
+#define NAME_SHARDS 16    /* partitions of each bucket; a listing merges them */
 
 #define UPLOAD_ID_SIZE 16
 #define UPLOAD_PARTS_MAX 10000
@@ -20,15 +20,17 @@ struct name {
     char bucket[NAME_BUCKET_MAX + 1]; /* terminated */
     char key[NAME_KEY_MAX + 1];       /* terminated; any UTF-8 without NUL */
     size_t bucket_size, key_size;
-    uint64_t position; /* where it lies on the ring: digests, so known once rather than asked for again and again */
+    uint64_t position; /* ring position, cached because computing it takes two hashes */
     unsigned shard;
     /* With an id, this names a row of a multipart upload to bucket/key: its record (part 0), a part, or its state. */
     uint8_t upload[UPLOAD_ID_SIZE];
     uint32_t part;
 };
 
-/* ERR_INVALID: empty, not UTF-8, a NUL, a bucket that is not [a-z0-9][a-z0-9.-]* ; ERR_TOO_LARGE.
- * A leading slash is refused. Text whose part before the first slash is no valid bucket name is ERR_INVALID. */
+/*
+ * Errors: ERR_TOO_LARGE, and ERR_INVALID if the key is empty, is not UTF-8 or contains NUL, or if the text before the
+ * first slash does not match [a-z0-9][a-z0-9.-]* (as with a leading slash).
+ */
 int name_parse(const char *text, size_t size, struct name *out);
 /* The same for the prefix of a listing. Its key may be empty, and may hold any bytes but NUL. It has no position. */
 int name_parse_prefix(const char *text, size_t size, struct name *out);
@@ -43,7 +45,7 @@ struct name name_without_upload(const struct name *n);
 size_t name_control_size(const char *text, size_t size);
 /* Spaces have none in their names, and files only with FEATURE_CONTROL_KEYS. */
 bool name_has_controls(const struct name *n);
-/* "bucket/key", or "key" alone in bucket default when the key has no slash. Returns the length. */
+/* Writes "bucket/key", or only "key" if the bucket is `default` and the key has no slash. Returns the length. */
 size_t name_text(const struct name *n, char out[NAME_TEXT_MAX + 1]);
 /* The same for another key in the bucket of `n`. `out` needs space for both, a slash and a terminator. */
 size_t name_text_in(const struct name *n, const char *key, size_t key_size, char *out);
@@ -51,12 +53,14 @@ size_t name_text_in(const struct name *n, const char *key, size_t key_size, char
  * 200 bytes the rest becomes "...". */
 #define NAME_SHOWN_SIZE 204
 void name_show(const char *text, size_t size, char out[NAME_SHOWN_SIZE]);
-/* The order of keys: by their bytes. */
+/* Compares keys bytewise. */
 int name_key_order(const char *a, size_t a_size, const char *b, size_t b_size);
-/* The order in which kept versions are listed: that of their keys; but long ones that share their first NAME_PAST_KEY
- * bytes come in the order of their digests. */
+/*
+ * The listing order of old versions. It is the key order, except that keys that share their first NAME_PAST_KEY bytes
+ * are ordered by their digests.
+ */
 int name_past_order(const char *a, size_t a_size, const char *b, size_t b_size);
-unsigned name_shard(const struct name *n); /* digest(key) mod NAME_SHARDS */
+unsigned name_shard(const struct name *n); /* the partition: digest(key) mod NAME_SHARDS */
 uint64_t name_position(const struct name *n);
 uint64_t name_shard_position(const char *bucket, size_t bucket_size, unsigned shard);
 

@@ -1,4 +1,4 @@
-/* What members say to each other: one CBOR array per frame, [kind, fields...]. */
+/* The protocol between members. Each frame holds one CBOR array, [kind, fields...]. */
 #ifndef SHOAL_PEER_H
 #define SHOAL_PEER_H
 
@@ -25,16 +25,18 @@
 #define PEER_ROUTES_MAX 1024          /* in one message */
 #define PEER_RAFT_MAX 1024            /* messages in one batch */
 #define PEER_LED_MAX 4096             /* groups in one list */
-#define PEER_WALL_MAX (INT64_MAX / 4) /* so that differences of clocks, and of these, fit */
+#define PEER_WALL_MAX (INT64_MAX / 4) /* so that nested differences of clocks cannot overflow */
 #define PEER_UNHEARD_MAX 32           /* members in one ping */
 #define PEER_RELAYED_MAX (PEER_BODY_MAX - 64)
 #define PEER_FIELDS_MAX 32 /* of a frame */
 
 enum lane { LANE_CONTROL, LANE_BULK, LANES };
 
-/* A life of a node begins with its start: the number after the last life that its journal knows of, and bits that no
- * other has. Within a life, and on from the one before, the records of its journal that promise something to others are
- * counted. So others remember how much a node has promised, whatever becomes of its disk. */
+/*
+ * An incarnation: one run of a node. Its number follows the last one in the node's journal, and its nonce is random.
+ * The journal records that hold votes and acknowledgements are numbered across incarnations. Peers remember the highest
+ * number that they have seen, so they can detect a node whose disk has lost such records.
+ */
 struct life {
     uint64_t number; /* 0: none */
     uint64_t nonce;
@@ -43,24 +45,26 @@ struct life_mark {
     struct life life;
     uint64_t record;
 };
-#define LIFE_CLEAN 1  /* holds no promise of an earlier life: all replica ids that it ever had are buried */
-#define LIFE_COPY 2   /* began on a directory that was not made where it lies: what it was copied from may run, too */
-#define LIFE_FORGOT 4 /* has forgotten promises, or is told so, and has not buried yet what it still has */
+#define LIFE_CLEAN 1  /* it holds no earlier votes or acknowledgements: all its old replica ids are tombstoned */
+#define LIFE_COPY 2   /* it started on a copied directory, and the original may be running too */
+#define LIFE_FORGOT 4 /* it lost acknowledged writes, or a peer reports so, and its replicas are not tombstoned yet */
 #define LIFE_FLAGS (LIFE_CLEAN | LIFE_COPY | LIFE_FORGOT)
 struct life_claim {
     struct life life;
-    struct life_mark from; /* what its journal held when it began */
+    struct life_mark from; /* the position of its journal at the start */
     unsigned flags;
 };
 
-/* In the handshake: what the dialling side is. The last two need FEATURE_RELAYS: one end of a circuit that dials the
- * relay, and a member that only tests whether it can dial. */
+/*
+ * The role of the dialling side, sent in the handshake. The last two need FEATURE_RELAYS: one end of a circuit that
+ * dials the relay, and a member that only tests whether it can dial.
+ */
 enum hello_role { HELLO_MEMBER, HELLO_GUEST, HELLO_OFFER, HELLO_CIRCUIT, HELLO_TRIAL };
 struct hello {
     enum hello_role role;
     enum lane lane;
     uint8_t id[32];          /* Ed25519; must convert to the session's static key */
-    struct life_claim claim; /* all 0 of a guest */
+    struct life_claim claim; /* all zeros for a joining node */
     /* Sent only by the side that dials, and only when both sides support FEATURE_VERSION_CHECKS; else 0. */
     uint32_t protocol_newest, protocol_active;
     /* HELLO_CIRCUIT: the caller names the callee, and the callee names the circuit of its invitation; else 0. */
@@ -71,7 +75,7 @@ struct hello {
 void hello_encode(const struct hello *m, struct buf *out);
 int hello_decode(const uint8_t *bytes, size_t size, struct hello *out);
 
-/* Frames, by their numbers: new ones come at the end, and none is used again. X(id, about) */
+/* X(id, description). The position is the number on the wire, so add new frames at the end and never reuse one. */
 #define PEER_FRAMES(X)                                                                             \
     X(PING, "liveness and load")                                                                   \
     X(RAFT, "a batch of Raft messages")                                                            \
@@ -98,38 +102,38 @@ enum peer_kind {
 /* Liveness and load. */
 struct peer_ping {
     uint64_t epoch;
-    uint64_t incarnation;                 /* drawn at start: a restart is seen */
+    uint64_t incarnation;                 /* random at each start, so that peers detect a restart */
     uint64_t used;                        /* bytes */
-    uint64_t wall_ms;                     /* what the sender's clock shows, at most PEER_WALL_MAX */
-    uint32_t led;                         /* arcs led by the sender, */
-    uint32_t healthy;                     /* of these at full strength, */
-    uint32_t under;                       /* and of these lacking replicas */
+    uint64_t wall_ms;                     /* the sender's wall clock, at most PEER_WALL_MAX */
+    uint32_t led;                         /* arcs that the sender leads */
+    uint32_t healthy;                     /* those of them with all replicas */
+    uint32_t under;                       /* those that are under-replicated */
     uint64_t damage_found, damage_mended; /* of all kinds, since its start */
     enum disk_state disk;                 /* the sender's */
     struct scrubbed scrub;
-    uint32_t unheard[PEER_UNHEARD_MAX]; /* members that the sender does not hear; there may be more if it is full */
+    uint32_t unheard[PEER_UNHEARD_MAX]; /* members that the sender cannot reach; truncated if full */
     uint32_t unheard_count;
-    uint32_t pause_ms; /* the next one follows after that, or sooner */
-    bool apart;        /* the sender need not hear the receiver (node/peers/distance.c) */
+    uint32_t pause_ms; /* maximum time until the next ping */
+    bool apart;        /* the sender does not need this connection (node/peers/distance.c) */
 };
 
 enum life_verdict {
-    LIFE_NOTED,     /* nothing that was heard of it is missing, and its life is noted, durably */
-    LIFE_BEHIND,    /* more was heard of it than it began with: it has forgotten promises */
-    LIFE_ELSEWHERE, /* another life of it is heard at this moment */
-    LIFE_BESIDE,    /* the same, and that one began on a copy: what runs where it was made need not give way to it */
+    LIFE_NOTED,     /* no known record is missing, and the incarnation is durably recorded */
+    LIFE_BEHIND,    /* peers have seen records that its journal lacks: it has lost writes */
+    LIFE_ELSEWHERE, /* another incarnation of the node is currently reachable */
+    LIFE_BESIDE,    /* the same, but the other runs on a copy, so the original need not yield */
     LIFE_VERDICTS
 };
 struct peer_life {
     enum life_verdict verdict;
-    struct life life;       /* that was claimed */
-    struct life_mark heard; /* the most that was heard of the node */
+    struct life life;       /* the claimed incarnation */
+    struct life_mark heard; /* the newest mark seen from the node */
 };
 
 struct peer_record {
     uint64_t record;
 };
-/* Of one member's, the newest counts: that of its latest life, and of these the last one. */
+/* A member's signed address. The one with the highest (life, count) is current. */
 struct peer_address {
     uint32_t node;
     uint64_t life, count;
@@ -151,8 +155,10 @@ struct peer_farewell {
     struct member row;
 };
 
-/* Questions, by their numbers: new ones come at the end, and none is used again. X(id, asks, answers, about): both are
- * bodies, or `nothing`, or `bytes` of whatever is asked for. */
+/*
+ * X(id, request body, response body, description). A body is a schema, `nothing`, or opaque `bytes`. The position is
+ * the number on the wire, so add new requests at the end and never reuse one.
+ */
 #define PEER_QUESTIONS(X)                                                                                              \
     X(JOIN, join_request, join_reply, "a new node requests admission")                                                 \
     X(MEMBERS, members_request, members_delta, "the newer rows of the member table")                                   \
@@ -198,7 +204,7 @@ struct peer_request {
     const uint8_t *body;
     size_t body_size;
 };
-/* status ERR_NOT_LEADER and ERR_MOVED carry a route (group_route) as body; other errors an empty body. */
+/* With ERR_NOT_LEADER and ERR_MOVED, the body may hold a struct group_route. Other errors have an empty body. */
 struct peer_reply {
     uint64_t id;
     int status; /* 0 or of errors.h */
@@ -215,7 +221,7 @@ struct relay_request {
 };
 struct group_request {
     uint32_t group;
-    bool again; /* OP_PROPOSE: an earlier attempt may have been applied, so the answer may be that of the earlier one */
+    bool again; /* OP_PROPOSE: this is a retry, and may return the result of an earlier attempt */
     const uint8_t *bytes;
     size_t size;
 };
@@ -224,19 +230,21 @@ struct group_route {
     struct route route;
 };
 struct propose_reply {
-    struct raft_config config; /* in force where the command was applied */
+    struct raft_config config; /* the configuration under which the command was applied */
     const uint8_t *result;
     size_t result_size;
 };
 struct replica_request {
     uint32_t group;
     uint64_t replica; /* id */
-    uint64_t index;   /* of the configuration that says so; OP_REPLICA_CHUNKS: up to which index */
+    uint64_t index;   /* of the configuration behind the request; OP_REPLICA_CHUNKS: the index to check */
 };
-/* What one replica knows first hand. What others ask it for is too much to be believed of one node alone: that a
- * replica was removed, that a term is so high, that somebody votes. */
+/*
+ * A replica's own view of its group. Nodes collect it to confirm reports that one node's word cannot justify: that a
+ * replica was removed, that a term is very high, or that a replica is a voter.
+ */
 struct replica_answer {
-    uint64_t replica; /* that answers */
+    uint64_t replica; /* id of the responding replica */
     uint64_t term;
     struct raft_config config; /* committed */
 };
@@ -256,30 +264,30 @@ struct chunk_put_request {
     uint8_t version[16];
     struct digest digest;
     const uint8_t *bytes; /* stored bytes */
-    size_t size;          /* 0: a claim that the receiver has them */
+    size_t size;          /* 0: only check that the receiver already has the chunk */
     uint8_t form;         /* enum chunk_form, of the bytes; only CHUNK_WHOLE before protocol 9 */
-    /* A claim of CHUNK_SHARD is met by a full copy or by this shard; with the checksum 0, whatever its checksum. */
+    /* A check for CHUNK_SHARD accepts a full copy or this shard. A checksum of 0 matches any. */
     uint8_t k, slot;
     uint64_t checksum;
 };
 struct chunk_stored {
-    bool before; /* it was there already */
+    bool before; /* the receiver already had the chunk */
 };
 struct chunk_get_request {
     struct digest digest;
-    bool doubt; /* the copy that was sent before did not match its digest: look at it; no bytes come back */
+    bool doubt; /* the last copy sent failed its digest: verify it, and return no bytes */
 };
 struct join_request {
     uint8_t ticket[TICKET_ID_SIZE];
     uint8_t proof[TICKET_PROOF_SIZE];
-    struct member row; /* id, addr, capacity and settings; the rest is not sent: dh is the session's static key */
-    uint32_t protocol_newest; /* that the guest supports; 0: PROTOCOL_BASE */
+    struct member row;        /* only id, addr, capacity and settings are sent; dh is the session's static key */
+    uint32_t protocol_newest; /* that the joining node supports; 0: PROTOCOL_BASE */
 };
 struct join_reply {
     uint32_t node;
     uint32_t bits, replicas;
     uint64_t epoch;
-    const uint8_t *members; /* members_delta since 0: whom to call */
+    const uint8_t *members; /* the whole member table, as a members_delta since 0 */
     size_t members_size;
     uint32_t protocol_active; /* 0: PROTOCOL_BASE */
 };
@@ -288,18 +296,18 @@ struct members_delta {
     uint32_t bits, replicas;
 };
 
-/* What one node knows about a member, for whoever decides about that member's state. */
+/* One node's report about a member, for the node that decides on a change of that member's state. */
 #define CENSUS_LISTED_MAX 8
 struct census {
-    uint64_t epoch;      /* of the table that the answer was given by */
-    bool heard;          /* the member is alive, as seen from here */
-    uint32_t named;      /* groups led here whose configuration, committed or not yet, holds the member; */
-    uint32_t stuck;      /* of these, the ones that can only wait for a node that is dead; */
-    uint32_t stranded;   /* and the ones that lack a living majority without the member */
-    uint32_t halting;    /* and the ones that would stand still without it until others have caught up */
-    uint32_t unreadable; /* and the ones with too few shards without it (FEATURE_CODED_CHUNKS) */
+    uint64_t epoch;      /* of the member table that the report is based on */
+    bool heard;          /* the member is reachable from this node */
+    uint32_t named;      /* groups led here with the member in their configuration, committed or not */
+    uint32_t stuck;      /* those that can only wait for a dead node */
+    uint32_t stranded;   /* those without a reachable majority if the member leaves */
+    uint32_t halting;    /* those that would stall without it until others have caught up */
+    uint32_t unreadable; /* those with too few shards without it (FEATURE_CODED_CHUNKS) */
     uint32_t listed;
-    uint32_t groups[CENSUS_LISTED_MAX]; /* the first of the stranded */
+    uint32_t groups[CENSUS_LISTED_MAX]; /* the first `listed` stranded groups */
     const uint8_t *led;                 /* a bit for each group led here: bit g % 8 of byte g / 8 */
     size_t led_size;
 };
@@ -323,10 +331,13 @@ struct table_proof {
     size_t signatures_size;
 };
 struct census_request {
-    uint32_t node; /* about whom */
+    uint32_t node; /* the member to report on */
 };
 
-/* X(function, type): function_encode appends a body; function_decode: 0 or ERR_PROTOCOL, pointers lie in the input. */
+/*
+ * X(name, type) declares name_encode(), which appends a body, and name_decode(), which returns 0 or ERR_PROTOCOL.
+ * Decoded pointers point into the input.
+ */
 #define PEER_BODIES(X)                         \
     X(hello, struct hello)                     \
     X(relay, struct relay_request)             \
@@ -348,7 +359,7 @@ struct census_request {
     X(table_proof, struct table_proof)         \
     X(node_versions, struct node_versions)     \
     X(member_row, struct member)
-/* The same for whole frames: X(id, function, type), function_frame. */
+/* X(id, name, type) declares name_frame() and name_decode(), the same for whole frames. */
 #define PEER_SIMPLE_FRAMES(X)                        \
     X(PING, peer_ping, struct peer_ping)             \
     X(REQUEST, peer_request, struct peer_request)    \
@@ -376,25 +387,31 @@ PEER_SIMPLE_FRAMES(PEER_FRAME_DECLARE)
 extern const struct schema members_delta_schema;
 
 int peer_kind_of(const uint8_t *frame, size_t size, enum peer_kind *ret_kind);
-/* The last frame in `out` begins at `mark`, and is a request or a reply with an empty body. It becomes the beginning of
- * one with a body of this size, which the caller sends behind it. */
+/*
+ * Changes the last frame in `out`, a request or reply with an empty body that starts at `mark`, so that it announces a
+ * body of this size. The caller sends the body next, without copying it into the frame.
+ */
 void peer_frame_announce(struct buf *out, size_t mark, size_t body_size);
 
-/* Raft batch: begin, add each, end. At most PEER_RAFT_MAX and about FRAME_MAX/2 bytes: add returns false when the
- * batch is full (nothing was added: end this frame and begin another). A single message always fits. After an error
- * of `out` add returns true: the owner of the buffer sees the error. */
+/*
+ * Writes a batch of Raft messages: begin, add each, end. A batch holds at most PEER_RAFT_MAX messages and about
+ * FRAME_MAX / 2 bytes, and one message always fits. peer_raft_add() returns false and adds nothing if the batch is
+ * full; end it and begin another. If `out` has an error, it returns true and leaves the error to the buffer's owner.
+ */
 struct raft_batch {
     struct buf *out;
     size_t mark;     /* of the frame */
-    size_t count_at; /* where the count goes in at the end */
+    size_t count_at; /* offset at which the count is inserted at the end */
     uint32_t count;
 };
 void peer_raft_begin(struct raft_batch *b, struct buf *out);
 bool peer_raft_add(struct raft_batch *b, uint32_t group, const struct raft_message *m);
 void peer_raft_end(struct raft_batch *b);
-/* Reading: the entries of one message at a time are allocated, bounded by the frame's real size; a message and its
- * entries are valid until the next call or raft_batch_close (take references to keep entries). The frame must outlive
- * the reader. Messages before a malformed one are delivered: ERR_PROTOCOL (or ERR_NOMEM) comes in its turn. */
+/*
+ * Reads a batch. It allocates the entries of one message at a time, bounded by the frame's size. A message and its
+ * entries are valid until the next call or raft_batch_close(); take references to keep entries. The frame must outlive
+ * the reader. Messages before a malformed one are delivered, and then ERR_PROTOCOL or ERR_NOMEM is returned.
+ */
 struct raft_batch_reader;
 int raft_batch_open(const uint8_t *frame, size_t size, struct raft_batch_reader **ret_reader);
 int raft_batch_next(struct raft_batch_reader *r, uint32_t *ret_group,
@@ -407,13 +424,15 @@ bool peer_routes_add(struct raft_batch *b, const struct group_route *r);
 void peer_routes_end(struct raft_batch *b);
 int peer_routes_open(const uint8_t *frame, size_t size, struct rows_reader *out); /* of struct group_route */
 
-/* Which of the groups first..last, of those that the receiver has a replica of, the sender leads, and in which term:
- * begin, add in rising order, end. At most PEER_LED_MAX: add returns false when the list is full (nothing was added:
- * end this one before that group, and begin another with it). */
+/*
+ * Writes the groups in first..last that the sender leads and the receiver has a replica of, with their terms: begin,
+ * add in ascending order, end. At PEER_LED_MAX groups, peer_led_add() returns false and adds nothing; end the list
+ * before that group, and begin another with it.
+ */
 struct led_batch {
     struct buf *out;
     size_t mark;     /* of the frame */
-    size_t count_at; /* where the count goes in at the end */
+    size_t count_at; /* offset at which the count is inserted at the end */
     uint32_t count, next;
 };
 void peer_led_begin(struct led_batch *b, struct buf *out, uint32_t first);
@@ -427,13 +446,17 @@ struct led_reader {
 };
 int peer_led_open(const uint8_t *frame, size_t size, struct led_reader *out);
 int peer_led_next(struct led_reader *r, uint32_t *ret_group, uint64_t *ret_term); /* ERR_NOT_FOUND at the end */
-/* In which of these groups the sender's replica lacks chunks, in the same form: peer_led_add, with the number 1 for the
- * term, and peer_led_end; peer_led_next. */
+/*
+ * The groups whose replica on the sender is missing chunks, in the same format. Write them with peer_led_add(), passing
+ * 1 as the term, and peer_led_end(). Read them with peer_led_next().
+ */
 void peer_lacks_begin(struct led_batch *b, struct buf *out, uint32_t first);
 int peer_lacks_open(const uint8_t *frame, size_t size, struct led_reader *out);
 
-/* The rows of m that changed after `since`. When they do not fit one message, only those up to an older epoch, which is
- * then the delta's: the asker sees from its next ping or reply that more is to be had. */
+/*
+ * Encodes the rows that changed after epoch `since`. If they do not fit into one message, the delta ends at an older
+ * epoch. The receiver then learns from the next ping or reply that it must request more.
+ */
 void members_delta_encode(const struct members *m, uint32_t bits, uint32_t replicas, uint64_t since, struct buf *out);
 int members_delta_open(const uint8_t *bytes, size_t size, struct members_delta *out,
                        struct rows_reader *ret_rows); /* of struct member */

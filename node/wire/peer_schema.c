@@ -1,4 +1,4 @@
-/* The fields of what members say to each other, in the order in which they are sent. */
+/* The schemas of the peer messages, with their fields in wire order. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -10,7 +10,7 @@
 
 #define CENSUS_LED_BYTES_MAX (((size_t)1 << RING_BITS_MAX) / 8 + 1) /* a bit for every arc, and one for the root */
 
-/* ---- lives ------------------------------------------------------------------------------------------------------ */
+/* ---- incarnations ------------------------------------------------------------------------------------------------ */
 
 static const struct field life_fields[] = {F_UINT(struct life, number), F_UINT(struct life, nonce)};
 static const struct schema life_schema = {SCHEMA(struct life, life_fields)};
@@ -48,7 +48,7 @@ const struct schema peer_outdated_schema = {SCHEMA(struct peer_outdated, outdate
 static const struct field record_fields[] = {F_UINT(struct peer_record, record)};
 const struct schema peer_record_schema = {SCHEMA(struct peer_record, record_fields)};
 
-/* ---- pings, questions, answers ---------------------------------------------------------------------------------- */
+/* ---- pings, requests and replies --------------------------------------------------------------------------------- */
 
 static const struct field ping_fields[] = {
     F_UINT(struct peer_ping, epoch),
@@ -73,7 +73,7 @@ static const struct field request_fields[] = {F_UINT(struct peer_request, id),
                                               F_BYTES(struct peer_request, body, body_size, PEER_BODY_MAX)};
 const struct schema peer_request_schema = {SCHEMA(struct peer_request, request_fields)};
 
-/* The errors that come with the sender's better knowledge of who serves the group. */
+/* Of the errors, only these two may have a body: the sender's route for the group. */
 static bool reply_valid(const void *value) {
     const struct peer_reply *r = value;
     return r->status == 0 || r->status == ERR_NOT_LEADER || r->status == ERR_MOVED || r->body_size == 0;
@@ -120,7 +120,7 @@ static const struct field replica_answer_fields[] = {F_NONZERO(struct replica_an
                                                      F_OWN(struct replica_answer, config, field_config)};
 const struct schema replica_answer_schema = {SCHEMA(struct replica_answer, replica_answer_fields)};
 
-/* No log is ahead of its replica's term. */
+/* A log entry's term never exceeds the current term, and the configuration is part of the snapshot. */
 static bool snapshot_valid(const void *value) {
     const struct snapshot_piece *p = value;
     return p->index_term <= p->term && p->config.index <= p->index;
@@ -160,7 +160,7 @@ const struct schema chunk_get_schema = {SCHEMA(struct chunk_get_request, chunk_g
 
 /* ---- members ---------------------------------------------------------------------------------------------------- */
 
-/* A row that asks for admission has no number yet; everything else must already be in order. */
+/* The row of a joining node has no number yet, but must otherwise be valid. */
 static bool row_valid(const void *value) {
     struct member numbered = *(const struct member *)value;
     numbered.node = numbered.node ? numbered.node : 1;
@@ -209,7 +209,7 @@ const struct schema peer_address_schema = {SCHEMA(struct peer_address, address_f
 static const struct field met_fields[] = {F_STRING(struct peer_met, addr)};
 const struct schema peer_met_schema = {SCHEMA(struct peer_met, met_fields)};
 
-/* As if it were admitted: the session's static key is what the row still lacks. */
+/* Validates the row as it would be after admission. The id stands in for the session's static key. */
 static bool join_valid(const void *value) {
     struct member admitted = ((const struct join_request *)value)->row;
     memcpy(admitted.dh, admitted.id, sizeof(admitted.dh));
@@ -287,7 +287,7 @@ static const struct field census_fields[] = {F_UINT(struct census, epoch),
                                              F_UINT(struct census, unreadable)};
 const struct schema census_schema = {SCHEMA(struct census, census_fields), .later = 1, .valid = census_valid};
 
-/* ---- their encoders and decoders -------------------------------------------------------------------------------- */
+/* ---- encoders and decoders --------------------------------------------------------------------------------------- */
 
 #define BODY_DEFINE(name, type)                                       \
     void name##_encode(const type *m, struct buf *out) {              \

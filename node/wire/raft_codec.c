@@ -1,3 +1,4 @@
+/* Encodes and decodes batches of Raft messages (peer.h). */
 #include <stdlib.h>
 
 #include "crypto/check.h"
@@ -12,7 +13,7 @@
 #define MESSAGE_BYTES_MAX 96 /* without entries: seven 9-byte integers and five small fields */
 #define ENTRY_BYTES_MAX 24   /* without data */
 
-/* One message alone always fits an empty batch: this is what lets peer_raft_add say "full" and be believed. */
+/* One message always fits an empty batch, so a caller of peer_raft_add() can retry with a new one. */
 _Static_assert(MESSAGE_BYTES_MAX + RAFT_APPEND_ENTRIES_MAX * ENTRY_BYTES_MAX + RAFT_APPEND_BYTES_MAX + RAFT_ENTRY_MAX <
                    BATCH_BYTES_MAX,
                "the largest append fits a batch");
@@ -69,7 +70,7 @@ static void put_message(struct buf *out, uint32_t group, const struct raft_messa
 bool peer_raft_add(struct raft_batch *b, uint32_t group, const struct raft_message *m) {
     CHECK(b->count <= PEER_RAFT_MAX);
     if (b->out->error) {
-        return true; /* nothing fits any more, and a fresh batch would not help: the buffer tells its owner */
+        return true; /* a new batch would not help; the owner sees the buffer's error */
     }
     CHECK(b->out->size >= b->count_at);
     size_t used = b->out->size - b->count_at;
@@ -127,7 +128,7 @@ int raft_batch_open(const uint8_t *frame, size_t size, struct raft_batch_reader 
     return 0;
 }
 
-/* Terms never fall along a log, and none is newer than its sender's (§5.3). */
+/* Terms never decrease along a log, and none exceeds the sender's (Raft §5.3). */
 static int get_entry(struct raft_batch_reader *r, uint64_t index, uint64_t term_min, struct raft_entry **ret_entry) {
     size_t size = 0;
     cbor_expect_array(&r->in, ENTRY_FIELDS);

@@ -1,3 +1,4 @@
+/* Encodes and decodes batches of group routes (peer.h). */
 #include "crypto/check.h"
 #include "node/wire/fields.h"
 #include "node/wire/peer.h"

@@ -1,15 +1,14 @@
-/* A part of messages of both families: how far a node is with its scrub. */
+/* The progress of a node's scrub, as part of both client and peer messages. */
 #ifndef SHOAL_SCRUBBED_H
 #define SHOAL_SCRUBBED_H
 
 #include "node/base/schema.h"
 
-/* How far a node is with reading everything again. */
 struct scrubbed {
-    uint64_t ended_ms;     /* of the last whole pass, by its wall clock; 0: none yet */
-    uint64_t rows, chunks; /* read in the pass under way, or else in the last one, */
-    uint64_t found;        /* and of these damaged */
-    uint32_t permille;     /* of the pass under way; SCRUBBED_WHOLE: none is */
+    uint64_t ended_ms;     /* end of the last complete pass, by the node's wall clock; 0: none yet */
+    uint64_t rows, chunks; /* verified in the current pass, or else in the last one */
+    uint64_t found;        /* those found corrupt */
+    uint32_t permille;     /* progress of the current pass; SCRUBBED_WHOLE if none is running */
 };
 #define SCRUBBED_WHOLE 1000
 extern const struct schema scrubbed_schema;

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-/* As if a member had them all. */
+/* Validates the settings by applying them to a dummy member. */
 static bool settings_valid(const void *value) {
     const struct member_settings *s = value;
     struct member row = {.node = 1, .id = {1}, .dh = {1}};

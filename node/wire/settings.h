@@ -1,4 +1,4 @@
-/* A part of messages of clients, and of commands of the root group: what is to be changed of a member's settings. */
+/* The schema for a change of a member's settings, as part of client messages and of root group commands. */
 #ifndef SHOAL_SETTINGS_SCHEMA_H
 #define SHOAL_SETTINGS_SCHEMA_H
 

@@ -27,7 +27,7 @@ bool space_keys_hold(const struct space_keys *k, struct space_text key) {
     }
 }
 
-/* Of two ranges that share a key, one holds the other's first. */
+/* If two ranges overlap, one of them contains the other's first key. */
 bool space_keys_meet(const struct space_keys *a, const struct space_keys *b) {
     return space_keys_hold(a, b->key) || space_keys_hold(b, a->key);
 }
@@ -46,7 +46,7 @@ const struct schema space_keys_schema = {SCHEMA(struct space_keys, keys_fields)}
 
 #define EXCESS_BYTES_MAX 32 /* encoded */
 
-/* The words before and behind the size that was asked for, and those behind the limit. */
+/* Parts of the message: before and after the requested size, and after the limit. */
 static const struct {
     const char *subject, *unit, *advice;
 } limits[SPACE_LIMITS] = {
@@ -120,20 +120,20 @@ static const struct field step_fields[] = {F_RANGE(struct space_step, when, 0, S
                                            F_INT(struct space_step, most)};
 const struct schema space_step_schema = {SCHEMA(struct space_step, step_fields), .valid = step_valid};
 
-/* Who lines up gets a key that begins with the given one. */
+/* SPACE_LINE_UP creates a key that has the given one as its prefix. */
 struct space_keys space_step_keys(const struct space_step *s) {
     struct space_keys keys = s->keys;
     keys.span = s->kind == SPACE_LINE_UP ? SPACE_PREFIX : keys.span;
     return keys;
 }
 
-/* A key would go with a lease that ends before it is there. */
+/* Whether `put` attaches a key to the lease that `release` ends. */
 static bool outlives(const struct space_step *put, const struct space_step *release) {
     return is_one_of(put, 1u << SPACE_PUT | 1u << SPACE_LINE_UP) && is_one_of(release, 1u << SPACE_RELEASE) &&
            put->number == release->number;
 }
 
-/* Of two that grant a lease, nobody would know which is LEASE_NEW. */
+/* Whether two steps conflict. Two grants do, because LEASE_NEW would be ambiguous. */
 static bool quarrel(const struct space_step *a, const struct space_step *b) {
     const unsigned idle = 1u << SPACE_GET | KINDS_OF_LEASES;
     if (a->when != b->when || a->when == SPACE_IF) {
@@ -205,7 +205,7 @@ int space_steps_decode(struct space_bytes encoded, struct space_step out[SPACE_S
     return rc == 0 && space_steps_refusal(out, *ret_count) ? ERR_PROTOCOL : rc;
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static const struct field row_fields[] = {F_RANGE(struct space_row, step, 0, SPACE_STEPS_MAX - 1),
                                           F_TEXT(struct space_row, key, SPACE_KEY_MAX),
@@ -224,7 +224,7 @@ static const struct field answer_fields[] = {F_OWN(struct space_answer, status, 
                                              F_UINT(struct space_answer, changes),
                                              F_BOOL(struct space_answer, more)};
 const struct schema space_answer_schema = {SCHEMA(struct space_answer, answer_fields)};
-/* The same, and rows behind it. */
+/* The response followed by its rows. */
 static const struct field encoded_fields[] = {F_PART(struct space_answer, status, space_answer_schema)};
 static const struct schema encoded_schema = {SCHEMA(struct space_answer, encoded_fields), .rows = &space_row_schema,
                                              .rows_max = SPACE_ROWS_MAX};
@@ -254,7 +254,7 @@ int space_answer_decode(struct space_bytes answer, struct space_answer *out, str
     return r.error;
 }
 
-/* ---- the whole ---- */
+/* ---- the state of a space ---- */
 
 static const struct field state_fields[] = {
     F_UINT(struct space_state, incarnation), F_UINT(struct space_state, revision),  F_UINT(struct space_state, trimmed),

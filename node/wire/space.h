@@ -1,5 +1,7 @@
-/* A space: a named, ordered map of keys, whose changes have one order. What is asked of one, and what it answers; the
- * same bytes from a program to its node, from there to the space's group, and in that group's log. */
+/*
+ * Spaces: named, ordered key-value maps whose changes are totally ordered. This file defines their requests and
+ * responses. The same encoding is used between client and node, between nodes, and in the group's log.
+ */
 #ifndef SHOAL_SPACE_H
 #define SHOAL_SPACE_H
 
@@ -9,25 +11,25 @@
 #define SPACE_NAME_MAX 96
 #define SPACE_KEY_MAX 384
 #define SPACE_VALUE_MAX 32768
-#define SPACE_STEPS_MAX 128                    /* of a transaction, */
-#define SPACE_TXN_MAX (128 * 1024)             /* and their bytes; and those of an answer */
+#define SPACE_STEPS_MAX 128                    /* steps in a transaction */
+#define SPACE_TXN_MAX (128 * 1024)             /* bytes of a transaction or a response */
 #define SPACE_REMOVE_MAX 4096                  /* keys that one transaction removes */
-#define SPACE_REMOVE_BYTES (512 * 1024)        /* and their bytes; likewise of those that go with one lease */
-#define SPACE_ROWS_MAX 8192                    /* of one answer: more than one revision changes */
-#define SPACE_ANSWER_MAX (64 * 1024)           /* bytes that a transaction reads: they are kept for a repeat */
-#define SPACE_HISTORY_CHANGES 10000            /* that are remembered, */
-#define SPACE_HISTORY_MS (10 * 60 * 1000)      /* each for so long, */
-#define SPACE_HISTORY_BYTES (16 * 1024 * 1024) /* and so many of them */
-#define SPACE_BYTES_MAX (64 * 1024 * 1024)     /* unless its settings say otherwise */
-#define SPACE_ENTRY_BYTES 64                   /* what a key costs beside its own bytes and those of its value */
+#define SPACE_REMOVE_BYTES (512 * 1024)        /* bytes of those keys, and of the keys of one lease */
+#define SPACE_ROWS_MAX 8192                    /* rows in a response; more than one revision can change */
+#define SPACE_ANSWER_MAX (64 * 1024)           /* bytes that a transaction may read; they are stored for retries */
+#define SPACE_HISTORY_CHANGES 10000            /* changes kept in the history */
+#define SPACE_HISTORY_MS (10 * 60 * 1000)      /* maximum age of a change in the history */
+#define SPACE_HISTORY_BYTES (16 * 1024 * 1024) /* maximum size of the history */
+#define SPACE_BYTES_MAX (64 * 1024 * 1024)     /* default size limit of a space */
+#define SPACE_ENTRY_BYTES 64                   /* overhead charged per key, beyond its key and value bytes */
 #define LEASE_LEAST_MS 2000
 #define LEASE_MOST_MS (24 * 3600 * 1000)
 #define LEASE_LATE_MS 1000
 #define LEASE_KEYS_MAX 4096
 #define SPACE_LEASES_MAX 10000
-#define LEASES_MAX 256 /* that are ended, or kept alive, at once */
+#define LEASES_MAX 256 /* leases ended or renewed in one batch */
 #define LEASE_NEW UINT64_MAX
-#define LINE_UP_SIZE 16 /* that is added to a key */
+#define LINE_UP_SIZE 16 /* length of the suffix that SPACE_LINE_UP appends to a key */
 
 struct space_text { /* not terminated */
     const char *bytes;
@@ -38,7 +40,7 @@ struct space_bytes {
     size_t size;
 };
 
-/* Which keys: `key` alone; all that begin with it; or those from it on and before `last`. */
+/* Selects `key` alone, all keys with the prefix `key`, or the keys from `key` up to but excluding `last`. */
 enum space_span { SPACE_ONE, SPACE_PREFIX, SPACE_UNTIL, SPACE_SPANS };
 struct space_keys {
     uint8_t span; /* enum space_span */
@@ -46,11 +48,11 @@ struct space_keys {
 };
 bool space_keys_valid(const struct space_keys *k);
 bool space_keys_hold(const struct space_keys *k, struct space_text key);
-bool space_keys_meet(const struct space_keys *a, const struct space_keys *b); /* some key is in both */
+bool space_keys_meet(const struct space_keys *a, const struct space_keys *b); /* whether they overlap */
 
 /* ---- limits ---- */
 
-/* Their numbers lie in kept answers: new ones come at the end. */
+/* These numbers are part of stored responses, so add new ones at the end. */
 enum space_limit {
     SPACE_LIMIT_KEY,
     SPACE_LIMIT_VALUE,
@@ -64,70 +66,70 @@ enum space_limit {
     SPACE_LIMIT_BYTES,
     SPACE_LIMITS
 };
-/* More was asked for than a limit allows. */
+/* A limit that a request has exceeded. */
 struct space_excess {
     uint8_t limit; /* enum space_limit */
     uint64_t asked, most;
 };
 #define SPACE_REASON_SIZE 192
-/* An answer that is FULL or TOO_LARGE has this as its only row. */
+/* A response with ERR_FULL or ERR_TOO_LARGE has this as its only row. */
 void space_excess_encode(const struct space_excess *e, struct buf *out);
-/* The limit and the size that was asked for, in words. Returns `out`, or NULL if the rows name no limit. */
+/* Describes the limit and the requested size. Returns `out`, or NULL if the rows name no limit. */
 const char *space_excess_reason(struct rows_reader rows, char out[SPACE_REASON_SIZE]);
 
 /* ---- transactions ---- */
 
-/* The steps IF are compared with what is there; when all hold, the steps THEN are done, else the steps ELSE. All of
- * them see what was there before the transaction, and no key is changed by two. */
+/*
+ * If all IF steps hold, the THEN steps run, and otherwise the ELSE steps. Every step sees the state before the
+ * transaction, and no two steps of a branch may change the same key.
+ */
 enum space_when { SPACE_IF, SPACE_THEN, SPACE_ELSE, SPACE_WHENS };
 
-enum space_compared { /* kinds of a step IF. Of a key that is not there, all numbers are 0, and no value is equal */
+enum space_compared { /* kinds of IF steps; for an absent key, all numbers are 0 and no value is equal */
                       SPACE_IF_VALUE,
-                      SPACE_IF_CREATED, /* revision at which the key came to be */
-                      SPACE_IF_CHANGED, /* revision of its last change */
-                      SPACE_IF_VERSION, /* how often it was changed since it came to be, from 1 on */
-                      SPACE_IF_LEASE,   /* that it goes with */
+                      SPACE_IF_CREATED, /* the revision that created the key */
+                      SPACE_IF_CHANGED, /* the revision of its last change */
+                      SPACE_IF_VERSION, /* the number of writes since its creation, starting at 1 */
+                      SPACE_IF_LEASE,   /* the lease that it is attached to */
                       SPACE_IF_KINDS
 };
 enum space_relation { SPACE_EQUAL, SPACE_UNEQUAL, SPACE_LESS, SPACE_MORE, SPACE_RELATIONS };
 
-enum space_done {               /* kinds of the other steps */
-                  SPACE_PUT,    /* number: the lease that the key goes with from here on; 0: none, LEASE_NEW: the one
-                                   granted here */
-                  SPACE_ADD,    /* to a decimal number, which is 0 when the key is not there; not below `least` or above
-                                   `most` */
-                  SPACE_REMOVE, /* `keys` */
-                  SPACE_GET,    /* `keys`, at most `number` of them; 0: as many as fit */
-                  SPACE_LINE_UP, /* as PUT; behind the key comes the revision, in hexadecimal: so such keys are in their
-                                    order */
-                  SPACE_GRANT,   /* a lease of `number` ms, which is known by this revision */
-                  SPACE_RELEASE, /* the lease `number`, with all keys that go with it */
+enum space_done {            /* kinds of THEN and ELSE steps */
+                  SPACE_PUT, /* `number`: the lease to attach the key to; 0: none; LEASE_NEW: the one granted here */
+                  SPACE_ADD, /* adds `add` to a decimal value, 0 if absent; the result must be from `least` to `most` */
+                  SPACE_REMOVE, /* removes `keys` */
+                  SPACE_GET,    /* reads at most `number` of `keys`; 0: as many as fit */
+                  /* like PUT, but appends the revision in hex to the key, so that keys sort by arrival */
+                  SPACE_LINE_UP,
+                  SPACE_GRANT,   /* grants a lease of `number` ms, whose id is this revision */
+                  SPACE_RELEASE, /* ends the lease `number` and removes its keys */
 
                   SPACE_DONE_KINDS
 };
 
 struct space_step {
     uint8_t when, kind;
-    uint8_t relation;       /* IF: what is there, to `value` or `number` */
-    struct space_keys keys; /* one alone, but for REMOVE and GET */
+    uint8_t relation;       /* IF: relation of the stored state to `value` or `number` */
+    struct space_keys keys; /* a single key, except for REMOVE and GET */
     struct space_bytes value;
     uint64_t number;
     int64_t add, least, most;
 };
 
-struct space_keys space_step_keys(const struct space_step *s); /* that it may change, if it changes some */
-/* Why they are no transaction, in words; NULL: they are one. */
+struct space_keys space_step_keys(const struct space_step *s); /* the keys that a writing step may change */
+/* Returns the reason why the steps are not a valid transaction, or NULL if they are. */
 const char *space_steps_refusal(const struct space_step *steps, uint32_t count);
-/* The same for a person: a limit is named with the size that was asked for. The words may lie in `out`. */
+/* The same for a user's error message, with the limit and the requested size. The result may point into `out`. */
 const char *space_steps_reason(const struct space_step *steps, uint32_t count, char out[SPACE_REASON_SIZE]);
 void space_steps_encode(const struct space_step *steps, uint32_t count, struct buf *out);
-/* What the steps point to lies in the input. ERR_PROTOCOL also when they are no transaction. */
+/* The steps point into the input. Returns ERR_PROTOCOL if they are malformed or not a valid transaction. */
 int space_steps_decode(struct space_bytes encoded, struct space_step out[SPACE_STEPS_MAX], uint32_t *ret_count);
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 struct space_row {
-    uint32_t step; /* that it answers, from 0; of a page, 0 */
+    uint32_t step; /* index of the step that produced it; 0 in a page */
     struct space_text key;
     struct space_bytes value;
     uint64_t created, changed;
@@ -136,44 +138,51 @@ struct space_row {
 };
 
 struct space_answer {
-    int status;           /* 0; PRECONDITION: a number would pass its bound, or is none; FULL; TOO_LARGE; STALE: what is
-                             asked for is not remembered any more; NOT_FOUND: there is no such space; EXPIRED: nor such a lease;
- INVALID: the space has not reached that revision */
-    uint64_t incarnation; /* of the space: another one was removed, and has nothing to do with it */
-    uint64_t since;       /* of a watch: the `revision` of its answer before; 0 with `held`: a listing begins */
-    uint64_t revision;    /* of its last change; of a page, as of which it is */
-    bool held;            /* the steps IF did; of a watch: this is what there is, and not what was changed */
-    uint32_t changes;     /* keys that were changed */
-    bool more;            /* other rows follow these */
-    /* Only from a node to its asker. Of a watch: how long ago the leader last confirmed that it had told everything. Of
-     * a stale read: how long ago the node last heard from the leader. */
+    /*
+     * 0, or PRECONDITION (ADD: not a number, or out of bounds), FULL, TOO_LARGE, STALE (the revision is no longer in
+     * the history), NOT_FOUND (no such space), EXPIRED (no such lease), INVALID (the space has not reached the
+     * revision).
+     */
+    int status;
+    uint64_t incarnation; /* distinguishes the space from removed ones of the same name */
+    uint64_t since;       /* watch: `revision` of the previous response; 0 with `held` starts a listing */
+    uint64_t revision;    /* of the space's last change; for a page, the revision that it shows */
+    bool held;            /* the IF steps held; watch: the rows list current keys instead of changes */
+    uint32_t changes;     /* number of keys changed */
+    bool more;            /* more rows follow */
+    /*
+     * Sent only from a node to its client. For a watch: the time since the leader last confirmed that it had sent all
+     * changes. For a stale read: the time since the node's last contact with the leader.
+     */
     uint64_t age_ms;
 };
 #define SPACE_AGE_UNKNOWN UINT64_MAX
-/* rows: encoded by space_row_encode, one behind the other. */
+/* space_answer_encode() takes `count` rows as the concatenated output of space_row_encode(). */
 void space_row_encode(const struct space_row *row, struct buf *out);
 void space_answer_encode(const struct space_answer *a, struct space_bytes rows, uint32_t count, struct buf *out);
 int space_answer_decode(struct space_bytes answer, struct space_answer *out, struct rows_reader *ret_rows);
 extern const struct schema space_answer_schema, space_step_schema, space_row_schema, space_keys_schema;
 
-/* ---- what there is to say of a space as a whole ---- */
+/* ---- the state of a space ---- */
 
 struct space_state {
-    uint64_t incarnation;         /* revision at which it came to be */
+    uint64_t incarnation;         /* the revision that created it */
     uint64_t revision;            /* of its last change */
-    uint64_t trimmed;             /* changes up to this revision are forgotten */
-    uint64_t keys, bytes;         /* bytes with SPACE_ENTRY_BYTES a key */
-    uint64_t changes, past_bytes; /* that are remembered */
+    uint64_t trimmed;             /* changes up to this revision have left the history */
+    uint64_t keys, bytes;         /* `bytes` includes SPACE_ENTRY_BYTES per key */
+    uint64_t changes, past_bytes; /* number and size of the changes in the history */
     uint64_t bytes_max;
     uint64_t leases;
-    uint64_t late_ends; /* of leases, by more than LEASE_LATE_MS; it follows the fields of the schema */
+    uint64_t late_ends; /* leases that ended over LEASE_LATE_MS late; not in space_state_schema */
 };
 extern const struct schema space_state_schema;
 
 /* ---- fences ---- */
 
-/* What a writer says of the lock that he has: its space, and his token. Token 0: he says nothing, and may write where
- * no lock guards the name; FENCE_NONE: none does any more. */
+/*
+ * A writer's fencing token, and the id of its lock's space. A writer with token 0 has no lock, and may write only
+ * unguarded names. FENCE_NONE removes the guard.
+ */
 #define FENCE_NONE UINT64_MAX
 struct fence {
     struct digest lock;
@@ -191,7 +200,7 @@ struct fence_entry {
 };
 extern const struct schema fence_entry_schema;
 
-/* ---- leases, wherever they are ---- */
+/* ---- leases of any space ---- */
 
 struct lease_name {
     struct digest space;
@@ -201,7 +210,7 @@ struct lease_name {
 void leases_encode(const struct lease_name *leases, uint32_t count, struct buf *out);
 int leases_decode(struct space_bytes encoded, struct lease_name out[LEASES_MAX], uint32_t *ret_count);
 
-/* What a space is known by, and where it lies on the ring. */
+/* Computes a space's id, which also determines its ring position. */
 void space_id_of(struct space_text name, struct digest *out);
 
 #endif
