@@ -113,7 +113,11 @@ static void describe(const struct operation *op, const struct client_message *m,
 
 static void log_change(struct service_request *r, const char *change) {
     char event[LOG_MESSAGE_SIZE];
-    (void)snprintf(event, sizeof(event), "%s: %s", r->channel->caller, change);
+    size_t size = strlen(change);
+    while (size > CHANGE_SIZE - 4 && !cbor_is_text((const uint8_t *)change, size)) {
+        size--; /* it was truncated within a character, and grep would treat the log as binary */
+    }
+    (void)snprintf(event, sizeof(event), "%s: %.*s", r->channel->caller, (int)size, change);
     log_event(r->node->log, LOG_AUDIT, NULL, "%s", event);
     free(r->audit_event);
     r->audit_event = strdup(event);

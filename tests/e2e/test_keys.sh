@@ -50,6 +50,11 @@ record=$(shoal 1 kv get s3-system/config key/remote)
 expect 0 "a key without the command" shoal 1 kv put s3-system/config key/remote "$(echo "$record" | sed 's/"SH/"XX/')"
 holds "its creator is unknown" '.created_by == null' shoal 1 key show remote --json
 
+for bucket in a ab; do
+    expect 0 "a long prefix" shoal 1 key allow app "$bucket/$(yes "$(printf '\303\251')" | head -n 300 | tr -d '\n')"
+done
+iconv -f UTF-8 -t UTF-8 "$work/1.log" >/dev/null || fail "a long audit event ends within a character"
+
 expect 0 "rm" shoal 1 key rm app
 refused 3 "no key named app" "the key is gone" shoal 1 key show app
 expect 0 "removing all keys" shoal 1 kv rm s3-system/config --prefix key/
