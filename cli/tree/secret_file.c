@@ -8,6 +8,7 @@
 #include "cli/text/text.h"
 #include "cli/tree/safe_path.h"
 
+#define VARIABLE "SHOAL_CREDENTIALS="
 #define KEY_DIGITS 64
 #define FILE_SIZE_MAX 65536
 #define HEAD_SIZE 4096 /* the secret is near the start */
@@ -22,13 +23,20 @@ static bool has_key_after(const char *text, const char *mark) {
     return key && strspn(key + strlen(mark), "0123456789abcdefABCDEF") == KEY_DIGITS;
 }
 
-/* Only the first line that is no comment counts, so that a document which quotes a secret is still backed up. That line
- * may be an assignment in the environment file of a service. */
+/* Returns true for an empty line, a comment, or another variable in the environment file of a service. */
+static bool is_preamble(char *line) {
+    char *name = skip(line, "export ");
+    size_t size = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_");
+    return *line == '#' || *line == '\n' || (size > 0 && name[size] == '=' && skip(name, VARIABLE) == name);
+}
+
+/* Only the first line after the preamble counts, so that a document which quotes a secret is still backed up. */
 static bool is_secret(char *text) {
-    while (*(text = text_skip_blanks(text)) == '#' || *text == '\n') {
-        text += *text == '#' ? strcspn(text, "\n") : 1;
+    text = text_skip_blanks(text);
+    while (is_preamble(text)) {
+        text = text_skip_blanks(skip(strchrnul(text, '\n'), "\n"));
     }
-    text = skip(skip(text, "export "), "SHOAL_CREDENTIALS=");
+    text = skip(skip(text, "export "), VARIABLE);
     text += strspn(text, "\"'");
     if (skip(text, "shoal-credentials-") > text) {
         return has_key_after(text, "key=");

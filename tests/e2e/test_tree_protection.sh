@@ -102,7 +102,7 @@ expect 0 "a job key in UTF-16" "$SHOAL" job key --key home/other.key
 cmp -s public "$work/stdout" || fail "a job key in UTF-16 is another key"
 in_utf16 <home/.config/shoal/web.credentials >home/copy.txt
 expect 0 "credentials in UTF-16" env SHOAL_CREDENTIALS_FILE=home/copy.txt "$SHOAL" cat logs/web-1
-printf '# For the gateway.\nSHOAL_CREDENTIALS=%s\n' "$(xargs <home/.config/shoal/web.credentials)" >home/s3.env
+printf '# For the gateway.\nS3_OPTIONS=\nSHOAL_CREDENTIALS=%s\n' "$(xargs <home/.config/shoal/web.credentials)" >home/s3.env
 cp ticket 1/identity home/
 printf 'The file starts with\nshoal-job-secret %064d\n' 0 >home/notes
 find home -type f -exec cksum {} + | sort >before
