@@ -292,7 +292,7 @@ void authorizer_cancel(struct authorizer *z, struct authorization *a) {
     }
 }
 
-/* ---- life ------------------------------------------------------------------------------------------------------- */
+/* ---- creating and destroying ------------------------------------------------------------------------------------- */
 
 void authorizer_init(struct authorizer *z, const struct service_params *node) {
     *z = (struct authorizer){.node = node, .timer.fire = tick};

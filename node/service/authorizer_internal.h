@@ -31,7 +31,7 @@ struct authorized_client {
     UT_hash_handle hh;
 };
 
-/* One connection's part. It is zeroed before authorizer_request. */
+/* The authorization of one connection. Zero it and set `decided` before authorizer_request(). */
 struct authorization {
     /* Called later with 0 when the client is admitted, and with an error when it is refused or loses its access. It
      * must not call authorizer_cancel. */

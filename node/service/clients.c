@@ -2,13 +2,16 @@
 
 #include "node/base/container.h"
 
-#define CLIENTS_SPARE (4 * CHUNK_STORED_MAX) /* for those who would otherwise keep what they have sent for ever */
+#define CLIENTS_SPARE (4 * CHUNK_STORED_MAX) /* lets uploads finish their chunks when the budget is exhausted */
 
 static struct channel *channel_of(struct intake_source *s) {
     return CONTAINER(s, struct channel, source);
 }
 
-/* Who asks is read in small pieces, so that no crowd has sent much before it is known what for. */
+/*
+ * A channel without a body is read in small pieces, so that many clients cannot fill the memory before their requests
+ * are known.
+ */
 void clients_flow(struct channel *a) {
     bool taken = a->source.state != INTAKE_NONE;
     size_t most = taken ? intake_most(&a->source) : a->streams ? SIZE_MAX : INTAKE_SMALL;
@@ -27,7 +30,7 @@ void clients_serve(struct clients *c) {
     c->node->metrics->clients_bytes = c->intake.held + c->intake.passed_on;
 }
 
-/* ---- looking ----------------------------------------------------------------------------------------------------- */
+/* ---- the timer --------------------------------------------------------------------------------------------------- */
 
 static void look_later(struct clients *c) {
     if (c->timer.slot == 0 && c->intake.count > 0) {
@@ -45,7 +48,7 @@ static void clients_fire(struct timer *t) {
     clients_serve(c);
     while ((s = intake_overdue(&c->intake)) != NULL) {
         c->node->metrics->clients_given_up++;
-        c->give_up(channel_of(s)); /* it leaves */
+        c->give_up(channel_of(s)); /* this removes it from the intake */
     }
     look_later(c);
 }
@@ -77,7 +80,7 @@ void clients_rest(struct channel *a, bool rests) {
     clients_flow(a);
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- creating and destroying ------------------------------------------------------------------------------------- */
 
 void clients_init(struct clients *c, const struct service_params *node, void (*give_up)(struct channel *a)) {
     *c = (struct clients){.node = node, .give_up = give_up, .timer = {.fire = clients_fire}};

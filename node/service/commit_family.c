@@ -1,4 +1,4 @@
-/* What is to happen in several spaces, and to several files, together or not at all. */
+/* COMMIT: an atomic transaction over several spaces and files. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,8 +19,8 @@ struct commit {
     struct buf stream;
     struct client_part *parts;
     struct command *commands;
-    uint32_t count, asked; /* of the parts: whose files have room, or need none */
-    uint32_t first;        /* the part that was asked for in place of the first, which lies there */
+    uint32_t count, asked; /* parts in total, and those that have passed the quota check */
+    uint32_t first;        /* original index of the part that was swapped to the front */
 };
 
 static void commit_free(struct commit *c) {
@@ -42,7 +42,7 @@ static void refuse(struct commit *c, int status, const struct client_part *p, co
     commit_free(c);
 }
 
-/* ---- what became of it ------------------------------------------------------------------------------------------- */
+/* ---- the result -------------------------------------------------------------------------------------------------- */
 
 static const char *reason_of(int status) {
     switch (status) {
@@ -109,7 +109,7 @@ static void committed(void *ctx, int status, uint32_t which, const struct comman
     commit_free(c);
 }
 
-/* ---- what is asked ----------------------------------------------------------------------------------------------- */
+/* ---- the request ------------------------------------------------------------------------------------------------- */
 
 static bool has_else(const struct client_part *p) {
     struct space_step steps[SPACE_STEPS_MAX];
@@ -121,7 +121,10 @@ static bool has_else(const struct client_part *p) {
     return has;
 }
 
-/* Its answer depends on when it is carried out: so it is the one that decides, which is answered for good at once. */
+/*
+ * Whether the part grants a lease or joins a wait queue. Its result depends on the revision at which it is applied, so
+ * it must be the first part, which decides the transaction and gets its final result at once.
+ */
 static bool grants(const struct client_part *p) {
     struct space_step steps[SPACE_STEPS_MAX];
     uint32_t count = 0;
@@ -135,7 +138,7 @@ static bool grants(const struct client_part *p) {
     return any;
 }
 
-/* False: there are two. */
+/* Moves such a part to the front. Returns false if there is more than one. */
 static bool put_granting_first(struct commit *c) {
     uint32_t count = 0;
     for (uint32_t i = 0; i < c->count; i++) {
@@ -150,7 +153,7 @@ static bool put_granting_first(struct commit *c) {
     return count <= 1;
 }
 
-/* NULL: it is one. */
+/* Converts a part to a command. Returns NULL, or the reason why the part is invalid. */
 static const char *make_command(struct files *f, const struct client_part *p, struct command *out) {
     struct name name;
     struct version match;
@@ -267,7 +270,7 @@ static size_t commit_held(const struct service_request *r) {
     return ((const struct commit *)r->work)->stream.size;
 }
 
-/* A transaction that has begun goes on to its end. */
+/* A transaction that has started still runs to completion. */
 static void commit_abandon(struct service_request *r) {
     files_room_unasked(r->node->files, r->work);
     txns_unheard(r->node->txns, r->work);

@@ -1,4 +1,4 @@
-/* The life of a connection, and the plain protocol with one request at a time. */
+/* Creates and closes connections, and implements the plain protocol with one request at a time. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -177,7 +177,7 @@ bool connection_is_idle(const struct connection *c) {
     return !c->plain.channel.request && !c->streams && c->params.transport->unsent(c->params.ctx) == 0;
 }
 
-/* ---- life ------------------------------------------------------------------------------------------------------- */
+/* ---- creating and destroying ------------------------------------------------------------------------------------- */
 
 int connection_new(const struct connection_params *params, struct connection **ret_connection) {
     static const struct channel_events events = {.admit = stream_admit,

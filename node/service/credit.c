@@ -121,7 +121,7 @@ void credit_read_done(struct request_stream *s) {
     }
 }
 
-/* ---- life ------------------------------------------------------------------------------------------------------- */
+/* ---- start and end of a body ------------------------------------------------------------------------------------- */
 
 void credit_init(struct connection *c) {
     TAILQ_INIT(&c->queued);

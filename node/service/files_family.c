@@ -1,4 +1,4 @@
-/* Files: to store, read, remove and list them. */
+/* Operations on files and buckets. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -78,13 +78,13 @@ static void put_end(struct service_request *r, const struct system_part *system)
     files_put_end(r->work);
 }
 
-/* What came in one read with the block that filled the window is still taken. */
+/* Data that arrived in the same read as the block that filled the window is still accepted. */
 static void put_input(struct service_request *r, const struct client_message *m) {
     if (m->kind == CLIENT_END) {
         put_end(r, &m->u.end.system);
         return;
     }
-    if (m->u.data.size > 0) { /* or it only says that it is still there */
+    if (m->u.data.size > 0) { /* an empty DATA is a keepalive */
         files_put_data(r->work, m->u.data.bytes, m->u.data.size);
     }
     if (!files_put_wants(r->work)) {

@@ -27,7 +27,7 @@ static struct intake_list *list_of(struct intake *i, enum intake_state state) {
     return NULL;
 }
 
-/* At the end of its list, also when it is on that one already. */
+/* Moves the source to the end of the list for state `to`, even if it is already in that state. */
 static void move(struct intake *i, struct intake_source *s, enum intake_state to) {
     CHECK(i);
     struct intake_list *from = list_of(i, s->state), *list = list_of(i, to);
@@ -109,7 +109,7 @@ static struct intake_source *nearest_to_its_piece(const struct intake *i) {
     return nearest;
 }
 
-/* All that is held is held by sources that would go on. */
+/* Whether waiting would free no memory: nothing is being stored, and no silent source holds much. */
 static bool all_would_go_on(const struct intake *i) {
     const struct intake_source *s;
     TAILQ_FOREACH(s, &i->quiet, link) {
@@ -120,7 +120,7 @@ static bool all_would_go_on(const struct intake *i) {
     return i->passed_on == 0;
 }
 
-/* Beyond the room there is one turn at a time. */
+/* Chooses a source for the spare budget, which allows one turn at a time. Exceeds even that if waiting cannot help. */
 static struct intake_source *spared_for(const struct intake *i, struct intake_source *s) {
     size_t room = i->room + i->spare;
     if (!TAILQ_EMPTY(&i->sending)) {
@@ -157,7 +157,7 @@ struct intake_source *intake_unused(struct intake *i) {
     return NULL;
 }
 
-/* Somebody waits because others keep room and do not go on, and not because the node is slow. */
+/* Whether sources wait because others hold memory without progress, and not because the node is slow. */
 static bool is_short(const struct intake *i) {
     size_t room = i->room + (TAILQ_EMPTY(&i->sending) ? i->spare : 0);
     return !TAILQ_EMPTY(&i->waiting) && i->passed_on + i->promised + i->piece <= room;

@@ -10,8 +10,8 @@
 #include "node/base/container.h"
 #include "node/service/connection_internal.h"
 
-#define KEPT_SHARE 8 /* of the places, one in so many is kept for whoever looks after the node, */
-#define KEPT_MAX 64  /* and no more than these */
+#define KEPT_SHARE 8 /* one slot in this many is reserved for operators */
+#define KEPT_MAX 64  /* limit of the reserved slots */
 #define IDLE_MS 1000 /* without a request or a byte, after which a connection may be evicted */
 #define WATCHING_OF(slots) ((slots)*7 / 8)
 #define ADMIT_RETRY_MS 10 /* between attempts to find a slot for a waiting connection */
@@ -36,7 +36,7 @@ struct local_server {
     uint32_t conns_max, open; /* closing and waiting ones do not count */
     struct principal owner;   /* file permissions admit only the owner of the node, who has all rights */
     bool stopped;
-    TAILQ_HEAD(, local_conn) conns;   /* whoever was silent for longest is first */
+    TAILQ_HEAD(, local_conn) conns;   /* least recently active first */
     TAILQ_HEAD(, local_conn) waiting; /* in the order of arrival */
 };
 
@@ -208,7 +208,7 @@ void local_server_accepted(struct local_server *s, struct net_conn *net) {
     admit_waiting(s);
 }
 
-/* ---- life ------------------------------------------------------------------------------------------------------- */
+/* ---- creating and destroying ------------------------------------------------------------------------------------- */
 
 int local_server_new(struct service *service, const struct clock *clock, uint32_t conns_max,
                      struct local_server **ret_server) {

@@ -13,7 +13,7 @@ struct local_server;
 int local_server_new(struct service *service, const struct clock *clock, uint32_t conns_max,
                      struct local_server **ret_server);
 void local_server_free(struct local_server *s); /* touches no port; NULL is fine */
-void local_server_stop(struct local_server *s); /* what still comes is not heard any more */
+void local_server_stop(struct local_server *s); /* ignores all later input */
 /* Takes a connection that the LOCAL listener accepted. If no slot is free, it waits up to a second for one. */
 void local_server_accepted(struct local_server *s, struct net_conn *net);
 

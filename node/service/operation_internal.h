@@ -10,19 +10,19 @@
 
 struct operation {
     enum client_kind asked;
-    const char *name; /* for people */
-    /* Answers, now or later, and ends the request once. */
+    const char *name; /* for messages */
+    /* Starts the operation, which must respond and end the request exactly once, now or later. */
     void (*begin)(struct service_request *r, const struct client_message *m);
-    /* A part of the stream that comes with the question, up to and with END. NULL: it has none. */
+    /* Receives the request's body: DATA messages, then END. NULL if the request has no body. */
     void (*input)(struct service_request *r, const struct client_message *m);
-    size_t (*held)(const struct service_request *r); /* bytes of the stream that wait for more of it */
+    size_t (*held)(const struct service_request *r); /* body bytes buffered until more arrive */
     size_t body_max;                                 /* a body up to this size gets its credit without an intake turn */
     /* Stop and resume a series of responses. `pause` only sets a flag. NULL: the operation cannot pause. */
     void (*pause)(struct service_request *r);
     void (*drained)(struct service_request *r);
-    /* Nobody wants it any more: forgets it all. NULL: it goes on to its end. */
+    /* Cancels the operation and frees its state, without a response. If NULL, the operation runs to completion. */
     void (*abandon)(struct service_request *r);
-    /* The node is freed, and `work` with it. NULL: that belongs to one of its parts. */
+    /* Frees `work` when the node is freed. NULL if another module of the node owns it. */
     void (*release)(struct service_request *r);
 };
 
@@ -48,14 +48,14 @@ struct requests {
 };
 
 struct service_request {
-    uint32_t magic;                    /* from its begin to its end */
-    const struct service_params *node; /* what operations work on */
+    uint32_t magic;                    /* valid until the request ends */
+    const struct service_params *node; /* the node's modules */
     const struct operation *operation;
     uint64_t began_us;
-    int status;              /* of its answer */
-    void *work;              /* the operation's */
-    struct requests *all;    /* under way, this one among them */
-    struct channel *channel; /* NULL: it is gone, and answers are dropped */
+    int status;              /* of its response */
+    void *work;              /* state of the operation */
+    struct requests *all;    /* the requests in progress, including this one */
+    struct channel *channel; /* NULL if the client is gone; responses are then dropped */
     bool checks_body;        /* `body` collects the body for the rights check */
     bool audits_body;        /* and for audit_steps */
     struct buf body;
@@ -66,15 +66,15 @@ struct service_request {
 /* ERR_BUSY, ERR_NOMEM. */
 int request_new(struct requests *all, const struct service_params *node, const struct operation *operation,
                 struct channel *a, struct service_request **ret_request);
-/* One of several answers; request_end follows sooner or later. */
+/* Sends a response that is not the last. The request must still be ended later. */
 void request_answer(struct service_request *r, const struct client_message *m);
 void request_answer_rows(struct service_request *r, const struct client_message *m, const void *rows, uint32_t count);
 bool request_is_full(const struct service_request *r);
-void request_hold(struct service_request *r, bool held); /* its stream */
-/* The last thing that is done with a request. */
+void request_hold(struct service_request *r, bool held); /* pauses or resumes reading its body */
+/* Ends and frees the request. */
 void request_end(struct service_request *r);
 
-/* The only answer, and the end. */
+/* These send the last response and end the request. */
 void request_reply(struct service_request *r, const struct client_message *m);
 void request_reply_rows(struct service_request *r, const struct client_message *m, const void *rows, uint32_t count);
 void request_result(struct service_request *r, const struct files_result *result);
@@ -88,7 +88,7 @@ void request_free(struct service_request *r);
  * and returns false. */
 bool request_needs(struct service_request *r, enum feature feature);
 void request_refuse_feature(struct service_request *r, enum feature feature);
-/* Before there is a request; a may be NULL. */
+/* Sends an error response without a request object. `a` may be NULL. */
 void channel_refuse(struct channel *a, const char *name, int status, const char *why);
 
 /* audit.c: logs the request if it is an administrative change, and then its failure. */

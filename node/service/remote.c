@@ -351,7 +351,7 @@ bool remote_server_take(struct remote_server *s, struct net_conn *net, const uin
     return true;
 }
 
-/* ---- life ------------------------------------------------------------------------------------------------------- */
+/* ---- creating and destroying ------------------------------------------------------------------------------------- */
 
 int remote_server_new(const struct remote_params *params, struct remote_server **ret_server) {
     struct remote_server *s = calloc(1, sizeof(*s));

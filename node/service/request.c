@@ -1,4 +1,4 @@
-/* The answers to a request, and its end. */
+/* Creates requests, sends their responses, and ends them. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -89,7 +89,7 @@ void request_end(struct service_request *r) {
     request_free(r);
     if (a) {
         a->request = NULL;
-        clients_leave(a); /* what is left of its stream is read, to be thrown away */
+        clients_leave(a); /* the rest of its body is read and discarded */
     }
 }
 

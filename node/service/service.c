@@ -1,4 +1,4 @@
-/* Who asks what, and may it: every question and every answer passes here. */
+/* Dispatches each client request to its operation, after the rights check and admission. */
 #include "node/service/service.h"
 
 #include <stdlib.h>
@@ -31,7 +31,7 @@ const struct operation *service_operation(enum client_kind asked) {
     return NULL;
 }
 
-/* ---- questions -------------------------------------------------------------------------------------------------- */
+/* ---- requests ---------------------------------------------------------------------------------------------------- */
 
 static void log_denial(const struct channel *a, const struct operation *op, const char *why) {
     log_event(a->service->params.log, LOG_CLIENT, NULL, "%s: %s: %.*s", a->caller, op->name, (int)strcspn(why, ";"),
@@ -56,7 +56,7 @@ static void begin(struct channel *a, const struct operation *op, const struct cl
         s->params.metrics->operations[op->asked][metric_result(rc)]++;
         channel_refuse(a, op->name, rc, why[0] ? why : err_text(rc));
         if (displaced) {
-            a->events->cut_off(a); /* its place is for others */
+            a->events->cut_off(a); /* free the reserved slot for an operator */
         }
         return;
     }
@@ -171,7 +171,7 @@ void channel_close(struct channel *a) {
     }
 }
 
-/* What is left of its stream is thrown away, as of any put that failed. */
+/* Aborts a stalled upload. The rest of its body is discarded, as after any failed put. */
 static void give_up(struct channel *a) {
     struct service_request *r = a->request;
     CHECK(r && r->operation->abandon);
@@ -192,7 +192,7 @@ void service_stored(void *service) {
     clients_serve(&((struct service *)service)->clients);
 }
 
-/* ---- life ------------------------------------------------------------------------------------------------------- */
+/* ---- creating and destroying ------------------------------------------------------------------------------------- */
 
 /* Each named operation adds 4 KiB to a text of at most CLIENT_TEXT_MAX. Those on files and spaces are exported from the
  * start, so that rate() sees their first errors, and the administrative ones after their first request. */

@@ -15,7 +15,7 @@
 #include "node/swarm/roster.h"
 #include "node/wire/client.h"
 
-#define SERVICE_MEMBERS_MAX 4608 /* rows of a STATUS_REPLY: what fits a frame for sure */
+#define SERVICE_MEMBERS_MAX 4608 /* rows of a STATUS_REPLY that are certain to fit into a frame */
 
 /* Requests in progress, other than watches, including those of closed connections. The last ones are the operator's. */
 #define SERVICE_REQUESTS_MAX 4096
@@ -93,14 +93,14 @@ struct service_tuning {
     uint32_t intake_bytes; /* received from all clients and not yet stored; beyond this, clients take turns */
 };
 
-/* What operations work on. */
+/* The modules of the node that operations use. */
 struct service_params {
     struct clock *clock;
     struct timers *timers;
     struct service_tuning tuning;
     struct metrics *metrics;
     struct log *log;
-    void (*measure)(void *ctx); /* fills in the metrics that are not counted as it happens */
+    void (*measure)(void *ctx); /* refreshes the metrics that are collected on request */
     void *ctx;
     struct groups *groups;
     struct chunks *chunks;
@@ -114,10 +114,10 @@ struct service_params {
 };
 
 int service_new(const struct service_params *params, struct service **ret_service); /* ERR_NOMEM */
-/* Operations under way are forgotten: what they call back must not come any more. NULL is fine. */
+/* Drops the operations in progress, so the other modules must make no more callbacks to them. NULL is fine. */
 void service_free(struct service *s);
 const struct service_params *service_node(const struct service *s); /* for transports */
-void service_stored(void *service);                                 /* puts have less to store */
+void service_stored(void *service);                                 /* call when files_storing() has decreased */
 /* Responds to an OP_TELEMETRY. */
 void service_serve_telemetry(const struct service_params *node, struct peers_call *call, const uint8_t *body,
                              size_t size);

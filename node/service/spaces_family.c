@@ -1,4 +1,4 @@
-/* Spaces: transactions, reads, watches, leases. */
+/* Operations on spaces: transactions, reads, watches and leases. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,7 +11,7 @@
 
 _Static_assert(CLIENT_LIST_MAX <= SPACES_PAGE_MAX, "a page of spaces is one of the group's");
 
-/* ---- what went wrong --------------------------------------------------------------------------------------------- */
+/* ---- errors ------------------------------------------------------------------------------------------------------ */
 
 static const char *reason_of(int status) {
     switch (status) {
@@ -32,7 +32,10 @@ static void refuse(struct service_request *r, int status) {
     request_refuse(r, status, reason_of(status));
 }
 
-/* Spaces are named as files are, so that whoever may use a prefix may use both. */
+/*
+ * Validates the name and the key range, or refuses the request. Spaces follow the naming rules of files, so that one
+ * prefix right covers both.
+ */
 static bool makes_sense(struct service_request *r, const struct client_message *m) {
     struct name name;
     bool valid = name_parse(m->u.space.name.bytes, m->u.space.name.size, &name) == 0 && !name_has_controls(&name);
@@ -47,7 +50,7 @@ static bool makes_sense(struct service_request *r, const struct client_message *
     return valid;
 }
 
-/* ---- one question ------------------------------------------------------------------------------------------------ */
+/* ---- single requests --------------------------------------------------------------------------------------------- */
 
 static void answer(struct service_request *r, enum client_kind kind, const struct space_answer *a,
                    struct rows_reader *rows, bool last) {
@@ -173,7 +176,7 @@ static void transact_abandon(struct service_request *r) {
 
 static void changed(void *ctx, int status, const struct space_answer *a, struct rows_reader *rows) {
     struct service_request *r = ctx;
-    (void)status; /* it is in the answer */
+    (void)status; /* it is also in `a` */
     answer(r, CLIENT_CHANGES, a, rows, false);
     if (request_is_full(r)) {
         spaces_watch_hold(r->work, true);
@@ -204,7 +207,7 @@ static void watch_abandon(struct service_request *r) {
     spaces_watch_end(r->work);
 }
 
-/* ---- all of them ------------------------------------------------------------------------------------------------- */
+/* ---- listing the spaces ------------------------------------------------------------------------------------------ */
 
 static bool lists_current(const struct service_request *r) {
     return r->operation->asked == CLIENT_SPACES_CURRENT;

@@ -350,7 +350,7 @@ int streams_receive(struct connection *c, const struct client_message *m) {
     }
 }
 
-/* ---- life ------------------------------------------------------------------------------------------------------- */
+/* ---- creating and destroying ------------------------------------------------------------------------------------- */
 
 void streams_init(struct connection *c) {
     TAILQ_INIT(&c->blocked);

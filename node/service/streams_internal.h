@@ -15,7 +15,7 @@
 #define UNSENT_STOP_READING (2 * UNSENT_PAUSE) /* it is no longer read */
 #define UNSENT_CLOSE (16 * UNSENT_PAUSE)       /* it is closed */
 
-/* How far an upload is on its way to intake turns; see credit.c. */
+/* The progress of an upload towards taking intake turns; see credit.c. */
 enum upload_stage { UPLOAD_SMALL, UPLOAD_QUEUED, UPLOAD_ON_TRIAL, UPLOAD_LARGE };
 
 enum stream_wait { STREAM_RUNS, STREAM_WAITS_FOR_SPACE, STREAM_WAITS_TO_START };

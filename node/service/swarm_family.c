@@ -1,4 +1,4 @@
-/* The swarm: how it is, who belongs to it, and who is let in. */
+/* Operations on the swarm: status, membership and tickets. */
 #include <stdio.h>
 #include <stdlib.h>
 
