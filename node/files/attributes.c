@@ -1,3 +1,4 @@
+/* Deep copies of file attributes. */
 #include <stdlib.h>
 
 #include "node/files/internal.h"

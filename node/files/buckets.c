@@ -1,6 +1,7 @@
-/* Buckets: how much there is in each, and what their settings are. Every shard of a bucket has a row about itself in
- * the group of its arc. So who wants to know of all buckets asks all groups; of one, and to change its settings, the
- * groups of its shards. */
+/*
+ * Bucket listings, counts and settings. Each partition of a bucket has a row in the group of its arc. Listing all
+ * buckets therefore queries every group. Reading or changing one bucket involves the groups of its partitions.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,11 +11,11 @@
 #include "node/files/internal.h"
 #include "node/groups/coded.h"
 
-#define BUCKETS_WINDOW 64 /* questions under way */
+#define BUCKETS_WINDOW 64 /* requests in flight */
 #define MIB (UINT64_C(1) << 20)
 
 struct bucket_question {
-    struct bucket_work *work; /* NULL: it is free */
+    struct bucket_work *work; /* NULL if the slot is free */
     uint32_t group;
     struct query query;
 };
@@ -22,24 +23,24 @@ struct bucket_question {
 struct bucket_work {
     struct files *files;
     TAILQ_ENTRY(bucket_work) link;
-    struct timer timer; /* reports what went wrong before anything was asked */
+    struct timer timer; /* reports an early failure in a later loop iteration */
     const char *verb;
-    struct name bucket; /* the one that it is about; of all: the last one that the caller knows */
+    struct name bucket; /* the target bucket; with `all`, the one after which to list */
     bool all, sets, record_only;
     enum bucket_action action; /* of a change of the record */
-    uint64_t timeout_ms;       /* of each question */
+    uint64_t timeout_ms;       /* for each request */
     struct bucket_settings settings;
     struct storage_policy storage; /* if it has a time, it is set instead of the settings */
-    uint32_t next, places;         /* to be asked: groups, or shards */
+    uint32_t next, places;         /* next and total number of groups or partitions to contact */
     uint32_t open;
-    struct files_bucket *rows; /* in order */
+    struct files_bucket *rows; /* sorted by name */
     uint32_t count, limit;
     bool more;
     struct files_result result;
-    files_buckets_cb *listed; /* one of these two */
+    files_buckets_cb *listed; /* either this or `done` is set */
     files_done_cb *done;
     void *ctx;
-    struct bucket_question *questions; /* `window` of them */
+    struct bucket_question *questions; /* array of `window` slots */
     uint32_t window;
 };
 
@@ -51,7 +52,7 @@ static void bucket_free(struct bucket_work *w) {
     free(w);
 }
 
-/* At once here; others learn it when they store something. */
+/* Updates this node's quota cache at once. Other nodes learn of the change when they store files. */
 static void learn_quota(struct bucket_work *w) {
     struct known_quota *k = quota_known(w->files, &w->bucket);
     k->bounded = w->settings.names_max > 0 || w->settings.bytes_max > 0;
@@ -91,7 +92,7 @@ static void fail_later(struct bucket_work *w, int status, const char *remedy) {
     timer_start(w->files->params.timers, &w->timer, clock_now_ms(w->files->params.clock));
 }
 
-/* ---- what was answered ------------------------------------------------------------------------------------------- */
+/* ---- responses --------------------------------------------------------------------------------------------------- */
 
 static uint32_t place_of(const struct bucket_work *w, const char *name) {
     uint32_t low = 0, high = w->count;
@@ -106,7 +107,9 @@ static uint32_t place_of(const struct bucket_work *w, const char *name) {
     return low;
 }
 
-/* The row of a bucket. NULL: it comes behind this page. Of the `limit` first ones none is ever given up. */
+/*
+ * Finds or inserts the row of a bucket, keeping only the `limit` lowest names. Returns NULL if the name is beyond them.
+ */
 static struct files_bucket *row_of(struct bucket_work *w, const char *name) {
     uint32_t at = place_of(w, name);
     if (at < w->count && strcmp(w->rows[at].name, name) == 0) {
@@ -151,7 +154,7 @@ static void add_row(struct bucket_work *w, const struct bucket_row *row) {
 
 static void ask_on(struct bucket_work *w);
 
-/* The rows of a page; the question goes on behind the last of them. */
+/* Adds the rows of a page, and advances the query past the last one. */
 static int take_page(struct bucket_question *q, const uint8_t *result, size_t size, bool *ret_more) {
     struct page_reader page;
     struct bucket_row row;
@@ -204,7 +207,7 @@ static void set_done(void *ctx, int status, const struct raft_config *config, co
     ask_on(w);
 }
 
-/* ---- what is asked ----------------------------------------------------------------------------------------------- */
+/* ---- requests ---------------------------------------------------------------------------------------------------- */
 
 static void ask_place(struct bucket_work *w, uint32_t place, struct bucket_question *q) {
     struct groups *g = w->files->params.groups;
@@ -303,7 +306,7 @@ void files_bucket_stat(struct files *f, const char *bucket, size_t size, files_b
     list_begin(w, 1, done, ctx);
 }
 
-/* A read of any shard waits for a change of the record that is in progress. */
+/* One partition is enough, because a read of any partition waits for a change of the record that is in progress. */
 void files_bucket_head(struct files *f, const char *bucket, size_t size, files_buckets_cb *done, void *ctx) {
     struct bucket_work *w = work_new(f, "bucket stat", bucket, size, false);
     w->record_only = true;

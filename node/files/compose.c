@@ -1,16 +1,21 @@
-/* Files that are stored become one, in the order that is asked for, and no byte moves: the new version references every
- * chunk of theirs. If all of them lie under their names still when all of these references are committed, they had
- * their own until then, so no chunk was gone in between. Everything else is a put (put.c), whose content this is; lists
- * of chunks are written anew by it. A copy is a composition of one file. One that moves gives up its old name as it
- * gets the new one, by a transaction of both groups.
+/*
+ * Composes a file from stored files without copying their chunks: the new version references them. A copy is a
+ * composition of one file. A move also removes the source, in a transaction of both groups. This file supplies the
+ * content of an ordinary put (put.c), which writes new chunk lists.
  *
- *   NAMING ──end──▶ READING ──all is referenced──▶ CHECKING ──all are as they were──▶ PUTTING ──▶ over
- *                       └────────────one part, which lies with its name──────────────────▲
+ * After all new references have committed, every source is checked again. If it is still the same version, its own
+ * references existed until then, so no chunk can have been deleted in between.
  *
- * A few bytes that lie with a name, or at the end of a file, are read and go with the ones beside them into one chunk.
- * So of two neighbours in a composed file one has more than INLINE_MAX bytes, however often something was appended.
- * A part may be a range of a file. The chunks at its edges are then read as well, and their bytes are stored anew.
- * So is a chunk from another bucket, if the new file needs full copies and a majority does not have them. */
+ *   NAMING ──end──▶ READING ──all referenced──▶ CHECKING ──all unchanged──▶ PUTTING ──▶ over
+ *                      └──────────────a single inline source──────────────────▲
+ *
+ * Some bytes are read and stored again:
+ *
+ * - Inline files and small chunks are merged with their neighbours. Of two adjacent chunks, one therefore has more than
+ *   INLINE_MAX bytes, however often the file was appended to.
+ * - The chunks at the edges of a source's range.
+ * - A chunk from another bucket, if the new file needs full copies and no majority has them.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,45 +26,45 @@
 #include "node/machine/row_digest.h"
 #include "node/wire/pieces.h"
 
-#define PARTS_AHEAD 16                       /* names that are asked for before their turn, */
-#define PARTS_ASKED_MAX 512                  /* unless all compositions have asked for so many */
-#define PARTS_BYTES_MAX (32u * 1024u * 1024) /* what all of them keep of the names, */
-#define PARTS_KEPT_MAX (4u * 1024 * 1024)    /* and of bytes: beyond, they go on one after the other */
+#define PARTS_AHEAD 16                       /* sources that one composition queries ahead */
+#define PARTS_ASKED_MAX 512                  /* above this total, each queries one at a time */
+#define PARTS_BYTES_MAX (32u * 1024u * 1024) /* memory for the source lists of all compositions */
+#define PARTS_KEPT_MAX (4u * 1024 * 1024)    /* buffered content; above this, one composition runs at a time */
 
 enum composing_state { COMPOSING_NAMING, COMPOSING_READING, COMPOSING_CHECKING, COMPOSING_PUTTING };
 
 struct composed_part {
     struct composing *composing;
     struct piece piece;     /* as it was requested; its name lies in the composition's `names` */
-    struct version version; /* that was read */
-    struct sequence chunks; /* from when it was read to its turn; or */
-    uint8_t *bytes;         /* what lies with the name */
-    uint64_t end;           /* of its range */
-    bool is_first_use;      /* of a part of the upload, whose bytes the quota has counted */
+    struct version version; /* the version that was read */
+    struct sequence chunks; /* its chunks, held until it is processed */
+    uint8_t *bytes;         /* its content, if it is inline */
+    uint64_t end;           /* end offset of its range */
+    bool is_first_use;      /* first use of an upload part, whose bytes the quota already counts */
 };
 
 struct composing {
     struct files *files;
     TAILQ_ENTRY(composing) link;
     enum files_composition kind;
-    files_done_cb *done; /* NULL: nobody waits for it any more */
+    files_done_cb *done; /* NULL if it was abandoned */
     void *ctx;
     enum composing_state state;
-    uint32_t refs;         /* callbacks to come */
-    struct files_put *put; /* NULL: over */
+    uint32_t refs;         /* pending callbacks */
+    struct files_put *put; /* NULL once the put is over */
     struct name to;
     struct buf names;
     struct composed_part *parts;
-    uint32_t count, asked, taken;  /* parts; asked for, and taken or found as they were, in this state */
-    struct sequence_reader chunks; /* of the part whose turn it is */
-    struct sequence gathered;      /* chunks that are to be referenced at once */
-    bool referenced;               /* some were */
-    size_t few;                    /* bytes of a chunk that is being read; 0: none is */
-    uint64_t few_start;            /* its first byte in the part */
-    bool completes;                /* the upload `completion` */
+    uint32_t count, asked, taken;  /* sources in total, and those queried and completed in this state */
+    struct sequence_reader chunks; /* reads the current source */
+    struct sequence gathered;      /* chunks for the next put_chunks() call */
+    bool referenced;               /* some chunks have been referenced */
+    size_t few;                    /* size of the chunk being fetched, or 0 */
+    uint64_t few_start;            /* its offset in the source */
+    bool completes;                /* it completes the upload in `completion` */
     struct upload_completion completion;
-    size_t kept;        /* of the bytes that all of them keep */
-    uint64_t missed_ms; /* since when something cannot be read; 0: all can */
+    size_t kept;        /* its share of files->parts_kept */
+    uint64_t missed_ms; /* since when reads have been failing, or 0 */
     struct files_result result;
 };
 
@@ -103,7 +108,7 @@ static void report(struct composing *c) {
     composing_unref(c);
 }
 
-/* The name was checked when it was given. */
+/* take_pieces() has validated the name. */
 static struct name name_of(const struct composing *c, const struct composed_part *p) {
     struct name name = c->to;
     if (p->piece.part > 0) {
@@ -156,7 +161,7 @@ static void count_taken(struct composing *c) {
     c->files->parts_asked--;
 }
 
-/* Bytes of parts go through this node without being sent by anybody, so nothing but this holds them back. */
+/* No client sends these bytes, so the intake does not limit them, and this count must. */
 static void count_kept(struct composing *c) {
     size_t kept = c->put ? put_keeps(c->put) + c->few : 0;
     c->files->parts_kept += kept - c->kept;
@@ -195,7 +200,7 @@ static void state_read(void *ctx, int status, const struct raft_config *config, 
     report(c);
 }
 
-/* A repeated completion fails because of the first one, which has released the parts and taken the name. */
+/* A retried completion fails because the first one has released the parts and taken the name. Look up its result. */
 static void find_first_result(struct composing *c) {
     struct groups *g = c->files->params.groups;
     struct query q = {.kind = QUERY_NAME, .name = c->to};
@@ -245,7 +250,7 @@ static void take_row(struct composing *c, struct composed_part *p, const struct 
     } else if (c->kind == FILES_COPY || c->kind == FILES_MOVE) {
         put_describe_private(c->put, &row->attributes);
     } else if (is_new_name(c, &name) && !has_version(p)) {
-        put_replace(c->put, &row->version); /* what somebody else appends meanwhile is not lost */
+        put_replace(c->put, &row->version); /* so that a concurrent append is not lost */
     }
     if (!row->is_inline) {
         p->chunks = *chunks;
@@ -284,7 +289,7 @@ static void part_read(void *ctx, int status, const struct raft_config *config, c
     (void)config;
     int rc = status ? status : sequence_of_answer(result, size, &chunks, &row);
     if (rc == 0 && has_version(p) && memcmp(row.version.bytes, p->piece.version, sizeof(p->piece.version)) != 0) {
-        rc = ERR_NOT_FOUND; /* a part that was sent again */
+        rc = ERR_NOT_FOUND; /* the upload part was replaced */
     }
     if (c->put && c->state == COMPOSING_CHECKING) {
         check_row(c, p, rc, &row);
@@ -322,7 +327,7 @@ static bool may_keep_more(struct composing *c) {
     return c->files->parts_kept < PARTS_KEPT_MAX || (c->kept < CHUNK_STORED_MAX && c == first_reading(c->files));
 }
 
-/* False: there was nothing to reference. */
+/* Passes the gathered chunks to the put. Returns false if there are none. */
 static bool reference_gathered(struct composing *c) {
     if (c->gathered.count == 0) {
         return false;
@@ -333,8 +338,7 @@ static bool reference_gathered(struct composing *c) {
     return true;
 }
 
-/* Of the part whose turn it is. What nobody can be asked for at the moment is asked for again when the put looks at its
- * progress. */
+/* Handles a failed read of the current source. After a transient error, the put's next progress check retries it. */
 static void missed(struct composing *c, int status) {
     const struct composed_part *p = &c->parts[c->taken < c->count ? c->taken : c->count - 1];
     uint64_t now = clock_now_ms(c->files->params.clock);
@@ -388,7 +392,10 @@ static void decode(struct composing *c, const struct chunk_ref *chunk) {
     }
 }
 
-/* Whether the chunk's bytes are stored anew. A small one that stands alone between large ones would do so again. */
+/*
+ * Whether the chunk's bytes must be read and stored again, because it is cut by the range or is small. A small chunk
+ * between large ones is kept, because it would end up alone again.
+ */
 static bool is_for_others(const struct composing *c, const struct sequence_place *at) {
     const struct composed_part *p = &c->parts[c->taken];
     const uint64_t end = at->start + at->chunk.size;
@@ -401,7 +408,7 @@ static bool is_for_others(const struct composing *c, const struct sequence_place
     return !is_copy && at->chunk.size <= INLINE_MAX && !alone;
 }
 
-/* False: it has to be waited for. */
+/* Returns false if the composition must wait. */
 static bool take_chunk(struct composing *c, const struct sequence_place *at) {
     bool few = is_for_others(c, at);
     if ((few || c->gathered.count == COMMAND_CHUNKS_MAX) && reference_gathered(c)) {
@@ -435,7 +442,7 @@ static void part_over(struct composing *c) {
     sequence_reader_release(&c->chunks);
 }
 
-/* False: it has to be waited for. */
+/* Processes some of the current source. Returns false if the composition must wait. */
 static bool take_part(struct composing *c) {
     struct composed_part *p = &c->parts[c->taken];
     struct sequence_place at;
@@ -455,7 +462,7 @@ static bool take_part(struct composing *c) {
         sequence_seek(&c->chunks, p->piece.offset);
     }
     if (c->chunks.level_count == 0) {
-        return false; /* it was not read yet */
+        return false; /* its row has not arrived yet */
     }
     if (c->chunks.at == p->end) {
         part_over(c);
@@ -469,7 +476,7 @@ static bool take_part(struct composing *c) {
     return rc == 0 && take_chunk(c, &at);
 }
 
-/* All of them were taken, or found as they were. */
+/* Advances the state when all sources have been read, or have been checked. */
 static void end_state(struct composing *c) {
     if (c->state == COMPOSING_READING && reference_gathered(c)) {
         return;
@@ -520,7 +527,7 @@ struct composing *files_compose_begin(struct files *f, const struct files_compos
     c->refs = 1;
     c->chunks = (struct sequence_reader){.chunks = f->params.chunks, .ready = list_ready};
     buf_init(&c->names, PIECES_BYTES_MAX);
-    (void)name_parse(params->name, params->name_size, &c->to); /* of one that is none, the put tells */
+    (void)name_parse(params->name, params->name_size, &c->to); /* the put reports an invalid name */
     if (params->upload.part > 0) {
         (void)name_set_upload(&c->to, params->upload.id, params->upload.part);
     }

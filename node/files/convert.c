@@ -231,7 +231,7 @@ void files_serve_notice(struct files *f, struct peers_call *call, enum peer_op o
     peers_reply(call, 0, NULL, 0);
 }
 
-/* ---- from outside ---- */
+/* ---- entry points ---- */
 
 void files_must_decode(struct files *f, uint32_t group) {
     CHECK(group != GROUPS_ROOT);

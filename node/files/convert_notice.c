@@ -1,8 +1,10 @@
-/* Notifies all nodes that leaders may have chunks to convert. Only the groups of a bucket's shards know its policy, and
- * a leader does not walk its references without a notice or a mark (convert.c).
+/*
+ * Notifies all nodes that leaders may have chunks to convert. Only the groups of a bucket's partitions know its policy,
+ * and a leader does not walk its references without a notice or a mark (convert.c).
  *
- * A change of a policy is sent once. As long as a bucket is coded, the leader of its first shard also sends a notice
- * in every period, which covers lost notices, restarts and new nodes. */
+ * A change of a policy is sent once. As long as a bucket is coded, the leader of its first partition also sends a
+ * notice in every period, which covers lost notices, restarts and new nodes.
+ */
 #include "node/files/internal.h"
 
 #define NOTICE_GROUPS_MAX 4

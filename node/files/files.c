@@ -1,4 +1,4 @@
-/* The parts of the files folder, and the way of events to them. */
+/* Creates the files module, and routes group events to its background tasks. */
 #include <stdlib.h>
 
 #include "node/files/internal.h"

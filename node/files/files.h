@@ -1,14 +1,16 @@
-/* Files: put, get, list, remove; removal and settlement of the references to their chunks.
+/*
+ * File operations (put, get, list, remove), and the background release and settlement of chunk references.
  *
- * Order of a put (nothing is acknowledged before the last line):
- *   chunk bytes ──▶ every replica of the chunk's group            (OP_CHUNK_PUT, bulk lane; unless they are there)
- *   ref_add     ──▶ leader of the chunk's group                   (in parallel)
- *   a replica writes and acknowledges bytes only once it has applied the reference of that version, so that no
- *   earlier removal of the same content can take them away again
- *   every chunk durable on a majority of the configuration in which its reference committed
- *   name_put    ──▶ leader of the name's group
+ * A put has these steps, and is acknowledged only after the last:
  *
- * All calls on the loop. Callbacks are never made from inside the call that causes them. */
+ * - In parallel, each chunk goes to every replica of its group that lacks it (OP_CHUNK_PUT, bulk lane), and a ref_add
+ *   goes to that group's leader. A replica stores and acknowledges the bytes only after it has applied this version's
+ *   reference, so that an earlier removal of the same content cannot delete them.
+ * - The put waits until every chunk is durable on a majority of the configuration in which its reference committed.
+ * - A name_put goes to the leader of the name's group.
+ *
+ * All calls run on the loop. A callback is never made from inside the call that causes it.
+ */
 #ifndef SHOAL_FILES_H
 #define SHOAL_FILES_H
 
@@ -17,21 +19,21 @@
 #include "node/txns/txns.h"
 #include "node/wire/client.h"
 
-#define FILES_GET_WINDOW 8     /* chunks of one get under way or waiting to be taken */
-#define FILES_TIMEOUT_MS 20000 /* an operation without progress for this long is given up */
+#define FILES_GET_WINDOW 8     /* chunks of one get that are being fetched or await delivery */
+#define FILES_TIMEOUT_MS 20000 /* an operation fails after this time without progress */
 #define FILES_MESSAGE_MAX 512
 
 struct files;
 
 struct files_tuning {
-    uint64_t settle_ms;        /* age at which an unconfirmed reference is settled; sooner while room is scarce */
-    uint64_t settle_every_ms;  /* how often a leader looks */
-    uint64_t past_every_ms;    /* likewise, for kept versions that are over */
-    uint64_t convert_every_ms; /* likewise, for chunks to code or decode */
-    uint32_t put_window;       /* chunks of one put under way, at most */
-    uint32_t list_chunks; /* of a file stand in one list, at most COMMAND_CHUNKS_MAX; what is more, in lists of lists */
-    uint32_t gets_chunks; /* of all gets, here or on their way: beyond, they wait for each other */
-    uint32_t ref_dels;    /* removals of references that are not answered, of all groups together */
+    uint64_t settle_ms;        /* age at which a pending reference is settled; less if space is scarce */
+    uint64_t settle_every_ms;  /* between a leader's scans for such references */
+    uint64_t past_every_ms;    /* between scans for expired old versions */
+    uint64_t convert_every_ms; /* between scans for chunks to code or decode */
+    uint32_t put_window;       /* maximum chunks in flight for one put */
+    uint32_t list_chunks;      /* entries in a chunk list, at most COMMAND_CHUNKS_MAX; more need nested lists */
+    uint32_t gets_chunks;      /* chunks buffered or in flight for all gets; beyond this, gets queue */
+    uint32_t ref_dels;         /* unanswered ref_del commands, over all groups */
 };
 
 struct files_params {
@@ -54,10 +56,10 @@ void files_serve_notice(struct files *f, struct peers_call *call, enum peer_op o
 
 struct files_result {
     int status;
-    char message[FILES_MESSAGE_MAX]; /* one line for a person when status != 0: names the thing and the remedy */
+    char message[FILES_MESSAGE_MAX]; /* if status != 0: one line with the object and the remedy */
     struct version version;
     uint64_t size, modified_ms;
-    uint64_t before; /* put: bytes of it that were stored already */
+    uint64_t before; /* put: bytes that were already stored (deduplicated) */
     uint8_t flags;   /* with as_object: those of the version's system part */
 };
 typedef void files_done_cb(void *ctx, const struct files_result *result);
@@ -66,22 +68,28 @@ typedef void files_done_cb(void *ctx, const struct files_result *result);
 bool files_allow_name(const struct files *f, const struct name *name);
 #define FILES_NO_CONTROLS "a key with control characters needs release 0.3.0 on all nodes; see 'shoal upgrade'"
 
-/* A file that may lie with its name, as a command that is part of a transaction (node/txns); its bytes stay where they
- * are. */
+/* Builds the command that stores an inline file, for use in a transaction (node/txns). The bytes are not copied. */
 void files_small_put(struct files *f, const struct name *name, const uint8_t *bytes, size_t size, struct command *out);
-/* Whether it has room in its bucket, as far as is known here. If not, one has to ask. full: why not; NULL: it has. */
+/*
+ * Returns true if the cached quota of the bucket admits the file, and then charges it. Otherwise call files_ask_room(),
+ * which counts the bucket. Its callback gets the reason for a refusal in `full`, or NULL.
+ */
 bool files_has_room(struct files *f, const struct name *name, uint64_t size);
 void files_ask_room(struct files *f, const struct name *name, uint64_t size, void (*done)(void *ctx, const char *full),
                     void *ctx);
-void files_room_unasked(struct files *f, const void *ctx); /* done is not called with `ctx` any more */
+void files_room_unasked(struct files *f, const void *ctx); /* cancels the callbacks for `ctx` */
 
-/* put: begin, data*, end. `done` exactly once: at the end, or early when it failed (data after that is ignored).
- * Between: files_put_wants() says whether to go on reading from the user; `more` is called when it turned true again.
- * files_put_abandon: the user went away; nothing is called any more. After done or abandon the handle is gone. What was
- * durable by then stays for a while, and is not sent again when the same is put again. */
+/*
+ * To put a file, call files_put_begin(), files_put_data() any number of times, and files_put_end(). `done` is called
+ * exactly once: at the end, or early after a failure, in which case later data is ignored.
+ *
+ * files_put_wants() returns whether to keep reading from the client, and `more` is called when that may have become
+ * true again. files_put_abandon() cancels the put and all callbacks. The handle is invalid after `done` or an abandon.
+ * Durable chunks of an interrupted put are kept for a while, so that a retry need not send them again.
+ */
 struct files_put;
 struct files_put_params {
-    const char *verb; /* of what the user did, for messages */
+    const char *verb; /* the client's operation, for error messages */
     const char *name;
     size_t name_size;
     enum name_condition condition;
@@ -101,33 +109,33 @@ struct files_put_params {
 struct files_put *files_put_begin(struct files *f, const struct files_put_params *params);
 void files_put_data(struct files_put *p, const uint8_t *bytes, size_t size);
 bool files_put_wants(const struct files_put *p);
-size_t files_put_held(const struct files_put *p); /* bytes that are not enough for a chunk yet */
+size_t files_put_held(const struct files_put *p); /* buffered bytes that do not fill a chunk yet */
 void files_put_set_system(struct files_put *p, const struct system_part *system); /* its summary and details only */
 void files_put_end(struct files_put *p);
 void files_put_abandon(struct files_put *p);
 
-/* Bytes that all puts are storing: they were whole chunks, or the end of a file. `spent` is called when they become
- * fewer.
- */
+/* The bytes that all puts are storing: complete chunks and inline files. `spent` is called when this decreases. */
 size_t files_storing(const struct files *f);
 void files_watch_storing(struct files *f, void (*spent)(void *ctx), void *ctx);
 
-#define FILES_DATA_MAX (128 * 1024) /* bytes of a chunk that are given at once */
+#define FILES_DATA_MAX (128 * 1024) /* maximum size of one `data` call for a chunk */
 
-/* get: head once, then data in order, then done. A failure at any point is done with a status. files_get_pause/resume:
- * back-pressure from the user's side. */
+/*
+ * A get calls `head` once, then `data` in order, then `done`. A failure at any point calls `done` with an error.
+ * files_get_pause() and files_get_resume() apply back-pressure.
+ */
 struct files_get;
 struct files_head {
     uint64_t size, modified_ms; /* of the whole file */
     struct version version;
     struct digest digest; /* of its content, file_digest.h */
-    bool composed;        /* its digest does not follow from the bytes alone */
+    bool composed;        /* its digest cannot be verified from the bytes alone */
     struct attributes attributes;
 };
 struct files_get_params {
     const char *name;
     size_t name_size;
-    struct version version;  /* zeros: the one under the name */
+    struct version version;  /* zeros: the current version */
     uint64_t offset, length; /* length UINT64_MAX: to the end */
     bool as_object;          /* a marker, or an offset past the end, gives a head and no data */
     bool verifies_inline;    /* the reader verifies a whole inline file with the digest in its head (I8) */
@@ -150,15 +158,15 @@ void files_get_pause(struct files_get *g);
 void files_get_resume(struct files_get *g);
 void files_get_abandon(struct files_get *g);
 
-/* What lies under a name changes, by one command of its group. */
+/* Changes of a name that take one command in its group. */
 enum files_change {
-    FILES_REMOVE,     /* what there was is kept for as long as its bucket says */
-    FILES_REMOVE_NOW, /* with all that was kept of the name */
-    FILES_RESTORE,    /* `match`, which was kept, or the last one that was: zeros */
-    FILES_FORGET,     /* `match` is kept no more */
-    FILES_GUARD,      /* writers with a lower token than `fence` are refused from here on */
-    FILES_UPDATE,     /* `update` is applied to `version` */
-    FILES_ABORT       /* the upload with the id `match` */
+    FILES_REMOVE,     /* keeps the old version as the bucket's settings specify */
+    FILES_REMOVE_NOW, /* also removes all old versions */
+    FILES_RESTORE,    /* restores the old version `match`, or the latest if that is zeros */
+    FILES_FORGET,     /* deletes the old version `match` */
+    FILES_GUARD,      /* refuses later writes with a lower token than `fence` */
+    FILES_UPDATE,     /* applies `update` to `version` */
+    FILES_ABORT       /* aborts the upload with the id `match` */
 };
 struct files_change_params {
     enum files_change change;
@@ -176,12 +184,15 @@ struct files_change_params {
 };
 void files_change(struct files *f, const struct files_change_params *params);
 
-/* A file that consists of others, one after the other, as they are when it is named: no byte moves, whatever their
- * sizes. begin, names*, end; `done` exactly once, or files_compose_abandon, as of a put. */
+/*
+ * Creates a file by concatenating existing ones, sharing their chunks instead of copying them. Call
+ * files_compose_begin(), files_compose_names() any number of times, and files_compose_end(). `done` and
+ * files_compose_abandon() work as for a put.
+ */
 enum files_composition {
     FILES_COMPOSE,
-    FILES_COPY,  /* of one file, which also says the attributes; */
-    FILES_MOVE,  /* and then it has its old name no more */
+    FILES_COPY,  /* one source, whose attributes are copied too */
+    FILES_MOVE,  /* a copy that also removes the source */
     FILES_PIECES /* of ranges of versions, or of the parts of an upload (node/wire/pieces.h) */
 };
 struct composing;
@@ -201,9 +212,9 @@ struct files_compose_params {
     void *ctx;
 };
 struct composing *files_compose_begin(struct files *f, const struct files_compose_params *params);
-/* Names of the parts, one a line, or their pieces; cut anywhere. */
+/* Appends to the list of sources: one name per line, or encoded pieces. The list may be split anywhere. */
 void files_compose_names(struct composing *c, const void *text, size_t size);
-size_t files_compose_held(const struct composing *c); /* bytes of them */
+size_t files_compose_held(const struct composing *c); /* size of that list */
 void files_compose_end(struct composing *c);
 void files_compose_abandon(struct composing *c);
 
@@ -213,7 +224,7 @@ struct files_stat {
     struct digest digest; /* of the content */
     bool composed;        /* as in files_head */
     struct attributes attributes;
-    uint32_t chunks; /* of a large composed file: at least */
+    uint32_t chunks; /* a lower bound for a large composed file */
     bool is_inline;
     uint32_t arc;
     struct route route; /* of the name's group */
@@ -228,8 +239,10 @@ void files_stat(struct files *f, const char *name, size_t name_size, const struc
 void files_stat_upload(struct files *f, const char *name, size_t name_size, const struct upload_ref *upload,
                        files_stat_cb *done, void *ctx);
 
-/* One page of a listing: names (as users write them) with the prefix, strictly after `after`, in order; or the versions
- * of them that were replaced or removed and are kept, the last one of each name first. */
+/*
+ * Returns one page of the names with the prefix, in order and strictly after `after`, as users write them. With `past`,
+ * it returns their old versions instead, newest first for each name.
+ */
 typedef void files_list_cb(void *ctx, const struct files_result *result, const struct client_entry *entries,
                            uint32_t count, bool more);
 struct files_list_params {
@@ -277,33 +290,41 @@ typedef void files_buckets_cb(void *ctx, const struct files_result *result, cons
                               uint32_t count, bool more);
 void files_buckets(struct files *f, const char *after, size_t after_size, uint32_t limit, files_buckets_cb *done,
                    void *ctx);
-/* One of them: ERR_NOT_FOUND. */
+/* Returns one bucket, or ERR_NOT_FOUND. */
 void files_bucket_stat(struct files *f, const char *bucket, size_t size, files_buckets_cb *done, void *ctx);
-/* Its record, without counts, from one shard: ERR_NO_BUCKET. */
+/* Returns its record without counts, from one partition, or ERR_NO_BUCKET. */
 void files_bucket_head(struct files *f, const char *bucket, size_t size, files_buckets_cb *done, void *ctx);
-/* Changes the record in all shards, or in none. A new record without a date gets the present one. */
+/* Changes the record in all partitions atomically. A new record without a date gets the current time. */
 void files_bucket_change(struct files *f, const char *bucket, size_t size, const struct bucket_change *change,
                          files_done_cb *done, void *ctx);
-/* changed_ms: 0 in order to forget that the bucket had settings; else it was not changed after that, whatever clocks
- * say, and the time is filled in. */
+/*
+ * A settings->changed_ms of 0 resets the bucket to the defaults. Otherwise the settings get the current time, or that
+ * value if it is later, so that a caller can supersede earlier settings despite clock skew.
+ */
 void files_bucket_set(struct files *f, const char *bucket, size_t size, const struct bucket_settings *settings,
                       files_done_cb *done, void *ctx);
 /* Needs FEATURE_CODED_CHUNKS. The policy gets the present time, or its own `changed_ms` if that is later. */
 void files_bucket_set_storage(struct files *f, const char *bucket, size_t size, const struct storage_policy *policy,
                               files_done_cb *done, void *ctx);
 
-/* From groups: see struct groups_hooks. */
+/* Hooks for the groups; see struct groups_hooks. */
 void files_applied(struct files *f, uint32_t group, const struct machine_effect *effects, size_t count);
 void files_leader(struct files *f, uint32_t group, bool leading);
 void files_must_decode(struct files *f, uint32_t group);
 
-/* Does a user wait for a file? */
+/* Whether any put or get is in progress. */
 bool files_busy(const struct files *f);
-/* For simulation: what this node is doing. RELEASING while it gives up references of removed versions; otherwise the
- * step of its oldest put; otherwise NAMING while it waits for a single command or query, such as a removal. */
+/*
+ * For simulation: this node's current activity. RELEASING while it releases the references of removed versions;
+ * otherwise the step of its oldest put; otherwise NAMING while it waits for a single command or query, such as a
+ * removal.
+ */
 enum files_step { FILES_IDLE, FILES_FILLING, FILES_DRAINING, FILES_CLOSING, FILES_NAMING, FILES_RELEASING };
 enum files_step files_step(const struct files *f);
-/* Of a row that is what was written: is it what was put? 0, ERR_CORRUPT, ERR_NOMEM. On any thread. */
+/*
+ * Verifies a NAMES or PAST row that has passed its checksum against the file digest in it. Rows of other tables always
+ * pass. Returns 0, ERR_CORRUPT or ERR_NOMEM. Any thread may call it.
+ */
 int files_judge(enum txn_table table, struct slice value);
 
 #endif

@@ -1,9 +1,12 @@
-/* A get: the name once, linearizably; then its chunks in order, several ahead. A get of more than one chunk pins its
- * version before it delivers anything.
+/*
+ * Reads a file: one linearizable read of the name, then the chunks in order, with read-ahead. A get of more than one
+ * chunk pins its version before it delivers anything.
  *
- *   NAMING ──row──▶ READING ──last byte──▶ OVER
- *      ▲               │ a chunk is nowhere to be had: was the name replaced meanwhile?
- *      └── nothing delivered yet, and it was ──┘                 (any failure: OVER) */
+ *   NAMING ──row──▶ READING ──last byte or failure──▶ OVER
+ *
+ * If a chunk cannot be fetched, the name is read again. If the version is unchanged, the fetch is retried. If it was
+ * replaced and nothing has been delivered yet, the get restarts with the new version.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,11 +22,7 @@
 #define GET_PIN_TRIES 3                      /* a name may change faster than it can be pinned */
 
 enum get_state { GET_NAMING, GET_READING, GET_OVER };
-enum get_place {
-    PLACE_NONE,
-    PLACE_IN_LINE,
-    PLACE_TURN
-}; /* for the chunk that is needed next, when there are too many */
+enum get_place { PLACE_NONE, PLACE_IN_LINE, PLACE_TURN }; /* its place in the queue for chunk slots */
 enum slot_state { SLOT_EMPTY, SLOT_FETCHING, SLOT_READY, SLOT_FAILED };
 
 struct chunk_slot {
@@ -46,10 +45,10 @@ struct files_get {
     size_t text_size;
     enum get_state state;
     bool abandoned, reported, paused, headed, recheck;
-    bool looking;      /* the name is asked for */
-    bool verifies_all; /* a chunk had the wrong size, and only its digest leads a fetch to another copy */
+    bool looking;      /* a query of the name is pending */
+    bool verifies_all; /* a chunk had the wrong size; only a verified fetch tries another copy */
     enum get_place place;
-    uint64_t lined_ms; /* when it got in line */
+    uint64_t lined_ms; /* when it joined the queue */
     TAILQ_ENTRY(files_get) line_link;
     uint32_t refs;
     struct files_head head;
@@ -57,8 +56,8 @@ struct files_get {
     uint32_t pins_missed;
     struct kept_attributes attributes;
     bool is_inline;
-    uint64_t at, end;              /* next byte to deliver, and the first one not wanted */
-    struct sequence_reader asking; /* for the next chunk */
+    uint64_t at, end;              /* next offset to deliver, and the end of the range */
+    struct sequence_reader asking; /* positioned at the next chunk to fetch */
     struct chunk_slot slots[FILES_GET_WINDOW];
     uint64_t progress_ms;
     struct timer timer;
@@ -101,7 +100,7 @@ static void pin_version(struct files_get *g) {
     }
 }
 
-/* ---- places ------------------------------------------------------------------------------------------------------ */
+/* ---- the node's chunk slots -------------------------------------------------------------------------------------- */
 
 static bool has_places(const struct files *f) {
     return f->get_chunks + f->get_turns < f->params.tuning.gets_chunks;
@@ -137,14 +136,14 @@ static void slot_clear(struct files_get *g, struct chunk_slot *s) {
     let_next(g->files);
 }
 
-/* It goes on from the byte that is to be delivered next. */
+/* Discards all fetched and pending chunks. Fetching restarts at the next byte to deliver. */
 static void drop_slots(struct files_get *g) {
     sequence_seek(&g->asking, g->at);
     for (int i = 0; i < FILES_GET_WINDOW; i++) {
         struct chunk_slot *s = &g->slots[i];
         bool fetching = s->state == SLOT_FETCHING;
         if (fetching) {
-            fetch_cancel(s->fetch); /* it will not come back */
+            fetch_cancel(s->fetch); /* its callback will not run */
             s->fetch = NULL;
         }
         if (s->state != SLOT_EMPTY) {
@@ -156,7 +155,7 @@ static void drop_slots(struct files_get *g) {
     }
 }
 
-/* Whoever does not take what is here gives it back while others wait, and fetches it again. */
+/* A paused get releases its slots while others are waiting, and fetches those chunks again later. */
 static void give_back(struct files_get *g) {
     bool waited_for = !TAILQ_EMPTY(&g->files->gets_in_line);
     if (waited_for && g->paused && g->state == GET_READING && !g->looking && !g->recheck) {
@@ -172,7 +171,7 @@ static void all_give_back(struct files *f) {
     }
 }
 
-/* Whether the chunk that is needed next may be asked for; if not, its turn will come. */
+/* Whether the get may fetch the chunk that it needs next. If not, it is queued and woken later. */
 static bool place_take(struct files_get *g) {
     struct files *f = g->files;
     if (g->place == PLACE_NONE && !(has_places(f) && TAILQ_EMPTY(&f->gets_in_line))) {
@@ -185,7 +184,7 @@ static bool place_take(struct files_get *g) {
         return false;
     }
     if (g->place == PLACE_TURN) {
-        g->progress_ms += clock_now_ms(f->params.clock) - g->lined_ms; /* it was not the chunk that kept it waiting */
+        g->progress_ms += clock_now_ms(f->params.clock) - g->lined_ms; /* queueing is not a stall */
     }
     place_leave(g);
     return true;
@@ -234,7 +233,7 @@ static void slot_filled(void *ctx, int status, uint8_t *stored, size_t size) {
     get_unref(g);
 }
 
-/* Of the chunk that is to be delivered next. */
+/* The slot with the next byte to deliver, or NULL. */
 static struct chunk_slot *next_slot(struct files_get *g) {
     for (int i = 0; i < FILES_GET_WINDOW; i++) {
         struct chunk_slot *s = &g->slots[i];
@@ -262,7 +261,7 @@ static void list_ready(struct sequence_reader *r) {
     get_soon(CONTAINER(r, struct files_get, asking));
 }
 
-/* 0, or why nothing more can be asked for. */
+/* Starts fetches for the free slots. Returns 0, or the error of a chunk list. */
 static int ask_ahead(struct files_get *g) {
     int rc = 0;
     for (int i = 0; i < FILES_GET_WINDOW && rc == 0 && g->asking.at < g->end; i++) {
@@ -279,7 +278,7 @@ static int ask_ahead(struct files_get *g) {
     return rc == ERR_BUSY ? 0 : rc;
 }
 
-/* A part that was nowhere to be had is asked for again, after a look whether this version is still there. */
+/* After a failed fetch, checks that the version still exists and retries, until the timeout. */
 static void part_failed(struct files_get *g, int status) {
     char remedy[FILES_MESSAGE_MAX / 2];
     uint64_t now = clock_now_ms(g->files->params.clock);
@@ -388,7 +387,7 @@ static void deliver_layout(struct files_get *g) {
 
 static void read_on(struct files_get *g) {
     if (g->looking) {
-        return; /* what the name means decides how to go on */
+        return; /* the pending query of the name decides how to continue */
     }
     if (g->params.layout) {
         deliver_layout(g);
@@ -478,7 +477,10 @@ static void begin_reading(struct files_get *g, const struct name_row *row) {
     read_on(g);
 }
 
-/* The second look: the same version is tried on; another one is begun anew, if nothing was delivered of the old. */
+/*
+ * Handles a recheck of the name that does not restart the get: retries if the version still exists or is pinned, and
+ * fails otherwise.
+ */
 static void rechecked(struct files_get *g, const struct name_row *row, int rc) {
     bool is_pinned = rc == ERR_NOT_FOUND && pin_state(&g->pin) == PIN_HELD;
     if (is_pinned || (rc == 0 && memcmp(&row->version, &g->head.version, sizeof(g->head.version)) == 0)) {
@@ -539,8 +541,7 @@ static void named(void *ctx, int status, const struct raft_config *config, const
     get_unref(g);
 }
 
-/* A version that was announced is read to its end for as long as it is kept or pinned, whatever has the name by then.
- */
+/* Once the head is delivered, the get stays with that version while it is kept or pinned, even if it is replaced. */
 static void get_name(struct files_get *g) {
     struct groups *groups = g->files->params.groups;
     const struct query q = g->params.as_object && !g->headed
@@ -552,7 +553,7 @@ static void get_name(struct files_get *g) {
     groups_query(groups, groups_of(groups, name_position(&g->name)), &q, FILES_TIMEOUT_MS, named, g);
 }
 
-/* ---- begin, go on, report ---------------------------------------------------------------------------------------- */
+/* ---- start and completion ---------------------------------------------------------------------------------------- */
 
 static void get_fire(struct timer *t) {
     struct files_get *g = CONTAINER(t, struct files_get, timer);

@@ -1,5 +1,6 @@
-/* A listing. The names of a bucket lie in NAME_SHARDS ordered streams, and a page is their merge. Each stream is
- * queried for its likely share of the page. When one runs out before the page is full, the merge waits for more of it.
+/*
+ * Listings. A bucket has NAME_SHARDS partitions, each an ordered stream of names, and a page merges them. Each stream
+ * is queried for its likely share of the page. If one runs out before the page is full, the merge waits for more of it.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -86,7 +87,7 @@ static bool is_dry(const struct list_stream *s) {
 
 static void listed(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size);
 
-/* A stream's share is even at first. It is larger where most entries are folders that every shard has. */
+/* A stream's share is even at first. It is larger where most entries are folders that every partition has. */
 static uint32_t likely_entries(const struct list *l, const struct list_stream *s) {
     const uint32_t left = l->limit - l->count, even = left / NAME_SHARDS;
     const uint32_t seen = l->query.kind == QUERY_PARTS ? left : l->count > 0 ? left * s->taken / l->count : 0;
@@ -114,7 +115,7 @@ static void continue_stream(struct list *l, struct list_stream *s) {
     query_stream(l, s, &q);
 }
 
-/* Whether some must be waited for, because the next entry may be among their further rows. */
+/* Queries the exhausted streams that have more rows. Returns true if the merge must wait for them. */
 static bool continue_dry(struct list *l) {
     for (int i = 0; i < NAME_SHARDS; i++) {
         if (is_dry(&l->streams[i])) {

@@ -1,25 +1,27 @@
-/* Removals: the chunks of versions that are no longer under any name are given up by the groups that hold them. The
- * outbox of a name's group says which; to empty it is a duty of its leader.
+/*
+ * Releases the chunks of removed versions. The outbox of a name's group lists these versions, and its leader empties
+ * it.
  *
- * Of one version: a ref_del to every group of its chunks, and once all are acknowledged, outbox_done to the name's
- * group. A list of chunks is given up after all that is in it, so that whoever begins anew finds what is left. A
- * version that a reader has pinned waits for a later walk. */
+ * For each version, a ref_del goes to every group that has some of its chunks. When all are acknowledged, outbox_done
+ * goes to the name's group. A chunk list is released after its entries, so that a new leader can still find the
+ * remaining ones. A version that a reader has pinned is left for a later walk.
+ */
 #include <stdlib.h>
 
 #include "node/base/container.h"
 #include "node/files/walk_internal.h"
 
-#define OUTBOX_GROUPS_MAX 8  /* under way at once */
+#define OUTBOX_GROUPS_MAX 8  /* groups in progress at once */
 #define OUTBOX_RETRY_MS 2000 /* after a failure */
 
-/* One version. */
+/* The release of one version. */
 struct removal {
     struct duty_item item; /* the first member */
     struct walk walk;
     struct name name;
     struct version version;
-    bool waits;     /* for a list */
-    bool last_step; /* outbox_done has been given */
+    bool waits;     /* a chunk list is being fetched */
+    bool last_step; /* outbox_done has been sent */
 };
 
 static void ask(void *ctx, const struct duty_page *p, struct query *out) {

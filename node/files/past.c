@@ -1,6 +1,8 @@
-/* Versions that were replaced or removed are kept for as long as their bucket says; then their chunks are given up, by
- * way of the outbox. It is a duty of the leader of a name's group to look for them. When room is scarce, those go at
- * once that nobody asked to keep. */
+/*
+ * Expires old versions. The leader of a name's group looks for those that the bucket's settings no longer keep, and the
+ * outbox then releases their chunks. When disk space is scarce, versions that only the default settings keep expire at
+ * once.
+ */
 #include <stdlib.h>
 
 #include "node/base/container.h"
@@ -11,7 +13,7 @@
 #define PAST_PAGE 256 /* names */
 #define PAST_PAUSE_MS 20
 
-/* Of one page: all of them in one command. */
+/* The range of names in one page that have expired versions. One command expires them all. */
 struct expiry {
     struct duty_item item; /* the first member */
     struct name first, last;

@@ -4,7 +4,7 @@
 
 #include "node/base/container.h"
 
-#define PIN_LASTS_MS 60000 /* so long a node that fails delays the release of a version */
+#define PIN_LASTS_MS 60000 /* a failed node delays the release of a version by at most this */
 #define PIN_RENEW_MS 15000
 #define PIN_FIRST_TIMEOUT_MS 1000 /* a read does not depend on the group's ability to write */
 #define PIN_RETRY_MS 1000

@@ -1,4 +1,4 @@
-/* A put as a whole: cutting into chunks, the window, the name at the end, and the report. */
+/* Stores a file: cuts it into chunks, writes a window of them at a time, commits the name, and reports the result. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,20 +7,20 @@
 #include "node/wire/file_digest.h"
 
 #define PUT_MAGIC 0x50555421u
-#define PUT_SLOW_MS 2000   /* a chunk that takes longer has stood in a queue */
+#define PUT_SLOW_MS 2000   /* a chunk that takes longer was queued, so the window shrinks */
 #define PUT_WINDOW_LEAST 2 /* one is sent while the other is synced */
 #define PUT_WINDOW_FIRST 8 /* until the links are known to be fast */
 #define PUT_REFERENCES 32  /* unanswered commands for chunks that are stored already */
 
-/* A chunk, from when it is cut until all before it are durable, too. */
+/* A chunk, tracked until it and all chunks before it are durable. */
 struct put_chunk {
     struct chunk_ref ref;
     TAILQ_ENTRY(put_chunk) link;
     uint64_t cut_ms;
     uint8_t *held; /* its stored bytes, until the policy is known */
     size_t held_size;
-    bool is_extra;  /* a list, or a stored chunk that is written again: in no order, and gone when it is durable */
-    bool is_stored; /* already: durable when all of these are referenced */
+    bool is_extra;  /* a list or a rewritten chunk: not part of the sequence */
+    bool is_stored; /* from put_chunks(): durable once all of those are referenced */
     bool durable;
 };
 
@@ -31,11 +31,14 @@ struct put_batch {
     uint32_t count;
 };
 
-/* FILLING ──end──▶ DRAINING ──every chunk durable──▶ CLOSING ──every list, too──▶ ASKING ──its bucket has room──▶
- * NAMING ──▶ OVER  (any failure: OVER) */
+/*
+ * The states of a put. Any failure leads to OVER.
+ *
+ *   FILLING ──end──▶ DRAINING ──chunks durable──▶ CLOSING ──lists durable──▶ ASKING ──quota allows──▶ NAMING ──▶ OVER
+ */
 enum put_state { PUT_FILLING, PUT_DRAINING, PUT_CLOSING, PUT_ASKING, PUT_NAMING, PUT_OVER };
 
-/* What a retry has yet to find out about the attempt before it, when it is OVER. */
+/* In state OVER: the next lookup that a retry needs, to report the result of an earlier attempt. */
 enum put_lookup { LOOKUP_NOTHING, LOOKUP_OUTCOME, LOOKUP_SIZE };
 
 enum put_policy { POLICY_UNKNOWN, POLICY_REQUESTED, POLICY_KNOWN };
@@ -53,33 +56,33 @@ struct files_put {
     enum put_state state;
     bool abandoned, reported;
     enum put_lookup lookup;
-    enum put_policy policy; /* whether the writer has that of the bucket */
-    uint32_t refs;          /* callbacks under way: freed at 0 when OVER */
+    enum put_policy policy; /* whether the writer has the bucket's storage policy */
+    uint32_t refs;          /* pending callbacks; freed at 0 once the result is reported */
     struct buf fill;        /* the chunk being gathered, header included */
-    size_t last;            /* bytes of it that are stored with the name */
+    size_t last;            /* bytes of an inline file, counted in files->storing */
     uint64_t size;
-    uint64_t before; /* bytes of it that were stored already */
-    bool cut;        /* it does not fit inline */
+    uint64_t before; /* bytes that were already stored (deduplicated) */
+    bool cut;        /* it has chunks, and is not inline */
     bool in_place;   /* it renames within its bucket */
-    bool replaces;   /* what was read: that is its condition, and not the user's */
-    bool moves;      /* `from`, a version of the file, is removed at the same time */
+    bool replaces;   /* put_replace() set its condition, not the client */
+    bool moves;      /* the command `from` removes the source in the same transaction */
     struct command from;
-    uint64_t freed; /* bytes that leave its bucket when it is named */
+    uint64_t freed; /* bytes of the bucket's quota that its commit frees */
     struct upload_completion completes;
     TAILQ_HEAD(, put_chunk) chunks;
     struct sequence_writer sequence;
     struct digest digest; /* of the content */
     struct chunk_writer writer;
-    uint32_t window;             /* so many chunks may be under way */
-    uint32_t active;             /* chunks that are not durable, */
-    size_t storing;              /* and bytes of them */
-    struct walk stored;          /* those that are to be referenced; */
-    uint32_t referencing;        /* commands for them that are not answered */
+    uint32_t window;             /* maximum chunks in flight */
+    uint32_t active;             /* chunks that are not durable yet */
+    size_t storing;              /* their size in bytes */
+    struct walk stored;          /* existing chunks that still need a reference */
+    uint32_t referencing;        /* unanswered commands for those */
     struct put_batch *batches;   /* PUT_REFERENCES of them; NULL until the first is needed */
     bool imports;                /* some stored chunks come from another bucket */
     struct sequence unconfirmed; /* stored chunks that may be shards, but need full copies */
     struct slow_version slow;
-    struct timer timer; /* watches progress; OVER: reports */
+    struct timer timer; /* checks progress; in state OVER, reports the result */
     struct files_result result;
 };
 
@@ -124,7 +127,7 @@ static void put_spent(struct files *f, size_t size) {
     }
 }
 
-/* The result is reported in a later turn, never from inside a call of the user. */
+/* Reports the result in a later loop iteration, never from inside a call by the put's owner. */
 static void put_over(struct files_put *p) {
     size_t last = p->last;
     p->state = PUT_OVER;
@@ -142,14 +145,18 @@ static void take_back_one(struct files_put *p, const struct digest *digest) {
     groups_command(f->groups, chunks_group_of(f->chunks, digest), &c, FILES_CLEANUP_MS, files_unheard, NULL);
 }
 
-/* Whoever was interrupted comes back for the same, unless there is no room to wait for that. Of content that was stored
- * before nothing is sent, then as now. */
+/*
+ * Whether to keep the chunks of an interrupted put for a retry. Not if disk space is low, or while it is referencing
+ * existing chunks, for which a retry sends no bytes anyway.
+ */
 static bool may_come_back(const struct files_put *p, int status) {
     return (status == ERR_CLOSED || status == ERR_UNAVAILABLE) && p->stored.level_count == 0 &&
            !groups_room_scarce(p->files->params.groups);
 }
 
-/* What is durable of a version that will never be is left to settlement, so that it need not be sent again. */
+/*
+ * Releases only the chunks that are not durable. The others stay until settlement, so that a retry need not send them.
+ */
 static void leave(struct files_put *p) {
     struct put_chunk *c;
     TAILQ_FOREACH(c, &p->chunks, link) {
@@ -159,8 +166,10 @@ static void leave(struct files_put *p) {
     }
 }
 
-/* References of a version that will never be: taken back where that is certain, left to settlement otherwise; so are
- * those that are in lists already. */
+/*
+ * Releases the references of a version that will certainly never commit. This is best effort: settlement releases any
+ * that remain, including those of chunks that are already in a stored list.
+ */
 static void take_back(struct files_put *p) {
     struct put_chunk *c;
     slow_version_end(p->files, &p->slow);
@@ -211,7 +220,7 @@ void put_refuse(struct files_put *p, const struct files_result *why) {
 
 /* ---- the name ---------------------------------------------------------------------------------------------------- */
 
-/* NULL: the usual one for this status. */
+/* Returns the error text, or NULL for the status's default. */
 static const char *remedy_of(const struct files_put *p, int status) {
     if (status == ERR_NOT_FOUND && !p->moves) {
         return FILES_NO_UPLOAD;
@@ -228,13 +237,13 @@ static void put_answered(struct files_put *p, int status, bool raced, const stru
         /* If the client has the result from another node, the group may have dropped it: this version may be live. */
         bool forgotten = status == ERR_STALE && p->params.key.key != 0;
         if (r->status && status != ERR_UNAVAILABLE && !forgotten) {
-            take_back(p); /* refused for good: the version will never be */
+            take_back(p); /* a final refusal: the version will never commit */
         }
         put_fail(p, raced ? ERR_STALE : status, raced ? PUT_RACED : remedy_of(p, r->status));
         p->result.version = r->version;
     } else {
         if (memcmp(&r->version, &p->version, sizeof(p->version)) != 0) {
-            take_back(p); /* another attempt with the same key was applied, so this version never will be */
+            take_back(p); /* another attempt with the same key was applied instead */
             p->lookup = LOOKUP_SIZE;
         }
         p->result = (struct files_result){.version = r->version,
@@ -314,7 +323,7 @@ static void ask_room(struct files_put *p) {
     quota_ask(p->files, &p->name, added, p->in_place, put_has_room, p);
 }
 
-/* Every chunk is durable. The last lists of them may have yet to be. */
+/* Called when all data chunks are durable. Computes the digest and writes the last chunk lists. */
 static void put_close(struct files_put *p) {
     p->state = PUT_CLOSING;
     if (!p->cut) {
@@ -340,7 +349,7 @@ static void put_advance(struct files_put *p) {
 
 static void reference_stored(struct files_put *p);
 
-/* A put does not fail for want of a policy. It stores whole copies, which the background conversion can code later. */
+/* A failure to read the policy does not fail the put. It stores whole copies, which convert.c can code later. */
 static void policy_found(void *ctx, int status, const struct storage_policy *policy) {
     struct files_put *p = ctx;
     struct put_chunk *c;
@@ -368,7 +377,7 @@ static bool has_policy(struct files_put *p) {
     return p->policy == POLICY_KNOWN;
 }
 
-/* The chunk that is written is known by its reference. */
+/* Takes ownership of `stored`. The writer's callbacks identify the chunk by the address of its `ref`. */
 static struct put_chunk *write_chunk(struct files_put *p, uint8_t *stored, size_t size) {
     struct put_chunk *c = calloc(1, sizeof(*c));
     CHECK(c);
@@ -403,7 +412,7 @@ static void write_list(struct sequence_writer *w, const struct digest *digest, u
     write_chunk(p, stored, size)->is_extra = true;
 }
 
-/* Those go into the sequence that are durable, and all before them, too. */
+/* Moves the leading durable chunks into the sequence, in order. */
 static int gather_chunks(struct files_put *p) {
     struct put_chunk *c, *after;
     int rc = 0;
@@ -486,7 +495,7 @@ void files_put_end(struct files_put *p) {
     }
 }
 
-/* Some chunks have become durable. */
+/* Continues after some chunks have become durable. */
 static void go_on(struct files_put *p) {
     put_progress(p);
     int rc = gather_chunks(p);
@@ -503,7 +512,7 @@ static void chunk_failed(struct chunk_writer *w, int status) {
     put_fail(CONTAINER(w, struct files_put, writer), status, NULL);
 }
 
-/* A longer queue is no faster, and other users wait behind it. */
+/* Additive increase, multiplicative decrease. A longer queue is no faster, and delays other clients. */
 static void adapt_window(struct files_put *p, uint64_t took_ms) {
     uint32_t most = p->files->params.tuning.put_window;
     uint32_t window = took_ms > PUT_SLOW_MS ? p->window / 2 : p->window + 1;
@@ -626,7 +635,8 @@ void put_chunks(struct files_put *p, struct chunk_ref *chunks, uint32_t count) {
         p->size += chunks[i].size;
     }
     p->cut = true;
-    p->writer.begun = p->writer.before = true; /* the lists of them may be there, too, and a full disk takes no bytes */
+    /* their lists may exist too, so check first: a full disk accepts no bytes */
+    p->writer.begun = p->writer.before = true;
     walk_begin(&p->stored, chunks, count);
     reference_stored(p);
 }
@@ -741,7 +751,7 @@ static void look_up(struct files_put *p) {
     groups_command_once(g, group, &c, &p->params.key, FILES_TIMEOUT_MS, outcome_found, p);
 }
 
-/* ---- begin, watch, report ---------------------------------------------------------------------------------------- */
+/* ---- start, progress checks and completion ----------------------------------------------------------------------- */
 
 static void put_report(struct files_put *p) {
     if (p->lookup != LOOKUP_NOTHING && !p->abandoned) {
@@ -762,7 +772,7 @@ static void kept(void *ctx, int status, const struct raft_config *config, const 
     struct files_put *p = ctx;
     (void)config;
     if (status == ERR_ABORTED) {
-        put_fail(p, status, NULL); /* some of its references are gone */
+        put_fail(p, status, NULL); /* settlement has aborted the version */
     } else if (status == 0) {
         p->writer.since_ms = result->modified_ms;
     }
@@ -802,7 +812,7 @@ static void put_fire(struct timer *t) {
 
 static void put_checked(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size);
 
-/* Whoever cannot win need not send. The name_put decides in the end. */
+/* Fails a large put early if its condition is already false, to save the upload. The name_put makes the final check. */
 static void check_condition(struct files_put *p) {
     struct groups *g = p->files->params.groups;
     struct query q = {.kind = p->params.as_object ? QUERY_OBJECT : QUERY_NAME, .name = p->name};
@@ -831,7 +841,7 @@ static void put_checked(void *ctx, int status, const struct raft_config *config,
     put_unref(p);
 }
 
-/* Nor whoever has no room, if it is known how much is to come. */
+/* Fails a large put early if its size is known and exceeds the quota. */
 static void check_room(struct files_put *p) {
     uint64_t size = p->params.size_hint;
     if (size > INLINE_MAX && size != UINT64_MAX && !quota_allows(p->files, &p->name, size, false)) {
@@ -853,7 +863,7 @@ static void upload_checked(void *ctx, int status, const struct raft_config *conf
     put_unref(p);
 }
 
-/* Nor whoever sends a large part to an upload that has ended. */
+/* Fails a large part early if its upload has ended. */
 static void check_upload(struct files_put *p) {
     struct groups *g = p->files->params.groups;
     struct query q = {.kind = QUERY_NAME, .name = p->name};

@@ -1,7 +1,9 @@
-/* How much a bucket may hold. A node learns that there is a bound from the first file that it stores in a bucket, which
- * does not wait for that: no file is ever delayed, or refused, because something cannot be asked. From then on the
- * bucket is counted, at most every few seconds: what was counted says yes, and no is said only after a new count. So
- * what several nodes store at the same moment may be a little more than the bucket may hold. */
+/*
+ * Enforces bucket quotas approximately. The first put to a bucket starts a background query for its quota, and does not
+ * wait for it. If there is a quota, the node counts the bucket and caches the remaining allowance for a few seconds.
+ * The cache can admit a file, but a refusal needs a fresh count. If a query fails, the file is admitted. Concurrent
+ * puts through several nodes may therefore exceed the quota slightly.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,9 +11,9 @@
 
 #include "node/files/sequence_internal.h"
 
-#define QUOTA_LEARN_MS 10000  /* how often it is looked whether there is a bound, */
-#define QUOTA_COUNT_MS 3000   /* and for how long a count holds */
-#define QUOTA_TIMEOUT_MS 2000 /* of each question */
+#define QUOTA_LEARN_MS 10000  /* between checks whether a bucket has a quota */
+#define QUOTA_COUNT_MS 3000   /* lifetime of a cached count */
+#define QUOTA_TIMEOUT_MS 2000 /* for each query */
 
 struct quota_question {
     struct files *files;
@@ -19,8 +21,8 @@ struct quota_question {
     struct name name;
     uint64_t size;
     bool renames;
-    struct files_bucket bucket; /* as it was counted */
-    quota_cb *done;             /* NULL: nobody waits */
+    struct files_bucket bucket; /* the result of the count */
+    quota_cb *done;             /* NULL for a background query */
     void *ctx;
 };
 
@@ -51,7 +53,7 @@ static struct known_quota *remember(struct files *f, const struct name *n, bool 
     return k;
 }
 
-/* ---- whether there is a bound ------------------------------------------------------------------------------------ */
+/* ---- discovering a quota ----------------------------------------------------------------------------------------- */
 
 static void quota_learned(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct quota_question *q = ctx;
@@ -66,7 +68,7 @@ static void quota_learned(void *ctx, int status, const struct raft_config *confi
     question_free(q);
 }
 
-/* Every shard of a bucket has its settings: that of the name is asked. */
+/* Every partition of a bucket has its settings, so query that of the name. */
 static void learn(struct files *f, const struct name *n) {
     struct groups *g = f->params.groups;
     const struct query shard = {.kind = QUERY_BUCKET, .name = *n, .shard = name_shard(n)};
@@ -97,7 +99,7 @@ bool quota_allows(struct files *f, const struct name *n, uint64_t size, bool ren
     return true;
 }
 
-/* ---- how much there is ------------------------------------------------------------------------------------------- */
+/* ---- counting a bucket ------------------------------------------------------------------------------------------- */
 
 static uint64_t left(uint64_t most, uint64_t held) {
     return most == 0 ? UINT64_MAX : most > held ? most - held : 0;
@@ -121,7 +123,7 @@ static void refuse(struct quota_question *q, bool one_more) {
     answer(q, text);
 }
 
-/* A file that is there already, and does not grow, needs no room, unless versioning retains it. */
+/* A file that replaces another needs quota only for its growth, unless versioning retains the old one. */
 static void quota_replaced(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
                            size_t size) {
     struct quota_question *q = ctx;

@@ -1,4 +1,4 @@
-/* What this node remembers of the bounds of buckets: a cache, in which those that have some are the last to go. */
+/* The node's cache of bucket quotas. Buckets without a quota are evicted first. */
 #include "node/files/internal.h"
 
 static bool goes_before(const struct known_quota *a, const struct known_quota *b) {

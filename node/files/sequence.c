@@ -1,3 +1,4 @@
+/* Builds the tree of chunk lists for a file, and encodes paths through it (sequence_internal.h). */
 #include "node/files/sequence_internal.h"
 
 #include <stdlib.h>
@@ -28,7 +29,7 @@ int sequence_of_answer(const uint8_t *answer, size_t size, struct sequence *out,
 
 static int level_add(struct sequence_writer *w, uint32_t level, const struct chunk_ref *ref, uint32_t most);
 
-/* A list is known by how much there is below it. */
+/* A list is recognized by its size, so its content must exceed that of one chunk. */
 static bool makes_list(const struct sequence *s) {
     return s->count > 1 && chunk_refs_size(s->chunks, s->count) > CHUNK_PLAIN_MAX;
 }
@@ -49,8 +50,10 @@ static int write_list(struct sequence_writer *w, const struct sequence *s, struc
     return 0;
 }
 
-/* Its entries become one of the level above, or stand there themselves when they make no list: together, or they would
- * push each other further up. */
+/*
+ * Stores a level's entries as a list, which becomes one entry of the next level. Entries that are too small for a list
+ * move up themselves. They may exceed list_max there, or they would push each other further up.
+ */
 static int level_close(struct sequence_writer *w, uint32_t level) {
     struct sequence *s = &w->levels[level];
     uint32_t count = s->count, most = count > 1 ? COMMAND_CHUNKS_MAX : w->list_max;

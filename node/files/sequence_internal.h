@@ -1,5 +1,7 @@
-/* The chunks that a file consists of, in their order. A short sequence is a list of them; of a longer one the list has
- * lists in it, which are chunks themselves (node/machine/chunk_list.h). */
+/*
+ * The ordered chunks of a file. A short sequence is a flat list. A longer one is a tree whose inner lists are stored as
+ * chunks themselves (node/machine/chunk_list.h).
+ */
 #ifndef SHOAL_SEQUENCE_H
 #define SHOAL_SEQUENCE_H
 
@@ -7,57 +9,60 @@
 #include "node/machine/chunk_list.h"
 #include "node/wire/file_digest.h"
 
-/* What stands in the row of a name. */
+/* One list of chunk references, such as that in a name's row. */
 struct sequence {
     struct chunk_ref *chunks;
     uint32_t count;
 };
 void sequence_release(struct sequence *s);
-/* As the answer to QUERY_NAME says it, with the rest of the row. To be released, whatever it returns. */
+/* Decodes the response to QUERY_NAME into the row and its list. Release `out` even after an error. */
 int sequence_of_answer(const uint8_t *answer, size_t size, struct sequence *out, struct name_row *ret_row);
 
-/* ---- written: one chunk after the other, in order ---- */
+/* ---- writing: one chunk at a time, in order ---- */
 
 struct sequence_writer {
-    uint32_t list_max; /* entries of one list, two at least; more when they hold no more than a chunk could */
-    struct sequence levels[CHUNK_LISTS_MAX]; /* of each the entries that are in no list yet; the first are no lists */
+    uint32_t list_max; /* entries per list, at least 2; exceeded until their content fills more than a chunk */
+    struct sequence levels[CHUNK_LISTS_MAX]; /* by level, the entries not yet in a list; level 0 holds data chunks */
     uint32_t level_count;
     struct file_sections sections;
-    bool is_short; /* the last chunk is, as that of most files; */
-    bool composed; /* and one before it was, as only in files that are composed of others */
-    /* A list is full, or the last of its kind: it is to be stored. The memory is handed over. */
+    bool is_short; /* the last chunk added is short */
+    bool composed; /* an earlier chunk was short, which happens only in composed files */
+    /* Stores a list that is full, or is the last of its level. Takes ownership of `stored`. */
     void (*list)(struct sequence_writer *w, const struct digest *digest, uint8_t *stored, size_t size);
 };
 int sequence_add(struct sequence_writer *w, const struct chunk_ref *chunk); /* ERR_NOMEM, ERR_TOO_LARGE */
-/* No more chunks follow; one at least did. ERR_NOMEM, ERR_TOO_LARGE */
+/* Ends the sequence, which must have at least one chunk, and returns the file's digest. ERR_NOMEM, ERR_TOO_LARGE. */
 int sequence_end(struct sequence_writer *w, struct digest *ret_digest);
-/* What goes into the row of the name then. */
+/* After sequence_end(): the list for the name's row. */
 const struct sequence *sequence_row(const struct sequence_writer *w);
 void sequence_writer_release(struct sequence_writer *w);
 
-/* ---- read: from the chunk that holds a byte on ---- */
+/* ---- reading: from any byte offset ---- */
 
 struct sequence_place {
     struct chunk_ref chunk;
-    uint64_t start; /* its first byte */
-    uint64_t next;  /* bytes of what stands behind it in its list, a chunk or another list; 0: nothing */
+    uint64_t start; /* offset of its first byte in the file */
+    uint64_t next;  /* content size of the next entry in its list; 0 if there is none */
 };
 
 struct sequence_reader {
     struct chunks *chunks;
-    void (*ready)(struct sequence_reader *r); /* a list has come, or failed to */
-    uint64_t at;                              /* the byte that is looked for */
-    struct sequence levels[CHUNK_LISTS_MAX];  /* the row's, and the lists that are above that byte as far as known */
-    uint64_t starts[CHUNK_LISTS_MAX];         /* first byte of each */
+    void (*ready)(struct sequence_reader *r); /* the fetch of a list has succeeded or failed */
+    uint64_t at;                              /* the current offset */
+    struct sequence levels[CHUNK_LISTS_MAX];  /* the row's list, then the loaded lists on the path to that offset */
+    uint64_t starts[CHUNK_LISTS_MAX];         /* offset at which each begins */
     uint32_t level_count;
-    struct fetch *fetch; /* of the next list */
-    int status;          /* of the last one */
+    struct fetch *fetch; /* of the next list, or NULL */
+    int status;          /* result of the last fetch */
 };
-/* Takes the sequence over. */
+/* Starts reading `s`, and takes ownership of it. */
 void sequence_read(struct sequence_reader *r, struct sequence *s);
 void sequence_seek(struct sequence_reader *r, uint64_t at);
-/* The chunk that is next; sequence_seek to its end goes on. ERR_NOT_FOUND: behind the last one; ERR_BUSY: `ready` will
- * say when to ask again; else a list is not to be had: sequence_seek tries again. */
+/*
+ * Returns the chunk at the current offset; seek to its end to continue. ERR_NOT_FOUND: the offset is past the end.
+ * ERR_BUSY: a list is being fetched, so call again after `ready`. After a failed fetch, returns its error until
+ * sequence_seek() is called.
+ */
 int sequence_place(struct sequence_reader *r, struct sequence_place *out);
 /* After sequence_place has returned 0: appends the path to that chunk, as file_layout.h describes it. */
 void sequence_put_path(const struct sequence_reader *r, struct buf *out);

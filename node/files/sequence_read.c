@@ -1,3 +1,4 @@
+/* Finds the chunk at a file offset, and fetches the chunk lists on the way (sequence_internal.h). */
 #include "node/files/sequence_internal.h"
 
 #include <stdlib.h>
@@ -33,7 +34,7 @@ void sequence_seek(struct sequence_reader *r, uint64_t at) {
     r->at = at;
 }
 
-/* What holds the byte that is looked for, in the lowest level. */
+/* Finds the entry that covers the current offset, in the deepest loaded list. */
 static bool level_find(const struct sequence_reader *r, struct sequence_place *out) {
     const struct sequence *s = &r->levels[r->level_count - 1];
     uint64_t start = r->starts[r->level_count - 1];

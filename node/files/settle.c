@@ -1,18 +1,21 @@
-/* References whose put never came to its end, or came to it without anybody saying so. It is a duty of the leader of a
- * chunk's group to ask the group of the name: a version that is not live there is recorded as aborted, so that it can
- * never become live, before its reference is taken away (I7).
+/*
+ * Settles pending references: those whose put failed, or committed without confirming them. The leader of a chunk's
+ * group requests a verdict from the name's group. If the version is live, the reference is confirmed. Otherwise the
+ * name's group first records the version as aborted, so that it can never become live, and then the reference is
+ * deleted (I7).
  *
- * Until then the chunks of a put that was interrupted are there, and are not sent when the same is put again. While
- * room is scarce they go sooner, but not before a put that lives has had the time to say so.
+ * Until then, the chunks of an interrupted put remain, and a retry need not send them. When disk space is scarce they
+ * are settled sooner, but not before a running put has had time to send a keepalive.
  *
- * A put that died between a reference and its bytes leaves a chunk that nobody has. As long as it is referenced, no
- * replica is complete and the group cannot move, so such references are settled early: a put that lives has its bytes
- * on a majority long before.
+ * A put that dies after adding a reference but before sending the bytes leaves a chunk that no node has. While it is
+ * referenced, no replica is complete and the group cannot move. Such references are settled early, because a running
+ * put has its bytes on a majority long before that.
  *
- * A verdict is remembered for other references of the same version, in other groups too. Aborted is final; what was
- * live while they were there already is settled by the outbox of its name once it is not. So a verdict is forgotten
- * before it is older than any reference that is settled: one whose proposal was delayed may come when the version is
- * gone and its outbox is done with. */
+ * Verdicts are cached for other references of the same version, in any group. "Aborted" is final. "Live" is valid for
+ * references that existed at the time, because the outbox releases them when the version is removed. A delayed
+ * proposal, however, can add a reference after the outbox has finished. A cached verdict therefore expires before any
+ * reference added after it is old enough to be settled.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -20,16 +23,16 @@
 
 #define SETTLE_GROUPS_MAX 4      /* at once */
 #define SETTLE_PAGE 64           /* references */
-#define SETTLE_WINDOW 32         /* unanswered questions and commands */
+#define SETTLE_WINDOW 32         /* unanswered commands */
 #define SETTLE_PAUSE_MS 20       /* between pages of a group */
-#define SETTLE_HOPELESS_MS 60000 /* age at which a reference is settled whose chunk nobody has */
+#define SETTLE_HOPELESS_MS 60000 /* age for settling a reference to a chunk that no node has */
 #define VERDICTS_KEPT 1024
-#define SLOW_KEPT_MS 600000 /* a version that is not there yet, since its writer said that it comes; at least */
-#define SLOW_PART 4         /* of that time until it says so again */
+#define SLOW_KEPT_MS 600000 /* least time that a keepalive protects a put, even if space is scarce */
+#define SLOW_PART 4         /* keepalives per such period */
 
 enum verdict_state { VERDICT_OPEN, VERDICT_ASKED, VERDICT_KNOWN, VERDICT_SENT };
 
-/* One version of a page, and its references there. */
+/* One version in a page, with its references in that page. */
 struct verdict {
     struct duty_item item; /* the first member */
     struct name name;
@@ -53,7 +56,7 @@ struct settle {
     struct kept_verdict kept[VERDICTS_KEPT];
 };
 
-/* Age from which on a reference is settled; hopeless: if nobody has its chunk. */
+/* The age at which a reference is settled. `hopeless` means that no node has its chunk. */
 static uint64_t settled_after_ms(const struct files *f, bool hopeless) {
     uint64_t after_ms = f->params.tuning.settle_ms;
     uint64_t most_ms = hopeless ? SETTLE_HOPELESS_MS : groups_room_scarce(f->params.groups) ? SLOW_KEPT_MS : after_ms;
@@ -162,10 +165,9 @@ static void answered(void *ctx, struct duty_item *i, const struct command_result
     }
 }
 
-/* ---- versions that take long --------------------------------------------------------------------------------------
- */
+/* ---- keepalives of slow puts ------------------------------------------------------------------------------------- */
 
-/* In time for leaders that have little room, whatever there is here. */
+/* Uses the shortest period, because a leader may be short of space even if this node is not. */
 bool slow_version_due(const struct files *f, const struct slow_version *v) {
     uint64_t settle_ms = f->params.tuning.settle_ms, least_ms = settle_ms < SLOW_KEPT_MS ? settle_ms : SLOW_KEPT_MS;
     return clock_now_ms(f->params.clock) >= v->told_ms + least_ms / SLOW_PART;
@@ -192,7 +194,7 @@ void slow_version_end(struct files *f, struct slow_version *v) {
     v->kept = false;
 }
 
-/* ---- life ------------------------------------------------------------------------------------------------------- */
+/* ---- creating and destroying ------------------------------------------------------------------------------------- */
 
 void settle_due(struct settle *s, uint32_t group) {
     duty_due(s->duty, group);

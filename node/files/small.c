@@ -1,4 +1,4 @@
-/* What one command or one query of a name's group is enough for. */
+/* Operations that need only one command or query in the name's group, such as remove, restore and stat. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,9 +12,9 @@ _Static_assert(PURGE_VERSIONS_MAX == 256, "the message states the limit");
 struct small {
     struct files *files;
     TAILQ_ENTRY(small) link;
-    struct timer timer; /* reports what went wrong before anything was asked */
+    struct timer timer; /* reports an early failure in a later loop iteration */
     const char *verb;
-    const char *missing; /* what to tell when there is nothing of the kind; NULL: as usual */
+    const char *missing; /* error text for ERR_NOT_FOUND; NULL: the default */
     struct name name;
     bool as_object;
     char text[NAME_TEXT_MAX + 1];

@@ -1,4 +1,4 @@
-/* Names and sentences. */
+/* Validates names and builds error messages. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -49,7 +49,7 @@ void files_fail(struct files_result *result, int status, const char *verb, const
                    remedy ? remedy : files_remedy(status));
 }
 
-/* Where the damage is: nobody else can say. */
+/* For corrupt metadata, names the arc and the node, which the client cannot find out itself. */
 void files_fail_at(const struct files *f, const struct name *at, struct files_result *result, int status,
                    const char *verb, const char *name, size_t name_size) {
     char remedy[FILES_MESSAGE_MAX / 2];
@@ -69,7 +69,7 @@ bool files_allow_name(const struct files *f, const struct name *name) {
     return groups_has_feature(f->params.groups, FEATURE_CONTROL_KEYS) || !name_has_controls(name);
 }
 
-/* A name that is refused may not be fit to print. */
+/* An invalid name is left out of the message, because it may not be printable. */
 int files_name(const struct files *f, const char *bytes, size_t size, struct name *out, struct files_result *result,
                const char *verb) {
     int rc = name_parse(bytes, size, out);

@@ -44,8 +44,7 @@ static void list_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
         free(space);
     }
     if (w->referenced && (rc == ERR_NOT_FOUND || (rc == ERR_CORRUPT && status == 0))) {
-        lowest(w)
-            ->looked++; /* no node has it any more: what is in it cannot be told, and the rest is to go all the same */
+        lowest(w)->looked++; /* the list is lost: skip its unknown entries and continue */
         rc = 0;
     }
     w->ready(w, rc);
@@ -69,7 +68,7 @@ static void list_looked_for(void *ctx, int status, const struct raft_config *con
     w->ready(w, rc == ERR_NOT_FOUND ? 0 : rc);
 }
 
-/* Whether there is one that has yet to be looked into: then it is waited for. */
+/* Starts loading the next list of this level, and returns false if there is none left. */
 static bool list_next(struct walk *w) {
     struct walk_level *l = lowest(w);
     while (l->looked < l->count && !chunk_ref_is_list(&l->chunks[l->looked])) {
@@ -91,7 +90,7 @@ static bool list_next(struct walk *w) {
 /* ---- batches ----------------------------------------------------------------------------------------------------- */
 
 static int by_digest(const void *a, const void *b) {
-    return memcmp(a, b, sizeof(struct digest)); /* the first member of both */
+    return memcmp(a, b, sizeof(struct digest)); /* the first member of struct chunk_ref */
 }
 
 static void take_batch(struct walk *w, struct walk_batch *out) {
