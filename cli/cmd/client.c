@@ -12,8 +12,7 @@ static void print_row(const struct shoal_client *c) {
     char created[FORMAT_TIME_MAX], expires[FORMAT_TIME_MAX];
     format_time(c->created_ms, created);
     format_time(c->expires_ms, expires);
-    printf("%-24s  %-6s  %s  %-20s  ", c->name, shoal_access_name(c->access), created,
-           c->expires_ms == 0 ? "never" : expires);
+    printf("%-24s  %-6s  %s  %-20s  ", c->name, client_access_name(c), created, c->expires_ms == 0 ? "never" : expires);
     client_print_prefixes(c);
     putchar('\n');
 }

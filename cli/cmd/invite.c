@@ -49,12 +49,12 @@ static int read_client_option(struct cli_args *args, struct invite *i, int optio
         t->client_name = optarg;
         return CLI_END;
     case OPTION_ALLOW:
-        for (t->access = SHOAL_ACCESS_READ; t->access <= SHOAL_ACCESS_ADMIN; t->access++) {
+        for (t->access = SHOAL_ACCESS_READ; t->access <= SHOAL_ACCESS_MONITOR; t->access++) {
             if (strcasecmp(optarg, shoal_access_name(t->access)) == 0) {
                 return CLI_END;
             }
         }
-        return cli_refuse(args, "--allow %s: expected read, write or admin", optarg);
+        return cli_refuse(args, "--allow %s: expected monitor, read, write or admin", optarg);
     case OPTION_PREFIX:
         if (t->prefix_count == PREFIXES_MAX) {
             return cli_refuse(args, "too many prefixes: give at most %d", PREFIXES_MAX);
@@ -116,7 +116,7 @@ static void print_ticket(const struct shoal_ticket *t, bool json) {
     if (!json) {
         printf("%s  %7u  %-12s  %s  %s  %9u%s%s%s\n", t->id, t->node, t->node_name[0] != '\0' ? t->node_name : "-",
                made, expires, t->uses, t->usable ? "" : "  over", t->client ? "  client:" : "",
-               t->client ? shoal_access_name(t->client->access) : "");
+               t->client ? client_access_name(t->client) : "");
     } else {
         ticket_print_json(stdout, t);
     }
@@ -242,14 +242,15 @@ const struct cli_command command_invite = {
     .name = "invite",
     .summary = "create, list or revoke tickets for new nodes and remote clients",
     .usage = "  shoal invite [-d DIR] [--expires TIME] [--uses N]\n"
-             "  shoal invite [-d DIR] --client [--name NAME] [--allow read|write|admin] [--prefix PREFIX]...\n"
+             "  shoal invite [-d DIR] --client [--name NAME] [--allow CLASS] [--prefix PREFIX]...\n"
              "  shoal invite [-d DIR] --list [--json]\n"
              "  shoal invite [-d DIR] --revoke ID\n\n"
              "  --expires TIME            Set the ticket's lifetime, from 1s to 30d (default 1h).\n"
              "  --uses N                  Let N nodes or clients use the ticket (default 1).\n"
              "  --client                  Create a ticket for 'shoal login' instead of one for a node.\n"
              "  --name NAME               Name the client. Further uses of the ticket add a suffix.\n"
-             "  --allow read|write|admin  Grant the client this class of operations (default write).\n"
+             "  --allow CLASS             Grant the client read, write (default) or admin access, or monitor\n"
+             "                            access: only status and metrics, but also without a quorum.\n"
              "  --prefix PREFIX           Limit the client to names with this prefix, such as 'app/'. It covers\n"
              "                            files, spaces, locks and queues, and can be repeated.\n"
              "  --valid-for TIME          End the client's access this long after its login (default never).\n"

@@ -66,7 +66,7 @@ static int print_identity(struct shoal *s, const struct login_request *r) {
         printf("login:       %s\n", shoal_login_name(s) ? shoal_login_name(s) : "from the environment");
         client_print_fields(c);
     } else if (rc == 0) {
-        printf("logged in as client %s with %s access to ", c->name, shoal_access_name(c->access));
+        printf("logged in as client %s with %s access to ", c->name, client_access_name(c));
         client_print_prefixes(c);
         printf("; select this swarm with -s %s\n", shoal_login_name(s));
     }

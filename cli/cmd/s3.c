@@ -4,6 +4,7 @@
 #include <sys/resource.h>
 
 #include "cli/s3/gateway.h"
+#include "cli/term/client_print.h"
 #include "cli/term/connect.h"
 #include "cli/term/parse.h"
 
@@ -124,7 +125,7 @@ static bool lacks_admin_access(struct shoal *s) {
     if (lacks) {
         cli_error("s3: a gateway needs admin access to read the access keys, and client %s has %s access; log in with "
                   "a ticket from 'shoal invite --client --allow admin'",
-                  client->name, shoal_access_name(client->access));
+                  client->name, client_access_name(client));
     }
     shoal_op_free(op);
     return lacks;

@@ -8,7 +8,6 @@
 #include "node/client/call.h"
 #include "node/client/remote.h"
 
-#define S3_SCHEME "s3://"
 #define TICKET_DEFAULT_MS ((uint64_t)3600 * 1000)
 #define PREFIXES_MAX (ACCESS_PREFIXES_SIZE / 3) /* the shortest line is "a/\n" */
 
@@ -34,6 +33,9 @@ static const struct lib_family whoami_family = {.size = sizeof(struct access_op)
 static const struct lib_family rights_family = {.size = sizeof(struct access_op)};
 
 const char *shoal_access_name(enum shoal_access access) {
+    if (access == SHOAL_ACCESS_MONITOR) {
+        return "monitor";
+    }
     return access >= SHOAL_ACCESS_READ && access <= SHOAL_ACCESS_ADMIN
                ? access_class_name((enum access_class)(access - 1))
                : "unknown";
@@ -48,6 +50,7 @@ static struct shoal_op *start_call(struct shoal_op *op, const struct client_mess
 /* Points a->client into a->record, whose prefixes it cuts into strings. */
 static void describe_record(struct access_op *a, uint64_t expires_ms) {
     struct access_grant *grant = &a->record.grant;
+    const bool monitor = access_is_monitor(&grant->rights);
     size_t count = 0;
     for (char *line = grant->rights.prefixes, *end; count < PREFIXES_MAX && (end = strchr(line, '\n')) != NULL;
          line = end + 1) {
@@ -64,20 +67,43 @@ static void describe_record(struct access_op *a, uint64_t expires_ms) {
                                       .created_by = grant->created_by,
                                       .ticket_id = a->ticket_id,
                                       .created_ms = a->record.created_ms,
-                                      .expires_ms = expires_ms};
+                                      .expires_ms = expires_ms,
+                                      .monitor = monitor};
 }
 
 /* ---- tickets ---------------------------------------------------------------------------------------------------- */
 
+static const char *typed_prefix(const struct shoal_invite_options *o, size_t index) {
+    return o->prefixes && o->prefixes[index] ? o->prefixes[index] : "";
+}
+
+/* Whether the prefix names one pool or the like, and would swallow another prefix that it does not cover. */
+static bool hides_another(const struct shoal_invite_options *o, struct access_prefix prefix) {
+    for (size_t i = 0; access_prefix_is_name(prefix) && i < o->prefix_count; i++) {
+        char other[ACCESS_TYPED_SIZE];
+        access_strip_scheme(typed_prefix(o, i), other);
+        if (strncmp(other, prefix.bytes, prefix.size) == 0 && !strchr("/", other[prefix.size])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Accepts "s3://", as the commands do in names. Returns NULL, or the problem. */
-static const char *add_typed_prefix(struct access_rights *rights, const char *typed) {
-    char prefix[ACCESS_PREFIX_MAX + 2]; /* a truncated one is still too long */
-    const char *name = strncmp(typed, S3_SCHEME, strlen(S3_SCHEME)) == 0 ? typed + strlen(S3_SCHEME) : typed;
-    (void)snprintf(prefix, sizeof(prefix), "%s%s", name, name != typed && !strchr(name, '/') ? "/" : "");
-    if (name[0] != '\0' && name[strlen(name) - 1] == '*') {
+static const char *add_typed_prefix(struct access_rights *rights, const struct shoal_invite_options *o, size_t index) {
+    char prefix[ACCESS_TYPED_SIZE];
+    access_strip_scheme(typed_prefix(o, index), prefix);
+    size_t size = strlen(prefix);
+    int rc = 0;
+    if (size > 0 && prefix[size - 1] == '*') {
         return "a prefix is not a pattern; leave out the '*'";
     }
-    const int rc = access_add_prefix(rights, prefix, strlen(prefix));
+    if (hides_another(o, (struct access_prefix){prefix, size})) {
+        prefix[size++] = ACCESS_NAME_END;
+        rc = access_add_prefix(rights, prefix, size);
+        prefix[size - 1] = '/';
+    }
+    rc = rc ? rc : access_add_prefix(rights, prefix, size);
     if (rc == ERR_TOO_LARGE) {
         return "too long: the limits are 255 bytes for a prefix, and 1 KiB for all";
     }
@@ -86,7 +112,7 @@ static const char *add_typed_prefix(struct access_rights *rights, const char *ty
 
 static struct shoal_op *invite_client(struct shoal_op *op, const struct shoal_invite_options *o) {
     struct access_rights rights = {.access = (uint8_t)((o->access ? o->access : SHOAL_ACCESS_WRITE) - 1)};
-    if ((unsigned)o->access > SHOAL_ACCESS_ADMIN || o->client_lifetime_ms > ACCESS_LIFETIME_MAX_MS) {
+    if ((unsigned)o->access > SHOAL_ACCESS_MONITOR || o->client_lifetime_ms > ACCESS_LIFETIME_MAX_MS) {
         return lib_refuse(op, ERR_INVALID, "invite: the access class is unknown, or the lifetime exceeds 10 years");
     }
     if (o->client_name && !access_name_valid(o->client_name)) {
@@ -99,11 +125,16 @@ static struct shoal_op *invite_client(struct shoal_op *op, const struct shoal_in
             op, ERR_INVALID,
             "invite: an admin can create other clients, so prefixes cannot limit it; grant write access instead");
     }
+    if (o->access == SHOAL_ACCESS_MONITOR && o->prefix_count > 0) {
+        return lib_refuse(op, ERR_INVALID, "invite: a monitor uses no names, so it takes no prefixes");
+    }
+    if (o->access == SHOAL_ACCESS_MONITOR) {
+        rights = (struct access_rights){ACCESS_READ, ACCESS_MONITOR_PREFIXES};
+    }
     for (size_t i = 0; i < o->prefix_count; i++) {
-        const char *prefix = o->prefixes && o->prefixes[i] ? o->prefixes[i] : "";
-        const char *problem = add_typed_prefix(&rights, prefix);
+        const char *problem = add_typed_prefix(&rights, o, i);
         if (problem) {
-            return lib_refuse(op, ERR_INVALID, "invite: prefix '%.100s': %s", prefix, problem);
+            return lib_refuse(op, ERR_INVALID, "invite: prefix '%.100s': %s", typed_prefix(o, i), problem);
         }
     }
     const struct client_message request = {.kind = CLIENT_INVITE_CLIENT,

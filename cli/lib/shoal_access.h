@@ -8,9 +8,10 @@
 extern "C" {
 #endif
 
-/* Each class includes those before it. Only an admin manages nodes, tickets, clients and quotas. */
-enum shoal_access { SHOAL_ACCESS_READ = 1, SHOAL_ACCESS_WRITE, SHOAL_ACCESS_ADMIN };
-const char *shoal_access_name(enum shoal_access access); /* "read", "write" or "admin" */
+/* Write includes read, and admin includes write. Only an admin manages nodes, tickets, clients and quotas. A monitor
+ * reads only the status and the metrics, also without a quorum. That value is only for shoal_invite: see `monitor`. */
+enum shoal_access { SHOAL_ACCESS_READ = 1, SHOAL_ACCESS_WRITE, SHOAL_ACCESS_ADMIN, SHOAL_ACCESS_MONITOR };
+const char *shoal_access_name(enum shoal_access access); /* "read", "write", "admin" or "monitor" */
 
 struct shoal_client {
     const char *name;
@@ -21,6 +22,7 @@ struct shoal_client {
     const char *created_by; /* the caller that created its ticket */
     const char *ticket_id;
     uint64_t created_ms, expires_ms; /* since 1970; expires_ms is 0 for never */
+    bool monitor; /* for programs that do not know this member, a monitor has read access to a reserved prefix */
 };
 
 struct shoal_login_options {

@@ -4,7 +4,15 @@
 
 #include "cli/term/format.h"
 
+const char *client_access_name(const struct shoal_client *c) {
+    return shoal_access_name(c->monitor ? SHOAL_ACCESS_MONITOR : c->access);
+}
+
 void client_print_prefixes(const struct shoal_client *c) {
+    if (c->monitor) {
+        fputs("status and metrics", stdout);
+        return;
+    }
     for (size_t i = 0; i < c->prefix_count; i++) {
         fputs(i > 0 ? ", " : "", stdout);
         format_name(stdout, c->prefixes[i], strlen(c->prefixes[i]));
@@ -14,8 +22,8 @@ void client_print_prefixes(const struct shoal_client *c) {
 
 static void print_rights_json(FILE *out, const struct shoal_client *c) {
     format_json_pair(out, "name", c->name, strlen(c->name));
-    fprintf(out, ",\"access\":\"%s\"", shoal_access_name(c->access));
-    format_json_list(out, "prefixes", c->prefixes, c->prefix_count);
+    fprintf(out, ",\"access\":\"%s\"", client_access_name(c));
+    format_json_list(out, "prefixes", c->prefixes, c->monitor ? 0 : c->prefix_count);
 }
 
 void client_print_json(FILE *out, const struct shoal_client *c) {
@@ -56,7 +64,7 @@ void client_print_fields(const struct shoal_client *c) {
     char time[FORMAT_TIME_MAX];
     fputs("name:        ", stdout);
     format_name(stdout, c->name, strlen(c->name));
-    printf("\naccess:      %s\nprefixes:    ", shoal_access_name(c->access));
+    printf("\naccess:      %s\nprefixes:    ", client_access_name(c));
     client_print_prefixes(c);
     format_time(c->expires_ms, time);
     printf("\nexpires:     %s\nkey:         %s\n", c->expires_ms == 0 ? "never" : time, c->key);

@@ -6,6 +6,8 @@
 
 #include "cli/lib/shoal.h"
 
+/* "monitor", or the name of the client's class. */
+const char *client_access_name(const struct shoal_client *c);
 /* Prints the prefixes separated by commas, or "all names". */
 void client_print_prefixes(const struct shoal_client *c);
 /* Prints a JSON object, or lines of the form "field: value". Both leave out the origin of a client that lacks one. */

@@ -74,11 +74,11 @@ void web_route_invite_client(struct web_request *r) {
     o->client_name = name[0] != '\0' ? name : NULL;
     o->client_lifetime_ms = web_duration(r, "valid_for", 0, CLIENT_MAX_MS);
     read_prefixes(r, o);
-    for (enum shoal_access a = SHOAL_ACCESS_READ; a <= SHOAL_ACCESS_ADMIN; a++) {
+    for (enum shoal_access a = SHOAL_ACCESS_READ; a <= SHOAL_ACCESS_MONITOR; a++) {
         o->access = strcmp(access, shoal_access_name(a)) == 0 ? a : o->access;
     }
     if (o->access == 0) {
-        web_fail(r, SHOAL_ERR_INVALID, "access: expected read, write or admin");
+        web_fail(r, SHOAL_ERR_INVALID, "access: expected monitor, read, write or admin");
     }
     if (!r->over) {
         web_follow(r, shoal_invite(r->shoal, o), ticket_created);

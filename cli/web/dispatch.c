@@ -79,10 +79,11 @@ static void user_identified(struct web_request *r) {
     const enum shoal_access access = need == WEB_ADMIN   ? SHOAL_ACCESS_ADMIN
                                      : need == WEB_WRITE ? SHOAL_ACCESS_WRITE
                                                          : SHOAL_ACCESS_READ;
-    if (r->user->access < access) {
+    const bool is_status = need == WEB_MONITOR || need == WEB_METRICS;
+    if (r->user->access < access || (r->user->monitor && !is_status)) {
         web_fail(r, SHOAL_ERR_DENIED, "permission denied: this needs %s access, and client %s has %s access",
-                 shoal_access_name(access), r->user->name, shoal_access_name(r->user->access));
-    } else if ((need == WEB_SWARM || need == WEB_METRICS) && r->user->prefix_count > 0) {
+                 shoal_access_name(access), r->user->name, client_access_name(r->user));
+    } else if ((need == WEB_SWARM || is_status) && r->user->prefix_count > 0 && !r->user->monitor) {
         web_fail(r, SHOAL_ERR_DENIED,
                  "permission denied: this shows the whole swarm, and client %s is limited to prefixes", r->user->name);
     } else {

@@ -7,7 +7,8 @@
 enum web_need {
     WEB_NOTHING,
     WEB_CODE,    /* the handler verifies a link */
-    WEB_METRICS, /* as SWARM, unless the operator has opened the route */
+    WEB_METRICS, /* as MONITOR, unless the operator has opened the route */
+    WEB_MONITOR, /* monitor access, or as SWARM */
     WEB_READ,
     WEB_SWARM, /* read access without prefixes */
     WEB_WRITE,
@@ -26,11 +27,11 @@ enum web_need {
     X(GET, "/assets/*", READ, asset, "") \
     X(GET, "/api/session", READ, session, "") \
     X(DELETE, "/api/session", READ, logout, "") \
-    X(GET, "/api/overview", SWARM, overview, "") \
-    X(GET, "/api/ring", SWARM, ring, "") \
-    X(GET, "/api/charts", SWARM, charts, "after?") \
+    X(GET, "/api/overview", MONITOR, overview, "") \
+    X(GET, "/api/ring", MONITOR, ring, "") \
+    X(GET, "/api/charts", MONITOR, charts, "after?") \
     X(GET, "/api/events", SWARM, events, "after?") \
-    X(GET, "/api/nodes", SWARM, nodes, "") \
+    X(GET, "/api/nodes", MONITOR, nodes, "") \
     X(POST, "/api/nodes/invite", ADMIN, invite_node, "expires? uses? dry_run?") \
     X(POST, "/api/nodes/maintain", ADMIN, maintain, "node for? end? dry_run?") \
     X(POST, "/api/nodes/drain", ADMIN, drain, "node cancel? dry_run?") \

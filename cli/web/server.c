@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "cli/proc/notify.h"
+#include "cli/term/client_print.h"
 #include "cli/term/connect.h"
 #include "cli/web/dispatch.h"
 #include "cli/web/monitor.h"
@@ -98,7 +99,7 @@ static int check_node(struct web_service *service) {
         cli_error(
             "web: the dashboard needs admin access to act for its users, and client %s has %s access; log in with "
             "a ticket from 'shoal invite --client --allow admin'",
-            self->name, shoal_access_name(self->access));
+            self->name, client_access_name(self));
         exit_code = CLI_FAILED;
     }
     exit_code = exit_code ? exit_code : cli_report(attest, shoal_attestation_result(attest, &a));

@@ -34,6 +34,13 @@ static void describe_member_change(const struct client_message *m, char out[CHAN
 
 static void describe_client_ticket(const struct client_message *m, char out[CHANGE_SIZE]) {
     const struct client_text name = m->u.grant.name, prefixes = m->u.grant.prefixes;
+    struct access_rights rights = {.access = m->u.grant.access};
+    memcpy(rights.prefixes, prefixes.bytes, prefixes.size);
+    if (access_is_monitor(&rights)) {
+        (void)snprintf(out, CHANGE_SIZE, "create a client ticket%s%.*s with monitor access",
+                       name.size > 0 ? " for " : "", (int)name.size, name.bytes);
+        return;
+    }
     (void)snprintf(out, CHANGE_SIZE, "create a client ticket%s%.*s with %s access to %s%.*s",
                    name.size > 0 ? " for " : "", (int)name.size, name.bytes, access_class_name(m->u.grant.access),
                    prefixes.size > 0 ? "" : "all names", (int)prefixes.size - (prefixes.size > 0), prefixes.bytes);

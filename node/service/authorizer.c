@@ -10,6 +10,8 @@
 #define TICK_MS 100
 #define POLL_MS 500
 #define REREADS_MAX 128
+#define MONITOR_KEPT_MS ((uint64_t)3600 * 1000)
+#define MONITOR_READ_MS 1000 /* a known monitor waits no longer for the root group */
 
 /* Limits for one client, over all its connections to this node. */
 #define CLIENT_REQUESTS_MAX 1024
@@ -39,10 +41,10 @@ static struct record_read *read_new(struct authorizer *z, const uint8_t key[ACCE
     return r;
 }
 
-static void read_send(struct record_read *r, roster_records_cb *done) {
+static void read_send(struct record_read *r, uint64_t timeout_ms, roster_records_cb *done) {
     const struct service_params *node = r->authorizer->node;
     r->sent_ms = clock_now_ms(node->clock);
-    roster_find_client(node->roster, r->key, AUTHORIZER_LEASE_MS, done, r);
+    roster_find_client(node->roster, r->key, timeout_ms, done, r);
 }
 
 static void read_free(struct record_read *r) {
@@ -62,10 +64,27 @@ static struct authorized_client *client_find(const struct authorizer *z, const u
     return c;
 }
 
+static struct authorized_client *monitor_find(const struct authorizer *z, const uint8_t key[ACCESS_KEY_SIZE]) {
+    struct authorized_client *c = client_find(z, key);
+    return c && access_is_monitor(&c->principal.rights) ? c : NULL;
+}
+
+static void client_free(struct authorizer *z, struct authorized_client *c) {
+    CHECK(c->count == 0 && LIST_EMPTY(&c->principal.connections));
+    if (c->status == 0) {
+        HASH_DEL(z->clients, c);
+    }
+    free(c);
+}
+
 /* The client leaves the table at once, and is freed with its last authorization. */
 static void client_disconnect(struct authorizer *z, struct authorized_client *c, int status, const char *why) {
     struct authorization *a;
     CHECK(c->status == 0 && status != 0);
+    if (c->count == 0) {
+        client_free(z, c);
+        return;
+    }
     c->status = status;
     HASH_DEL(z->clients, c);
     log_event(z->node->log, LOG_CLIENT, NULL, "disconnected client %s: %s", c->name,
@@ -85,6 +104,9 @@ static void client_confirm(struct authorized_client *c, uint64_t revision, uint6
 }
 
 void authorizer_enforce(struct authorizer *z, struct authorized_client *c) {
+    if (access_is_monitor(&c->principal.rights)) {
+        return;
+    }
     if (c->status == 0 && clock_now_ms(z->node->clock) >= c->confirmed_ms + AUTHORIZER_LEASE_MS) {
         client_disconnect(z, c, ERR_UNAVAILABLE, NO_QUORUM);
     }
@@ -123,7 +145,7 @@ static void reread_outdated(struct authorizer *z) {
         if (c->outdated && !c->rereading) {
             c->rereading = true;
             z->rereads++;
-            read_send(read_new(z, c->principal.id), client_reread);
+            read_send(read_new(z, c->principal.id), AUTHORIZER_LEASE_MS, client_reread);
         }
     }
 }
@@ -151,13 +173,15 @@ static void tick(struct timer *t) {
         next = c->hh.next;
         if (c->expires_ms != 0 && wall_ms >= c->expires_ms) {
             client_disconnect(z, c, ERR_AUTH, REVOKED);
+        } else if (c->count == 0 && now_ms >= c->left_ms + MONITOR_KEPT_MS) {
+            client_free(z, c);
         } else {
             authorizer_enforce(z, c);
         }
     }
     if (z->clients && now_ms >= z->polled_ms + POLL_MS) {
         z->polled_ms = now_ms;
-        read_send(read_new(z, no_key), revision_read);
+        read_send(read_new(z, no_key), AUTHORIZER_LEASE_MS, revision_read);
     }
     if (z->clients) {
         timer_start(z->node->timers, &z->timer, now_ms + TICK_MS);
@@ -195,6 +219,12 @@ static void request_finish(struct record_read *r, int status, const char *why) {
     }
 }
 
+static void admit_as(struct record_read *r, struct authorized_client *c) {
+    c->count++;
+    r->authorization->client = c;
+    LIST_INSERT_HEAD(&c->authorizations, r->authorization, link);
+}
+
 static void admit(struct record_read *r, const struct access_record *record, uint64_t revision) {
     struct authorizer *z = r->authorizer;
     struct authorized_client *c = client_find(z, r->key);
@@ -204,9 +234,35 @@ static void admit(struct record_read *r, const struct access_record *record, uin
     }
     c = c ? c : client_new(z, record);
     client_confirm(c, revision, r->sent_ms);
-    c->count++;
-    r->authorization->client = c;
-    LIST_INSERT_HEAD(&c->authorizations, r->authorization, link);
+    admit_as(r, c);
+}
+
+static void decide(struct record_read *r, const struct access_record *record, uint64_t revision) {
+    const uint64_t expires_ms = record ? access_expires_ms(record) : 0;
+    if (!record || (expires_ms != 0 && roster_wall_ms(r->authorizer->node->roster) >= expires_ms)) {
+        request_finish(r, ERR_AUTH, REVOKED);
+        return;
+    }
+    if (r->authorization) {
+        admit(r, record, revision);
+    }
+    request_finish(r, 0, "");
+}
+
+/* The replica decides unless the node's memory is as recent. A missing record may be newer than the replica, so it does
+ * not prove a revocation. */
+static void local_record_read(void *ctx, int status, const struct client_records *page) {
+    struct record_read *r = ctx;
+    const struct access_record *record = status == 0 ? record_of(r, page) : NULL;
+    struct authorized_client *known = monitor_find(r->authorizer, r->key);
+    if (known && r->authorization && (status != 0 || page->revision <= known->revision)) {
+        admit_as(r, known);
+        request_finish(r, 0, "");
+    } else if (record && access_is_monitor(&record->grant.rights)) {
+        decide(r, record, page->revision);
+    } else {
+        request_finish(r, ERR_UNAVAILABLE, NO_QUORUM);
+    }
 }
 
 static void requested_record_read(void *ctx, int status, const struct client_records *page) {
@@ -220,15 +276,9 @@ static void requested_record_read(void *ctx, int status, const struct client_rec
                   record->grant.created_by);
     }
     if (status != 0) {
-        request_finish(r, ERR_UNAVAILABLE, NO_QUORUM);
-    } else if (!record ||
-               (access_expires_ms(record) != 0 && roster_wall_ms(node->roster) >= access_expires_ms(record))) {
-        request_finish(r, ERR_AUTH, REVOKED);
+        roster_find_client_locally(node->roster, r->key, local_record_read, r);
     } else {
-        if (r->authorization) {
-            admit(r, record, page->revision);
-        }
-        request_finish(r, 0, "");
+        decide(r, record, page->revision);
     }
 }
 
@@ -256,7 +306,7 @@ static void logged_in(void *ctx, int status) {
     const char *why = login_refusal(status);
     if (status == 0) {
         r->logged_in = true;
-        read_send(r, requested_record_read);
+        read_send(r, AUTHORIZER_LEASE_MS, requested_record_read);
     } else {
         request_finish(r, why ? status : ERR_UNAVAILABLE, why ? why : NO_QUORUM);
     }
@@ -270,7 +320,7 @@ void authorizer_request(struct authorizer *z, const struct access_hello *hello, 
     if (hello->logs_in) {
         roster_log_in(z->node->roster, hello, logged_in, a->read);
     } else {
-        read_send(a->read, requested_record_read);
+        read_send(a->read, monitor_find(z, hello->key) ? MONITOR_READ_MS : AUTHORIZER_LEASE_MS, requested_record_read);
     }
 }
 
@@ -283,12 +333,9 @@ void authorizer_cancel(struct authorizer *z, struct authorization *a) {
         return;
     }
     LIST_REMOVE(a, link);
-    if (--c->count == 0) {
-        CHECK(LIST_EMPTY(&c->principal.connections));
-        if (c->status == 0) {
-            HASH_DEL(z->clients, c);
-        }
-        free(c);
+    c->left_ms = clock_now_ms(z->node->clock);
+    if (--c->count == 0 && (c->status != 0 || !access_is_monitor(&c->principal.rights))) {
+        client_free(z, c);
     }
 }
 
@@ -299,7 +346,10 @@ void authorizer_init(struct authorizer *z, const struct service_params *node) {
 }
 
 void authorizer_release(struct authorizer *z) {
-    CHECK(!z->clients);
+    for (struct authorized_client *c = z->clients, *next; c; c = next) {
+        next = c->hh.next;
+        client_free(z, c);
+    }
     while (!LIST_EMPTY(&z->reads)) {
         read_free(LIST_FIRST(&z->reads));
     }

@@ -4,7 +4,11 @@
  * nodes at once, and the node stores nothing that could outlive a revocation. A read confirms the client for
  * AUTHORIZER_LEASE_MS from the time when it was sent. While clients are connected, the node reads the revision of the
  * last revocation twice a second. An unchanged revision confirms all of them, and a changed one makes the node read
- * their records again. A node that cannot reach the root group therefore disconnects its remote clients. */
+ * their records again. A node that cannot reach the root group therefore disconnects its remote clients.
+ *
+ * Monitors are the exception, because an outage is the time to read the status. They stay connected, and a new
+ * connection is admitted by the node's replica of the root group. A node without a replica admits the monitors that it
+ * remembers: it goes on confirming them for an hour after their last connection. */
 #ifndef SHOAL_AUTHORIZER_INTERNAL_H
 #define SHOAL_AUTHORIZER_INTERNAL_H
 
@@ -16,13 +20,14 @@
 
 #define AUTHORIZER_LEASE_MS 4500 /* leaves a margin for the timer within the promised 5 s */
 
-/* A client that has connections to this node. */
+/* A client that has connections to this node, or a monitor that had one. */
 struct authorized_client {
     struct principal principal;
     char name[ACCESS_NAME_SIZE];
     uint64_t expires_ms;   /* since 1970; 0: never */
     uint64_t revision;     /* the record existed at this revision */
     uint64_t confirmed_ms; /* the record existed at some time after this one */
+    uint64_t left_ms;      /* when a connection last ended */
     bool outdated;         /* the root group has reported another revision */
     bool rereading;
     int status; /* not 0: its connections are closing for this reason */

@@ -57,7 +57,8 @@ static void list_page(struct service_request *r, const struct client_message *m,
 struct partial_listing {
     struct client_message request; /* its texts are the copies below */
     char prefix[CLIENT_NAME_MAX], after[CLIENT_NAME_MAX], delimiter[LISTING_DELIMITER_MAX];
-    struct access_prefix at; /* in the principal's rights, and so valid while the request has a channel */
+    struct access_prefix at;          /* in the principal's rights, and so valid while the request has a channel */
+    char part[ACCESS_PREFIX_MAX + 1]; /* `at`, and a slash */
 };
 
 static void part_listed(void *ctx, const struct files_result *result, const struct client_entry *entries,
@@ -69,7 +70,9 @@ static void part_listed(void *ctx, const struct files_result *result, const stru
     bool next = !result->status && !more && r->channel &&
                 rights_next_listed(&r->channel->principal->rights, m->u.ls.prefix, after_key, &l->at);
     if (next && count == 0) {
-        list_page(r, m, (struct client_text){l->at.bytes, l->at.size}, part_listed);
+        memcpy(l->part, l->at.bytes, l->at.size);
+        l->part[l->at.size] = '/';
+        list_page(r, m, (struct client_text){l->part, l->at.size + access_prefix_is_name(l->at)}, part_listed);
         return;
     }
     free(l);
@@ -85,7 +88,7 @@ static void ls_begin(struct service_request *r, const struct client_message *m) 
         (m->kind == CLIENT_ENTRIES && !request_needs(r, FEATURE_DELIMITERS))) {
         return;
     }
-    if (access_covers(&r->channel->principal->rights, m->u.ls.prefix.bytes, m->u.ls.prefix.size)) {
+    if (access_covers_all(&r->channel->principal->rights, m->u.ls.prefix.bytes, m->u.ls.prefix.size)) {
         list_page(r, m, m->u.ls.prefix, listed);
         return;
     }

@@ -5,6 +5,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/jobs/record.h"
 
 /* One check in progress. The functions below return false after writing the reason. */
 struct rights_check {
@@ -37,17 +38,10 @@ static bool begins_with(struct space_text name, const char *start) {
     return name.size >= strlen(start) && memcmp(name.bytes, start, strlen(start)) == 0;
 }
 
-/* Clients keep the lock NAME in the space lock/NAME, and likewise for the other recipes. Returns NAME, or the whole
- * name of any other space. */
+/* Returns NAME for the space lock/NAME and its like, or the whole name of any other space. */
 static struct space_text without_recipe(struct space_text name) {
-    static const char *const recipes[] = {"lock/",  "semaphore/", "elect/",   "barrier/",
-                                          "queue/", "counter/",   "service/", "known-service/"};
-    for (size_t i = 0; i < sizeof(recipes) / sizeof(recipes[0]); i++) {
-        if (begins_with(name, recipes[i])) {
-            return (struct space_text){name.bytes + strlen(recipes[i]), name.size - strlen(recipes[i])};
-        }
-    }
-    return name;
+    const size_t size = access_recipe_size(name.bytes, name.size);
+    return size > 0 ? (struct space_text){name.bytes + size, name.size - size} : name;
 }
 
 /* The S3 gateways keep secret keys and bucket policies in these spaces. */
@@ -98,9 +92,9 @@ enum bucket_coverage rights_cover_bucket(const struct access_rights *rights, str
     memcpy(text, bucket.bytes, bucket.size);
     text[bucket.size] = '/';
     const struct client_text all = {text, bucket.size + 1};
-    return access_covers(rights, all.bytes, all.size) ? BUCKET_COVERED
-           : overlaps(rights, all)                    ? BUCKET_PARTLY_COVERED
-                                                      : BUCKET_HIDDEN;
+    return access_covers_all(rights, all.bytes, all.size) ? BUCKET_COVERED
+           : overlaps(rights, all)                        ? BUCKET_PARTLY_COVERED
+                                                          : BUCKET_HIDDEN;
 }
 
 static bool file_allowed(struct rights_check *c, struct client_text name) {
@@ -177,6 +171,59 @@ static bool no_names(struct rights_check *c, const struct client_message *m) {
     return true;
 }
 
+/* ---- jobs ------------------------------------------------------------------------------------------------------- */
+
+/* The items of a list may be in a file, so every name that the pattern can give must be allowed. */
+static bool job_file_allowed(struct rights_check *c, const char *pattern) {
+    const char *item = strstr(pattern, "{}");
+    if (!item) {
+        return file_allowed(c, client_text_of(pattern));
+    }
+    const size_t size = (size_t)(item - pattern);
+    if (memchr(pattern, '/', size) && access_covers_all(c->rights, pattern, size)) {
+        return true;
+    }
+    char shown[NAME_SHOWN_SIZE];
+    name_show(pattern, strlen(pattern), shown);
+    (void)snprintf(c->why, CLIENT_MESSAGE_MAX,
+                   "permission denied: '%s' can leave this client's prefixes; put one of them before the {}", shown);
+    return false;
+}
+
+static bool job_grant_allowed(struct rights_check *c, const char *typed) {
+    char text[ACCESS_TYPED_SIZE];
+    access_strip_scheme(typed, text);
+    const struct access_prefix grant = {text, strlen(text)};
+    return (access_prefix_is_name(grant) ? access_covers : access_covers_all)(c->rights, grant.bytes, grant.size) ||
+           deny_name(c, grant.bytes, grant.size);
+}
+
+/* An agent acts for a job with its own rights, so a client may store only a job that stays within the client's. Agents
+ * run nothing that they cannot decode. */
+static bool job_allowed(struct rights_check *c, const struct space_step *step) {
+    struct jobs_signed job;
+    const struct jobs_spec *spec = &job.spec;
+    if (!begins_with(step->keys.key, "job/") || jobs_signed_decode(step->value, &job) != 0) {
+        return true;
+    }
+    const struct jobs_path service = jobs_path("service/%s", spec->name);
+    bool allowed = true;
+    for (const char *name = NULL; allowed && (name = jobs_string_next(spec->inputs, name)) != NULL;) {
+        allowed = job_file_allowed(c, name);
+    }
+    for (const char *name = NULL; allowed && (name = jobs_string_next(spec->outputs, name)) != NULL;) {
+        allowed = job_file_allowed(c, name);
+    }
+    for (const char *setting = NULL; allowed && (setting = jobs_string_next(spec->settings, setting)) != NULL;) {
+        if (strncmp(setting, "grant=", strlen("grant=")) == 0) {
+            allowed = job_grant_allowed(c, setting + strlen("grant="));
+        } else if (spec->kind == JOBS_SERVICE && strncmp(setting, "port=", strlen("port=")) == 0) {
+            allowed = space_allowed(c, (struct space_text){service.text, strlen(service.text)});
+        }
+    }
+    return allowed;
+}
+
 /* ---- bodies ----------------------------------------------------------------------------------------------------- */
 
 static bool malformed(struct rights_check *c) {
@@ -208,24 +255,28 @@ static bool composed_pieces(struct rights_check *c, struct space_bytes body) {
     return allowed; /* the operation refuses a malformed body as a whole */
 }
 
+static bool transaction_steps(struct rights_check *c, struct space_bytes body) {
+    struct space_step steps[SPACE_STEPS_MAX];
+    uint32_t count = 0;
+    bool allowed = space_steps_decode(body, steps, &count) == 0 || malformed(c);
+    for (uint32_t i = 0; allowed && i < count; i++) {
+        allowed = steps[i].when == SPACE_IF || steps[i].kind == SPACE_GET ||
+                  (has_class(c, ACCESS_WRITE) && (!rights_have_prefixes(c->rights) || job_allowed(c, &steps[i])));
+    }
+    return allowed;
+}
+
 static bool committed_names(struct rights_check *c, struct space_bytes body) {
     struct client_part parts[CLIENT_PARTS_MAX];
     uint32_t count = 0;
     bool allowed = client_parts_decode(body, parts, &count) == 0 || malformed(c);
     for (uint32_t i = 0; allowed && i < count; i++) {
         const struct client_text name = parts[i].name;
-        allowed = parts[i].kind == CLIENT_PART_SPACE ? space_allowed(c, (struct space_text){name.bytes, name.size})
-                                                     : file_allowed(c, name);
-    }
-    return allowed;
-}
-
-static bool transaction_steps(struct rights_check *c, struct space_bytes body) {
-    struct space_step steps[SPACE_STEPS_MAX];
-    uint32_t count = 0;
-    bool allowed = space_steps_decode(body, steps, &count) == 0 || malformed(c);
-    for (uint32_t i = 0; allowed && i < count; i++) {
-        allowed = steps[i].when == SPACE_IF || steps[i].kind == SPACE_GET || has_class(c, ACCESS_WRITE);
+        const struct space_text space = {name.bytes, name.size};
+        allowed =
+            parts[i].kind != CLIENT_PART_SPACE
+                ? file_allowed(c, name)
+                : space_allowed(c, space) && (!begins_with(space, "jobs/") || transaction_steps(c, parts[i].bytes));
     }
     return allowed;
 }
@@ -344,22 +395,39 @@ enum access_class rights_class_of(const struct client_message *m) {
     return m->kind == CLIENT_SPACE_SET && m->u.space.removes ? ACCESS_WRITE : rule_of(m->kind)->access;
 }
 
+/* The events of ACTIVITY are left out, because they can name files and clients. */
+static bool monitor_allowed(struct rights_check *c, enum client_kind kind) {
+    static const bool allowed[CLIENT_KINDS] = {
+        [CLIENT_HELLO] = true,  [CLIENT_MULTIPLEX] = true,  [CLIENT_LOGOUT] = true,  [CLIENT_WHOAMI] = true,
+        [CLIENT_ATTEST] = true, [CLIENT_STATUS] = true,     [CLIENT_ARCS] = true,    [CLIENT_STATUS_DETAILS] = true,
+        [CLIENT_PEERS] = true,  [CLIENT_PEER_PATHS] = true, [CLIENT_METRICS] = true, [CLIENT_NODE_METRICS] = true};
+    if (!allowed[kind]) {
+        (void)snprintf(c->why, CLIENT_MESSAGE_MAX,
+                       "permission denied: this client has monitor access, which covers only status, peers and "
+                       "metrics; use another login");
+    }
+    return allowed[kind];
+}
+
 int rights_check(const struct access_rights *rights, const struct client_message *m, char why[CLIENT_MESSAGE_MAX]) {
     struct rights_check c = {.rights = rights, .why = why};
     const struct rule *rule = rule_of(m->kind);
     why[0] = '\0';
+    if (access_is_monitor(rights)) {
+        return monitor_allowed(&c, m->kind) ? 0 : ERR_DENIED;
+    }
     bool checks_names = rights_have_prefixes(rights) || rule->names == named_space;
     bool allowed = has_class(&c, rights_class_of(m)) && (!checks_names || rule->names(&c, m));
     return allowed ? 0 : ERR_DENIED;
 }
 
-/* The steps of a transaction decide its class, and the other bodies hold names. A commit can name an admin's space. */
+/* Bodies hold names, and the steps of a transaction also decide its class. A commit can name an admin's space. */
 bool rights_need_body(const struct access_rights *rights, enum client_kind kind) {
     if (kind == CLIENT_COMMIT && rights->access < ACCESS_ADMIN) {
         return true;
     }
     return rule_of(kind)->body &&
-           (kind == CLIENT_TRANSACT ? rights->access == ACCESS_READ : rights_have_prefixes(rights));
+           (rights_have_prefixes(rights) || (kind == CLIENT_TRANSACT && rights->access == ACCESS_READ));
 }
 
 int rights_check_body(const struct access_rights *rights, enum client_kind kind, struct space_bytes body,

@@ -73,6 +73,15 @@ void roster_find_client(struct roster *r, const uint8_t key[ACCESS_KEY_SIZE], ui
     groups_query(r->params.groups, GROUPS_ROOT, &q, timeout_ms, records_read, c);
 }
 
+void roster_find_client_locally(struct roster *r, const uint8_t key[ACCESS_KEY_SIZE], roster_records_cb *done,
+                                void *ctx) {
+    struct query q = {.kind = QUERY_CLIENT};
+    struct records_call *c = call_new(r, ctx);
+    c->read = done;
+    memcpy(q.client, key, sizeof(q.client));
+    groups_query_local(r->params.groups, GROUPS_ROOT, &q, records_read, c);
+}
+
 void roster_list_clients(struct roster *r, const uint8_t *after, roster_records_cb *done, void *ctx) {
     struct query q = {.kind = QUERY_CLIENTS, .from_start = after == NULL};
     struct records_call *c = call_new(r, ctx);

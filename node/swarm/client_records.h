@@ -17,6 +17,10 @@ typedef void roster_status_cb(void *ctx, int status);
 /* A linearizable read. The page has one record or none. */
 void roster_find_client(struct roster *r, const uint8_t key[ACCESS_KEY_SIZE], uint64_t timeout_ms,
                         roster_records_cb *done, void *ctx);
+/* The same from this node's replica of the root group, which may be outdated. Without a replica the page is
+ * empty, and its revision is 0. */
+void roster_find_client_locally(struct roster *r, const uint8_t key[ACCESS_KEY_SIZE], roster_records_cb *done,
+                                void *ctx);
 /* Reads one page in the order of the keys. `after` is NULL for the first page. */
 void roster_list_clients(struct roster *r, const uint8_t *after, roster_records_cb *done, void *ctx);
 /* Registers a key. ERR_AUTH, ERR_EXPIRED and ERR_USED_UP concern the ticket, and ERR_INVALID the name. ERR_EXISTS: the

@@ -9,7 +9,10 @@
 #define DEFAULT_BUCKET "default/"
 #define DEFAULT_BUCKET_SIZE (sizeof(DEFAULT_BUCKET) - 1)
 #define BUCKET_MAX 63
+#define POOLS "jobs/"
+#define S3_SCHEME "s3://"
 #define LOWER_AND_DIGITS "abcdefghijklmnopqrstuvwxyz0123456789"
+#define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define TXN_IDS_DIGEST_SIZE 11
 
 static const struct field rights_fields[] = {F_RANGE(struct access_rights, access, 0, ACCESS_CLASSES - 1),
@@ -57,8 +60,12 @@ const char *access_class_name(enum access_class access) {
     return names[access];
 }
 
+bool access_is_monitor(const struct access_rights *rights) {
+    return rights->access == ACCESS_READ && strcmp(rights->prefixes, ACCESS_MONITOR_PREFIXES) == 0;
+}
+
 bool access_name_valid(const char *name) {
-    size_t size = strspn(name, LOWER_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ._@-");
+    size_t size = strspn(name, LOWER_AND_DIGITS UPPER "._@-");
     return size > 0 && size <= ACCESS_NAME_MAX && name[size] == '\0' && !strchr("._@-", name[0]);
 }
 
@@ -95,15 +102,57 @@ bool access_next_prefix(const struct access_rights *rights, struct access_prefix
     return end != NULL;
 }
 
-bool access_covers(const struct access_rights *rights, const char *name, size_t size) {
+size_t access_recipe_size(const char *name, size_t size) {
+    static const char *const recipes[] = {"lock/",  "semaphore/", "elect/",   "barrier/",
+                                          "queue/", "counter/",   "service/", "known-service/"};
+    for (size_t i = 0; i < sizeof(recipes) / sizeof(recipes[0]); i++) {
+        if (begins_with(name, size, recipes[i], strlen(recipes[i]))) {
+            return strlen(recipes[i]);
+        }
+    }
+    return 0;
+}
+
+static bool is_pool_or_recipe(const char *name, size_t size) {
+    return begins_with(name, size, POOLS, strlen(POOLS)) || access_recipe_size(name, size) > 0;
+}
+
+bool access_prefix_is_name(struct access_prefix prefix) {
+    if (!is_pool_or_recipe(prefix.bytes, prefix.size)) {
+        return false;
+    }
+    const uint8_t last = (uint8_t)prefix.bytes[prefix.size - 1];
+    return last >= 0x80 || strchr(LOWER_AND_DIGITS UPPER, last) != NULL;
+}
+
+/* Finds the prefix with which the name begins. There is at most one. */
+static bool find_prefix(const struct access_rights *rights, const char *name, size_t size, struct access_prefix *out) {
     bool qualified = has_bucket(name, size);
-    for (struct access_prefix at = {0}; access_next_prefix(rights, &at);) {
-        struct access_prefix prefix = at;
+    for (*out = (struct access_prefix){0}; access_next_prefix(rights, out);) {
+        struct access_prefix prefix = *out;
         if ((qualified || strip_default_bucket(&prefix)) && begins_with(name, size, prefix.bytes, prefix.size)) {
             return true;
         }
     }
-    return rights->prefixes[0] == '\0';
+    return false;
+}
+
+bool access_covers_all(const struct access_rights *rights, const char *start, size_t size) {
+    struct access_prefix prefix;
+    if (!find_prefix(rights, start, size, &prefix)) {
+        return rights->prefixes[0] == '\0';
+    }
+    return !access_prefix_is_name(prefix) || (size > prefix.size && start[prefix.size] == '/');
+}
+
+bool access_covers(const struct access_rights *rights, const char *name, size_t size) {
+    for (struct access_prefix at = {0}; is_pool_or_recipe(name, size) && access_next_prefix(rights, &at);) {
+        if (begins_with(at.bytes, at.size, name, size) &&
+            (at.size == size || (at.size == size + 1 && at.bytes[size] == ACCESS_NAME_END))) {
+            return true;
+        }
+    }
+    return access_covers_all(rights, name, size);
 }
 
 bool access_prefix_within(struct access_prefix prefix, const char *listed, size_t size) {
@@ -134,6 +183,11 @@ static bool append_line(struct access_rights *rights, struct access_prefix line)
     return true;
 }
 
+void access_strip_scheme(const char *typed, char out[ACCESS_TYPED_SIZE]) {
+    const char *name = strncmp(typed, S3_SCHEME, strlen(S3_SCHEME)) == 0 ? typed + strlen(S3_SCHEME) : typed;
+    (void)snprintf(out, ACCESS_TYPED_SIZE, "%s%s", name, name != typed && !strchr(name, '/') ? "/" : "");
+}
+
 int access_add_prefix(struct access_rights *rights, const char *prefix, size_t size) {
     char text[ACCESS_PREFIX_MAX + 1];
     size_t start = has_bucket(prefix, size) ? 0 : DEFAULT_BUCKET_SIZE;
@@ -147,7 +201,7 @@ int access_add_prefix(struct access_rights *rights, const char *prefix, size_t s
     if (!prefix_valid(added.bytes, added.size)) {
         return ERR_INVALID;
     }
-    if (rights->prefixes[0] != '\0' && access_covers(rights, added.bytes, added.size)) {
+    if (find_prefix(rights, added.bytes, added.size, &(struct access_prefix){0})) {
         return 0;
     }
     struct access_rights merged = {.access = rights->access};

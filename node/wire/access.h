@@ -34,6 +34,11 @@ struct access_rights {
     char prefixes[ACCESS_PREFIXES_SIZE];
 };
 
+/* A monitor may read only the status and the metrics. It is stored and sent as read access to this one prefix, whose
+ * spaces only admins can use. Programs of release 0.3.0 can therefore decode its record, and deny it everything. */
+#define ACCESS_MONITOR_PREFIXES "s3-system/monitor/\n"
+bool access_is_monitor(const struct access_rights *rights);
+
 /* The part of a client ticket that passes to each client that logs in with it. */
 struct access_grant {
     char name[ACCESS_NAME_SIZE]; /* "": the client chooses */
@@ -82,6 +87,9 @@ bool access_name_valid(const char *name);
 /* Returns when the record expires, in milliseconds since 1970, or 0 for never. */
 uint64_t access_expires_ms(const struct access_record *record);
 
+/* Copies a prefix without its "s3://". "s3://BUCKET" selects the whole bucket. A truncated one is still too long. */
+#define ACCESS_TYPED_SIZE (ACCESS_PREFIX_MAX + 2)
+void access_strip_scheme(const char *typed, char out[ACCESS_TYPED_SIZE]);
 /* Adds a prefix as users write it: without a slash, it selects keys of the default bucket. Returns ERR_INVALID if no
  * name can begin with it, and ERR_TOO_LARGE. */
 int access_add_prefix(struct access_rights *rights, const char *prefix, size_t size);
@@ -94,8 +102,18 @@ struct access_prefix {
 };
 /* Advances to the next prefix in order. Start with a zeroed `at`. Returns false at the end. */
 bool access_next_prefix(const struct access_rights *rights, struct access_prefix *at);
-/* Whether the rights cover this name, and therefore every name of its bucket that begins with it. */
+/* Clients keep the lock NAME in the space lock/NAME, and likewise for the other recipes. Returns the size of "lock/" or
+ * its like at the start of the name, or 0. */
+size_t access_recipe_size(const char *name, size_t size);
+/* Whether the prefix names one pool, lock, queue or the like: it lies below "jobs/" or a recipe, and does not end with
+ * punctuation. "jobs/a" covers "jobs/a" and "jobs/a/x", but not "jobs/a-b". No prefix may begin with another, so the
+ * same right also has the form of two prefixes: "jobs/a/", and "jobs/a" followed by ACCESS_NAME_END. */
+bool access_prefix_is_name(struct access_prefix prefix);
+#define ACCESS_NAME_END '$'
+/* Whether the rights cover this name. */
 bool access_covers(const struct access_rights *rights, const char *name, size_t size);
+/* Whether they cover every name of its bucket that begins with `start`. */
+bool access_covers_all(const struct access_rights *rights, const char *start, size_t size);
 /* Whether a prefix of the rights begins with `listed`, which is a prefix as users write it. */
 bool access_prefix_within(struct access_prefix prefix, const char *listed, size_t size);
 

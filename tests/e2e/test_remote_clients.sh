@@ -122,6 +122,47 @@ grep -q app/config "$work/stdout" || fail "the list of spaces lacks the client's
 expect 0 "a reader gets a key" env SHOAL_CREDENTIALS_FILE="$work/ci" "$SHOAL" kv get secret/config password
 refused 1 "needs write access" "a reader puts a key" env SHOAL_CREDENTIALS_FILE="$work/ci" "$SHOAL" kv put app/config a b
 
+# --- pools and jobs ---------------------------------------------------------------------------------------------------
+
+export SHOAL_JOB_KEY="$work/job.key"
+"$SHOAL" job key >/dev/null 2>&1 || fail "there is no job key"
+submit() { # LOGIN [OPTION...]
+    local login=$1
+    shift
+    "$SHOAL" run -s "$login" --detach "$@" -- true </dev/null
+}
+log_in dev --prefix jobs/default --prefix app/
+log_in both --prefix jobs/default --prefix jobs/default-prod
+for pool in default default-prod default2; do
+    echo log | shoal 1 put - "jobs/$pool/log" >/dev/null || fail "cannot store a file of $pool"
+done
+expect 0 "a job in the client's pool" submit dev --out app/out --grant app/part/
+refused 1 "jobs/default-prod" "a job in a pool with a longer name" submit dev --pool default-prod
+refused 1 "outside this client's prefixes" "a file of that pool" "$SHOAL" cat -s dev jobs/default-prod/log
+[ "$("$SHOAL" ls -s dev -r jobs/)" = jobs/default/log ] || fail "the listing shows another pool"
+[ "$("$SHOAL" ls -s dev -r jobs/default)" = jobs/default/log ] || fail "the listing of the prefix shows another pool"
+for pool in default default-prod; do
+    expect 0 "a client of two pools submits to $pool" submit both --pool "$pool"
+done
+[ "$("$SHOAL" ls -s both jobs/ | xargs)" = "jobs/default-prod/ jobs/default/" ] || fail "it does not list just those"
+refused 1 "secret/file" "an output outside the prefixes" submit dev --out secret/file
+refused 1 "secret/file" "an input outside the prefixes" submit dev --in secret/file
+refused 1 "secret/" "a grant outside the prefixes" submit dev --grant s3://secret
+echo tree/large >"$work/list"
+expect 0 "a list within the prefixes" submit dev --each "$work/list" --in 'app/{}' --out 'app/{}.gz'
+refused 1 "can leave this client" "a list that could leave them" submit dev --each "$work/list" --out 'jobs/default{}'
+refused 1 "service/web" "a service outside the prefixes" "$SHOAL" job -s dev add web --port http -- true
+
+# --- monitors ---------------------------------------------------------------------------------------------------------
+
+refused 2 "takes no prefixes" "a monitor with a prefix" shoal 1 invite --client --allow monitor --prefix app/
+log_in watcher --allow monitor
+log_in former --allow monitor
+[ "$(shoal 1 client show --json watcher | jq -c '[.access, .prefixes]')" = '["monitor",[]]' ] || fail "it is no monitor"
+refused 1 "has monitor access" "a monitor reads a file" "$SHOAL" cat -s watcher secret/file
+refused 1 "has monitor access" "a monitor lists the buckets" "$SHOAL" ls -s watcher
+expect 0 "a monitor is revoked" shoal 1 client revoke former
+
 # --- the list of nodes ------------------------------------------------------------------------------------------------
 
 join 2 1
@@ -156,9 +197,13 @@ refused 3 "no such client" "a second revocation" shoal 2 client revoke app
 kill_nodes 2 3
 refused 5 "no node of the swarm is reachable" "all nodes are down" "$SHOAL" ls -s default
 launch 1
+wait_for 60 "a monitor connects to a node that has started without a quorum" "$SHOAL" metrics -s watcher >/dev/null
+run "$SHOAL" status -s watcher --json
+[ "$(jq -r .verdict.state "$work/stdout")" = unavailable ] || fail "the monitor does not see the outage"
 launch 2
 launch 3
 await 1 2 3
+is_cut_off former || fail "a revoked monitor connects"
 is_cut_off app || fail "a revoked client connects after a restart"
 expect 0 "other clients remain after a restart" "$SHOAL" login --status -s default
 

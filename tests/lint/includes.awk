@@ -66,6 +66,7 @@ BEGIN {
     allow("cli/daemon", "node/uv cli/daemon/import cli/lib cli/tree cli/coord")
     commands = "cli cli/term cli/tree cli/coord cli/status cli/bench cli/backup cli/jobs cli/http cli/s3 cli/web cli/daemon cli/cmd"
     # Headers without protocol types that one file needs from another layer.
+    except("node/service/rights.c", "node/jobs/record.h")
     except("cli/term/command.h", "cli/commands.h")
     except("cli/term/command.c", "cli/daemon/system_node.h")
     except("cli/term/connect.c", "cli/daemon/system_node.h cli/daemon/datadir_advice.h")

@@ -18,6 +18,7 @@ struct clock {
 struct roster {
     struct access_record record;
     uint64_t revision;
+    bool no_quorum, has_replica;
     roster_records_cb *done; /* of the one read in progress */
     void *ctx;
 };
@@ -38,6 +39,12 @@ void roster_find_client(struct roster *r, const uint8_t key[ACCESS_KEY_SIZE], ui
     r->ctx = ctx;
 }
 
+void roster_find_client_locally(struct roster *r, const uint8_t key[ACCESS_KEY_SIZE], roster_records_cb *done,
+                                void *ctx) {
+    const struct client_records page = {.revision = r->revision, .records = &r->record, .count = 1};
+    done(ctx, 0, r->has_replica ? &page : &(const struct client_records){0});
+}
+
 static void decided(struct authorization *a, int status, const char *why) {
 }
 /* NOLINTEND(misc-unused-parameters, readability-non-const-parameter) */
@@ -45,7 +52,8 @@ static void decided(struct authorization *a, int status, const char *why) {
 static void respond(struct roster *r) {
     for (roster_records_cb *done; (done = r->done) != NULL;) {
         r->done = NULL;
-        done(r->ctx, 0, &(const struct client_records){.revision = r->revision, .records = &r->record, .count = 1});
+        done(r->ctx, r->no_quorum ? ERR_TIMEOUT : 0,
+             &(const struct client_records){.revision = r->revision, .records = &r->record, .count = 1});
     }
 }
 
@@ -93,11 +101,56 @@ static void a_revoked_key_that_logs_in_again_loses_its_old_name(void **state) {
     assert_int_equal(status_after(renamed), ERR_AUTH);
 }
 
+enum history { HAS_REPLICA = 1, WAS_CONNECTED = 2, WAS_REVOKED = 4 };
+
+static bool admits_in_an_outage(const char *prefixes, unsigned history) {
+    struct clock clock = {1000};
+    struct roster roster = {.record.key = {1}, .has_replica = history & HAS_REPLICA};
+    struct timers timers;
+    const struct service_params node = {.clock = &clock, .timers = &timers, .roster = &roster};
+    struct authorization before = {.decided = decided}, a = before;
+    struct authorizer z;
+    memcpy(roster.record.grant.rights.prefixes, prefixes, strlen(prefixes));
+    timers_init(&timers, NULL, NULL);
+    authorizer_init(&z, &node);
+    if (history & WAS_CONNECTED) {
+        authorizer_request(&z, &(const struct access_hello){.key = {1}}, &before);
+        respond(&roster);
+        authorizer_cancel(&z, &before);
+    }
+    if (history & WAS_REVOKED) {
+        roster.record.key[0] = 2;
+        roster.revision++;
+    }
+    timers_run(&timers, clock.now_ms += 1000);
+    respond(&roster);
+
+    roster.no_quorum = true;
+    authorizer_request(&z, &(const struct access_hello){.key = {1}}, &a);
+    respond(&roster);
+    timers_run(&timers, clock.now_ms += (uint64_t)2 * AUTHORIZER_LEASE_MS);
+    respond(&roster);
+    const bool admitted = a.client && a.client->status == 0;
+    authorizer_cancel(&z, &a);
+    authorizer_release(&z);
+    timers_release(&timers);
+    return admitted;
+}
+
+static void an_outage_admits_only_monitors_that_the_node_knows(void **state) {
+    (void)state;
+    for (unsigned history = 0; history < 2 * WAS_REVOKED; history++) {
+        assert_int_equal(admits_in_an_outage(ACCESS_MONITOR_PREFIXES, history), history > 0 && history < WAS_REVOKED);
+        assert_false(admits_in_an_outage("", history));
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(another_clients_revocation_changes_nothing),
         cmocka_unit_test(a_revoked_key_that_logs_in_again_loses_its_old_rights),
         cmocka_unit_test(a_revoked_key_that_logs_in_again_loses_its_old_name),
+        cmocka_unit_test(an_outage_admits_only_monitors_that_the_node_knows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

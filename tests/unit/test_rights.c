@@ -155,6 +155,19 @@ static void every_request_follows_its_row(void **state) {
     }
 }
 
+static void a_monitor_gets_no_names_and_changes_nothing(void **state) {
+    const struct access_rights monitor = {ACCESS_READ, ACCESS_MONITOR_PREFIXES};
+    (void)state;
+    assert_true(access_rights_valid(&monitor));
+    for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {
+        if (allows(&monitor, &(const struct client_message){.kind = kind})) {
+            assert_true(rows[kind].access == ACCESS_READ && rows[kind].scope >= ANY_NAMES);
+            assert_true(kind != CLIENT_BUCKETS && kind != CLIENT_SPACES && kind != CLIENT_ACTIVITY);
+        }
+    }
+    assert_true(allows(&monitor, &(const struct client_message){.kind = CLIENT_STATUS}));
+}
+
 static void a_writer_may_remove_its_own_empty_space(void **state) {
     struct client_message m = {.kind = CLIENT_SPACE_SET, .u.space = {.name = {"lock/app/x", 10}, .removes = true}};
     (void)state;
@@ -200,7 +213,13 @@ static void prefixes_cover_files_and_spaces(void **state) {
                  {"default/a\n", "ab", true, true},        {"default/a\n", "default/a/b", true, true},
                  {"default/a\n", "a/b", false, false},     {"default/a\n", "lock/ab", false, true},
                  {"default/\n", "x", true, true},          {"default/\n", "x/y", false, false},
-                 {"a/\nb/c\n", "b/cd", true, true},        {"a/\nb/c\n", "b/", false, false}};
+                 {"a/\nb/c\n", "b/cd", true, true},        {"a/\nb/c\n", "b/", false, false},
+                 {"jobs/a\n", "jobs/a", true, true},       {"jobs/a\n", "jobs/a/x", true, true},
+                 {"jobs/a\n", "jobs/a-b", false, false},   {"jobs/a\n", "jobs/ab/x", false, false},
+                 {"jobs/a-\n", "jobs/a-b", true, true},    {"jobs/a/\n", "jobs/a", false, false},
+                 {"jobs/a$\n", "jobs/a", true, true},      {"jobs/a$\n", "jobs/ab", false, false},
+                 {"queue/q\n", "queue/q", true, true},     {"queue/q\n", "queue/q2", false, false},
+                 {"lock/\n", "lock/x", true, true},        {"b/a$\n", "b/a", false, false}};
     (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         struct access_rights rights = {0};
@@ -380,6 +399,7 @@ int main(void) {
         cmocka_unit_test(every_request_kind_has_a_row_and_a_rule),
         cmocka_unit_test(every_text_of_a_request_is_accounted_for),
         cmocka_unit_test(every_request_follows_its_row),
+        cmocka_unit_test(a_monitor_gets_no_names_and_changes_nothing),
         cmocka_unit_test(a_writer_may_remove_its_own_empty_space),
         cmocka_unit_test(only_an_admin_weakens_or_imposes_protection),
         cmocka_unit_test(prefixes_cover_files_and_spaces),

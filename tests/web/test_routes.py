@@ -124,7 +124,7 @@ class Table(Case):
         rows = re.findall(r"^\| `([A-Z]+ /\S*)`(.*?) \| (.*?) \|", text, re.MULTILINE)
         self.assertCountEqual([row[0] for row in rows], ROUTES)
         for route, parameters, need in rows:
-            words = {"METRICS": "swarm", "CODE": "link"}.get(ROUTES[route][0], ROUTES[route][0].lower())
+            words = {"METRICS": "monitor", "CODE": "link"}.get(ROUTES[route][0], ROUTES[route][0].lower())
             self.assertIn(words, need, route)
             self.assertCountEqual(re.findall(r"\w+\??", parameters), ROUTES[route][1], route)
 
@@ -156,6 +156,13 @@ class Rights(Case):
                 for route in user_routes():
                     if route != LOGOUT:
                         self.expect(403 if route in routes("WRITE", "ADMIN") else 200, sample(user, route), route)
+
+    def test_a_monitor_gets_only_status_and_metrics(self):
+        script = web.script(*new_client("watcher", "--allow", "monitor"))
+        with self.nothing_changes():
+            for route in user_routes():
+                response = self.expect(200 if route in routes("METRICS", "MONITOR") else 403, sample(script, route), route)
+                self.assertNotIn(b"secret", response.body, route)
 
     def test_a_writer_is_no_admin(self):
         with self.nothing_changes():
@@ -664,6 +671,11 @@ class Swarm(Case):
 
         wait_for(lambda: overview()["status"]["verdict"]["state"] == "ok" and arc_states(admin) == {"healthy"})
         self.assertEqual([share["arcs"] for share in admin.ok("GET /api/ring")["shares"]], [8, 8, 8])
+        monitor = web.script(*new_client("prometheus", "--allow", "monitor"))
+        revoked = web.script(*new_client("former", "--allow", "monitor"))
+        self.expect(200, revoked.send("GET /metrics"))
+        shoal("client", "revoke", "former")
+        wait_for(lambda: revoked.send("GET /metrics").status == 401)
         with contextlib.ExitStack() as paused:
             pause(3)
             wait_for(lambda: overview()["repair"] and arc_states(admin) == {"under_replicated"})
@@ -672,6 +684,8 @@ class Swarm(Case):
             wait_for(lambda: arc_states(admin) == {"leaderless"})
             self.assertIn(b"--offline", self.expect(503, web.nobody.open(web.link())).body)
             self.assertFalse(overview(web.browser(OFFLINE))["stale"])
+            wait_for(lambda: b"\nshoal_swarm_health 2\n" in self.expect(200, monitor.send("GET /metrics")).body)
+            self.expect(503, revoked.send("GET /metrics"))
             pause(1)
             wait_for(lambda: overview()["stale"])
         wait_for(lambda: not overview()["stale"] and overview()["status"]["verdict"]["state"] == "ok")

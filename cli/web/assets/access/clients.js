@@ -16,7 +16,9 @@ export function createClient(onChange) {
         title: 'New client',
         body: [
             textField('name', 'Name', { required: true }),
-            choiceField('access', 'Access', { read: 'Read', write: 'Read and write', admin: 'Admin' }),
+            choiceField('access', 'Access', {
+                read: 'Read', write: 'Read and write', admin: 'Admin', monitor: 'Status and metrics only',
+            }),
             linesField('prefixes', 'Prefixes', 'One on each line, such as app/. Leave empty for all names.'),
             textField('valid_for', 'Valid for', { hint: 'Such as 90d. Leave empty for a key that does not expire.' }),
         ],
@@ -62,8 +64,8 @@ export function clientTable(clients, onChange) {
         { title: 'Access', cell: client => client.access },
         {
             title: 'Prefixes',
-            cell: ({ prefixes }) => prefixes.length === 0
-                ? muted('all names')
+            cell: ({ access, prefixes }) => prefixes.length === 0
+                ? muted(access === 'monitor' ? 'no names' : 'all names')
                 : h('ul', {}, prefixes.map(prefix => h('li', {}, h('code', {}, visible(prefix))))),
         },
         { title: 'Created', kind: 'time', cell: client => dateTime(client.created) },
