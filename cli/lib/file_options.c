@@ -209,6 +209,7 @@ struct shoal_attributes lib_attributes(const struct attributes *a) {
 void lib_describe_system(struct shoal_file *f, const struct system_part *system) {
     f->system = (struct shoal_system){system->summary, system->summary_size, system->details, system->details_size};
     f->lock = (struct shoal_object_lock){system->lock.retention, system->lock.until_ms, system->lock.legal_hold};
+    _Static_assert(SHOAL_RETURN_STEP == SYSTEM_RETURN_STEP, "the revision is passed on unchanged");
     f->revision = system->revision;
     f->is_versioned = (system->flags & SYSTEM_VERSIONED) != 0;
     f->is_marker = (system->flags & SYSTEM_MARKER) != 0;

@@ -83,7 +83,9 @@ struct shoal_file {
     size_t replica_count;
     struct shoal_system system;
     struct shoal_object_lock lock;
-    uint32_t revision; /* counts the calls of shoal_update for this version */
+    /* Counts the calls of shoal_update for this version. When an old version becomes current again, it rises to the
+     * next multiple of SHOAL_RETURN_STEP. */
+    uint32_t revision;
     /* Also from a change with `as_object`. After a removal, `version` is the new marker, or else the removed version.
      */
     bool is_versioned; /* it is not the `null` version */
@@ -91,6 +93,7 @@ struct shoal_file {
     const char *key;   /* `name` without its bucket */
     uint32_t part;     /* from shoal_upload_parts */
 };
+#define SHOAL_RETURN_STEP 65536
 
 /* Returns 0, SHOAL_ERR_INVALID or SHOAL_ERR_TOO_LARGE. Unless `out` is NULL, writes the name as listings show it. */
 int shoal_check_name(const char *name, size_t size, char out[SHOAL_NAME_MAX + 1]);

@@ -7,10 +7,8 @@
 #define SOURCE_PREFIX "x-amz-copy-source-"
 #define BYTES_UNIT "bytes="
 
-bool s3_etag_matches(const char *list, const struct s3_summary *summary, bool weakly) {
-    char etag[S3_ETAG_SIZE];
-    s3_etag_text(summary, etag);
-    size_t etag_size = strlen(etag) - 2;
+bool s3_etag_is_listed(const char *list, const char *quoted_etag, bool weakly) {
+    size_t etag_size = strlen(quoted_etag) - 2;
     for (const char *at = list + strspn(list, ", \t"); *at; at += strspn(at, ", \t")) {
         const char *item = at;
         at += strcspn(at, ", \t");
@@ -24,11 +22,17 @@ bool s3_etag_matches(const char *list, const struct s3_summary *summary, bool we
             item++;
             size -= 2;
         }
-        if (size == etag_size && strncasecmp(item, etag + 1, size) == 0 && (weakly || !is_weak)) {
+        if (size == etag_size && strncasecmp(item, quoted_etag + 1, size) == 0 && (weakly || !is_weak)) {
             return true;
         }
     }
     return false;
+}
+
+bool s3_etag_matches(const char *list, const struct s3_summary *summary, bool weakly) {
+    char etag[S3_ETAG_SIZE];
+    s3_etag_text(summary, etag);
+    return s3_etag_is_listed(list, etag, weakly);
 }
 
 static const char *condition(const struct s3_request *r, const char *source_header, bool is_source) {

@@ -6,6 +6,7 @@
 
 /* Whether `list` is "*" or contains the ETag. Clients send ETags with and without quotes. Weak ones match only if
  * `weakly`. */
+bool s3_etag_is_listed(const char *list, const char *quoted_etag, bool weakly);
 bool s3_etag_matches(const char *list, const struct s3_summary *summary, bool weakly);
 
 enum s3_outcome { S3_PROCEED, S3_NOT_MODIFIED, S3_FAILED };

@@ -3,6 +3,7 @@
 
 #include "cli/coord/key_format.h"
 #include "cli/coord/service_instance.h"
+#include "cli/s3/access_key.h"
 #include "cli/web/parameters.h"
 #include "cli/web/space_walk.h"
 
@@ -10,6 +11,7 @@
 #define ENTRIES_MAX 200                             /* waiters of a lock, or instances of a service */
 #define PAGE_BYTES_MAX (1 << 20)                    /* of keys and values */
 #define LAST_KEY "\xf4\x8f\xbf\xbf\xf4\x8f\xbf\xbf" /* twice the last character of Unicode */
+#define HIDDEN_VALUE "(hidden: this is the record of an S3 key)"
 
 /* ---- spaces and keys -------------------------------------------------------------------------------------------- */
 
@@ -26,10 +28,19 @@ void web_route_spaces(struct web_request *r) {
 }
 
 struct web_key_page {
-    const char *prefix, *after;
+    const char *space, *prefix, *after;
     uint64_t limit, bytes;
     char last[SHOAL_KEY_MAX + 1];
 };
+
+/* The record of an S3 key holds its secret. */
+static void put_key(struct web_request *r, const char *space, struct shoal_key key) {
+    if (strcmp(space, S3_CONFIG_SPACE) == 0 && s3_starts_with(key.key, S3_KEY_ROW)) {
+        key.value = HIDDEN_VALUE;
+        key.value_size = strlen(HIDDEN_VALUE);
+    }
+    key_format_json(web_item(r), &key);
+}
 
 static void keys_arrived(struct web_request *r) {
     struct web_key_page *p = r->state;
@@ -38,7 +49,7 @@ static void keys_arrived(struct web_request *r) {
     while ((rc = shoal_key_next(r->op, &key)) == 0 && s3_starts_with(key->key, p->prefix) && r->count < p->limit &&
            p->bytes < PAGE_BYTES_MAX) {
         if (strcmp(key->key, p->after) != 0) {
-            key_format_json(web_item(r), key);
+            put_key(r, p->space, *key);
             p->bytes += key->key_size + key->value_size;
             (void)snprintf(p->last, sizeof(p->last), "%s", key->key);
         }
@@ -51,6 +62,7 @@ static void keys_arrived(struct web_request *r) {
 
 void web_route_keys(struct web_request *r) {
     struct web_key_page *p = web_new_state(r, sizeof(*p));
+    p->space = web_text(r, "space", "");
     p->prefix = web_text(r, "prefix", "");
     p->after = web_text(r, "after", "");
     p->limit = web_count(r, "limit", WEB_PAGE_DEFAULT, 1, WEB_PAGE_MAX);
@@ -58,7 +70,7 @@ void web_route_keys(struct web_request *r) {
     if (!r->over) {
         web_begin_list(r, "{\"keys\":[");
         web_follow(r,
-                   shoal_kv_list(r->shoal, web_text(r, "space", ""), continues ? p->after : p->prefix,
+                   shoal_kv_list(r->shoal, p->space, continues ? p->after : p->prefix,
                                  SHOAL_OPTIONS(shoal_read_options, .end = continues ? LAST_KEY : NULL)),
                    keys_arrived);
     }

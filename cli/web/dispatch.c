@@ -1,5 +1,6 @@
 #include "cli/web/dispatch.h"
 
+#include "cli/term/client_print.h"
 #include "cli/web/auth.h"
 #include "cli/web/origin.h"
 #include "cli/web/parameters.h"
@@ -57,8 +58,18 @@ static void body_collected(struct web_request *r) {
     }
 }
 
+/* A change must not ignore its condition. */
+static bool takes_conditions(const struct web_route *route) {
+    return strcmp(route->method, "GET") == 0 || route->handler == web_route_upload ||
+           route->handler == web_route_remove_file;
+}
+
 static void run_route(struct web_request *r) {
-    if (strcmp(r->route->method, "POST") == 0 || strcmp(r->route->method, "PATCH") == 0) {
+    if (web_is_conditional(r) && !takes_conditions(r->route)) {
+        web_fail(r, SHOAL_ERR_INVALID, "this route does not support If-Match and If-None-Match");
+    } else if (web_header(r, "If-Unmodified-Since") && strcmp(r->route->method, "GET") != 0) {
+        web_fail(r, SHOAL_ERR_INVALID, "the dashboard does not support If-Unmodified-Since; use If-Match");
+    } else if (strcmp(r->route->method, "POST") == 0 || strcmp(r->route->method, "PATCH") == 0) {
         r->sink = collect_body;
         r->body_ended = body_collected;
         http_read_body(r->http);

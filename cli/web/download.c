@@ -8,7 +8,7 @@
 #include "cli/s3/conditions.h"
 #include "cli/web/auth.h"
 #include "cli/web/parameters.h"
-#include "crypto/digest.h"
+#include "cli/web/preconditions.h"
 
 #define WINDOW_BYTES (2 << 20)
 #define SHARE_DEFAULT_MS WEB_DAY_MS
@@ -30,10 +30,13 @@ struct web_download {
     bool holds_last_byte;
 };
 
-static const char *version_text(struct web_request *r, const struct shoal_version *version) {
-    char *text = s3_arena_alloc(&r->arena, HEX_SIZE(sizeof(version->bytes)));
-    hex_encode(version->bytes, sizeof(version->bytes), text);
-    return text;
+/* How often the version has become current again. A share link is for one such period. */
+static uint64_t returns_of(const struct shoal_file *f) {
+    return f->revision / SHOAL_RETURN_STEP;
+}
+
+static uint64_t shared_returns(struct web_request *r) {
+    return web_count(r, "returns", 0, 0, UINT32_MAX / SHOAL_RETURN_STEP);
 }
 
 /* ---- content ---------------------------------------------------------------------------------------------------- */
@@ -116,23 +119,26 @@ static bool choose_range(struct web_request *r, struct web_download *d) {
 
 static void file_found(struct web_request *r) {
     struct web_download *d = r->state;
-    const char *cached = web_header(r, "If-None-Match");
     const struct shoal_file *f;
     const int rc = shoal_file_info(r->op, &f);
     if (d->shared &&
-        (rc == SHOAL_ERR_NOT_FOUND || (rc == 0 && memcmp(&f->version, d->shared, sizeof(f->version)) != 0))) {
+        (rc == SHOAL_ERR_NOT_FOUND || (rc == 0 && (memcmp(&f->version, d->shared, sizeof(f->version)) != 0 ||
+                                                   returns_of(f) != shared_returns(r))))) {
         web_fail(r, SHOAL_ERR_NOT_FOUND, "the shared file was replaced or removed");
     }
     if (r->over || !web_has_result(r, rc)) {
         return;
     }
     d->file_size = f->size;
-    d->etag = s3_arena_printf(&r->arena, "\"%s\"", version_text(r, &f->version));
-    if (!choose_range(r, d)) {
+    d->etag = web_etag(r, &f->version);
+    if (!web_if_match_holds(r, f)) {
+        web_fail_precondition(r);
+    }
+    if (r->over || !choose_range(r, d)) {
         return;
     }
     d->left = d->range.length;
-    if (cached && strstr(cached, d->etag)) {
+    if (!web_if_none_match_holds(r, f)) {
         send_head(r, 304);
     } else if (d->left == 0 || strcmp(r->http->method, "HEAD") == 0) {
         send_head(r, d->partial ? 206 : 200);
@@ -178,11 +184,16 @@ void web_route_download(struct web_request *r) {
 
 struct web_share {
     const char *name, *version;
-    uint64_t lifetime_ms;
+    uint64_t returns, lifetime_ms;
 };
 
-static const char *share_purpose(struct web_request *r, const char *name, const char *version) {
-    return s3_arena_printf(&r->arena, WEB_PURPOSE_SHARE "%s %s", version, name);
+/* The query parameter and the signed text are those of release 0.3.0 unless the version has returned. */
+static const char *returns_text(struct web_request *r, uint64_t returns) {
+    return returns > 0 ? s3_arena_printf(&r->arena, "&returns=%" PRIu64, returns) : "";
+}
+
+static const char *share_purpose(struct web_request *r, const char *name, const char *version, uint64_t returns) {
+    return s3_arena_printf(&r->arena, WEB_PURPOSE_SHARE "%s%s %s", version, returns_text(r, returns), name);
 }
 
 static void share_signed(struct web_request *r) {
@@ -190,9 +201,9 @@ static void share_signed(struct web_request *r) {
     const struct shoal_attestation *a;
     if (web_has_result(r, shoal_attestation_result(r->op, &a))) {
         web_put_text(r, "{\"url\":",
-                     s3_arena_printf(&r->arena, "%s://%s/share?name=%s&version=%s&code=%s", web_scheme(r),
+                     s3_arena_printf(&r->arena, "%s://%s/share?name=%s&version=%s%s&code=%s", web_scheme(r),
                                      web_header(r, "Host"), s3_url_encode(&r->arena, s->name, true), s->version,
-                                     a->text));
+                                     returns_text(r, s->returns), a->text));
         web_put_time(r, ",\"expires\":", a->expires_ms);
         web_send(r, "}");
     }
@@ -202,8 +213,10 @@ static void share_found(struct web_request *r) {
     struct web_share *s = r->state;
     const struct shoal_file *f;
     if (web_has_result(r, shoal_file_info(r->op, &f))) {
-        s->version = version_text(r, &f->version);
-        web_follow(r, shoal_attest(r->shoal, share_purpose(r, s->name, s->version), s->lifetime_ms), share_signed);
+        s->version = web_version_text(r, &f->version);
+        s->returns = returns_of(f);
+        web_follow(r, shoal_attest(r->shoal, share_purpose(r, s->name, s->version, s->returns), s->lifetime_ms),
+                   share_signed);
     }
 }
 
@@ -238,7 +251,7 @@ static void share_verified(struct web_request *r) {
 
 void web_route_shared_file(struct web_request *r) {
     const struct shoal_version version = web_version(r);
-    const char *purpose = share_purpose(r, web_file_name(r), version_text(r, &version));
+    const char *purpose = share_purpose(r, web_file_name(r), web_version_text(r, &version), shared_returns(r));
     if (!r->over) {
         web_follow(r, shoal_verify(r->service->shoal, purpose, web_text(r, "code", "")), share_verified);
     }

@@ -1,6 +1,7 @@
 /* The routes of listings, versions and undo. */
 #include "cli/tree/file_json.h"
 #include "cli/web/parameters.h"
+#include "cli/web/preconditions.h"
 
 #define REMOVED_SCAN_MAX 5000 /* names that one page of removed files examines */
 
@@ -102,10 +103,19 @@ void web_route_versions(struct web_request *r) {
     }
 }
 
+static void start_removal(struct web_request *r) {
+    const char *name = *(const char **)r->state;
+    if (r->condition.if_absent) {
+        web_fail(r, SHOAL_ERR_NOT_FOUND, "there is no such file");
+    } else {
+        web_finish(r, shoal_remove(r->shoal, name, &r->condition));
+    }
+}
+
 void web_route_remove_file(struct web_request *r) {
-    const char *name = web_file_name(r);
+    const char *name = *(const char **)web_new_state(r, sizeof(name)) = web_file_name(r);
     if (!r->over) {
-        web_finish(r, shoal_remove(r->shoal, name, NULL));
+        web_check_preconditions(r, name, start_removal);
     }
 }
 

@@ -51,6 +51,10 @@ const char *web_header(const struct web_request *r, const char *name) {
     return NULL;
 }
 
+bool web_is_conditional(const struct web_request *r) {
+    return web_header(r, "If-Match") || web_header(r, "If-None-Match");
+}
+
 /* A client that forges the header only breaks its own cookie and links. */
 const char *web_scheme(const struct web_request *r) {
     const char *forwarded = web_header(r, "X-Forwarded-Proto");
@@ -232,10 +236,11 @@ static unsigned http_status_of(int error) {
 }
 
 void web_fail(struct web_request *r, int error, const char *format, ...) {
+    const bool has_etags = web_is_conditional(r);
     char message[MESSAGE_SIZE];
     va_list list;
     va_start(list, format);
     (void)vsnprintf(message, sizeof(message), format, list);
     va_end(list);
-    web_fail_as(r, http_status_of(error), error, message);
+    web_fail_as(r, error == SHOAL_ERR_PRECONDITION && has_etags ? 412 : http_status_of(error), error, message);
 }

@@ -70,6 +70,9 @@ struct web_request {
     const char *cookie, *csrf; /* of its session; NULL with a token */
     uint64_t expires_ms;       /* of the login, since 1970 */
 
+    struct shoal_change_options condition; /* see preconditions.h */
+    web_step *checked;
+
     struct shoal_op *op;
     web_step *step;
     void *state;       /* the handler's */
@@ -95,6 +98,8 @@ struct web_request *web_request_new(struct web_service *service, struct http_req
 void web_request_free(struct web_request *r);
 /* The value of the first header with this name, or NULL. */
 const char *web_header(const struct web_request *r, const char *name);
+/* Whether the request has If-Match or If-None-Match. SHOAL_ERR_PRECONDITION then has the status 412. */
+bool web_is_conditional(const struct web_request *r);
 /* "https" if the client uses TLS, directly or with a proxy, and otherwise "http". */
 const char *web_scheme(const struct web_request *r);
 /* Allocates `r->state`, zeroed. */

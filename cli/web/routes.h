@@ -22,7 +22,7 @@ enum web_need {
     X(GET, "/healthz", NOTHING, health, "") \
     X(GET, "/metrics", METRICS, metrics, "") \
     X(GET, "/login", CODE, login, "code offline?") \
-    X(GET, "/share", CODE, shared_file, "name version code") \
+    X(GET, "/share", CODE, shared_file, "name version returns? code") \
     X(GET, "/", READ, asset, "") \
     X(GET, "/assets/*", READ, asset, "") \
     X(GET, "/api/session", READ, session, "") \

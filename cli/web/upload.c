@@ -3,7 +3,7 @@
  * HTTP allows a response before the body or after it. A large body is therefore read only after the node has had time
  * to refuse it. After a later failure, the rest is discarded, so that the client still gets the reason. */
 #include "cli/web/parameters.h"
-#include "crypto/digest.h"
+#include "cli/web/preconditions.h"
 
 #define LARGE_BYTES (16 << 20)
 #define PROBES 2
@@ -13,7 +13,7 @@ struct web_upload {
     const char *name;
     struct shoal_op *probe;
     unsigned probes;
-    bool received, ended;
+    bool if_absent, received, ended;
     int failure;
     const char *message;
 };
@@ -44,13 +44,12 @@ static size_t write_body(struct web_request *r, const uint8_t *bytes, size_t siz
 static void finish_upload(struct web_request *r) {
     struct web_upload *u = r->state;
     const struct shoal_file *f;
-    char version[HEX_SIZE(sizeof(f->version.bytes))];
     u->received = true;
     u->ended = u->ended || (u->failure == 0 && note_result(r, shoal_write_end(r->op)));
     if (u->ended && note_result(r, shoal_file_info(r->op, &f))) {
-        hex_encode(f->version.bytes, sizeof(f->version.bytes), version);
+        http_add_header(r->http, "ETag", web_etag(r, &f->version));
         web_put_text(r, "{\"name\":", u->name);
-        fprintf(r->out, ",\"size\":%" PRIu64 ",\"version\":\"%s\"", f->size, version);
+        fprintf(r->out, ",\"size\":%" PRIu64 ",\"version\":\"%s\"", f->size, web_version_text(r, &f->version));
         web_send(r, "}");
     } else if (u->failure != 0) {
         web_fail(r, u->failure, "%s", u->message);
@@ -101,31 +100,39 @@ static void probe_returned(struct shoal_op *op, void *ctx) {
     }
 }
 
-void web_route_upload(struct web_request *r) {
-    struct web_upload *u = web_new_state(r, sizeof(*u));
-    const uint64_t size = r->http->body_size == HTTP_SIZE_UNKNOWN ? 0 : r->http->body_size;
-    const bool if_absent = web_flag(r, "if_absent");
-    u->name = web_file_name(r);
-    if (web_header(r, "Content-Range")) { /* RFC 9110 §14.5 */
-        web_fail(r, SHOAL_ERR_INVALID, "an upload replaces the whole file, and cannot have a Content-Range");
+static void start_upload(struct web_request *r) {
+    const struct web_upload *u = r->state;
+    struct shoal_change_options options = r->condition;
+    if (u->if_absent) {
+        options = (struct shoal_change_options){.size = sizeof(options), .if_absent = true};
     }
-    if (!r->over && r->http->body_size != 0 && u->name[strlen(u->name) - 1] == '/') {
-        web_fail(r, SHOAL_ERR_INVALID, "name: a name that ends in '/' is a folder; add the name of the file");
-    }
-    if (r->over) {
-        return;
-    }
+    options.expected_size = r->http->body_size == HTTP_SIZE_UNKNOWN ? 0 : r->http->body_size;
+    options.rewindable = true;
     r->sink = write_body;
     r->body_ended = finish_upload;
-    web_follow_stream(r,
-                      shoal_put(r->shoal, u->name,
-                                SHOAL_OPTIONS(shoal_change_options, .if_absent = if_absent, .expected_size = size,
-                                              .rewindable = true)),
-                      upload_progressed);
+    web_follow_stream(r, shoal_put(r->shoal, u->name, &options), upload_progressed);
     if (r->http->body_size <= LARGE_BYTES) {
         http_read_body(r->http);
     } else if (!r->over) {
         r->release = release_probe;
         probe(r);
+    }
+}
+
+void web_route_upload(struct web_request *r) {
+    struct web_upload *u = web_new_state(r, sizeof(*u));
+    u->if_absent = web_flag(r, "if_absent");
+    u->name = web_file_name(r);
+    if (web_header(r, "Content-Range")) { /* RFC 9110 §14.5 */
+        web_fail(r, SHOAL_ERR_INVALID, "an upload replaces the whole file, and cannot have a Content-Range");
+    }
+    if (u->if_absent && web_header(r, "If-Match")) {
+        web_fail(r, SHOAL_ERR_INVALID, "if_absent and If-Match exclude each other");
+    }
+    if (!r->over && r->http->body_size != 0 && u->name[strlen(u->name) - 1] == '/') {
+        web_fail(r, SHOAL_ERR_INVALID, "name: a name that ends in '/' is a folder; add the name of the file");
+    }
+    if (!r->over) {
+        web_check_preconditions(r, u->name, start_upload);
     }
 }

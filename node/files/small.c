@@ -93,6 +93,7 @@ static void changed(void *ctx, int status, const struct raft_config *config, con
 
 static struct command command_of(const struct small *s, const struct files_change_params *p) {
     struct command c = {.kind = p->change == FILES_RESTORE ? COMMAND_NAME_RESTORE : COMMAND_PAST_DROP};
+    const bool counts_returns = groups_has_feature(s->files->params.groups, FEATURE_RETURNS);
     if (p->change == FILES_GUARD) {
         c.kind = COMMAND_NAME_FENCE;
         c.u.fence.name = s->name;
@@ -109,6 +110,7 @@ static struct command command_of(const struct small *s, const struct files_chang
         c.u.update.change = p->update;
     } else if (p->change == FILES_REMOVE || p->change == FILES_REMOVE_NOW) {
         c.kind = COMMAND_NAME_RM;
+        c.counts_return = counts_returns && memcmp(&p->version, &(const struct version){0}, sizeof(p->version)) != 0;
         c.u.rm.name = s->name;
         c.u.rm.condition = p->condition;
         c.u.rm.match = p->match;
@@ -120,6 +122,7 @@ static struct command command_of(const struct small *s, const struct files_chang
                          : groups_room_scarce(s->files->params.groups) ? REMOVAL_NO_ROOM
                                                                        : REMOVAL_KEEPS;
     } else {
+        c.counts_return = counts_returns;
         c.u.version.name = s->name;
         c.u.version.version = p->match;
         c.u.version.if_gone = p->condition == CONDITION_ABSENT;

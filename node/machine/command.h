@@ -161,6 +161,7 @@ int txn_intent_decode(struct space_bytes encoded, struct txn_intent *out);
 struct command {
     uint64_t client, seq, ack_below;
     enum command_kind kind;
+    bool counts_return; /* NAME_RESTORE, NAME_RM and PAST_DROP: see SYSTEM_RETURN_STEP */
     union {
         struct {
             struct name name;

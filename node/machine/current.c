@@ -95,12 +95,15 @@ int current_replace(struct applying *a, const struct name *n, const struct curre
     return rc ? rc : has ? current_drop(a, n, now, false, s) : current_retire(a, n, now, s);
 }
 
-int current_set(struct applying *a, const struct name *n, const struct buf *row, uint8_t flags, struct shard_bucket *s,
-                struct command_result *r) {
+int current_set(struct applying *a, const struct command *c, const struct name *n, const struct buf *row, uint8_t flags,
+                struct shard_bucket *s, struct command_result *r) {
     struct name_head head;
     struct row_key key;
     CHECK(name_head_decode((struct slice){row->bytes, row->size}, &head) == 0);
     head.attributes.system.flags |= flags;
+    if (c->counts_return) {
+        head.attributes.system.revision = (head.attributes.system.revision | (SYSTEM_RETURN_STEP - 1)) + 1;
+    }
     s->value.count.names++;
     s->value.count.bytes += head.size;
     r->version = head.version;
@@ -108,4 +111,16 @@ int current_set(struct applying *a, const struct name *n, const struct buf *row,
     row_key_name(n, &key);
     name_head_encode(&head, &a->row);
     return applying_put_row(a, TABLE_NAMES, &key);
+}
+
+bool current_counts_return(const struct command *c) {
+    return c->counts_return;
+}
+
+void current_put_return(const struct command *c, struct buf *out) {
+    cbor_put_bool(out, c->counts_return);
+}
+
+void current_get_return(struct cbor_reader *r, struct command *out) {
+    out->counts_return = cbor_get_bool(r);
 }

@@ -30,8 +30,13 @@ int current_drop(struct applying *a, const struct name *n, const struct current 
 int current_retain(struct applying *a, const struct name *n, const struct current *now, struct shard_bucket *s);
 int current_discard(struct applying *a, const struct name *n, const struct current *now, struct shard_bucket *s);
 
-/* Writes an encoded row as the current version, and counts it. `flags` are added to those of its system part. */
-int current_set(struct applying *a, const struct name *n, const struct buf *row, uint8_t flags, struct shard_bucket *s,
-                struct command_result *r);
+/* Makes the encoded row of an old version current again, and counts it. `flags` are added to its system part's. */
+int current_set(struct applying *a, const struct command *c, const struct name *n, const struct buf *row, uint8_t flags,
+                struct shard_bucket *s, struct command_result *r);
+
+/* The trailing item of the commands that call current_set. */
+bool current_counts_return(const struct command *c);
+void current_put_return(const struct command *c, struct buf *out);
+void current_get_return(struct cbor_reader *r, struct command *out);
 
 #endif

@@ -321,8 +321,9 @@ static int name_check(struct applying *a, const struct command *c, struct comman
 
 /* The old version is taken out before the current one replaces it, because the number of undo versions is limited. It
  * counts as a new version for versioning, so a name never has two `null` versions. */
-static int restore_undo(struct applying *a, const struct name *n, const struct row_key *past,
+static int restore_undo(struct applying *a, const struct command *c, const struct row_key *past,
                         struct command_result *r) {
+    const struct name *n = &c->u.version.name;
     struct row_key key;
     struct current now;
     struct shard_bucket s;
@@ -336,14 +337,15 @@ static int restore_undo(struct applying *a, const struct name *n, const struct r
     rc = rc ? rc : current_retire(a, n, &now, &s);
     rc = rc == 0 && null.exists ? retained_drop(a, n, &null, &s) : rc;
     rc = rc ? rc
-            : current_set(a, n, &row, s.value.record.versioning == VERSIONING_ENABLED ? SYSTEM_VERSIONED : 0, &s, r);
+            : current_set(a, c, n, &row, s.value.record.versioning == VERSIONING_ENABLED ? SYSTEM_VERSIONED : 0, &s, r);
     buf_release(&row);
     return rc ? rc : machine_shard_put(a, &s);
 }
 
 /* Only the order of the versions changes. */
-static int restore_retained(struct applying *a, const struct name *n, const struct retained *old,
+static int restore_retained(struct applying *a, const struct command *c, const struct retained *old,
                             struct command_result *r) {
+    const struct name *n = &c->u.version.name;
     struct row_key key;
     struct current now;
     struct shard_bucket s;
@@ -353,7 +355,7 @@ static int restore_retained(struct applying *a, const struct name *n, const stru
     rc = rc ? rc : retained_take(a, n, old, &s, &row);
     rc = rc ? rc : current_get(a, n, &key, &now);
     rc = rc ? rc : current_retain(a, n, &now, &s);
-    rc = rc ? rc : current_set(a, n, &row, 0, &s, r);
+    rc = rc ? rc : current_set(a, c, n, &row, 0, &s, r);
     buf_release(&row);
     return rc ? rc : machine_shard_put(a, &s);
 }
@@ -401,7 +403,7 @@ static int name_restore(struct applying *a, const struct command *c, struct comm
     if (r->status) {
         return rc;
     }
-    return rc ? rc : undoes ? restore_undo(a, n, &past, r) : restore_retained(a, n, &retained, r);
+    return rc ? rc : undoes ? restore_undo(a, c, &past, r) : restore_retained(a, c, &retained, r);
 }
 
 /* Sets *ret_used if the version's references are still needed: by a running put, or by the outbox, which finds list
@@ -718,6 +720,9 @@ const struct command_row command_name_put = {
 static const struct command_later removal_laters[] = {{has_removal, put_removal, get_removal},
                                                       {has_removal_fence, put_removal_fence, get_removal_fence},
                                                       {has_object_removal, put_object_removal, get_object_removal},
+                                                      {current_counts_return, current_put_return, current_get_return},
+                                                      {0}};
+static const struct command_later restore_laters[] = {{current_counts_return, current_put_return, current_get_return},
                                                       {0}};
 
 const struct command_row command_name_rm = {.fields = FIELDS_NAME + 2,
@@ -735,6 +740,7 @@ const struct command_row command_name_check = {.fields = FIELDS_NAME + 2,
                                                .apply = name_check,
                                                .claims = claim_rm};
 const struct command_row command_name_restore = {.fields = FIELDS_NAME + 2,
+                                                 .later = restore_laters,
                                                  .put = put_restore,
                                                  .get = get_restore,
                                                  .belongs = version_belongs,

@@ -49,11 +49,12 @@ static int refusal(const struct applying *a, const struct command *c, const stru
     return object_lock_protects(&x->now.head.attributes.system.lock, a->wall_ms, bypass) ? ERR_LOCKED : 0;
 }
 
-static int promote(struct applying *a, const struct name *n, struct version_removal *x) {
+static int promote(struct applying *a, const struct command *c, struct version_removal *x) {
+    const struct name *n = &c->u.rm.name;
     struct buf row;
     buf_init(&row, MACHINE_ROW_MAX);
     int rc = retained_take(a, n, &x->successor, &x->shard, &row);
-    rc = rc ? rc : current_set(a, n, &row, 0, &x->shard, &(struct command_result){0});
+    rc = rc ? rc : current_set(a, c, n, &row, 0, &x->shard, &(struct command_result){0});
     buf_release(&row);
     return rc;
 }
@@ -105,14 +106,17 @@ int machine_remove_version(struct applying *a, const struct command *c, struct c
         return 0;
     }
     rc = x.is_current ? remove_current(a, c, &x) : retained_drop(a, n, &x.target, &x.shard);
-    rc = rc == 0 && x.successor.exists ? promote(a, n, &x) : rc;
+    rc = rc == 0 && x.successor.exists ? promote(a, c, &x) : rc;
     rc = rc == 0 && changes_current ? machine_fence_see(a, n, &c->u.rm.fence) : rc;
     return rc ? rc : machine_shard_put(a, &x.shard);
 }
 
 /* PAST_DROP has no claims of its own, but removing a marker can change the current version. */
-static int drop_retained(struct applying *a, const struct name *n, const struct version *v, struct command_result *r) {
-    const struct command c = {.kind = COMMAND_NAME_RM, .u.rm = {.name = *n, .version = *v}};
+static int drop_retained(struct applying *a, const struct command *drop, struct command_result *r) {
+    const struct name *n = &drop->u.version.name;
+    const struct version *v = &drop->u.version.version;
+    const struct command c = {
+        .kind = COMMAND_NAME_RM, .counts_return = drop->counts_return, .u.rm = {.name = *n, .version = *v}};
     struct row_key key;
     struct claims mine;
     int rc = machine_retained_find(a->t, n, v, &key);
@@ -132,7 +136,7 @@ static int past_drop(struct applying *a, const struct command *c, struct command
     CHECK(c->kind == COMMAND_PAST_DROP);
     int rc = machine_undo_find(a->t, n, &c->u.version.version, &key);
     if (rc == ERR_NOT_FOUND) {
-        return drop_retained(a, n, &c->u.version.version, r);
+        return drop_retained(a, c, r);
     }
     rc = rc ? rc : machine_shard_get(a, n->bucket, n->bucket_size, name_shard(n), &s);
     rc = rc ? rc : machine_past_forget(a, n, &key, &s);
@@ -143,7 +147,11 @@ static bool drop_belongs(const struct machine_arc *arc, const struct command *c)
     return machine_arc_holds(arc, name_position(&c->u.version.name));
 }
 
+static const struct command_later drop_laters[] = {{current_counts_return, current_put_return, current_get_return},
+                                                   {0}};
+
 const struct command_row command_past_drop = {.fields = FIELDS_NAME + 1,
+                                              .later = drop_laters,
                                               .put = command_put_version,
                                               .get = command_get_version,
                                               .belongs = drop_belongs,

@@ -35,8 +35,10 @@ struct system_part {
     struct object_lock lock;
     /* The state machine sets these two. */
     uint8_t flags;
-    uint32_t revision; /* counts the changes in place */
+    uint32_t revision; /* counts the changes in place; see also SYSTEM_RETURN_STEP */
 };
+/* A version that becomes current again gets the next multiple of this as its revision (FEATURE_RETURNS). */
+#define SYSTEM_RETURN_STEP 65536u
 extern const struct schema system_schema;
 bool system_is_blank(const struct system_part *s);
 

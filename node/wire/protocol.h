@@ -35,7 +35,8 @@
     X(BACKUP, 8, "backup and restore")                      \
     X(CODED_CHUNKS, 9, "erasure coding")                    \
     X(COMPRESSION, 9, "compression")                        \
-    X(TELEMETRY, 9, "metrics and events of other nodes")
+    X(TELEMETRY, 9, "metrics and events of other nodes")    \
+    X(RETURNS, 10, "counting the returns of a version")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

@@ -546,6 +546,56 @@ class Files(Case):
         writer.ok("PUT /api/content", b"private", name="files/a b&c")
         self.expect(404, web.nobody.open(url))
 
+    def test_no_undo_revives_a_share_link(self):
+        def replace(name):
+            return writer.ok("PUT /api/content", b"other", name=name)["version"]
+
+        shoal("bucket", "create", "undone", "versions=5")
+        shoal("bucket", "create", "revived", "versioning=enabled")
+        for name, end_and_undo in (
+            ("files/removed", lambda name: (shoal("rm", name), shoal("undo", name))),
+            ("undone/replaced", lambda name: (replace(name), writer.ok("POST /api/undo", name=name, version=version))),
+            ("revived/removed", lambda name: (shoal("rm", name), shoal("undo", name))),
+            ("revived/replaced", lambda name: shoal("rm", "--bypass-governance", "--version", replace(name), name)),
+        ):
+            version = writer.ok("PUT /api/content", b"shared", name=name)["version"]
+            for _ in range(2):
+                url = writer.ok("POST /api/share", name=name)["url"]
+                self.assertEqual(web.nobody.open(url).body, b"shared")
+                end_and_undo(name)
+                self.assertEqual(shoal("cat", name), "shared")
+                self.expect(404, web.nobody.open(url), name)
+            self.expect(401, web.nobody.open(url.replace("returns=1", "returns=2")), name)
+
+    def test_changes_honour_their_conditions(self):
+        def change(status, route, header, value, body=b"wrong"):
+            body = body if route.startswith("PUT") else None
+            return self.expect(status, writer.send(route, name, body, {header: value}), (route, header, value))
+
+        name, put, delete = {"name": "files/conditional"}, "PUT /api/content", "DELETE /api/file"
+        change(412, put, "If-Match", "*")
+        old = change(200, put, "If-None-Match", "*", b"old").headers["ETag"]
+        new = change(200, put, "If-Match", f'"other", {old}', b"new").headers["ETag"]
+        for route in (put, delete):
+            for value in (old, f"W/{new}", "", "junk"):
+                change(412, route, "If-Match", value)
+            for value in ("*", new, f"{old}, W/{new}"):
+                change(412, route, "If-None-Match", value)
+        change(412, "GET /api/content", "If-Match", old)
+        self.assertEqual(shoal("cat", name["name"]), "new")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            racers = pool.map(lambda _: writer.send(put, name, b"race", {"If-Match": new}).status, range(4))
+            self.assertEqual(sorted(racers), [200, 412, 412, 412])
+        change(200, delete, "If-Match", change(200, put, "If-None-Match", old).headers["ETag"])
+        change(404, delete, "If-None-Match", "*")
+
+    def test_a_change_refuses_a_condition_that_it_cannot_honour(self):
+        with self.nothing_changes():
+            for route in changing_routes():
+                status = 412 if route in ("PUT /api/content", "DELETE /api/file") else 400
+                self.expect(status, sample(admin, route, headers={"If-Match": f'"{NO_VERSION}"'}), route)
+                self.expect(400, sample(admin, route, headers={"If-Unmodified-Since": "Thu, 01 Jan 1970 00:00:00 GMT"}), route)
+
 
 class Coordination(Case):
     def test_queue_depth(self):
@@ -604,6 +654,9 @@ class Access(Case):
         self.assertEqual(key, shoal_json("key", "show", "--secret", "alice"))
         self.assertEqual(key["rights"], [{"bucket": "photos", "prefix": "2026/", "allow": ["read"], "deny": []}])
         self.assertNotIn(key["secret_key"].encode(), admin.send("GET /api/s3-keys").body)
+        rows = admin.send("GET /api/keys", {"space": "s3-system/config"}).body
+        self.assertIn(b"key/alice", rows)
+        self.assertNotIn(key["secret_key"].encode(), rows)
         self.expect(409, admin.send("POST /api/s3-keys", {"name": "alice"}))
         admin.ok("DELETE /api/s3-keys", name="alice")
         self.expect(404, admin.send("DELETE /api/s3-keys", {"name": "alice"}))
