@@ -1,6 +1,6 @@
 /*
- * Settles pending references: those whose put failed, or committed without confirming them. The leader of a chunk's
- * group requests a verdict from the name's group. If the version is live, the reference is confirmed. Otherwise the
+ * Settles references. A put leaves its references pending, whether or not it commits. The leader of a chunk's group
+ * later requests a verdict from the name's group. If the version is live, the reference is confirmed. Otherwise the
  * name's group first records the version as aborted, so that it can never become live, and then the reference is
  * deleted (I7).
  *

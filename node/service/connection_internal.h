@@ -17,7 +17,7 @@ struct connection_transport {
     int (*send_owned)(void *ctx, uint8_t *buffer, const uint8_t *bytes, size_t size);
     /* Returns the bytes that are queued. The transport calls connection_drained when they have fallen to 0. */
     size_t (*unsent)(void *ctx);
-    /* Asks for at most this many bytes in each connection_receive from now on; 0 pauses reading. Bytes that the
+    /* Limits each later connection_receive to this many bytes; 0 pauses reading. Bytes that the
      * transport has already read may still be passed. */
     void (*read)(void *ctx, size_t most);
     /* Closes the transport after the queued bytes. Called at most once; connection_free follows later. */

@@ -27,8 +27,8 @@ struct request_stream {
     uint64_t id; /* 0: the connection is plain */
     UT_hash_handle hh;
     size_t charges[RESOURCES];
-    uint64_t window;       /* bytes of responses that the client has allowed in total, */
-    uint64_t responded;    /* and bytes that were sent */
+    uint64_t window;       /* bytes of responses that the client has allowed in total */
+    uint64_t responded;    /* bytes of responses sent */
     uint64_t credit;       /* bytes of its body that the client may still send */
     uint64_t received;     /* bytes of its body */
     size_t body_max;       /* that of its operation */

@@ -28,7 +28,7 @@
 #define ACKED_APART 512 /* each slot has its own sector */
 #define RECORD_HEAD 40
 #define CHECKED_HEAD 32               /* bytes of a record header before its checksum */
-#define RECORD_MAX (1u << 30)         /* far above what an owner writes at once */
+#define RECORD_MAX (1u << 30)         /* far above any real transaction */
 #define BUFFER_KEPT ((size_t)4 << 20) /* a buffer that grew beyond this is freed */
 #define SEGMENT_MAX (64u << 20)
 #define SLOTS_MAX 65536u

@@ -414,9 +414,8 @@ void peer_raft_end(struct raft_batch *b);
  */
 struct raft_batch_reader;
 int raft_batch_open(const uint8_t *frame, size_t size, struct raft_batch_reader **ret_reader);
-int raft_batch_next(struct raft_batch_reader *r, uint32_t *ret_group,
-                    struct raft_message **ret_message); /* ERR_NOT_FOUND
-                                                        at the end */
+/* Returns ERR_NOT_FOUND at the end. */
+int raft_batch_next(struct raft_batch_reader *r, uint32_t *ret_group, struct raft_message **ret_message);
 void raft_batch_close(struct raft_batch_reader *r);
 
 void peer_routes_begin(struct raft_batch *b, struct buf *out);
