@@ -134,6 +134,12 @@ static int write_sealed(struct archive *a, const char *name, json_t *value) {
     return rc;
 }
 
+static int write_header(struct archive *a) {
+    return write_sealed(
+        a, HEADER,
+        record_pack("{soso}", "format", record_number(a->format), "swarm", record_hex(&a->swarm, DIGEST_SIZE)));
+}
+
 int archive_each(struct archive *a, const char *directory, archive_visitor *visit, void *ctx) {
     int fd = openat(a->fd, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *entries = fd >= 0 ? fdopendir(fd) : NULL;
@@ -191,16 +197,19 @@ static int note_snapshot(struct archive *a, int directory_fd, const char *name, 
     return CLI_DONE;
 }
 
+static bool is_known_format(uint64_t format) {
+    return format >= ARCHIVE_FORMAT_COMPLETE && format <= ARCHIVE_FORMAT_NEWEST;
+}
+
 static bool try_snapshot(const struct archive *a, uint64_t number, struct saved_snapshot *out) {
     char name[NAME_SIZE];
-    uint64_t format = 0;
     snapshot_name(number, name);
     *out = (struct saved_snapshot){.number = number};
     json_t *v = read_sealed(a, name, &out->id);
     if (!v) {
         return false;
     }
-    bool valid = record_get_number(v, "format", &format) && format == ARCHIVE_FORMAT &&
+    bool valid = record_get_number(v, "format", &out->format) && is_known_format(out->format) &&
                  record_get_digest(json_object_get(v, "swarm"), &out->swarm) &&
                  record_get_number(v, "began_ms", &out->began_ms) && record_get_number(v, "era", &out->era) &&
                  out->era < UINT16_MAX && record_get_number(v, "keep", &out->keep) && out->keep > 0 &&
@@ -234,26 +243,30 @@ int snapshot_commit(struct archive *a, struct saved_snapshot *s) {
     char name[NAME_SIZE];
     s->number = a->count > 0 ? a->numbers[a->count - 1] + 1 : 1;
     snapshot_name(s->number, name);
-    int rc = write_sealed(a, name,
-                          record_pack("{sisosososososO}", "format", ARCHIVE_FORMAT, "swarm",
-                                      record_hex(&a->swarm, DIGEST_SIZE), "began_ms", record_number(s->began_ms), "era",
-                                      record_number(s->era), "keep", record_number(s->keep), "release",
-                                      json_string(SHOAL_VERSION), "catalog", s->catalog));
+    int rc = CLI_DONE;
+    if (s->format > a->format) {
+        a->format = s->format;
+        rc = write_header(a);
+    }
+    rc = rc ? rc
+            : write_sealed(a, name,
+                           record_pack("{sososososososO}", "format", record_number(s->format), "swarm",
+                                       record_hex(&a->swarm, DIGEST_SIZE), "began_ms", record_number(s->began_ms),
+                                       "era", record_number(s->era), "keep", record_number(s->keep), "release",
+                                       json_string(SHOAL_VERSION), "catalog", s->catalog));
     if (rc == CLI_DONE) {
         add_number(a, s->number);
     }
     return rc;
 }
 
-int snapshots_trim(struct archive *a, uint64_t keep) {
+int snapshots_trim(struct archive *a, const bool *kept) {
     char name[NAME_SIZE];
-    CHECK(keep > 0);
-    while (a->count > keep) {
-        snapshot_name(a->numbers[0], name);
-        if (unlinkat(a->fd, name, 0) != 0) {
+    for (size_t i = 0; i < a->count; i++) {
+        snapshot_name(a->numbers[i], name);
+        if (!kept[i] && unlinkat(a->fd, name, 0) != 0) {
             return archive_fail(a, "remove", name);
         }
-        memmove(a->numbers, a->numbers + 1, --a->count * sizeof(*a->numbers));
     }
     return sync_directory(a, SNAPSHOTS);
 }
@@ -276,11 +289,14 @@ static int recover_header(struct archive *a, enum archive_use use) {
         struct saved_snapshot s;
         if (try_snapshot(a, a->numbers[i], &s)) {
             json_decref(s.catalog);
-            a->swarm = s.swarm;
+            a->swarm = a->header_corrupt ? a->swarm : s.swarm;
+            a->format = s.format > a->format ? s.format : a->format;
             a->header_corrupt = true;
-            cli_error("%s/" HEADER " is missing or corrupt; 'shoal backup' repairs it", a->path);
-            return CLI_DONE;
         }
+    }
+    if (a->header_corrupt) {
+        cli_error("%s/" HEADER " is missing or corrupt; 'shoal backup' repairs it", a->path);
+        return CLI_DONE;
     }
     if (use == ARCHIVE_WRITE) {
         a->is_new = true;
@@ -297,11 +313,12 @@ static int read_header(struct archive *a, enum archive_use use) {
     bool has_format = record_get_number(header, "format", &format);
     bool has_swarm = record_get_digest(json_object_get(header, "swarm"), &a->swarm);
     json_decref(header);
-    if (has_format && format != ARCHIVE_FORMAT) {
-        cli_error("%s has backup format %" PRIu64 ", and this release reads format %d; use a newer release", a->path,
-                  format, ARCHIVE_FORMAT);
+    if (has_format && !is_known_format(format)) {
+        cli_error("%s has backup format %" PRIu64 ", and this release reads up to format %d; use a newer release",
+                  a->path, format, ARCHIVE_FORMAT_NEWEST);
         return CLI_FAILED;
     }
+    a->format = has_format ? format : ARCHIVE_FORMAT_COMPLETE;
     return has_format && has_swarm ? CLI_DONE : recover_header(a, use);
 }
 
@@ -315,7 +332,7 @@ int archive_open(struct archive *a, const char *path, enum archive_use use) {
         cli_error("cannot open the backup directory %s: %s", path, strerror(errno));
         return rc;
     }
-    if (flock(a->fd, (use == ARCHIVE_VERIFY ? LOCK_SH : LOCK_EX) | LOCK_NB) != 0) {
+    if (flock(a->fd, (use == ARCHIVE_READ ? LOCK_SH : LOCK_EX) | LOCK_NB) != 0) {
         if (errno != EWOULDBLOCK) {
             return archive_fail(a, "lock", ".");
         }
@@ -357,8 +374,7 @@ int archive_prepare(struct archive *a, const struct digest *swarm) {
     int rc = archive_make_directory(a, TEMPORARY);
     rc = rc ? rc : archive_each(a, TEMPORARY, remove_temporary, NULL);
     if (rc == CLI_DONE && (a->is_new || a->header_corrupt)) {
-        rc = write_sealed(a, HEADER,
-                          record_pack("{siso}", "format", ARCHIVE_FORMAT, "swarm", record_hex(swarm, DIGEST_SIZE)));
+        rc = write_header(a);
     }
     rc = rc ? rc : archive_make_directory(a, SNAPSHOTS);
     return rc ? rc : archive_make_directory(a, ARCHIVE_BLOCKS);

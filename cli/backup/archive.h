@@ -8,14 +8,17 @@
 
 #include "cli/backup/record.h"
 
-#define ARCHIVE_FORMAT 1
+/* Format 2 adds lost versions. A directory gets it with its first incomplete snapshot, because release 0.3.0 would take
+ * that snapshot for a complete one, and remove the last good copies. */
+#define ARCHIVE_FORMAT_COMPLETE 1
+#define ARCHIVE_FORMAT_NEWEST 2
 #define ARCHIVE_KEEP_DEFAULT 7
 #define ARCHIVE_KEEP_MAX 100000
 #define ARCHIVE_BLOCKS "blocks"
 #define ARCHIVE_PROGRESS "progress"
 
 enum archive_use {
-    ARCHIVE_VERIFY,  /* shares the directory with other verifications */
+    ARCHIVE_READ,    /* shares the directory with other readers */
     ARCHIVE_RESTORE, /* reads it, and excludes all other commands */
     ARCHIVE_WRITE    /* likewise, and accepts a missing or empty directory */
 };
@@ -24,7 +27,8 @@ struct archive {
     const char *path;
     int fd;
     bool is_new;         /* it has no header yet */
-    bool header_corrupt; /* `swarm` comes from a snapshot */
+    bool header_corrupt; /* `swarm` and `format` come from the snapshots */
+    uint64_t format;
     struct digest swarm;
     uint64_t *numbers; /* of its snapshots, ascending */
     size_t count;
@@ -35,7 +39,7 @@ struct saved_snapshot {
     uint64_t number;
     struct digest id; /* of its text */
     struct digest swarm;
-    uint64_t began_ms, era, keep;
+    uint64_t format, began_ms, era, keep;
     json_t *catalog; /* the blocks of its catalogue; the owner of the snapshot releases them */
 };
 
@@ -60,7 +64,8 @@ int archive_each(struct archive *a, const char *directory, archive_visitor *visi
 int snapshot_read(const struct archive *a, uint64_t number, struct saved_snapshot *out);
 /* Completes a backup, and sets s->number. */
 int snapshot_commit(struct archive *a, struct saved_snapshot *s);
-/* Durably removes all snapshots but the newest `keep`. */
-int snapshots_trim(struct archive *a, uint64_t keep);
+/* Durably removes each snapshot a->numbers[i] for which kept[i] is false. Only blocks_sweep and archive_close may
+ * follow. */
+int snapshots_trim(struct archive *a, const bool *kept);
 
 #endif

@@ -113,31 +113,29 @@ char *block_read(const struct archive *a, const json_t *id, size_t *ret_size, ch
     return bytes;
 }
 
-static bool measure_block(const struct archive *a, const json_t *id, bool verify, size_t *ret_size) {
-    char path[PATH_SIZE], fault[BLOCK_FAULT_SIZE];
+bool block_measure(const struct archive *a, const json_t *id, bool verify, size_t *ret_size,
+                   char fault[BLOCK_FAULT_SIZE]) {
+    char path[PATH_SIZE];
     struct digest d;
     struct stat st;
-    if (verify) {
-        char *bytes = block_read(a, id, ret_size, fault);
-        bool intact = bytes != NULL;
-        free(bytes);
-        return intact;
+    if (!verify && record_get_digest(id, &d)) {
+        block_path(&d, path);
+        if (fstatat(a->fd, path, &st, 0) == 0) {
+            *ret_size = (size_t)st.st_size;
+            return true;
+        }
     }
-    if (!record_get_digest(id, &d)) {
-        return false;
-    }
-    block_path(&d, path);
-    if (fstatat(a->fd, path, &st, 0) != 0) {
-        return false;
-    }
-    *ret_size = (size_t)st.st_size;
-    return true;
+    char *bytes = block_read(a, id, ret_size, fault);
+    const bool intact = bytes != NULL;
+    free(bytes);
+    return intact;
 }
 
 bool blocks_are_stored(const struct archive *a, const json_t *blocks, uint64_t size, bool verify) {
+    char fault[BLOCK_FAULT_SIZE];
     uint64_t total = 0;
     for (size_t i = 0, block_size = 0; i < json_array_size(blocks); i++, total += block_size) {
-        if (!measure_block(a, json_array_get(blocks, i), verify, &block_size)) {
+        if (!block_measure(a, json_array_get(blocks, i), verify, &block_size, fault)) {
             return false;
         }
     }

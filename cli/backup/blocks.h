@@ -25,6 +25,9 @@ int block_writer_finish(struct block_writer *w, bool complete);
 /* Returns the verified content of a block, for the caller to free. Otherwise it returns NULL, and `fault` names the
  * block's file and the cause. */
 char *block_read(const struct archive *a, const json_t *id, size_t *ret_size, char fault[BLOCK_FAULT_SIZE]);
+/* Finds the size of a block, and with `verify` also reads it. Otherwise as block_read. */
+bool block_measure(const struct archive *a, const json_t *id, bool verify, size_t *ret_size,
+                   char fault[BLOCK_FAULT_SIZE]);
 /* Whether all blocks exist and have this total size. With `verify` they are also read. */
 bool blocks_are_stored(const struct archive *a, const json_t *blocks, uint64_t size, bool verify);
 

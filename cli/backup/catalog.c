@@ -115,16 +115,28 @@ static bool get_system(const json_t *version, struct saved_version *out) {
     return valid;
 }
 
+const json_t *catalog_current_version(const json_t *file) {
+    const json_t *versions = json_object_get(file, "versions");
+    return json_is_false(json_object_get(file, "removed")) ? json_array_get(versions, json_array_size(versions) - 1)
+                                                           : NULL;
+}
+
 bool catalog_ends_with_marker(const json_t *versions) {
     return json_is_true(json_object_get(json_array_get(versions, json_array_size(versions) - 1), "marker"));
 }
 
 bool catalog_get_version(const json_t *version, struct saved_version *out) {
+    const json_t *composed = json_object_get(version, "composed"), *digest = json_object_get(version, "digest");
     uint64_t mode = 0;
+    size_t id_size = 0;
+    out->is_lost = json_is_true(json_object_get(version, "lost"));
     out->blocks = json_object_get(version, "blocks");
     bool valid =
         json_is_array(out->blocks) && record_get_number(version, "size", &out->size) &&
-        record_get_digest(json_object_get(version, "digest"), &out->digest) &&
+        record_get_bytes(json_object_get(version, "version"), &out->id, sizeof(out->id), &id_size) &&
+        id_size == sizeof(out->id) && record_get_number(version, "modified_ms", &out->modified_ms) &&
+        record_get_digest(digest, &out->digest) &&
+        record_get_digest(composed ? composed : digest, &out->swarm_digest) &&
         record_get_number(version, "mode", &mode) && mode <= UINT32_MAX &&
         record_get_number(version, "mtime_ns", &out->attributes.mtime_ns) &&
         record_get_bytes(json_object_get(version, "user"), out->user, sizeof(out->user), &out->attributes.user_size);
@@ -229,25 +241,43 @@ static bool item_is_valid(const struct catalog *c, const struct catalog_entry *e
     return catalog_is_kind(e, "file") && file_is_valid(item);
 }
 
-static void count_file(const json_t *file, struct catalog_totals *t) {
-    const json_t *versions = json_object_get(file, "versions");
-    for (size_t i = 0; i < json_array_size(versions); i++) {
-        uint64_t size = 0;
-        bool current = i + 1 == json_array_size(versions) && json_is_false(json_object_get(file, "removed"));
-        (void)record_get_number(json_array_get(versions, i), "size", &size);
-        *(current ? &t->files : &t->old_versions) += 1;
-        *(current ? &t->bytes : &t->old_bytes) += size;
+void catalog_each_version(const struct catalog *c, catalog_visitor *visit, void *ctx) {
+    for (const struct catalog_entry *e = c->entries; e; e = e->hh.next) {
+        struct catalog_item file;
+        struct saved_version v;
+        if (!catalog_is_kind(e, "file")) {
+            continue;
+        }
+        catalog_item_init(&file, e);
+        const json_t *versions = json_object_get(file.value, "versions");
+        for (size_t i = 0; i < json_array_size(versions); i++) {
+            CHECK(catalog_get_version(json_array_get(versions, i), &v));
+            visit(ctx, file.name, &v, json_array_get(versions, i) == catalog_current_version(file.value));
+        }
+        catalog_item_release(&file);
+    }
+}
+
+static void count_version(void *ctx, const char *name, const struct saved_version *v, bool is_current) {
+    struct catalog_totals *t = ctx;
+    (void)name;
+    if (v->is_lost) {
+        t->lost_versions++;
+    } else {
+        *(is_current ? &t->files : &t->old_versions) += 1;
+        *(is_current ? &t->bytes : &t->old_bytes) += v->size;
     }
 }
 
 void catalog_count(const struct catalog *c, struct catalog_totals *out) {
     *out = (struct catalog_totals){0};
+    catalog_each_version(c, count_version, out);
     for (const struct catalog_entry *e = c->entries; e; e = e->hh.next) {
         struct catalog_item item;
-        catalog_item_init(&item, e);
         if (catalog_is_kind(e, "file")) {
-            count_file(item.value, out);
+            continue;
         }
+        catalog_item_init(&item, e);
         out->buckets += catalog_is_kind(e, "bucket");
         out->fences += catalog_is_kind(e, "fence");
         *(item.part ? &out->keys : &out->spaces) += catalog_is_kind(e, "space");

@@ -37,17 +37,22 @@ int catalog_store(struct archive *a, struct catalog *c, const struct catalog *pr
 
 /* One element of "versions" in the value of a file. */
 struct saved_version {
-    uint64_t size;
-    struct digest digest;
+    struct shoal_version id;
+    uint64_t size, modified_ms;
+    struct digest digest;               /* of its content */
+    struct digest swarm_digest;         /* differs for a composed file */
     struct shoal_attributes attributes; /* points into `user` */
     uint8_t user[SHOAL_ATTRIBUTES_MAX];
     struct shoal_system system; /* points into `summary` and `details` */
     uint8_t summary[SHOAL_SUMMARY_MAX], details[SHOAL_DETAILS_MAX];
     struct shoal_object_lock lock;
     bool is_marker;
+    bool is_lost; /* the swarm could not supply it: it has no blocks and no metadata, and `digest` is the swarm's */
     const json_t *blocks;
 };
 bool catalog_get_version(const json_t *version, struct saved_version *out);
+/* Returns the current element of "versions" in the value of a file, or NULL if the file is removed or NULL. */
+const json_t *catalog_current_version(const json_t *file);
 bool catalog_ends_with_marker(const json_t *versions);
 /* These decode other entries, and also return false for a malformed one. */
 #define CATALOG_FENCE_ID_MAX 512
@@ -60,7 +65,7 @@ bool catalog_get_storage(const json_t *v, struct shoal_storage_policy *out);
 bool catalog_storage_is_default(const struct shoal_storage_policy *p);
 
 struct catalog_totals {
-    uint64_t files, bytes, old_versions, old_bytes, buckets, spaces, keys, fences;
+    uint64_t files, bytes, old_versions, old_bytes, lost_versions, buckets, spaces, keys, fences;
 };
 void catalog_count(const struct catalog *c, struct catalog_totals *out);
 
@@ -71,5 +76,9 @@ struct catalog_item {
 };
 void catalog_item_init(struct catalog_item *item, const struct catalog_entry *e);
 void catalog_item_release(struct catalog_item *item);
+
+/* Visits all versions of all files, in the order of the catalogue and then oldest first. */
+typedef void catalog_visitor(void *ctx, const char *name, const struct saved_version *v, bool is_current);
+void catalog_each_version(const struct catalog *c, catalog_visitor *visit, void *ctx);
 
 #endif

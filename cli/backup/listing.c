@@ -6,6 +6,7 @@
 
 #include "cli/term/connect.h"
 #include "crypto/check.h"
+#include "crypto/errors.h"
 
 static struct listed_name *find(struct listed_name *table, const char *name) {
     struct listed_name *n = NULL;
@@ -50,7 +51,11 @@ static void add_version(struct listed_name *n, const struct shoal_file *f) {
     n->versions = versions;
     size_t at = f->is_old ? n->count : 0;
     memmove(versions + at + 1, versions + at, (n->count++ - at) * sizeof(*versions));
-    versions[at] = (struct listed_version){.version = f->version, .revision = f->revision, .is_marker = f->is_marker};
+    versions[at] = (struct listed_version){.version = f->version,
+                                           .size = f->size,
+                                           .modified_ms = f->modified_ms,
+                                           .revision = f->revision,
+                                           .is_marker = f->is_marker};
     memcpy(versions[at].digest.bytes, f->digest.bytes, DIGEST_SIZE);
     n->exists = n->exists || (!f->is_old && !f->is_marker);
 }
@@ -84,6 +89,10 @@ int listing_add_bucket(struct shoal *s, const char *bucket, bool is_versioned, s
     rc = cli_report(op, rc);
     shoal_op_free(op);
     return rc;
+}
+
+bool status_is_corrupt(int status) {
+    return status == ERR_CORRUPT || status == ERR_DAMAGED;
 }
 
 void listing_clear(struct listed_name **table) {

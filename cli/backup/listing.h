@@ -10,6 +10,7 @@
 struct listed_version {
     struct shoal_version version;
     struct digest digest;
+    uint64_t size, modified_ms;
     uint32_t revision;
     bool is_marker;
 };
@@ -27,5 +28,8 @@ struct listed_name {
 int listing_add_bucket(struct shoal *s, const char *bucket, bool is_versioned, struct listed_name **table);
 const struct listed_name *listing_find(struct listed_name *table, const char *name); /* or NULL */
 void listing_clear(struct listed_name **table);
+
+/* Whether a request has failed because no reachable node has an intact copy. */
+bool status_is_corrupt(int status);
 
 #endif

@@ -126,13 +126,18 @@ static int set_storage(struct shoal *s, const struct catalog_item *item) {
     return cli_finish(shoal_bucket_set_storage(s, item->name, &saved));
 }
 
-/* Restoring the defaults also resets the storage policy. */
-static int restore_settings(struct shoal *s, const struct catalog_item *item) {
+static bool has_default_settings(const struct catalog_item *item) {
     struct shoal_bucket_settings settings;
     struct shoal_storage_policy policy;
     CHECK(catalog_get_bucket(item->value, &settings) && catalog_get_storage(item->value, &policy));
-    return set_bucket(s, item->name,
-                      settings.changed_ms > 0 || !catalog_storage_is_default(&policy) ? &settings : NULL);
+    return settings.changed_ms == 0 && catalog_storage_is_default(&policy);
+}
+
+/* Restoring the defaults also resets the storage policy. */
+static int restore_settings(struct shoal *s, const struct catalog_item *item) {
+    struct shoal_bucket_settings settings;
+    CHECK(catalog_get_bucket(item->value, &settings));
+    return set_bucket(s, item->name, has_default_settings(item) ? NULL : &settings);
 }
 
 /* Gateways bind a bucket's policy to the date of its record, so that date is restored. Until the files are complete,
@@ -164,6 +169,21 @@ static int complete_record(struct shoal *s, const struct catalog_item *item) {
     CHECK(catalog_get_record(item->value, &saved));
     bool differs = saved.versioning == SHOAL_VERSIONING_SUSPENDED || saved.default_retention != SHOAL_RETENTION_NONE;
     return differs ? cli_finish(shoal_bucket_update(s, item->name, &saved)) : CLI_DONE;
+}
+
+int load_missing_bucket(struct shoal *s, const struct catalog_item *bucket) {
+    const struct shoal_bucket *b;
+    struct shoal_op *op = shoal_bucket_list(s, bucket->name);
+    const int status = shoal_bucket_next(op, &b);
+    int rc = status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, status);
+    shoal_op_free(op);
+    if (rc != CLI_DONE || status == 0) {
+        return rc;
+    }
+    rc = create_record(s, bucket);
+    rc = rc ? rc : complete_record(s, bucket);
+    rc = rc || has_default_settings(bucket) ? rc : restore_settings(s, bucket);
+    return rc ? rc : set_storage(s, bucket);
 }
 
 struct key_batch {

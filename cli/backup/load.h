@@ -4,6 +4,7 @@
 
 #include "cli/backup/catalog.h"
 #include "cli/term/connect.h"
+#include "cli/term/progress.h"
 
 /* While a restore is unfinished, this key names its snapshot. */
 #define LOAD_SPACE "shoal-restore"
@@ -25,6 +26,19 @@ struct load_result {
 /* Refuses a swarm that has data, unless that comes from an unfinished restore of this snapshot. */
 int load_snapshot(const struct load_params *p, struct load_result *out);
 
+/* Gives a bucket that the swarm does not have its saved record, settings and storage policy. */
+int load_missing_bucket(struct shoal *s, const struct catalog_item *bucket);
+
+/* The state that the uploads of one restore share between threads. */
+struct load_sender {
+    const struct archive *archive;
+    struct progress progress;
+    atomic_uint_fast64_t sent_bytes;
+    atomic_bool corrupt; /* a block of the backup is */
+};
+/* load_files.c: stores the content of a saved version. It does not report CLI_PRECONDITION. */
+int load_content(struct load_sender *sender, struct shoal *s, const char *name, const struct saved_version *v,
+                 struct shoal_change_options *options, struct shoal_version *ret_version);
 /* load_files.c: stores the versions that the swarm lacks, and then compares the digests of all. The buckets must keep
  * all old versions meanwhile. */
 int load_files(const struct load_params *p, uint64_t *ret_sent_bytes);

@@ -6,7 +6,6 @@
 
 #include "cli/backup/listing.h"
 #include "cli/backup/load.h"
-#include "cli/term/progress.h"
 #include "cli/tree/worker_pool.h"
 #include "crypto/check.h"
 
@@ -17,28 +16,52 @@
 struct file_loader {
     const struct load_params *params;
     struct listed_name *stored;
-    struct progress progress;
-    atomic_uint_fast64_t sent_bytes;
-    atomic_bool incomplete, corrupt;
+    struct load_sender sender;
+    atomic_bool incomplete;
 };
 
 /* Returns a status of libshoal. It is SHOAL_ERR_CORRUPT, with a `fault`, if the backup is. */
-static int send_content(struct file_loader *l, struct shoal_op *op, const struct saved_version *v,
+static int send_content(struct load_sender *sender, struct shoal_op *op, const struct saved_version *v,
                         char fault[BLOCK_FAULT_SIZE]) {
     const struct shoal_file *f;
     int rc = 0;
     for (size_t i = 0, size = 0; rc == 0 && i < json_array_size(v->blocks); i++) {
-        char *bytes = block_read(l->params->archive, json_array_get(v->blocks, i), &size, fault);
+        char *bytes = block_read(sender->archive, json_array_get(v->blocks, i), &size, fault);
         if (!bytes) {
             return SHOAL_ERR_CORRUPT;
         }
         rc = shoal_write(op, bytes, size, NULL);
         free(bytes);
-        l->sent_bytes += size;
-        progress_add(&l->progress, size);
+        sender->sent_bytes += size;
+        progress_add(&sender->progress, size);
     }
     rc = rc ? rc : shoal_write_end(op);
     return rc ? rc : shoal_file_info(op, &f);
+}
+
+int load_content(struct load_sender *sender, struct shoal *s, const char *name, const struct saved_version *v,
+                 struct shoal_change_options *options, struct shoal_version *ret_version) {
+    char fault[BLOCK_FAULT_SIZE] = "";
+    const struct shoal_file *f;
+    options->expected_size = v->size;
+    options->rewindable = true;
+    struct shoal_op *op = shoal_put(s, name, options);
+    int status = SHOAL_REWIND, rc;
+    for (int i = 0; status == SHOAL_REWIND && i < REWINDS_MAX; i++) {
+        status = send_content(sender, op, v, fault);
+    }
+    if (fault[0]) {
+        cli_error("cannot restore %s: %s/%s", name, sender->archive->path, fault);
+        sender->corrupt = true;
+        rc = CLI_FAILED;
+    } else if (status == 0 && shoal_file_info(op, &f) == 0) {
+        *ret_version = f->version;
+        rc = CLI_DONE;
+    } else {
+        rc = status == SHOAL_ERR_PRECONDITION || status >= 0 ? CLI_PRECONDITION : cli_report(op, status);
+    }
+    shoal_op_free(op);
+    return rc;
 }
 
 /* A marker on top of another one has no condition. */
@@ -52,34 +75,16 @@ static int put_marker(struct shoal *s, const char *name, struct shoal_version *v
 /* Replaces *version, which is zero if the name must not exist. CLI_PRECONDITION is not reported. */
 static int put_version(struct file_loader *l, struct shoal *s, const char *name, const json_t *saved,
                        struct shoal_version *version) {
-    char fault[BLOCK_FAULT_SIZE] = "";
-    const struct shoal_file *f;
     struct saved_version v;
     CHECK(catalog_get_version(saved, &v));
     if (v.is_marker) {
         return put_marker(s, name, version);
     }
     const bool first = memcmp(version, &(const struct shoal_version){0}, sizeof(*version)) == 0;
-    struct shoal_op *op = shoal_put(s, name,
-                                    SHOAL_OPTIONS(shoal_change_options, .if_absent = first, .if_version = *version,
-                                                  .attributes = v.attributes, .system = v.system, .lock = v.lock,
-                                                  .expected_size = v.size, .rewindable = true));
-    int status = SHOAL_REWIND, rc;
-    for (int i = 0; status == SHOAL_REWIND && i < REWINDS_MAX; i++) {
-        status = send_content(l, op, &v, fault);
-    }
-    if (fault[0]) {
-        cli_error("cannot restore %s: %s/%s", name, l->params->archive->path, fault);
-        l->corrupt = true;
-        rc = CLI_FAILED;
-    } else if (status == 0 && shoal_file_info(op, &f) == 0) {
-        *version = f->version;
-        rc = CLI_DONE;
-    } else {
-        rc = status == SHOAL_ERR_PRECONDITION || status >= 0 ? CLI_PRECONDITION : cli_report(op, status);
-    }
-    shoal_op_free(op);
-    return rc;
+    return load_content(&l->sender, s, name, &v,
+                        SHOAL_OPTIONS(shoal_change_options, .if_absent = first, .if_version = *version,
+                                      .attributes = v.attributes, .system = v.system, .lock = v.lock),
+                        version);
 }
 
 /* Whether the swarm has the first versions of the file, and nothing else under its name. */
@@ -125,7 +130,7 @@ static int complete_name(struct file_loader *l, struct shoal *s, const struct ca
             shoal_finish(shoal_remove(s, file->name, SHOAL_OPTIONS(shoal_change_options, .if_version = version)));
         rc = status == SHOAL_ERR_PRECONDITION || status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report_last(status);
     }
-    progress_add_file(&l->progress, 0);
+    progress_add_file(&l->sender.progress, 0);
     return rc == CLI_PRECONDITION ? CLI_DONE : rc; /* the next round sees the new state */
 }
 
@@ -169,21 +174,21 @@ static int run_round(struct file_loader *l) {
 }
 
 int load_files(const struct load_params *p, uint64_t *ret_sent_bytes) {
-    struct file_loader l = {.params = p, .incomplete = true};
+    struct file_loader l = {.params = p, .sender.archive = p->archive, .incomplete = true};
     struct catalog_totals totals;
     int rc = CLI_DONE;
     catalog_count(p->catalog, &totals);
-    progress_init(&l.progress, "restore", totals.bytes + totals.old_bytes);
+    progress_init(&l.sender.progress, "restore", totals.bytes + totals.old_bytes);
     for (int round = 0; rc == CLI_DONE && l.incomplete && round < ROUNDS_MAX; round++) {
         rc = run_round(&l);
     }
-    progress_clear(&l.progress);
-    if (l.corrupt) {
+    progress_clear(&l.sender.progress);
+    if (l.sender.corrupt) {
         cli_error("the backup is corrupt; use --skip-corrupt to finish the restore without these versions");
     } else if (rc == CLI_DONE && l.incomplete) {
         cli_error("files keep changing during the restore; stop all other clients and run the command again");
         rc = CLI_FAILED;
     }
-    *ret_sent_bytes = l.sent_bytes;
+    *ret_sent_bytes = l.sender.sent_bytes;
     return rc;
 }

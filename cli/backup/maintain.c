@@ -7,82 +7,113 @@
 
 #include "cli/term/command.h"
 #include "cli/term/format.h"
-#include "cli/term/progress.h"
 #include "crypto/check.h"
 
-void maintain_print_snapshot(const struct saved_snapshot *s, const struct catalog *c, bool json) {
+void maintain_print_snapshot(const struct saved_snapshot *s, const struct catalog_totals *t, bool json) {
     char time[FORMAT_TIME_MAX], size[FORMAT_SIZE_MAX];
-    struct catalog_totals t;
-    catalog_count(c, &t);
     format_time(s->began_ms, time);
-    format_size(t.bytes, size);
+    format_size(t->bytes, size);
     if (json) {
         printf("\"snapshot\":%" PRIu64 ",\"began\":\"%s\",\"files\":%" PRIu64 ",\"bytes\":%s,\"old_versions\":%" PRIu64
                ",\"old_bytes\":%s,\"buckets\":%" PRIu64 ",\"spaces\":%" PRIu64 ",\"keys\":%" PRIu64
-               ",\"fences\":%" PRIu64,
-               s->number, time, t.files, format_json_uint(t.bytes).text, t.old_versions,
-               format_json_uint(t.old_bytes).text, t.buckets, t.spaces, t.keys, t.fences);
+               ",\"fences\":%" PRIu64 ",\"lost_versions\":%" PRIu64,
+               s->number, time, t->files, format_json_uint(t->bytes).text, t->old_versions,
+               format_json_uint(t->old_bytes).text, t->buckets, t->spaces, t->keys, t->fences, t->lost_versions);
     } else {
         printf("snapshot %" PRIu64 " of %s: files %" PRIu64 " (%s), old versions %" PRIu64 ", spaces %" PRIu64
                ", keys %" PRIu64 ", fences %" PRIu64,
-               s->number, time, t.files, size, t.old_versions, t.spaces, t.keys, t.fences);
+               s->number, time, t->files, size, t->old_versions, t->spaces, t->keys, t->fences);
     }
+    if (!json && t->lost_versions > 0) {
+        printf(", LOST versions %" PRIu64, t->lost_versions);
+    }
+}
+
+struct loss_report {
+    uint64_t snapshot, count;
+};
+
+static void report_if_lost(void *ctx, const char *name, const struct saved_version *v, bool is_current) {
+    struct loss_report *r = ctx;
+    char id[HEX_SIZE(sizeof(v->id))];
+    if (v->is_lost) {
+        hex_encode(v->id.bytes, sizeof(v->id), id);
+        cli_error("snapshot %" PRIu64 " lacks %s, %s version %s: the swarm had lost its data", r->snapshot, name,
+                  is_current ? "current" : "old", id);
+        r->count++;
+    }
+}
+
+uint64_t maintain_report_lost(const struct saved_snapshot *s, const struct catalog *c) {
+    struct loss_report r = {.snapshot = s->number};
+    catalog_each_version(c, report_if_lost, &r);
+    return r.count;
 }
 
 /* ---- verification ----------------------------------------------------------------------------------------------- */
 
-struct verifier {
-    const struct archive *archive;
-    struct digest_set *intact; /* blocks, with their sizes */
-    struct progress progress;
-};
+void verifier_init(struct verifier *v, const struct archive *a) {
+    *v = (struct verifier){.archive = a};
+    progress_init(&v->progress, "verify", PROGRESS_SIZE_UNKNOWN);
+}
 
-static bool version_is_intact(struct verifier *v, const json_t *version, char fault[BLOCK_FAULT_SIZE]) {
-    struct saved_version saved;
+void verifier_release(struct verifier *v) {
+    progress_clear(&v->progress);
+    digest_set_clear(&v->intact);
+    digest_set_clear(&v->trusted);
+}
+
+static bool blocks_are_intact(struct verifier *v, const struct saved_version *saved, char fault[BLOCK_FAULT_SIZE]) {
     uint64_t total = 0;
-    CHECK(catalog_get_version(version, &saved));
-    for (size_t i = 0; i < json_array_size(saved.blocks); i++) {
-        const json_t *id = json_array_get(saved.blocks, i);
-        struct digest d;
+    for (size_t i = 0; i < json_array_size(saved->blocks); i++) {
+        const json_t *id = json_array_get(saved->blocks, i);
+        struct digest d = {0};
         uint64_t size = 0;
         if (!record_get_digest(id, &d) || !digest_set_find(v->intact, &d, &size)) {
-            size_t read_size = 0;
-            char *bytes = block_read(v->archive, id, &read_size, fault);
-            if (!bytes) {
+            size_t found_size = 0;
+            if (!block_measure(v->archive, id, !digest_set_find(v->trusted, &d, NULL), &found_size, fault)) {
                 return false;
             }
-            free(bytes);
-            size = read_size;
+            size = found_size;
             digest_set_add(&v->intact, &d, size);
             progress_add(&v->progress, size);
         }
         total += size;
     }
     (void)snprintf(fault, BLOCK_FAULT_SIZE, "its blocks do not add up to its size");
-    return total == saved.size;
+    return total == saved->size;
 }
 
-/* If the current version is lost, the file counts as removed, so that an old version does not pass for it. */
-static uint64_t drop_corrupt_versions(struct verifier *v, const struct saved_snapshot *s,
-                                      const struct catalog_item *file) {
+bool verifier_check(struct verifier *v, uint64_t snapshot, const char *name, const struct saved_version *saved,
+                    bool is_current) {
     char fault[BLOCK_FAULT_SIZE];
+    if (saved->is_lost || blocks_are_intact(v, saved, fault)) {
+        return true;
+    }
+    progress_clear(&v->progress);
+    cli_error("snapshot %" PRIu64 ": cannot read %s%s: %s", snapshot, is_current ? "" : "an old version of ", name,
+              fault);
+    return false;
+}
+
+/* If the current version is dropped, the file counts as removed, so that an old version does not pass for it. */
+static uint64_t drop_versions(struct verifier *v, const struct saved_snapshot *s, const struct catalog_item *file) {
     json_t *versions = json_object_get(file->value, "versions");
     const size_t count = json_array_size(versions);
+    struct saved_version saved;
     for (size_t i = count; i-- > 0;) {
-        if (version_is_intact(v, json_array_get(versions, i), fault)) {
-            continue;
+        const bool current = json_array_get(versions, i) == catalog_current_version(file->value);
+        CHECK(catalog_get_version(json_array_get(versions, i), &saved));
+        if (v ? !verifier_check(v, s->number, file->name, &saved, current) : saved.is_lost) {
+            CHECK(json_array_remove(versions, i) == 0);
+            CHECK(!current || json_object_set_new(file->value, "removed", json_true()) == 0);
         }
-        bool current = i + 1 == count && json_is_false(json_object_get(file->value, "removed"));
-        progress_clear(&v->progress);
-        cli_error("snapshot %" PRIu64 ": cannot read %s%s: %s", s->number, current ? "" : "an old version of ",
-                  file->name, fault);
-        CHECK(json_array_remove(versions, i) == 0);
-        CHECK(!current || json_object_set_new(file->value, "removed", json_true()) == 0);
     }
     return count - json_array_size(versions);
 }
 
-static uint64_t drop_corrupt(struct verifier *v, const struct saved_snapshot *s, struct catalog *c) {
+/* Drops the corrupt versions, or without a verifier the lost ones. */
+static uint64_t drop(struct verifier *v, const struct saved_snapshot *s, struct catalog *c) {
     uint64_t total = 0;
     for (struct catalog_entry *e = c->entries, *next; e; e = next) {
         struct catalog_item file;
@@ -91,7 +122,7 @@ static uint64_t drop_corrupt(struct verifier *v, const struct saved_snapshot *s,
             continue;
         }
         catalog_item_init(&file, e);
-        uint64_t dropped = drop_corrupt_versions(v, s, &file);
+        uint64_t dropped = drop_versions(v, s, &file);
         if (dropped > 0) {
             bool any = json_array_size(json_object_get(file.value, "versions")) > 0;
             char *key = strdup(e->key);
@@ -101,116 +132,78 @@ static uint64_t drop_corrupt(struct verifier *v, const struct saved_snapshot *s,
         total += dropped;
         catalog_item_release(&file);
     }
-    progress_clear(&v->progress);
     return total;
 }
 
+void maintain_drop_lost(const struct saved_snapshot *s, struct catalog *c) {
+    (void)drop(NULL, s, c);
+}
+
 uint64_t maintain_drop_corrupt(const struct archive *a, const struct saved_snapshot *s, struct catalog *c) {
-    struct verifier v = {.archive = a};
-    progress_init(&v.progress, "verify", PROGRESS_SIZE_UNKNOWN);
-    uint64_t dropped = drop_corrupt(&v, s, c);
-    digest_set_clear(&v.intact);
+    struct verifier v;
+    verifier_init(&v, a);
+    uint64_t dropped = drop(&v, s, c);
+    verifier_release(&v);
     return dropped;
 }
 
-static bool verify_snapshot(struct verifier *v, uint64_t number, bool json) {
+/* Prints a line or a JSON object. Without a verifier it reads only the catalogue. Returns whether that is all intact.
+ */
+static bool report_snapshot(const struct archive *a, struct verifier *v, uint64_t number, bool json, uint64_t *lost) {
     struct saved_snapshot s;
     struct catalog c = {0};
-    bool readable = snapshot_read(v->archive, number, &s) == CLI_DONE && catalog_load(v->archive, &s, &c) == CLI_DONE;
-    uint64_t corrupt = readable ? drop_corrupt(v, &s, &c) : 0;
-    bool intact = readable && corrupt == 0;
+    const bool readable = snapshot_read(a, number, &s) == CLI_DONE && catalog_load(a, &s, &c) == CLI_DONE;
+    uint64_t corrupt = 0;
+    if (readable && v) {
+        corrupt = drop(v, &s, &c);
+        progress_clear(&v->progress);
+        *lost += maintain_report_lost(&s, &c);
+    }
     if (readable) {
-        maintain_print_snapshot(&s, &c, json);
+        struct catalog_totals totals;
+        catalog_count(&c, &totals);
+        maintain_print_snapshot(&s, &totals, json);
     } else {
         printf(json ? "\"snapshot\":%" PRIu64 : "snapshot %" PRIu64, number);
     }
     if (json) {
-        printf(",\"readable\":%s,\"corrupt_versions\":%" PRIu64 "}", readable ? "true" : "false", corrupt);
+        printf(",\"readable\":%s", readable ? "true" : "false");
+        printf(v ? ",\"corrupt_versions\":%" PRIu64 "}" : "}", corrupt);
     } else if (corrupt > 0) {
         printf("; CORRUPT versions %" PRIu64 "\n", corrupt);
     } else {
-        puts(intact ? "; intact" : ": UNREADABLE");
+        puts(!readable ? ": UNREADABLE" : v ? "; intact" : "");
     }
     (void)fflush(stdout);
     catalog_clear(&c);
     json_decref(s.catalog);
-    return intact;
+    return readable && corrupt == 0;
 }
 
-int maintain_verify(const char *path, bool json) {
+int maintain_report(const char *path, bool verify, bool json) {
     struct archive a;
-    struct verifier v = {.archive = &a};
-    int rc = archive_open(&a, path, ARCHIVE_VERIFY);
+    struct verifier v;
+    uint64_t lost = 0;
+    int rc = archive_open(&a, path, ARCHIVE_READ);
     if (rc != CLI_DONE) {
         archive_close(&a);
         return rc;
     }
     bool intact = !a.header_corrupt;
-    progress_init(&v.progress, "verify", PROGRESS_SIZE_UNKNOWN);
+    verifier_init(&v, &a);
     for (size_t i = 0; i < a.count; i++) {
         fputs(!json ? "" : i == 0 ? "{\"snapshots\":[{" : ",\n {", stdout);
-        intact = verify_snapshot(&v, a.numbers[i], json) && intact;
+        intact = report_snapshot(&a, verify ? &v : NULL, a.numbers[i], json, &lost) && intact;
     }
     if (json) {
-        printf("],\"intact\":%s}\n", intact ? "true" : "false");
+        puts(!verify ? "]}" : intact ? "],\"intact\":true}" : "],\"intact\":false}");
     }
     rc = cli_finish_output();
     if (!intact) {
         cli_error("the backup in %s is corrupt; if its swarm still runs, take a new one with 'shoal backup --full'",
                   path);
     }
-    digest_set_clear(&v.intact);
+    verifier_release(&v);
     archive_close(&a);
-    return intact ? rc : CLI_FAILED;
-}
-
-/* ---- pruning ---------------------------------------------------------------------------------------------------- */
-
-static void mark_blocks(struct digest_set **used, const json_t *blocks) {
-    struct digest d;
-    for (size_t i = 0; i < json_array_size(blocks); i++) {
-        if (record_get_digest(json_array_get(blocks, i), &d)) {
-            digest_set_add(used, &d, 0);
-        }
-    }
-}
-
-static int mark_snapshot(const struct archive *a, uint64_t number, struct digest_set **used) {
-    struct saved_snapshot s;
-    struct catalog c = {0};
-    int rc = snapshot_read(a, number, &s);
-    rc = rc ? rc : catalog_load(a, &s, &c);
-    mark_blocks(used, s.catalog);
-    for (const struct catalog_entry *e = c.entries; e; e = e->hh.next) {
-        struct catalog_item file;
-        if (!catalog_is_kind(e, "file")) {
-            continue;
-        }
-        catalog_item_init(&file, e);
-        const json_t *versions = json_object_get(file.value, "versions");
-        CHECK(versions);
-        for (size_t i = 0; i < json_array_size(versions); i++) {
-            mark_blocks(used, json_object_get(json_array_get(versions, i), "blocks"));
-        }
-        catalog_item_release(&file);
-    }
-    catalog_clear(&c);
-    json_decref(s.catalog);
-    return rc;
-}
-
-/* An unreadable snapshot may become readable again, so its unknown blocks stay. */
-int maintain_prune(struct archive *a, uint64_t keep) {
-    struct digest_set *used = NULL;
-    int rc = snapshots_trim(a, keep);
-    for (size_t i = a->count; rc == CLI_DONE && i-- > 0;) {
-        rc = mark_snapshot(a, a->numbers[i], &used);
-        if (rc != CLI_DONE) {
-            cli_error("no space was freed in %s; delete %s/snapshots/%08" PRIu64 " if it stays unreadable", a->path,
-                      a->path, a->numbers[i]);
-        }
-    }
-    rc = rc ? rc : blocks_sweep(a, used);
-    digest_set_clear(&used);
-    return rc;
+    return !intact ? CLI_FAILED : rc == CLI_DONE && lost > 0 ? CLI_DEGRADED : rc;
 }

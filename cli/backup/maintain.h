@@ -3,15 +3,33 @@
 #define SHOAL_BACKUP_MAINTAIN_H
 
 #include "cli/backup/catalog.h"
+#include "cli/term/progress.h"
 
-/* The command `--verify`: reads every block of every snapshot, and prints a report. */
-int maintain_verify(const char *path, bool json);
+/* Reads each block once. */
+struct verifier {
+    const struct archive *archive;
+    struct digest_set *intact;  /* blocks, with their sizes */
+    struct digest_set *trusted; /* blocks of which only the size is checked; the caller may add some */
+    struct progress progress;
+};
+void verifier_init(struct verifier *v, const struct archive *a);
+void verifier_release(struct verifier *v);
+/* Reports a version with a corrupt or missing block, and returns false. A lost version has no blocks, and passes. */
+bool verifier_check(struct verifier *v, uint64_t snapshot, const char *name, const struct saved_version *saved,
+                    bool is_current);
+
+/* Prints the snapshots of a backup. With `verify` it reads all their blocks. */
+int maintain_report(const char *path, bool verify, bool json);
 /* Removes the versions with a corrupt or missing block from a catalogue, reports them, and returns their number. */
 uint64_t maintain_drop_corrupt(const struct archive *a, const struct saved_snapshot *s, struct catalog *c);
-/* Removes all snapshots but the newest `keep`, and then the blocks that none of these uses. */
+/* Reports the versions that the swarm had lost, and returns their number. */
+uint64_t maintain_report_lost(const struct saved_snapshot *s, const struct catalog *c);
+void maintain_drop_lost(const struct saved_snapshot *s, struct catalog *c);
+/* prune.c: removes the snapshots that are no longer needed, and then the blocks that no other one uses. Fails if a
+ * snapshot that stays is corrupt. */
 int maintain_prune(struct archive *a, uint64_t keep);
 
 /* Prints a snapshot's number, time and totals: as a line without its end, or as members of a JSON object. */
-void maintain_print_snapshot(const struct saved_snapshot *s, const struct catalog *c, bool json);
+void maintain_print_snapshot(const struct saved_snapshot *s, const struct catalog_totals *t, bool json);
 
 #endif

@@ -9,10 +9,12 @@ struct save_params {
     const struct cli_args *args;
     struct shoal *shoal;
     struct archive *archive;
-    const struct catalog *previous; /* versions that it has are not read again */
+    const struct catalog *previous; /* versions that it has are not read again, */
+    bool full;                      /* unless this is set */
 };
 
-/* Adds the buckets and the files. Sets *ret_read_bytes to the size of the content that was downloaded. */
+/* Adds the buckets and the files, with a mark on each lost version. Sets *ret_read_bytes to the size of the content
+ * that was downloaded. */
 int save_files(const struct save_params *p, struct catalog *out, uint64_t *ret_read_bytes);
 /* Adds the spaces, each at one revision. Counts the keys that it leaves out because they have a lease. */
 int save_spaces(struct shoal *s, struct catalog *out, uint64_t *ret_leased_keys);

@@ -5,6 +5,7 @@
  * longer saved as current under that name; it may have moved. Later passes save only new names and names with displaced
  * content, so that they end under a steady load. The last pass is the first one that displaces nothing. */
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,7 +28,7 @@ struct file_saver {
     struct progress progress;
     uint32_t pass; /* from 1 */
     atomic_uint_fast64_t read_bytes;
-    atomic_bool failed;   /* no further file is tried */
+    atomic_int failure;   /* an exit code; no further file is tried */
     pthread_mutex_t lock; /* for the members below */
     struct catalog *catalog;
     FILE *journal;
@@ -132,7 +133,7 @@ static int copy_content(struct file_saver *s, struct shoal_op *op, struct block_
     return rc;
 }
 
-enum download { DOWNLOAD_SAVED, DOWNLOAD_ABSENT, DOWNLOAD_DROPPED /* while it was read */ };
+enum download { DOWNLOAD_SAVED, DOWNLOAD_ABSENT, DOWNLOAD_DROPPED /* while it was read */, DOWNLOAD_CORRUPT };
 
 /* Appends the version to `versions`. A zero `wanted` selects the current one. Of a bucket with versioning, only
  * the object view is saved, because a restore would turn the undo versions into retained ones. */
@@ -143,9 +144,10 @@ static int download(struct file_saver *s, struct shoal *shoal, const struct list
     struct shoal_op *op =
         shoal_get(shoal, n->name, SHOAL_OPTIONS(shoal_get_options, .version = wanted, .as_object = n->is_versioned));
     int status = shoal_file_info(op, &f), rc = CLI_DONE;
-    *out = DOWNLOAD_ABSENT;
+    *out = status_is_corrupt(status) ? DOWNLOAD_CORRUPT : DOWNLOAD_ABSENT;
     if (status != 0) {
-        rc = status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_NO_BUCKET ? CLI_DONE : cli_report(op, status);
+        const bool absent = status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_NO_BUCKET;
+        rc = absent || *out == DOWNLOAD_CORRUPT ? CLI_DONE : cli_report(op, status);
         shoal_op_free(op);
         return rc;
     }
@@ -159,6 +161,8 @@ static int download(struct file_saver *s, struct shoal *shoal, const struct list
         record_append(versions, json_incref(version));
     } else if (rc == CLI_DONE && shoal_finish(shoal_stat(shoal, n->name, &wanted)) == SHOAL_ERR_NOT_FOUND) {
         *out = DOWNLOAD_DROPPED;
+    } else if (rc == CLI_DONE && status_is_corrupt(status)) {
+        *out = DOWNLOAD_CORRUPT;
     } else if (rc == CLI_DONE) {
         rc = cli_report(op, status);
     }
@@ -179,22 +183,76 @@ static bool is_version(const json_t *saved, const struct listed_version *v) {
 /* The records of a name from which versions can be taken over. Each may be NULL. */
 enum source { SOURCE_THIS_RUN, SOURCE_PREVIOUS, SOURCE_RESUMED, SOURCES };
 
-/* The blocks of an interrupted run were not synced, so they are read. */
-static bool reuse(const struct file_saver *s, json_t *const sources[SOURCES], const struct listed_version *v,
-                  json_t *versions) {
+/* A version that an earlier run found lost is tried again. With `verify`, the blocks are read. */
+static bool reuse(const struct file_saver *s, json_t *const sources[SOURCES], enum source source, bool verify,
+                  const struct listed_version *v, json_t *versions) {
+    const json_t *known = json_object_get(sources[source], "versions");
     struct saved_version saved;
-    for (int source = 0; source < SOURCES; source++) {
-        const json_t *known = json_object_get(sources[source], "versions");
-        for (size_t i = 0; i < json_array_size(known); i++) {
-            json_t *candidate = json_array_get(known, i);
-            if (is_version(candidate, v) && catalog_get_version(candidate, &saved) &&
-                blocks_are_stored(s->params.archive, saved.blocks, saved.size, source == SOURCE_RESUMED)) {
-                record_append(versions, json_incref(candidate));
-                return true;
-            }
+    for (size_t i = 0; i < json_array_size(known); i++) {
+        json_t *candidate = json_array_get(known, i);
+        if (is_version(candidate, v) && catalog_get_version(candidate, &saved) &&
+            (saved.is_lost ? source == SOURCE_THIS_RUN
+                           : blocks_are_stored(s->params.archive, saved.blocks, saved.size, verify))) {
+            record_append(versions, json_incref(candidate));
+            return true;
         }
     }
     return false;
+}
+
+/* A get also reports corruption if the only intact copy is on an unreachable node or disk. That version is not lost. */
+static int check_all_reachable(struct shoal *shoal, const char *name) {
+    const struct shoal_swarm *swarm;
+    struct shoal_op *op = shoal_status_get(shoal, false);
+    int rc = cli_report(op, shoal_status_result(op, &swarm));
+    for (size_t i = 0; rc == CLI_DONE && i < swarm->node_count; i++) {
+        const struct shoal_node *node = swarm->nodes[i];
+        if (node->replicas > 0 && node->state != SHOAL_NODE_GONE &&
+            (!node->reachable || strcmp(node->disk, "hung") == 0)) {
+            cli_error("cannot read %s, and node %" PRIu32 ", which may have an intact copy, does not respond; "
+                      "bring that node back, or remove it if it is gone for good",
+                      name, node->number);
+            rc = CLI_UNAVAILABLE;
+        }
+    }
+    shoal_op_free(op);
+    return rc;
+}
+
+static json_t *describe_lost(const struct listed_version *v) {
+    struct shoal_file f = {
+        .version = v->version, .size = v->size, .modified_ms = v->modified_ms, .revision = v->revision};
+    memcpy(f.digest.bytes, v->digest.bytes, DIGEST_SIZE);
+    json_t *version = describe_version(&f);
+    add_member(version, "lost", json_true());
+    return version;
+}
+
+/* Appends a listed version to `versions`, or a record of its loss (I18). The blocks of an interrupted run were not
+ * synced, so they are verified. */
+static int save_version(struct file_saver *s, struct shoal *shoal, const struct listed_name *n,
+                        const struct listed_version *v, json_t *const sources[SOURCES], json_t *versions,
+                        enum download *out) {
+    *out = DOWNLOAD_SAVED;
+    if (reuse(s, sources, SOURCE_THIS_RUN, false, v, versions) ||
+        (!s->params.full && reuse(s, sources, SOURCE_PREVIOUS, false, v, versions)) ||
+        reuse(s, sources, SOURCE_RESUMED, true, v, versions)) {
+        return CLI_DONE;
+    }
+    int rc = download(s, shoal, n, v->version, versions, out);
+    if (rc != CLI_DONE || *out != DOWNLOAD_CORRUPT) {
+        return rc;
+    }
+    *out = DOWNLOAD_SAVED;
+    progress_clear(&s->progress);
+    if (reuse(s, sources, SOURCE_PREVIOUS, true, v, versions)) {
+        cli_error("warning: the swarm cannot read a version of %s, so the snapshot takes it from the previous one; "
+                  "'shoal restore BACKUP NAME' repairs it",
+                  n->name);
+        return CLI_DONE;
+    }
+    record_append(versions, describe_lost(v));
+    return check_all_reachable(shoal, n->name);
 }
 
 /* ---- one name --------------------------------------------------------------------------------------------------- */
@@ -206,14 +264,8 @@ static void displace(struct file_saver *s, const struct digest *content) {
     pthread_mutex_unlock(&s->lock);
 }
 
-static const json_t *current_of(const json_t *file) {
-    const json_t *versions = json_object_get(file, "versions");
-    return json_is_false(json_object_get(file, "removed")) ? json_array_get(versions, json_array_size(versions) - 1)
-                                                           : NULL;
-}
-
 static bool is_settled(struct file_saver *s, const struct listed_name *n, const json_t *saved) {
-    const json_t *current = current_of(saved);
+    const json_t *current = catalog_current_version(saved);
     if (!saved || (n->exists && !current)) {
         return false;
     }
@@ -233,10 +285,7 @@ static int collect_versions(struct file_saver *s, struct shoal *shoal, const str
     enum download result = DOWNLOAD_SAVED;
     int rc = CLI_DONE;
     for (size_t i = n->count < most ? n->count : most; rc == CLI_DONE && i-- > 0;) {
-        result = DOWNLOAD_SAVED;
-        if (!reuse(s, sources, &n->versions[i], versions)) {
-            rc = download(s, shoal, n, n->versions[i].version, versions, &result);
-        }
+        rc = save_version(s, shoal, n, &n->versions[i], sources, versions, &result);
     }
     if (rc == CLI_DONE && n->exists && result != DOWNLOAD_SAVED) {
         displace(s, &n->versions[0].digest);
@@ -247,6 +296,9 @@ static int collect_versions(struct file_saver *s, struct shoal *shoal, const str
         if (rc == CLI_DONE && result == DOWNLOAD_DROPPED) {
             cli_error("%s is replaced faster than it can be read; keep more old versions with 'shoal bucket set'",
                       n->name);
+            rc = CLI_FAILED;
+        } else if (rc == CLI_DONE && result == DOWNLOAD_CORRUPT) {
+            cli_error("%s was replaced during the backup, and its new version cannot be read", n->name);
             rc = CLI_FAILED;
         }
     }
@@ -265,7 +317,7 @@ static void record_file(struct file_saver *s, const char *key, json_t *versions,
     const char *before = catalog_get(s->params.previous, key);
     CHECK(own_key);
     pthread_mutex_lock(&s->lock);
-    if (!before || strcmp(before, value) != 0) {
+    if (s->params.full || !before || strcmp(before, value) != 0) {
         journal_file(s, key, value);
     }
     catalog_set(s->catalog, own_key, value);
@@ -289,15 +341,15 @@ static int save_name(void *ctx, struct pool_worker *w, void *job) {
     pthread_mutex_lock(&s->lock);
     sources[SOURCE_THIS_RUN] = parse_entry(s->catalog, key);
     pthread_mutex_unlock(&s->lock);
-    const json_t *replaced = current_of(sources[SOURCE_THIS_RUN]);
-    if (!s->failed && !is_settled(s, n, sources[SOURCE_THIS_RUN])) {
+    const json_t *replaced = catalog_current_version(sources[SOURCE_THIS_RUN]);
+    if (!s->failure && !is_settled(s, n, sources[SOURCE_THIS_RUN])) {
         sources[SOURCE_PREVIOUS] = parse_entry(s->params.previous, key);
         sources[SOURCE_RESUMED] = parse_entry(&s->resumed, key);
         rc = collect_versions(s, w->shoal, n, sources, versions, &exists);
         progress_add_file(&s->progress, 0);
     }
     if (rc != CLI_DONE) {
-        s->failed = true;
+        s->failure = rc;
     } else if (json_array_size(versions) > 0 && (exists || !replaced)) {
         record_file(s, key, json_incref(versions), exists, replaced);
     }
@@ -370,9 +422,10 @@ static int run_pass(struct file_saver *s) {
         pool_start(&pool, &(const struct pool_params){
                               .args = s->params.args, .interrupt_fd = -1, .work = save_name, .ctx = s});
         pool.workers_max = pool.workers_max < SAVE_WORKERS ? pool.workers_max : SAVE_WORKERS;
-        for (struct listed_name *n = names; n && !s->failed && pool_submit(&pool, n); n = n->hh.next) {
+        for (struct listed_name *n = names; n && !s->failure && pool_submit(&pool, n); n = n->hh.next) {
         }
         rc = pool_finish(&pool);
+        rc = s->failure ? s->failure : rc;
     }
     listing_clear(&names);
     return rc;

@@ -23,6 +23,7 @@ struct backup_run {
     struct archive archive;
     struct saved_snapshot snapshot; /* the new one; `keep` is 0 until it is known */
     struct catalog previous, catalog;
+    struct catalog_totals totals;
     uint64_t read_bytes, leased_keys;
 };
 
@@ -59,8 +60,8 @@ static void load_previous(struct backup_run *b) {
             continue;
         }
         s->keep = s->keep ? s->keep : previous.keep;
-        bool usable = !b->full && catalog_load(&b->archive, &previous, &b->previous) == CLI_DONE;
-        s->catalog = usable ? json_incref(previous.catalog) : record_pack("[]");
+        bool usable = catalog_load(&b->archive, &previous, &b->previous) == CLI_DONE;
+        s->catalog = usable && !b->full ? json_incref(previous.catalog) : record_pack("[]");
         json_decref(previous.catalog);
     }
     s->catalog = s->catalog ? s->catalog : record_pack("[]");
@@ -69,7 +70,7 @@ static void load_previous(struct backup_run *b) {
 
 static int take_snapshot(struct backup_run *b, const struct cli_args *args) {
     const struct save_params params = {
-        .args = args, .shoal = b->shoal, .archive = &b->archive, .previous = &b->previous};
+        .args = args, .shoal = b->shoal, .archive = &b->archive, .previous = &b->previous, .full = b->full};
     struct digest swarm;
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);
@@ -84,6 +85,11 @@ static int take_snapshot(struct backup_run *b, const struct cli_args *args) {
     rc = save_files(&params, &b->catalog, &b->read_bytes);
     rc = rc ? rc : save_spaces(b->shoal, &b->catalog, &b->leased_keys);
     rc = rc ? rc : save_fences(b->shoal, &b->catalog);
+    if (b->full) {
+        catalog_clear(&b->previous); /* the log begins anew */
+    }
+    catalog_count(&b->catalog, &b->totals);
+    b->snapshot.format = b->totals.lost_versions > 0 ? ARCHIVE_FORMAT_NEWEST : ARCHIVE_FORMAT_COMPLETE;
     rc = rc ? rc : catalog_store(&b->archive, &b->catalog, &b->previous, b->snapshot.catalog);
     rc = rc ? rc : snapshot_commit(&b->archive, &b->snapshot);
     if (rc != CLI_DONE) {
@@ -98,7 +104,7 @@ static int print_result(const struct backup_run *b) {
     char read_size[FORMAT_SIZE_MAX], written_size[FORMAT_SIZE_MAX];
     const uint64_t written_bytes = b->archive.written_bytes;
     fputs(b->json ? "{" : "", stdout);
-    maintain_print_snapshot(&b->snapshot, &b->catalog, b->json);
+    maintain_print_snapshot(&b->snapshot, &b->totals, b->json);
     if (b->json) {
         printf(",\"leased_keys\":%" PRIu64 ",\"read_bytes\":%s,\"written_bytes\":%s}\n", b->leased_keys,
                format_json_uint(b->read_bytes).text, format_json_uint(written_bytes).text);
@@ -143,10 +149,15 @@ static int back_up(struct backup_run *b, const struct cli_args *args) {
     rc = archive_open(&b->archive, path, ARCHIVE_WRITE);
     rc = rc ? rc : take_snapshot(b, args);
     rc = rc ? rc : print_result(b);
+    const bool is_incomplete = rc == CLI_DONE && maintain_report_lost(&b->snapshot, &b->catalog) > 0;
+    if (is_incomplete) {
+        cli_error("the snapshot has all other files; 'shoal restore --list --snapshot all BACKUP NAME' finds earlier "
+                  "copies of a lost one");
+    }
     shoal_close(b->shoal);
     catalog_clear(&b->previous);
     catalog_clear(&b->catalog);
-    if (rc == CLI_DONE && maintain_prune(&b->archive, b->snapshot.keep) != CLI_DONE) {
+    if (rc == CLI_DONE && (maintain_prune(&b->archive, b->snapshot.keep) != CLI_DONE || is_incomplete)) {
         rc = CLI_DEGRADED;
     }
     json_decref(b->snapshot.catalog);
@@ -186,7 +197,7 @@ static int backup_run(int argc, char **argv) {
         (void)cli_refuse(&args, "backup: --verify changes nothing, so it takes neither --full nor --keep");
         return args.exit;
     }
-    return verify ? maintain_verify(args.operands[0], b.json) : back_up(&b, &args);
+    return verify ? maintain_report(args.operands[0], true, b.json) : back_up(&b, &args);
 }
 
 const struct cli_command command_backup = {
@@ -195,7 +206,7 @@ const struct cli_command command_backup = {
     .usage = "  shoal backup [-d DIR] [--keep N] [--full] [--json] BACKUP\n"
              "  shoal backup --verify [--json] BACKUP\n"
              "\n"
-             "  --keep N              Keep the newest N snapshots, now and in later runs. The default is 7.\n"
+             "  --keep N              Keep the newest N intact snapshots, also in later runs. The default is 7.\n"
              "  --full                Read all files again, and repair corrupt blocks in BACKUP.\n"
              "  --verify              Check every snapshot in BACKUP against its checksums, without a swarm.\n"
              "  --json                Print the result as a JSON object.\n"
@@ -205,7 +216,11 @@ const struct cli_command command_backup = {
              "metadata, bucket settings, spaces and fences. Keys with a lease are left out. Only new content is\n"
              "written. If the command is interrupted, run it again; earlier snapshots are not affected.\n"
              "\n"
-             "The exit code is 7 if the snapshot is complete, but old ones could not be removed.\n"
+             "If the swarm has lost the data of a file, the snapshot has all other files, and the command names\n"
+             "the lost versions. An old snapshot that has the last good copy of such a file is not removed.\n"
+             "\n"
+             "The exit code is 7 if the snapshot lacks lost versions, or if old snapshots are corrupt or could\n"
+             "not be removed. With --verify it is 1 for corruption, and otherwise 7 for lost versions.\n"
              "See also 'shoal restore'.\n",
     .run = backup_run,
 };

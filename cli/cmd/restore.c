@@ -1,22 +1,39 @@
-/* shoal restore: loads a snapshot of `shoal backup` into a new swarm. */
+/* shoal restore: lists a backup, loads a snapshot into a new swarm, or restores some of its files. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/backup/load.h"
 #include "cli/backup/maintain.h"
+#include "cli/backup/partial.h"
+#include "cli/backup/selection.h"
 #include "cli/jobs/job_print.h"
 #include "cli/term/format.h"
+#include "cli/term/name_args.h"
 #include "cli/term/parse.h"
+#include "crypto/check.h"
 
 #define POOL_KEY_START "[\"space\",\"jobs/" /* of the catalogue's entries for the space of a pool */
 #define POOL_WAIT_MS 30000
+#define ALL_SNAPSHOTS UINT64_MAX
 
-enum { OPTION_JSON = 256, OPTION_VERIFY, OPTION_SNAPSHOT, OPTION_SKIP_CORRUPT };
+enum {
+    OPTION_JSON = 256,
+    OPTION_VERIFY,
+    OPTION_SNAPSHOT,
+    OPTION_SKIP_CORRUPT,
+    OPTION_LIST,
+    OPTION_TO,
+    OPTION_VERSION,
+    OPTION_OVERWRITE
+};
 
 struct restore_options {
-    bool json, skip_corrupt;
+    bool json, verify, list, skip_corrupt, overwrite, dry_run, has_version;
     uint64_t number; /* 0: the newest */
+    const char *directory;
+    struct file_selection selection;
 };
 
 static int read_snapshot(const struct archive *a, uint64_t number, struct saved_snapshot *s, struct catalog *c) {
@@ -26,7 +43,7 @@ static int read_snapshot(const struct archive *a, uint64_t number, struct saved_
         exists = exists || a->numbers[i] == number;
     }
     if (!exists) {
-        cli_error("%s has no snapshot %" PRIu64 "; 'shoal restore --verify' lists the snapshots", a->path, number);
+        cli_error("%s has no snapshot %" PRIu64 "; 'shoal restore --list' lists the snapshots", a->path, number);
         return CLI_NOT_FOUND;
     }
     int rc = snapshot_read(a, number, s);
@@ -37,9 +54,12 @@ static int read_snapshot(const struct archive *a, uint64_t number, struct saved_
     return rc;
 }
 
-static int print_result(const struct load_params *p, const struct load_result *result, uint64_t skipped, bool json) {
+/* ---- a whole snapshot ------------------------------------------------------------------------------------------- */
+
+static int print_result(const struct load_params *p, const struct catalog_totals *totals,
+                        const struct load_result *result, uint64_t skipped, bool json) {
     fputs(json ? "{" : "restored ", stdout);
-    maintain_print_snapshot(p->snapshot, p->catalog, json);
+    maintain_print_snapshot(p->snapshot, totals, json);
     if (json) {
         printf(",\"resumed\":%s,\"sent_bytes\":%s,\"corrupt_versions\":%" PRIu64 "}",
                result->resumed ? "true" : "false", format_json_uint(result->sent_bytes).text, skipped);
@@ -79,19 +99,23 @@ static void note_jobs(const struct load_params *p) {
     }
 }
 
-static int restore(const struct cli_args *args, const struct restore_options *o) {
+static int restore_all(const struct cli_args *args, const struct restore_options *o) {
     struct archive archive;
     struct saved_snapshot snapshot = {0};
     struct catalog catalog = {0};
     struct load_params p = {.args = args, .archive = &archive, .snapshot = &snapshot, .catalog = &catalog};
     struct load_result result;
+    struct catalog_totals totals;
     int rc = archive_open(&archive, args->operands[0], ARCHIVE_RESTORE);
     rc = rc ? rc : read_snapshot(&archive, o->number, &snapshot, &catalog);
-    const uint64_t skipped =
-        rc == CLI_DONE && o->skip_corrupt ? maintain_drop_corrupt(&archive, &snapshot, &catalog) : 0;
+    const uint64_t lost = maintain_report_lost(&snapshot, &catalog);
+    maintain_drop_lost(&snapshot, &catalog);
+    const uint64_t skipped = o->skip_corrupt ? maintain_drop_corrupt(&archive, &snapshot, &catalog) : 0;
+    catalog_count(&catalog, &totals);
+    totals.lost_versions = lost;
     rc = rc ? rc : cli_connect(args, NULL, -1, &p.shoal);
     rc = rc ? rc : load_snapshot(&p, &result);
-    rc = rc ? rc : print_result(&p, &result, skipped, o->json);
+    rc = rc ? rc : print_result(&p, &totals, &result, skipped, o->json);
     if (rc == CLI_DONE) {
         note_jobs(&p);
     }
@@ -99,62 +123,214 @@ static int restore(const struct cli_args *args, const struct restore_options *o)
     catalog_clear(&catalog);
     json_decref(snapshot.catalog);
     archive_close(&archive);
-    return rc == CLI_DONE && skipped > 0 ? CLI_DEGRADED : rc;
+    return rc == CLI_DONE && skipped + lost > 0 ? CLI_DEGRADED : rc;
+}
+
+/* ---- selected files --------------------------------------------------------------------------------------------- */
+
+static int select_files(const struct archive *a, const struct restore_options *o, uint64_t number, bool *matched,
+                        struct saved_snapshot *ret_snapshot, struct catalog *out) {
+    struct catalog whole = {0};
+    *ret_snapshot = (struct saved_snapshot){0};
+    const int rc = read_snapshot(a, number, ret_snapshot, &whole);
+    selection_apply(&o->selection, &whole, matched, out);
+    catalog_clear(&whole);
+    json_decref(ret_snapshot->catalog);
+    ret_snapshot->catalog = NULL;
+    return rc;
+}
+
+static int check_matched(const struct restore_options *o, const bool *matched, uint64_t number) {
+    int rc = CLI_DONE;
+    for (size_t i = 0; i < o->selection.count; i++) {
+        const char *name = o->selection.names[i], *kind = o->has_version ? "such version of" : "file, folder or bucket";
+        if (!matched[i] && o->number == ALL_SNAPSHOTS) {
+            cli_error("the snapshots have no %s '%s'; end a prefix with '*'", kind, name);
+        } else if (!matched[i]) {
+            cli_error("snapshot %" PRIu64
+                      " has no %s '%s'; search all with --list --snapshot all, and end a prefix with '*'",
+                      number, kind, name);
+        }
+        rc = matched[i] ? rc : CLI_NOT_FOUND;
+    }
+    return rc;
+}
+
+static int list_files(const struct archive *a, const struct restore_options *o, bool *matched) {
+    struct saved_snapshot snapshot = {0};
+    const bool all = o->number == ALL_SNAPSHOTS;
+    uint64_t printed = 0;
+    int rc = CLI_DONE;
+    fputs(o->json ? "[" : "", stdout);
+    for (size_t i = 0; i < (all ? a->count : 1); i++) {
+        struct catalog files = {0};
+        const int selected = select_files(a, o, all ? a->numbers[i] : o->number, matched, &snapshot, &files);
+        rc = rc ? rc : selected;
+        selection_print(&files, snapshot.number, o->json, &printed);
+        catalog_clear(&files);
+    }
+    fputs(o->json ? "]\n" : "", stdout);
+    rc = rc ? rc : cli_finish_output();
+    return rc ? rc : check_matched(o, matched, snapshot.number);
+}
+
+/* The catalogue also has removed files, for their old versions. A name that selects only those restores nothing. */
+static int check_current(const struct restore_options *o, const struct catalog *files, uint64_t number) {
+    struct catalog_totals totals;
+    catalog_count(files, &totals);
+    if (totals.files + totals.lost_versions > 0 || o->selection.count == 0) {
+        return CLI_DONE;
+    }
+    cli_error("snapshot %" PRIu64 " has only old versions of '%s'; find one with --list, and select it with --version",
+              number, o->selection.names[0]);
+    return CLI_NOT_FOUND;
+}
+
+static int restore_files(const struct cli_args *args, const struct archive *a, const struct restore_options *o,
+                         bool *matched) {
+    struct saved_snapshot snapshot;
+    struct catalog files = {0};
+    const struct partial_params p = {.args = args,
+                                     .archive = a,
+                                     .catalog = &files,
+                                     .overwrite = o->overwrite,
+                                     .dry_run = o->dry_run,
+                                     .json = o->json};
+    int rc = select_files(a, o, o->number, matched, &snapshot, &files);
+    rc = rc ? rc : check_matched(o, matched, snapshot.number);
+    rc = rc ? rc : check_current(o, &files, snapshot.number);
+    if (rc == CLI_DONE) {
+        const bool is_incomplete = maintain_report_lost(&snapshot, &files) > 0;
+        if (is_incomplete) {
+            cli_error("find an earlier copy with --list --snapshot all, and select it with --snapshot");
+        }
+        maintain_drop_lost(&snapshot, &files);
+        rc = o->directory ? partial_extract(&p, o->directory) : partial_merge(&p);
+        rc = rc == CLI_DONE && is_incomplete ? CLI_DEGRADED : rc;
+    }
+    catalog_clear(&files);
+    return rc;
+}
+
+static int use_selection(const struct cli_args *args, const struct restore_options *o) {
+    struct archive archive;
+    bool *matched = calloc(o->selection.count + 1, sizeof(*matched));
+    CHECK(matched);
+    int rc = archive_open(&archive, args->operands[0], ARCHIVE_READ);
+    rc = rc ? rc : o->list ? list_files(&archive, o, matched) : restore_files(args, &archive, o, matched);
+    archive_close(&archive);
+    free(matched);
+    return rc;
+}
+
+/* ---- options ---------------------------------------------------------------------------------------------------- */
+
+static int read_option(struct cli_args *args, struct restore_options *o, int option) {
+    o->json = o->json || option == OPTION_JSON;
+    o->verify = o->verify || option == OPTION_VERIFY;
+    o->list = o->list || option == OPTION_LIST;
+    o->skip_corrupt = o->skip_corrupt || option == OPTION_SKIP_CORRUPT;
+    o->overwrite = o->overwrite || option == OPTION_OVERWRITE;
+    o->dry_run = o->dry_run || option == 'n';
+    o->has_version = o->has_version || option == OPTION_VERSION;
+    o->directory = option == OPTION_TO ? optarg : o->directory;
+    if (option == OPTION_SNAPSHOT && strcmp(optarg, "all") == 0) {
+        o->number = ALL_SNAPSHOTS;
+    } else if (option == OPTION_SNAPSHOT && parse_count(optarg, 1, UINT32_MAX, &o->number) != 0) {
+        return cli_refuse(args, "restore: --snapshot needs the number of a snapshot, as --list shows it");
+    }
+    return option == OPTION_VERSION ? names_check_version(args, optarg, &o->selection.version) : option;
+}
+
+static int check_options(struct cli_args *args, const struct restore_options *o) {
+    const bool is_partial = o->selection.count > 0 || o->directory;
+    if (o->verify && (o->skip_corrupt || o->number > 0 || o->list || is_partial)) {
+        return cli_refuse(args,
+                          "restore: --verify checks all snapshots, so it takes no name, and no option but --json");
+    }
+    if (o->list && (o->skip_corrupt || o->directory || o->overwrite || o->dry_run)) {
+        return cli_refuse(args, "restore: --list restores nothing, so it takes only --snapshot, --version and --json");
+    }
+    if (o->number == ALL_SNAPSHOTS && !o->list) {
+        return cli_refuse(args, "restore: --snapshot all requires --list");
+    }
+    if (o->has_version && o->selection.count != 1) {
+        return cli_refuse(args, "restore: --version requires exactly one name");
+    }
+    if (is_partial ? o->skip_corrupt : o->overwrite || o->dry_run) {
+        return cli_refuse(args, is_partial ? "restore: --skip-corrupt applies only to a whole snapshot"
+                                           : "restore: --overwrite and --dry-run require a name or --to");
+    }
+    return CLI_END;
 }
 
 static int restore_run(int argc, char **argv) {
     static const struct option options[] = {CLI_LONG_OPTIONS,
                                             {"json", no_argument, NULL, OPTION_JSON},
                                             {"verify", no_argument, NULL, OPTION_VERIFY},
+                                            {"list", no_argument, NULL, OPTION_LIST},
                                             {"snapshot", required_argument, NULL, OPTION_SNAPSHOT},
                                             {"skip-corrupt", no_argument, NULL, OPTION_SKIP_CORRUPT},
+                                            {"to", required_argument, NULL, OPTION_TO},
+                                            {"version", required_argument, NULL, OPTION_VERSION},
+                                            {"overwrite", no_argument, NULL, OPTION_OVERWRITE},
+                                            {"dry-run", no_argument, NULL, 'n'},
                                             {0}};
     struct cli_args args = {.command = &command_restore,
                             .argc = argc,
                             .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
+                            .short_options = CLI_SHORT_OPTIONS "n",
                             .long_options = options};
     struct restore_options o = {0};
-    bool verify = false;
     for (int option; (option = cli_next(&args)) != CLI_END;) {
-        if (option == OPTION_SNAPSHOT && parse_count(optarg, 1, UINT32_MAX, &o.number) != 0) {
-            option = cli_refuse(&args, "restore: --snapshot needs the number of a snapshot, as --verify lists it");
-        }
-        if (option == CLI_STOP) {
+        if (read_option(&args, &o, option) == CLI_STOP) {
             return args.exit;
         }
-        o.json = o.json || option == OPTION_JSON;
-        o.skip_corrupt = o.skip_corrupt || option == OPTION_SKIP_CORRUPT;
-        verify = verify || option == OPTION_VERIFY;
     }
-    if (cli_expect_operands(&args, 1, 1) == CLI_STOP) {
+    if (cli_expect_operands(&args, 1, argc) == CLI_STOP) {
         return args.exit;
     }
-    if (verify && (o.skip_corrupt || o.number > 0)) {
-        (void)cli_refuse(&args,
-                         "restore: --verify checks all snapshots, so it takes neither --snapshot nor --skip-corrupt");
+    o.selection.names = args.operands + 1;
+    o.selection.count = (size_t)args.operand_count - 1;
+    if (check_options(&args, &o) == CLI_STOP) {
         return args.exit;
     }
-    return verify ? maintain_verify(args.operands[0], o.json) : restore(&args, &o);
+    if (o.verify || (o.list && o.number == 0 && o.selection.count == 0)) {
+        return maintain_report(args.operands[0], o.verify, o.json);
+    }
+    return o.list || o.selection.count > 0 || o.directory ? use_selection(&args, &o) : restore_all(&args, &o);
 }
 
 const struct cli_command command_restore = {
     .name = "restore",
-    .summary = "load a backup into a new swarm",
-    .usage = "  shoal restore [-d DIR] [--snapshot N] [--skip-corrupt] [--json] BACKUP\n"
+    .summary = "list a backup, and restore files or a whole swarm from it",
+    .usage = "  shoal restore [-d DIR] [--snapshot N] [--version ID] [--overwrite] [-n] [--json] BACKUP NAME...\n"
+             "  shoal restore --to PATH [--snapshot N] [--version ID] [--overwrite] [-n] [--json] BACKUP [NAME...]\n"
+             "  shoal restore [-d DIR] [--snapshot N] [--skip-corrupt] [--json] BACKUP\n"
+             "  shoal restore --list [--snapshot N|all] [--json] BACKUP [NAME...]\n"
              "  shoal restore --verify [--json] BACKUP\n"
              "\n"
-             "  --snapshot N          Restore snapshot N instead of the newest one.\n"
+             "  --snapshot N          Use snapshot N instead of the newest one.\n"
+             "  --version ID          Restore this version of NAME instead of the snapshot's current one.\n"
+             "  --to PATH             Write the files to PATH/BUCKET/KEY on this machine, without a swarm.\n"
+             "  --overwrite           Replace files that differ from the snapshot.\n"
+             "  -n, --dry-run         Print what would be done, and change nothing.\n"
              "  --skip-corrupt        Leave out file versions that are corrupt in BACKUP, and exit with 7 if any.\n"
+             "  --list                List the snapshots. With --snapshot or NAME, list the files in them.\n"
              "  --verify              Check every snapshot in BACKUP against its checksums, without a swarm.\n"
-             "  --json                Print the result as a JSON object.\n"
+             "  --json                Print the result as JSON.\n"
              "  -d, --data DIR        Use the node whose data directory is DIR.\n"
              "\n"
-             "Loads a snapshot that 'shoal backup' wrote into an empty swarm of any size. Revisions and lock\n"
-             "tokens continue above those of the old swarm. Files get new version ids and storage times. Start\n"
-             "other clients only afterwards. If the command is interrupted, run it again to resume.\n"
+             "BACKUP is a directory that 'shoal backup' wrote. NAME is a file, a folder, a bucket, or a prefix\n"
+             "that ends in '*'. With NAME, the command stores the files that the running swarm lacks, and repairs\n"
+             "those that it cannot read. It reports each file with other content, and leaves it unchanged.\n"
              "\n"
-             "Jobs are signed for one swarm, so submit them again; the command lists those that were active.\n"
-             "To bring back a removed or replaced file, use 'shoal undo'.\n",
+             "Without NAME and --to, it loads the whole snapshot into an empty swarm of any size. Revisions and\n"
+             "lock tokens continue above those of the old swarm. Files get new version ids and storage times.\n"
+             "Start other clients only afterwards. If the command is interrupted, run it again to resume. Jobs\n"
+             "are signed for one swarm, so submit them again; the command lists those that were active.\n"
+             "\n"
+             "The exit code is 7 if the snapshot lacks versions that the swarm had lost. To bring back a file\n"
+             "that was just removed or replaced, use 'shoal undo'.\n",
     .run = restore_run,
 };

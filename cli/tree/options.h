@@ -57,9 +57,20 @@ enum tree_option {
     "The first --include or --exclude that matches a path decides. If a pattern has no effect but\n"   \
     "resembles a file that would be deleted or overwritten, the command changes nothing.\n"
 
+/* Takes the next bytes of a file. It and read_content print their errors, and return an exit code. */
+typedef int tree_sink(void *ctx, const uint8_t *bytes, size_t size);
+/* Supplies the files of a restore in place of the swarm. Several threads call it at once. */
+struct tree_source {
+    const void *ctx;
+    void (*read_metadata)(const void *ctx, const struct tree_entry *e, struct file_metadata *out);
+    /* Passes at most e->size bytes. */
+    int (*read_content)(const void *ctx, const struct tree_entry *e, tree_sink *sink, void *sink_ctx);
+};
+
 struct tree_options {
     const struct cli_args *args;
     const char *command;
+    const struct tree_source *source; /* or NULL */
     struct plan_options plan;
     struct filter filter;
     struct metadata_policy policy;

@@ -245,6 +245,11 @@ static void find_changes(struct planner *p) {
             continue;
         }
         bool unchanged = e->link_target ? is_linked_already(e) : is_unchanged(p, e);
+        if (p->options->keep_existing && !unchanged && e->counterpart && !e->is_directory) {
+            emit(p, ACTION_FAIL, e, e->counterpart);
+            e->blocked = true;
+            continue;
+        }
         e->changes = !unchanged && (is_restore(p) || !e->is_implied);
         p->plan->selected += !e->is_directory;
         p->plan->unchanged += !e->is_directory && unchanged;

@@ -13,7 +13,8 @@ enum plan_direction { PLAN_STORE, PLAN_RESTORE, PLAN_COPY, PLAN_MOVE };
 struct plan_options {
     enum plan_direction direction;
     bool skip_unchanged;
-    bool checksum; /* compare digests instead of times */
+    bool checksum;      /* compare digests instead of times */
+    bool keep_existing; /* a file that would be replaced is an obstacle */
     bool delete_extra;
     bool allow_empty;
     uint64_t max_delete; /* files and links */

@@ -35,6 +35,7 @@ bool remote_name(const char *prefix, const struct tree_entry *e, char out[REMOTE
 struct index_reader {
     const char *prefix;
     bool for_local_paths;
+    bool keeps_prefix; /* it is a bucket, and becomes the first component of the path */
     struct tree_entries *entries;
 };
 
@@ -64,7 +65,12 @@ static bool add_entry(void *ctx, const struct shoal_file *listed) {
     if (strncmp(name, r->prefix, strlen(r->prefix)) != 0) {
         return true;
     }
-    bool is_inside = normalize(name + strlen(r->prefix), path);
+    const size_t kept = r->keeps_prefix ? strlen(r->prefix) : 0;
+    memcpy(path, name, kept);
+    bool is_inside = normalize(name + strlen(r->prefix), path + kept);
+    if (kept > 0 && path[kept] == '\0') {
+        path[kept - 1] = '\0';
+    }
     bool is_directory = name[size - 1] == '/' && listed->size == 0;
     if (listed->attributes.mode & METADATA_ESCAPED) {
         name_unescape(path);
@@ -138,6 +144,15 @@ int remote_index_find_unlisted(const struct tree_options *o, const char *prefix,
     }
     shoal_close(s);
     return exit_code;
+}
+
+struct tree_entry *remote_index_add(struct tree_entries *l, const struct shoal_file *listed) {
+    char bucket[REMOTE_NAME_SIZE];
+    const char *name = strchr(listed->name, '/') ? listed->name : "default/";
+    (void)snprintf(bucket, sizeof(bucket), "%.*s/", (int)strcspn(name, "/"), name);
+    struct index_reader r = {.prefix = bucket, .for_local_paths = true, .keeps_prefix = true, .entries = l};
+    (void)add_entry(&r, listed);
+    return l->all[l->count - 1];
 }
 
 bool remote_index_is_empty(const struct tree_entries *l) {

@@ -14,6 +14,8 @@ int remote_index_read(const struct tree_options *o, const char *prefix, struct t
 /* Sets `is_unlisted` of the local entries whose names below `prefix` are outside this client's rights, with a warning.
  * Prints errors and returns an exit code. */
 int remote_index_find_unlisted(const struct tree_options *o, const char *prefix, struct tree_entries *local);
+/* Appends a name as remote_index_read does for a restore. The first component of its path is the bucket. */
+struct tree_entry *remote_index_add(struct tree_entries *l, const struct shoal_file *listed);
 bool remote_index_is_empty(const struct tree_entries *l);
 /* Gives a substitute path, with a notice, to each file that no local file system could hold under its own: its path is
  * also a folder's or another name's, or has a component of more than NAME_MAX bytes. */

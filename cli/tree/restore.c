@@ -213,8 +213,8 @@ static void execute(struct tree_restoring *r) {
     finish_directories(r);
     flush(r);
     if (r->withheld) {
-        cli_error("warning: set-user-ID bits, capabilities or privileged extended attributes were not restored; if you "
-                  "trust the stored tree, restore as root with --setuid");
+        cli_error("warning: set-user-ID bits, capabilities or privileged extended attributes were not restored%s",
+                  t->options->source ? "" : "; if you trust the stored tree, restore as root with --setuid");
     }
     interrupt_close(&interrupt);
 }
@@ -271,7 +271,7 @@ static int read_destination(struct tree_restoring *r) {
     int exit_code = open_root(r, &guard);
     struct scan_params scan = {.root = r->root,
                                .root_path = t->to,
-                               .prefix = t->from,
+                               .prefix = o->source ? NULL : t->from,
                                .filter = &o->filter,
                                .guard = &guard,
                                .only = o->plan.delete_extra ? NULL : &t->source,
@@ -303,14 +303,16 @@ static int read_destination(struct tree_restoring *r) {
     return exit_code;
 }
 
-int tree_restore(struct tree_options *o, const char *folder, const char *directory) {
+/* Without `entries` it lists the folder. */
+static int restore(struct tree_options *o, struct tree_entries *entries, const char *folder, const char *directory) {
     struct tree_restoring *r = calloc(1, sizeof(*r));
     CHECK(r);
     struct transfer *t = &r->transfer;
     transfer_init(t, o, folder, directory);
     r->root = -1;
-    int exit_code = remote_index_read(o, folder, &t->source);
-    if (exit_code == CLI_DONE && remote_index_is_empty(&t->source) && !o->plan.allow_empty) {
+    t->source = entries ? *entries : t->source;
+    int exit_code = entries ? CLI_DONE : remote_index_read(o, folder, &t->source);
+    if (exit_code == CLI_DONE && !entries && remote_index_is_empty(&t->source) && !o->plan.allow_empty) {
         exit_code = names_complain_of_empty_folder(o->command, folder);
     }
     remote_index_make_restorable(&t->source);
@@ -328,4 +330,12 @@ int tree_restore(struct tree_options *o, const char *folder, const char *directo
     transfer_release(t);
     free(r);
     return exit_code;
+}
+
+int tree_restore(struct tree_options *o, const char *folder, const char *directory) {
+    return restore(o, NULL, folder, directory);
+}
+
+int tree_restore_entries(struct tree_options *o, struct tree_entries *entries, const char *directory) {
+    return restore(o, entries, "", directory);
 }

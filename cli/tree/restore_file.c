@@ -15,6 +15,7 @@ struct file_restoring {
     struct tree_entry *entry;
     struct pool_worker *worker;
     struct shoal_op *get;
+    uint64_t taken; /* bytes of the content */
     int parent;
     const char *base;
     struct temp_file temp; /* fd -1: the content is a link's target and goes into the worker's block */
@@ -45,21 +46,31 @@ static int fail_request(struct file_restoring *f, int rc) {
     return rc == SHOAL_ERR_ABORTED ? CLI_FAILED : cli_report(f->get, rc);
 }
 
+static int take_bytes(void *ctx, const uint8_t *bytes, size_t size) {
+    struct file_restoring *f = ctx;
+    int error = 0;
+    if (f->temp.fd >= 0) {
+        error = file_write(f->temp.fd, bytes, size, f->metadata.flags & METADATA_SPARSE);
+    } else {
+        memcpy(f->worker->block + f->taken, bytes, size);
+    }
+    f->taken += size;
+    progress_add(&f->tree->transfer.progress, size);
+    return error ? fail(f, strerror(error)) : CLI_DONE;
+}
+
 static int receive(struct file_restoring *f) {
+    const struct tree_source *source = f->tree->transfer.options->source;
     const uint8_t *bytes;
     size_t size;
     int rc;
-    for (uint64_t taken = 0; (rc = shoal_read(f->get, &bytes, &size)) == 0; taken += size) {
-        int error = 0;
-        if (f->temp.fd >= 0) {
-            error = file_write(f->temp.fd, bytes, size, f->metadata.flags & METADATA_SPARSE);
-        } else {
-            memcpy(f->worker->block + taken, bytes, size);
+    if (source) {
+        return source->read_content(source->ctx, f->entry, take_bytes, f);
+    }
+    while ((rc = shoal_read(f->get, &bytes, &size)) == 0) {
+        if (take_bytes(f, bytes, size) != CLI_DONE) {
+            return CLI_FAILED;
         }
-        if (error) {
-            return fail(f, strerror(error));
-        }
-        progress_add(&f->tree->transfer.progress, size);
     }
     return rc == SHOAL_DONE ? CLI_DONE : fail_request(f, rc);
 }
@@ -109,11 +120,22 @@ static int write_file(struct file_restoring *f, uint64_t size) {
     return error ? fail(f, strerror(error)) : CLI_DONE;
 }
 
+static int write_entry(struct file_restoring *f, uint64_t size) {
+    if (metadata_restrict(&f->metadata, false, &f->tree->transfer.options->policy)) {
+        f->tree->withheld = true;
+    }
+    return (S_ISLNK(f->metadata.mode) ? write_link : write_file)(f, size);
+}
+
 /* The metadata comes with the content, so the two match even if the name was written since the listing. */
 static int fetch(struct file_restoring *f) {
     const struct tree_options *o = f->tree->transfer.options;
     const struct shoal_version version = o->at_ms != SNAPSHOT_NOW ? f->entry->version : (struct shoal_version){0};
     const struct shoal_file *stored;
+    if (o->source) {
+        o->source->read_metadata(o->source->ctx, f->entry, &f->metadata);
+        return write_entry(f, f->entry->size);
+    }
     f->get = shoal_get(f->worker->shoal, f->entry->name, SHOAL_OPTIONS(shoal_get_options, .version = version));
     int rc = shoal_file_info(f->get, &stored);
     if (rc != 0) {
@@ -123,10 +145,7 @@ static int fetch(struct file_restoring *f) {
         f->entry->blocked = true; /* its hard links were planned for another version */
     }
     metadata_decode(&stored->attributes, &f->metadata);
-    if (metadata_restrict(&f->metadata, false, &o->policy)) {
-        f->tree->withheld = true;
-    }
-    return (S_ISLNK(f->metadata.mode) ? write_link : write_file)(f, stored->size);
+    return write_entry(f, stored->size);
 }
 
 int restore_file(void *ctx, struct pool_worker *w, void *action) {

@@ -64,7 +64,7 @@ static void add_child(const struct scan_params *p, struct tree_entries *l, const
     e->is_mount = e->is_directory && (e->device != above->device || is_mount_root(at, child->d_name));
     if (!e->is_directory && !S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) {
         e->state = ENTRY_SPECIAL;
-    } else if (!remote_name(p->prefix, e, name)) {
+    } else if (p->prefix && !remote_name(p->prefix, e, name)) {
         e->state = ENTRY_UNNAMEABLE;
     } else if (e->is_directory && !filter_descends(p->filter, path)) {
         e->state = ENTRY_NOT_WALKED;

@@ -10,7 +10,7 @@
 struct scan_params {
     int root;
     const char *root_path;
-    const char *prefix; /* of the stored names, which limits the length of a path */
+    const char *prefix; /* of the stored names, which limits the length of a path; or NULL */
     const struct filter *filter;
     const struct node_guard *guard;
     const struct tree_entries *only; /* if set, paths that are not in this listing are passed over */

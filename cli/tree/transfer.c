@@ -95,6 +95,11 @@ static const char *obstacle_text(const struct transfer *t, const struct tree_ent
     if (obstacle->state != ENTRY_PRESENT && obstacle->state != ENTRY_NOT_WALKED) {
         return state_text(obstacle);
     }
+    if (t->options->source) {
+        return obstacle->counterpart
+                   ? "differs from the backup, and was not replaced; use --overwrite, or another directory"
+                   : "a file or link and a directory have this name: move it away";
+    }
     if (t->options->plan.direction == PLAN_STORE) {
         return obstacle->is_directory ? "the swarm still has a folder of this name: use --delete to remove it"
                                       : "the swarm still has a file of this name: use --delete to remove it";
@@ -213,8 +218,10 @@ void transfer_run(struct transfer *t, unsigned kinds, transfer_work *work, void 
     if (t->gave_up != CLI_DONE) {
         return;
     }
-    pool_start(&t->pool, &(const struct pool_params){
-                             .args = t->options->args, .interrupt_fd = t->interrupt_fd, .work = work, .ctx = ctx});
+    pool_start(&t->pool, &(const struct pool_params){.args = t->options->source ? NULL : t->options->args,
+                                                     .interrupt_fd = t->interrupt_fd,
+                                                     .work = work,
+                                                     .ctx = ctx});
     for (size_t i = 0; i < t->plan.count; i++) {
         if ((kinds >> t->plan.actions[i].kind & 1) && !pool_submit(&t->pool, &t->plan.actions[i])) {
             break;

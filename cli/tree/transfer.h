@@ -48,6 +48,8 @@ int transfer_remove_name(struct transfer *t, struct shoal *s, const struct tree_
 /* The commands. Each prints its errors and its summary, and returns an exit code. */
 int tree_store(struct tree_options *o, const char *directory, const char *folder, const struct shoal_attributes *pairs);
 int tree_restore(struct tree_options *o, const char *folder, const char *directory);
+/* The same for a finished listing of o->source, which it takes over. */
+int tree_restore_entries(struct tree_options *o, struct tree_entries *entries, const char *directory);
 int tree_copy(struct tree_options *o, const char *from, const char *to, bool if_absent);
 
 #endif

@@ -40,7 +40,7 @@ static bool has_given_up(struct worker_pool *c) {
 /* After a failed job: if no node accepts a connection any more, the other jobs are not tried. */
 static void check_connection(struct pool_worker *w) {
     struct worker_pool *c = w->pool;
-    int rc = shoal_finish(shoal_connect(w->shoal));
+    int rc = w->shoal ? shoal_finish(shoal_connect(w->shoal)) : 0;
     pthread_mutex_lock(&c->lock);
     c->failed++;
     if (rc != 0 && c->gave_up == CLI_DONE) {
@@ -90,7 +90,8 @@ static int add_worker(struct worker_pool *c) {
     struct pool_worker *w = &c->workers[c->worker_count];
     bool owns = owns_handle(c->worker_count);
     *w = (struct pool_worker){.pool = c, .shoal = owns ? NULL : w[-1].shoal, .block = malloc(UPLOAD_BLOCK)};
-    int exit_code = owns ? cli_connect(c->params.args, &connect, c->params.interrupt_fd, &w->shoal) : CLI_DONE;
+    int exit_code =
+        owns && c->params.args ? cli_connect(c->params.args, &connect, c->params.interrupt_fd, &w->shoal) : CLI_DONE;
     if (exit_code == CLI_DONE && w->block && pthread_create(&w->thread, NULL, worker_main, w) == 0) {
         c->worker_count++;
         return CLI_DONE;

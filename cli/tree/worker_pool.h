@@ -18,8 +18,8 @@ struct pool_worker {
 };
 
 struct pool_params {
-    const struct cli_args *args;
-    int interrupt_fd; /* as for cli_connect */
+    const struct cli_args *args; /* NULL: the workers need no swarm, and have no handle */
+    int interrupt_fd;            /* as for cli_connect */
     /* Runs a job and prints its errors. Returns an exit code. */
     int (*work)(void *ctx, struct pool_worker *w, void *job);
     void (*drop)(void *job); /* receives each job that is not run; may be NULL */

@@ -284,7 +284,8 @@ static void part_failed(struct files_get *g, int status) {
     uint64_t now = clock_now_ms(g->files->params.clock);
     if (now > g->progress_ms + FILES_TIMEOUT_MS) {
         (void)snprintf(remedy, sizeof(remedy), "at byte %" PRIu64 ": %s", g->at,
-                       status == ERR_NOT_FOUND ? "a chunk is missing on all reachable nodes; see 'shoal status'"
+                       status == ERR_NOT_FOUND ? "a chunk is missing on all reachable nodes; see 'shoal status', and "
+                                                 "repair a lost file with 'shoal restore BACKUP NAME'"
                                                : files_remedy(status));
         get_fail(g, status == ERR_NOT_FOUND ? ERR_CORRUPT : status, remedy);
     } else {
@@ -508,7 +509,9 @@ static void first_look(struct files_get *g, const struct name_row *row, int rc, 
     drop_slots(g);
     pin_release(&g->pin);
     if (rc == 0 && !reader_verifies_row(g, row) && !name_row_intact(row)) {
-        get_fail(g, ERR_CORRUPT, "the stored file is corrupt: it does not match its digest");
+        get_fail(
+            g, ERR_CORRUPT,
+            "the stored file is corrupt: it does not match its digest; repair it with 'shoal restore BACKUP NAME'");
         return;
     }
     rc = rc ? rc : take_row(g, row, chunks);

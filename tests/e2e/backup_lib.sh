@@ -84,3 +84,20 @@ check_fences() {
 result() { # FILTER: of the last command's JSON
     jq -r "$1" "$work/stdout"
 }
+
+# marked_file FILE MARK: a chunk that can be coded. Its two halves have the texts Marker-MARK-1 and Marker-MARK-2.
+marked_file() {
+    { head -c 1000 /dev/urandom && printf 'Marker-%s-1' "$2" && head -c 200000 /dev/urandom &&
+        printf 'Marker-%s-2' "$2" && head -c 1000 /dev/urandom; } >"$1"
+}
+
+# corrupt_marks N PATTERN: changes a byte of each such text in the chunks of a stopped node. Fails if there is none.
+corrupt_marks() {
+    local file=$work/$1/chunks/data.mdb offset rc=1
+    # shellcheck disable=SC2013 # numbers
+    for offset in $(grep -aobE "Marker-$2" "$file" | cut -d : -f 1); do
+        printf x | dd of="$file" bs=1 seek="$offset" conv=notrunc status=none
+        rc=0
+    done
+    return "$rc"
+}

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Backup and restore between single nodes: the round trip, refusals, retention, and the frozen backup of format 1.
+# Backup and restore between single nodes: the round trip, refusals, retention, single files, and the frozen formats.
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/e2e/backup_lib.sh
@@ -11,7 +11,7 @@ log_in() { # N ACCESS NAME
     shoal "$1" invite --client --allow "$2" | must "$SHOAL" login --as "$3"
 }
 
-for node in 1 2 3; do
+for node in 1 2 3 4; do
     found "$node" --arcs 16 --replicas 1
 done
 fill_swarm 1
@@ -61,6 +61,83 @@ must shoal 1 backup "$b"
 [ "$(du -sk "$b" | cut -f 1)" -lt $((held - 900)) ] || fail "unused blocks stay"
 expect 0 "the kept snapshots are intact after old content was dropped" "$SHOAL" restore --verify "$b"
 
+# --- retention counts only intact snapshots -------------------------------------------------------------------------
+
+block_of() { # TEXT
+    echo "$b"/blocks/*/"$(printf %s "$1" | b2sum -l 256 | cut -d ' ' -f 1)"
+}
+snapshots() {
+    "$SHOAL" restore --list --json "$b" | jq -r '[.snapshots[].snapshot] | join(" ")'
+}
+must put_text 1 unused/note sixth
+must shoal 1 backup "$b"
+printf SIXTH >"$(block_of sixth)"
+must put_text 1 unused/note seventh
+expect 7 "a backup after one with a corrupt block" shoal 1 backup "$b"
+[ "$(snapshots)" = "5 6 7" ] || fail "the intact snapshot was removed: $(snapshots)"
+echo garbage >"$b/snapshots/00000007"
+expect 7 "a backup after an unreadable one" shoal 1 backup "$b"
+[ -f "$b/snapshots/00000005" ] || fail "the intact snapshot was removed"
+expect 1 "a corrupt block is not restored" "$SHOAL" restore --snapshot 6 --to "$work/corrupt" "$b" unused/note
+[ ! -e "$work/corrupt/unused/note" ] || fail "the corrupt file was written"
+
+# --- single files ---------------------------------------------------------------------------------------------------
+
+mkdir -p "$work/tree/sub" "$work/tree/empty"
+echo text >"$work/tree/sub/file"
+ln "$work/tree/sub/file" "$work/tree/hard"
+ln -s sub/file "$work/tree/link"
+must shoal 1 bucket create trees versions=3 compress=zstd
+must shoal 1 put -r "$work/tree" trees/t/
+must put_text 1 trees/../docs/outside text 2>/dev/null
+expect 0 "a backup with two intact snapshots" shoal 1 backup "$b"
+[ "$(snapshots)" = "8 9" ] || fail "the corrupt snapshots stay: $(snapshots)"
+
+listed() { # NAME...
+    "$SHOAL" restore --list --json "$b" "$@" | jq -r '[.[] | "\(.name):\(.state)"] | join(" ")'
+}
+[ "$(listed 'docs/h*' s3://unused)" = "docs/history:old docs/history:old docs/history:current unused/note:current" ] ||
+    fail "the listing of a prefix and a bucket: $(listed 'docs/h*' s3://unused)"
+refused 3 "no file, folder or bucket 'docs/hist'" "the start of a name" shoal 1 restore "$b" docs/hist
+refused 3 'no file' "an empty name" shoal 1 restore --overwrite "$b" ''
+refused 3 'only old versions' "a file that was removed before the backup" shoal 1 restore "$b" docs/removed
+refused 2 'require a name' "--overwrite of a whole swarm" shoal 1 restore --overwrite "$b"
+
+out=$work/out
+refused 1 'leads outside' "a restore to a directory, except for a name that leaves its bucket" "$SHOAL" restore --to "$out" "$b" trees 'plain*' docs/numbers
+diff -r --no-dereference "$work/tree" "$out/trees/t" || fail "the tree differs"
+[ -f "$out/default/plain \"ü\" name" ] || fail "the default bucket is missing"
+[ "$(stat -c '%a %Y' "$out/docs/numbers") $(stat -c %h "$out/trees/t/hard")" = "640 1234567890 2" ] || fail "their metadata differs"
+echo newer >"$out/docs/numbers"
+refused 1 'differs from the backup' "a newer local file" "$SHOAL" restore --to "$out" "$b" docs/numbers trees/t
+[ "$(cat "$out/docs/numbers")" = newer ] || fail "it was replaced"
+expect 0 "is replaced with --overwrite" "$SHOAL" restore --overwrite --to "$out" "$b" docs/numbers
+cmp "$work/numbers" "$out/docs/numbers" || fail "it differs"
+
+must shoal 1 bucket set docs files=100
+must put_text 1 docs/history newer
+must shoal 1 rm docs/numbers
+expect 1 "a dry run" shoal 1 restore --dry-run "$b" docs
+grep -q 'restore docs/numbers' "$work/stdout" || fail "it printed: $(cat "$work/stdout")"
+expect 3 "changes nothing" shoal 1 stat docs/numbers
+refused 1 'docs/history has other content' "a restore of a bucket into the running swarm" shoal 1 restore --json "$b" docs
+[ "$(result '"\(.restored) \(.unchanged) \(.failed)"') $(shoal 1 cat docs/history)" = "1 3 1 newer" ] ||
+    fail "its result: $(cat "$work/stdout")"
+must_be_same 1 docs/numbers "$work/numbers"
+first=$("$SHOAL" restore --list --json "$b" docs/history | jq -r '.[0].version')
+expect 0 "a restore of an old version" shoal 1 restore --version "$first" --overwrite "$b" docs/history
+[ "$(shoal 1 cat docs/history) $(stat_json 1 docs/history .meta.n)" = "version 1 1" ] || fail "it differs"
+expect 0 "a restore of a bucket into another swarm with data" shoal 2 restore "$b" trees
+[ "$(shoal 2 bucket stat --json trees)" = "$(shoal 1 bucket stat --json trees)" ] || fail "its settings differ"
+must shoal 1 rm --now 'plain "ü" name'
+expect 0 "a restore with write access, into an empty bucket" "$SHOAL" restore -s writer "$b" 'plain "ü" name'
+
+# --- frozen formats -------------------------------------------------------------------------------------------------
+
+tar -C "$work" -xf "$e2e/../compat/backup-2/backup.tar.xz" || fail "unpacking the fixture"
+refused 7 'lacks docs/report' "a restore of an incomplete snapshot of format 2" shoal 4 restore "$work/backup-2"
+[ "$(shoal 4 ls -r docs/)" = docs/intact ] || fail "an old version passes for the lost one"
+
 fixture=$e2e/../compat/backup-1
 tar -C "$work" -xf "$fixture/backup.tar.xz" || fail "unpacking the fixture"
 expect 0 "a backup of format 1 is intact" "$SHOAL" backup --verify "$work/backup-1"
@@ -70,6 +147,7 @@ describe_swarm 3 | sed 's/^{"after_seconds":0,"class":"replicated","compress":"n
     diff "$fixture/expected.txt" - || fail "the restored fixture differs"
 check_fences 3 "$(cat "$fixture/token.txt")"
 
-header='{"format":2}'
+[ "$(cut -d ' ' -f 2- "$b/shoal-backup" | jq .format)" = 1 ] || fail "release 0.3.0 cannot read a complete backup"
+header='{"format":3}'
 echo "$(printf %s "$header" | b2sum -l 256 | cut -d ' ' -f 1) $header" >"$b/shoal-backup"
-refused 1 'format 2' "a later format" shoal 1 backup "$b"
+refused 1 'format 3' "a later format" shoal 1 backup "$b"

@@ -1,0 +1,262 @@
+/* A chunk is named by its content, and a replica that receives one replaces its corrupt copy. So a version is repaired
+ * in place by sending its content as the part of a multipart upload, which is then aborted. The name does not change,
+ * and neither an object lock nor a fence is in the way. That cannot repair a version that was composed from other
+ * chunks. If such a version is current, a new one takes its place.
+ *
+ * Every write is conditional on the version that was examined. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/backup/listing.h"
+#include "cli/backup/load.h"
+#include "cli/backup/partial.h"
+#include "cli/backup/selection.h"
+#include "cli/term/format.h"
+#include "cli/tree/worker_pool.h"
+#include "crypto/check.h"
+
+#define MERGE_WORKERS 48
+
+struct merger {
+    const struct partial_params *params;
+    struct load_sender sender;
+    atomic_uint_fast64_t restored, repaired, unchanged, differing;
+    atomic_int failure; /* an exit code */
+};
+
+/* One name, on one worker. */
+struct name_merge {
+    struct merger *merger;
+    struct shoal *shoal;
+    const char *name;
+};
+
+enum health { VERSION_ABSENT, VERSION_READABLE, VERSION_REPAIRED, VERSION_CORRUPT };
+
+/* Returns true in a dry run, after it has printed the action. */
+static bool only_plans(const struct name_merge *m, const char *verb) {
+    const struct partial_params *p = m->merger->params;
+    if (p->dry_run && !p->json) {
+        flockfile(stdout);
+        format_planned(verb, m->name);
+        funlockfile(stdout);
+    }
+    return p->dry_run;
+}
+
+static int read_version(const struct name_merge *m, struct shoal_version id, enum health *out) {
+    const uint8_t *bytes;
+    size_t size;
+    int status;
+    struct shoal_op *op = shoal_get(m->shoal, m->name, SHOAL_OPTIONS(shoal_get_options, .version = id));
+    while ((status = shoal_read(op, &bytes, &size)) == 0) {
+        progress_add(&m->merger->sender.progress, size);
+    }
+    *out = status == SHOAL_DONE ? VERSION_READABLE : status_is_corrupt(status) ? VERSION_CORRUPT : VERSION_ABSENT;
+    const int rc = *out != VERSION_ABSENT || status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, status);
+    shoal_op_free(op);
+    return rc;
+}
+
+static int send_chunks(const struct name_merge *m, const struct saved_version *v) {
+    const struct shoal_file *upload;
+    struct shoal_version part;
+    struct shoal_op *op = shoal_upload_begin(m->shoal, m->name, NULL);
+    int rc = cli_report(op, shoal_file_info(op, &upload));
+    if (rc == CLI_DONE) {
+        rc = load_content(&m->merger->sender, m->shoal, m->name, v,
+                          SHOAL_OPTIONS(shoal_change_options, .upload = upload->version, .part = 1), &part);
+        const int aborted = cli_finish(shoal_upload_abort(m->shoal, m->name, &upload->version));
+        rc = rc ? rc : aborted;
+    }
+    shoal_op_free(op);
+    return rc;
+}
+
+/* Reads the swarm's version `id`, which has the content of `v`, and tries to repair it. */
+static int check_version(const struct name_merge *m, struct shoal_version id, const struct saved_version *v,
+                         enum health *out) {
+    int rc = read_version(m, id, out);
+    if (rc != CLI_DONE || *out != VERSION_CORRUPT) {
+        return rc;
+    }
+    if (!only_plans(m, "repair")) {
+        rc = send_chunks(m, v);
+        rc = rc ? rc : read_version(m, id, out);
+        if (rc != CLI_DONE || *out != VERSION_READABLE) {
+            return rc;
+        }
+    }
+    *out = VERSION_REPAIRED;
+    m->merger->repaired++;
+    return CLI_DONE;
+}
+
+/* A swarm refuses a lock in a bucket without object lock. */
+static int fit_lock(const struct name_merge *m, struct shoal_object_lock *lock) {
+    char bucket[FULL_NAME_SIZE];
+    const struct shoal_bucket *b;
+    if (lock->retention == SHOAL_RETENTION_NONE && !lock->legal_hold) {
+        return CLI_DONE;
+    }
+    bucket[strcspn(selection_full_name(m->name, bucket), "/")] = '\0';
+    struct shoal_op *op = shoal_bucket_head(m->shoal, bucket);
+    const int status = shoal_bucket_next(op, &b);
+    const int rc = status == SHOAL_ERR_NO_BUCKET ? CLI_DONE : cli_report(op, status);
+    if (rc == CLI_DONE && (status != 0 || !b->record.object_lock)) {
+        cli_error("warning: %s is restored without its object lock, because its bucket has none", m->name);
+        *lock = (struct shoal_object_lock){0};
+    }
+    shoal_op_free(op);
+    return rc;
+}
+
+static int store(const struct name_merge *m, const struct saved_version *v, struct shoal_change_options *options) {
+    struct shoal_version stored;
+    int rc = fit_lock(m, &options->lock);
+    rc = rc ? rc : load_content(&m->merger->sender, m->shoal, m->name, v, options, &stored);
+    if (rc == CLI_PRECONDITION) {
+        cli_error("%s was written during the restore, and was not replaced", m->name);
+    }
+    return rc;
+}
+
+/* The swarm's current version has the saved content. Its metadata may be newer than the saved one, and stays. */
+static int check_current(const struct name_merge *m, const struct shoal_file *current, const struct saved_version *v) {
+    enum health health;
+    int rc = check_version(m, current->version, v, &health);
+    if (rc != CLI_DONE || health == VERSION_READABLE || health == VERSION_REPAIRED) {
+        m->merger->unchanged += rc == CLI_DONE && health == VERSION_READABLE;
+        return rc;
+    }
+    rc = store(m, v,
+               SHOAL_OPTIONS(shoal_change_options, .if_version = current->version, .attributes = current->attributes,
+                             .system = current->system, .lock = current->lock));
+    m->merger->repaired += rc == CLI_DONE;
+    return rc;
+}
+
+static int restore_version(const struct name_merge *m, const struct saved_version *v, bool if_absent,
+                           struct shoal_version if_version) {
+    int rc = CLI_DONE;
+    if (!if_absent && !m->merger->params->overwrite) {
+        cli_error("%s has other content in the swarm, and was not replaced; use --overwrite, or restore it with --to",
+                  m->name);
+        m->merger->differing++;
+        return CLI_DONE;
+    }
+    if (!only_plans(m, if_absent ? "restore" : "overwrite")) {
+        rc = store(m, v,
+                   SHOAL_OPTIONS(shoal_change_options, .if_absent = if_absent, .if_version = if_version,
+                                 .attributes = v->attributes, .system = v->system, .lock = v->lock));
+    }
+    m->merger->restored += rc == CLI_DONE;
+    return rc;
+}
+
+/* Repairs the saved versions that are old ones in the swarm. *ret_last is the state of the newest. */
+static int check_old(const struct name_merge *m, const json_t *versions, struct shoal_version current,
+                     enum health *ret_last) {
+    char id[HEX_SIZE(sizeof(current))];
+    struct saved_version v;
+    int rc = CLI_DONE;
+    for (size_t i = 0; i < json_array_size(versions); i++) {
+        CHECK(catalog_get_version(json_array_get(versions, i), &v));
+        *ret_last = VERSION_ABSENT;
+        if (v.is_marker || memcmp(&v.id, &current, sizeof(current)) == 0) {
+            continue;
+        }
+        const int checked = check_version(m, v.id, &v, ret_last);
+        rc = rc ? rc : checked;
+        if (checked == CLI_DONE && *ret_last == VERSION_CORRUPT) {
+            hex_encode(v.id.bytes, sizeof(v.id), id);
+            cli_error("the old version %s of %s cannot be repaired in place; restore it with --version and --to", id,
+                      m->name);
+            rc = CLI_FAILED;
+        }
+    }
+    return rc;
+}
+
+static bool has_content(const struct shoal_file *f, const struct saved_version *v) {
+    return memcmp(f->digest.bytes, v->digest.bytes, DIGEST_SIZE) == 0 ||
+           memcmp(f->digest.bytes, v->swarm_digest.bytes, DIGEST_SIZE) == 0;
+}
+
+/* Corrupt metadata hides the current version, which may be newer than the saved one. */
+static int merge_file(const struct name_merge *m, const json_t *file) {
+    const struct shoal_file *current;
+    struct saved_version v;
+    enum health as_old = VERSION_ABSENT;
+    struct shoal_op *op = shoal_head(m->shoal, m->name, NULL);
+    const int status = shoal_file_info(op, &current);
+    const bool exists = status == 0 && !current->is_marker;
+    const bool absent =
+        status == 0 ? current->is_marker : status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_NO_BUCKET;
+    const struct shoal_version id = exists ? current->version : (struct shoal_version){0};
+    const bool is_hidden = status_is_corrupt(status);
+    int rc = absent || is_hidden ? CLI_DONE : cli_report(op, status);
+    if (is_hidden && !m->merger->params->overwrite) {
+        cli_error("%s has corrupt metadata in the swarm, and may have been newer; use --overwrite to replace it",
+                  m->name);
+        rc = CLI_FAILED;
+    }
+    const int old_rc = rc || is_hidden ? rc : check_old(m, json_object_get(file, "versions"), id, &as_old);
+    if (rc == CLI_DONE && catalog_current_version(file)) {
+        CHECK(catalog_get_version(catalog_current_version(file), &v));
+        if (exists && has_content(current, &v)) {
+            rc = check_current(m, current, &v);
+        } else if (absent || as_old != VERSION_REPAIRED || m->merger->params->overwrite) {
+            rc = restore_version(m, &v, absent, id);
+        }
+    }
+    shoal_op_free(op);
+    return rc ? rc : old_rc;
+}
+
+static int merge_entry(void *ctx, struct pool_worker *w, void *job) {
+    struct merger *merger = ctx;
+    struct catalog_item item;
+    catalog_item_init(&item, job);
+    const struct name_merge m = {.merger = merger, .shoal = w->shoal, .name = item.name};
+    const int rc = catalog_is_kind(job, "file") ? merge_file(&m, item.value) : load_missing_bucket(w->shoal, &item);
+    if (rc != CLI_DONE) {
+        merger->failure = rc;
+    }
+    catalog_item_release(&item);
+    return rc;
+}
+
+static int merge_all(struct merger *m, const char *kind, uint64_t *ret_failed) {
+    struct worker_pool pool;
+    pool_start(&pool,
+               &(const struct pool_params){.args = m->params->args, .interrupt_fd = -1, .work = merge_entry, .ctx = m});
+    pool.workers_max = pool.workers_max < MERGE_WORKERS ? pool.workers_max : MERGE_WORKERS;
+    for (struct catalog_entry *e = m->params->catalog->entries;
+         e && (!catalog_is_kind(e, kind) || pool_submit(&pool, e)); e = e->hh.next) {
+    }
+    const int rc = pool_finish(&pool);
+    *ret_failed = pool.failed;
+    return m->failure ? m->failure : rc;
+}
+
+int partial_merge(const struct partial_params *p) {
+    struct merger m = {.params = p, .sender.archive = p->archive};
+    uint64_t failed = 0;
+    progress_init(&m.sender.progress, "restore", PROGRESS_SIZE_UNKNOWN);
+    int rc = p->dry_run ? CLI_DONE : merge_all(&m, "bucket", &failed);
+    if (rc != CLI_DONE) {
+        return rc;
+    }
+    rc = merge_all(&m, "file", &failed);
+    progress_clear(&m.sender.progress);
+    if (p->json || !p->dry_run) {
+        printf(p->json ? "{\"restored\":%" PRIu64 ",\"repaired\":%" PRIu64 ",\"unchanged\":%" PRIu64
+                         ",\"failed\":%" PRIu64 "}\n"
+                       : "%" PRIu64 " restored; %" PRIu64 " repaired; %" PRIu64 " unchanged; %" PRIu64 " failed\n",
+               (uint64_t)m.restored, (uint64_t)m.repaired, (uint64_t)m.unchanged, failed + m.differing);
+    }
+    const int written = cli_finish_output();
+    return rc ? rc : m.differing > 0 ? CLI_FAILED : written;
+}

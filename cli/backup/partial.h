@@ -1,0 +1,21 @@
+/* Restores the current version of each file in a catalogue, beside other data. Both functions print their summary. */
+#ifndef SHOAL_BACKUP_PARTIAL_H
+#define SHOAL_BACKUP_PARTIAL_H
+
+#include "cli/backup/catalog.h"
+#include "cli/term/command.h"
+
+struct partial_params {
+    const struct cli_args *args;
+    const struct archive *archive;
+    const struct catalog *catalog; /* without lost versions */
+    bool overwrite;                /* replace files that differ */
+    bool dry_run, json;
+};
+
+/* merge.c: into a running swarm. It also repairs the saved versions that the swarm has but cannot read. */
+int partial_merge(const struct partial_params *p);
+/* extract.c: into DIRECTORY/BUCKET/KEY, without a swarm. */
+int partial_extract(const struct partial_params *p, const char *directory);
+
+#endif

@@ -1,0 +1,130 @@
+#include "cli/backup/selection.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/term/format.h"
+#include "crypto/check.h"
+
+#define SCHEME "s3://"
+
+const char *selection_full_name(const char *name, char out[FULL_NAME_SIZE]) {
+    (void)snprintf(out, FULL_NAME_SIZE, "%s%s", strchr(name, '/') ? "" : "default/", name);
+    return out;
+}
+
+/* Takes `key`. */
+static void copy_entry(const struct catalog *c, char *key, struct catalog *out) {
+    const char *value = catalog_get(c, key);
+    char *copy = value ? strdup(value) : NULL;
+    CHECK(copy || !value);
+    catalog_set(out, key, copy);
+}
+
+static json_t *find_version(const json_t *file, const struct shoal_version *id) {
+    const json_t *versions = json_object_get(file, "versions");
+    struct saved_version v;
+    for (size_t i = 0; i < json_array_size(versions); i++) {
+        CHECK(catalog_get_version(json_array_get(versions, i), &v));
+        if (memcmp(&v.id, id, sizeof(*id)) == 0 && !v.is_marker) {
+            return json_array_get(versions, i);
+        }
+    }
+    return NULL;
+}
+
+/* Returns false if the catalogue lacks the file or the selected version. */
+static bool add_file(const struct file_selection *s, const struct catalog *c, const char *name, struct catalog *out) {
+    char full[FULL_NAME_SIZE], *key = catalog_key("file", name, NULL);
+    const char *text = catalog_get(c, key);
+    json_t *file = text ? json_loads(text, 0, NULL) : NULL;
+    if (file && memcmp(&s->version, &(const struct shoal_version){0}, sizeof(s->version)) != 0) {
+        json_t *version = find_version(file, &s->version);
+        json_t *only = version ? record_pack("{s[O]sb}", "versions", version, "removed", false) : NULL;
+        json_decref(file);
+        file = only;
+    }
+    if (!file) {
+        free(key);
+        return false;
+    }
+    catalog_set(out, key, record_text(file));
+    full[strcspn(selection_full_name(name, full), "/")] = '\0';
+    copy_entry(c, catalog_key("bucket", full, NULL), out);
+    return true;
+}
+
+/* A name in the default bucket matches with and without its bucket. */
+static bool add_prefix(const struct file_selection *s, const struct catalog *c, const char *prefix, size_t size,
+                       struct catalog *out) {
+    char full[FULL_NAME_SIZE];
+    bool any = false;
+    for (const struct catalog_entry *e = c->entries; e; e = e->hh.next) {
+        json_t *key = catalog_is_kind(e, "file") ? json_loads(e->key, 0, NULL) : NULL;
+        const char *name = json_string_value(json_array_get(key, 1));
+        if (name && (strncmp(name, prefix, size) == 0 || strncmp(selection_full_name(name, full), prefix, size) == 0)) {
+            any = add_file(s, c, name, out) || any;
+        }
+        json_decref(key);
+    }
+    return any;
+}
+
+static bool add_name(const struct file_selection *s, const struct catalog *c, const char *text, struct catalog *out) {
+    char name[SHOAL_NAME_MAX + 2];
+    const bool has_scheme = strncmp(text, SCHEME, strlen(SCHEME)) == 0;
+    text += has_scheme ? strlen(SCHEME) : 0;
+    const size_t size = strlen(text);
+    if (size == 0 || size > SHOAL_NAME_MAX) {
+        return false;
+    }
+    const bool is_folder = text[size - 1] == '/' || (has_scheme && !strchr(text, '/'));
+    if (!is_folder && shoal_check_name(text, size, name) == 0 && add_file(s, c, name, out)) {
+        return true;
+    }
+    (void)snprintf(name, sizeof(name), "%s%s", text, text[size - 1] == '/' ? "" : "/");
+    return add_prefix(s, c, name, strlen(name), out) ||
+           (text[size - 1] == '*' && add_prefix(s, c, text, size - 1, out));
+}
+
+void selection_apply(const struct file_selection *s, const struct catalog *c, bool *matched, struct catalog *out) {
+    if (s->count == 0) {
+        (void)add_prefix(s, c, "", 0, out);
+    }
+    for (size_t i = 0; i < s->count; i++) {
+        matched[i] = add_name(s, c, s->names[i], out) || matched[i];
+    }
+}
+
+struct version_printer {
+    uint64_t snapshot, count;
+    bool json;
+};
+
+static void print_version(void *ctx, const char *name, const struct saved_version *v, bool is_current) {
+    struct version_printer *p = ctx;
+    char id[HEX_SIZE(sizeof(v->id))], digest[HEX_SIZE(DIGEST_SIZE)], modified[FORMAT_TIME_MAX];
+    const char *state = v->is_lost ? "lost" : v->is_marker ? "marker" : is_current ? "current" : "old";
+    hex_encode(v->id.bytes, sizeof(v->id), id);
+    hex_encode(v->digest.bytes, DIGEST_SIZE, digest);
+    format_time(v->modified_ms, modified);
+    if (p->json) {
+        printf("%s{\"snapshot\":%" PRIu64 ",", p->count > 0 ? ",\n " : "", p->snapshot);
+        format_json_pair(stdout, "name", name, strlen(name));
+        printf(",\"size\":%s,\"modified\":\"%s\",\"version\":\"%s\",\"digest\":\"%s\",\"state\":\"%s\"}",
+               format_json_uint(v->size).text, modified, id, digest, state);
+    } else {
+        printf("%-4" PRIu64 "%14" PRIu64 "  %-20s  %s  %-7s  ", p->snapshot, v->size, modified, id, state);
+        format_name(stdout, name, strlen(name));
+        putchar('\n');
+    }
+    p->count++;
+}
+
+void selection_print(const struct catalog *c, uint64_t snapshot, bool json, uint64_t *printed) {
+    struct version_printer p = {.snapshot = snapshot, .count = *printed, .json = json};
+    catalog_each_version(c, print_version, &p);
+    *printed = p.count;
+}

@@ -1,0 +1,24 @@
+/* Selects files of a snapshot by name, and lists them. */
+#ifndef SHOAL_BACKUP_SELECTION_H
+#define SHOAL_BACKUP_SELECTION_H
+
+#include "cli/backup/catalog.h"
+
+struct file_selection {
+    /* Each is a file, or else a folder or bucket, or else a prefix that ends in '*'. Without any, all are selected. */
+    char *const *names;
+    size_t count;
+    struct shoal_version version; /* unless it is zero, only this version is selected, and becomes the current one */
+};
+
+/* Copies the selected files and their buckets into the empty catalogue `out`. Sets matched[i] if names[i] selects a
+ * file, and leaves it unchanged otherwise. */
+void selection_apply(const struct file_selection *s, const struct catalog *c, bool *matched, struct catalog *out);
+/* Prints each version as a line, or as an element of a JSON array. *printed counts them, across calls. */
+void selection_print(const struct catalog *c, uint64_t snapshot, bool json, uint64_t *printed);
+
+/* Writes a listed name with its bucket. */
+#define FULL_NAME_SIZE (SHOAL_NAME_MAX + sizeof("default/"))
+const char *selection_full_name(const char *name, char out[FULL_NAME_SIZE]);
+
+#endif
