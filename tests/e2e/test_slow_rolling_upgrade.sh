@@ -1,23 +1,46 @@
 #!/bin/sh
-# Three real nodes of release 361ed56 are upgraded one at a time under load, with one rollback.
-# OLD_SHOAL is that release's program; by default it is built from git history and kept beside the new one.
+# Three real nodes of an earlier release are upgraded one at a time under load, with one rollback.
+#
+# A run takes one release, 361ed56 or 88d52cbb (0.3.0). The hash of the present commit selects it, unless OLD_RELEASE names it or
+# OLD_SHOAL is its program. The program is otherwise built from git history, and kept beside the new one.
 # shellcheck shell=dash disable=SC2154 source-path=SCRIPTDIR
 . "$(dirname "$0")/lib.sh"
 
+case $(git -C "$e2e/../.." rev-parse HEAD 2>/dev/null) in
+*[0-7]) release=${OLD_RELEASE:-361ed56} ;;
+*) release=${OLD_RELEASE:-88d52cbb} ;;
+esac
 clients=9
 new=$SHOAL
-old=${OLD_SHOAL:-$TOOLS/shoal-361ed56}
+old=${OLD_SHOAL:-$TOOLS/shoal-$release}
 if [ ! -x "$old" ]; then
-    git -C "$e2e/../.." archive -o "$work/old.tar" 361ed56 2>/dev/null || skip 'commit 361ed56 is not in this checkout'
+    [ -z "${OLD_SHOAL:-}" ] || fail "OLD_SHOAL is not a program: $old"
+    git -C "$e2e/../.." archive -o "$work/old.tar" "$release" 2>/dev/null || skip "commit $release is not in this checkout"
     mkdir "$work/old"
     tar -xf "$work/old.tar" -C "$work/old"
     (cd "$work/old" && cmake --preset release && cmake --build build/release --target shoal) >"$work/build.log" 2>&1 ||
-        fail 'release 361ed56 does not build'
+        fail "release $release does not build"
     cp "$work/old/build/release/shoal" "$old"
 fi
+case $("$old" --version 2>&1) in
+'shoal 0.3.0'*) protocol=9 refusal='protocol version' ;;
+*) protocol=6 refusal='incompatible version' ;;
+esac
+ok "the old program is $old, with protocol $protocol"
 
 shows() { # N FILTER
     [ "$("$new" upgrade -d "$work/$1" --json | jq -r "$2")" = true ]
+}
+
+# Each file has its own content, so that the program of node N writes its chunks. With protocol 9 it is also coded.
+store() { # N NAME
+    random_file "$work/$2" 3000000
+    put "$1" "$work/$2" "files/$2" >/dev/null || fail "storing $2"
+    [ "$protocol" -lt 9 ] || wait_for 120 "$2 is coded" are_coded "$1"
+}
+
+are_coded() { # N
+    [ "$(shoal "$1" bucket --json --stored stat files | jq '.stored_size < 1.6 * .size')" = true ]
 }
 
 operations_beyond() { # COUNT
@@ -52,8 +75,8 @@ restart() { # N PROGRAM
 SHOAL=$old
 swarm 3 --arcs 16
 await_healthy 1 3
-random_file "$work/large" 3000000
-put 1 "$work/large" before >/dev/null || fail 'put with the old program'
+[ "$protocol" -lt 9 ] || expect 0 'a coded bucket' shoal 1 bucket create files class=coded after=0
+store 1 before
 : >"$work/history"
 # A shell starts background commands with SIGINT ignored.
 env --default-signal=INT "$old" bench -d "$work/1" --node "$work/2" --node "$work/3" --clients "$clients" --keys 200 --seconds 900 --every 10ms \
@@ -61,20 +84,20 @@ env --default-signal=INT "$old" bench -d "$work/1" --node "$work/2" --node "$wor
 bench=$!
 pids="$pids $bench"
 under_load
-refused 5 'restart the node' 'upgrade explains that its node is old' "$new" upgrade -d "$work/1"
+[ "$protocol" -gt 6 ] || refused 5 'restart the node' 'upgrade explains that its node is old' "$new" upgrade -d "$work/1"
 
 restart 1 "$new"
-shows 1 '.active == 6 and .state == "waiting" and [.nodes[].newest > 6] == [true, false, false]' ||
+shows 1 ".active == $protocol and .state == \"waiting\" and [.nodes[].newest > $protocol] == [true, false, false]" ||
     fail 'upgrade does not show the mixed versions'
 refused 4 'upgrade nodes 2, 3' 'finalize names the old nodes' shoal 1 upgrade finalize
 expect 0 'hold' shoal 1 upgrade hold
 restart 2 "$new"
 restart 3 "$new"
-shows 3 '.active == 6 and .state == "held"' || fail 'the hold has not reached the last node'
-put 3 "$work/large" during >/dev/null || fail 'put before finalization'
+shows 3 ".active == $protocol and .state == \"held\"" || fail 'the hold has not reached the last node'
+store 3 during
 
 restart 2 "$old"
-must_be_same 2 during "$work/large"
+must_be_same 2 files/during "$work/during"
 ok 'node 2 is rolled back, and serves a file that the new program stored'
 join 4 1
 # Node 1 takes the request, because an old node may leave before it responds to its own drain.
@@ -88,26 +111,31 @@ restart 2 "$new"
 
 expect 0 'resume' shoal 2 upgrade resume
 for n in 1 2 3; do
-    wait_for 60 "automatic finalization on node $n" shows "$n" '.active > 6 and .state == "current"'
+    wait_for 60 "automatic finalization on node $n" shows "$n" ".active > $protocol and .state == \"current\""
 done
 expect_interrupted 0 'during finalization'
 ok 'the swarm finalizes by itself'
+store 1 after
 
 stop_node 3
-refused 1 'incompatible version' 'the old program is refused on an upgraded directory' \
+for name in before during after; do
+    must_be_same 2 "files/$name" "$work/$name"
+done
+ok 'two nodes serve the files of all stages'
+refused 1 "$refusal" 'the old program is refused on an upgraded directory' \
     "$old" node -d "$work/3" --listen 127.0.0.1:0
 cp -a --sparse=always "$work/3" "$work/7"
 for file in "$work"/7/log/*; do
     [ ! -s "$file" ] || tr '\0' x </dev/zero | dd of="$file" bs=4096 count=16 iflag=fullblock conv=notrunc status=none
 done
-refused 1 'incompatible version' 'also when the journal is corrupt' \
+refused 1 "$refusal" 'also when the journal is corrupt' \
     timeout 20 "$old" node -d "$work/7" --listen 127.0.0.1:0
-refused 1 'incompatible version' 'the old program cannot join' \
+refused 1 "$refusal" 'the old program cannot join' \
     "$old" node -d "$work/6" --listen 127.0.0.1:0 --join "$(shoal 1 invite 2>/dev/null)"
 start 3
 await_healthy 3 3
 expect_interrupted "$clients" 'while node 3 was stopped'
-must_be_same 3 before "$work/large"
+must_be_same 3 files/before "$work/before"
 
 signal INT "$bench"
 wait_for 60 'bench ends' gone "$bench"
