@@ -83,8 +83,17 @@ stop_node 1
 expect 0 "a rescue" shoal 3 rescue --from "$work/1" --yes
 mkdir "$work/4"
 tar -xJf "$e2e/../compat/objects-8/node.tar.xz" -C "$work/4"
-for node in 3 4; do
-    start "$node"
-    expect 0 "the objects of the rescued node, and of the fixture" "$TOOLS/library_objects" check "$work/$node"
+tar -xJf "$e2e/../compat/backup-1/objects.tar.xz" -C "$work"
+start 3
+start 4
+found 5 --arcs 16 --replicas 1
+expect 0 "a restore of the backup that 0.3.0 made of that fixture" shoal 5 restore "$work/objects"
+[ "$(shoal 5 bucket stat --json packed | jq -r '"\(.class) \(.after_seconds) \(.compress)"')" = "coded 86400 zstd" ] ||
+    fail "the storage policy differs"
+[ "$(stat_json 5 vault/record .retention)" = compliance ] || fail "the retention differs"
+expect 0 "a backup that continues it" shoal 4 backup --json "$work/objects"
+[ "$(result '"\(.snapshot) \(.read_bytes)"')" = "2 0" ] || fail "it has read files again: $(cat "$work/stdout")"
+for node in 3 4 5; do
+    expect 0 "the objects of the rescued node, the fixture and its backup" "$TOOLS/library_objects" check "$work/$node"
     refused 1 'object lock' "their legal hold" shoal "$node" rm --now lib/a
 done
