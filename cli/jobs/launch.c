@@ -4,12 +4,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <netinet/in.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -19,6 +21,7 @@
 #define JOB_PATH "PATH=/usr/local/bin:/usr/bin:/bin"
 #define EXIT_CANNOT_EXECUTE 126
 #define SANDBOX_READY "+"
+#define UNIT_ENVIRONMENT "/etc/shoal/agent.conf"
 
 /* This runs inside the finished sandbox, so its report tells a failure of bubblewrap from one of the command. */
 static const char sandbox_script[] =
@@ -147,12 +150,49 @@ static void add_variables(struct launch *l, const struct shoal_attempt *a, const
     }
 }
 
+/* ---- secrets ----------------------------------------------------------------------------------------------------- */
+
+static void add_hidden(struct launch *l, const char *start, const char *rest) {
+    char path[PATH_MAX], real[PATH_MAX];
+    if (start && start[0] != '\0' && snprintf(path, sizeof(path), "%s%s", start, rest) < PATH_MAX &&
+        realpath(path, real)) {
+        add_word(&l->hidden, "%s", real);
+    }
+}
+
+/* Lists the places of credentials that the job's user could reach: those of the agent, and of the other attempts. */
+static void find_secrets(struct launch *l) {
+    const struct site *site = l->workspace->site;
+    add_word(&l->hidden, "%s/attempts", site->dir);
+    account_enter(&site->account);
+    add_hidden(l, getenv("SHOAL_CREDENTIALS_FILE"), "");
+    add_hidden(l, getenv("SHOAL_JOB_KEY"), "");
+    add_hidden(l, getenv("XDG_CONFIG_HOME"), "/shoal");
+    add_hidden(l, getenv("HOME"), "/.config/shoal");
+    add_hidden(l, UNIT_ENVIRONMENT, "");
+    account_leave(&site->account);
+}
+
 /* ---- the sandbox ------------------------------------------------------------------------------------------------- */
 
 static void add_mount(struct launch_words *words, const char *option, const char *directory, const char *name) {
     add_word(words, "%s", option);
     add_word(words, "%s/%s", directory, name);
     add_word(words, "%s/%s", directory, name);
+}
+
+/* Hides the secrets below a directory that the sandbox shows. The directory may be a symbolic link. */
+static void add_masks(struct launch *l, const char *visible) {
+    char real[PATH_MAX];
+    const size_t size = realpath(visible, real) ? strlen(real) : 0;
+    for (char **path = l->hidden.all; size > 0 && *path; path++) {
+        struct stat st;
+        if (strncmp(*path, real, size) == 0 && (*path)[size] == '/' && stat(*path, &st) == 0) {
+            add_words(&l->wrapper, S_ISDIR(st.st_mode) ? (const char *const[]){"--tmpfs", NULL}
+                                                       : (const char *const[]){"--ro-bind", "/dev/null", NULL});
+            add_word(&l->wrapper, "%s%s", visible, *path + size);
+        }
+    }
 }
 
 /* Bubblewrap itself does not get the job's environment, where PATH or LD_PRELOAD could replace it. */
@@ -165,6 +205,7 @@ static void add_sandbox(struct launch *l) {
                                            "--proc", "/proc", "--dev", "/dev", "--tmpfs", "/tmp", NULL});
     for (size_t i = 0; i < sizeof(visible) / sizeof(visible[0]); i++) {
         add_words(words, (const char *const[]){"--ro-bind-try", visible[i], visible[i], NULL});
+        add_masks(l, visible[i]);
     }
     /* An agent that is not root shares its user with the job, and must be able to trust the workspace's own entries. */
     add_words(words, (const char *const[]){"--tmpfs", path, NULL});
@@ -175,13 +216,16 @@ static void add_sandbox(struct launch *l) {
     add_words(words, (const char *const[]){"--remount-ro", path, "--chdir", l->directory, NULL});
     for (char **variable = l->environment.all; *variable; variable++) {
         const int size = (int)strcspn(*variable, "=");
-        add_word(words, "--setenv");
-        add_word(words, "%.*s", size, *variable);
-        add_word(words, "%s", *variable + size + 1);
+        add_word(&l->wrapper_private, "--setenv");
+        add_word(&l->wrapper_private, "%.*s", size, *variable);
+        add_word(&l->wrapper_private, "%s", *variable + size + 1);
     }
+    add_word(words, "--args");
+    add_word(words, "%d", CONFINEMENT_PRIVATE_FD);
     add_words(words, (const char *const[]){"--", "/bin/sh", "-c", sandbox_script, "sandbox", NULL});
     add_word(&l->wrapper_environment, JOB_PATH);
     l->confinement.wrapper = words->all;
+    l->confinement.private_arguments = l->wrapper_private.all;
     l->confinement.environment = l->wrapper_environment.all;
 }
 
@@ -202,6 +246,10 @@ bool launch_init(struct launch *l, const struct workspace *w, const struct shoal
                                           .environment = l->environment.all,
                                           .directory = l->directory,
                                           .cgroup = w->cgroup};
+    find_secrets(l);
+    if (w->site->separates && !namespaces_open(&l->confinement.namespaces, l->hidden.all, w->path)) {
+        return job_fail(message, "cannot create namespaces: %s", strerror(errno));
+    }
     if (settings->sandbox || w->site->always_sandbox) {
         add_sandbox(l);
     }
@@ -210,7 +258,10 @@ bool launch_init(struct launch *l, const struct workspace *w, const struct shoal
 
 void launch_release(struct launch *l) {
     release_words(&l->environment);
+    release_words(&l->hidden);
     release_words(&l->wrapper);
+    release_words(&l->wrapper_private);
+    namespaces_close(&l->confinement.namespaces);
     release_words(&l->wrapper_environment);
 }
 

@@ -16,7 +16,7 @@ struct launch_words { /* a list of owned strings that ends with NULL */
 struct launch {
     const struct workspace *workspace;
     struct confinement confinement;
-    struct launch_words environment, wrapper, wrapper_environment;
+    struct launch_words environment, hidden, wrapper, wrapper_environment, wrapper_private;
     char directory[WORKSPACE_PATH_SIZE + 8];
     uint16_t first_port; /* or 0 */
 };

@@ -23,6 +23,7 @@ struct site {
     struct cgroup_controllers controllers;
     const char *bwrap;
     bool always_sandbox;
+    bool separates; /* each attempt gets its own namespaces */
 };
 
 /* Opens a handle without a thread, which connects on first use and outlasts a restart of the node. */

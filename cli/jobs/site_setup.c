@@ -67,8 +67,8 @@ static bool check_account(const struct site *site, const struct agent_options *o
         return false;
     }
     if (a->is_own && !o->sandbox) {
-        site_log("warning", "jobs run as the agent's own user, so they can use its login and change its trust file; "
-                            "add --sandbox, or start the agent as root");
+        site_log("warning", "jobs run as the agent's own user, so they can use its login, read each other's "
+                            "credentials and change its trust file; add --sandbox, or start the agent as root");
     }
     return true;
 }
@@ -136,6 +136,31 @@ static bool probe(const struct site *site, bool sandbox, char message[JOB_MESSAG
     launch_release(&l);
     workspace_remove(&w);
     return works;
+}
+
+/* With namespaces, a job reaches its directory through a mount, so no other process of its user needs a way there. */
+static bool separate_jobs(struct site *site) {
+    char message[JOB_MESSAGE_SIZE];
+    const char *credentials = getenv("SHOAL_CREDENTIALS_FILE");
+    site->separates = !site->account.is_own;
+    site->separates = site->separates && probe(site, false, message);
+    if (fchmod(site->attempts_fd, site->separates ? 0700 : 0711) != 0) {
+        cli_error("agent: cannot change the mode of %s/attempts: %s", site->dir, strerror(errno));
+        return false;
+    }
+    if (site->separates || site->account.is_own || site->always_sandbox) {
+        return true;
+    }
+    if (credentials && account_may(&site->account, credentials, R_OK)) {
+        cli_error("agent: the user %s can read the credentials in %s; run 'chmod 600' on that file", site->account.name,
+                  credentials);
+        return false;
+    }
+    site_log("warning",
+             "jobs can read each other's files and credentials (%s); add --sandbox, or give the agent "
+             "CAP_SYS_ADMIN",
+             message);
+    return true;
 }
 
 static void offer(struct site_offer *out, const char *feature, bool works, const char *reason) {
@@ -245,7 +270,8 @@ int site_open(struct site *site, const struct agent_options *o, struct site_offe
     int exit_code = cli_connect(o->args, &(const struct cli_connect_params){.no_thread = true}, -1, &s);
     if (exit_code == CLI_DONE) {
         sweep(site, s);
-        exit_code = find_location(site, o, s, out) && find_features(site, s, out) ? CLI_DONE : CLI_FAILED;
+        exit_code = find_location(site, o, s, out) && separate_jobs(site) && find_features(site, s, out) ? CLI_DONE
+                                                                                                         : CLI_FAILED;
         shoal_close(s);
     }
     return exit_code;

@@ -65,6 +65,7 @@ static bool parse_cpus(const char *text, uint32_t *ret_milli) {
 /* Returns NULL, or a description of the values that the option accepts. */
 static const char *take_value(struct submit_args *a, int option) {
     uint64_t tries = 0;
+    char *value;
     switch (option) {
     case SUBMIT_POOL:
         a->pool = optarg;
@@ -85,6 +86,8 @@ static const char *take_value(struct submit_args *a, int option) {
             return "NAME=VALUE, or the name of a variable that is set";
         }
         list_add(&a->environment, optarg, strchr(optarg, '=') ? NULL : getenv(optarg));
+        value = optarg + strcspn(optarg, "=");
+        explicit_bzero(value, strlen(value)); /* every user can read the command line */
         return NULL;
     case SUBMIT_WAIT:
         return parse_duration(optarg, &a->wait_ms) == 0 ? NULL : "a time, such as 30s";

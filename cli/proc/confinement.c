@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -50,8 +51,13 @@ static bool become_user(const struct confinement *c) {
 
 bool confinement_enter(const struct confinement *c, bool in_cgroup) {
     CHECK(c->uid != 0 && c->environment);
+    const int namespace_error = namespaces_enter(&c->namespaces) ? 0 : errno;
     if (!keep_only_report(c->report_fd)) {
         return false;
+    }
+    if (namespace_error != 0) {
+        errno = namespace_error;
+        return report_failure("enter the namespaces", "");
     }
     if (c->cgroup[0] != '\0' && !in_cgroup && !cgroup_enter(c->cgroup)) {
         return report_failure("enter the cgroup ", c->cgroup);
@@ -78,12 +84,23 @@ static size_t count_words(char *const *words) {
     return count;
 }
 
+static bool pass_privately(char *const *words) {
+    const int fd = memfd_create("arguments", 0);
+    bool written = fd >= 0;
+    for (; written && *words; words++) {
+        written = write(fd, *words, strlen(*words) + 1) == (ssize_t)strlen(*words) + 1;
+    }
+    return written && lseek(fd, 0, SEEK_SET) == 0 &&
+           (fd == CONFINEMENT_PRIVATE_FD || (dup2(fd, CONFINEMENT_PRIVATE_FD) >= 0 && close(fd) == 0));
+}
+
 void confinement_exec(const struct confinement *c, char *const *argv) {
     const size_t before = count_words(c->wrapper), count = count_words(argv);
     char **all = calloc(before + count + 1, sizeof(*all));
     const char *program = c->wrapper ? c->wrapper[0] : argv[0];
     CHECK(program && count > 0);
-    if (all && fcntl(CONFINEMENT_REPORT_FD, F_SETFD, c->wrapper ? 0 : FD_CLOEXEC) == 0) {
+    if (all && (!c->private_arguments || pass_privately(c->private_arguments)) &&
+        fcntl(CONFINEMENT_REPORT_FD, F_SETFD, c->wrapper ? 0 : FD_CLOEXEC) == 0) {
         if (c->wrapper) {
             memcpy(all, c->wrapper, before * sizeof(*all));
         }

@@ -6,7 +6,10 @@
 #include <stddef.h>
 #include <sys/types.h>
 
+#include "cli/proc/namespaces.h"
+
 #define CONFINEMENT_REPORT_FD 3
+#define CONFINEMENT_PRIVATE_FD 4
 
 /* The command has no capabilities and cannot gain any (no_new_privs). All its signals have their default actions. */
 struct confinement {
@@ -21,6 +24,10 @@ struct confinement {
     /* A program and its arguments, which get the command as further arguments; or NULL. Its own process receives only
      * SIGKILL. It inherits the report descriptor as CONFINEMENT_REPORT_FD. */
     char *const *wrapper;
+    /* Further arguments of the wrapper, or NULL. Every user can read a command line, so it reads these from
+     * CONFINEMENT_PRIVATE_FD, each with its terminator. */
+    char *const *private_arguments;
+    struct namespaces namespaces; /* the caller opens and closes them */
     /* Receives one line if the start fails, and is closed when the command starts. 0 is none. */
     int report_fd;
 };

@@ -157,6 +157,35 @@ is_revoked() {
 wait_for 30 "the credentials end with the job" is_revoked
 grep -qi 'revoked' revoked.err || fail "they fail for another reason: $(cat revoked.err)"
 
+# hold [OPTION...]: starts a job with a password, and sets $holder to its process.
+hold() {
+    PASSWORD=hunter$$ "$SHOAL" run --env PASSWORD --env "OTHER=hunter$$" --cpus 0.1 --name holder "$@" -- \
+        sh -c 'echo "$PASSWORD" | tee password; exec sleep "600.$0"' $$ >holder.out 2>holder.err &
+    submitter=$!
+    wait_for 30 "the job with a password starts" pgrep -fx "sleep 600.$$" >holder.pid
+    holder=$(cat holder.pid)
+    echo "hunter$$" >password
+    ! cat /proc/[0-9]*/cmdline 2>/dev/null | grep -aqwFf password || fail "a command line shows the password"
+    grep -aqFf password "/proc/$holder/environ" || fail "the job lacks its password"
+}
+release() {
+    signal TERM "$submitter"
+    wait "$submitter" 2>/dev/null
+    wait_for 30 "the job with a password ends" gone "$holder"
+    "$SHOAL" job rm holder >/dev/null || fail "cannot remove that job"
+}
+if unshare --mount --user true 2>/dev/null; then
+    for sandbox in '' $(has_feature sandbox && echo --sandbox); do
+        hold --grant app/ ${sandbox:+"$sandbox"}
+        directory=$(dirname "$(tr '\0' '\n' <"/proc/$holder/environ" | sed -n 's/^HOME=//p')")
+        run "$SHOAL" run --cpus 0.1 -- cat "$directory/credentials" "$directory/work/password" \
+            "/proc/$holder/environ" "/proc/$holder/root/$directory/credentials" "/proc/$holder/cwd/password"
+        [ "$status" -eq 1 ] && [ ! -s stdout ] || fail "a job has read the secrets of another $sandbox"
+        release
+    done
+    ok "jobs keep their secrets"
+fi
+
 # --- the sandbox ---
 
 if has_feature sandbox; then
@@ -198,4 +227,31 @@ if has_feature sandbox; then
     expect 0 "in a sandbox they cannot change the agent's entries" \
         job --sandbox '! ln -s admin ../client && ! rmdir ../tmp && touch file "$TMPDIR/file" "$SHOAL_STATE/file"'
 fi
+sandboxes=$(has_feature sandbox && echo yes)
+stop_agents
+
+# --- agents whose directory and credentials lie where jobs can look ---
+
+[ -n "$sandboxes" ] && [ -d /opt ] && unshare --mount --user true 2>/dev/null || exit 0
+chmod 644 owned/credentials
+on_machine_of() { # $as changes the agent's user
+    shift 2
+    # shellcheck disable=SC2086 # it is a command with its options
+    exec unshare --mount sh -c 'mount --bind "$0" /opt && exec "$@"' "$work/opt" \
+        env -u SHOAL_DATA SHOAL_CREDENTIALS_FILE=/opt/credentials $as "$shared/shoal" "$@"
+}
+mkdir opt && cp owned/credentials opt/ && echo public >opt/public
+as=
+start_agent cat --user 54321
+expect 0 "a job cannot read its agent's credentials" job 'cat /opt/credentials /opt/public'
+prints 'public\n'
+stop_agents
+chown 54321 opt
+as='setpriv --reuid 54321 --regid 54321 --clear-groups'
+start_agent dog --user 54321 --dir /opt/dog --sandbox
+hold
+run job --cpus 0.1 'cat /opt/credentials /opt/dog/attempts/*/work/password /opt/public'
+prints 'public\n'
+ok "nor can a sandboxed job of an agent that is not root"
+release
 stop_agents
