@@ -52,7 +52,10 @@ static void tick(struct bench *b) {
     }
 }
 
-/* The first signal is taken, so that the result can be told; while keys are filled it is left to take its effect. */
+/*
+ * Consumes the signal so that the result can be printed; a second signal aborts. While keys are being filled, the
+ * signal stays pending and has its usual effect.
+ */
 static void interrupted(struct bench *b) {
     struct signalfd_siginfo info;
     bool again = b->result->interrupted;
@@ -109,7 +112,7 @@ static void measure(struct bench *b) {
     b->phase = BENCH_MEASURING;
     b->began_ns = bench_clock_ns();
     b->deadline_ns = b->began_ns + (b->expiry_ns ? EXPIRY_PATIENCE_NS : b->params->duration_ns);
-    for (uint32_t i = 0; i < b->params->clients; i++) { /* clients that pause do not all come at once */
+    for (uint32_t i = 0; i < b->params->clients; i++) { /* spread the starts of paced clients over one interval */
         b->clients[i].due_ns = b->params->every_ns ? b->began_ns + b->params->every_ns / b->params->clients * i : 0;
     }
     start_clients(b);
@@ -122,8 +125,10 @@ static void measure(struct bench *b) {
     b->result->elapsed_ns = b->deadline_ns - b->began_ns;
 }
 
-/* Every operation comes to an end here, if only because it has taken too long. What is slow at the end of a run is part
- * of its latency. */
+/*
+ * Waits until every operation has finished or timed out, so that slow operations at the end of a run count in the
+ * latency.
+ */
 static void drain(struct bench *b) {
     b->phase = BENCH_DRAINING;
     for (uint32_t i = 0; i < b->params->clients; i++) {
@@ -140,7 +145,7 @@ static void drain(struct bench *b) {
     CHECK(b->busy == 0);
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- setup and teardown ------------------------------------------------------------------------------------------ */
 
 static int watch_interrupt(const struct bench *b) {
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = NULL};

@@ -41,7 +41,7 @@ void histogram_add(struct histogram *h, uint64_t value) {
 
 uint64_t histogram_quantile(const struct histogram *h, unsigned per_mille) {
     CHECK(per_mille <= PER_MILLE);
-    /* In parts, so that the product cannot overflow: the rank, rounded up. */
+    /* The rank, rounded up. It is computed in parts so that the product cannot overflow. */
     uint64_t rank = h->total / PER_MILLE * per_mille + (h->total % PER_MILLE * per_mille + PER_MILLE - 1) / PER_MILLE;
     uint64_t seen = 0;
     for (unsigned i = 0; i < HISTOGRAM_BUCKETS; i++) {

@@ -1,4 +1,4 @@
-/* The history: what an outside checker of linearizability needs to know of each operation. */
+/* Writes the history of operations for an external linearizability checker. */
 #include <inttypes.h>
 #include <string.h>
 

@@ -1,5 +1,7 @@
-/* Shared by the files of the benchmark: schedule.c decides what is done when, clients.c and workloads.c do it, and
- * bench.c is the loop. */
+/*
+ * Shared by the files of the benchmark. schedule.c picks the operations, clients.c and workloads.c run them, and
+ * bench.c has the event loop.
+ */
 #ifndef SHOAL_BENCH_INTERNAL_H
 #define SHOAL_BENCH_INTERNAL_H
 
@@ -8,13 +10,15 @@
 #define BENCH_MAGIC 0x62656e63u
 #define BENCH_STAMP_SIZE 16
 #define BENCH_DIGITS 8   /* of a key's number, with leading zeros */
-#define BENCH_RENEWALS 3 /* within the time of a lease, as the library does it */
+#define BENCH_RENEWALS 3 /* per lease period, as in the library */
 #define BENCH_NS_PER_MS 1000000ull
 
-/*   PARKED ──start──▶ BUSY ──answer──▶ BUSY with the next operation, or PARKED when there is none
- *     ▲                │
- *     │                └─ failed, lost ─▶ RESTING ──a moment──▶ BUSY
- *     └───────────────────────────────────────┘ the run is over                                          */
+/*
+ * PARKED ──start──▶ BUSY ──response──▶ BUSY with the next operation, or PARKED if there is none
+ *    ▲                │
+ *    │                └─ failed, lost ─▶ RESTING ──short delay──▶ BUSY
+ *    └───────────────────────────────────────┘ the run is over
+ */
 enum bench_client_state { BENCH_PARKED, BENCH_BUSY, BENCH_RESTING };
 
 struct bench;
@@ -23,26 +27,26 @@ struct bench_client {
     uint32_t magic;
     struct bench *bench;
     enum bench_client_state state;
-    uint64_t number; /* in the history: another one after an operation whose outcome is not known */
-    uint32_t home;   /* the node it belongs to, */
-    uint32_t node;   /* and the one it uses */
+    uint64_t number; /* its id in the history; changes after an operation with an unknown outcome */
+    uint32_t home;   /* its assigned node */
+    uint32_t node;   /* the node that it currently uses */
     uint64_t strayed_ns;
-    uint64_t wake_ns; /* RESTING: until then */
-    uint64_t due_ns;  /* its next operation begins no sooner */
+    uint64_t wake_ns; /* when RESTING ends */
+    uint64_t due_ns;  /* earliest start of its next operation */
     uint32_t skipped; /* nodes that refused its connection */
 
-    /* The operation. */
+    /* The current operation. */
     struct shoal_op *op;
     bool writes;
     uint32_t key;
     uint64_t call_ns;
-    uint8_t stamp[BENCH_STAMP_SIZE]; /* of what is written, or was read */
-    uint64_t stamps;                 /* how many were given out */
-    size_t got;                      /* bytes of content */
-    bool refill;                     /* the operation was to fill its key, and has failed */
+    uint8_t stamp[BENCH_STAMP_SIZE]; /* of the content that is written or was read */
+    uint64_t stamps;                 /* number of stamps generated */
+    size_t got;                      /* bytes of content received */
+    bool refill;                     /* filling its key has failed, and must be retried */
     uint64_t sum;                    /* of a counter */
-    bool releases;                   /* it has held its lock */
-    bool watches;                    /* the operation has no end */
+    bool releases;                   /* it has acquired its lock and is releasing it */
+    bool watches;                    /* the operation is a watch, which never ends */
 };
 
 enum bench_phase { BENCH_FILLING, BENCH_MEASURING, BENCH_DRAINING };
@@ -55,18 +59,18 @@ struct bench {
     struct shoal **handles;
     uint32_t handle_count;
     struct bench_client *clients;
-    uint32_t busy; /* clients */
+    uint32_t busy; /* number of busy clients */
     uint64_t random;
     uint32_t next_fill, filled, to_fill;
-    uint64_t *released_ns;                    /* HANDOVER, by key: when the lock was last given back */
-    uint64_t expiry_ns;                       /* EXPIRY: when the leases end */
-    bool expired;                             /* and all of them are gone */
-    uint64_t *leases;                         /* by key; NULL: they have none */
-    uint64_t now_ns, tick_ns, progress_ns;    /* tick: when clients are looked at next */
-    uint64_t began_ns, deadline_ns, shown_ns; /* progress: when a key was filled last */
+    uint64_t *released_ns;                 /* HANDOVER: for each key, when its lock was last released */
+    uint64_t expiry_ns;                    /* EXPIRY: when the leases end */
+    bool expired;                          /* EXPIRY: all leases are gone */
+    uint64_t *leases;                      /* by key; NULL if the mode uses no leases */
+    uint64_t now_ns, tick_ns, progress_ns; /* tick_ns: the next client tick; progress_ns: the last filled key */
+    uint64_t began_ns, deadline_ns, shown_ns;
     bool terminal, shown;
-    int fatal;        /* what was read was never written: the run is over */
-    uint8_t *content; /* size; the stamp is put in to digest it */
+    int fatal;        /* an error that ends the run, such as a read of data that was never written */
+    uint8_t *content; /* params->size bytes; a stamp is copied in to compute a digest */
 };
 
 static inline uint32_t bench_client_index(const struct bench_client *c) {
@@ -75,16 +79,16 @@ static inline uint32_t bench_client_index(const struct bench_client *c) {
 
 /* ---- history.c ---- */
 
-/* One line: an operation of c that ends with this result at now_ns. */
+/* Writes one line for the client's operation, which ends at now_ns with this result. */
 void bench_history_write(const struct bench *b, const struct bench_client *c, const char *result);
 
 /* ---- schedule.c ---- */
 
 uint64_t bench_clock_ns(void);
 uint64_t bench_random(struct bench *b);
-/* Decides on the client's next operation: key and writes. False when there is none. */
+/* Sets `key` and `writes` for the client's next operation. Returns false if there is none. */
 bool bench_pick(struct bench *b, struct bench_client *c);
-/* The operation of c has ended with this result, at now_ns. */
+/* Records that the client's operation ended at now_ns with this result. */
 void bench_ended(struct bench *b, struct bench_client *c, const char *result);
 /* Ends the run without a result. */
 void bench_abort(struct bench *b, int status, const char *message);
@@ -109,11 +113,11 @@ const struct bench_workload *bench_workload(enum bench_mode mode);
 /* ---- clients.c ---- */
 
 void bench_client_init(struct bench_client *c, struct bench *b, uint32_t number);
-/* Begins an operation, if there is one. The client is not busy. */
+/* Starts the next operation, if there is one. The client must not be busy. */
 void bench_client_start(struct bench_client *c);
-/* Time has passed. */
+/* Handles the client's timeouts. */
 void bench_client_tick(struct bench_client *c);
-/* Gives up what is under way. */
+/* Abandons the operation in progress. */
 void bench_client_stop(struct bench_client *c);
 
 #endif

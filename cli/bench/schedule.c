@@ -1,4 +1,4 @@
-/* What the clients of the benchmark do next, and what is counted of it. */
+/* Picks each client's next operation, and records its result. */
 #include <string.h>
 #include <time.h>
 
@@ -6,7 +6,7 @@
 #include "crypto/check.h"
 
 #define NS_PER_SECOND 1000000000ull
-#define EXPIRY_LOOK_NS 100000000 /* between two looks whether all leases are gone */
+#define EXPIRY_LOOK_NS 100000000 /* between checks for remaining leases */
 
 uint64_t bench_clock_ns(void) {
     struct timespec t;
@@ -25,7 +25,7 @@ uint64_t bench_random(struct bench *b) {
 static bool pick_fill(struct bench *b, struct bench_client *c) {
     c->writes = true;
     if (b->params->mode == BENCH_WATCH) {
-        return c != b->clients; /* all watch before the first one writes */
+        return c != b->clients; /* all watches start before the first client writes */
     }
     if (c->refill) {
         return true;
@@ -65,14 +65,15 @@ void bench_ended(struct bench *b, struct bench_client *c, const char *result) {
     }
     bool looks = b->params->mode == BENCH_EXPIRY && c == b->clients;
     c->due_ns = c->call_ns + (looks ? EXPIRY_LOOK_NS : b->params->every_ns);
-    if (b->params->mode == BENCH_LEASE && b->params->every_ns) { /* as holders of locks do it */
+    if (b->params->mode == BENCH_LEASE && b->params->every_ns) { /* renew at a fixed rate, as lock holders do */
         c->due_ns = (c->call_ns / b->params->every_ns + 1) * b->params->every_ns;
     }
     if (!done) {
         r->errors++;
         return;
     }
-    if (b->params->mode != BENCH_WATCH && b->params->mode != BENCH_HANDOVER && !looks) { /* those count by themselves */
+    /* these workloads record their own results */
+    if (b->params->mode != BENCH_WATCH && b->params->mode != BENCH_HANDOVER && !looks) {
         histogram_add(&r->latency, b->now_ns - c->call_ns);
         r->operations += b->now_ns <= b->deadline_ns;
     }

@@ -1,4 +1,4 @@
-/* shoal bench: how many operations a second, and how long each takes. */
+/* shoal bench: measures throughput and latency. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -36,7 +36,7 @@ struct bench_options {
     const char *nodes[BENCH_NODES_MAX]; /* --node */
     uint32_t node_count;
     const char *history;
-    char *history_buffer; /* HISTORY_BUFFER */
+    char *history_buffer; /* HISTORY_BUFFER bytes */
     bool json;
 };
 
@@ -130,7 +130,7 @@ static int bench_read_mode(struct cli_args *args, struct bench_params *p) {
         args->operands[0]);
 }
 
-/* Why the options do not go together; NULL: they do. */
+/* Returns the reason why the options conflict, or NULL if they do not. */
 static const char *bench_refusal(const struct bench_options *o) {
     const struct bench_params *p = &o->params;
     if (p->mode == BENCH_TXN && p->keys < 2) {
@@ -189,7 +189,7 @@ static int bench_read_options(struct cli_args *args, struct bench_options *o) {
 /* ---- the result -------------------------------------------------------------------------------------------------- */
 
 struct bench_figures {
-    double operations, mib;          /* a second */
+    double operations, mib;          /* per second */
     double p50, p95, p99, p999, max; /* ms */
     double seconds;
 };
@@ -316,7 +316,7 @@ static int bench_close_history(struct bench_options *o) {
     return CLI_FAILED;
 }
 
-/* Clients go on at another node, so a run has failed only when none is left. */
+/* Clients fail over to another node, so a run has failed only if no node is reachable. */
 static int bench_check_nodes_left(const struct bench_params *p) {
     int exit_code = CLI_UNAVAILABLE;
     for (uint32_t i = 0; i < p->dir_count && exit_code != CLI_DONE; i++) {

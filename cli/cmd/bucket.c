@@ -1,4 +1,4 @@
-/* shoal bucket: what names begin with, up to their first slash, as a thing of its own. */
+/* shoal bucket: manages buckets. A bucket is the part of a name before the first slash. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -32,7 +32,9 @@ static const struct bucket_setting *setting_of(const char *text, const char **re
     return equals ? bucket_setting_named(text, (size_t)(equals - text)) : NULL;
 }
 
-/* Of a bucket that had neither setting: versions alone are kept for ever, a time alone is for as many as there may be.
+/*
+ * For a bucket that had neither setting: versions= alone means no time limit, and keep= alone means the maximum number
+ * of versions.
  */
 static void complete(const struct bucket_command *c, struct shoal_bucket_settings *s) {
     bool versions = false, keep = false;
@@ -120,7 +122,7 @@ static bool take_storage(const struct bucket_command *c, struct shoal_storage_po
     return valid;
 }
 
-/* ---- what there is ----------------------------------------------------------------------------------------------- */
+/* ---- listing ----------------------------------------------------------------------------------------------------- */
 
 static void print_record(const struct shoal_bucket_record *r) {
     char created[FORMAT_TIME_MAX];
@@ -276,7 +278,7 @@ static int bucket_stat(struct bucket_command *c) {
     return 0;
 }
 
-/* ---- what is changed --------------------------------------------------------------------------------------------- */
+/* ---- changing ---------------------------------------------------------------------------------------------------- */
 
 static int send_settings(struct bucket_command *c, const struct shoal_bucket_settings *s) {
     return cli_finish(shoal_bucket_set(c->shoal, c->bucket, s));
@@ -423,7 +425,7 @@ static const struct bucket_verb *verb_of(const char *name) {
     return NULL;
 }
 
-/* With or without its slash. */
+/* Accepts the name with or without "s3://" and a final slash. */
 static int check_name(struct bucket_command *c, char name[SHOAL_BUCKET_MAX + 3]) {
     c->args.operands[1] += strncmp(c->args.operands[1], "s3://", strlen("s3://")) == 0 ? strlen("s3://") : 0;
     size_t size = strlen(c->args.operands[1]);

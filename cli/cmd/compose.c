@@ -1,4 +1,4 @@
-/* shoal compose: stored files become one. The node does it all; no byte moves. */
+/* shoal compose: concatenates stored files. The node does this without copying data. */
 #include <stdlib.h>
 
 #include "cli/term/command.h"

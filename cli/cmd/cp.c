@@ -1,4 +1,4 @@
-/* shoal cp, shoal mv: another name for a file, or for all in a folder. The node does it all; no byte moves. */
+/* shoal cp, shoal mv: copy or rename a file, or all files in a folder. The node does this without copying data. */
 #include <stdio.h>
 #include <string.h>
 

@@ -1,4 +1,4 @@
-/* shoal digest: what 'shoal stat' would show as the digest of a file, computed here, without any node. */
+/* shoal digest: computes the digest that 'shoal stat' would show for a local file. It needs no node. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* shoal drain: a member leaves, after all that it holds is on others. */
+/* shoal drain: moves a member's data to the other nodes, and then removes the member. */
 #include <poll.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -14,7 +14,7 @@
 
 enum { OPTION_CANCEL = 256, OPTION_NO_WAIT, OPTION_DRY_RUN };
 
-#define DRAIN_LOOK_MS 250 /* shorter than a node that is gone stays to be asked */
+#define DRAIN_LOOK_MS 250 /* shorter than the time for which a node still responds after it has left */
 
 struct drain {
     const struct cli_args *args;
@@ -22,13 +22,13 @@ struct drain {
     struct member_reading reading;
     struct interrupt interrupt;
     int action;
-    struct cli_member member; /* as it was given */
+    struct cli_member member; /* as given on the command line */
     bool wait;
-    uint32_t node;  /* that drains */
-    struct eta eta; /* of the groups that it serves */
-    uint64_t used;  /* bytes of them all, when it had most */
-    bool seen;      /* it was draining when we looked */
-    bool shown;     /* the line of progress is on the terminal */
+    uint32_t node;  /* the draining node */
+    struct eta eta; /* counts the groups that it still serves */
+    uint64_t used;  /* the most bytes that it was seen to use */
+    bool seen;      /* it has been seen in the draining state */
+    bool shown;     /* the progress line is on the terminal */
 };
 
 static void drain_clear(struct drain *d) {
@@ -38,7 +38,7 @@ static void drain_clear(struct drain *d) {
     d->shown = false;
 }
 
-/* As if what is left were like what went. */
+/* Estimates the remaining bytes and time on the assumption that all groups are of equal size. */
 static void drain_show(struct drain *d, uint32_t left) {
     char bytes[FORMAT_SIZE_MAX], span[CLOCKS_SPAN_MAX];
     uint64_t left_ms = eta_look(&d->eta, eta_now_ms(), left);
@@ -61,7 +61,7 @@ static int drain_look(struct drain *d) {
     return exit_code;
 }
 
-/* Until it is gone or stays after all; *ret_over says that one of the two holds, and *ret_exit what to make of it. */
+/* Sets *ret_over, and then *ret_exit, once the member has left or has stopped draining. */
 static void drain_judge(struct drain *d, const struct shoal_node *row, bool *ret_over, int *ret_exit) {
     d->used = row->used > d->used ? row->used : d->used;
     *ret_over = row->state == SHOAL_NODE_GONE || (d->seen && row->state != SHOAL_NODE_DRAINING);

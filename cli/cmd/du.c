@@ -1,4 +1,4 @@
-/* shoal du: how much lies below each folder. */
+/* shoal du: shows the total size of each folder. */
 #include <stdio.h>
 #include <string.h>
 
@@ -22,8 +22,8 @@ struct du {
     bool found;               /* a name starts with the prefix */
     struct stored_sum stored; /* it has a handle only with --stored */
     int exit_code;
-    char folder[SHOAL_NAME_MAX]; /* which is being added up */
-    size_t folder_size;          /* 0: none is */
+    char folder[SHOAL_NAME_MAX]; /* the folder that is being summed */
+    size_t folder_size;          /* 0: none */
     struct sum now, all;
 };
 

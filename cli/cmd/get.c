@@ -1,4 +1,4 @@
-/* shoal get: takes a file from the node, and lets it appear under its name only when it is whole. */
+/* shoal get: downloads a file, which gets its local name only when it is complete. */
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -16,7 +16,7 @@
 #include "cli/tree/transfer.h"
 #include "crypto/check.h"
 
-#define PART_SIZE 4 /* bytes of a version that tell its part from that of another */
+#define PART_SIZE 4 /* bytes of the version that identify its partial file */
 
 enum { OPTION_RANGE = 256, OPTION_RESUME, OPTION_VERSION };
 
@@ -25,7 +25,7 @@ struct get {
     const char *base; /* the last part of the name */
     const char *path;
     bool recursive, partial, resumes;
-    uint64_t had; /* bytes of it that came before */
+    uint64_t had; /* bytes that an earlier command downloaded */
     struct tree_options options;
     char stored[NAMES_TEXT_SIZE]; /* the name or folder in its stored form */
     char into[NAMES_TEXT_SIZE];   /* its last part, as a local name */
@@ -37,7 +37,7 @@ struct get {
     struct progress progress;
 };
 
-/* "100-199", "100-": bytes from the first on, the last included. */
+/* Reads "100-199" or "100-". Both ends are inclusive. */
 static int get_read_range(struct cli_args *args, struct get *g) {
     if (g->partial) {
         return cli_refuse(args, "get: give --range only once");
@@ -220,7 +220,7 @@ static const char *get_local_path(struct get *g, const struct shoal_attributes *
     return is_default ? g->base : g->path;
 }
 
-/* Of which version there may be a part, and how much of it: the rest is asked for. */
+/* Finds the version to download and its partial file, so that only the missing bytes are requested. */
 static int get_find_part(struct get *g, const struct node_guard *guard, struct shoal_version *ret_version) {
     char part[HEX_SIZE(PART_SIZE)];
     const struct shoal_file *stored;
@@ -236,7 +236,7 @@ static int get_find_part(struct get *g, const struct node_guard *guard, struct s
         cli_error("%s", g->output.error);
         return CLI_FAILED;
     }
-    bool unsure = stored->composed; /* nothing would tell whether the part is what came */
+    bool unsure = stored->composed; /* its digest cannot verify the partial file */
     if (g->had > stored->size || unsure) {
         if (ftruncate(g->output.fd, 0) != 0) {
             cli_error("%s: %s", g->output.part, strerror(errno));
@@ -328,7 +328,7 @@ static int get_run(int argc, char **argv) {
     return exit_code;
 }
 
-/* As cat(1): it goes on after a file that failed. */
+/* Like cat(1), it continues after a file that fails. */
 static int cat_run(int argc, char **argv) {
     static const struct option options[] = {CLI_LONG_OPTIONS, {0}};
     struct cli_args args = {.command = &command_cat,

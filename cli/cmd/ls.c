@@ -1,4 +1,4 @@
-/* shoal ls: page after page of names, in order. */
+/* shoal ls: lists names in order, one page at a time. */
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
@@ -23,7 +23,7 @@ struct ls {
     struct listing_params listing;
 };
 
-/* Of a folder only the name is known. */
+/* A folder entry has only a name. */
 static bool is_folder(const struct ls *ls, const struct shoal_file *e) {
     return ls->listing.options.folders && e->name[strlen(e->name) - 1] == '/';
 }

@@ -1,4 +1,4 @@
-/* shoal maintain: a member is expected to be away for a while. */
+/* shoal maintain: announces that a member will be down for a while. */
 #include <stdio.h>
 #include <poll.h>
 
@@ -12,9 +12,9 @@ enum { OPTION_FOR = 256, OPTION_END };
 
 #define MAINTAIN_LEAST_MS 1000
 #define MAINTAIN_LOOK_MS 100
-#define MAINTAIN_WAIT_MS 15000 /* until others lead what it led */
+#define MAINTAIN_WAIT_MS 15000 /* for the transfer of its leaderships */
 
-/* A node that runs hands over what it leads. *ret_led: how much that is still. */
+/* Waits while a reachable node transfers its leaderships. *ret_led is the number of groups that it still leads. */
 static int wait_for_leaders(const struct cli_args *args, struct shoal *s, uint32_t node, uint32_t *ret_led) {
     const struct cli_member member = {.number = node};
     struct member_reading r = {0};

@@ -1,4 +1,4 @@
-/* shoal metrics: what a node counts and measures, as it is. */
+/* shoal metrics: prints a node's metrics. */
 #include <stdio.h>
 
 #include "cli/term/command.h"

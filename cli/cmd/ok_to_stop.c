@@ -1,4 +1,4 @@
-/* shoal ok-to-stop: before a machine is looked after. */
+/* shoal ok-to-stop: checks whether a node can be stopped safely, as for maintenance. */
 #include <stdio.h>
 
 #include "cli/term/command.h"

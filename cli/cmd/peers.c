@@ -1,4 +1,4 @@
-/* shoal peers: where a node looks for the others, and what came of it. */
+/* shoal peers: shows the addresses that a node dials for the other members, and the results. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

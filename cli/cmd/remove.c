@@ -1,4 +1,4 @@
-/* shoal remove: a member that will not come back is a member no more. */
+/* shoal remove: removes a member that will not return. */
 #include <stdio.h>
 
 #include "cli/lib/shoal_gateway.h"

@@ -23,8 +23,10 @@ static void rm_warn_of_folders(struct cli_args *args) {
     }
 }
 
-/* What was stored under a name since it was listed is not what is to go. With --now, kept versions go with their name,
- * or, of one that is gone, one by one. */
+/*
+ * Removes only the listed version, so a file that was stored after the listing survives. With --now, old versions are
+ * purged together with their name, or one by one if the name is already removed or `by_version` is set.
+ */
 static bool rm_below(const void *ctx, const struct shoal_file *e, bool first, bool gone,
                      struct shoal_change_options *out) {
     const struct rm_tree *t = ctx;

@@ -1,4 +1,4 @@
-/* shoal scrub: has a node read again all that it keeps, and tells how far it is. */
+/* shoal scrub: makes a node verify all its stored data, and shows the progress. */
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>

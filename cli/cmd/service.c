@@ -162,7 +162,10 @@ static const struct service_instance *pick_weighted(const struct service_command
     return &s->instances[i];
 }
 
-/* The better of two (Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing", 2001). */
+/*
+ * Probes two random instances and picks the one that connects faster (Mitzenmacher, "The Power of Two Choices in
+ * Randomized Load Balancing", 2001).
+ */
 static const struct service_instance *pick_fast(const struct service_command *s) {
     if (s->count == 1) {
         return s->instances;
@@ -174,8 +177,10 @@ static const struct service_instance *pick_fast(const struct service_command *s)
     return takes_b && (!takes_a || ms_b < ms_a) ? &s->instances[b] : &s->instances[a];
 }
 
-/* The same one for the same key, as long as it is there; and of the others none changes its keys when one goes (Thaler
- * and Ravishankar, "Using Name-Based Mappings to Increase Hit Rates", 1998). */
+/*
+ * Rendezvous hashing: a key keeps its instance while that exists, and removing an instance moves only its own keys
+ * (Thaler and Ravishankar, "Using Name-Based Mappings to Increase Hit Rates", 1998).
+ */
 static const struct service_instance *pick_by_key(const struct service_command *s, const char *key) {
     uint32_t best = 0;
     struct digest highest = {{0}}, d;
@@ -232,7 +237,7 @@ static int service_resolve(struct service_command *s) {
         cli_error("service %s: no instance is passing; see 'shoal service ls'", s->given.name);
         return CLI_NOT_FOUND;
     }
-    if (rc == 0 && !s->stale && strcmp(s->pick, "round-robin") == 0) { /* turns need a leader */
+    if (rc == 0 && !s->stale && strcmp(s->pick, "round-robin") == 0) { /* the shared counter needs a leader */
         rc = take_turn(s, &turn);
     }
     if (rc == 0) {

@@ -1,4 +1,4 @@
-/* shoal stat: all that is known of one stored file. */
+/* shoal stat: shows the metadata of one stored file. */
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* shoal status: how the swarm does, and what to do about it. */
+/* shoal status: shows the health of the swarm, and the remedy for each problem. */
 #include <poll.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -61,7 +61,7 @@ static int status_once(struct status_run *s) {
     return exit_code || health == SHOAL_HEALTHY ? exit_code : health == SHOAL_DEGRADED ? CLI_DEGRADED : CLI_UNAVAILABLE;
 }
 
-/* ---- again and again -------------------------------------------------------------------------------------------- */
+/* ---- watching ---------------------------------------------------------------------------------------------------- */
 
 /* The parts of a page that justify printing it again: it omits times and sizes, which always change. */
 static char *status_summarize(const struct shoal_swarm *swarm) {
@@ -123,7 +123,7 @@ static int status_replace(struct status_run *s, const struct status_page *a) {
 
 static int status_watch(struct status_run *s) {
     struct pollfd signals = {.fd = s->interrupt.fd, .events = POLLIN};
-    /* Without a way to hear of signals the screen could not be given back. */
+    /* Without the signal descriptor, a signal would leave the terminal on the alternate screen. */
     bool in_place = !s->json && s->interrupt.fd >= 0 && isatty(STDOUT_FILENO) == 1;
     int rc = 0, exit_code = CLI_DONE;
     do {

@@ -52,7 +52,7 @@ static bool number_of(const json_t *v, int64_t *out) {
     return json_is_integer(v) || (json_is_string(v) && strcmp(json_string_value(v), canonical) == 0);
 }
 
-/* The members that an object may have, by their types. Each list has a blank behind every name. */
+/* The members that an object may have, by type. In each list, every name is followed by a space. */
 struct txn_shape {
     const char *texts, *numbers, *counts, *flags, *lists;
 };
@@ -66,7 +66,7 @@ static bool is_among(const char *names, const char *name) {
     return false;
 }
 
-/* NULL: the member is as it should be. */
+/* Returns the reason why the member is invalid, or NULL. */
 static const char *fault_of(const struct txn_shape *shape, const char *name, const json_t *v) {
     int64_t number;
     if (is_among(shape->texts, name)) {

@@ -1,10 +1,10 @@
-/* shoal undo: what was replaced or removed comes back. */
+/* shoal undo: restores replaced or removed files. */
 #include "cli/tree/batch.h"
 #include "cli/term/name_args.h"
 
 enum { OPTION_VERSION = 256 };
 
-/* The last version of each name that is gone, if nobody stores another one meanwhile. */
+/* Restores the newest version of each removed name, unless the name is stored again meanwhile. */
 static bool restore(const void *ctx, const struct shoal_file *e, bool first, bool gone,
                     struct shoal_change_options *out) {
     (void)ctx;

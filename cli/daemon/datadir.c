@@ -20,7 +20,7 @@
 #define IDENTITY_TEMP "identity.new"
 #define LOCK_NAME DATADIR_LOCK_NAME
 #define PID_TEXT_MAX 16
-#define ENTRY_MAX 64 /* "chunks/data.mdb", and the like */
+#define ENTRY_MAX 64 /* for a path such as "chunks/data.mdb" */
 
 static int __attribute__((format(printf, 3, 4))) datadir_fail(struct datadir *d, int status, const char *format, ...) {
     va_list list;
@@ -30,7 +30,7 @@ static int __attribute__((format(printf, 3, 4))) datadir_fail(struct datadir *d,
     return status;
 }
 
-/* One level after another, as `mkdir -p` does; only the last becomes private. */
+/* As `mkdir -p`. Only the last directory is private. */
 static int make_path(const char *path) {
     char part[PATH_MAX];
     size_t size = strlen(path);
@@ -97,7 +97,7 @@ bool datadir_is_node(const char *path) {
     return size > 0 && (size_t)size < sizeof(file) && access(file, F_OK) == 0;
 }
 
-/* The lock is made before anything else, so a beginning that was interrupted left it behind at least. */
+/* The lock file is created first, so even an interrupted founding or join has left it behind. */
 static bool is_of_a_node(const struct datadir *d) {
     struct parts seen;
     datadir_look(d, &seen);
@@ -105,12 +105,12 @@ static bool is_of_a_node(const struct datadir *d) {
     return env || seen.key != PARTS_KEY_NONE || datadir_has(d, IDENTITY_TEMP) || is_own_lock(d);
 }
 
-/* Hidden files and lost+found are in many a directory that is as good as empty: a mounted file system, a new home. */
+/* A new file system or home directory has lost+found or hidden files, and still counts as empty. */
 static bool counts_as_content(const char *name) {
     return name[0] != '.' && strcmp(name, "lost+found") != 0;
 }
 
-/* Somebody's sources, say, where a node should not make itself at home by mistake. */
+/* Refuses a directory with unrelated files, such as a source tree, that was probably given by mistake. */
 static int datadir_refuse_foreign(struct datadir *d) {
     if (is_of_a_node(d)) {
         return 0;
@@ -265,7 +265,7 @@ int datadir_load_identity(struct datadir *d, enum parts_key key, struct identity
     return rc;
 }
 
-/* Renaming a synced file, then syncing the directory: after a crash the key is there whole or not at all. */
+/* Syncs a temporary file, renames it and syncs the directory, so a crash never leaves a partial file. */
 static int file_write(const struct datadir *d, const char *name, const char *text, size_t size) {
     unlinkat(d->fd, IDENTITY_TEMP, 0);
     int fd = openat(d->fd, IDENTITY_TEMP, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
@@ -330,8 +330,10 @@ int datadir_finish(struct datadir *d, enum parts_key key) {
     return 0;
 }
 
-/* A directory of files, and of directories as deep as `depth`: a store that was being made lies in one of its own. What
- * cannot be removed because a disk is mounted there is empty at least. */
+/*
+ * Removes a directory with up to `depth` levels of subdirectories; a store is created in such a subdirectory. A mount
+ * point cannot be removed, and is only emptied.
+ */
 static int remove_directory(int parent, const char *name, int depth) {
     int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
     DIR *list = fd >= 0 ? fdopendir(fd) : NULL;
@@ -369,7 +371,7 @@ int datadir_clear(struct datadir *d) {
             return datadir_fail(d, ERR_IO, "cannot remove %s/%s: %s", d->path, name, strerror(errno));
         }
     }
-    /* The key goes last: as long as it is there, what is left is known for what it is. */
+    /* Remove the key last, because it marks whatever remains as an unfinished founding. */
     if (fsync(d->fd) != 0 || (unlinkat(d->fd, key, 0) != 0 && errno != ENOENT) || fsync(d->fd) != 0) {
         return datadir_fail(d, ERR_IO, "cannot remove %s/%s: %s", d->path, key, strerror(errno));
     }

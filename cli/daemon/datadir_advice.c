@@ -11,7 +11,7 @@
 #define TOLD_MAX 512
 #define PARTS_TEXT 64
 
-/* Whoever runs a node here already has hardly meant to found another swarm, so joining comes first then. */
+/* If a node already runs on this machine, the user hardly wants a second swarm, so the advice puts joining first. */
 static void no_node(const char *dir, char *out, size_t size) {
     struct running r;
     char told[TOLD_MAX];

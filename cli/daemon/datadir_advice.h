@@ -1,4 +1,4 @@
-/* Why a directory is not started, founded in or found, and what can be done: one line each, for a person. */
+/* One-line messages that explain why a data directory cannot be used, and give the remedy. */
 #ifndef SHOAL_ADVICE_H
 #define SHOAL_ADVICE_H
 
@@ -6,9 +6,9 @@
 
 #include "node/runtime/parts.h"
 
-/* A verdict that refuses; nothing was changed. */
+/* For a verdict that refuses the directory, which is left unchanged. */
 void advice_refused(const struct parts *seen, enum parts_verdict verdict, const char *dir, char *out, size_t size);
-/* A command that finds no node to talk to. */
+/* For a command that finds no running node. */
 void advice_not_running(const char *dir, char *out, size_t size);
 
 #endif

@@ -15,20 +15,20 @@
 #include "node/peers/peers.h"
 #include "node/port/net.h"
 
-#define WANTED 65536 /* the hard limit when that is lower */
-/* What a node opens besides connections. */
-#define OF_LOOP 10     /* epoll, wake-ups, signals, libuv's own */
+#define WANTED 65536 /* or the hard limit, if that is lower */
+/* Descriptors that a node needs apart from connections. */
+#define OF_LOOP 10     /* epoll, wake-ups, signals, and libuv's internal ones */
 #define OF_DIRECTORY 2 /* the directory and its lock */
-#define OF_STORES 12   /* three LMDB environments: data, metadata, readers, lock of each */
-#define OF_JOURNAL 4   /* the file in use, the next one, one that is read, the directory */
-#define OF_LISTENERS 5 /* with the probe of what an earlier life left behind, and the local network */
-#define OF_RESOLVER 8  /* names are looked up on four threads */
-#define OF_OTHERS 4    /* systemd's socket, a certificate of the library's, ... */
+#define OF_STORES 12   /* three LMDB environments, each with data, metadata, readers and lock */
+#define OF_JOURNAL 4   /* the current file, the next one, one for reading, and the directory */
+#define OF_LISTENERS 5 /* including the probe of a stale socket, and LAN discovery */
+#define OF_RESOLVER 8  /* four threads resolve names */
+#define OF_OTHERS 4    /* systemd's socket, a certificate file of a library, and the like */
 #define OWN (OF_LOOP + OF_DIRECTORY + OF_STORES + OF_JOURNAL + OF_LISTENERS + OF_RESOLVER + OF_OTHERS)
-/* Two lanes to each of three others, twice while sessions are replaced. */
+/* Two lanes to each of three peers, doubled while sessions are replaced. */
 #define MEMBERS_LEAST 12
 #define CLIENTS_LEAST 8
-#define CLIENTS_SHARE 2 /* of what is left when all have the least */
+#define CLIENTS_SHARE 2 /* local clients get 1/N of the connections beyond CONNS_LEAST */
 #define STRANGERS_LEAST 4
 #define REMOTE_SHARE 4
 #define STRANGERS_SHARE 16
@@ -57,7 +57,7 @@ int descriptors_share(uint64_t limit, uint32_t inherited, struct descriptors *ou
     return 0;
 }
 
-/* What this process has open; what cannot be counted is taken to be 0, 1 and 2. */
+/* Counts the open descriptors. Without /proc, assumes only 0, 1 and 2. */
 static uint32_t count_open(void) {
     uint32_t count = 0;
     DIR *dir = opendir("/proc/self/fd");
@@ -68,7 +68,7 @@ static uint32_t count_open(void) {
         count += e->d_name[0] != '.';
     }
     (void)closedir(dir);
-    return count > 0 ? count - 1 : 0; /* less the directory */
+    return count > 0 ? count - 1 : 0; /* excluding `dir` itself */
 }
 
 int descriptors_take(struct descriptors *out) {
@@ -108,7 +108,7 @@ bool descriptors_standard(void) {
         if (fcntl(fd, F_GETFD) != -1 || errno != EBADF) {
             continue;
         }
-        /* The lowest one that is free is this one; opened the wrong way round, so that using it is an error. */
+        /* open() returns the lowest free descriptor, which is `fd`. The opposite mode makes any use of it fail. */
         if (open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY) != fd) {
             return false;
         }

@@ -1,4 +1,4 @@
-/* File descriptors as a budget: what a node needs however few connections it has, and how the rest is shared. */
+/* Budgets file descriptors: reserves those that a node always needs, and divides the rest among connections. */
 #ifndef SHOAL_DESCRIPTORS_H
 #define SHOAL_DESCRIPTORS_H
 
@@ -9,26 +9,28 @@
 #define DESCRIPTORS_TEXT_MAX 256
 
 struct descriptors {
-    uint64_t limit;     /* that the system sets to this process */
-    uint32_t inherited; /* open before anything was opened here */
-    /* Connections: */
-    uint32_t conns;     /* all */
-    uint32_t clients;   /* of programs on this machine */
-    uint32_t remote;    /* of remote clients */
-    uint32_t strangers; /* of nobody known yet: twice as many for moments, while older ones close */
+    uint64_t limit;     /* RLIMIT_NOFILE */
+    uint32_t inherited; /* already open when the node started */
+    /* Connection limits: */
+    uint32_t conns;     /* in total */
+    uint32_t clients;   /* local clients */
+    uint32_t remote;    /* remote clients */
+    uint32_t strangers; /* unauthenticated peers; briefly twice as many, while older ones close */
 };
 
-/* Shares out the limit. ERR_NO_FILES: too few, and out->limit and inherited say what there is. */
+/* Divides the limit. If it is too low, returns ERR_NO_FILES and sets only out->limit and out->inherited. */
 int descriptors_share(uint64_t limit, uint32_t inherited, struct descriptors *out);
-/* Raises the limit as far as the system lets us and it is of use, counts what is open, and shares out the rest. */
+/* Raises the soft limit as far as is allowed and useful, counts the open descriptors, and divides the rest. */
 int descriptors_take(struct descriptors *out);
-/* A sentence: what is missing and the remedy, or how they are shared. */
+/* Describes the shortfall and its remedy, or the resulting connection limits. */
 void descriptors_text(const struct descriptors *d, char out[DESCRIPTORS_TEXT_MAX]);
-/* Fewer connections than a node can make use of: worth a line in the log. */
+/* Returns true if the limit allows fewer connections than a node could use, which deserves a log message. */
 bool descriptors_scarce(const struct descriptors *d);
 
-/* Opens what of 0, 1 and 2 is closed, so that nothing that is opened later becomes an input or output of this program.
- * What is read from or written to there fails as if it were closed. False: it cannot be opened either. */
+/*
+ * Opens /dev/null on each of 0, 1 and 2 that is closed, so that no later file becomes a standard stream. Using such a
+ * stream still fails as if it were closed. Returns false if /dev/null cannot be opened.
+ */
 bool descriptors_standard(void);
 
 #endif

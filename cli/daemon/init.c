@@ -1,7 +1,9 @@
-/* shoal init: founds a swarm in a directory. It writes the first rows and ends; 'shoal node' starts the node then.
+/*
+ * shoal init: founds a swarm in a directory. It writes the first rows and exits; 'shoal node' then starts the node.
  *
- * The key is called identity.founding until all the rest is there and durable, so at any moment the directory either
- * holds a whole node or the leftovers of a founding, which is done again from its beginning. */
+ * The key file is named identity.founding until everything else is durable. So the directory always holds either a
+ * complete node or an unfinished founding, which the next 'shoal init' redoes from the start.
+ */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,7 +25,7 @@
 #include "node/uv/uv_world.h"
 
 #define INIT_REPLICAS 3
-/* What the stores are made with; a node that starts has the capacity that it is given. */
+/* Applies only while the stores are created. A starting node uses its configured capacity. */
 #define INIT_CAPACITY ((uint64_t)1 << 30)
 #define INIT_WHY_MAX (CLI_DIR_MAX + 512)
 
@@ -95,7 +97,7 @@ static int dir_failed(const struct init *i, int error) {
     return error;
 }
 
-/* Nothing is made before it is known that something may be: a directory that holds a node is looked at only. */
+/* Checks the directory before creating any part of a node, so an existing node is left unchanged. */
 static int open_dir(struct init *i) {
     struct parts seen;
     char why[INIT_WHY_MAX];
@@ -185,7 +187,7 @@ static void close_disk(struct init *i) {
     }
 }
 
-/* The stores are closed, and with that all of it is on the disk, before the key gets its name. */
+/* Closing the stores makes them durable before the key gets its final name. */
 static int found(struct init *i) {
     int rc = open_dir(i);
     rc = rc != 0 ? rc : open_world(i);

@@ -1,4 +1,4 @@
-/* An event of the log as a line: for people, or a JSON object for programs. */
+/* Formats a log event as a line of text or as a JSON object. */
 #ifndef SHOAL_LOG_LINE_H
 #define SHOAL_LOG_LINE_H
 
@@ -7,9 +7,9 @@
 
 #include "node/base/log.h"
 
-#define LOG_LINE_SIZE (6 * LOG_MESSAGE_SIZE + 1024) /* JSON writes a control character as six */
+#define LOG_LINE_SIZE (6 * LOG_MESSAGE_SIZE + 1024) /* JSON escapes a control character as six bytes */
 
-/* Without a line end. What came from others cannot begin another line, or speak to a terminal. */
+/* Adds no newline. Text from peers or clients cannot start a new line or send terminal control sequences. */
 void log_line(const struct log_event *e, const struct timespec *at, bool json, char out[LOG_LINE_SIZE]);
 
 #endif

@@ -1,5 +1,7 @@
-/* shoal node: one node in the foreground. Opens the data directory, gives the node its ports, runs the loop, and takes
- * all of it down again in order. */
+/*
+ * shoal node: runs one node in the foreground. It opens the data directory, gives the node its ports, runs the event
+ * loop, and shuts everything down in order.
+ */
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -34,16 +36,16 @@
 #include "node/uv/uv_disk.h"
 #include "node/uv/uv_world.h"
 
-#define READY_ID 6 /* bytes of an id that are enough for a person to tell nodes apart */
+#define READY_ID 6 /* bytes of an id in the ready line */
 #define NODE_LINE_MAX 512
-#define HOST_NAME_LEFT (MEMBER_NAME_SIZE - 7) /* of a name, beside a number that tells nodes of one host apart */
+#define HOST_NAME_LEFT (MEMBER_NAME_SIZE - 7) /* leaves space for a number that distinguishes nodes of one host */
 
 struct host {
     struct log log;
     struct datadir dir;
-    enum parts_key key; /* what is in it, and under which name the key */
+    enum parts_key key; /* the key file that the directory holds */
     struct node_options options;
-    uint64_t allowed, capacity; /* bytes: as settings.h says, and what the disk has of that */
+    uint64_t allowed, capacity; /* bytes: the configured limit, and the part of it that the disk provides */
     struct settings_history history;
     char name[MEMBER_NAME_SIZE];
     struct identity identity;
@@ -52,14 +54,14 @@ struct host {
     struct node *node;
     struct descriptors files;
     bool has_identity, has_world;
-    bool served;  /* it was ready once */
+    bool served;  /* it has been ready at least once */
     bool settled; /* the member table has its settings */
     bool failed;
     bool needs_operator;  /* a restart would fail in the same way */
     char local[PATH_MAX]; /* path of the Unix socket */
 };
 
-/* --- what the node tells us ------------------------------------------------------------------------------------- */
+/* ---- callbacks from the node ------------------------------------------------------------------------------------- */
 
 static void host_on_event(void *ctx, const struct log_event *e) {
     const struct host *h = ctx;
@@ -88,7 +90,7 @@ static int host_on_joined(void *ctx) {
     return rc;
 }
 
-/* What was given at this start is looked at once, and the copy in the directory when there is news. */
+/* Compares the options with the member table once per start. Saves the capacity then, and whenever it changes. */
 static void host_on_settled(void *ctx, const struct member *own) {
     struct host *h = ctx;
     char text[SETTINGS_TEXT_MAX];
@@ -128,7 +130,7 @@ static void host_on_ready(void *ctx, const struct node_ready *ready) {
     notify(state);
 }
 
-/* Called from deep inside the node: only noted here, and acted on when the loop has ended its turn. */
+/* Called from deep inside the node, so it only records the failure and stops the loop after this iteration. */
 static void host_on_failed(void *ctx, int status, const char *message) {
     struct host *h = ctx;
     CHECK(status < 0);
@@ -138,8 +140,10 @@ static void host_on_failed(void *ctx, int status, const char *message) {
     uv_world_stop(&h->world);
 }
 
-/* Not a failure of a node that served until then: whoever supervises the process has nothing to start again. One that
- * never served had left before it was started. */
+/*
+ * For a node that was serving, leaving is no failure, so that a service manager does not restart it. A node that never
+ * served had left before this start, which is an error.
+ */
 static void host_on_left(void *ctx, const char *message) {
     struct host *h = ctx;
     if (h->served) {
@@ -176,7 +180,7 @@ static void host_on_disk_closed(void *ctx) {
 
 /* --- opening ---------------------------------------------------------------------------------------------------- */
 
-/* Refuses, or leaves in h->key what is to be done with the directory: a key that is there goes on, NONE is made. */
+/* Refuses the directory, or sets h->key to the key to continue with. PARTS_KEY_NONE means that one must be created. */
 static int host_judge_dir(struct host *h, enum parts_aim aim) {
     struct parts seen;
     char why[CLI_DIR_MAX + NODE_LINE_MAX];
@@ -412,7 +416,7 @@ static int host_start_node(struct host *h) {
         node_tuning_lease(&params.tuning);
     }
     int rc = node_new(&params, &h->node);
-    node_options_release(&h->options); /* the node has the ticket, until it has joined */
+    node_options_release(&h->options); /* the node keeps its own copy of the ticket until it has joined */
     if (rc == 0) {
         return 0;
     }
@@ -444,7 +448,7 @@ static int host_open(struct host *h, const char *path) {
     return rc == 0 ? host_start_node(h) : rc;
 }
 
-/* The node's last disk operations still report to it, so it goes last. */
+/* The node is freed last, because its remaining disk operations still call back into it. */
 static void host_close(struct host *h) {
     if (h->node) {
         node_stop(h->node);

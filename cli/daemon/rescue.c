@@ -19,15 +19,15 @@
 #include "node/uv/uv_disk.h"
 #include "node/uv/uv_world.h"
 
-#define RESCUE_PEERS_MAX 64 /* to be given at once */
+#define RESCUE_PEERS_MAX 64 /* in one command */
 #define RESCUE_WHY_MAX (CLI_DIR_MAX + 512)
-#define RESCUE_SWARM_SHOWN 6 /* bytes of its id that are enough for a person */
+#define RESCUE_SWARM_SHOWN 6 /* bytes of the swarm id that are printed */
 
 enum { OPTION_PEER = 256, OPTION_ALONE, OPTION_FROM, OPTION_EMPTY_ARCS, OPTION_LOSE_CODED, OPTION_YES };
 
 struct rescue_peer {
     uint32_t node;    /* 0: a member that this node does not know yet */
-    const char *addr; /* of the command line */
+    const char *addr; /* points into argv */
 };
 
 struct rescue_run {
@@ -210,7 +210,7 @@ static void close_all(struct rescue_run *r) {
     datadir_close(&r->dir);
 }
 
-/* --- where members are ------------------------------------------------------------------------------------------ */
+/* ---- addresses of members ---------------------------------------------------------------------------------------- */
 
 static int seek_peers(struct rescue_run *r) {
     for (size_t i = 0; i < r->peer_count; i++) {
@@ -247,7 +247,7 @@ static int seek_peers(struct rescue_run *r) {
     return 0;
 }
 
-/* --- without them ----------------------------------------------------------------------------------------------- */
+/* ---- continuing alone -------------------------------------------------------------------------------------------- */
 
 /* Reads the files and, with AUDIT_RECORD, lists the unreadable ones for `shoal status`. */
 static int audit_files(struct rescue_run *r, const struct rescue_swarm *swarm, enum file_audit_mode mode) {
@@ -352,7 +352,7 @@ static int go_alone(struct rescue_run *r) {
     return 0;
 }
 
-/* --- what the node knows ---------------------------------------------------------------------------------------- */
+/* ---- inspection -------------------------------------------------------------------------------------------------- */
 
 static void show_member(const struct rescue_run *r, const struct member *row, bool self) {
     const struct whereabouts *w = self ? NULL : rescue_place(r->rescue, row->node);

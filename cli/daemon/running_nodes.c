@@ -14,7 +14,7 @@
 #define FLAGS_FIELD 3
 #define PATH_FIELD 7
 
-/* The start of the field with that number, counted from 0; the end of the line where there are fewer. */
+/* Returns the start of a field, counted from 0, or the end of a line with fewer fields. */
 static const char *field_at(const char *line, unsigned number) {
     line += strspn(line, " ");
     while (number-- > 0) {
@@ -24,8 +24,10 @@ static const char *field_at(const char *line, unsigned number) {
     return line;
 }
 
-/* One line: number, references, protocol, flags, type, state, inode, path. A node's path ends with the socket's name,
- * and can be reached from here: it is of our file system, and not of another one's of the same name. */
+/*
+ * Parses a line with the fields number, references, protocol, flags, type, state, inode and path. Accepts a listening
+ * socket that has a node's name and exists in this mount namespace, and writes its directory.
+ */
 static bool read_line(const char *line, char out[NODE_SOCKET_PATH_SIZE]) {
     const char *name = field_at(line, PATH_FIELD);
     struct stat st;
@@ -52,7 +54,7 @@ void running_read(const char *list_path, struct running *out) {
     *out = (struct running){0};
     FILE *list = fopen(list_path, "re");
     if (!list) {
-        return; /* without it nobody is known to run: it is only advice */
+        return; /* the list only serves advice, so report no nodes */
     }
     while (fgets(line, sizeof(line), list)) {
         if (!read_line(line, dir)) {

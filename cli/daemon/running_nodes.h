@@ -1,5 +1,7 @@
-/* Which nodes run on this machine, for advice: somebody who looks for a node in the wrong directory should hear of the
- * right one before of how to make another. */
+/*
+ * Finds the nodes that run on this machine, so that an error about a wrong directory can name the right one before it
+ * suggests creating another node.
+ */
 #ifndef SHOAL_RUNNING_H
 #define SHOAL_RUNNING_H
 
@@ -11,14 +13,14 @@
 
 struct running {
     unsigned count;
-    char dirs[RUNNING_MAX][NODE_SOCKET_PATH_SIZE]; /* their data directories, as they were given to them */
+    char dirs[RUNNING_MAX][NODE_SOCKET_PATH_SIZE]; /* their data directories, spelled as the nodes were given them */
 };
 
-/* Those whose sockets can be seen from here, by the kernel's list of them (proc(5), /proc/net/unix). */
+/* Finds the nodes whose sockets are visible in /proc/net/unix; see proc(5). */
 void running_look(struct running *out);
-/* Reads such a list; for tests. */
+/* The same from another file of that format, for tests. */
 void running_read(const char *list_path, struct running *out);
-/* "a node is running in A", "nodes are running in A, B", "… and 4 more"; "" when none does. */
+/* Writes "a node is running in A", "nodes are running in A, B, C and 4 more", or "" if there is none. */
 void running_tell(const struct running *r, char *out, size_t size);
 
 #endif

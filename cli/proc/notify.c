@@ -20,7 +20,7 @@ void notify(const char *state) {
     size_t size = strlen(path);
     memcpy(sa.sun_path, path, size);
     if (path[0] == '@') {
-        sa.sun_path[0] = '\0'; /* an abstract name, unix(7): its length counts, not a terminator */
+        sa.sun_path[0] = '\0'; /* an abstract name, unix(7), which has a length and no terminator */
     }
     int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0) {

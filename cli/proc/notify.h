@@ -1,9 +1,11 @@
-/* Telling systemd how the service does: sd_notify(3), protocol only, no library. */
+/* Reports the service's state to systemd with the protocol of sd_notify(3), without libsystemd. */
 #ifndef SHOAL_NOTIFY_H
 #define SHOAL_NOTIFY_H
 
-/* Sends state ("READY=1") to the socket named by $NOTIFY_SOCKET; nothing when it is not set. A service does not fail
- * because nobody listens, so there is nothing to return. */
+/*
+ * Sends a state such as "READY=1" to the socket in $NOTIFY_SOCKET, if that is set. Errors are ignored, because a
+ * missing listener must not fail the service.
+ */
 void notify(const char *state);
 
 #endif

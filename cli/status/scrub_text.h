@@ -1,4 +1,4 @@
-/* How far nodes are with reading everything again, as `status` and `scrub` show it. */
+/* Prints a node's scrub progress, for `status` and `scrub`. */
 #ifndef SHOAL_SCRUB_TEXT_H
 #define SHOAL_SCRUB_TEXT_H
 

@@ -7,13 +7,13 @@
 #include "crypto/digest.h"
 #include "node/base/time_span.h"
 
-#define SHORT_ID 6 /* bytes of an id that are enough for a person to tell nodes apart */
+#define SHORT_ID 6 /* bytes of an id that are printed */
 
 static bool is_shown(const struct shoal_node *m, bool all) {
     return all || m->state != SHOAL_NODE_GONE;
 }
 
-/* ---- for people ------------------------------------------------------------------------------------------------- */
+/* ---- text -------------------------------------------------------------------------------------------------------- */
 
 static void print_verdict(FILE *out, const struct shoal_swarm *v) {
     if (v->health == SHOAL_HEALTHY) {
@@ -122,7 +122,7 @@ void status_print_text(FILE *out, const struct status_page *a, bool all) {
     }
 }
 
-/* ---- for programs ----------------------------------------------------------------------------------------------- */
+/* ---- JSON -------------------------------------------------------------------------------------------------------- */
 
 static void print_verdict_json(FILE *out, const struct shoal_swarm *v) {
     fprintf(out, "\"verdict\":{\"state\":\"%s\",\"reasons\":[", shoal_health_name(v->health));
@@ -160,7 +160,7 @@ static void print_head_json(FILE *out, const struct status_page *a) {
             (unsigned long long)s->coded_bytes);
 }
 
-/* What is known of a member only while it is heard. */
+/* These fields are known only for a reachable member. */
 static void print_heard_json(FILE *out, const struct shoal_node *m) {
     fprintf(out, ",\"used\":%llu,\"disk\":\"%s\",\"clock_ms\":%lld,\"damage\":{\"found\":%llu,\"mended\":%llu}",
             (unsigned long long)m->used, m->disk, (long long)m->clock_offset_ms,

@@ -1,4 +1,4 @@
-/* The state of the swarm as `status` shows it: for people, and for programs. */
+/* Prints the output of `status`, as text or JSON. */
 #ifndef SHOAL_STATUS_PRINT_H
 #define SHOAL_STATUS_PRINT_H
 
@@ -12,9 +12,9 @@ struct status_page {
     uint64_t repair_ms; /* an estimate of the time until all arcs have their replicas; 0: unknown */
 };
 
-/* all: also the members that are gone. */
+/* `all` includes the members that have left. */
 void status_print_text(FILE *out, const struct status_page *a, bool all);
-/* One object, and the end of the line. */
+/* Prints one object and a newline. */
 void status_print_json(FILE *out, const struct status_page *a, bool all);
 
 #endif

@@ -1,4 +1,4 @@
-/* What every command shares: the table entry, options, exit codes, errors. */
+/* Code that all commands share: the table entry, option parsing, exit codes and error messages. */
 #ifndef SHOAL_CLI_H
 #define SHOAL_CLI_H
 
@@ -15,8 +15,8 @@ enum cli_exit {
     CLI_NOT_FOUND,
     CLI_PRECONDITION,
     CLI_UNAVAILABLE,
-    CLI_DEGRADED = 7, /* 6 is a node's whose files cannot be read: node/uv/fault_internal.h */
-    CLI_UNSURE        /* it may have been done, or may yet be */
+    CLI_DEGRADED = 7, /* 6 is the status of a node that cannot read its files: node/uv/fault_internal.h */
+    CLI_UNSURE        /* the outcome is unknown: the change may have happened, or may still happen */
 };
 
 #define CLI_DIR_MAX 4096
@@ -35,7 +35,7 @@ struct cli_command {
 #define CLI_DECLARE_COMMAND(name) extern const struct cli_command command_##name;
 CLI_COMMANDS(CLI_SKIP_TOPIC, CLI_DECLARE_COMMAND)
 
-/* Reading a command's options. -d, -s and -h are read here; a command adds its own. */
+/* cli_next() handles -d, -s and -h. A command appends its own options to these. */
 #define CLI_SHORT_OPTIONS ":d:s:h"
 #define CLI_LONG_OPTIONS                                                               \
     {"data", required_argument, NULL, 'd'}, {"swarm", required_argument, NULL, 's'}, { \
@@ -50,7 +50,7 @@ struct cli_args {
     char **argv;
     const char *short_options; /* begins with CLI_SHORT_OPTIONS */
     const struct option *long_options;
-    char dir[CLI_DIR_MAX]; /* of the node: -d, $SHOAL_DATA, ~/.local/share/shoal */
+    char dir[CLI_DIR_MAX]; /* the data directory: -d, $SHOAL_DATA or ~/.local/share/shoal */
     bool dir_given;        /* by -d */
     const char *swarm;     /* the login that -s names, or NULL */
     bool remote;           /* the command uses a remote swarm, and `dir` is empty */
@@ -59,30 +59,32 @@ struct cli_args {
     int exit;
 };
 
-/* The code of the next option (its value is in optarg), CLI_END or CLI_STOP. */
+/* Returns the code of the next option, whose value is in optarg, or CLI_END or CLI_STOP. */
 int cli_next(struct cli_args *args);
-/* CLI_END when the count of operands is in range, else complains and gives CLI_STOP. */
+/* Returns CLI_END if the number of operands is in range. Otherwise prints an error and returns CLI_STOP. */
 int cli_expect_operands(struct cli_args *args, int least, int most);
-/* A member as users name it: by its number, or by its name, which the node that is asked knows. */
+/* A member as users identify it: by number, or by a name that is looked up in the swarm. */
 struct cli_member {
-    uint32_t number;  /* 0: none was given, or */
-    const char *name; /* this one; else NULL */
+    uint32_t number;  /* 0 if a name or nothing was given */
+    const char *name; /* NULL unless a name was given */
 };
-/* The same of operands of which the first one is a member; it is not given when there are none. */
+/* As cli_expect_operands, and reads the first operand, if there is one, as a member. */
 int cli_expect_member(struct cli_args *args, int least, int most, struct cli_member *ret_member);
 /* Prints usage on standard output. */
 void cli_print_usage(const struct cli_command *command);
 
-/* One line on standard error, "shoal: ...": what and the remedy. What a terminal would obey or not show
- * is '?'. */
+/* Prints "shoal: ..." as one line on standard error, through cli_sanitise. Give the cause and the remedy. */
 void cli_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* The same, followed by where to read on; sets args->exit to CLI_USAGE and gives CLI_STOP. */
+/* As cli_error, with a pointer to the command's help. Sets args->exit to CLI_USAGE and returns CLI_STOP. */
 int cli_refuse(struct cli_args *args, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Shows as '?' what a terminal would obey or not show. */
+/* Replaces control characters and invisible characters with '?'. */
 void cli_sanitise(char *line);
-/* The exit code for an error of errors.h; 0 gives CLI_DONE. */
+/* Maps an error of errors.h to an exit code; 0 gives CLI_DONE. */
 int cli_exit_of(int error);
-/* Standard output reached its end whole: CLI_DONE, or complains and gives CLI_FAILED (a full disk, say). */
+/*
+ * Returns CLI_DONE if all standard output was written. Otherwise, as on a full disk, prints an error and returns
+ * CLI_FAILED.
+ */
 int cli_finish_output(void);
 
 #endif

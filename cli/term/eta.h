@@ -1,18 +1,18 @@
-/* How long something will take that gets less while somebody looks on. */
+/* Estimates when a falling count will reach zero. */
 #ifndef SHOAL_ETA_H
 #define SHOAL_ETA_H
 
 #include <stdint.h>
 
-/* All zeros at first. */
+/* Initialize with zeros. */
 struct eta {
-    uint32_t most;     /* that was ever left, */
-    uint64_t since_ms; /* for the last time then */
+    uint32_t most;     /* the highest count since it was last 0 */
+    uint64_t since_ms; /* when that count was last seen */
 };
 
-/* So much is left by now. Returns when nothing will be, as fast as it went so far; 0: that cannot be told. */
+/* Records the current count. Returns the remaining milliseconds at the average rate so far, or 0 if unknown. */
 uint64_t eta_look(struct eta *e, uint64_t now_ms, uint32_t left);
-/* Of a clock that only goes forward. */
+/* Reads a monotonic clock. */
 uint64_t eta_now_ms(void);
 
 #endif

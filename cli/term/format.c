@@ -43,7 +43,7 @@ static const uint32_t hidden[][2] = {{0, 0x1f},        {0x7f, 0x9f},     {0xad, 
                                      {0x180e, 0x180e}, {0x200b, 0x200f}, {0x2028, 0x202e},  {0x2060, 0x206f},
                                      {0xef00, 0xefff}, {0xfeff, 0xfeff}, {0xe0000, 0xe007f}};
 
-/* The first character and how many bytes it has; what is not UTF-8 counts byte by byte. */
+/* Decodes the first character and returns its size in *ret_size. Each byte of invalid UTF-8 decodes as '?'. */
 static uint32_t first_character(const char *text, size_t size, size_t *ret_size) {
     const uint8_t *b = (const uint8_t *)text;
     size_t more = b[0] >= 0xf0 ? 3 : b[0] >= 0xe0 ? 2 : b[0] >= 0xc0 ? 1 : 0;
@@ -89,7 +89,7 @@ size_t format_hidden(const char *text, size_t size) {
     return 0;
 }
 
-/* As JSON has it: beyond 16 bits in two halves, RFC 8259 §7. */
+/* Writes a JSON escape, as a surrogate pair for a character beyond 16 bits (RFC 8259 §7). */
 static void put_number(FILE *out, const char *text, size_t size) {
     size_t length;
     uint32_t c = first_character(text, size, &length);

@@ -1,4 +1,4 @@
-/* What people and programs read: sizes, times, JSON. */
+/* Formats sizes, times, names and JSON for output. */
 #ifndef SHOAL_FORMAT_H
 #define SHOAL_FORMAT_H
 
@@ -12,20 +12,22 @@
 
 /* "17 B", "1.5 GiB" */
 void format_size(uint64_t bytes, char out[FORMAT_SIZE_MAX]);
-/* RFC 3339, UTC, whole seconds: "2026-01-31T12:00:00Z"; "-" for a time no calendar holds. */
+/* RFC 3339 in UTC, with whole seconds: "2026-01-31T12:00:00Z". A time that is out of range gives "-". */
 void format_time(uint64_t ms_since_1970, char out[FORMAT_TIME_MAX]);
-void format_date(int64_t seconds_since_1970, char out[FORMAT_TIME_MAX]); /* the same; files may be older */
-/* "30d", "1h30m", as parse_duration reads it; down to whole seconds. */
+void format_date(int64_t seconds_since_1970, char out[FORMAT_TIME_MAX]); /* also for times before 1970 */
+/* "30d", "1h30m", in the syntax of parse_duration, rounded down to whole seconds. */
 void format_duration(uint64_t ms, char out[FORMAT_DURATION_MAX]);
-/* How many bytes the text, of UTF-8, begins with that show nothing, or change the direction of what follows: with such
- * a character one name can look like another. 0: none. */
+/*
+ * If the UTF-8 text starts with a hidden character, returns its size, and otherwise 0. A hidden character is invisible
+ * or changes the text direction, so it can make one name look like another.
+ */
 size_t format_hidden(const char *text, size_t size);
 /* Prints a user's text as part of one line. ASCII control characters other than tab are always written as \uXXXX, so
  * that the text cannot forge a line of a listing. On a terminal, all hidden characters are written that way. */
 void format_name(FILE *out, const char *text, size_t size);
-/* A line of standard output: what would be done, and to which name. */
+/* Prints a line of a dry run on standard output: the action and the name. */
 void format_planned(const char *verb, const char *name);
-/* A JSON string with its quotes (RFC 8259 §7), such characters by their numbers. The text is UTF-8. */
+/* Prints UTF-8 text as a quoted JSON string (RFC 8259 §7), with hidden characters escaped. */
 void format_json(FILE *out, const char *text, size_t size);
 /* A pair in a JSON object: "name":"text". */
 void format_json_pair(FILE *out, const char *name, const char *text, size_t size);

@@ -6,7 +6,7 @@
 
 #include "crypto/check.h"
 
-/* What the caller ignores stays ignored, as nohup wants it: a blocked signal would arrive all the same. */
+/* Skips a signal that the caller ignores, as under nohup(1). If it were blocked, the signalfd would report it. */
 static void add(sigset_t *set, int signal) {
     struct sigaction now;
     CHECK(sigaction(signal, NULL, &now) == 0);
@@ -39,7 +39,7 @@ void interrupt_take(struct interrupt *in) {
     }
 }
 
-/* The signals were blocked, not taken: unblocking delivers them. */
+/* Unblocking delivers the signals that are still pending. */
 void interrupt_close(struct interrupt *in) {
     if (in->fd < 0) {
         return;

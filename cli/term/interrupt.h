@@ -1,4 +1,4 @@
-/* Signals that ask a command to stop, as a file descriptor to poll: no handler, so no state that one would need. */
+/* Reports termination signals through a pollable descriptor, which needs no handler and no global state. */
 #ifndef SHOAL_INTERRUPT_H
 #define SHOAL_INTERRUPT_H
 
@@ -6,15 +6,15 @@
 #include <stdbool.h>
 
 struct interrupt {
-    int fd; /* readable once SIGINT, SIGTERM or SIGHUP came; -1 when it could not be made: signals act as ever */
+    int fd; /* readable after SIGINT, SIGTERM, SIGHUP or SIGQUIT; -1 on failure, and signals then act as usual */
     sigset_t before;
 };
 
 void interrupt_open(struct interrupt *in);
-bool interrupt_came(int fd); /* of a struct interrupt, or -1 */
-/* A signal that came has done what it was to do, and has no other effect. */
+bool interrupt_came(int fd); /* `fd` is that of a struct interrupt, or -1 */
+/* Consumes the pending signals, so that they have no further effect. */
 void interrupt_take(struct interrupt *in);
-/* Lets the signals act again; one that came takes its usual effect here, so that the caller's shell sees it. */
+/* Unblocks the signals. A pending one has its usual effect here, so that the caller's shell sees it. */
 void interrupt_close(struct interrupt *in);
 
 #endif

@@ -14,7 +14,7 @@
 #define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define LETTERS_AND_DIGITS "abcdefghijklmnopqrstuvwxyz0123456789"
 
-/* The first rule that a name which cannot be one breaks. */
+/* Describes the first rule that an invalid name breaks. */
 static const char *names_broken_rule(const char *text) {
     const char *slash = strchr(text, '/');
     size_t bucket_size = slash ? (size_t)(slash - text) : 0;

@@ -29,7 +29,7 @@ void progress_init(struct progress *p, const char *name, uint64_t total) {
 static void show_name(const char *name) {
     size_t size = strnlen(name, PROGRESS_NAME_WIDTH);
     while (size > 0 && (name[size] & 0xc0) == 0x80) {
-        size--; /* no character of UTF-8 is cut in two */
+        size--; /* never cut within a UTF-8 sequence */
     }
     fputs("\r\033[K", stderr);
     format_name(stderr, name, size);

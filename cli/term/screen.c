@@ -46,7 +46,7 @@ void screen_show(const struct screen *s, const char *text, size_t size) {
         text += length;
         size -= length;
     }
-    fputs(row < rows ? "\r\n" CLEAR_BELOW : "", stdout); /* behind a full row it would take its last character */
+    fputs(row < rows ? "\r\n" CLEAR_BELOW : "", stdout); /* after a full last row, it would erase the last character */
     fflush(stdout);
 }
 

@@ -1,5 +1,7 @@
-/* A terminal on which a page is shown again and again, in place. It is the terminal's second screen (xterm's "alternate
- * screen buffer"), so that what stood there before stands there afterwards. */
+/*
+ * Redraws a page in place on the terminal. It uses xterm's alternate screen buffer, so the previous contents return
+ * afterwards.
+ */
 #ifndef SHOAL_SCREEN_H
 #define SHOAL_SCREEN_H
 
@@ -9,13 +11,13 @@
 
 struct screen {
     bool open;
-    struct sigaction stops; /* what Ctrl-Z did before: a shell that comes back would be on the second screen */
+    struct sigaction stops; /* the saved SIGTSTP action; Ctrl-Z would leave the shell on the alternate screen */
 };
 
-/* On standard output, which is a terminal. */
+/* Standard output must be a terminal. */
 void screen_open(struct screen *s);
-/* As many of its lines as there is room for; a long one goes on in the next row. */
+/* Shows as many lines as fit, and wraps long ones. */
 void screen_show(const struct screen *s, const char *text, size_t size);
-void screen_close(struct screen *s); /* fine when it is not open */
+void screen_close(struct screen *s); /* does nothing if it is not open */
 
 #endif
