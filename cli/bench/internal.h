@@ -15,9 +15,9 @@
 
 /*
  * PARKED ──start──▶ BUSY ──response──▶ BUSY with the next operation, or PARKED if there is none
- *    ▲                │
- *    │                └─ failed, lost ─▶ RESTING ──short delay──▶ BUSY
- *    └───────────────────────────────────────┘ the run is over
+ *   ▲                │
+ *   │                └─ failed, lost ─▶ RESTING ──short delay──▶ BUSY
+ *   └───────────────────────────────────────┘ the run is over
  */
 enum bench_client_state { BENCH_PARKED, BENCH_BUSY, BENCH_RESTING };
 

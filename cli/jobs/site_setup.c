@@ -73,7 +73,7 @@ static bool check_account(const struct site *site, const struct agent_options *o
     return true;
 }
 
-/* ---- what an earlier agent has left ------------------------------------------------------------------------------ */
+/* ---- leftovers of an earlier agent ------------------------------------------------------------------------------- */
 
 /* Without a handle this only kills, which must not wait for the swarm. */
 static void sweep(const struct site *site, struct shoal *s) {

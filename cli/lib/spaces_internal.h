@@ -1,4 +1,4 @@
-/* What the wrappers of spaces and of the coordination recipes share. */
+/* Helpers that the wrappers of spaces share with those of the coordination recipes. */
 #ifndef SHOAL_LIB_SPACES_INTERNAL_H
 #define SHOAL_LIB_SPACES_INTERNAL_H
 

@@ -16,7 +16,7 @@ struct batch {
     const struct batch_params *params;
     char prefix[NAMES_TEXT_SIZE];
     struct worker_pool pool;
-    char last[SHOAL_NAME_MAX + 1]; /* name, or "" at first; the first of its entries says whether it is gone */
+    char last[SHOAL_NAME_MAX + 1]; /* the previous name, or ""; a name's first entry shows whether it is removed */
     bool gone;
     atomic_ullong done; /* files, without the directories */
 };

@@ -108,7 +108,10 @@ static void output_clear(struct output *o) {
     o->fd = o->directory = o->temp.fd = -1;
 }
 
-/* What the shell opened for us is written as it is, whatever it leads to; -1: it is another path. */
+/*
+ * Returns the inherited descriptor that the path names, or -1. Such a descriptor is written directly, whatever it
+ * refers to.
+ */
 static int descriptor_of(const char *path) {
     static const char prefix[] = "/dev/fd/";
     uint64_t fd;
@@ -169,7 +172,7 @@ static void remove_other_parts(const struct output *o, size_t tag_size) {
     (void)closedir(d);
 }
 
-/* Where the file's name leaves no space for the suffix, its digest stands for it. */
+/* If the file's name leaves no space for the suffix, uses a digest of the name instead. */
 static void name_part(struct output *o, const char *tag) {
     char stem[HEX_SIZE(PART_STEM_DIGEST_SIZE)];
     struct digest digest;

@@ -161,7 +161,7 @@ void web_route_metrics(struct web_request *r) {
     web_wait(r, &s->waiters, send_metrics);
 }
 
-/* ---- life ------------------------------------------------------------------------------------------------------- */
+/* ---- lifetime ---------------------------------------------------------------------------------------------------- */
 
 void web_scraper_sweep(struct web_scraper *s) {
     if (s->last && shoal_now_ms() >= s->last->ended_at_ms + FRESH_MS) {

@@ -62,8 +62,10 @@ static void fail_as_corrupt(struct client_get *g) {
                    (int)g->request.u.get.name.size, g->name);
 }
 
-/* Only the node's own check of each chunk remains if the layout is not to be had: from an older node, for a version
- * that has just been removed but is still being sent, or above the limit of chunks. */
+/*
+ * The layout is unavailable from an older node, for a version that has just been removed but is still being sent, and
+ * above the limit of chunks. Only the node's own check of each chunk remains then.
+ */
 static void take_layout(struct client_get *g) {
     const struct client_message *m;
     int rc = client_call_next(g->layout_call, &m, NULL);

@@ -18,7 +18,7 @@ struct client_renew_params {
 struct client_op *client_lease_renew(struct client *c, struct client_op *parent,
                                      const struct client_renew_params *params);
 
-/* What a client knows about a lease that it renews. */
+/* The client's view of a lease that it renews. */
 struct client_lease {
     uint64_t id;
     uint64_t renewed_ms; /* when the last successful grant or renewal was sent */

@@ -16,7 +16,7 @@
 
 #define LOCK_RESPONSE_MS 10000 /* the timeout of a request, even if the caller does not want to wait for the lock */
 
-/* One client's place in a wait queue. */
+/* One client's slot in a wait queue. */
 struct lock_slot {
     enum client_lock_kind kind;
     char space[CLIENT_SPACE_SIZE];

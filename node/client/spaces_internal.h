@@ -1,4 +1,4 @@
-/* What the operations on spaces and the recipes share. */
+/* Helpers that the operations on spaces share with the recipes. */
 #ifndef SHOAL_CLIENT_SPACES_INTERNAL_H
 #define SHOAL_CLIENT_SPACES_INTERNAL_H
 

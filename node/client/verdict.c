@@ -1,4 +1,4 @@
-/* Each reason is a row: what holds for some members, or a function that looks at the whole. */
+/* Each reason is a table row, with either a predicate on members or a function that examines the whole swarm. */
 #include "node/client/verdict.h"
 
 #include <inttypes.h>
@@ -9,7 +9,7 @@
 #include "crypto/check.h"
 #include "node/base/time_span.h"
 
-#define NAMED_MAX 4      /* nodes in a list; of more, the last place tells how many others there are */
+#define NAMED_MAX 4      /* entries in a list of nodes; in a longer list, the last one counts the rest */
 #define LIST_TAIL_MAX 32 /* bytes of a separator and " and N more" */
 
 struct swarm_seen {
@@ -137,15 +137,15 @@ static void add_arcs(const struct swarm_seen *s, uint32_t count, const char *one
     }
 }
 
-/* ---- the whole -------------------------------------------------------------------------------------------------- */
+/* ---- the whole swarm --------------------------------------------------------------------------------------------- */
 
-/* How many copies an arc can have: each is on another node. */
+/* The number of replicas that an arc can have, given that each needs its own node. */
 static uint32_t copies_expected(const struct swarm_seen *s) {
     uint32_t nodes = count_members(s, serves), replicas = s->status->u.status_reply.replicas;
     return nodes < replicas ? nodes : replicas;
 }
 
-/* How many arcs have fewer copies. */
+/* The number of arcs with fewer than `copies` replicas. */
 static uint32_t count_below(const struct swarm_seen *s, uint32_t copies) {
     uint32_t count = 0;
     for (uint32_t k = 0; k < copies && k < s->status->u.status_reply.copies_count; k++) {
@@ -168,7 +168,10 @@ static uint64_t largest_value(const struct swarm_seen *s, enum fact_kind kind) {
     return value;
 }
 
-/* Arcs have no leader, and it is no election of a few: that would be over, or there is no majority to win it. */
+/*
+ * Whether arcs have no quorum, or lack a leader for a reason other than an ordinary election: a majority of their
+ * replicas is unreachable, most arcs are affected, or it has lasted for VERDICT_ELECTION_MS.
+ */
 static bool is_unavailable(const struct swarm_seen *s) {
     uint32_t leaderless = s->status->u.status_reply.arcs_leaderless;
     bool lost = count_members(s, is_silent) > 0 && count_below(s, copies_expected(s) / 2 + 1) > 0;
@@ -193,7 +196,7 @@ static void add_silent(const struct swarm_seen *s, struct verdict_reason *out) {
     add(out->what, count == 1 ? "" : " or longer");
 }
 
-/* One of two may be the one that is down. */
+/* Whether this node reaches no other. That needs two unreachable nodes, because a single one may simply be down. */
 static bool is_alone(const struct swarm_seen *s) {
     uint32_t heard = 0;
     for (size_t i = 0; i < s->count; i++) {
@@ -412,7 +415,10 @@ static bool tell_leaderless(const struct swarm_seen *s, struct verdict_reason *o
     return true;
 }
 
-/* Others take over from whoever is out, if those that are left are enough for all copies. */
+/*
+ * Writes the remedy for unreachable nodes. Others take over from a node that is marked out only if enough nodes remain
+ * for all replicas.
+ */
 static void add_way_back(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t out_ms = CLIENT_NEVER;
     bool single = count_members(s, is_silent) == 1;
@@ -432,7 +438,7 @@ static void add_way_back(const struct swarm_seen *s, struct verdict_reason *out)
     }
 }
 
-/* All that is missing is missing because somebody said that it would be. */
+/* Whether announced maintenance explains every missing replica. */
 static bool is_excused(const struct swarm_seen *s) {
     uint32_t expected = copies_expected(s), away = 0;
     for (size_t i = 0; i < s->count; i++) {
@@ -518,7 +524,7 @@ static bool tell_clocks(const struct swarm_seen *s, struct verdict_reason *out) 
     return true;
 }
 
-/* What is short of copies, or on a disk that does not work, was told before. */
+/* Arcs that lack replicas, and failed disks, are reported by earlier reasons. */
 static bool tell_moving(const struct swarm_seen *s, struct verdict_reason *out) {
     uint32_t under = s->status->u.status_reply.arcs_under;
     if (under <= count_short(s) || count_members(s, disk_is_unfit) > 0) {
@@ -622,15 +628,17 @@ static bool tell_full(const struct swarm_seen *s, struct verdict_reason *out) {
 
 /* ---- all reasons ------------------------------------------------------------------------------------------------ */
 
-/* The worst first. A row has either `tell`, which says whether it is so, and what; or `is`, for what is so of some
- * members, with the words that follow their numbers. */
+/*
+ * Ordered by severity, worst first. A row has either `tell`, which returns whether the reason applies and writes its
+ * text, or the member predicate `is`, with the texts that follow the list of one or of many matching nodes.
+ */
 static const struct verdict_row {
     const char *name;
     enum swarm_health state;
     bool (*tell)(const struct swarm_seen *s, struct verdict_reason *out);
     member_is *is;
     const char *one, *many;
-    const char *remedy; /* NULL: it depends, and `tell` adds it */
+    const char *remedy; /* NULL if `tell` writes the remedy, or there is none */
 } rows[] = {
     {.name = "leaderless", .state = VERDICT_UNAVAILABLE, .tell = tell_leaderless},
     {.name = "unreadable",

@@ -1,21 +1,21 @@
-/* How a swarm does, in one word, and why: judged by what a node answered, and by nothing else. */
+/* Derives the health of a swarm, and the reasons for it, from the responses of one node alone. */
 #ifndef SHOAL_VERDICT_H
 #define SHOAL_VERDICT_H
 
 #include "node/wire/client.h"
 
-#define VERDICT_ELECTION_MS 5000 /* less long without a leader is an election */
+#define VERDICT_ELECTION_MS 5000 /* a shorter time without a leader counts as an election */
 #define VERDICT_TEXT_MAX 384
 #define VERDICT_REASONS_MAX 32
 
-/* Of a reason, VERDICT_OK says that it is worth knowing, and no more. */
+/* A reason with the state VERDICT_OK is only informational. */
 enum swarm_health { VERDICT_OK, VERDICT_DEGRADED, VERDICT_UNAVAILABLE };
 
 struct verdict_reason {
-    const char *name; /* for programs: one word, which stays */
+    const char *name; /* a stable one-word identifier, for programs */
     enum swarm_health state;
     char what[VERDICT_TEXT_MAX];
-    char remedy[VERDICT_TEXT_MAX]; /* "": there is nothing to say */
+    char remedy[VERDICT_TEXT_MAX]; /* "" if there is none */
 };
 
 struct swarm_verdict {
