@@ -22,7 +22,8 @@ static const char *read_acl(struct s3_request *r, const char *owner) {
         return NULL;
     }
     if (in_headers == (r->body_size > 0)) {
-        s3_failf(r, S3_InvalidRequest, "The request needs an ACL either in its headers or in its body.");
+        s3_failf(r, in_headers ? S3_UnexpectedContent : S3_MissingSecurityHeader,
+                 "The request needs an ACL either in its headers or in its body.");
         return NULL;
     }
     const struct s3_element *root = in_headers ? NULL : s3_read_xml(r, "AccessControlPolicy");

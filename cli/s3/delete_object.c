@@ -3,6 +3,7 @@
 
 #include "cli/s3/authorize.h"
 #include "cli/s3/conditions.h"
+#include "cli/s3/document.h"
 #include "cli/s3/object_lock.h"
 #include "cli/s3/routes.h"
 #include "crypto/check.h"
@@ -243,15 +244,19 @@ void s3_delete_objects(struct s3_request *r) {
     struct s3_batch *b = r->state = s3_alloc(r, sizeof(*b));
     const struct s3_element *root = s3_read_xml(r, "Delete"), *first = s3_xml_child(root, "Object");
     const char *quiet = s3_xml_child_text(root, "Quiet");
-    bool has_keys = true;
+    struct s3_refusal why;
     if (!root) {
         return;
     }
     for (const struct s3_element *e = first; e; e = s3_xml_next(e), b->count++) {
-        has_keys = has_keys && s3_xml_child(e, "Key");
+        /* An unknown element may be a condition. */
+        if (!s3_expect_children(e, "Key VersionId? ETag? Size? LastModifiedTime?", &why)) {
+            s3_fail_as(r, &why);
+            return;
+        }
     }
-    if (b->count == 0 || b->count > KEYS_MAX || !has_keys) {
-        s3_failf(r, S3_MalformedXML, "Delete needs 1 to %d Object elements, each with a Key.", KEYS_MAX);
+    if (b->count == 0 || b->count > KEYS_MAX) {
+        s3_failf(r, S3_MalformedXML, "Delete needs 1 to %d Object elements.", KEYS_MAX);
         return;
     }
     struct s3_deletion *d = b->deletions = s3_alloc(r, b->count * sizeof(*d));

@@ -49,6 +49,7 @@
     X(MethodNotAllowed, 405, "The resource does not allow this method.")                                  \
     X(MissingContentLength, 411, "The request needs a Content-Length header.")                            \
     X(MissingRequestBodyError, 400, "The request needs a body.")                                          \
+    X(MissingSecurityHeader, 400, "The request lacks a required header.")                                 \
     X(NoSuchBucket, 404, "The specified bucket does not exist") /* clients compare this text */           \
     X(NoSuchBucketPolicy, 404, "The bucket has no policy.")                                               \
     X(NoSuchCORSConfiguration, 404, "The bucket has no CORS configuration.")                              \
@@ -72,6 +73,7 @@
     X(SignatureDoesNotMatch, 403, "The signature does not match; check the secret key.")                  \
     X(SlowDown, 503, "The gateway is overloaded; retry later.")                                           \
     X(StorageFull, 507, "A disk of the swarm is full.")                                                   \
+    X(UnexpectedContent, 400, "The request cannot have a body.")                                          \
     X(UnresolvableGrantByEmailAddress, 400, "The gateway cannot grant rights by email address.")          \
     X(XAmzContentSHA256Mismatch, 400, "The body does not match x-amz-content-sha256.")
 

@@ -63,6 +63,7 @@ def test_a_completion_ignores_no_checksum(s3, gateway, bucket):
         ("PUT", "/k", {"x-amz-object-lock-mode": "COMPLIANCE"}, INVALID_ARGUMENT),
         ("GET", "/k?attributes", {"x-amz-object-attributes": ""}, INVALID_REQUEST),
         ("PUT", "?object-lock", {}, (400, "MissingRequestBodyError")),
+        ("PUT", "?acl", {}, (400, "MissingSecurityHeader")),
         ("POST", "/k", {}, (405, "MethodNotAllowed")),
         ("POST", "", {"content-type": "application/json"}, (412, "PreconditionFailed")),
         ("OPTIONS", "/k", {"origin": "", "access-control-request-method": "GET"}, (400, "BadRequest")),
@@ -71,6 +72,11 @@ def test_a_completion_ignores_no_checksum(s3, gateway, bucket):
 )
 def test_the_error_code_of_a_malformed_request(gateway, bucket, method, target, headers, error):
     assert gateway.raw(method, f"/{bucket}{target}", headers).error == error
+
+
+def test_an_acl_cannot_be_in_both_the_headers_and_the_body(gateway, bucket):
+    response = gateway.raw("PUT", f"/{bucket}?acl", {"x-amz-acl": "private"}, b"<AccessControlPolicy/>")
+    assert response.error == (400, "UnexpectedContent")
 
 
 def test_a_url_for_more_than_a_week_is_malformed(gateway, bucket):

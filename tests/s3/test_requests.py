@@ -90,6 +90,13 @@ def test_a_retention_with_an_unknown_element_is_refused(gateway, s3, bucket):
     assert gateway.raw("PUT", f"/{vault}/k?retention", body=body).error == (400, "MalformedXML")
 
 
+def test_a_deletion_with_an_unknown_element_is_refused(gateway, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="k", Body=b"data")
+    body = b"<Delete><Object><Key>k</Key><versionId>other</versionId></Object></Delete>"
+    assert gateway.raw("POST", f"/{bucket}?delete", body=body).error == (400, "MalformedXML")
+    assert read(s3, bucket, "k") == b"data"
+
+
 def test_a_plus_in_a_copy_source_is_a_space(gateway, s3, bucket):
     for key in "a b", "a+b":
         s3.put_object(Bucket=bucket, Key=key, Body=key.encode())
