@@ -12,16 +12,16 @@ struct judged_attempt {
     uint32_t agent;
     uint64_t started_us, ended_us;
     bool alive, ready;
-    bool signalled; /* it was told to stop, or killed, before it ended by itself */
+    bool signalled; /* It was signalled before it exited by itself. */
     bool succeeded;
     SLIST_ENTRY(judged_attempt) link;
 };
 
 struct judged_job {
     bool is_periodic;
-    bool may_overlap; /* a service that is not exclusive */
+    bool may_overlap; /* A service that is not exclusive. */
     bool at_most_once;
-    SLIST_HEAD(, judged_attempt) attempts; /* the newest first */
+    SLIST_HEAD(, judged_attempt) attempts; /* Newest first. */
 };
 
 /* Records a live copy of the attempt. *ret_violation is the rule that this start breaks, or NULL. */

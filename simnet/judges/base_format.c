@@ -2,15 +2,15 @@
 
 #define STAMP_BYTES 16
 #define CBOR_ARRAY 0x80
-#define CBOR_SHORT_MAX 23 /* the largest number that fits the first byte (RFC 8949 §3) */
+#define CBOR_SHORT_MAX 23 /* The largest number that fits in the first byte (RFC 8949 §3). */
 #define CBOR_UINT8 0x18
 #define VERSION_8_KINDS 42
 
-/* By command kind: the most items that its array has. */
+/* The maximum array length of each command kind. */
 static const uint8_t items_max[] = {16, 10, 8, 6, 6, 7, 7, 8, 9, 8, 5,  8,  5,  6,  7,  10,
                                     8,  8,  7, 9, 7, 6, 7, 7, 7, 8, 13, 13, 13, 13, 13, 5};
 
-/* False: no release takes the entry for a command. */
+/* Returns false if no release would decode the entry as a command. */
 static bool read_head(const uint8_t *bytes, size_t size, size_t *ret_kind, size_t *ret_items) {
     const uint8_t *command = bytes + STAMP_BYTES;
     if (size < STAMP_BYTES + 3 || command[0] < CBOR_ARRAY || command[0] > CBOR_ARRAY + CBOR_SHORT_MAX ||

@@ -12,21 +12,21 @@
 struct erasure_shard {
     unsigned k, index;
     size_t chunk_size;
-    const uint8_t *payload; /* ceil(chunk_size / k) bytes, in the input */
+    const uint8_t *payload; /* ceil(chunk_size / k) bytes; points into the input. */
 };
 
-/* False if the bytes are no well-formed shard. The checksum is not verified. */
+/* Returns false if the bytes are not a well-formed shard. The checksum is not verified. */
 bool erasure_parse(const uint8_t *bytes, size_t size, struct erasure_shard *out);
 /* Whether the shard is the right one for this chunk, at its own k and index. */
 bool erasure_matches(const struct erasure_shard *shard, const uint8_t *chunk, size_t chunk_size);
 /* Decodes shards[0].k shards with one k, one size and different indexes into chunk_size bytes. */
 void erasure_decode(const struct erasure_shard *shards, uint8_t *out);
 
-/* What some disks hold of one chunk. All zeros is an empty tally. */
+/* The copies and shards of one chunk on a set of disks. A zeroed tally is empty. */
 struct erasure_tally {
-    uint32_t full;                      /* whole or compressed copies */
-    uint32_t unknown;                   /* shards whose header is unreadable */
-    uint32_t shards[ERASURE_K_MAX + 1]; /* by k: different indexes */
+    uint32_t full;                      /* Whole or compressed copies. */
+    uint32_t unknown;                   /* Shards whose header is unreadable. */
+    uint32_t shards[ERASURE_K_MAX + 1]; /* Number of distinct indexes, by k. */
     bool seen[ERASURE_K_MAX + 1][UINT8_MAX + 1];
 };
 

@@ -73,7 +73,7 @@ size_t history_call(struct history *h, uint32_t name, const struct user_request 
     return add_op(h, name, &op);
 }
 
-/* What an answer says about the outcome. Anything but a clear word leaves it open. */
+/* Classifies a response. Only success, ERR_NOT_FOUND and ERR_PRECONDITION determine the outcome. */
 static enum register_result outcome(const struct register_op *op, const struct user_result *result) {
     if (!result->answered) {
         return REGISTER_UNKNOWN;
@@ -96,7 +96,7 @@ void history_return(struct history *h, uint32_t name, size_t op_index, const str
     struct register_op *op = &n->ops[op_index];
     op->result = outcome(op, result);
     if (result->status == ERR_FULL || (!result->answered && result->status == ERR_UNREACHABLE)) {
-        op->kind = REGISTER_GET; /* refused, or nobody was there to be asked: nothing can come of it */
+        op->kind = REGISTER_GET; /* It was rejected or never sent, so it cannot take effect. */
     }
     if (op->result == REGISTER_UNKNOWN) {
         h->unanswered++;
@@ -162,7 +162,7 @@ void history_listed(struct history *h, uint32_t name, uint64_t call_us, const ui
 
 /* ---- checking ---------------------------------------------------------------------------------------------------- */
 
-/* Who stored something and heard nothing learns its version from those who read the same bytes. */
+/* Infers the version of a put without a response from a get that read its content, if that content is unique. */
 static void learn_versions(struct register_op *ops, size_t count) {
     for (size_t i = 0; i < count; i++) {
         if (ops[i].kind != REGISTER_PUT || ops[i].version != 0 || ops[i].result != REGISTER_UNKNOWN) {
@@ -180,7 +180,7 @@ static void learn_versions(struct register_op *ops, size_t count) {
     }
 }
 
-/* Who saw a version only saw the content that was stored with it. */
+/* Infers the content of a read that returned only a version from the put of that version. */
 static void learn_contents(struct register_op *ops, size_t count) {
     for (size_t i = 0; i < count; i++) {
         if (ops[i].kind != REGISTER_GET || ops[i].result != REGISTER_DONE || ops[i].content != 0) {

@@ -1,4 +1,4 @@
-/* What users asked and heard, name by name, and whether it can be true. */
+/* Records the clients' requests and responses for each file name, and checks that they are linearizable. */
 #ifndef SHOAL_HISTORY_H
 #define SHOAL_HISTORY_H
 
@@ -6,17 +6,17 @@
 #include "simnet/world/user.h"
 
 #define HISTORY_NAMES_MAX 512
-#define HISTORY_OPS_MAX 300                          /* of one name; listings and the end of the run may add some */
-#define HISTORY_LATE_US (300 * (uint64_t)SIM_SECOND) /* what was not answered may still happen for so long */
-#define HISTORY_STEPS_MAX 20000000                   /* of the checker, for one name */
+#define HISTORY_OPS_MAX 300                          /* Per name. Listings and the final reads may add more. */
+#define HISTORY_LATE_US (300 * (uint64_t)SIM_SECOND) /* A request without a response may take effect this late. */
+#define HISTORY_STEPS_MAX 20000000                   /* Limit of the search, per name. */
 
 struct history_name {
     char text[USER_NAME_SIZE];
     struct register_op *ops;
     size_t count, capacity;
-    uint8_t version[16]; /* seen last; zeros: none */
-    bool promised;       /* something was said to be stored, */
-    size_t promised_op;  /* last by this operation */
+    uint8_t version[16]; /* The version seen last, or zeros. */
+    bool promised;       /* A put has been acknowledged. */
+    size_t promised_op;  /* Index of the last such put. */
 };
 
 struct history {
@@ -29,21 +29,23 @@ struct history {
 void history_init(struct history *h, struct sim *s);
 void history_release(struct history *h);
 uint32_t history_add_name(struct history *h, const char *text);
-/* False when the name has had enough operations: longer histories take the checker longer than they are worth. */
+/* Returns whether the name may get more operations. Longer histories take too long to check. */
 bool history_room(const struct history *h, uint32_t name);
-/* A request on a name begins: which of its operations it is. PUT, GET, REMOVE, STAT. */
+/* Records the start of a PUT, GET, REMOVE, STAT or RESTORE. Returns its index, for history_return. */
 size_t history_call(struct history *h, uint32_t name, const struct user_request *request);
 void history_return(struct history *h, uint32_t name, size_t op, const struct user_result *result);
-/* Operation `op` on a name has stored something, says the answer. */
+/* Records that the put `op` was acknowledged. */
 void history_promise(struct history *h, uint32_t name, size_t op);
-/* Whether somebody was told that this version is stored under the name. */
+/* Returns whether a put of this version was acknowledged. */
 bool history_stored(const struct history *h, uint32_t name, const uint8_t version[16]);
-/* Whether what was said to be stored last under a name is there for sure: no other write to it may have taken effect
- * since that one was called. */
+/*
+ * Returns whether the last acknowledged put is certainly the current version, because no other write can have taken
+ * effect since it was called.
+ */
 bool history_promised(const struct history *h, uint32_t name);
-/* A listing said that this name was there with that version, or (NULL) that it was absent. */
+/* Records that a listing showed the name with this version, or omitted it if `version` is NULL. */
 void history_listed(struct history *h, uint32_t name, uint64_t call_us, const uint8_t *version);
-/* Checks every name. True when all is well; otherwise the first trouble, as one line. */
+/* Checks every name. On failure, returns false and describes the first violation in one line. */
 bool history_check(const struct history *h, char *message, size_t message_size);
 
 #endif

@@ -96,7 +96,7 @@ static unsigned flags_of(const struct raft_config *c, uint64_t id) {
     return row ? row->flags : 0;
 }
 
-/* The voters of one configuration under one flag are those of another under another. */
+/* Returns whether the replicas with `flag_a` in `a` are exactly those with `flag_b` in `b`. */
 static bool same_voters(const struct raft_config *a, unsigned flag_a, const struct raft_config *b, unsigned flag_b) {
     for (uint32_t i = 0; i < a->count; i++) {
         if ((a->replicas[i].flags & flag_a) != 0 && (flags_of(b, a->replicas[i].id) & flag_b) == 0) {
@@ -111,7 +111,7 @@ static bool same_voters(const struct raft_config *a, unsigned flag_a, const stru
     return true;
 }
 
-/* Every majority of one meets every majority of the next (§6). */
+/* Checks a configuration change: every majority of `from` must intersect every majority of `to` (Raft §6). */
 static const char *check_step(const struct raft_config *from, const struct raft_config *to) {
     bool was = raft_config_joint(from), is = raft_config_joint(to);
     if (to->next_id < from->next_id) {
@@ -192,7 +192,7 @@ const char *ledger_commit(struct ledger *l, const struct raft_entry *e, uint64_t
     return e->kind == RAFT_ENTRY_CONFIG ? commit_config(l, e) : NULL;
 }
 
-/* The one in force at an index that is committed. */
+/* Returns the configuration in force at a committed index. */
 static const struct raft_config *config_at(const struct ledger *l, uint64_t index) {
     size_t i = l->config_count;
     while (i > 1 && l->configs[i - 1].index > index) {
@@ -204,7 +204,7 @@ static const struct raft_config *config_at(const struct ledger *l, uint64_t inde
 const char *ledger_base(const struct ledger *l, uint64_t index, uint64_t term, const struct raft_config *config) {
     CHECK(l->config_count > 0);
     if (index == 0) {
-        return NULL; /* it awaits its first snapshot */
+        return NULL; /* The replica awaits its first snapshot. */
     }
     const struct ledger_slot *slot = slot_seen(l, index);
     if (!slot || !slot->committed) {
@@ -244,7 +244,7 @@ const char *ledger_complete(const struct ledger *l, uint64_t term, const struct 
     }
     raft_base(r, &base, &base_term, &config);
     if (index <= base) {
-        return NULL; /* what is below was committed: ledger_base */
+        return NULL; /* ledger_base checks that the snapshot is committed. */
     }
     const struct raft_entry *e = raft_entry_at(r, index);
     return e && e->term == l->slots[index - 1].committed->term ? NULL : "a leader lacks a committed entry";

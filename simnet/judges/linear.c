@@ -16,11 +16,14 @@ struct entry {
     struct entry *previous, *next;
 };
 
-/* What was tried before: sets of operations already placed, each with the state they lead to, and with what decides
- * which operations may follow. */
+/*
+ * A hash set of the search states already visited. A row holds the set of placed operations and the resulting model
+ * state. If the last placed operation has an unknown outcome, the row also holds that operation and the state before
+ * it, because wasted() depends on both.
+ */
 enum { ROW_LAST, ROW_STATE, ROW_BEFORE, ROW_PLACED };
 struct memory {
-    uint64_t *rows; /* row_words each; its first is 0: an empty row */
+    uint64_t *rows; /* Each has `row_words` words. The first word of an empty row is 0. */
     size_t row_words, capacity, count;
 };
 
@@ -35,16 +38,16 @@ struct search {
     const struct linear_span *spans;
     size_t count;
     struct entry *entries;
-    struct entry **calls, **returns; /* by operation */
+    struct entry **calls, **returns; /* Indexed by operation. */
     struct entry head;
-    uint64_t *row;      /* see struct memory: the set in it is that of the operations placed */
-    uint32_t *stand_in; /* by operation: the equal one that is to be placed before it, or NOBODY */
+    uint64_t *row;      /* The current search state, as a row of `memory`. */
+    uint32_t *stand_in; /* Per operation: an equivalent one that must be placed first, or NOBODY. */
     struct frame *stack;
     size_t depth;
-    size_t known_left; /* returned operations not yet placed */
+    size_t known_left; /* Returned operations that are not yet placed. */
     uint64_t state;
     struct memory memory;
-    size_t furthest; /* the latest return that could not be passed */
+    size_t furthest; /* The operation with the latest return that blocked the search. */
     uint64_t furthest_us;
 };
 
@@ -57,7 +60,7 @@ static bool step(const struct search *s, uint64_t state, uint32_t op, uint64_t *
     return s->model->step(s->history, op, ret_state);
 }
 
-/* ---- what was tried ---------------------------------------------------------------------------------------------- */
+/* ---- visited states ---------------------------------------------------------------------------------------------- */
 
 static size_t memory_slot(const struct memory *m, const uint64_t *row) {
     uint64_t hash = 0;
@@ -86,7 +89,7 @@ static void memory_grow(struct memory *m) {
     free(old.rows);
 }
 
-/* False when it was there already. */
+/* Returns false if the row was already present. */
 static bool memory_add(struct memory *m, const uint64_t *row) {
     CHECK(row[0] != 0);
     if (m->count * 2 >= m->capacity) {
@@ -103,7 +106,7 @@ static bool memory_add(struct memory *m, const uint64_t *row) {
 
 /* ---- the search -------------------------------------------------------------------------------------------------- */
 
-/* By time; at the same moment calls come before returns, so that touching operations count as overlapping. */
+/* Orders by time. At the same instant calls precede returns, so that touching operations count as overlapping. */
 static int compare_entries(const void *a, const void *b) {
     const struct entry *x = a, *y = b;
     if (x->at_us != y->at_us) {
@@ -133,7 +136,7 @@ static void placed_flip(struct search *s, uint32_t op) {
     s->row[ROW_PLACED + op / 64] ^= (uint64_t)1 << (op % 64);
 }
 
-/* Of operations that cannot be told apart, the one called first is placed first: it can stand in for any other. */
+/* Orders interchangeable operations by call time. The earliest can replace any other, so it is placed first. */
 static void find_stand_ins(struct search *s) {
     for (uint32_t i = 0; i < s->count; i++) {
         uint32_t found = NOBODY;
@@ -188,16 +191,18 @@ static void search_release(struct search *s) {
     free(s->memory.rows);
 }
 
-/* The last placed operation when its outcome is unknown, and NULL otherwise. */
+/* Returns the last placed operation if its outcome is unknown, or NULL. */
 static const struct frame *last_unknown(const struct search *s) {
     const struct frame *last = s->depth > 0 ? &s->stack[s->depth - 1] : NULL;
     return last && is_unknown(s, last->call->op) ? last : NULL;
 }
 
-/* An operation of unknown outcome need be placed only right before one that needs it. If the next one can do without,
- * the unknown one is left out when nothing is different without it. Otherwise the two change places when that leads to
- * the same state, for nothing forces the unknown one to be early; not two unknown ones, which would do so for ever.
- * This keeps the search from trying every subset of them everywhere. */
+/*
+ * Prunes the search: an operation of unknown outcome need only be placed directly before one that depends on it.
+ * Placing `op` after such an operation is redundant if `op` alone reaches the same state, or if the opposite order
+ * does, since an unknown operation can always happen later. Two unknown operations are not swapped, because each order
+ * would prune the other. Without this, the search would try every subset of them at every position.
+ */
 static bool wasted(const struct search *s, uint32_t op, uint64_t state_after) {
     const struct frame *last = last_unknown(s);
     uint64_t without, swapped;
@@ -212,7 +217,7 @@ static bool strands(const struct search *s, uint64_t state_after) {
     return s->model->strands && state_after != s->state && s->model->strands(s->history, &s->row[ROW_PLACED], s->state);
 }
 
-/* Places the operation of this call next, unless that leads where the search was before. */
+/* Places this call's operation next, unless the model rejects it, it is pruned, or the state was already visited. */
 static bool try_place(struct search *s, struct entry *call) {
     uint64_t state;
     uint32_t first = s->stand_in[call->op];
@@ -238,7 +243,7 @@ static bool try_place(struct search *s, struct entry *call) {
     return true;
 }
 
-/* Takes the last placed operation back. Gives where to go on. */
+/* Backtracks by one operation. Returns the entry at which the search continues. */
 static struct entry *take_back(struct search *s) {
     CHECK(s->depth > 0);
     struct frame f = s->stack[--s->depth];
@@ -257,8 +262,10 @@ static void note_obstacle(struct search *s, const struct entry *e) {
     }
 }
 
-/* What can be tried at this point: first every returned operation, then those of unknown outcome, which are rarely
- * needed. A return that is reached means that its operation, still unplaced, can wait no longer. */
+/*
+ * Depth-first search. At each position it tries the returned operations, then those of unknown outcome, which are
+ * rarely needed. The candidates end at the first return in the list: no later call can precede that operation.
+ */
 static enum linear_verdict search_run(struct search *s, size_t steps_max) {
     struct entry *e = s->head.next;
     bool unknowns = false;

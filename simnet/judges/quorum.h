@@ -1,11 +1,13 @@
-/* The simulator's own counting of majorities, so that a mistake in the node's does not hide itself. */
+/* Counts majorities independently of the node, so that a bug in the node's counting cannot hide itself. */
 #ifndef SHOAL_QUORUM_H
 #define SHOAL_QUORUM_H
 
 #include "node/raft/raft.h"
 
-/* Whether a majority of the voters has it, and in a joint configuration one of the old voters, too. Where two vote and
- * one of them is buried, the other alone is the majority. */
+/*
+ * Returns whether `has` holds for a majority of the voters, and in a joint configuration also of the old voters. If one
+ * of two voters is tombstoned (`buried`), the other alone is a majority.
+ */
 bool quorum_has(const struct raft_config *c, bool (*has)(void *ctx, uint64_t id),
                 bool (*buried)(void *ctx, uint64_t id), void *ctx);
 

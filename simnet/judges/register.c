@@ -4,15 +4,15 @@
 
 #include "crypto/check.h"
 
-#define NOBODY UINT32_MAX /* the state of a register that is absent; any other is the put whose version is there */
+#define NOBODY UINT32_MAX /* The state of an absent file. Any other state is the index of the current put. */
 
-/* Found before the search, of each operation. */
+/* Facts about one operation, computed before the search. */
 struct register_hint {
-    uint32_t wanted;      /* REGISTER_MATCH, restore: the put of that version, or NOBODY when not known */
-    bool restored;        /* a put: somebody wanted it back */
-    uint32_t reader;      /* a put: the first of the gets that can have seen nothing else, or NOBODY */
-    uint32_t next_reader; /* a get: the next one that must have seen the same */
-    bool unobserved;      /* of unknown outcome, and seen by nobody */
+    uint32_t wanted;      /* REGISTER_MATCH, restore: the put of that version, or NOBODY if unknown. */
+    bool restored;        /* Put: some operation restores it. */
+    uint32_t reader;      /* Put: the first of the gets that can only have read this put, or NOBODY. */
+    uint32_t next_reader; /* Get: the next get in that list. */
+    bool unobserved;      /* The outcome is unknown, and no get can have seen its effect. */
 };
 
 struct register_history {
@@ -25,7 +25,10 @@ static bool versions_agree(uint64_t a, uint64_t b) {
     return a == 0 || b == 0 || a == b;
 }
 
-/* Whether the condition of op may hold, or (want_false) may fail, in this state. What is not known may be either. */
+/*
+ * Returns whether the operation's condition can be true in this state, or false if `want_false`. An unknown version
+ * allows both.
+ */
 static bool condition_may(const struct register_history *h, uint64_t state, uint32_t index, bool want_false) {
     const struct register_op *op = &h->ops[index];
     uint32_t wanted = h->hints[index].wanted;
@@ -46,12 +49,12 @@ static bool condition_may(const struct register_history *h, uint64_t state, uint
     return !absent && versions_agree(there, op->match);
 }
 
-/* Whether a get may have found what this put has stored. */
+/* Returns whether the get's result is consistent with this put. */
 static bool may_see(const struct register_op *get, const struct register_op *put) {
     return (get->content == 0 || put->content == get->content) && versions_agree(put->version, get->version);
 }
 
-/* What lies under the name is there, and needs not be kept. */
+/* A restore may report any old version as no longer kept, but never the current version. */
 static bool restore(const struct register_history *h, uint32_t index, uint64_t *state) {
     uint32_t wanted = h->hints[index].wanted;
     if (h->ops[index].result == REGISTER_MISSING) {
@@ -91,8 +94,9 @@ static bool alike(const void *history, uint32_t a, uint32_t b) {
            x->match == y->match;
 }
 
-/* A version that is replaced and that nobody wants back does not come back: whoever must have seen it has to be placed
- * before. */
+/*
+ * A replaced version never returns unless it is restored, so all of its readers must be placed before it is replaced.
+ */
 static bool strands(const void *history, const uint64_t *placed, uint64_t state) {
     const struct register_history *h = history;
     uint32_t reader = state == NOBODY || h->hints[state].restored ? NOBODY : h->hints[state].reader;

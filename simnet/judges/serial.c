@@ -10,7 +10,7 @@
 struct serial_event {
     uint32_t key;
     uint64_t version;
-    bool reads; /* it comes after whoever made this version */
+    bool reads; /* A read, which sorts after the write of the same version. */
     size_t op;
 };
 
@@ -25,7 +25,7 @@ struct serial_graph {
     size_t event_count;
     struct serial_edge *edges;
     size_t edge_count, edge_capacity;
-    uint32_t *before; /* edges that lead to an operation, from those that have no place yet */
+    uint32_t *before; /* Per operation: incoming edges from operations not yet placed. */
 };
 
 static int by_version(const void *a, const void *b) {
@@ -52,8 +52,10 @@ static void add_edge(struct serial_graph *g, size_t from, size_t to) {
     g->before[to]++;
 }
 
-/* All that knew the version before a key got this one come before all that know this one. Among those, the one that
- * made it is the first; if nobody says that he did, his outcome is not known. */
+/*
+ * Adds the edges for one version of a key. Events [from, to) saw this version, and [before, from) saw the previous one,
+ * so they come earlier. The version's writer precedes its readers. The writer is missing if its outcome is unknown.
+ */
 static void follow(struct serial_graph *g, size_t before, size_t from, size_t to) {
     bool made = !g->events[from].reads;
     for (size_t i = before; i < from; i++) {
@@ -66,7 +68,7 @@ static void follow(struct serial_graph *g, size_t before, size_t from, size_t to
     }
 }
 
-/* False: two transactions made the same version. */
+/* Builds the dependency graph. Returns false if two transactions wrote the same version of a key. */
 static bool connect_all(struct serial_graph *g, char *message, size_t message_size) {
     size_t before = 0, from = 0;
     for (size_t i = 1; i <= g->event_count; i++) {
@@ -87,7 +89,10 @@ static bool connect_all(struct serial_graph *g, char *message, size_t message_si
     return true;
 }
 
-/* Whoever needs nobody else before him, and was not asked after somebody without a place was answered, may be next. */
+/*
+ * Sorts topologically. An operation can be placed when its dependencies are, and no unplaced operation returned before
+ * its call. Returns g->count, or if there is a cycle, the unplaced operation that returned first.
+ */
 static size_t place_all(struct serial_graph *g) {
     bool *placed = calloc(g->count + 1, sizeof(*placed));
     size_t left = g->count;

@@ -1,7 +1,9 @@
-/* Whether transactions over several keys can have happened one after the other, each at a moment between its question
- * and its answer: strict serializability. Every change of a key gives it the next version, and whoever reads it hears
- * which one there is. So it is known who came before whom, key by key; and no circle may come of it, nor of that and
- * the time (after Adya, "Weak Consistency: A Generalized Theory", 1999, §3, and Kingsbury and Alvaro, "Elle", 2020). */
+/*
+ * Checks multi-key transactions for strict serializability: each must appear to take effect at one instant between its
+ * request and its response. Every write increments its key's version and every read returns the version, so the order
+ * on each key is known. These orders and real time must form an acyclic graph (Adya, "Weak Consistency: A Generalized
+ * Theory", 1999, §3; Kingsbury and Alvaro, "Elle", 2020).
+ */
 #ifndef SHOAL_SERIAL_H
 #define SHOAL_SERIAL_H
 
@@ -16,12 +18,12 @@ struct serial_op {
     uint32_t count;
     struct serial_touch {
         uint32_t key;
-        uint64_t version; /* that was read, or came of the change; 0: there was nothing */
+        uint64_t version; /* The version read or written; 0 if the key was absent. */
         bool changes;
-    } touches[SERIAL_TOUCHES_MAX]; /* a key at most once */
+    } touches[SERIAL_TOUCHES_MAX]; /* Each key at most once. */
 };
 
-/* Of operations whose outcome nobody knows nothing need be said. */
+/* Returns false with a message on a violation. Transactions of unknown outcome may be omitted. */
 bool serial_check(const struct serial_op *ops, size_t count, char *message, size_t message_size);
 
 #endif

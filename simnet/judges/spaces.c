@@ -11,12 +11,12 @@
 struct judging {
     const struct judged_space *s;
     struct judged_item now[JUDGED_KEYS];
-    bool *used; /* operations that have been found in the history */
+    bool *used; /* Per operation: it has been matched to a revision. */
     char *message;
     size_t message_size;
 };
 
-/* ---- what was gathered ------------------------------------------------------------------------------------------- */
+/* ---- recording --------------------------------------------------------------------------------------------------- */
 
 static void *grown(void *list, size_t count, size_t *capacity, size_t size) {
     if (count < *capacity) {
@@ -54,7 +54,7 @@ static bool wrong(struct judging *j, const char *format, ...) {
     return false;
 }
 
-/* ---- the rules, once more ---------------------------------------------------------------------------------------- */
+/* ---- an independent model of transactions ------------------------------------------------------------------------ */
 
 static bool relates(uint8_t relation, int64_t a, int64_t b) {
     return relation == SPACE_EQUAL     ? a == b
@@ -87,7 +87,7 @@ static bool is_of(const struct judged_step *s, uint32_t key) {
     return s->key == key || s->key == JUDGED_KEYS;
 }
 
-/* The map afterwards, if the transaction is done at this revision. False: it is refused. */
+/* Computes the state after the transaction commits at `revision`. Returns false if an addition exceeds its bounds. */
 static bool play(const struct judged_item *now, const struct judged_op *op, uint64_t revision, bool held,
                  struct judged_item *out) {
     memcpy(out, now, JUDGED_KEYS * sizeof(*out));
@@ -133,9 +133,9 @@ static bool all_same(const struct judged_item *a, const struct judged_item *b) {
     return true;
 }
 
-/* ---- one answer -------------------------------------------------------------------------------------------------- */
+/* ---- checking one response --------------------------------------------------------------------------------------- */
 
-/* Every row is what was there, or what a number has become; and none is missing. */
+/* Checks that no row is missing, that reads return the state before, and that additions return the state after. */
 static bool check_rows(struct judging *j, const struct judged_op *op, const struct judged_item *after) {
     uint32_t expected = 0;
     for (uint32_t i = 0; i < op->step_count; i++) {
@@ -167,9 +167,12 @@ static bool check_op(struct judging *j, const struct judged_op *op) {
     return !done ? wrong(j, "revision %" PRIu64 ": a number passed its bound", op->revision) : check_rows(j, op, after);
 }
 
-/* ---- the history ------------------------------------------------------------------------------------------------- */
+/* ---- checking the history ---------------------------------------------------------------------------------------- */
 
-/* The operations that say they were done by, or read, this revision. Those of unknown outcome may have done it. */
+/*
+ * Finds the operation that produced this revision, and replays it. This is the write whose response names the revision,
+ * or else an unused operation of unknown outcome that has the same effect.
+ */
 static bool explain(struct judging *j, uint64_t revision, const struct judged_item *after) {
     const struct judged_space *s = j->s;
     struct judged_item played[JUDGED_KEYS];
@@ -197,7 +200,7 @@ static bool explain(struct judging *j, uint64_t revision, const struct judged_it
     return op->return_us == JUDGED_NEVER || check_op(j, op);
 }
 
-/* What changed nothing saw the map as it was from this revision on. */
+/* Checks the operations that changed nothing against the state at their revision. */
 static bool check_readers(struct judging *j, uint64_t revision) {
     for (size_t i = 0; i < j->s->op_count; i++) {
         const struct judged_op *op = &j->s->ops[i];
@@ -218,7 +221,10 @@ static int by_call(const void *a, const void *b) {
     return ((*x)->call_us > (*y)->call_us) - ((*x)->call_us < (*y)->call_us);
 }
 
-/* Whoever asks after somebody else has heard sees no earlier revision; and if he changes something, a later one. */
+/*
+ * Checks real-time order. An operation that starts after another has returned must not see an earlier revision, and if
+ * it writes, must get a later one.
+ */
 static bool check_time(struct judging *j) {
     size_t count = j->s->op_count, returned = 0;
     const struct judged_op **calls = calloc(count + 1, sizeof(*calls)), **returns = calloc(count + 1, sizeof(*returns));

@@ -1,6 +1,8 @@
-/* Can it be true what users heard of a space? A scribe has watched it: his changes, in their order, are its history.
- * Every answer has to fit into it at the revision that it names: what was compared, read and changed, by rules that are
- * written down here once more; and in real time no answer comes before one that was heard earlier. */
+/*
+ * Checks the responses from a space against its change history, which a watch has recorded. Each response must match
+ * the history at its revision: the comparisons, reads and writes are replayed on an independent model. Revisions must
+ * also agree with real-time order.
+ */
 #ifndef SHOAL_JUDGE_SPACES_H
 #define SHOAL_JUDGE_SPACES_H
 
@@ -10,12 +12,12 @@
 
 #include "node/wire/space.h"
 
-#define JUDGED_KEYS 6  /* that users use: named "0" to "5" */
-#define JUDGED_STEPS 6 /* of a transaction */
+#define JUDGED_KEYS 6  /* The keys are named "0" to "5". */
+#define JUDGED_STEPS 6 /* Most steps in a transaction. */
 #define JUDGED_NEVER UINT64_MAX
 
-struct judged_item { /* of one key */
-    int64_t value;   /* all values are numbers */
+struct judged_item { /* The state of one key. */
+    int64_t value;   /* All values are numbers. */
     uint64_t created, changed, version;
 };
 
@@ -28,14 +30,14 @@ struct judged_change {
 
 struct judged_step {
     uint8_t when, kind, relation;
-    uint32_t key;  /* JUDGED_KEYS: all of them, of GET and REMOVE */
-    int64_t value; /* PUT; IF_VALUE */
+    uint32_t key;  /* For GET and REMOVE, JUDGED_KEYS means all keys. */
+    int64_t value; /* For PUT and IF_VALUE. */
     uint64_t number;
     int64_t add, least, most;
 };
 
 struct judged_op {
-    uint64_t call_us, return_us; /* NEVER: nobody knows whether it was done */
+    uint64_t call_us, return_us; /* `return_us` is JUDGED_NEVER if the outcome is unknown. */
     struct judged_step steps[JUDGED_STEPS];
     uint32_t step_count;
     bool held;
@@ -59,7 +61,7 @@ void judged_release(struct judged_space *s);
 void judged_add_change(struct judged_space *s, const struct judged_change *c);
 bool judged_same_change(const struct judged_change *a, const struct judged_change *b);
 size_t judged_add_op(struct judged_space *s, const struct judged_op *op);
-/* True when all is well; otherwise the first trouble, as one line. */
+/* On failure, returns false and describes the first violation in one line. */
 bool judged_check(const struct judged_space *s, char *message, size_t message_size);
 
 #endif

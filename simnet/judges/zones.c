@@ -4,7 +4,7 @@
 
 #include "crypto/check.h"
 
-/* A write and the reads of what it wrote, or all reads that found nothing. */
+/* A write and the reads of its value, or all reads of the initial absent value. */
 struct cluster {
     uint64_t first, last;
     size_t first_op, last_op;
@@ -15,7 +15,7 @@ struct sorted {
     size_t index;
 };
 
-/* By value; the write before its reads. */
+/* Orders by value, with the write before its reads. */
 static int compare_ops(const void *a, const void *b) {
     const struct sorted *x = a, *y = b;
     if (x->op->value != y->op->value) {
@@ -43,7 +43,7 @@ static void extend(struct cluster *c, const struct sorted *s) {
     }
 }
 
-/* The operations of one value; sets *ret_last to 0 for what nobody saw and may never have happened. */
+/* Builds the cluster of one value. Its `first` stays ZONES_NEVER if the write neither returned nor was read. */
 static enum zones_verdict gather(const struct sorted *ops, size_t count, struct cluster *ret, struct zones_fault *f) {
     const struct sorted *write = &ops[0];
     *ret = (struct cluster){.first = ZONES_NEVER, .first_op = write->index};
@@ -86,8 +86,10 @@ static bool is_forward(const struct cluster *c) {
     return c->first < c->last;
 }
 
-/* Clusters in the order of first. Of those that run forward and were found not to overlap, only the latest that begins
- * before b->last can contain b. */
+/*
+ * Returns the forward cluster that contains `b`, or NULL. `forward` is sorted and disjoint, so the only candidate is
+ * the last one that begins before b->last.
+ */
 static const struct cluster *container(const struct cluster *forward, size_t count, const struct cluster *b) {
     size_t low = 0, high = count;
     while (low < high) {

@@ -4,7 +4,7 @@
 #include "node/port/clock.h"
 #include "node/port/net.h"
 
-/* ---- what it hears ----------------------------------------------------------------------------------------------- */
+/* ---- default event handlers -------------------------------------------------------------------------------------- */
 
 static void on_ping(void *ctx, uint32_t from, const struct peer_ping *ping) {
     (void)ctx;
@@ -120,7 +120,7 @@ static void on_arm(void *ctx, uint64_t at_ms) {
     clock_wake_at(((struct station *)ctx)->clock, at_ms);
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- opening and closing ----------------------------------------------------------------------------------------- */
 
 int station_open(struct station *s, const struct peers_params *params) {
     struct peers_params own = *params;

@@ -1,6 +1,8 @@
-/* Sessions with members, and no node behind them: what a program needs that says to a swarm what no node would. It has
- * a key and an address, and answers as if all were well, but for what it is told to do otherwise. On whichever ports,
- * real or simulated. */
+/*
+ * A peer session layer without a node behind it, for programs that send a swarm messages that no real node would. A
+ * station has a key and an address, and acts like a healthy member unless its handlers are overridden. It runs on real
+ * or simulated ports.
+ */
 #ifndef SHOAL_STATION_H
 #define SHOAL_STATION_H
 
@@ -13,18 +15,21 @@ struct station {
     struct timers timers;
     struct metrics metrics;
     struct peers *peers;
-    uint32_t accepted; /* connections */
+    uint32_t accepted; /* Connections accepted. */
 };
 
-/* Takes the events of the ports. params->timers and metrics are the station's own. Of params->events, those that are
- * NULL have an answer here: requests are refused as if there were much to do, lives are noted, a ping is the first of a
- * healthy node. ctx is the station: whoever wants more puts it first into a struct of its own. Errors of peers_new. */
+/*
+ * Takes over the clock's wake-ups, and replaces params->timers and params->metrics with the station's own. NULL
+ * handlers in params->events get defaults, which refuse requests with ERR_BUSY, confirm incarnations and send minimal
+ * pings. Handlers receive the station as `ctx`; embed it as a struct's first member to add state. Returns the errors of
+ * peers_new.
+ */
 int station_open(struct station *s, const struct peers_params *params);
-/* For members and strangers. Errors of net_listen. */
+/* Accepts peer connections, from members or others. Returns the errors of net_listen. */
 int station_listen(struct station *s, struct net *net, const char *addr);
 void station_close(struct station *s);
 
-/* A forged table: everybody else is gone, since this epoch. NULL: out of memory. */
+/* Forges a member table in which all nodes but `self` were removed at `epoch`. Returns NULL if out of memory. */
 struct members *station_alone(const struct members *m, uint32_t self, uint64_t epoch);
 
 #endif

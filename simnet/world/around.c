@@ -1,4 +1,4 @@
-/* Port net: datagrams to the local network, where the hosts share one, and the answers of a domain that names them. */
+/* The net port's discovery functions: LAN broadcast datagrams, and DNS look-ups of SIM_DOMAIN. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,7 +12,7 @@
 struct datagram {
     struct event event;
     struct sim *sim;
-    uint32_t from; /* 0: it is an answer, and the bytes are an address */
+    uint32_t from; /* Sending host, or 0 for a DNS response, whose bytes are an address. */
     size_t size;
     TAILQ_ENTRY(datagram) link;
     uint8_t bytes[NET_AROUND_MAX];
@@ -76,7 +76,7 @@ void net_tell_around(struct net *n, const uint8_t *bytes, size_t size) {
     }
 }
 
-/* Whoever keeps the records knows where each host is. */
+/* The simulated DNS records are always current. Each host's address arrives as a separate response. */
 void net_find(struct net *n, const char *domain, net_found_cb *found, net_not_found_cb *not_found, void *ctx) {
     struct sim *s = n->sim;
     CHECK(n->host && found && not_found);

@@ -1,4 +1,4 @@
-/* Simulated clients: each is a net of its own, with one connection. */
+/* Client connections to a host. Each client owns a `struct net` with a single connection. */
 #include <stdlib.h>
 
 #include "crypto/check.h"
@@ -11,7 +11,7 @@ struct sim_client {
     struct net *net;
     struct net_conn *conn;
     struct sim_client_events events;
-    struct event gone; /* the net cannot be freed from inside its own callback */
+    struct event gone; /* Frees the client later, because a net cannot be freed inside its own callback. */
     struct sim *sim;
 };
 

@@ -5,7 +5,7 @@
 #include "node/base/container.h"
 #include "simnet/world/internal.h"
 
-#define SIM_BASE_US_MAX ((uint64_t)1 << 40) /* uptime of the machine at a start: at most 12 days */
+#define SIM_BASE_US_MAX ((uint64_t)1 << 40) /* Largest initial monotonic time: about 12 days. */
 
 static void clock_fire(struct event *e) {
     struct clock *c = CONTAINER(e, struct clock, wake);
@@ -43,7 +43,7 @@ static uint64_t local_us(const struct clock *c, uint64_t world_us) {
     return c->base_us + (uint64_t)(passed + passed * c->host->drift_ppm / (int64_t)PRNG_MILLION);
 }
 
-/* The first moment of the world at which the local clock shows at least this. */
+/* Returns the earliest world time, from now on, at which the local clock has reached `wanted_us`. */
 static uint64_t world_us(const struct clock *c, uint64_t wanted_us) {
     if (wanted_us <= local_us(c, c->host->sim->now_us)) {
         return c->host->sim->now_us;

@@ -7,9 +7,9 @@
 #include "simnet/world/prng.h"
 
 #define WORD sizeof(uint64_t)
-#define SMALL_MAX 32768 /* bytes that lie with the name */
+#define SMALL_MAX 32768 /* Largest file that is stored inline in its name's row. */
 #define CHUNK_MAX (1u << 20)
-#define CHUNK_MARK 16 /* bytes before a chunk's own: "SHC1", four of zero, its length in eight */
+#define CHUNK_MARK 16 /* Chunk header: "SHC1", 4 zero bytes and an 8-byte length. */
 #define ENTRY 36
 #define SPARSE_SHIFT 32 /* 3 bits from here count the random bytes, and the next 28 hold SPARSE_TAG */
 #define SPARSE_MASK (UINT64_C(0x7fffffff) << SPARSE_SHIFT)

@@ -1,5 +1,4 @@
-/* Damage to what lies on disks: reads of chunks that go to the wrong place, bits that change where they lie, and rows
- * that were written wrong. */
+/* Disk corruption: misdirected chunk reads, broken B-tree pages, emptied stores, bit rot and wrongly written rows. */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -12,19 +11,21 @@
 
 /* ---- misdirected reads ------------------------------------------------------------------------------------------- */
 
-/* Stands before a read transaction, and gives the pieces of another chunk for those of the first one that it is asked
- * for: as they lie there, with a checksum that tells; or with one that fits, as if the wrong bytes had been handed in
- * when the row was written. Then only the chunk's digest can tell. */
+/*
+ * Wraps a read transaction, and returns the pieces of another chunk in place of the first chunk that is read. Normally
+ * the row checksum reveals this. If `sealed`, the checksum is recomputed to match, as if the wrong bytes had been
+ * written, and only the chunk's digest reveals it.
+ */
 struct misread {
     struct txn base;
     struct txn *inner;
-    struct digest asked, given; /* once drawn */
+    struct digest asked, given; /* The requested chunk and its substitute; valid if `drawn`. */
     bool drawn;
     bool sealed;
-    uint8_t piece[CHUNK_PIECE + TXN_SUM_SIZE]; /* the last one that was given sealed */
+    uint8_t piece[CHUNK_PIECE + TXN_SUM_SIZE]; /* Buffer for the last sealed piece. */
 };
 
-/* The chunk that follows the asked one, all around; nothing is drawn when that is the asked one itself. */
+/* Picks the next chunk in key order, wrapping around, as the substitute. A store with one chunk has none. */
 static void draw(struct misread *m, struct slice key) {
     if (m->drawn || txn_get(m->inner, TABLE_CHUNKS, key, NULL) != 0) {
         return;
@@ -68,7 +69,7 @@ static int misread_seek(struct txn *t, enum txn_table table, struct slice key, s
 }
 
 int sim_misread(struct sim_host *h, struct txn *txn, struct disk_op *op) {
-    static const struct txn_ops ops = {.get = misread_get, .seek = misread_seek}; /* what a read may do */
+    static const struct txn_ops ops = {.get = misread_get, .seek = misread_seek}; /* Read operations only. */
     struct misread m = {.base = {.ops = &ops}, .inner = txn, .sealed = prng_chance(&h->damage_prng, PRNG_MILLION / 2)};
     int rc = op->run(&m.base, op);
     if (m.drawn) {
@@ -85,7 +86,7 @@ void sim_disk_misread(struct sim_host *h, uint32_t millionths) {
 
 /* ---- a broken page ----------------------------------------------------------------------------------------------- */
 
-/* Stands before a transaction, and fails whatever comes to the page. */
+/* Wraps a transaction, and fails every access to the broken page with ERR_CORRUPT. */
 struct page_guard {
     struct txn base;
     struct txn *inner;
@@ -146,7 +147,7 @@ void sim_page_forget(struct sim_host *h, enum disk_env env) {
 
 void sim_page_look(struct sim_host *h) {
     struct store_report *r = &h->reports[DISK_CHUNKS];
-    uint8_t second[DIGEST_SIZE + 1]; /* the key of that piece */
+    uint8_t second[DIGEST_SIZE + 1]; /* Key of the chunk's second piece, which is lost. */
     struct slice first, stored;
     struct txn *t;
     if (!h->page.suspected) {
@@ -156,7 +157,7 @@ void sim_page_look(struct sim_host *h) {
     memcpy(second, h->page.chunk.bytes, DIGEST_SIZE);
     if (txn_seek_stored(t, TABLE_CHUNKS, (struct slice){second, DIGEST_SIZE}, &first, &stored) == 0 &&
         first.size == sizeof(second)) {
-        second[DIGEST_SIZE] = first.bytes[DIGEST_SIZE] + 1; /* This byte also gives the form. */
+        second[DIGEST_SIZE] = first.bytes[DIGEST_SIZE] + 1; /* This byte also encodes the chunk's form. */
         (void)txn_del(t, TABLE_CHUNKS, (struct slice){second, sizeof(second)});
     }
     CHECK(store_commit(t) == 0);
@@ -187,7 +188,10 @@ void sim_disk_ruin(struct sim_host *h, enum disk_env env) {
 
 /* ---- rows -------------------------------------------------------------------------------------------------------- */
 
-/* An opening reads every row of this environment, and any promise may hang on one that is damaged. */
+/*
+ * Reports a corrupt row of the log store as the next start would: it verifies every row, and any vote or
+ * acknowledgement may depend on the corrupt one.
+ */
 static void report_own(struct sim_host *h, enum txn_table table, struct slice key) {
     struct store_report *r = &h->reports[DISK_LOG];
     uint64_t records = store_position(h->stores[DISK_LOG]);
@@ -212,7 +216,7 @@ bool sim_disk_forge_row(struct sim_host *h, enum disk_env env, enum txn_table ta
     return store_mem_forge(h->stores[env], table, key, random) == 0;
 }
 
-/* ---- rot --------------------------------------------------------------------------------------------------------- */
+/* ---- bit rot ----------------------------------------------------------------------------------------------------- */
 
 bool sim_disk_rot(struct sim_host *h, const struct digest *d, uint64_t random) {
     uint8_t keys[CHUNK_STORED_MAX / CHUNK_PIECE + 2][TXN_KEY_MAX];

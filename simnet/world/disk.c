@@ -1,14 +1,14 @@
-/* The disk port: per environment a writer that takes everything queued whenever it is idle, and a pool for reads and
- * work, over in-memory stores that outlive crashes.
+/*
+ * The disk port, over in-memory stores that survive crashes. Each environment has a writer with group commit, and a
+ * shared pool runs reads and CPU work. A writer is in one of three states:
  *
- *            lazy ones at the head of the queue                 the hold is over, or a plain write is queued
- *   IDLE ────────────────────────────────────────▶ RUNNING ──▶ IDLE ─────────────────────────────────────▶ COMMITTING
- *    ▲                                                          with an open transaction                       │
- *    └─────────────────────────────────────────────────────────────────────────────────────────────────────────┘
+ *   IDLE ── lazy operations head the queue ──▶ RUNNING ─────▶ IDLE, with the transaction still open
+ *   IDLE ── a plain write, or the hold ends ─▶ COMMITTING ──▶ IDLE
  *
- * A batch with plain writes is run and committed at the moment its commit completes. Nobody can tell that from running
- * it earlier: the effects of an uncommitted transaction are seen by no reader, and the results of `run` by no one
- * before `done`. Lazy operations are run early, because their results are seen early. */
+ * A batch with plain writes is both run and committed at the moment when its commit completes. This is equivalent to
+ * running it earlier, because readers do not see an uncommitted transaction, and the results of `run` are not used
+ * before `done`. Lazy operations do run early, because their results are used before the commit.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,30 +22,30 @@
 #include "node/store/store.h"
 #include "simnet/world/internal.h"
 
-#define SIM_POOL 4 /* as libuv's */
+#define SIM_POOL 4 /* The size of libuv's thread pool. */
 #define SIM_COMMIT_US 150
 #define SIM_COMMIT_JITTER_US 350
 #define SIM_KEPT_MILLIONTHS 250000
-#define SIM_FREED_US 100 /* what is deleted has to be read first, a page of every piece of a chunk */
+#define SIM_FREED_US 100 /* Cost of deleting a chunk piece, which requires reading one page. */
 #define SIM_RUN_US 10
 #define SIM_RUN_JITTER_US 25
-#define SIM_RUN_OPS 64                    /* lazy ones run in one go */
-#define SIM_TXN_BYTES ((uint64_t)8 << 20) /* held before it is committed, however short the wait was */
-#define SIM_PAUSE_US (200 * SIM_MS)       /* between attempts of a commit that waits for space */
-/* What a node may have on its way to the disk when others fill it: with less than this left it may have to wait. */
+#define SIM_RUN_OPS 64                    /* Most lazy operations in one batch. */
+#define SIM_TXN_BYTES ((uint64_t)8 << 20) /* A lazy transaction of this size is committed at once. */
+#define SIM_PAUSE_US (200 * SIM_MS)       /* Retry interval of a commit that waits for free space. */
+/* Bytes that a node may have in flight. If a fault leaves less free space than this, commits may have to wait. */
 #define SIM_UNDER_WAY (6u << 20)
 #define SIM_READ_US 10
 #define SIM_READ_JITTER_US 60
 #define SIM_WORK_US 5
 #define SIM_WORK_JITTER_US 100
-#define SIM_OPS_MAX 1000000 /* queued at once: more means that nobody bounds them */
+#define SIM_OPS_MAX 1000000 /* A longer queue means that the node does not bound it. */
 
 enum sim_op_kind { OP_WRITE, OP_LAZY, OP_LAZY_RAN, OP_LATEST, OP_JOB };
 
 struct sim_op_queue {
     struct disk_op *first, *last;
     size_t count;
-    bool by_ran; /* linked by next_ran instead of next */
+    bool by_ran; /* Linked by `next_ran` instead of `next`. */
 };
 
 enum writer_state { WRITER_IDLE, WRITER_RUNNING, WRITER_COMMITTING };
@@ -54,18 +54,18 @@ struct sim_writer {
     struct disk *disk;
     enum disk_env env;
     enum writer_state state;
-    struct sim_op_queue queue;   /* not yet begun */
-    struct sim_op_queue batch;   /* being run, or run and committed */
-    struct txn *txn;             /* open: holds what ran lazily; or NULL */
-    struct sim_op_queue waiting; /* for its commit */
-    bool refuses;                /* refusable operations fail without being run */
-    bool paused;                 /* the batch has run, and its transaction waits for space */
-    bool due;                    /* the hold is over */
-    uint64_t begun_us;           /* what the state says */
-    uint64_t owed_us;            /* by the last commit: it took longer, for what it deleted */
-    struct durations took;       /* commits */
-    uint64_t bytes;              /* of them */
-    struct event step;           /* the end of what the state says */
+    struct sim_op_queue queue;   /* Not started yet. */
+    struct sim_op_queue batch;   /* Being run or committed. */
+    struct txn *txn;             /* Open transaction with the lazy writes, or NULL. */
+    struct sim_op_queue waiting; /* Lazy writes that have run and await the commit. */
+    bool refuses;                /* Refusable operations fail without being run. */
+    bool paused;                 /* The batch has run, and its commit waits for free space. */
+    bool due;                    /* The lazy writes must be committed now. */
+    uint64_t begun_us;           /* Start of the current state. */
+    uint64_t owed_us;            /* Extra latency for the previous commit's deletions. */
+    struct durations took;       /* Commit durations. */
+    uint64_t bytes;              /* Total bytes committed. */
+    struct event step;           /* Ends the current state. */
     struct event hold;
 };
 
@@ -82,7 +82,7 @@ STAILQ_HEAD(job_queue, job);
 
 struct sim_worker {
     struct disk *disk;
-    struct job *job; /* NULL: idle */
+    struct job *job; /* NULL if idle. */
     struct event finish;
 };
 
@@ -91,31 +91,31 @@ struct disk_view {
     struct disk *disk;
     enum disk_env env;
     struct txn *txn;
-    size_t pending; /* reads */
+    size_t pending; /* Reads that have not run yet. */
 };
 
 struct disk {
     struct sim_host *host;
     struct sim_writer writers[DISK_ENVS];
     struct sim_worker workers[SIM_POOL];
-    struct job_queue jobs; /* not yet taken by a worker */
+    struct job_queue jobs; /* Not yet taken by a worker. */
     size_t job_count;
     struct job_queue spare;
     LIST_HEAD(, disk_view) views;
     size_t view_count;
-    struct event punch; /* makes holes of spare pages */
+    struct event punch; /* Punches holes in place of spare pages. */
     struct store_report reports[DISK_ENVS];
-    bool settling[DISK_ENVS];           /* the next commit ends the report */
-    struct sim_op_queue abandoned;      /* of a dead disk: what was under way, and what is asked for since */
-    uint64_t used_bytes, allowed_bytes; /* by the node itself; 0: all */
+    bool settling[DISK_ENVS];           /* The next commit clears the corruption report. */
+    struct sim_op_queue abandoned;      /* After a crash: the operations in flight or submitted since. */
+    uint64_t used_bytes, allowed_bytes; /* The node's usage, and its own limit (0 for none). */
     struct {
         size_t under_way;
-        uint64_t since_us; /* nothing has come back */
+        uint64_t since_us; /* Time of the last completion, or of the first submission. */
     } waits[DISK_ENVS];
     void (*failed)(void *ctx, int status);
     void *failed_ctx;
-    bool dead;   /* crashed */
-    bool broken; /* a commit failed */
+    bool dead;   /* The host has crashed. */
+    bool broken; /* A commit has failed. */
 };
 
 /* ---- stores ------------------------------------------------------------------------------------------------------ */
@@ -238,17 +238,17 @@ int disk_waits_for_space(const struct disk *d, enum disk_env env) {
 int disk_lost(const struct disk *d, enum disk_env env) {
     (void)d;
     (void)env;
-    return 0; /* what is deleted under a running node is not simulated */
+    return 0; /* Deletion of files under a running node is not simulated. */
 }
 
-/* When something begun at this moment completes: a slow disk takes its time. */
+/* Draws the completion time of an operation that starts now. */
 static uint64_t completion(struct disk *d, enum disk_env env, uint64_t least_us, uint64_t jitter_us) {
     struct sim_host *h = d->host;
     uint64_t latency = least_us + prng_exponential(prng_at(&h->disk_prng, h->sim->now_us), jitter_us);
     return h->sim->now_us + latency * h->slow_factor[env];
 }
 
-/* True when that environment hangs; the event then comes again at the end of that. */
+/* If the environment is hung, reschedules the event for the end of the hang and returns true. */
 static bool hangs(struct disk *d, enum disk_env env, struct event *e) {
     struct sim_host *h = d->host;
     if (h->hung_until_us[env] <= h->sim->now_us) {
@@ -260,7 +260,7 @@ static bool hangs(struct disk *d, enum disk_env env, struct event *e) {
 
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
 
-/* What can be told before the next commit goes ahead alone: what is at the head of the queue and not a plain write. */
+/* Takes the next batch. Lazy operations at the head of the queue run alone, since they need not wait for a commit. */
 static void writer_take(struct sim_writer *w) {
     size_t count = 0;
     CHECK(!w->batch.first && w->queue.first);
@@ -282,7 +282,7 @@ static void writer_begin(struct sim_writer *w) {
         return;
     }
     if (w->due) {
-        w->state = WRITER_COMMITTING; /* without company */
+        w->state = WRITER_COMMITTING; /* Commits only the lazy writes. */
     } else if (w->queue.first) {
         writer_take(w);
     } else {
@@ -328,7 +328,7 @@ static void writer_abort(struct sim_writer *w) {
     }
 }
 
-/* Runs the batch in the transaction; an error leaves the batch and no transaction. */
+/* Runs the batch. On error, aborts the transaction and leaves the batch in place. */
 static int writer_run_batch(struct sim_writer *w) {
     int rc = 0;
     for (struct disk_op *op = w->batch.first; op && rc == 0; op = op->next) {
@@ -340,7 +340,10 @@ static int writer_run_batch(struct sim_writer *w) {
     return rc;
 }
 
-/* A node that takes the last byte by itself has broken the rules of room.h. Its disk fails, and with it the run. */
+/*
+ * A commit may wait for space only if a fault filled the disk. A node that fills it by itself has broken the rules of
+ * room.h, so its disk fails, and the run fails too.
+ */
 static bool writer_may_pause(const struct sim_writer *w) {
     bool refusable = false;
     for (const struct disk_op *op = w->batch.first; op; op = op->next) {
@@ -362,7 +365,8 @@ static int writer_commit(struct sim_writer *w) {
         rc = ERR_IO;
     }
     uint64_t bytes = store_txn_bytes(w->txn);
-    uint64_t map_bytes = w->env == DISK_LOG ? UINT64_MAX : maps_of(h).bytes[use_of(w->env)]; /* the journal has none */
+    /* The journal is not mapped. */
+    uint64_t map_bytes = w->env == DISK_LOG ? UINT64_MAX : maps_of(h).bytes[use_of(w->env)];
     rc = rc ? rc : sim_space_allocate(h, w->env, bytes, map_bytes);
     w->paused = rc == ERR_NO_SPACE && writer_may_pause(w);
     if (rc != 0) {
@@ -391,7 +395,7 @@ static int writer_commit(struct sim_writer *w) {
     return 0;
 }
 
-/* A transaction of chunks did not fit, and goes on without its new chunks. */
+/* Retries a chunk transaction that did not fit, without its refusable operations (the new chunks). */
 static int writer_commit_rest(struct sim_writer *w) {
     bool others = false;
     for (struct disk_op *op = w->batch.first; op; op = op->next) {
@@ -413,7 +417,7 @@ static void disk_break(struct disk *d, int status) {
     }
 }
 
-/* The first of the lazy ones decides when all are committed. */
+/* Schedules the commit of the lazy writes. The first one sets the deadline; a large backlog commits at once. */
 static void writer_hold(struct sim_writer *w) {
     struct sim_host *h = w->disk->host;
     if (w->waiting.count == 0 || w->due) {
@@ -443,7 +447,7 @@ static void hold_fire(struct event *e) {
     writer_begin(w);
 }
 
-/* Calls what the end of a batch is told by: `ran` of lazy ones, `done` of the others. */
+/* Invokes the callbacks of a finished batch: `ran` for lazy writes, and `done` for the others. */
 static void tell(struct sim_op_queue *told) {
     struct disk_op *op;
     while ((op = ops_pop(told)) != NULL) {
@@ -505,7 +509,7 @@ static void submit(struct disk *d, enum disk_env env, enum sim_op_kind kind, str
     op->disk = d;
     op->kind = kind;
     wait_begins(d, env, op);
-    op->status = kind == OP_LATEST ? ERR_ABORTED : 0; /* if it is abandoned: a write has no other */
+    op->status = kind == OP_LATEST ? ERR_ABORTED : 0; /* The status if a crash abandons it. */
     if (d->dead) {
         ops_push(&d->abandoned, op);
         return;
@@ -527,7 +531,7 @@ void disk_read_latest(struct disk *d, enum disk_env env, struct disk_op *op) {
     submit(d, env, OP_LATEST, op);
 }
 
-/* ---- reading and working ----------------------------------------------------------------------------------------- */
+/* ---- reads and CPU work ------------------------------------------------------------------------------------------ */
 
 static bool job_ready(const struct disk *d, const struct job *j) {
     if (j->kind != JOB_VIEW) {
@@ -674,7 +678,7 @@ void disk_view_close(struct disk_view *v) {
     view_free(v);
 }
 
-/* ---- room -------------------------------------------------------------------------------------------------------- */
+/* ---- free space -------------------------------------------------------------------------------------------------- */
 
 uint64_t disk_used_bytes(const struct disk *d) {
     return d->used_bytes;
@@ -686,7 +690,7 @@ uint64_t disk_allow(struct disk *d, uint64_t allowed_bytes) {
 }
 
 void disk_allow_chunk_files(struct disk *d) {
-    (void)d; /* simulated files have no size limit */
+    (void)d; /* Simulated files have no size limit. */
 }
 
 static struct room room_now(const struct disk *d) {
@@ -741,7 +745,7 @@ uint64_t disk_log_position(const struct disk *d) {
 void disk_settle(struct disk *d, enum disk_env env) {
     CHECK(env < DISK_ENVS);
     if (env == DISK_LOG) {
-        d->settling[env] = true; /* with the next record */
+        d->settling[env] = true; /* Takes effect with the next journal record. */
     } else {
         memset(&d->host->reports[env], 0, sizeof(d->host->reports[env]));
     }
@@ -763,7 +767,7 @@ void disk_on_failed(struct disk *d, void (*failed)(void *ctx, int status), void 
     d->failed_ctx = ctx;
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- start and crash --------------------------------------------------------------------------------------------- */
 
 struct disk *sim_disk_new(struct sim_host *h) {
     struct disk *d = calloc(1, sizeof(*d));
@@ -793,10 +797,10 @@ struct disk *sim_disk_new(struct sim_host *h) {
     return d;
 }
 
-/* What was being committed is kept whole or lost whole: the end may come before or after the page that commits it. */
+/* A crash keeps or loses the commit in progress as a whole, depending on whether its commit page was written. */
 static void writer_kill(struct sim_writer *w) {
     struct sim_host *h = w->disk->host;
-    /* Most of a commit's time lies before that page is on the disk. */
+    /* The commit page is written last, so most crashes lose the commit. */
     bool kept = prng_chance(prng_at(&h->crash_prng, h->sim->now_us), SIM_KEPT_MILLIONTHS);
     if (w->state == WRITER_COMMITTING && kept && !w->disk->broken) {
         int rc = writer_commit(w);
@@ -928,7 +932,7 @@ void sim_disk_repair(struct sim_host *h) {
     h->address_bytes = 0;
     h->cramped = h->scattered = h->pins_pages = h->refuses_holes = false;
     h->misread_millionths = 0;
-    h->page.broken = h->page.suspected; /* a start mends what a writer has met; otherwise the page is whole again */
+    h->page.broken = h->page.suspected; /* If a writer has hit the page, the next start must repair it. */
 }
 
 static void replace_stores(struct sim_host *h) {

@@ -1,11 +1,11 @@
-/* Copies of a host's stores, as an operator makes them, puts them back or moves them. */
+/* Copies of a host's stores, for simulating backups, restores and moves to another disk. */
 #include <stdlib.h>
 
 #include "crypto/check.h"
 #include "node/store/store.h"
 #include "simnet/world/internal.h"
 
-/* What a store knows of its losses lies in its files, and is copied with them. */
+/* A store's corruption report is kept in its files, so it is copied with them. */
 struct sim_copy {
     struct store *stores[DISK_ENVS];
     struct store_report reports[DISK_ENVS];

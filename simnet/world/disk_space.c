@@ -12,7 +12,7 @@
 #include "node/store/store.h"
 #include "simnet/world/internal.h"
 
-#define SCATTERED_PIECES 3 /* into which scattered free space is divided */
+#define SCATTERED_PIECES 3 /* Scattered free space is divided into this many pieces. */
 
 uint64_t sim_disk_free_bytes(const struct sim_host *h) {
     uint64_t taken = h->others_bytes;

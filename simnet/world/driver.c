@@ -13,15 +13,15 @@
 #define SOCKET_BUFFER ((size_t)512 * 1024)
 #define DRIVER_STREAM 0x636c69656e74ull
 
-/* It outlives its connection and its driver until the world reports that it is closed. */
+/* A socket outlives its connection and its driver until the world reports it closed. */
 struct driver_socket {
-    struct sim_driver *driver; /* NULL once the core has closed it */
+    struct sim_driver *driver; /* NULL once the client core has closed the socket. */
     struct client_conn *conn;
-    struct sim_client *client; /* NULL once the world has closed it */
-    struct buf input;          /* received, and not yet reported */
+    struct sim_client *client; /* NULL once the world has closed the socket. */
+    struct buf input;          /* Received, but not yet passed to the core. */
     bool connected, writable;
     bool refuses_multiplex, has_received;
-    int status; /* of a failure that is not yet reported */
+    int status; /* A failure not yet passed to the core, or 0. */
     LIST_ENTRY(driver_socket) link;
 };
 
@@ -33,7 +33,7 @@ struct sim_driver {
     uint64_t suspended_until_us;
     struct prng prng;
     uint32_t cut_chance, cuts_left;
-    bool cut_negotiation; /* the last read was the first of its connection, and was cut */
+    bool cut_negotiation; /* The last read was its connection's first, and was cut. */
     bool running, freed;
     LIST_HEAD(, driver_socket) sockets;
     LIST_ENTRY(sim_driver) link;
@@ -273,7 +273,7 @@ void sim_driver_free(struct sim_driver *d) {
     }
     d->freed = true;
     if (d->running) {
-        return; /* driver_run calls again */
+        return; /* driver_run completes the free. */
     }
     client_free(d->core);
     while (!LIST_EMPTY(&d->sockets)) {

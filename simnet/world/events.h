@@ -9,8 +9,8 @@
 
 struct event {
     void (*fire)(struct event *e);
-    uint32_t host; /* a paused host's events wait; 0: the world's own */
-    size_t slot;   /* 1-based place in the heap; 0: not scheduled */
+    uint32_t host; /* The event waits while this host is paused. 0 for the world's own events. */
+    size_t slot;   /* 1-based position in the heap, or 0 if not scheduled. */
 };
 
 struct event_entry {
@@ -27,13 +27,13 @@ struct events {
 
 void events_init(struct events *q);
 void events_release(struct events *q);
-/* (Re)schedules. Aborts the process when memory runs out. */
+/* Schedules or reschedules the event. Aborts the process when memory runs out. */
 void events_add(struct events *q, struct event *e, uint64_t at_us);
-void events_cancel(struct events *q, struct event *e);               /* fine when it is not scheduled */
-uint64_t events_time(const struct events *q, const struct event *e); /* of a scheduled one */
-/* UINT64_MAX when empty. */
+void events_cancel(struct events *q, struct event *e);               /* The event need not be scheduled. */
+uint64_t events_time(const struct events *q, const struct event *e); /* The event must be scheduled. */
+/* Returns the time of the first event, or UINT64_MAX if the queue is empty. */
 uint64_t events_next_time(const struct events *q);
-/* Takes the first one out; NULL when empty. */
+/* Removes and returns the first event, or NULL if the queue is empty. */
 struct event *events_pop(struct events *q, uint64_t *ret_at_us);
 
 #endif

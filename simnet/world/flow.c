@@ -1,4 +1,6 @@
-/* The bytes of one direction of a connection: launched within a window, delayed by the path, delivered in order. */
+/*
+ * One direction of a TCP-like connection. Bytes are sent within a window, delayed by the path and delivered in order.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,18 +11,18 @@
 
 #define SIM_RESEND_US (200 * SIM_MS)
 #define SIM_RESENDS_MAX 6
-#define SIM_BYTES_PER_US 125 /* one gigabit a second */
+#define SIM_BYTES_PER_US 125 /* 1 Gbit/s. */
 #define SIM_LOCAL_US 15
 #define SIM_LOCAL_JITTER_US 15
 #define SIM_LOCAL_BYTES_PER_US 2000
-#define SIM_RETRY_US_MAX (60 * SIM_SECOND) /* how much later than the path a stalled flow may come back */
+#define SIM_RETRY_US_MAX (60 * SIM_SECOND) /* Longest retransmission backoff after a path reopens. */
 
 static struct path *stream_path(const struct stream *st, const struct net_conn *from) {
     const struct net_conn *to = from == &st->ends[0] ? &st->ends[1] : &st->ends[0];
     return st->kind == NET_LOCAL ? NULL : sim_path(st->sim, from->host, to->host);
 }
 
-/* A connection is between two addresses, not between two machines. */
+/* A connection joins two addresses, so it carries nothing once either host has changed its address. */
 static bool has_moved(const struct stream *st) {
     for (int i = 0; i < 2; i++) {
         uint32_t place = st->sim->hosts[st->ends[i].host - 1].place;
@@ -80,7 +82,7 @@ static struct segment *segment_new(struct flow *f, size_t size, uint64_t now_us)
     return g;
 }
 
-/* The segment that takes the next bytes: the last one while it is of this moment and has room for all of them. */
+/* Returns the segment for the next bytes: the last one if it was created at this instant and they fit, or a new one. */
 static struct segment *segment_for(struct flow *f, size_t size, uint64_t now_us) {
     struct segment *g = STAILQ_LAST(&f->segments, segment, next);
     if (!g || g->made_us != now_us || g->taken > 0 || g->size + size > SIM_SEGMENT_MAX) {
@@ -118,7 +120,7 @@ static void launch(struct net_conn *from, struct segment *g) {
     }
 }
 
-/* Something is on its way. */
+/* Returns whether data or the FIN is in flight. */
 static bool pending(const struct flow *f) {
     const struct segment *first = STAILQ_FIRST(&f->segments);
     return first ? first->at_us != 0 : f->fin;
@@ -165,7 +167,7 @@ uint8_t *flow_extend(struct net_conn *from, size_t size) {
         f->unsent += size;
     } else {
         f->flying += size;
-        f->last_at_us += transmission_us(stream_path(from->stream, from), size); /* what follows waits for these */
+        f->last_at_us += transmission_us(stream_path(from->stream, from), size); /* Delays the next segment. */
     }
     flow_push(from);
     return room;
@@ -180,7 +182,7 @@ void flow_append(struct net_conn *from, const uint8_t *bytes, size_t size) {
     }
 }
 
-/* Forgets the bytes that were not launched. */
+/* Discards the bytes that are not yet in flight. */
 static void drop_unsent(struct flow *f) {
     struct segment *g;
     while ((g = f->waiting) != NULL) {
@@ -230,7 +232,7 @@ void flow_drop(struct net_conn *from) {
     events_cancel(&from->stream->sim->events, &f->arrive);
 }
 
-/* ---- arriving ---------------------------------------------------------------------------------------------------- */
+/* ---- delivery ---------------------------------------------------------------------------------------------------- */
 
 static void stall_arm(struct net_conn *from) {
     struct sim *s = from->stream->sim;
@@ -239,7 +241,7 @@ static void stall_arm(struct net_conn *from) {
     }
 }
 
-/* The sender learns that `size` more bytes arrived, unless the way back is blocked. */
+/* Acknowledges `size` more bytes to the sender. While the return path is blocked, the stall timer runs instead. */
 static void acknowledge(struct net_conn *from, size_t size) {
     struct flow *f = &from->out;
     f->unacknowledged += size;
@@ -309,7 +311,7 @@ static void flow_arrive(struct event *e) {
     } else if (clogged_until > 0) {
         events_add(&s->events, e, clogged_until);
     } else if (to->state == END_CLOSED && s->now_us >= to->lingers_until_us) {
-        /* The kernel answers for a socket that is gone. */
+        /* The kernel resets a connection whose socket is gone. */
         flow_drop(from);
         end_fail(from, ERR_IO, s->now_us + stream_delay(st, to, 0));
     } else if (!STAILQ_EMPTY(&f->segments)) {
@@ -327,7 +329,7 @@ void flow_init(struct net_conn *from, uint32_t to_host) {
     sim_event_init(&f->arrive, flow_arrive, to_host);
 }
 
-/* Of a quiet connection, too, the kernel asks now and then whether the other end is there. */
+/* Models TCP keepalive: an idle connection also times out when its path is blocked. */
 static void keep_alive(struct net_conn *from) {
     const struct stream *st = from->stream;
     if (stream_blocked(st, from) || stream_blocked(st, end_peer(from))) {
@@ -342,7 +344,7 @@ void flow_retry(struct net_conn *from) {
     struct stream *st = from->stream;
     struct sim *s = st->sim;
     if (f->stalled && !stream_blocked(st, from)) {
-        /* The longer it lasted, the longer the pause before the next attempt (RFC 6298 §5.5). */
+        /* The retransmission backoff grows with the length of the outage (RFC 6298 §5.5). */
         uint64_t lasted = s->now_us - f->stalled_us;
         uint64_t longest = lasted < SIM_RETRY_US_MAX ? lasted : SIM_RETRY_US_MAX;
         f->stalled = false;

@@ -1,4 +1,4 @@
-/* What the files of the simulated world share; scenarios include sim.h only. */
+/* Structures and functions shared by the files of the simulated world. Code outside this folder uses sim.h. */
 #ifndef SHOAL_SIM_INTERNAL_H
 #define SHOAL_SIM_INTERNAL_H
 
@@ -11,8 +11,7 @@
 #include "node/store/store_report.h"
 #include "simnet/world/sim.h"
 
-/* The shortest time between an event and its consequence in the same process: whatever a node does, virtual time
- * goes on. */
+/* The shortest delay between an event and its effect in the same process. It ensures that virtual time advances. */
 #define SIM_TURN_US 20
 
 /* Kinds of delivered events, for the hash and the trace. */
@@ -44,34 +43,34 @@ struct clock {
     struct event wake;
     void (*on_wake)(void *ctx);
     void *ctx;
-    uint64_t started_us; /* world time of the boot */
-    uint64_t base_us;    /* what the monotonic clock showed then; both move when the rate changes */
-    uint64_t wake_ms;    /* as asked for; meaningful while wake is scheduled */
+    uint64_t started_us; /* World time of the boot, or of the last change of rate. */
+    uint64_t base_us;    /* Monotonic time at `started_us`. */
+    uint64_t wake_ms;    /* Requested wake-up time; valid while `wake` is scheduled. */
 };
 
 struct random {
     struct sim_host *host;
 };
 
-struct path { /* of one direction between two hosts */
+struct path { /* One direction between two hosts. */
     struct sim_link link;
     uint64_t clogged_until_us;
-    uint32_t instead; /* the host that is reached by the address of the other end; 0: that one */
+    uint32_t instead; /* Host that the destination's address is redirected to, or 0. */
     bool blocked;
     struct prng_clocked delay, loss;
 };
 
 TAILQ_HEAD(net_conn_list, net_conn);
 
-/* A host's net, for one start; or a client's, for its one connection. */
+/* The net port of one boot of a host, or of one client connection. */
 struct net {
     struct sim *sim;
-    struct sim_host *host; /* NULL: of a client */
+    struct sim_host *host; /* NULL for a client. */
     struct {
         net_accept_cb *cb;
         void *ctx;
-    } accept[NET_LOCAL + 1];    /* cb NULL: not listening */
-    struct net_conn_list conns; /* not closed, in order of creation */
+    } accept[NET_LOCAL + 1];    /* `cb` is NULL if not listening. */
+    struct net_conn_list conns; /* Connections not yet closed, in order of creation. */
     uint32_t conn_count;
     uint16_t peer_port;
     bool dead;
@@ -84,47 +83,47 @@ struct net {
 struct sim_host {
     struct sim *sim;
     uint32_t number;
-    uint32_t place; /* where it is in the network; 0: it has no address */
+    uint32_t place; /* N in the address "nodeN", or 0 if the host has no address. */
     uint16_t port;
     char addr[SIM_ADDR_SIZE];
     bool up;
     bool hidden;
-    uint32_t router; /* see sim_host_set_router */
-    bool powered;    /* down but powered: the kernel answers for the dead process */
+    uint32_t router; /* See sim_host_set_router. */
+    bool powered;    /* While the host is down but powered, its kernel refuses connections. */
     uint64_t paused_until_us;
-    uint32_t slowness;      /* of its processor; 1: what is done takes no time */
-    uint64_t busy_until_us; /* with what is done already */
+    uint32_t slowness;      /* CPU slowdown factor. At 1, events take no time. */
+    uint64_t busy_until_us; /* The CPU is busy with earlier events until then. */
     int32_t drift_ppm;
     int64_t wall_offset_us;
     uint32_t boots;
-    uint32_t moves; /* how often its directory became a copy of itself */
+    uint32_t moves; /* Calls of sim_disk_move; part of the directory fingerprint. */
     uint16_t next_port;
     struct prng_clocked random_prng, disk_prng, crash_prng;
     struct prng damage_prng;
 
     struct store *stores[DISK_ENVS];
-    bool made[DISK_ENVS]; /* it was opened once, and not lost since */
+    bool made[DISK_ENVS]; /* The store has been created, and not lost since. */
     uint32_t slow_factor[DISK_ENVS];
     uint64_t hung_until_us[DISK_ENVS];
-    uint64_t file_bytes[DISK_ENVS];   /* of the file system, without holes */
-    uint64_t pinned_bytes[DISK_ENVS]; /* of these: freed, but not usable yet */
-    bool pins_pages, refuses_holes;   /* see disk_space.h */
-    uint64_t others_bytes;            /* of the file system, taken by others than the node */
-    bool cramped;                     /* they left so little that accepted writes need not fit */
-    uint64_t allowed_bytes;           /* to the node; 0: all */
-    uint64_t address_bytes;           /* for its files; 0: as much as it wants */
-    bool scattered;                   /* what is free inside the files of chunks */
+    uint64_t file_bytes[DISK_ENVS];   /* Allocated in the file system, excluding holes. */
+    uint64_t pinned_bytes[DISK_ENVS]; /* Part of `file_bytes` that is freed but not yet reusable. */
+    bool pins_pages, refuses_holes;   /* See disk_space.h. */
+    uint64_t others_bytes;            /* File system space used by other programs. */
+    bool cramped;                     /* They left so little that accepted writes may not fit. */
+    uint64_t allowed_bytes;           /* The node's capacity, or 0 for no limit. */
+    uint64_t address_bytes;           /* Address space for mapped files, or 0 for no limit. */
+    bool scattered;                   /* Free space inside the chunk files is fragmented. */
     bool fail_commit[DISK_ENVS];
-    struct store_report reports[DISK_ENVS]; /* that the next start finds */
+    struct store_report reports[DISK_ENVS]; /* Corruption that the next start will find. */
     struct sim_page {
         bool broken;
-        bool suspected; /* a writer has met it */
+        bool suspected; /* A writer has failed on the page. */
         struct digest chunk;
     } page;
-    uint32_t misread_millionths; /* of reads of chunks */
-    struct sim_records *records; /* of the journal, that can be lost; NULL: none are kept */
+    uint32_t misread_millionths; /* Probability that a chunk read is misdirected. */
+    struct sim_records *records; /* Journal history for sim_journal_lose, or NULL. */
 
-    /* Of the current start; NULL while down. */
+    /* The ports of the current boot; NULL while the host is down. */
     struct clock *clock;
     struct random *random;
     struct net *net;
@@ -141,13 +140,13 @@ struct sim {
     uint64_t hash;
     uint64_t event_count;
     uint32_t host_count;
-    struct sim_host *hosts; /* index number - 1 */
-    struct path *paths;     /* from * hosts + to, zero-based */
+    struct sim_host *hosts; /* Indexed by number - 1. */
+    struct path *paths;     /* Indexed by from * host_count + to, both zero-based. */
     struct prng_clocked stream_prng, local_prng;
     struct sim_client_list clients;
     LIST_HEAD(, sim_driver) drivers;
-    uint64_t driver_count;            /* ever created */
-    TAILQ_HEAD(, datagram) datagrams; /* under way */
+    uint64_t driver_count;            /* Drivers ever created. */
+    TAILQ_HEAD(, datagram) datagrams; /* In flight. */
     bool near, named;
     bool inside_event;
     bool wall_promised;
@@ -156,12 +155,12 @@ struct sim {
 
 /* ---- world.c ----------------------------------------------------------------------------------------------------- */
 
-/* Folds one happening into the hash; bytes may be NULL. `number` is whatever distinguishes it (a status, a count). */
+/* Adds an event to the hash and the trace. `number` is a detail, such as a status or count. `bytes` may be NULL. */
 void sim_happened(struct sim *s, enum sim_happening what, uint32_t host, uint64_t number, const void *bytes,
                   size_t size);
 struct path *sim_path(const struct sim *s, uint32_t from, uint32_t to);
 
-/* ---- the ports of one start; *_free may be called in any state --------------------------------------------------- */
+/* ---- the ports of one boot; *_free may be called in any state ---------------------------------------------------- */
 
 struct clock *sim_clock_new(struct sim_host *h);
 void sim_clock_kill(struct clock *c);
@@ -171,43 +170,43 @@ struct random *sim_random_new(struct sim_host *h);
 void sim_random_free(struct random *r);
 
 struct net *sim_net_new(struct sim *s, struct sim_host *h);
-/* Drops every connection without a callback; abrupt: the other ends are not told. */
+/* Drops every connection without a callback. If `abrupt`, the other hosts are not notified. */
 void sim_net_kill(struct net *n, bool abrupt);
 void sim_net_free(struct net *n);
 void sim_datagrams_release(struct sim *s);
-/* The paths from and to some hosts changed. */
+/* Re-evaluates every connection after a path was blocked or reopened. */
 void sim_net_paths_changed(struct sim *s);
 
 struct disk *sim_disk_new(struct sim_host *h);
-/* Draws what becomes of the batches under way, and forgets every operation. */
+/* Randomly keeps or loses the commits in progress, and abandons every operation. */
 void sim_disk_kill(struct disk *d);
 void sim_disk_free(struct disk *d);
-/* The stores belong to the host. */
+/* The stores belong to the host, and survive its crashes. */
 int sim_stores_open(struct sim_host *h);
 void sim_stores_close(struct sim_host *h);
 
-/* A transaction of the journal was committed: records.c. */
+/* Records the journal's state after a commit (records.c). */
 void sim_records_note(struct sim_host *h);
-/* Runs a read of chunks inside a transaction that mistakes one for another: damage.c. */
+/* Runs a chunk read in a transaction that substitutes one chunk for another (damage.c). */
 int sim_misread(struct sim_host *h, struct txn *txn, struct disk_op *op);
-/* Runs an operation, which may meet the broken page. */
+/* Runs an operation, which fails with ERR_CORRUPT if it touches the broken page. */
 int sim_op_run(struct sim_host *h, struct txn *txn, struct disk_op *op);
-/* What the opening of a large store does about a broken page: nothing, unless it is suspected. */
+/* Simulates the check when a large store is opened: it repairs a broken page only if a writer has failed on it. */
 void sim_page_look(struct sim_host *h);
-/* Another store has taken the place of this one. */
+/* Clears the broken page, because the store was replaced. */
 void sim_page_forget(struct sim_host *h, enum disk_env env);
 
-/* A client's connection to the LOCAL listener of a host. */
+/* Connects a client to a host's LOCAL listener, or to its PEER listener if `port` is not 0. */
 struct net_conn *sim_net_connect_client(struct net *n, struct sim_host *to, uint16_t port);
-/* The end of the world. */
+/* These end all clients when the world is freed. */
 void sim_client_kill_all(struct sim *s);
 void sim_driver_end_all(struct sim *s);
 
-/* disk_space.c */
+/* ---- disk_space.c ------------------------------------------------------------------------------------------------ */
 uint64_t sim_space_spare_bytes(const struct sim_host *h, enum disk_env env);
 /* Grows the file for a transaction. ERR_NO_SPACE: the disk or the map is too small. */
 int sim_space_allocate(struct sim_host *h, enum disk_env env, uint64_t txn_bytes, uint64_t map_bytes);
-void sim_space_freed(struct sim_host *h, enum disk_env env, uint64_t freed_bytes); /* by a commit */
+void sim_space_freed(struct sim_host *h, enum disk_env env, uint64_t freed_bytes); /* After a commit. */
 /* The bytes that become holes in the next step. */
 uint64_t sim_space_returnable_bytes(const struct sim_host *h, enum disk_env env, uint64_t capacity);
 

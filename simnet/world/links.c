@@ -1,4 +1,4 @@
-/* The paths between hosts, and what is done to them. */
+/* The network paths between hosts and their faults: link quality, blocks, redirects, stalls and partitions. */
 #include "crypto/check.h"
 #include "simnet/world/internal.h"
 

@@ -1,4 +1,4 @@
-/* The net port: listening, dialling, and the life of each end of a connection. */
+/* The net port: listening, connecting, addresses, and the life cycle of each end of a connection. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,9 +15,9 @@
 #define SIM_UNKNOWN_NAME_US (5 * SIM_MS)
 #define SIM_PORT_MAX 65535
 
-/* ---- the end of an end ------------------------------------------------------------------------------------------- */
+/* ---- closing ----------------------------------------------------------------------------------------------------- */
 
-/* Nobody can see the stream any more: what is still on its way arrives nowhere. */
+/* Frees the stream once neither end has an owner. Data still in flight is dropped. */
 static void stream_free_if_unowned(struct stream *st) {
     if (st->ends[0].net || st->ends[1].net) {
         return;
@@ -68,7 +68,7 @@ static void end_fire(struct event *e) {
 
 void end_fail(struct net_conn *c, int status, uint64_t at_us) {
     struct sim *s = c->stream->sim;
-    at_us = at_us > s->now_us ? at_us : s->now_us; /* a pause may have let a deadline go by */
+    at_us = at_us > s->now_us ? at_us : s->now_us; /* The deadline may have passed during a pause. */
     if (!end_alive(c) || (c->ending.slot != 0 && events_time(&s->events, &c->ending) <= at_us)) {
         return;
     }
@@ -93,7 +93,7 @@ static void drained_fire(struct event *e) {
     }
 }
 
-/* ---- making a connection ----------------------------------------------------------------------------------------- */
+/* ---- connecting -------------------------------------------------------------------------------------------------- */
 
 static void end_attach(struct net_conn *c, struct net *n, enum end_state state) {
     CHECK(!c->net && c->state == END_NONE);
@@ -140,7 +140,7 @@ static void handshake_send(struct stream *st) {
     events_add(&st->sim->events, &st->handshake, st->sim->now_us + stream_delay(st, from, 0));
 }
 
-/* The packet did not get through: again, until the dialler gives up. */
+/* Retransmits a lost handshake packet with exponential backoff, until the connect timeout. */
 static void handshake_again(struct stream *st) {
     uint64_t pause = SIM_DIAL_AGAIN_US << st->tries;
     if (st->tries < SIM_DIAL_DOUBLINGS_MAX) {
@@ -262,7 +262,7 @@ uint32_t sim_host_forget(struct sim_host *h, uint32_t millionths) {
 
 /* ---- addresses --------------------------------------------------------------------------------------------------- */
 
-/* "host:port"; the port of -1 as an error. */
+/* Parses "host:port". Returns ERR_INVALID if it is malformed. */
 static int parse_addr(const char *addr, char *host, size_t host_size, uint32_t *ret_port) {
     const char *colon = strrchr(addr, ':');
     if (!colon || colon == addr || (size_t)(colon - addr) >= host_size || colon[1] == '\0') {
@@ -284,7 +284,7 @@ static int parse_addr(const char *addr, char *host, size_t host_size, uint32_t *
     return 0;
 }
 
-/* Of "nodeN"; 0: it is no name of this network. */
+/* Returns N for the name "nodeN", or 0 for any other name. */
 static uint32_t place_by_name(const char *name) {
     char expected[SIM_ADDR_SIZE];
     if (strncmp(name, "node", 4) != 0) {
@@ -298,7 +298,7 @@ static uint32_t place_by_name(const char *name) {
     return strcmp(expected, name) == 0 ? (uint32_t)place : 0;
 }
 
-/* The machine there; 0: there is none. */
+/* Returns the number of the host with this address, or 0. */
 static uint32_t host_at(const struct sim *s, uint32_t place) {
     for (uint32_t i = 0; place != 0 && i < s->host_count; i++) {
         if (s->hosts[i].place == place) {
@@ -372,7 +372,7 @@ int net_listen(struct net *n, enum net_kind kind, const char *addr, net_accept_c
 }
 
 int net_address(struct net *n, bool stay, char *ret_addr, size_t size) {
-    (void)stay; /* a host has one */
+    (void)stay; /* A simulated host has only one address. */
     if (n->dead || !n->accept[NET_PEER].cb || n->host->place == 0) {
         return ERR_NOT_FOUND;
     }
@@ -497,7 +497,7 @@ void net_set_owner(struct net_conn *c, const struct net_handler *handler, void *
     c->owner = owner;
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- start and crash --------------------------------------------------------------------------------------------- */
 
 struct net *sim_net_new(struct sim *s, struct sim_host *h) {
     struct net *n = calloc(1, sizeof(*n));
@@ -515,7 +515,7 @@ void sim_net_kill(struct net *n, bool abrupt) {
     TAILQ_FOREACH(c, &n->conns, next) {
         end_quiet(c);
         c->paused = false;
-        flow_cut(c, abrupt && c->stream->kind == NET_PEER); /* a client fell with its machine: it is told */
+        flow_cut(c, abrupt && c->stream->kind == NET_PEER); /* Clients are always notified. */
         flow_unhold(end_peer(c));
     }
 }

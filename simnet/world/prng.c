@@ -19,7 +19,7 @@ void prng_init(struct prng *p, uint64_t seed, unsigned purpose, uint64_t index) 
         p->state[i] = x;
     }
     if ((p->state[0] | p->state[1] | p->state[2] | p->state[3]) == 0) {
-        p->state[0] = 1; /* the one state that the generator never leaves */
+        p->state[0] = 1; /* The generator never leaves the all-zero state. */
     }
 }
 
@@ -59,7 +59,7 @@ uint64_t prng_below(struct prng *p, uint64_t limit) {
     if (limit == 0) {
         return 0;
     }
-    /* The bias of the remainder is below limit / 2^64: far under anything a run can see. */
+    /* The modulo bias is below limit / 2^64, which is negligible. */
     return prng_u64(p) % limit;
 }
 
@@ -74,15 +74,17 @@ bool prng_chance(struct prng *p, uint32_t millionths) {
     return millionths > 0 && prng_below(p, PRNG_MILLION) < millionths;
 }
 
-/* -ln(u) from the binary logarithm of u in 16.16 fixed point: leading zeros, and the mantissa taken as linear (off by
- * at most 0.09). No libm, whose last digit differs between machines. */
+/*
+ * Computes -ln(u) from log2(u) in 16.16 fixed point: the leading zeros plus a linear approximation of the mantissa
+ * (error at most 0.09). libm is avoided because its last digit differs between machines.
+ */
 uint64_t prng_exponential(struct prng *p, uint64_t mean) {
     CHECK(mean < (uint64_t)1 << 40);
     uint64_t u = prng_u64(p) | 1;
     unsigned zeros = (unsigned)__builtin_clzll(u);
-    uint64_t mantissa = (u << zeros) << 1 >> 48; /* 16 bits after the leading one */
+    uint64_t mantissa = (u << zeros) << 1 >> 48; /* The 16 bits after the leading one. */
     uint64_t log2_fixed = ((uint64_t)zeros + 1) * 65536 - mantissa;
-    uint64_t ln_fixed = log2_fixed * 45426 / 65536; /* ln 2 */
+    uint64_t ln_fixed = log2_fixed * 45426 / 65536; /* 45426 / 65536 is ln 2. */
     return mean * ln_fixed / 65536;
 }
 

@@ -1,5 +1,8 @@
-/* Seeded pseudo-random streams: xoshiro256** (Blackman, Vigna 2018), seeded through splitmix64. Every purpose has its
- * own stream, so that one more draw for one purpose shifts nothing else. Integers only: the same on every machine. */
+/*
+ * Seeded pseudo-random streams: xoshiro256** (Blackman, Vigna 2018), seeded through splitmix64. Every purpose has its
+ * own stream, so an extra draw for one purpose does not affect the others. Only integer arithmetic is used, so the
+ * results are the same on every machine.
+ */
 #ifndef SHOAL_PRNG_H
 #define SHOAL_PRNG_H
 
@@ -14,31 +17,33 @@ struct prng {
 };
 
 enum prng_purpose {
-    PRNG_HOST,     /* clock drift and offsets, by host */
-    PRNG_RANDOM,   /* the random port, by host */
-    PRNG_DELAY,    /* by directed link */
-    PRNG_LOSS,     /* by directed link */
-    PRNG_STREAM,   /* cuts, timeouts of connections */
-    PRNG_DISK,     /* latencies, by host */
-    PRNG_CRASH,    /* what a crash keeps, by host; which reads go astray, by PRNG_ASTRAY + host */
-    PRNG_SCENARIO, /* the first number that is free for scenarios */
+    PRNG_HOST,     /* Clock drift and offsets, per host. */
+    PRNG_RANDOM,   /* The random port, per host. */
+    PRNG_DELAY,    /* Packet delays, per directed link. */
+    PRNG_LOSS,     /* Packet loss, per directed link. */
+    PRNG_STREAM,   /* Split deliveries and connection timeouts. */
+    PRNG_DISK,     /* Disk latencies, per host. */
+    PRNG_CRASH,    /* Commits that survive a crash, per host; misdirected reads at index PRNG_ASTRAY + host. */
+    PRNG_SCENARIO, /* The first number that scenarios may use. */
 };
 
 #define PRNG_ASTRAY ((uint64_t)1 << 32)
 
-/* A stream that begins anew at every moment of virtual time. What is drawn at one moment depends on nothing that was
- * drawn before: a run that differs from another in one place stays like it wherever things happen at the same moments,
- * which is what leaving out faults and requests of a failing run lives on. */
+/*
+ * A stream that is reseeded at every instant of virtual time, so that a draw does not depend on draws at earlier
+ * instants. Two runs that differ in one place thus stay alike wherever their events coincide. Shrinking relies on this
+ * when it omits faults and requests from a failing run.
+ */
 struct prng_clocked {
     uint64_t key;
-    uint64_t at_us; /* the moment of `prng` */
+    uint64_t at_us; /* The instant for which `prng` is seeded. */
     struct prng prng;
 };
 
-/* The stream number `index` of a purpose. */
+/* Initializes stream number `index` of a purpose. */
 void prng_init(struct prng *p, uint64_t seed, unsigned purpose, uint64_t index);
 void prng_clocked_init(struct prng_clocked *p, uint64_t seed, unsigned purpose, uint64_t index);
-/* The stream of this moment, from where its last draw left it. */
+/* Returns the stream for this instant. Calls at the same instant continue the same sequence. */
 struct prng *prng_at(struct prng_clocked *p, uint64_t now_us);
 uint64_t prng_u64(struct prng *p);
 /* Uniform in [0, limit); 0 when limit is 0. */

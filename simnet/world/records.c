@@ -1,9 +1,11 @@
-/* Records of the journal that are lost, as when they do not match their checksums: the end of it, or a hole. What they
- * wrote is as it was before, but for what later ones wrote again, and the next start is told
+/*
+ * Loss of journal records, at the end or in the middle, as when they fail their checksums. The rows that they wrote
+ * revert, unless later records wrote them again, and the next start gets a corruption report
  * (node/store/wal_internal.h).
  *
- * For that the journal is kept as it was after each of its last transactions. These copies share all that did not
- * change, down to the bytes of a row: two that give the same bytes of it have nothing written to it in between. */
+ * To allow this, a copy of the log store is kept after each recent transaction. The copies share unchanged rows, so if
+ * two of them return the same pointer for a row, the row was not written in between.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,10 +13,10 @@
 #include "node/store/store_impl.h"
 #include "simnet/world/internal.h"
 
-#define SIM_RECORDS 256 /* kept */
+#define SIM_RECORDS 256 /* Copies kept. */
 
 struct sim_records {
-    struct store *after[SIM_RECORDS]; /* a transaction, at its number modulo their number; NULL: none */
+    struct store *after[SIM_RECORDS]; /* Indexed by transaction number modulo SIM_RECORDS; may be NULL. */
 };
 
 static struct store *kept(const struct sim_records *r, uint64_t number) {
@@ -50,14 +52,14 @@ uint32_t sim_journal_kept(const struct sim_host *h) {
     while (h->records && count + 1 < SIM_RECORDS && count <= newest && kept(h->records, newest - count) != NULL) {
         count++;
     }
-    return count > 0 ? count - 1 : 0; /* what was there before the first one is needed, too */
+    return count > 0 ? count - 1 : 0; /* The oldest copy only serves as the state to revert to. */
 }
 
-/* ---- what is lost ------------------------------------------------------------------------------------------------ */
+/* ---- losing records ---------------------------------------------------------------------------------------------- */
 
 struct loss {
-    struct txn *after[SIM_RECORDS]; /* the transactions from the one before the lost ones to the newest */
-    size_t lost, count;             /* after[lost] is the last of the lost ones */
+    struct txn *after[SIM_RECORDS]; /* States from just before the lost records to the newest. */
+    size_t lost, count;             /* after[lost] is the state after the last lost record. */
     struct txn *now;
 };
 
@@ -66,7 +68,7 @@ static const uint8_t *bytes_at(struct txn *t, enum txn_table table, struct slice
     return txn_get_stored(t, table, key, &stored) == 0 ? stored.bytes : NULL;
 }
 
-/* Written by the lost ones, and by none after them. */
+/* Returns whether a lost record wrote the row, and no later record did. */
 static bool is_lost(const struct loss *l, enum txn_table table, struct slice key) {
     const uint8_t *last = bytes_at(l->after[l->lost], table, key);
     bool lost = bytes_at(l->after[0], table, key) != last;
@@ -87,7 +89,10 @@ static void take_back(struct loss *l, enum txn_table table, struct slice key) {
     }
 }
 
-/* What lies in one of the copies: first what was there before, then what was added. */
+/*
+ * Reverts the lost rows among those of `t`. It is called for the states before and after the lost records, to cover
+ * both deleted and inserted rows.
+ */
 static void lose_rows(struct loss *l, enum txn_table table, struct txn *t) {
     uint8_t space[TXN_KEY_MAX + 1];
     struct slice key, stored;
@@ -97,7 +102,7 @@ static void lose_rows(struct loss *l, enum txn_table table, struct txn *t) {
             take_back(l, table, key);
         }
         memcpy(space, key.bytes, key.size);
-        space[key.size] = 0; /* the next key there can be */
+        space[key.size] = 0; /* The smallest greater key. */
         rc = txn_seek_stored(t, table, (struct slice){space, key.size + 1}, &key, &stored);
     }
 }

@@ -52,7 +52,7 @@ bool selection_add(struct selection *s, uint32_t first, uint32_t last) {
     return true;
 }
 
-/* Reads a number at *at, and moves there behind it. */
+/* Parses a number at *at, and advances *at past it. */
 static bool read_number(const char **at, const char *end, uint32_t *out) {
     uint64_t value = 0;
     const char *start = *at;

@@ -1,4 +1,4 @@
-/* Which of the numbered things of a run happen: sets of numbers, written like pages of a book, "1-5,9". */
+/* Sets of numbers, written as "1-5,9", that select which of a run's faults and requests happen. */
 #ifndef SHOAL_SELECT_H
 #define SHOAL_SELECT_H
 
@@ -12,22 +12,21 @@ struct select_range {
     uint32_t first, last;
 };
 
-/* All zero: everything happens. */
+/* A zeroed selection selects everything. */
 struct selection {
-    bool only;                   /* the listed ones; otherwise all but the listed ones */
-    struct select_range *ranges; /* ascending, with gaps between them */
+    bool only;                   /* Select the listed numbers, instead of all the others. */
+    struct select_range *ranges; /* Ascending, and not adjacent. */
     uint32_t count, capacity;
 };
 
 void selection_release(struct selection *s);
 void selection_copy(const struct selection *from, struct selection *out);
 bool selected(const struct selection *s, uint32_t number);
-/* Lists first..last, which must lie above everything that is listed. False when there are too many ranges. */
+/* Appends first..last, which must be above all listed numbers. Returns false if there are too many ranges. */
 bool selection_add(struct selection *s, uint32_t first, uint32_t last);
-/* Lists what the text says: numbers and ranges of them, ascending, separated by commas; "none". False when the text
- * says anything else. */
+/* Parses "none", or ascending numbers and ranges separated by commas. Returns false for any other text. */
 bool selection_parse(struct selection *s, const char *text, size_t size);
-/* The same as text, as long a prefix of it as fits; what snprintf would return. */
+/* Formats the list. Truncates and returns as snprintf does. */
 size_t selection_format(const struct selection *s, char *out, size_t out_size);
 
 #endif

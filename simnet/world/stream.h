@@ -10,35 +10,35 @@
 
 #include "simnet/world/internal.h"
 
-#define SIM_WINDOW (256u * 1024)     /* bytes on their way or in the receiver's kernel */
-#define SIM_SEGMENT_MAX (64u * 1024) /* delivered by one call, unless sent as one */
-#define SIM_UNSENT_MAX (256u << 20)  /* more means that a node does not look at net_unsent() */
+#define SIM_WINDOW (256u * 1024)     /* Bytes in flight or in the receiver's kernel. */
+#define SIM_SEGMENT_MAX (64u * 1024) /* Largest delivery, unless flow_extend sends more at once. */
+#define SIM_UNSENT_MAX (256u << 20)  /* More means that the node ignores net_unsent(). */
 #define SIM_CONNECT_US (10 * SIM_SECOND)
 #define SIM_CLOSE_US SIM_SECOND
-#define SIM_CUT_MILLIONTHS 30000 /* a delivery is cut in two at any byte */
+#define SIM_CUT_MILLIONTHS 30000 /* Chance that a delivery is split at a random byte. */
 
 struct segment {
     STAILQ_ENTRY(segment) next;
     uint8_t *bytes;
     size_t size, capacity;
-    size_t taken;     /* delivered so far */
-    uint64_t made_us; /* what is sent at the same moment travels together */
-    uint64_t at_us;   /* arrival; 0: not yet launched */
+    size_t taken;     /* Bytes delivered so far. */
+    uint64_t made_us; /* Bytes sent at the same instant share a segment. */
+    uint64_t at_us;   /* Arrival time, or 0 if not yet in flight. */
 };
 
 struct flow {
     STAILQ_HEAD(, segment) segments;
-    struct segment *waiting; /* the first one not launched */
-    size_t unsent;           /* bytes not launched */
-    size_t flying;           /* launched, and not known to have arrived */
-    size_t unacknowledged;   /* of those: arrived, but the way back is blocked */
+    struct segment *waiting; /* The first segment not yet in flight. */
+    size_t unsent;           /* Bytes not yet in flight. */
+    size_t flying;           /* Bytes sent and not yet acknowledged. */
+    size_t unacknowledged;   /* Part of `flying` that has arrived while the return path is blocked. */
     uint64_t last_at_us;
     struct event arrive;
-    bool fin;     /* the end follows the last byte */
-    bool stalled; /* the path is blocked or the machine is gone: continues when paths change */
-    bool held;    /* the receiver is not reading */
+    bool fin;     /* A FIN follows the last byte. */
+    bool stalled; /* The path is blocked or the receiver is off; see flow_retry. */
+    bool held;    /* The receiver is not reading. */
     uint64_t stalled_us;
-    bool unattended; /* the sending machine lost power: nobody sends again what does not get through */
+    bool unattended; /* The sender lost power, so nothing is retransmitted. */
 };
 
 enum end_state { END_NONE, END_CONNECTING, END_OPEN, END_CLOSING, END_CLOSED };
@@ -47,16 +47,16 @@ struct stream;
 
 struct net_conn {
     TAILQ_ENTRY(net_conn) next;
-    struct net *net; /* NULL: belongs to nobody (any more) */
+    struct net *net; /* NULL before the end is attached and after it is released. */
     struct stream *stream;
     enum end_state state;
-    uint32_t host; /* 0: a client */
+    uint32_t host; /* 0 for a client. */
     bool paused, backed_up;
-    uint64_t stall_us;                 /* without progress: broken; 0: the stream's timeout_us */
-    size_t read_most;                  /* 0: no less than usual */
-    int status;                        /* for `closed` */
-    uint64_t lingers_until_us;         /* CLOSED by its owner: what arrives until then is read and thrown away */
-    const struct net_handler *handler; /* NULL: it has no owner */
+    uint64_t stall_us;                 /* Stall timeout, or 0 for the stream's timeout_us. */
+    size_t read_most;                  /* Limit of one delivery, or 0 for none. */
+    int status;                        /* Passed to `closed`. */
+    uint64_t lingers_until_us;         /* After net_close, data that arrives until then is discarded without a reset. */
+    const struct net_handler *handler; /* NULL until net_set_owner. */
     void *owner;
     char name[SIM_ADDR_SIZE];
     struct flow out;
@@ -66,15 +66,15 @@ struct net_conn {
 struct stream {
     struct sim *sim;
     enum net_kind kind;
-    struct net_conn ends[2]; /* the one that dialled, and the one that accepted */
+    struct net_conn ends[2]; /* The connecting end and the accepting end. */
     struct event handshake;
-    bool answering; /* the dial has arrived, the answer is on its way */
+    bool answering; /* The SYN has arrived, and the SYN-ACK is in flight. */
     uint16_t port;
-    uint32_t places[2]; /* of the ends' hosts, when it was made */
-    bool forgotten;     /* by a router */
+    uint32_t places[2]; /* The hosts' addresses when the connection was made. */
+    bool forgotten;     /* A router has dropped its state for this connection. */
     uint32_t tries;
     uint64_t deadline_us;
-    uint64_t timeout_us; /* without progress: broken */
+    uint64_t timeout_us; /* The connection breaks after this long without progress. */
 };
 
 static inline struct net_conn *end_peer(struct net_conn *c) {
@@ -87,28 +87,28 @@ static inline bool end_alive(const struct net_conn *c) {
 /* ---- flow.c ------------------------------------------------------------------------------------------------------ */
 void flow_init(struct net_conn *from, uint32_t to_host);
 void flow_append(struct net_conn *from, const uint8_t *bytes, size_t size);
-/* Sends what will have been written to the room returned by then: until the next call on this end. */
+/* Appends `size` bytes and returns their buffer, which the caller must fill before its next call on this end. */
 uint8_t *flow_extend(struct net_conn *from, size_t size);
-/* Launches what the window allows, schedules the next arrival. */
+/* Sends as much as the window allows, and schedules the next arrival. */
 void flow_push(struct net_conn *from);
-/* The end follows the last byte. */
+/* Queues a FIN after the last byte. */
 void flow_finish(struct net_conn *from);
-/* The sender is gone: no byte follows those already launched; silently: nor does the end. */
+/* Drops the unsent bytes, because the sender is gone. A FIN follows the bytes in flight, unless `silently`. */
 void flow_cut(struct net_conn *from, bool silently);
-void flow_drop(struct net_conn *from); /* forgets everything */
-/* The path may be open again. */
+void flow_drop(struct net_conn *from); /* Discards all data and the FIN. */
+/* Re-evaluates the flow after its path may have changed. */
 void flow_retry(struct net_conn *from);
-/* The receiver reads again. */
+/* Resumes delivery when the receiver reads again. */
 void flow_unhold(struct net_conn *from);
-/* Draws how long a packet of this size takes. */
+/* Draws the latency of a packet of this size, including retransmissions. */
 uint64_t stream_delay(struct stream *st, const struct net_conn *from, size_t size);
-/* Nothing gets from one end's machine to the other's. */
+/* Returns whether packets from this end cannot reach the other host. */
 bool stream_blocked(const struct stream *st, const struct net_conn *from);
-/* 0, or until when arrivals are held back. */
+/* Returns the time until which deliveries are held back, or 0. */
 uint64_t stream_clogged_until(const struct stream *st, const struct net_conn *from);
 
 /* ---- net.c ------------------------------------------------------------------------------------------------------- */
-/* The end learns of its end at that time. The first to come wins; a closing end hears 0. */
+/* Schedules the end's `closed` callback. The earliest call wins. An end that is closing gets status 0. */
 void end_fail(struct net_conn *c, int status, uint64_t at_us);
 
 #endif

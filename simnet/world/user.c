@@ -14,21 +14,21 @@
 
 #define WRITE_SIZE ((size_t)64 * 1024)
 #define CUT_CHANCE 200000
-#define INTERRUPTED_WINDOW 16 /* bytes: the node sends each response only after the client has taken the one before */
+#define INTERRUPTED_WINDOW 16 /* Bytes. So small that the node sends one response at a time. */
 
 struct user_call {
     struct sim *sim;
     struct sim_driver *driver;
     struct client_op *op;
     struct user_request request;
-    struct user_request current; /* the same, or one piece of it, or the composition of its pieces */
+    struct user_request current; /* `request` itself, the put of one piece, or the final compose. */
     struct user_result result;
     struct content_reader content;
     struct event timeout;
-    struct event next;  /* block of a put that comes slowly */
-    uint64_t sent, due; /* bytes of its content: written, and available so far */
+    struct event next;  /* Releases the next block of a slow put. */
+    uint64_t sent, due; /* Content bytes written, and available to write. */
     bool ended, interrupted;
-    uint32_t pieces; /* that are stored */
+    uint32_t pieces; /* Pieces stored so far. */
     user_done *done;
     void *ctx;
     const struct client_message *head;
@@ -40,7 +40,7 @@ static void call_free(struct user_call *c) {
     free(c);
 }
 
-/* Frees the call. */
+/* Reports the result and frees the call. */
 static void call_finish(struct user_call *c, int status, bool answered) {
     c->result.status = status;
     c->result.answered = answered;
@@ -160,7 +160,7 @@ static void name_piece(const struct user_request *q, uint32_t piece, char out[US
     snprintf(out, USER_NAME_SIZE, "pieces/%016" PRIx64 ".%" PRIu32 ".%" PRIu32, q->content, q->pieces, piece);
 }
 
-/* A file in pieces is stored one piece after the other, and then composed. */
+/* A file with `pieces` is stored as one put per piece, followed by a compose. */
 static struct user_request next_request(const struct user_call *c) {
     struct user_request q = c->request;
     if (q.pieces == 0) {
@@ -229,7 +229,7 @@ static void copy_text(char *out, size_t capacity, const struct client_text *text
     snprintf(out, capacity, "%.*s", (int)(text->size < capacity ? text->size : capacity - 1), text->bytes);
 }
 
-/* A file's time is what a majority's clocks say; of none of them it is the future. */
+/* Fails the call if a modification time is later than the majority's clocks allow. */
 static bool in_future(struct user_call *c, uint64_t modified_ms) {
     if (modified_ms <= sim_wall_latest_ms(c->sim)) {
         return false;

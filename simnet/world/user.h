@@ -1,4 +1,4 @@
-/* One request of a simulated user to the node of a host, through a client (node/client) of its own. */
+/* Runs one file or administrative request against a host's node, through its own client (node/client). */
 #ifndef SHOAL_USER_H
 #define SHOAL_USER_H
 
@@ -8,7 +8,7 @@
 
 #define USER_NAME_SIZE 128
 #define USER_LIST_MAX 64
-#define USER_BLOCK (256 * 1024) /* of content that a slow put gets at once */
+#define USER_BLOCK (256 * 1024) /* A slow put writes this much at a time. */
 
 enum user_kind {
     USER_PUT,
@@ -22,42 +22,42 @@ enum user_kind {
     USER_MOVE,
     USER_COPY,
     USER_COMPOSE,
-    USER_RESTORE, /* the version `match` */
+    USER_RESTORE, /* Restores the version `match`. */
     USER_UPGRADE,
     USER_REPLICAS,
-    USER_BUCKET, /* its settings: the name is that of any file in it */
-    USER_STORAGE /* the same for its storage policy */
+    USER_BUCKET, /* Changes the settings of the bucket that contains `name`. */
+    USER_STORAGE /* Changes that bucket's storage policy. */
 };
 
 struct user_request {
     enum user_kind kind;
-    char name[USER_NAME_SIZE]; /* LIST: the prefix */
+    char name[USER_NAME_SIZE]; /* For LIST, the prefix. */
     enum client_condition condition;
     uint8_t match[16];
-    bool now;                   /* REMOVE: nothing is kept of it */
-    uint64_t content, size;     /* PUT: see content.h; */
-    uint64_t from;              /* it begins with this byte of the content, */
-    uint32_t pieces;            /* and is composed of so many files, which are stored first; 0: it is stored at once */
-    uint64_t gap_us;            /* PUT: before each block of the content; 0: it is sent at once */
-    char after[USER_NAME_SIZE]; /* LIST; MOVE, COPY: the new name; COMPOSE: the parts, one a line */
-    uint32_t limit;             /* LIST: at most USER_LIST_MAX */
+    bool now;                   /* REMOVE: keep no old version. */
+    uint64_t content, size;     /* PUT: see content.h. */
+    uint64_t from;              /* PUT: offset of the first byte within the content. */
+    uint32_t pieces;            /* PUT: store this many files and compose them; 0 for a plain put. */
+    uint64_t gap_us;            /* PUT: delay before each block, or 0. */
+    char after[USER_NAME_SIZE]; /* LIST: the cursor. MOVE, COPY: the new name. COMPOSE: the parts, one per line. */
+    uint32_t limit;             /* LIST: at most USER_LIST_MAX. */
     uint32_t uses;              /* INVITE */
-    uint64_t lasts_ms;          /* INVITE; 0: an hour */
+    uint64_t lasts_ms;          /* INVITE: lifetime, or 0 for an hour. */
     enum client_action action;  /* MEMBER: drain, stop draining, dismiss; */
-    uint32_t member;            /* which one by its number in the swarm, 0: the one that is asked */
+    uint32_t member;            /* MEMBER: the node's number, or 0 for the node that gets the request. */
     bool force;
     struct member_settings settings; /* MEMBER: SET */
     struct bucket_settings bucket;
     struct storage_policy storage;
     enum client_upgrade_action upgrade;
     uint32_t replicas; /* REPLICAS */
-    uint32_t failover; /* a second host that the client may use; 0: none */
-    bool plain;        /* the client takes the node for one of release 361ed56 */
-    uint32_t cuts;     /* so many of its connections may break */
+    uint32_t failover; /* A second host that the client may use, or 0. */
+    bool plain;        /* The client treats the node as release 361ed56. */
+    uint32_t cuts;     /* At most this many of its connections break at random. */
     /* GET, and PUT with `gap_us`: the connection breaks once during the transfer, and the client then stops for this
      * long. 0: no interruption. */
     uint64_t interruption_us;
-    bool interrupts_early; /* GET: right after the head, instead of after the first content */
+    bool interrupts_early; /* GET: interrupt after the head, not after the first content. */
     uint64_t timeout_us;
 };
 
@@ -68,25 +68,25 @@ struct user_entry {
 };
 
 struct user_result {
-    int status;    /* 0, or the node's answer; ERR_CLOSED, ERR_TIMEOUT, ERR_UNREACHABLE: there was no answer */
-    bool answered; /* the node said how it ended */
-    bool broken;   /* the answer breaks the protocol, or its bytes are torn */
+    int status;    /* The node's result, or without a response ERR_CLOSED, ERR_TIMEOUT or ERR_UNREACHABLE. */
+    bool answered; /* The node responded. */
+    bool broken;   /* The response violates the protocol, or its content is corrupt. */
     char message[256];
     uint8_t version[16];
-    uint64_t size, content; /* content: the identity of what was read */
+    uint64_t size, content; /* `content` is the content_identity of the bytes read. */
     bool more;
     uint32_t entry_count;
     struct user_entry entries[USER_LIST_MAX];
-    uint32_t members_up, members_alive; /* of the table: up, and of those heard of */
-    uint32_t members_between;           /* joining, draining or out */
+    uint32_t members_up, members_alive; /* Members in state UP, and those of them that are reachable. */
+    uint32_t members_between;           /* Members that are joining, draining or out. */
     uint32_t members_full;
     uint32_t arcs_total, arcs_healthy, arcs_leaderless;
     char ticket[TICKET_TEXT_MAX];
 };
 
-/* The result is valid during the call. */
+/* The result is valid only during the callback. */
 typedef void user_done(void *ctx, const struct user_result *result);
-/* `done` exactly once, never from inside the call; not at all when the world ends before. */
+/* Starts the request. Calls `done` exactly once, never before returning; with ERR_CLOSED if the world ends first. */
 void user_call(struct sim_host *h, const struct user_request *request, user_done *done, void *ctx);
 
 #endif

@@ -1,4 +1,4 @@
-/* The world itself: its clock, its queue of events, the hash of what happened, and the life of hosts. */
+/* The core of the world: the virtual clock, the event loop, the run's hash, and starting and crashing hosts. */
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -13,7 +13,7 @@
 #define SIM_DRIFT_PPM_DRAWN 200
 #define SIM_WALL_OFFSET_MS_MAX 2000
 
-/* ---- what happened ----------------------------------------------------------------------------------------------- */
+/* ---- hash and trace ---------------------------------------------------------------------------------------------- */
 
 static uint64_t fold(uint64_t hash, uint64_t word) {
     hash = (hash ^ word) * 0x9ddfea08eb382d69u;
@@ -88,7 +88,7 @@ void sim_remark(const struct sim *s, const char *format, ...) {
     s->options.trace(s->options.trace_ctx, s->now_us, line);
 }
 
-/* ---- life of the world ------------------------------------------------------------------------------------------- */
+/* ---- creating and running the world ------------------------------------------------------------------------------ */
 
 void sim_event_init(struct event *e, void (*fire)(struct event *e), uint32_t host) {
     CHECK(fire);
@@ -188,7 +188,7 @@ uint64_t sim_events_count(const struct sim *s) {
     return s->event_count;
 }
 
-/* The events of a host that is paused, or busy with earlier ones, wait, in the order in which they were due. */
+/* Postpones the event if its host is paused or busy. Postponed events keep their order. */
 static bool deferred(struct sim *s, struct event *e) {
     const struct sim_host *h = e->host == 0 ? NULL : &s->hosts[e->host - 1];
     if (!h || (h->paused_until_us <= s->now_us && h->busy_until_us <= s->now_us)) {
